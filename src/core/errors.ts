@@ -59,6 +59,11 @@ export function fault<C extends FaultCode>(
   return new Fault(code, parameters, cause);
 }
 
+/** Records the source or sink that `refusal` is about, so that its position in a query can be shown. */
+export function about(subject: string, refusal: Fault): Fault {
+  return new Fault(refusal.code, { ...refusal.parameters, subject }, refusal.cause);
+}
+
 /** The first of several faults, whose message also lists the others. */
 export function combinedFault([first, ...others]: readonly Fault[]): Fault {
   if (others.length === 0) return first;

@@ -17,6 +17,7 @@ export { crc32, crc32After, crc32Of } from './crc32.ts';
 export { embedded } from './embedded.ts';
 export { processEnvironment } from './environment.ts';
 export {
+  about,
   combinedFault,
   Fault,
   type FaultCode,

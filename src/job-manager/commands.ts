@@ -39,6 +39,7 @@ import { destinationTaken, KnownJobs } from './runs/known-jobs.ts';
 import { isOutdated } from './runs/script-versions.ts';
 import { storeFreshness } from './stored/job-freshness.ts';
 import { forgetUnreadable } from './stored/unreadable-jobs.ts';
+import { located } from './streams/file-positions.ts';
 
 const SUPERSEDED = discarded('the job was edited again');
 
@@ -115,6 +116,8 @@ export class Commands {
       const decision = decide(facts, command);
       try {
         if (decision.kind === 'start') checkSpec(decision.spec, options.specBytesMax);
+        if (decision.kind === 'refuse')
+          return { command, facts, decision: withPositions(decision, facts) };
         if (decision.kind !== 'inspect') return { command, facts, decision };
         assert(facts[decision.topic] === undefined, `the fact ${decision.topic} is gathered once`);
         facts = await inspect(options, decision, { command, facts });
@@ -122,7 +125,7 @@ export class Commands {
         if (!isFault(error) || error.domain !== 'user')
           return cleanUpAndThrow(options, command.id, error);
         const found = decision.kind === 'inspect' ? (decision.obstacles ?? []) : [];
-        return { command, facts, decision: refuse(...found, error) };
+        return { command, facts, decision: withPositions(refuse(...found, error), facts) };
       }
     }
   }
@@ -229,6 +232,13 @@ export class Commands {
     const isComplete = !isOver || (await known.isComplete(known.find(job), plan));
     return isComplete ? { kind: 'unchanged', job, open: retried.open } : { kind: 'ended', job };
   }
+}
+
+/** Points each obstacle at the source or sink that it is about, if the job's code has been loaded. */
+function withPositions(refusal: Refusal, { opened }: Facts): Refusal {
+  if (opened === undefined) return refusal;
+  const obstacles = refusal.obstacles.map((obstacle) => located(obstacle, opened.job));
+  return { ...refusal, obstacles };
 }
 
 /** Throws `error`. The files stored for the command `id` are removed, unless a repeat of it may succeed. */

@@ -2,7 +2,7 @@
  * Nothing is stored that could not be read back. A job file is validated when it is parsed, but a
  * spec also gets values from Python files and from the data.
  */
-import { fault } from '../core/index.ts';
+import { about, fault } from '../core/index.ts';
 import { formatKeyPath, schemaProblems, valueAt } from './job-problems.ts';
 import type { JobSpec } from './job-spec.ts';
 import { storedSpec } from './spec-defaults.ts';
@@ -23,10 +23,11 @@ export function checkStorable(spec: JobSpec): void {
     file === null
       ? says
       : says.replace(`${formatKeyPath(issue.path.slice(0, 2))}.`, `for ${file}, `);
-  throw fault('JOB_SETTING_INVALID', {
+  const refusal = fault('JOB_SETTING_INVALID', {
     name: spec.name,
     problem: detail
       ? `${problem} (${formatKeyPath(issue.path.slice(-2))}: ${issue.message})`
       : problem,
   });
+  throw file === null ? refusal : about(file, refusal);
 }

@@ -108,6 +108,37 @@ test.serial('the refusal of a source or sink has its position in the file @long'
   }
 });
 
+test.serial('a refused option or output has its position, also in Python @long', async (t) => {
+  const place = new Place(t);
+  place.write('a.csv', 'k\n1\n');
+  place.write('old.csv', 'k\n');
+  place.write('older.csv', 'k\n');
+  const refusalOf = async (file: string, text: string): Promise<string> => {
+    place.write(file, text);
+    const { code, stderr } = await rainstorm(t, ['run', file], { cwd: place.dir });
+    t.is(code, 2, stderr);
+    return stderr;
+  };
+  for (const [output, expected] of [
+    ["'old.csv';\nCOPY a TO './older.csv'", /exists.*\(app\.sql:2:11\)\nalso.*\(app\.sql:3:11\)/],
+    ["'a.csv'", /both an input.*\(app\.sql:1:23, app\.sql:2:11\)/],
+    ["'a.csv/x.csv'", /cannot write the output file.*\(app\.sql:2:11\)/],
+    ["'x.csv' (columns (z))", /no column 'z'.*\(app\.sql:2:11\)/],
+    ["'x.parquet' (types {k: 'foo'})", /cannot be written as 'foo'.*\(app\.sql:2:11\)/],
+    ["'sqlite:x.db/t?foo=1'", /not a known option.*\(app\.sql:2:11\)/],
+  ] as const) {
+    const script = `CREATE VIEW a AS FROM 'a.csv';\nCOPY a TO ${output}`;
+    t.regex(await refusalOf('app.sql', script), expected);
+  }
+  for (const [table, expected] of [
+    ["'none.csv'", /does not exist.*\(app\.py:3:8\)/],
+    ["csv('a.csv', encoding := 'zz')", /encoding must be.*\(app\.py:3:8\)/],
+  ] as const) {
+    const script = `import rainstorm\nrainstorm.sql("""\n  FROM ${table}""").run()`;
+    t.regex(await refusalOf('app.py', script), expected);
+  }
+});
+
 test.serial('an error about an option shows no password @long', async (t) => {
   const place = new Place(t);
   place.write('j.sql', "FROM 'postgres://app:hidden@127.0.0.1/shop/t'");

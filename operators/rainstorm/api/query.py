@@ -13,7 +13,7 @@ from .._bytecode import kept_bytecode
 from ..graph.nodes import GraphError, Node, Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query, TableClock, TableInput
 from ..graph.query_files import QueryFile
-from ..graph.refusals import declaring, locating_in
+from ..graph.refusals import declaring, locating_in, mention_at
 from ..graph.time import microseconds
 from ..sql.declaring import SqlError, at_place, default_alias, outline_of, time_zone_named
 from .functions import source
@@ -160,6 +160,7 @@ def query_node(
             is_followed = table in followed or options.get('follow', False)
             quoted = _quoted_source(reference, paths[table], outline, is_followed, key, is_changes)
             quoted.is_follow_optional = follow is True and not scheme_of(paths[table]) and 'follow' not in options
+            quoted.mention = mention_at(query, outline.places[table], file)
             node: Node = quoted
         else:
             node = _stream_node(table, tables)

@@ -10,8 +10,8 @@ import re
 
 from ..graph.query import Query, QueryOutput
 from ..graph.query_files import QueryFile
-from ..graph.refusals import declaring, locating_in
-from ..sql.declaring import Place, at_place, outline_of
+from ..graph.refusals import declaring, locating_in, mention_at
+from ..sql.declaring import at_place, outline_of
 from .query import query_node
 from .query_sources import scheme_of
 from .stream import Stream
@@ -49,8 +49,6 @@ def declare_script(
         outline = outline_of(text)
         paths = _source_paths(text, outline, variables)
         query = query_node(text, outline.references, paths, **options, file=file)
-        for table in query.tables:
-            table.origin.file_position = _position(text, outline.places[table.name], file)
         if outline.loads:
             from .loaded_functions import loaded_functions
 
@@ -113,13 +111,7 @@ def _declare_outputs(
         written.add(url)
         with declaring(text, destination.place, file):
             sink = stream.to(url, **destination.options)._node.readers[-1]
-        sink.file_position = _position(text, destination.place, file)
+        sink.mention = mention_at(text, destination.place, file)
         if scheme_of(url) in _DATABASES:
             sink.label = re.sub(_AROUND_TABLE_NAME, '', url.partition('?')[0], flags=re.ASCII) or sink.label
     return final
-
-
-def _position(text: str, place: int, file: QueryFile | None) -> str | None:
-    """The file and line of a place, as messages show them."""
-    found = Place.of_byte(text, place)
-    return file.position_of(found) if file and found else None

@@ -128,7 +128,7 @@ def _sink(graph: Graph, sink: Sink) -> dict[str, Any]:
 
 
 def _position(node: Node) -> dict[str, str]:
-    return {'position': node.file_position} if node.file_position else {}
+    return {'position': node.mention.position()} if node.mention else {}
 
 
 def visible(node: Node) -> Node:

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from .._files import Format
     from .._steps import Step
     from .keys import Key
+    from .query_files import Mention
 
 _PACKAGE = os.path.dirname(os.path.dirname(__file__)) + os.sep
 _numbers = count()
@@ -49,7 +50,7 @@ class Node:
     handles_late = False  # a query has late() for all records that it counts as late
     is_hidden = False  # the user did not write it, so it has no counts
     keys: Sequence[Key] = ()  # for each input of a keyed step
-    file_position: str | None = None  # where a .sql file names this source or sink
+    mention: Mention | None = None  # where a query names this source or sink
     was: str | None = None
     version = 1
     upgrade: Callable[[Any, int], Any] | None = None

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+from functools import lru_cache
 from typing import NamedTuple
 
 TYPE_CHECKING = False
@@ -24,6 +25,16 @@ class QueryFile(NamedTuple):
         name = os.path.basename(self.path)
         found = place if self.line is None else _in_python(self.path, self.line, place)
         return f'{name}:{self.line}' if found is None else f'{name}:{found.line}:{found.column}'
+
+
+class Mention(NamedTuple):
+    """The place at which a query names a source or sink. Its position takes time to find, so that is done on demand."""
+
+    file: QueryFile
+    place: Place
+
+    def position(self) -> str:
+        return self.file.position_of(self.place)
 
 
 def _in_python(path: str, line: int, place: Place) -> Place | None:
@@ -58,13 +69,24 @@ def _expression_of(source: str, line: int, sql: str) -> ast.expr | None:
     """The nearest string that is the query, or else the first argument of the call in that line."""
     import ast
 
-    try:
-        nodes = list(ast.walk(ast.parse(source)))
-    except (SyntaxError, ValueError):  # such as a notebook cell with magic commands
-        return None
+    nodes = _strings_and_calls(source)
     strings = [node for node in nodes if isinstance(node, ast.Constant) and node.value == sql]
     if strings:
         return min(strings, key=lambda string: abs(string.lineno - line))
     calls = [node for node in nodes if isinstance(node, ast.Call) and node.lineno == line and node.args]
     queries = [call.args[0] for call in calls if ast.unparse(call.func).endswith('sql')]
     return queries[0] if len(queries) == 1 else None
+
+
+@lru_cache(maxsize=1)  # a file may have many queries
+def _strings_and_calls(source: str) -> list[ast.expr]:
+    import ast
+    import warnings
+
+    try:
+        with warnings.catch_warnings():
+            warnings.simplefilter('ignore')  # Python has shown them when it loaded the file
+            tree = ast.parse(source)
+    except (SyntaxError, ValueError):  # such as a notebook cell with magic commands
+        return []
+    return [node for node in ast.walk(tree) if isinstance(node, (ast.Constant, ast.Call))]

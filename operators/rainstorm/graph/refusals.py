@@ -11,6 +11,7 @@ from contextlib import contextmanager
 
 from ..sql.declaring import LibraryError, Place, SqlError, at_place, find_place, outline_of
 from .nodes import GraphError
+from .query_files import Mention
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -67,6 +68,12 @@ def about_table(name: str) -> Iterator[None]:
     except SqlError as error:
         error.table = error.table or name
         raise
+
+
+def mention_at(text: str, offset: int, file: QueryFile | None) -> Mention | None:
+    """Lets the engine locate its own refusals of the source or sink that the query names at this byte."""
+    place = Place.of_byte(text, offset)
+    return Mention(file, place) if file and place else None
 
 
 def place_of(error: SqlError, text: str) -> Place:

@@ -3,7 +3,7 @@
  * source that it follows. Two sinks would overwrite each other's rows, and a source would read the
  * results again for ever.
  */
-import { type Fault, fault } from '../../core/index.ts';
+import { about, type Fault, fault } from '../../core/index.ts';
 import { type JobPlan, ownsRows, sinksOf } from '../../job/index.ts';
 import { type BoundSink, type BoundSource, boundSink, boundSource } from './endpoints.ts';
 
@@ -16,11 +16,11 @@ export function sharedTargets(job: Pick<JobPlan, 'id' | 'spec'>): Fault[] {
     const other = sinks.find((one) => one !== own && one.target === own.target);
     if (other !== undefined) {
       const problem = `${own.sink.file} and ${other.sink.file} are the same sink, and each would replace the results of the other`;
-      return [fault('JOB_SETTING_INVALID', { name, problem })];
+      return [about(own.sink.file, fault('JOB_SETTING_INVALID', { name, problem }))];
     }
     if (followed.includes(own.target)) {
       const problem = `it follows ${own.sink.file} and also replaces its rows, so it would read its own results`;
-      return [fault('JOB_SETTING_INVALID', { name, problem })];
+      return [about(own.sink.file, fault('JOB_SETTING_INVALID', { name, problem }))];
     }
   }
   return [];

@@ -72,7 +72,10 @@ export async function previewJob(
       if (stdinSample !== null) await writeFile(stdinFile, stdinSample);
       return await closingAfter(
         () => fs.close(),
-        () => resolveFromSamples(job, stdinFile, { operators, fs, clock }),
+        () =>
+          withFilePositions(job, () =>
+            resolveFromSamples(job, stdinFile, { operators, fs, clock }),
+          ),
       );
     }
     const facts = await closingAfter(
@@ -101,7 +104,7 @@ async function resolveFromSamples(
   const { fs } = options;
   const stdinIndex = job.spec.sources.findIndex(({ file }) => isPipe(file));
   const sampled = withSourceFile(job.spec, stdinIndex, stdinFile);
-  await withFilePositions(job, () => checkSources(sampled, fs));
+  await checkSources(sampled, fs);
   const opened = { ...job, spec: sampled, ahead: [], isPreview: true };
   const preview = await withCompleteFiles(opened, fs);
   const { spec: listed } = await resolveInputLists(fs, ID, preview.spec, null);

@@ -61,7 +61,8 @@ export async function openNewJob(options: InspectOptions, next: NewJob): Promise
   if (command.manifest) await adoptPackage(fs, id, { from: id, manifest: command.manifest });
   const opened = await openJob(id, written, options);
   const codeDeclaresSources = opened.spec.sources !== written.sources;
-  if (codeDeclaresSources || role.kind === 'version') await requireInputs(fs, opened.spec, client);
+  if (codeDeclaresSources || role.kind === 'version')
+    await withFilePositions(opened, () => requireInputs(fs, opened.spec, client));
   const spec = withDataFormat(opened.spec, leader.nodes(), client);
   if (spec.names === 'hydfs' && spec.sources.some(({ file }) => isPipe(file))) {
     throw fault('STDIN_IN_CLUSTER', {

@@ -5,7 +5,7 @@
 import { access, constants, lstat, open, realpath, stat, unlink } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { type FoundFile, listFiles, locate, locateSink } from '../../connectors/index.ts';
-import { fault, isFault, randomId, reasonOf, systemRandom } from '../../core/index.ts';
+import { about, fault, isFault, randomId, reasonOf, systemRandom } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   formatLocation,
@@ -46,7 +46,7 @@ async function checkDistinct(spec: JobSpec, destinations: readonly Location[]): 
     for (const [j, other] of sinks.slice(0, i).entries()) {
       if (!(await isSameFile(destinations[i], destinations[j]))) continue;
       const problem = `the sinks ${other.name} and ${sink.name} write to the same file, ${sink.file}`;
-      throw fault('JOB_SETTING_INVALID', { name: spec.name, problem });
+      throw about(sink.file, fault('JOB_SETTING_INVALID', { name: spec.name, problem }));
     }
   }
 }

@@ -7,7 +7,7 @@
  * `[NO_FIELD]` has no columns. It is used for a result with a single row, and for a *bag*, whose rows have
  * no key and may repeat.
  */
-import { fault } from '../../core/index.ts';
+import { about, fault } from '../../core/index.ts';
 import {
   isQueryJob,
   isUpsert,
@@ -118,6 +118,5 @@ export function fieldsOfQuery(sink: SinkSpec, plan: QueryResults): readonly stri
 }
 
 function unsuitableSink({ name }: JobSpec, { file }: SinkSpec, problem: string): Error {
-  const parameters = { name, problem, sink: file };
-  return fault('GRAPH_UNSUPPORTED', parameters);
+  return about(file, fault('GRAPH_UNSUPPORTED', { name, problem }));
 }

@@ -1,5 +1,5 @@
 /** Completes and checks the sinks that write Parquet. */
-import { fault } from '../../core/index.ts';
+import { about, fault } from '../../core/index.ts';
 import { isPipe, type JobSpec, type SinkSpec, sinkSpecs, withSinks } from '../../job/index.ts';
 
 const FORMAT_3_TYPE =
@@ -10,7 +10,7 @@ export function resolveParquetSinks(spec: JobSpec): JobSpec {
   const sinks = sinkSpecs(spec).map((sink): SinkSpec => {
     if (sink.format !== 'parquet' && sink.types !== undefined) {
       const problem = `column types apply only to Parquet; remove them from ${sink.file}, or write Parquet`;
-      throw fault('USAGE', { problem });
+      throw about(sink.file, fault('USAGE', { problem }));
     }
     if (sink.format !== 'parquet') return sink;
     checkSink(sink);
@@ -20,7 +20,7 @@ export function resolveParquetSinks(spec: JobSpec): JobSpec {
     const newer = Object.values(sink.types ?? {}).find((type) => !FORMAT_3_TYPE.test(type));
     if (newer === undefined) return { ...sink, header };
     const problem = `cannot write the type ${newer} to ${sink.file}; upgrade the client and all nodes first`;
-    throw fault('USAGE', { problem });
+    throw about(sink.file, fault('USAGE', { problem }));
   });
   return withSinks(spec, sinks);
 }

@@ -6,7 +6,7 @@
  * results are merged. Several producers reach a sink through a pass-through stage, whose protocol is
  * `none`.
  */
-import { fault } from '../../core/index.ts';
+import { about, fault } from '../../core/index.ts';
 import {
   canonicalJson,
   inputsOf,
@@ -182,10 +182,11 @@ function withHeaderAndKey(
 ): SinkSpec {
   const hasColumns = sink.format === 'parquet' || (stream !== null && sink.format === 'csv');
   if (sink.columns.length > 0 && !hasColumns && !namesTable(sink.file)) {
-    throw fault('COLUMNS_WITHOUT_RECORDS', {});
+    throw about(sink.file, fault('COLUMNS_WITHOUT_RECORDS', {}));
   }
   if (stream === null) return sink;
-  if (sink.format === 'tsv') throw fault('RESULTS_WITHOUT_COLUMNS', { stage: name });
+  if (sink.format === 'tsv')
+    throw about(sink.file, fault('RESULTS_WITHOUT_COLUMNS', { stage: name }));
   const header = hasColumns ? { header: headerOf(sink, name, stream, inputHeaders, isShared) } : {};
   return { ...sink, ...header, keyBy: keyOfResults(sink, name, stream) };
 }
@@ -258,12 +259,15 @@ function checkSelection(sink: SinkSpec, stage: string, known: readonly string[])
   if (known.length === 0 || column === undefined) return;
   const meant = suggest(column, known);
   const guess = meant === null ? '' : `; did you mean '${meant}'?`;
-  throw fault('COLUMN_UNKNOWN', {
-    stage,
-    column,
-    columns: known.join(', '),
-    guess,
-  });
+  throw about(
+    sink.file,
+    fault('COLUMN_UNKNOWN', {
+      stage,
+      column,
+      columns: known.join(', '),
+      guess,
+    }),
+  );
 }
 
 function hasColumnsOfSources({ format }: SinkSpec, { stream, sources }: Producer): boolean {
@@ -276,7 +280,7 @@ function hasColumnsOfSources({ format }: SinkSpec, { stream, sources }: Producer
 function keyOfResults(sink: SinkSpec, stage: string, { steps }: Stream): SinkSpec['keyBy'] {
   if (!isUpsert(sink) || sink.keyBy.length > 0 || sink.apply) return sink.keyBy;
   const last = steps.at(-1);
-  if (last?.kind !== 'aggregate') throw fault('RESULTS_WITHOUT_KEY', { stage });
+  if (last?.kind !== 'aggregate') throw about(sink.file, fault('RESULTS_WITHOUT_KEY', { stage }));
   // The end of a running session moves with each record; it is the last of the names.
   const names =
     last.session === true && last.running === true ? last.names.slice(0, -1) : last.names;

@@ -17,7 +17,7 @@ import {
   logFileAt,
 } from '../../connectors/index.ts';
 
-import { fault } from '../../core/index.ts';
+import { about, fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   type CsvOptions,
@@ -289,7 +289,7 @@ async function jsonLayoutOf(
   if (isOtherText && !follow && pattern !== true) {
     const first = quotedLine(beginning.trim().split(LINE_ENDS)[0]);
     const problem = `cannot read ${file} as JSON: it begins with ${first}; read it with csv(...) or lines(...)`;
-    throw fault('USAGE', { problem });
+    throw about(file, fault('USAGE', { problem }));
   }
   const isSpread = isSpreadJson(beginning, isAll, hasValues);
   return { ...(hasValues && { hasValues }), ...(isSpread && { format: 'json' }) };

@@ -1,5 +1,5 @@
 /** Checks `typed=True` and `columns=` against what a source declares about its fields. */
-import { fault } from '../../core/index.ts';
+import { about, fault } from '../../core/index.ts';
 import type { JobSpec, SourceSpec } from '../../job/index.ts';
 
 /**
@@ -9,7 +9,7 @@ import type { JobSpec, SourceSpec } from '../../job/index.ts';
 export function checkFieldOptions(spec: JobSpec, source: SourceSpec, isParquet: boolean): void {
   const { file, typed, columns, types, partitions = [] } = source;
   const refuse = (problem: string): never => {
-    throw fault('USAGE', { problem: `cannot read ${file} ${problem}` });
+    throw about(file, fault('USAGE', { problem: `cannot read ${file} ${problem}` }));
   };
   const option = typed ? 'typed=True' : 'columns';
   if (!typed && columns === undefined) return;

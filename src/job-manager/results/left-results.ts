@@ -77,9 +77,8 @@ async function atDestination(fs: WritableFiles, output: JobSink): Promise<LeftRe
     const { size, mtimeMs } = await stat(location.path);
     return { destination, state: `${size} ${mtimeMs}` };
   } catch (error) {
-    if (isFault(error, 'FILE_MISSING') || (error as NodeJS.ErrnoException).code === 'ENOENT') {
-      return null;
-    }
+    const { code } = error as NodeJS.ErrnoException;
+    if (isFault(error, 'FILE_MISSING') || code === 'ENOENT' || code === 'ENOTDIR') return null;
     throw error;
   }
 }

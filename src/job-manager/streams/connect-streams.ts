@@ -6,7 +6,7 @@
  * 2. Stdin and stdout are the defaults of the command line and of job files, so they may go unused.
  * 3. Any other source, sink or result that is left unconnected is an error.
  */
-import { fault } from '../../core/index.ts';
+import { type Fault, fault } from '../../core/index.ts';
 import {
   inputsOf,
   isPipe,
@@ -104,6 +104,6 @@ function scriptName(run: string): string {
   return run.replace(/^\.\//, '');
 }
 
-export function unsupported({ name }: Pick<JobSpec, 'name'>, problem: string): Error {
+export function unsupported({ name }: Pick<JobSpec, 'name'>, problem: string): Fault {
   return fault('GRAPH_UNSUPPORTED', { name, problem });
 }

@@ -5,9 +5,11 @@
  * `--source NAME=PATH` overrides the path of a source. A source without a path reads the input of its
  * stage.
  */
-import { fault } from '../../core/index.ts';
+import { about, fault } from '../../core/index.ts';
 import {
+  COLUMN_TYPES_RULE,
   clusterName,
+  isColumnType,
   isParquetName,
   isPipe,
   type JobSpec,
@@ -82,10 +84,11 @@ export function followed(source: SourceSpec): SourceSpec {
 
 /**
  * The spec of a declared sink. Like `--to`, it replaces the results of an earlier run.
- * @throws LOCATION_INVALID, PATH_IN_CLUSTER, DESTINATION_FORMAT
+ * @throws LOCATION_INVALID, PATH_IN_CLUSTER, DESTINATION_FORMAT, USAGE
  */
 export function declaredSink(spec: JobSpec, { options }: DescribedSink, file: string): SinkSpec {
   checkLocation(spec, file);
+  checkTypes(file, options.types ?? {});
   return {
     file,
     format: formatOf(file, options),
@@ -113,6 +116,14 @@ function formatOf(file: string, { format, columns }: DescribedSink['options']): 
   if (known !== undefined) return known;
   if (typeof format !== 'string') refuseForeignName(file, 'use a name that ends in .jsonl or .csv');
   return 'value';
+}
+
+function checkTypes(file: string, types: Readonly<Record<string, string>>): void {
+  for (const [column, type] of Object.entries(types)) {
+    if (isColumnType(type)) continue;
+    const problem = `the column ${column} cannot be written as '${type}'; use ${COLUMN_TYPES_RULE}`;
+    throw about(file, fault('USAGE', { problem }));
+  }
 }
 
 function checkLocation({ names }: JobSpec, file: string): void {

@@ -1,10 +1,10 @@
 /** Asks the Python files of a written job what they read, do and write. Each is started once for that. */
-import type { Clock } from '../../core/index.ts';
+import { about, type Clock } from '../../core/index.ts';
 import { type JobSpec, readsNewFiles, type StageSpec, writtenStage } from '../../job/index.ts';
 import { describeStream, type OperatorCommand } from '../../operator/index.ts';
 import { unsupported } from './connect-streams.ts';
 import { expandStreams, singlePartPlan } from './expand-streams.ts';
-import { withFilePositions } from './file-positions.ts';
+import { located, withFilePositions } from './file-positions.ts';
 import { type ViewOrigin, withFollowedViews } from './followed-views.ts';
 import { withLookupTables } from './lookup-tables.ts';
 import { isParallel } from './part-settings.ts';
@@ -33,7 +33,9 @@ export async function describeJob(
       if (command.protocol !== 'batch') return null;
       const inspects = rulesOutOwnState(written.stages[i], written);
       const stream = await describeStream(command, clock, inspects);
-      return withFollowedViews(stream, { written, command, clock, origin });
+      return withFilePositions({ written, streams: [stream] }, () =>
+        withFollowedViews(stream, { written, command, clock, origin }),
+      );
     }),
   );
   const plans = streams.map((stream) => stream && singlePartPlan(stream));
@@ -43,10 +45,8 @@ export async function describeJob(
   const spec = withLookupTables(expanded, streams);
   const followed = spec.sources.find(({ follow }) => follow);
   if (followed !== undefined && readsNewFiles(spec)) {
-    throw unsupported(
-      spec,
-      `\`again: new-files\` cannot be used while ${followed.file} is followed; remove it, because a job that follows its sources already reads new files`,
-    );
+    const problem = `\`again: new-files\` cannot be used while ${followed.file} is followed; remove it, because a job that follows its sources already reads new files`;
+    throw located(about(followed.file, unsupported(spec, problem)), { written, streams });
   }
   return { written, commands, streams, spec };
 }

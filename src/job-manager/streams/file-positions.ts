@@ -1,4 +1,9 @@
-/** Adds to the refusal of a source or sink the position at which a `.sql` file names it. */
+/**
+ * Adds to the refusal of a source or sink the position at which a query names it, as in `(app.sql:2:11)`.
+ *
+ * A fault's *subject* is the path or URL that it is about. Most faults have it among the parameters of their
+ * message, and `about` gives it to the others.
+ */
 import { resolve } from 'node:path';
 import { Fault, isFault } from '../../core/index.ts';
 import type { JobSpec } from '../../job/index.ts';
@@ -14,7 +19,9 @@ interface Described {
 }
 
 /** The parameters by which a fault names its subject. */
-const SUBJECTS = ['source', 'sink', 'url'];
+const SUBJECTS = ['subject', 'source', 'url', 'destination', 'file', 'text'];
+/** A URL and its options, which faults leave out. In a path, a question mark is a wildcard. */
+const URL_WITH_OPTIONS = /^([a-z][\w+.-]*:[^?]*)\?.*$/is;
 
 /** What `check` returns. @throws what it throws */
 export async function withFilePositions<T>(
@@ -24,22 +31,23 @@ export async function withFilePositions<T>(
   try {
     return await check();
   } catch (error) {
-    if (!isFault(error) || error.exit !== 2) throw error;
-    const positions = positionsOf(error, job);
-    if (positions.length === 0) throw error;
-    const position = ` (${positions.join(', ')})`;
-    throw new Fault(error.code, { ...error.parameters, position }, error.cause);
+    throw isFault(error) ? located(error, job) : error;
   }
 }
 
-function positionsOf({ parameters }: Fault, { written, streams }: Described): string[] {
-  const subjects = SUBJECTS.map((name) => parameters[name]);
+/** `refusal` with the positions of its subject, if a query of `job` names that. */
+export function located(refusal: Fault, { written, streams }: Described): Fault {
+  const { code, parameters, cause } = refusal;
+  if (refusal.domain !== 'user' && refusal.exit !== 2) return refusal;
+  const normalized = (name: string | number): string =>
+    resolve(written.baseDir, String(name).replace(URL_WITH_OPTIONS, '$1'));
+  const subjects = SUBJECTS.flatMap((name) => parameters[name] ?? []).map(normalized);
   const named = streams.flatMap((stream) => (stream ? [...stream.sources, ...stream.sinks] : []));
-  const positions: string[] = [];
+  const positions = new Set<string>();
   for (const { path, position } of named) {
     if (path === null || position === undefined) continue;
-    const spellings = [path, resolve(written.baseDir, path)];
-    if (spellings.some((spelling) => subjects.includes(spelling))) positions.push(position);
+    if (subjects.includes(normalized(path))) positions.add(position);
   }
-  return positions;
+  if (positions.size === 0) return refusal;
+  return new Fault(code, { ...parameters, position: ` (${[...positions].join(', ')})` }, cause);
 }

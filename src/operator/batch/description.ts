@@ -6,13 +6,7 @@
  * `native-proto/batch.md` specifies the members.
  */
 import { z } from 'zod';
-import {
-  COLUMN_TYPES_RULE,
-  compiledQuery,
-  isColumnType,
-  PART_MODES,
-  SINK_KEEP,
-} from '../../job/index.ts';
+import { compiledQuery, PART_MODES, SINK_KEEP } from '../../job/index.ts';
 
 const count = z.number().int().min(0);
 const text = z.string();
@@ -52,7 +46,7 @@ const source = z.object({
   name: text,
   /** null: the command line's files, stdin, or the stage's inputs in a job file */
   path: text.nullable(),
-  /** Where a `.sql` file names it, as FILE:LINE:COLUMN. */
+  /** Where a query names it, as FILE:LINE:COLUMN. */
   position: text.optional(),
   follow: z.boolean().default(false),
   /** A query follows it only if it can grow. */
@@ -101,10 +95,10 @@ const sink = z.object({
       /** The changes that it applies come from a query, by way of further steps. */
       ofQuery: z.boolean().nullish(),
       spreadsheet: z.boolean().nullish(),
-      types: z.record(text, text.refine(isColumnType, COLUMN_TYPES_RULE)).nullish(),
+      types: z.record(text, text).nullish(),
     })
     .default({}),
-  /** Where a `.sql` file names it, as FILE:LINE:COLUMN. */
+  /** Where a query names it, as FILE:LINE:COLUMN. */
   position: text.optional(),
   /** The indexes of the linear run of steps that ends in the sink. */
   steps: z.array(count).default([]),
