@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 CANDIDATES = '\t|;,'
 # Rows that a title above the table, or its header, is among.
 FIRST_ROWS = 3
+# How many rows may stand above a header for `unclear_title`.
+TITLE_ROWS_MAX = 5
 # Characters of a line that a sentence shows.
 SHOWN = 80
 
@@ -88,6 +90,20 @@ def find_header(dialect: Dialect, rows: Sequence[list[str]], may_have_title: boo
     if dialect.header or has_needed(dialect, names_of(first, rest)):
         return place
     return place if is_header(first, rest) and not continues_table(first, dialect.found) else None
+
+
+def unclear_title(rows: Sequence[list[str]], known: Sequence[str]) -> list[str] | None:
+    """The row above the `known` names in a later file, if it is as wide as a record, but is unlike those below."""
+    if len(known) < 2:
+        return None
+    names = sorted(known)
+    place = next((place for place, row in enumerate(rows[:TITLE_ROWS_MAX + 1]) if sorted(row) == names), 0)
+    if place == 0:
+        return None
+    above = rows[place - 1]
+    is_reordered = rows[place] != list(known)
+    is_unlike = is_reordered or is_header(above, rows[place + 1:])
+    return above if len(above) == len(known) and is_unlike else None
 
 
 def continues_table(row: Sequence[str], known: Sequence[str]) -> bool:

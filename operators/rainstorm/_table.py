@@ -218,7 +218,7 @@ class TableReader:
     def settle(self, text: str, final: bool) -> str:
         """Finds out how the table is written, if there is enough of it; the text behind its header."""
         from ._decimals import decimal_doubts, decimals_of
-        from ._dialect import delimiter_of, find_header, header_notes, is_certain, names_for, told_delimiter
+        from ._dialect import delimiter_of, find_header, header_notes, is_certain, names_for, told_delimiter, unclear_title
         from .formats.header import is_other_header, is_same_row
 
         dialect = self.dialect
@@ -256,6 +256,10 @@ class TableReader:
         header, rest = (None, rows) if place is None else (rows[place], rows[place + 1:])
         if place is not None and spans[place][1] > 1 + place:
             self.refuse_runaway(''.join(lines[:spans[place][1]]))
+        title = unclear_title(rows[place or 0:], dialect.found) if dialect.header is None else None
+        if title is not None:
+            raise Unreadable(f"cannot determine whether the row above the header of {self.source} ({', '.join(title)[:SHOWN]}) "
+                             'is a title or a record; remove it, or move the header to the first line')
         names = names_for(dialect, header, rest)
         notes = [f'the title above the header in line {self.line + spans[place][0]} is skipped'] if place else []
         notes += header_notes(dialect, header, names, rest)

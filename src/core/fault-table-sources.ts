@@ -102,6 +102,11 @@ export const sourceFaults = {
     exit: 2,
     says: 'cannot determine whether the first line of {source} ({line}) is a record or a header, because it has none of the column names of the first file ({names}); use csv(header=True) if every file has a header, or name the columns with csv(header=[...])',
   },
+  SOURCE_TITLE_UNCLEAR: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot determine whether the row above the header of {source} ({line}) is a title or a record; remove it, or move the header to the first line',
+  },
   SOURCE_SETTING_CHANGED: {
     domain: 'user',
     exit: 2,

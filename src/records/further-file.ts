@@ -14,15 +14,23 @@
  *    record. A Python file reads it as a header, as it does without the engine. If that file needs
  *    no particular column, a mistake would go unnoticed, so the input is refused.
  * 4. A first row of the same width, with a value that could be data and no known name, is a record.
+ * 5. A title as wide as the table, such as `Report,2026`, would pass for a record by (4). If the known
+ *    names follow it, and it is unlike the rows below them, the input is refused.
  */
 import { fault, truncate } from '../core/index.ts';
 import { type CsvOptions, type SourceSpec, suggest } from '../job/index.ts';
 import { checkQuotes, checkWidth } from './check-table.ts';
-import { type FoundColumns, isAboveNumbers, uniqueNames, withoutRepeats } from './columns.ts';
+import {
+  type FoundColumns,
+  isAboveNumbers,
+  isSameRow,
+  uniqueNames,
+  withoutRepeats,
+} from './columns.ts';
 import { commaColumns, decimalsOf, hasPoint } from './decimals.ts';
 import { delimiterOf, withBlank } from './delimiter.ts';
 import { columnsFor, escapesQuotes, recordsOf, type TableFields } from './detect-csv.ts';
-import { dataValueIn, isNumeric } from './header.ts';
+import { dataValueIn, isHeader, isNumeric } from './header.ts';
 import { doubledQuotes } from './quotes.ts';
 import { isBlankRow, type SampleRow, sampleRows, usualWidth } from './sample-rows.ts';
 
@@ -30,6 +38,8 @@ import { isBlankRow, type SampleRow, sampleRows, usualWidth } from './sample-row
 const KNOWN_SHARE_MIN = 0.5;
 /** A first line such as `sep=;`, which tells Excel the delimiter. */
 const SEPARATOR_HINT = /^sep=[^\r\n]\r?\n/;
+/** How many rows may stand above a header for (5). */
+const TITLE_ROWS_MAX = 5;
 const DECIMAL_COMMA = /\d,\d/;
 /** Characters of a line, or of the names of columns, that are shown. */
 const SHOWN_CHARS_MAX = 80;
@@ -62,7 +72,7 @@ export function hasNamedColumns({
  * @param text the beginning of another file, in UTF-8
  * @param isAll whether that is the whole file
  * @returns null when there is no whole row yet
- * @throws FIELD_UNKNOWN, SOURCE_HEADER_UNCLEAR (3)
+ * @throws FIELD_UNKNOWN, SOURCE_HEADER_UNCLEAR (3), SOURCE_TITLE_UNCLEAR (5)
  */
 export function fieldsOfFurtherFile(
   source: SourceSpec,
@@ -125,13 +135,14 @@ function ownColumns(source: SourceSpec, said: CsvOptions, { rows, header }: Pars
   const table = rowsAfter(rows, given);
   const own = columnsFor({ header: said.header, skip }, table, stream);
   const records = recordsOf(table, own.skip);
+  if (said.header === 'auto') checkTitle(source.file, own, records, known);
   const hasHeader =
     own.hasHeader &&
     (said.header === true || !continuesTable(own, records, known, stream !== null));
-  const isHeader = hasHeader && (said.header === true || !isUnclear(own, records, known));
+  const isCertain = hasHeader && (said.header === true || !isUnclear(own, records, known));
   // If a Python file needs certain columns, `checkNeeded` will notice a false header (3).
   const isChecked = stream !== null && stream.columns.length > 0;
-  if (isHeader || (hasHeader && isChecked)) {
+  if (isCertain || (hasHeader && isChecked)) {
     return { skip: given + own.skip, header: own.names };
   }
   if (hasHeader && stream !== null) {
@@ -142,6 +153,29 @@ function ownColumns(source: SourceSpec, said: CsvOptions, { rows, header }: Pars
   const headerless = columnsFor({ header: false, skip }, table, null);
   const isAlike = usualWidth(table.filter((row) => !isBlankRow(row))) === known.length;
   return { skip: given + headerless.skip, header: isAlike ? known : headerless.names };
+}
+
+/** Refuses a title that was taken for the header or for a record (5). */
+function checkTitle(
+  file: string,
+  own: FoundColumns,
+  records: readonly SampleRow[],
+  known: readonly string[],
+): void {
+  if (known.length < 2 || !known.some(isRealName)) return;
+  const below = records.map(({ fields }) => fields);
+  const rows = own.hasHeader ? [own.headerRow, ...below] : below;
+  const names = known.toSorted();
+  const place = rows
+    .slice(0, TITLE_ROWS_MAX + 1)
+    .findIndex((row) => isSameRow(row.toSorted(), names));
+  if (place <= 0) return;
+  const above = rows[place - 1];
+  const isReordered = !isSameRow(rows[place], known);
+  const isUnlike = isReordered || isHeader(above, rows.slice(place + 1));
+  if (above.length !== known.length || !isUnlike) return;
+  const line = truncate(above.join(', '), SHOWN_CHARS_MAX);
+  throw fault('SOURCE_TITLE_UNCLEAR', { source: file, line });
 }
 
 function rowsAfter(rows: readonly SampleRow[], lines: number): readonly SampleRow[] {

@@ -39,6 +39,60 @@ test.serial('ambiguous numbers in a later file of a folder get a warning', async
   t.regex(stderr, /part-2\.csv: numbers in people are not converted.*csv\(decimal=','\)/);
 });
 
+/** Sums a folder by city, with the engine and with plain Python. */
+async function sumsOfFolder(
+  place: Place,
+  options = '',
+): Promise<{ code: number | null; stdout: string; stderr: string }[]> {
+  const sum = "aggregate({'sum': rainstorm.agg.sum('amount')}, key='city')";
+  place.write('sum.py', `import rainstorm\nrainstorm.csv('*.csv', ${options}).${sum}.run()\n`);
+  const env = { ...process.env, PYTHONPATH: operators };
+  const plain = spawnSync('python3', ['-B', 'sum.py'], { cwd: place.dir, env, encoding: 'utf8' });
+  return [await place.run(['run', 'sum.py', '--restart']), { ...plain, code: plain.status }];
+}
+
+test.serial('each file of a folder may be written in its own way @long', async (t) => {
+  const place = new Place(t);
+  const clean = 'city,amount\nKöln,1.5\nKöln,2.5\n';
+  const files = [
+    clean,
+    clean.replaceAll(',', ';'),
+    clean.replaceAll(',', '\t'),
+    Buffer.from(clean, 'latin1'),
+    Buffer.from(`\ufeff${clean}`, 'utf16le'),
+    `Sales report\n\n${clean}`,
+    'amount,city\n1.5,Köln\n2.5,Köln\n',
+    'Köln,1.5\nKöln,2.5\n',
+  ];
+  for (const [number, content] of files.entries()) place.write(`${number}.csv`, content);
+  for (const { stdout } of await sumsOfFolder(place))
+    t.deepEqual(JSON.parse(stdout), { city: 'Köln', sum: 32 });
+
+  place.write('8.csv', 'city;amount\nKöln;1.000\nKöln;2.000,50\n');
+  for (const { code, stderr } of await sumsOfFolder(place)) {
+    t.is(code, 1);
+    t.regex(stderr, /'1\.000' would be misread; use csv\(decimal=','\)/);
+  }
+  for (const { stdout } of await sumsOfFolder(place, "decimal=','"))
+    t.deepEqual(JSON.parse(stdout), { city: 'Köln', sum: 3032.5 });
+});
+
+test.serial('a title as wide as a later file is not taken for a record @long', async (t) => {
+  const place = new Place(t);
+  place.write('1.csv', 'city,amount\nUlm,1\n');
+  for (const text of ['Report,2026\ncity,amount\nUlm,2\n', 'Report,7\namount,city\n2,Ulm\n']) {
+    place.write('2.csv', text);
+    for (const { code, stderr } of await sumsOfFolder(place)) {
+      t.is(code, 1);
+      t.regex(stderr, /2\.csv \(Report, \d+\) is a title or a record/);
+    }
+  }
+  // Files that were concatenated and split again have real records above a header.
+  place.write('2.csv', 'Ulm,4\ncity,amount\nUlm,2\n');
+  for (const { stdout } of await sumsOfFolder(place))
+    t.deepEqual(JSON.parse(stdout), { city: 'Ulm', sum: 7 });
+});
+
 test.serial('a later part that starts with a year-like number starts with a record', async (t) => {
   const place = new Place(t);
   place.write('1.csv', 'name,amount\nAnna,5\n');

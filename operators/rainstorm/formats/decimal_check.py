@@ -9,6 +9,8 @@ Commas that separate thousands (`1,200.50`) make no other value wrong, so they g
 
 from __future__ import annotations
 
+from itertools import groupby
+
 from .._encoding import Unreadable
 from .._rows import Row
 from .._warnings import warn
@@ -46,12 +48,14 @@ class DecimalCheck:
         # A value that failed, by its column, while the data does not yet show the column's format.
         self.suspects: dict[str, str] = {}
         self.have_points: set[str] = set()
+        self.searched: set[str] = set()  # the columns of the current batch that `check_runs` has seen
 
     def watch(self, piece: Piece) -> None:
         """Notes the records that are processed next. They may confirm an earlier suspicion."""
         if piece is self.latest:
             return
         self.latest, self.columns, self.numeric = piece, None, {}
+        self.searched = set()
         if self.sampled < SAMPLE_RECORDS:
             self.sample.append(piece)
             self.sampled += piece.size
@@ -71,6 +75,8 @@ class DecimalCheck:
         for column, value in () if self.has_points else self.causes(error, record):
             if column not in self.declared and column not in self.have_points:
                 self.judge(column, value, is_earlier=False)
+            if column not in self.declared and column not in self.searched:
+                self.check_runs(column)
         self.warn_of_thousands(error, record)
 
     def warn_of_thousands(self, error: Exception, record: object) -> None:
@@ -139,6 +145,28 @@ class DecimalCheck:
             self.suspects.pop(column, None)
         else:
             self.suspects[column] = value
+
+    def check_runs(self, column: str) -> None:
+        """Raises if a run of rows in the current batch has decimal commas, and a number that `float()` misreads.
+
+        One file of a folder may have commas although most rows have points. A batch does not say where its files
+        begin, so each run of rows without a decimal point is judged alone.
+        """
+        from .._decimals import COMMA_NUMBER, is_point
+
+        self.searched.add(column)
+        records = self.latest.made(iter(self.latest.origins)) if self.latest else ()
+        texts = (dict(fields_of(record)).get(column, '') for record in records)
+        for _, run in groupby(texts, lambda text: bool(is_point(text))):
+            numbers = [text for text in run if COMMA_NUMBER.fullmatch(text)]
+            commas = [text for text in numbers if ',' in text]
+            misread = [text for text in numbers if '.' in text and ',' not in text]
+            is_format = len(commas) > 1 or any('.' in text for text in commas)
+            if is_format and misread:
+                raise DecimalCommaError(
+                    f'cannot convert {commas[0]!r} in column {column!r} to a number: part of the input uses decimal '
+                    f"commas, so {misread[0]!r} would be misread; use csv(decimal=','), which decides for each file, "
+                    "or csv(decimal='.') if the commas are mistakes")
 
     def column(self, name: str) -> list[str]:
         """The values of a column in the sample and the current batch."""

@@ -38,6 +38,15 @@ class DecimalCheck(unittest.TestCase):
                         with self.assertRaisesRegex(DecimalCommaError, r"column 'price' .* csv\(decimal=','\)"):
                             run(convert, prices(*values), size)
 
+    def test_a_run_of_commas_among_points_fails_only_if_a_number_would_be_misread(self):
+        points = ['1.5'] * 9
+        for convert in CONVERSIONS.values():
+            for values in (['1.234', '2.500,50'], ['3,5', '7', '4,5', '1.234']):
+                with self.assertRaisesRegex(DecimalCommaError, "'1.234' would be misread"):
+                    run(convert, prices(*points, *values, *points))
+            _, failed = run(convert, prices('1.234', '2,5', *points, '3,5', '4,5'))
+            self.assertEqual(failed, 3)
+
     def test_replacing_only_the_comma_is_the_same_mistake(self):
         with self.assertRaisesRegex(DecimalCommaError, "'2.500,50' in column 'price'"):
             run(lambda row: float(row.price.replace(',', '.')), prices('1.234', '2.500,50'))
