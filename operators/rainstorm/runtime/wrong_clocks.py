@@ -18,8 +18,8 @@ from __future__ import annotations
 from time import time_ns
 
 from .._errors import UnsupportedError
-from .._time import DAY
 from .._warnings import warn
+from ..formats.timestamps import DAY
 from ..graph.time import AHEAD_MICROSECONDS
 from .chunk import NEVER
 from .stamps import shown_time
