@@ -16,7 +16,7 @@ from .compile.column_uses import reads_only_members, text_uses
 from .compile.compiler import compile_query
 from .compile.conversions import can_convert, can_give_types, needed_spellings, needs_text
 from .compile.copied_columns import copied_columns, loaded_columns
-from .compile.doubts import LATER_VALUE, late_order_warnings
+from .compile.doubts import LATER_VALUE, late_order_warnings, remedy_for
 from .compile.filenames import FILENAME
 from .compile.limits import deep_recursion
 from .compile.mixed_uses import MixedUses
@@ -50,8 +50,9 @@ from .read.json_lines import parse_line
 from .read.json_types import NESTING_MAX
 from .read.maps import FIELDS_MAX, has_known_keys
 from .read.marked_values import read_marks
-from .read.members import PATH_SEPARATOR, collections_around, column_of_path, paths_to, type_at_path, with_members
+from .read.members import PATH_SEPARATOR, Uses, collections_around, column_of_path, paths_to, type_at_path, with_members
 from .read.mixed_values import Narrowing, narrowings, type_at, with_type_at
+from .read.ordered_values import has_offsets, ordered_kind, ordered_values
 from .read.postgres_values import ALL_PLACES, FEWER_PLACES
 from .read.results import Lines, ResultForm
 from .read.row_groups import RowGroups
@@ -60,7 +61,7 @@ from .read.watched_values import watchable_columns
 from .read.whole_values import are_maps, as_column
 from .read.wider_types import common_type, is_number, with_text_for_null
 from .run.event_times import undeclared_times
-from .run.guesses import FirstValues, Guesses, MixedPaths, NarrowTypes
+from .run.guesses import FirstValues, Guesses, MixedPaths, NarrowTypes, ObjectsInText
 from .run.late_rows import Horizon, Split
 from .run.mixed_columns import preferring_text
 from .run.view import View
@@ -101,6 +102,12 @@ __all__ = [
     'KEYED',
     'LABELS_REQUEST',
     'LATER_VALUE',
+    'ObjectsInText',
+    'Uses',
+    'has_offsets',
+    'ordered_kind',
+    'ordered_values',
+    'remedy_for',
     'LATEST_EDITION',
     'LIBRARY_VARIABLE',
     'LIBRARY_VERSION',

@@ -12,9 +12,10 @@ from test_query_widening import Task
 from halves import long, scaled
 from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.formats.data_types import parse_type
-from rainstorm.runtime.query.binding import Binding
-from rainstorm.sql.api import MixedUses
-from rainstorm.sql.run import batch, mixed_columns
+from rainstorm.runtime.query import late_objects
+from rainstorm.runtime.query.result_form import TYPED, ResultReaders
+from rainstorm.sql.api import JSON_LINES, MixedUses, Table, View, compile_query
+from rainstorm.sql.run import batch
 from rainstorm.sql.run.few_rows import BATCHES_BEFORE_PLANNING
 
 # How a value is wrapped in the column, by the expression that reads it.
@@ -44,7 +45,7 @@ def column(task, failed=0):
 
 class MixedValues(unittest.TestCase):
     def setUp(self):
-        patch = mock.patch.object(mixed_columns, 'warn')
+        patch = mock.patch.object(late_objects, 'warn')
         self.warn = patch.start()
         self.addCleanup(patch.stop)
 
@@ -75,20 +76,56 @@ class MixedValues(unittest.TestCase):
             compared = rebuilt("SELECT g, v.x = 'ann' AS r FROM t", table, job=job)
             self.assertEqual(column(compared), [True, False], name)
             copied = rebuilt('SELECT g, v.x AS r FROM t', table[:1], table[1:], job=job)
-            # A later query relies on the type of the sampled text, as a table does.
-            self.assertEqual(column(copied), ['ann', '{"k":1}' if name == 'chain' else OBJECT], name)
+            self.assertEqual(column(copied), ['ann', OBJECT], name)
 
     @long
-    def test_text_that_was_sent_stays_text_with_a_warning(self):
+    def test_a_query_without_state_continues_with_json_although_it_cannot_rebuild(self):
+        values = [*['[1]'] * (BATCHES_BEFORE_PLANNING + 2), 'ann', [1], '2']
         for wrapper in WRAPPERS:
-            self.warn.reset_mock()
-            table = table_of(*['[1]'] * (BATCHES_BEFORE_PLANNING + 2), [1], wrapper=wrapper)
-            task = Task(f'SELECT g, {wrapper} AS r FROM t', table[:1])
-            for row in table:
-                self.warn.assert_not_called()
+            table = table_of(*values, wrapper=wrapper)
+            task = Task(f'SELECT g + 100 AS g, {wrapper} AS r FROM t', table[:1])
+            for row in table[:-1]:
                 task.send([row])
-            self.assertIn('is read as text', self.warn.call_args.args[1])
-            self.assertEqual(column(task), ['[1]'] * len(table))
+            self.assertEqual(column(task.restart().send(table[-1:])), values)
+
+    @long
+    def test_results_that_are_not_yet_flushed_stay_strings(self):
+        views = []
+        for kind in ('string', 'json'):
+            table = Table({'v': kind, 'o': f'struct<x:list<{kind}>>'}, followed=True)
+            plan = compile_query('FROM t', {'t': table})
+            views.append(View(plan))
+            self.addCleanup(views[-1].close)
+        text, as_json = views
+        rows = b'{"v":"12","o":{"x":["[1]",null]}}\n{"v":"ann","o":null}\n'
+        text.absorb('t', rows, JSON_LINES)
+        self.assertTrue(text.can_become(plan))
+        as_json.take_over(text)
+        as_json.flush()
+        self.assertEqual(b''.join(bytes(lines.data) for lines in as_json.results('rows')), rows)
+
+    @long
+    def test_an_object_is_rejected_if_stored_text_cannot_become_json(self):
+        for wrapper in WRAPPERS:
+            first, *later = table_of('[1]', 'ann', [2], '[3]', wrapper=wrapper)
+            task = Task(f'SELECT DISTINCT g, {wrapper} AS r FROM t', [first]).send([first]).send(later)
+            self.assertEqual(column(task.restart().send(later), failed=2), ['[1]', 'ann', '[3]'])
+
+    @long
+    def test_the_text_column_of_a_typed_output_takes_an_object_as_text(self):
+        first, second = table_of('ann', OBJECT)
+        with mock.patch.object(ResultReaders, 'formats', return_value={TYPED}):
+            task = rebuilt('SELECT g, v AS r FROM t', [first], [second])
+        self.assertEqual(column(task), ['ann', '{"k":1}'])
+        self.assertIn('is read as text', self.warn.call_args.args[1])
+
+    @long
+    def test_json_functions_and_word_searches_get_json_wherever_the_object_is(self):
+        table = table_of('oak', OBJECT)
+        for batches in ([table], [table[:1], table[1:]]):
+            parsed = rebuilt("SELECT g, coalesce(v->>'k', v->>'$') AS r FROM t", *batches)
+            self.assertEqual(column(parsed), ['oak', '1'])
+            self.assertEqual(column(rebuilt("SELECT g, v AS r FROM t WHERE v LIKE '%k%'", *batches)), ['oak', OBJECT])
 
     @long
     def test_strings_that_hold_json_are_read_once_and_can_still_be_parsed_after_an_object(self):
@@ -134,13 +171,6 @@ class MixedValues(unittest.TestCase):
             self.assertEqual(column(rebuilt('SELECT v AS r FROM t ORDER BY 1 LIMIT 1', *batches)), ['Ann'])
 
     @long
-    def test_numbers_that_widen_to_text_get_the_warning_about_their_order(self):
-        first, second = table_of(9, 'N/A', wrapper='v.x')
-        task = rebuilt('SELECT max(v.x) AS r FROM t', [first], [second])
-        (warning,) = Binding.decode(task.stored['sql']['binding']).plan.warnings
-        self.assertRegex(warning, 'v.x of t is text, because a value after the sample .* alphabetically')
-
-    @long
     def test_an_empty_object_after_the_sample_gets_the_fields_of_later_batches(self):
         for wrapper in ('v', 'v.x', 'v[1]'):
             first, *later = table_of(None, {}, OBJECT, wrapper=wrapper)
@@ -153,7 +183,8 @@ class Uses(unittest.TestCase):
     def check(self, expected, *queries, kind='json'):
         for query in queries:
             uses = MixedUses([query], 't').of(parse_type(kind), ('v',))
-            self.assertEqual({name for name, is_found in uses._asdict().items() if is_found}, expected, query)
+            found = {name for name, is_found in uses._asdict().items() if is_found}
+            self.assertEqual(found - {'is_united', 'relies_on_spelling'}, expected, query)
 
     def test_copying_and_grouping_accept_either_type(self):
         self.check(
@@ -205,6 +236,16 @@ class Uses(unittest.TestCase):
         ):
             uses = MixedUses([query], 't').of(('json',), ('v',))
             self.assertFalse(uses.only_as_text or uses.as_list or uses.members_as_text or uses.trips_over_quotes, query)
+
+    def test_unions_and_patterns_with_quotes_keep_text_as_it_is(self):
+        for query, expected in (
+            ('FROM t UNION ALL FROM u', True),
+            ("""SELECT replace(v, '"', '') FROM t""", True),
+            ('FROM t WHERE json_valid(v)', True),
+            ("FROM t WHERE v ILIKE '%word%' ORDER BY 1", False),
+        ):
+            uses = MixedUses([query], 't').of(('string',), ('v',))
+            self.assertEqual(uses.is_united or uses.relies_on_spelling, expected, query)
 
     def test_parsing_needs_json(self):
         self.check({'as_json'}, "SELECT upper(v->>'k'), v->'k', v.k, v.n::INT FROM t")

@@ -41,7 +41,17 @@ _LATER_MEMBERS = (
 # These are stored there only if they are set, because earlier releases refuse them.
 _OPTIONAL_MEMBERS = ('is_versioned', 'database', 'is_sequential', 'is_one_file', 'choices', 'floors')
 # These are stored beside the schemas, where earlier releases ignore them.
-_SEPARATE_MEMBERS = ('copied', 'loaded', 'narrowings', 'plain', 'kept_texts')
+_SEPARATE_MEMBERS = (
+    'copied',
+    'loaded',
+    'narrowings',
+    'plain',
+    'kept_texts',
+    'word_texts',
+    'has_text_output',
+    'ordered',
+    'has_offsets',
+)
 
 
 @dataclass(frozen=True)

@@ -1,24 +1,36 @@
 """Refuses to fall back to JSON or text where that would silently change what a query means.
 
-One odd row can cost a column its struct or list type. Many queries stay valid then, but give other results for all
-ordinary rows: a member of JSON keeps its quotes, JSON counts items from 0, and `len()` counts characters. Such a type
-counts as one that the query does not accept. A followed query therefore rejects the odd row, and a bounded one fails.
+One odd row can cost a column its type. Many queries stay valid then, but give other results for all ordinary rows:
+text puts 10 before 9, a member of JSON keeps its quotes, and JSON counts items from 0. Such a type counts as one that
+the query does not accept. A followed query therefore rejects the odd row, and a bounded one fails.
 """
 
 from __future__ import annotations
 
+import json
+from dataclasses import replace
 from itertools import compress
 
 from ...formats.data_types import parse_type
 from ...graph.query import OPTIONS
-from ...sql.api import SqlError, collections_around, paths_to, sampled_values, type_at_path
+from ...sql.api import (
+    LATER_VALUE,
+    PATH_SEPARATOR,
+    SqlError,
+    Table,
+    collections_around,
+    paths_to,
+    remedy_for,
+    sampled_values,
+    type_at_path,
+)
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from ...formats.data_types import DataType
-    from ...sql.api import MixedUses
+    from ...sql.api import MixedUses, Plan
     from .schema import Schema
 
 
@@ -30,6 +42,7 @@ def check_wider_types(uses: MixedUses, schema: Schema, wider: Mapping[str, str])
         before = parse_type((schema.columns or {})[name])
         after = parse_type(kind)
         _check_members(uses, name, after)
+        check_order(uses, replace(schema, ordered=schema.ordered_after(name, after)), name, after)
         for path in (*paths_to(after, 'json', (name,)), *paths_to(after, 'string', (name,))):
             if _list_depth(before, path) > _list_depth(after, path) and uses.of(after, path).as_list:
                 raise _lost_list(path)
@@ -55,6 +68,23 @@ def check_sampled_type(uses: MixedUses, name: str, sampled: str, chosen: str, sa
             raise _lost_list(path)
 
 
+def check_order(uses: MixedUses, schema: Schema, name: str, column_type: DataType) -> None:
+    """Raises SqlError if the query would compare the numbers or times in a column of this type as text."""
+    for path in (*paths_to(column_type, 'string', (name,)), *paths_to(column_type, 'json', (name,))):
+        key = PATH_SEPARATOR.join(path)
+        kind = schema.ordered.get(key)
+        if not (kind and uses.order_of(column_type, path).misread(kind)):
+            continue
+        example = schema.doubts.get(key, '')
+        has_example = example not in ('', LATER_VALUE)
+        others = f'values such as {json.dumps(example, ensure_ascii=False)}' if has_example else 'other values'
+        remedy = remedy_for(Table({}, doubts={key: example}, spelling=schema.spelling({})), key)
+        raise SqlError(
+            f'{".".join(path)} has {kind} beside {others}, so the query would compare them alphabetically.\n'
+            f'{remedy} To compare text, declare it as VARCHAR with {OPTIONS["types"]}.'
+        )
+
+
 def prefers_text(uses: MixedUses, column_type: DataType, path: tuple[str, ...], sample: str) -> bool:
     """Whether sampled JSON should be text. JSON's functions parse text, but find no members in a JSON string."""
     found = uses.of(column_type, path)
@@ -64,6 +94,15 @@ def prefers_text(uses: MixedUses, column_type: DataType, path: tuple[str, ...], 
     are_strings = [isinstance(value, str) for value in values]
     hold_objects = all(text.startswith('{') for text in compress(values, are_strings))
     return _are_half_true(are_strings) and hold_objects and not found.expects_json
+
+
+def is_united_with_text(uses: MixedUses, column_type: DataType, path: tuple[str, ...], plan: Plan) -> bool:
+    """Whether a set operation combines sampled JSON with another table's text, which DuckDB would try to parse."""
+    found = uses.of(column_type, path)
+    if not found.is_united or found.as_json:
+        return False
+    namesakes = [parse_type(table.columns[path[0]]) for table in plan.inputs if path[0] in table.columns]
+    return any(type_at_path(kind, path[1:]) == ('string',) for kind in namesakes)
 
 
 def _are_half_true(outcomes: list[bool]) -> bool:

@@ -30,6 +30,8 @@ if TYPE_CHECKING:
     # By the name of a sink, the `path` and options of what it is in the job (`src/job/sink-feeds.ts`).
     SinkFacts = Mapping[str, Sequence[Mapping[str, Any]]]
 
+# Stands for the format of a table, a Parquet file, or a topic with a schema.
+TYPED = 'typed'
 _UNKNOWN = 'unknown'
 _CHANGE_FIELDS = frozenset(('op', 'before', 'after'))
 _TABLE = re.compile(r'(postgres|postgresql|sqlite)[:+]', re.IGNORECASE)
@@ -104,6 +106,19 @@ class ResultReaders:
                 return True
         return False
 
+    def formats(self) -> set[str]:
+        """The formats of the sinks, also after later queries. It has TYPED for typed columns, and '' for a step."""
+        found: set[str] = set()
+        readers = [reader for reader, _ in self._graph.consumers[self._query]]
+        for reader in readers:  # the loop appends to this list
+            if isinstance(reader, (Query, QueryOutput)) or (reader.is_hidden and not isinstance(reader, Sink)):
+                readers += [later for later, _ in self._graph.consumers[reader]]
+            elif isinstance(reader, Sink) and not reader.function:
+                found.update(map(_format_of, self._facts(reader)))
+            else:
+                found.add('')
+        return found
+
     def table_outputs(self) -> set[int]:
         """The positions of the outputs that go straight to tables, and nowhere else."""
         consumers = self._graph.consumers
@@ -165,6 +180,11 @@ class ResultReaders:
                 yield _UNKNOWN
             else:
                 yield from self._forms(reader, columns, plan if isinstance(reader, QueryOutput) else None)
+
+
+def _format_of(sink: Mapping[str, Any]) -> str:
+    has_columns = sink.get('format') == 'parquet' or _TABLE.match(sink['path']) or sink.get('hasRegistry')
+    return TYPED if has_columns else sink.get('format') or ''
 
 
 def _has_later_syntax(query: Query) -> bool:

@@ -35,10 +35,12 @@ from ...sql.api import (
     column_of_path,
     deep_recursion,
     has_known_keys,
+    has_offsets,
     infer_columns,
     is_number,
     named_objects,
     null_paths,
+    ordered_kind,
     paths_to,
     reads_only_members,
     type_at_path,
@@ -48,6 +50,7 @@ from ...sql.api import (
 )
 from .csv_checks import check_header
 from .rows import current_rows
+from .sampled_texts import ordered_kinds, text_paths, word_paths
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -114,7 +117,13 @@ class Schema:
     # The columns whose types were inferred from their spelling, which later rows are checked for too.
     # A job of an earlier release has none, and keeps reading its values as it did.
     plain: list[str] = field(default_factory=list)
-    kept_texts: list[str] = field(default_factory=list)  # the paths whose type a reader relies on to stay text
+    # For `late_objects.py`:
+    kept_texts: list[str] = field(default_factory=list)  # the sampled text paths, if an output has typed columns
+    word_texts: list[str] = field(default_factory=list)  # the sampled text paths whose strings do not hold JSON
+    has_text_output: bool = False  # an output has typed columns, or is CSV
+    # The text and JSON paths that mostly hold numbers or times, with that kind (`sql/read/ordered_values.py`).
+    ordered: dict[str, str] = field(default_factory=dict)
+    has_offsets: bool = False  # the sample has times with UTC offsets
     # Until the query has been compiled: the sample, or what `usable_types.py` has found in it.
     sampled_lines: str = ''
     narrowings: list[Narrowing] = field(default_factory=list)
@@ -196,9 +205,12 @@ class Schema:
         self.sampled_lines = '' if declared else data.decode(errors='replace')
         # Declared types count too: SQLite does not enforce its types, and a later message may have another schema.
         self.guessed = list(self.columns)
+        self.ordered = ordered_kinds(self.sampled_lines, inferred, self.doubts, self.is_csv)
+        self.has_offsets = has_offsets(self.sampled_lines)
         if not self.is_csv:
             undeclared = {name: kind for name, kind in inferred.items() if name not in declared}
-            self.kept_texts = _text_paths(undeclared, self.empty)
+            self.kept_texts = text_paths(undeclared, self.empty)
+            self.word_texts = word_paths(self.sampled_lines, undeclared, sql)
             self._add_named_members(data, undeclared, sql)
         self.widen(self.wider)
 
@@ -241,6 +253,7 @@ class Schema:
             new_types[name] = format_type(with_text_for_null(parsed))
             still_empty += null_paths(parsed, name)
             unordered += self._paths_losing_order(name, parsed)
+            self.ordered = self.ordered_after(name, parsed)
         if self.plain:
             self.plain = [*self.plain, *(name for name in new_types if name not in self.columns)]
         self.columns = {**self.columns, **new_types}
@@ -260,6 +273,16 @@ class Schema:
             if is_number(before) or before[0].startswith(('date', 'time')) or self.doubts.get(key) == LATER_VALUE:
                 found.append(key)
         return found
+
+    def ordered_after(self, name: str, wider: DataType) -> dict[str, str]:
+        """What `ordered` becomes when a column gets this type."""
+        present = parse_type((self.columns or {}).get(name, 'string'))
+        ordered = dict(self.ordered)
+        for path in (*paths_to(wider, 'string', (name,)), *paths_to(wider, 'json', (name,))):
+            before = type_at_path(present, path[1:]) or ('string',)
+            if name in self.plain and (kind := ordered_kind(before, self.is_csv, self.has_offsets)):
+                ordered[PATH_SEPARATOR.join(path)] = kind
+        return ordered
 
     def extended_by(self, edited: Schema) -> Schema:
         """A copy with what the job has decided for an edited query: the types of its sink, and further columns."""
@@ -292,14 +315,6 @@ class Schema:
 def _is_struct_safe(sample: bytes, column: str, is_whole: bool, sql: str) -> bool:
     """A struct would drop the keys that the sample lacks, and give each object the keys of the others."""
     return has_known_keys(sample, column, is_whole) and not _LISTS_KEYS.search(sql)
-
-
-def _text_paths(columns: Mapping[str, str], empty: Collection[str]) -> list[str]:
-    """The columns and members that are text, and not just for lack of values."""
-    paths: list[str] = []
-    for name, kind in columns.items():
-        paths += map(PATH_SEPARATOR.join, paths_to(parse_type(kind), 'string', (name,)))
-    return [path for path in paths if path not in empty]
 
 
 def _doubts_of(column: str, doubts: Mapping[str, str]) -> dict[str, str]:

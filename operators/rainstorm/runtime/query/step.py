@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from ..context import Context, Input
     from .applied import AppliedResults
     from .edits import Edits
-    from .empty_columns import EmptyColumns
+    from .late_objects import LateObjects
 
 # How long results may be postponed while batches keep coming.
 FLUSH_SECONDS = 0.05
@@ -91,11 +91,11 @@ class QueryOperator(QueryTables):
         """Call this when the columns of the results change, or their types."""
         self._results = None
 
-    def _widening(self) -> EmptyColumns:
-        from .empty_columns import EmptyColumns
+    def _widening(self) -> LateObjects:
+        from .late_objects import LateObjects
 
         self.forget_results()
-        return EmptyColumns(self.context, self.node, self.state, self._has_upserts() or bool(self.applied))
+        return LateObjects(self.context, self.node, self.state, self._has_upserts() or bool(self.applied))
 
     def _has_upserts(self) -> bool:
         for output in output_operators(self).values():

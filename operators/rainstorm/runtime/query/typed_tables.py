@@ -19,6 +19,7 @@ from ...sql.api import (
     FirstValues,
     Guesses,
     NarrowTypes,
+    ObjectsInText,
     SqlError,
     preferring_text,
     rounds_given,
@@ -46,7 +47,7 @@ if TYPE_CHECKING:
     from ...formats.data_types import DataType
     from ...sql.api import Input
     from ..context import Context
-    from .empty_columns import EmptyColumns
+    from .late_objects import LateObjects
 
     T = TypeVar('T')
 
@@ -193,6 +194,9 @@ class TypedTables(StatefulOperator):
                     with self.context.unhurried:
                         found.columns = preferring_text(found.columns, self._types(side), guesses)
                         self._widening().widen(side, found)
+                except ObjectsInText as found:
+                    with self.context.unhurried:
+                        self._widening().admit_objects(side, found.paths, guesses)
 
     def _guesses(self, side: int, given: DataType) -> Guesses:
         binding = self.state.binding
@@ -219,13 +223,12 @@ class TypedTables(StatefulOperator):
             rejects_unusable=is_followed and schema.is_inferred,
             plain=guessed.intersection(schema.plain).difference(python_values) if schema.is_inferred else (),
             typed_later=sorted(guessed.intersection([*schema.empty, *schema.wider])),
-            can_rebuild=self.context.can_rebuild,
-            kept_texts=schema.kept_texts,
             uses=self._accepted.uses[side].of,
+            order=self._accepted.uses[side].order_of,
             mixed=self._accepted.mixed_paths[side],
         )
 
-    def _widening(self) -> EmptyColumns:
+    def _widening(self) -> LateObjects:
         """What gives the query wider types, as far as the readers of its results allow."""
         raise NotImplementedError
 

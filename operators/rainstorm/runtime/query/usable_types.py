@@ -25,6 +25,7 @@ from ...sql.api import (
     default_alias,
     is_number,
     narrowings,
+    needs_text,
     paths_to,
     sql_type,
     type_at,
@@ -35,7 +36,8 @@ from ...sql.api import (
 )
 from .declarations import guessed_columns
 from .later_queries import LaterQueries
-from .mixed_types import check_sampled_type, prefers_text
+from .mixed_types import check_order, check_sampled_type, is_united_with_text, prefers_text
+from .result_form import TYPED
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -62,6 +64,8 @@ class SampleNarrowing:
         self._compile_alone = compile_plan
         self._later: LaterQueries | None = None
         self._later_text = ''
+        self._is_narrowed = False  # whether the schemas have a type other than text in place of a sampled one
+        self._sampled_plan: Plan | None = None
         self._uses: list[MixedUses] = []
         self._samples = [schema.sampled_lines for schema in schemas]
         self._is_followed = any(schema.followed for schema in schemas)
@@ -82,6 +86,10 @@ class SampleNarrowing:
         plan = self._compile_alone()
         if plan is None:
             return None
+        if not self._is_narrowed:
+            self._sampled_plan = plan
+        elif self._sampled_plan is not None and needs_text(self._node.text, self._sampled_plan, plan, ()):
+            raise SqlError('the query combines a narrowed column with text')  # `temp <> 'ERR'` would fail on every row
         self._check_mixed_types(plan)
         if self._later is not None:
             self._later.check(plan)
@@ -95,6 +103,7 @@ class SampleNarrowing:
             for name, kind in planned.get(table.name, {}).items():
                 if name in guessed:
                     check_sampled_type(uses, name, (schema.columns or {})[name], kind, sample)
+                    check_order(uses, schema, name, parse_type(kind))
 
     def _compile_narrowed(self) -> Plan | None:
         chosen: list[Candidate] = []
@@ -120,9 +129,12 @@ class SampleNarrowing:
             # Without a plan, the choice waits for the columns of another table.
             schema.narrowings = self._narrowings(side) if plan is None else []
             schema.sampled_lines = ''
-            readers = self._node.result_readers
-            if self._samples[side] and not (readers and readers.see_types()):
-                schema.kept_texts = []
+            if self._samples[side] and not schema.is_csv:
+                readers = self._node.result_readers
+                formats = readers.formats() if readers else set()
+                schema.has_text_output = TYPED in formats or formats == {'csv'}
+                if TYPED not in formats:
+                    schema.kept_texts = []
         if plan is not None:
             plan.warnings += [self._warning(side, narrowing) for side, narrowing in chosen if narrowing.misfit]
 
@@ -202,7 +214,8 @@ class SampleNarrowing:
                     continue
                 column_type = parse_type(kind)
                 for path in paths_to(column_type, 'json', (name,)):
-                    if prefers_text(self._uses[side], column_type, path, self._samples[side]):
+                    is_united = is_united_with_text(self._uses[side], column_type, path, plan)
+                    if is_united or prefers_text(self._uses[side], column_type, path, self._samples[side]):
                         used_as_text.add(path)
             if not used_as_text:
                 continue
@@ -226,6 +239,7 @@ class SampleNarrowing:
         """Gives the schemas their sampled types, and then these. False if the candidates do not go together."""
         for schema, sampled in zip(self._schemas, self._sampled):
             vars(schema).update(vars(_copy_of(sampled)))
+        self._is_narrowed = any(narrowing.kind != 'string' for _, narrowing in chosen)
         for side, (column, place, kind, _) in chosen:
             schema = self._schemas[side]
             column_type = with_nulls(parse_type((schema.columns or {})[column]), column, schema.empty)

@@ -15,11 +15,23 @@ from ..duckdb.syntax import Syntax, Tree
 from ..duckdb.types import DataType
 from ..read.conversion import Path
 from ..read.members import Uses, collections_around
+from ..read.ordered_values import OrderUses
 from ..script.script import read_script
 from .limits import deep_recursion
 from .named_flow import NamedFlow
-from .node_uses import AS_JSON, AS_TEXT, EITHER, SHOWN, inspects_json, takes_text_or_list, uses_by_node
-from .value_flow import ValueFlow
+from .node_uses import (
+    AS_JSON,
+    AS_TEXT,
+    EITHER,
+    SHOWN,
+    TOLERANT,
+    inspects_json,
+    searches_words,
+    takes_text_or_list,
+    uses_by_node,
+)
+from .order_uses import order_uses
+from .value_flow import ValueFlow, called_name, united_columns
 
 
 class MixedUses:
@@ -29,6 +41,7 @@ class MixedUses:
         self._texts = texts
         self._table = table
         self._answers: dict[tuple[Path, tuple[str, ...]], Uses] = {}
+        self._orders: dict[Path, OrderUses] = {}
 
     @cached_property
     def _queries(self) -> list[Tree]:
@@ -44,14 +57,25 @@ class MixedUses:
                 self._answers[question] = self._find(path, collections)
         return self._answers[question]
 
+    def order_of(self, column_type: DataType, path: Path) -> OrderUses:
+        """How the results depend on the order of the values at a path."""
+        if path not in self._orders:
+            self._orders[path] = OrderUses()
+            if self._may_reach(path):
+                has_maps = 'map' in collections_around(column_type, path[1:])
+                with deep_recursion():
+                    self._orders[path] = order_uses(NamedFlow(self._queries, self._table, path, has_maps))
+        return self._orders[path]
+
     def _find(self, path: Path, collections: Sequence[str]) -> Uses:
         """`collections` are the lists and maps at the path, whose items are the values."""
         name = path[-1].lower()
         is_item = bool(collections)
-        possible = uses_by_node(ValueFlow(self._queries, [name], has_maps=True), is_item)
-        may_need_text = any(use not in (EITHER, AS_JSON) for _, use in possible)
+        possible = ValueFlow(self._queries, [name], has_maps=True)
+        may_need_text = any(use not in (EITHER, AS_JSON) for _, use in uses_by_node(possible, is_item))
+        is_united = _is_united(ValueFlow(self._queries, list(map(str.lower, path)), has_maps=True))
         if not self._may_reach(path):
-            return Uses(may_need_text=may_need_text)
+            return Uses(may_need_text=may_need_text, is_united=is_united)
 
         # Any member of a JSON value is JSON too, as any entry of a map has the map's type.
         values = NamedFlow(self._queries, self._table, path, has_maps='map' in collections)
@@ -65,7 +89,8 @@ class MixedUses:
         renamed = [node for node in values.nodes if 'class' in node and node.get('alias', '').lower() == name]
         is_shadowed = as_json and not all(map(with_members.carries, renamed))
         expects_json = is_shadowed or any(map(inspects_json, with_members.readers()))
-        found = Uses(AS_TEXT in uses or SHOWN in uses, may_need_text, as_json, expects_json)
+        as_text = AS_TEXT in uses or SHOWN in uses
+        found = Uses(as_text, may_need_text, as_json, expects_json, _relies_on_spelling(values, by_node), is_united)
         if is_shadowed:
             return found
 
@@ -86,3 +111,18 @@ class MixedUses:
         if 'recursive' in text or 'max_depth' in text:  # unnest() then skips the levels in between
             return True
         return all(owner.lower() in text for owner in path[:-1])
+
+
+def _is_united(flow: ValueFlow) -> bool:
+    for node in flow.nodes:
+        for column in united_columns(node):
+            if any(map(flow.carries, column)):
+                return True
+    return False
+
+
+def _relies_on_spelling(flow: ValueFlow, by_node: set[tuple[int, str]]) -> bool:
+    if any(called_name(reader) == 'json_valid' for reader in flow.readers()):
+        return True
+    tolerant = [node for node in flow.nodes if 'class' in node and (id(node), TOLERANT) in by_node]
+    return not all(map(searches_words, tolerant))

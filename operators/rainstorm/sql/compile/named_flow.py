@@ -10,7 +10,7 @@ from __future__ import annotations
 from ..duckdb.syntax import Tree, ctes_of, member_name, walk
 from ..read.conversion import Path
 from .dependent_nodes import row_names
-from .value_flow import ValueFlow
+from .value_flow import ValueFlow, called_name
 
 
 class NamedFlow(ValueFlow):
@@ -20,10 +20,41 @@ class NamedFlow(ValueFlow):
         nodes = list(walk(queries))
         self._name = path[-1].lower()
         self._tables = row_names(nodes)
-        other_tables = _other_tables(nodes, table) if len(queries) == 1 else set()
+        self._own_tables = _own_tables(nodes, table) if len(queries) == 1 else None
+        other_tables = _other_tables(nodes, self._own_tables) if self._own_tables else set()
         # What may precede the name in a reference: its own parent, or a name that the query has introduced.
         self._qualifiers = (self._tables - other_tables) | _value_aliases(nodes) | set(map(str.lower, path[-2:-1]))
+        self._has_bare_name = len(path) == 1 or any(_exposes_member(node, self._name) for node in nodes)
         super().__init__(queries, [self._name], has_maps)
+
+    def certain_nodes(self) -> list[Tree]:
+        """The nodes in which the names cannot mean a computed value, or a column of another table."""
+        nodes = self.nodes
+        # After `try_cast(v AS INT) AS v`, the name means the original only in what comes before that select list.
+        for node in self.nodes:
+            if self._redefines_name(node):
+                clauses = ('select_list', 'where_clause', 'from_table', 'subquery', 'query_node')
+                earlier = set(map(id, walk([node.get(clause) for clause in clauses])))
+                nodes = [other for other in nodes if id(other) in earlier]
+        foreign = set(map(id, walk([node for node in nodes if self._reads_only_other_tables(node)])))
+        return [node for node in nodes if id(node) not in foreign]
+
+    def _redefines_name(self, node: Tree) -> bool:
+        if names := node.get('column_name_alias') or node.get('aliases'):
+            return self._names_any(set(names).difference(self._column_aliases(node, names)))
+        for item in walk(node.get('select_list', [])):
+            for replaced in item.get('replace_list', ()):
+                if self._names_any([replaced['key']]) and not self.carries(replaced['value']):
+                    return True
+            if 'class' in item and self._names_any([item.get('alias', '')]) and not self.carries(item):
+                return True
+        return False
+
+    def _reads_only_other_tables(self, node: Tree) -> bool:
+        if node.get('type') != 'SELECT_NODE' or self._own_tables is None:
+            return False
+        names = {part['table_name'].lower() for part in walk(node) if part.get('type') == 'BASE_TABLE'}
+        return bool(names) and names.isdisjoint(self._own_tables)
 
     def _may_be_unnamed(self, node: Tree) -> bool:
         return bool(node.get('columns'))  # as in `upper(COLUMNS(*))`
@@ -32,15 +63,31 @@ class NamedFlow(ValueFlow):
         name = parts[position]
         if position == 0:
             is_table = len(parts) > 1 and name in self._tables
-            return name in self.names and not is_table
+            return name in self.names and not is_table and (self._has_bare_name or name != self._name)
         return parts[position - 1] in self._qualifiers if name == self._name else name in self.names
 
 
-def _other_tables(nodes: list[Tree], table: str) -> set[str]:
-    """The names that stand only for sources other than `table`. A view or subquery may pass its columns on."""
+def _exposes_member(node: Tree, name: str) -> bool:
+    """Whether a node may make a column of a member, as `SELECT user.name` and `user.*` do for `name`."""
+    if called_name(node) == 'unnest' or node.get('relation_name'):
+        return True
+    for item in node.get('select_list', ()):
+        is_bare = len(item.get('column_names', ())) == 1
+        if not is_bare and (item.get('alias', '').lower() or member_name(item)) == name:
+            return True
+    return False
+
+
+def _own_tables(nodes: list[Tree], table: str) -> set[str]:
+    """The table, and the views that may pass its columns on."""
     own = {table.lower()}
     for node in nodes:
         own.update(cte['key'].lower() for cte in ctes_of(node))
+    return own
+
+
+def _other_tables(nodes: list[Tree], own: set[str]) -> set[str]:
+    """The names that stand only for sources other than the `own` ones."""
     foreign = []
     rest = []
     for node in nodes:

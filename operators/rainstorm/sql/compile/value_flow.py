@@ -74,7 +74,7 @@ class ValueFlow:
     def readers(self) -> Iterator[Tree]:
         """The expressions, queries and joins whose results may depend on the content of the values."""
         for node in self.nodes:
-            operands = _read_by_expression(node) if 'class' in node else _read_by_clause(node)
+            operands = _read_by_expression(node) if 'class' in node else grouping_keys(node) + sort_keys(node)
             # `note.upper()` is parsed as a function in the schema `note`.
             implicit = [*node.get('using_columns', ()), node.get('schema') or '']
             is_unnamed = _reads_all_columns(node) and self._may_be_unnamed(node)
@@ -208,8 +208,8 @@ def _read_by_expression(node: Tree) -> list[Tree]:
     return [operand for operand in operands_of(node) if id(operand) not in unread]
 
 
-def _read_by_clause(node: Tree) -> list[Tree]:
-    """The expressions that a query groups, sorts or compares."""
+def grouping_keys(node: Tree) -> list[Tree]:
+    """The expressions by which a query groups or compares its rows."""
     if node.get('type') not in ('SELECT_NODE', 'SET_OPERATION_NODE'):
         return []
     keys = list(node.get('group_expressions', ()))
@@ -219,7 +219,7 @@ def _read_by_clause(node: Tree) -> list[Tree]:
     groups_by_all = node.get('aggregate_handling') == 'FORCE_AGGREGATES'
     if groups_by_all or compares_rows(node):
         keys += _selected(node)
-    return _resolved(keys, node) + sort_keys(node)
+    return _resolved(keys, node)
 
 
 def compares_rows(node: Tree) -> bool:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, suppress
+from functools import lru_cache
 from itertools import chain, product
 from typing import Any
 
@@ -21,6 +22,7 @@ from ..script.script import read_script
 from .conversion import Path
 from .empty_columns import NULL
 from .json_types import NESTING_MAX
+from .maps import values_of
 from .members import PATH_SEPARATOR, paths_to, with_members
 
 
@@ -62,9 +64,9 @@ def with_open_objects(column_type: DataType, paths: Sequence[Path], texts: Seque
     return column_type
 
 
-def sampled_values(sample: str, column_type: DataType, path: Path) -> list[Any]:
-    """The values at a path in the JSON Lines of `sample`, without nulls and the values of maps."""
-    values, _ = _values_at(_rows(sample.encode()), ('struct', {path[0]: column_type}), path)
+def sampled_values(sample: str, column_type: DataType, path: Path, with_maps: bool = False) -> list[Any]:
+    """The values at a path in the JSON Lines of `sample`, without nulls. Those in maps count only `with_maps`."""
+    values, _ = _values_at(_cached_rows(sample), ('struct', {path[0]: column_type}), path, with_maps)
     return values or []
 
 
@@ -96,15 +98,24 @@ def _rows(sample: bytes) -> list[Any]:
     return rows
 
 
-def _values_at(values: list[Any], kind: DataType, path: Path) -> tuple[list[Any] | None, bool]:
-    """Returns the values at a path without nulls, and whether they are list items. Inside a map, they are None."""
+@lru_cache(maxsize=1)
+def _cached_rows(sample: str) -> list[Any]:
+    """Callers ask for many paths of one sample in turn."""
+    return _rows(sample.encode())
+
+
+def _values_at(values: list[Any], kind: DataType, path: Path, with_maps: bool = False) -> tuple[list[Any] | None, bool]:
+    """Returns the values at a path without nulls, and whether they are list items. A skipped map gives None."""
     is_listed = False
-    while kind[0] in ('struct', 'list'):
+    while kind[0] in ('struct', 'list') or (with_maps and kind[0] == 'map'):
         is_listed = kind[0] == 'list'
         if is_listed:
             lists = [value for value in values if isinstance(value, list)]
             values = list(chain.from_iterable(lists))
             kind = kind[1]
+        elif kind[0] == 'map':
+            values = values_of([value for value in values if isinstance(value, dict)])
+            kind = kind[2]
         else:
             values = [value.get(path[0]) for value in values if isinstance(value, dict)]
             kind = kind[1][path[0]]

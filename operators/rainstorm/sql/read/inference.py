@@ -145,17 +145,19 @@ def _judge_texts(
     """
     types = dict(_text_types(database, len(paths), patterns, spelling))
     numbers = sorted(n for n in types if is_number(types[n]))
-    ambiguous = _ambiguous(database, [n for n in numbers if paths[n][0] in spelling.get('ambiguous', ())])
+    examples = _ambiguous(database, [n for n in numbers if paths[n][0] in spelling.get('ambiguous', ())])
     found = {}
     for n, kind in types.items():
         # Inside an object or array, a marker such as NA fits only text.
-        has_nested_marker = not {'', *MISSING}.isdisjoint(members.get(paths[n], ()))
-        if n not in ambiguous and not has_nested_marker:
+        markers = {'', *MISSING}.intersection(members.get(paths[n], ()))
+        if any(markers):
+            examples[n] = max(markers)
+        if n not in examples and not markers:
             found[paths[n]] = kind
 
     texts = [n for n, path in enumerate(paths) if path not in found]
     doubts = {}
-    for n, example in (_doubts(database, texts) | ambiguous).items():
+    for n, example in (_doubts(database, texts) | examples).items():
         has_only_nested_markers = example == '' and members.get(paths[n])
         if example is not None and not has_only_nested_markers:
             doubts[PATH_SEPARATOR.join(paths[n])] = example

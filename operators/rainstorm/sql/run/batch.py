@@ -52,6 +52,7 @@ class Batch:
     Raises:
         NarrowTypes: One of the `guesses` was wrong.
         FirstValues: A column that was empty has values.
+        ObjectsInText: A text column has objects or arrays.
     """
 
     def __init__(
@@ -86,9 +87,9 @@ class Batch:
         self.count = self._stage_leniently(repairs) if strict_count is None else strict_count
         if self._may_have_odd_members():
             self._stage(self._staged_blocks, has_odd_members=True)
-        self._check_guesses(guesses, is_lenient)
+        refused = self._check_guesses(guesses, is_lenient)
         self.respelled = self._check_watches() if is_lenient else []
-        self._reject_problems()
+        self._reject_problems(refused)
 
         # The table behind `rows`, and its column of row numbers.
         self._table = 'staged'
@@ -103,18 +104,20 @@ class Batch:
         may_have_snapshot = spec.is_timed and isinstance(input_format, RelayedChanges)
         self.has_snapshot = may_have_snapshot and bool(database.rows(f'{SNAPSHOT_NUMBERS} LIMIT 1'))
 
-    def _check_guesses(self, guesses: Guesses, is_lenient: bool) -> None:
-        """Raises NarrowTypes or FirstValues if the staged rows need other types."""
+    def _check_guesses(self, guesses: Guesses, is_lenient: bool) -> dict[int, str]:
+        """Raises an exception if the staged rows need other types. Returns the problems of further rows to reject."""
         raw = RawBatch(self._database, self._spec, self._staged_blocks, self._format, guesses)
         check_fields(raw)
         check_first_values(raw, self._problems.values())
         misfits = Misfits(raw)
         misfits.check_values(self._problems.values())
         misfits.check_odd_values(self._odd_columns)
+        refused = misfits.signed_strings(self._odd_columns)
         check_late_commas(raw)
         self._mixed.check_documents(self._database, self._staged_blocks)
         if is_lenient:
-            self._mixed.check_staged(self._database, self._staged_blocks)
+            refused |= self._mixed.check_staged(self._database, self._staged_blocks)
+        return refused
 
     def _check_watches(self) -> list[str]:
         """Returns the columns with a watched value (`read/watched_values.py`). Decimal commas raise NarrowTypes."""
@@ -210,7 +213,12 @@ class Batch:
         self._table = 'changes'
         self._number = 'n'
 
-    def _reject_problems(self) -> None:
+    def _reject_problems(self, refused: dict[int, str]) -> None:
+        """`refused` has the problems that staging could not find."""
+        if refused:
+            self._problems = refused | self._problems
+            numbers = f'SELECT unnest([{commas(map(str, refused))}])'
+            self._database.run(f"UPDATE staged SET problem = 'rejected' WHERE rowid IN ({numbers})")
         if self._problems and not self._spec.changing:
             self._database.run('DELETE FROM staged WHERE problem IS NOT NULL')
 

@@ -74,10 +74,10 @@ class FewRows:
         check_fields(raw_batch)
         check_late_commas(raw_batch)
         mixed = MixedColumns(spec, input_format, guesses)
-        mixed.check_documents(database, blocks)
         unusual = strict_conditions(spec, watches(spec, guesses.as_written))
         rows = typed.query(raw, [*unusual, *mixed.conditions().values()])
         try:
+            mixed.check_documents(database, blocks)
             added = self._fill_stores(self._staged(rows, input_format, guesses))
         except DuckError:  # the usual route reports it
             return []

@@ -14,6 +14,7 @@ from ..duckdb.types import DataType
 from ..read.conversion import Path
 from ..read.given_types import NOT_GIVEN
 from ..read.members import Uses
+from ..read.ordered_values import OrderUses
 
 
 class MixedPaths:
@@ -22,6 +23,11 @@ class MixedPaths:
     def __init__(self) -> None:
         self.settled: set[Path] = set()  # these have values of several kinds, and keep their types
         self.documents: set[Path] = set()  # these have strings that hold JSON
+        self.refused: set[Path] = set()  # these are text, and reject the rows that have an object or array
+
+    def refuse(self, paths: Collection[Path]) -> None:
+        self.refused.update(paths)
+        self.documents.difference_update(paths)  # each suspect now needs the route that can reject rows
 
 
 @dataclass(frozen=True)
@@ -43,9 +49,8 @@ class Guesses:
         rejects_unusable: Whether a value that needs a type which the query does not accept is rejected.
         plain: Those of `columns` whose types were inferred from the spelling of their values (`read/plain_values.py`).
         typed_later: The guessed columns that were empty in the sample, or have widened since.
-        can_rebuild: Whether the job can read its input again with other types, and replace its results.
-        kept_texts: The paths that are text in the sample, if a table, a typed file or a step relies on that type.
         uses: How the query uses the values at a path, given the type of their column (`compile/mixed_uses.py`).
+        order: Likewise, how its results depend on their order.
     """
 
     columns: Collection[str] = ()
@@ -62,9 +67,8 @@ class Guesses:
     rejects_unusable: bool = False
     plain: Collection[str] = ()
     typed_later: Collection[str] = ()
-    can_rebuild: bool = False
-    kept_texts: Collection[str] = ()
     uses: Callable[[DataType, Path], Uses] = field(default=lambda column_type, path: Uses())
+    order: Callable[[DataType, Path], OrderUses] = field(default=lambda column_type, path: OrderUses())
     mixed: MixedPaths = field(default_factory=MixedPaths)
 
 
@@ -81,6 +85,14 @@ class NarrowTypes(Exception):
         super().__init__(problem)
         self.columns = columns
         self.problem = problem
+
+
+class ObjectsInText(Exception):
+    """A batch has objects or arrays at these paths, which were guessed to be text."""
+
+    def __init__(self, paths: list[Path]) -> None:
+        super().__init__(paths)
+        self.paths = paths
 
 
 @dataclass

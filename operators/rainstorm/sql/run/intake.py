@@ -81,6 +81,8 @@ class Intake:
         mixed = MixedColumns(self._spec, input_format, guesses)
         unusual += mixed.conditions().values()
         try:
+            # This precedes the insert, because the same view may get the batch again after ObjectsInText.
+            mixed.check_documents(database, blocks)
             rows = TypedRows(self._spec, input_format, is_strict=True, plain=guesses.plain)
             typed = rows.read(database, blocks, unusual)
             statement = bind(query, self._parameters(f'(FROM ({typed}) WHERE problem IS NULL)'))
@@ -93,5 +95,4 @@ class Intake:
         raw_batch = RawBatch(database, self._spec, blocks, input_format, guesses)
         check_fields(raw_batch)
         check_late_commas(raw_batch)
-        mixed.check_documents(database, blocks)
         return store, count

@@ -9,6 +9,7 @@ fit the type of its column (`read/problems.py`).
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import compress
@@ -16,7 +17,9 @@ from itertools import compress
 from ...formats.data_types import format_type, parse_type
 from ..duckdb.errors import SqlError
 from ..duckdb.text import commas
+from ..read.empty_objects import sampled_values
 from ..read.input_formats import has_bare_values
+from ..read.members import paths_to
 from ..read.mixed_values import may_fit
 from ..read.postgres_values import request_for
 from ..read.problems import is_ambiguity, is_misfit, misfit_column, misfit_of_guess, misfit_value
@@ -28,6 +31,10 @@ from .raw_batch import RawBatch
 
 # The misfits of each column that has any.
 MisfitsByColumn = dict[str, list[str]]
+_SIGNED_STRING = (
+    'column {}: the query sorts its numbers, but a string with a plus sign may be no number; '
+    'declare the column as BIGINT or as VARCHAR'
+)
 
 
 class Misfits:
@@ -120,6 +127,27 @@ class Misfits:
                 problem = problem or misfit_of_guess(name, values[0], self._spec.columns[name])
         if columns:
             raise NarrowTypes(columns, problem)
+
+    def signed_strings(self, odd_columns: Mapping[str, str]) -> dict[int, str]:
+        """The problems of rows with a JSON string such as "+49" among numbers that the query only sorts.
+
+        Text would misorder the numbers, and a cast would take the sign off a phone number. A bounded query fails.
+        """
+        problems: dict[int, str] = {}
+        for name, odd in odd_columns.items() if has_bare_values(self._batch.format) else ():
+            column_type = parse_type(self._spec.columns[name])
+            rows = self._database.rows(f"""SELECT rowid, {odd} FROM staged WHERE contains({odd}, '"+')""")
+            for path in paths_to(column_type, 'int64', (name,)) if rows else ():
+                if not self._guesses.order(column_type, path).only_orders:
+                    continue
+                for n, value in rows:
+                    line = f'{{{json.dumps(name)}:{value.decode()}}}'
+                    if any(str(member).startswith('+') for member in sampled_values(line, column_type, path)):
+                        problems[n] = _SIGNED_STRING.format('.'.join(path))
+        # A rejected change deletes its key, which the cast may have turned into that of another row.
+        if problems and (self._spec.changing or not self._guesses.rejects_unusable):
+            raise SqlError(f'{self._spec.name}: {problems[min(problems)]}')
+        return problems
 
     def _may_widen(self, name: str, problems: Sequence[str]) -> bool:
         """Whether an allowed type may hold one of the values, judging only by the messages.

@@ -1,8 +1,8 @@
 """Notices when a column or member gets both scalars and objects, and gives it the type that a sample would have.
 
-That type is text if the query computes with the values as text, and otherwise JSON (`compile/mixed_uses.py`). Text
-stays text, with a warning, if the query parses it, if a reader relies on its type, or if it cannot be taken back. A
-query that needs JSON, but would trip over the quotes of a string, is refused.
+That type is text if the query computes with the values as text, and otherwise JSON (`compile/mixed_uses.py`). Whether
+text can still become JSON also depends on the job, so the caller decides that (`runtime/query/late_objects.py`).
+A query that needs JSON, but would trip over the quotes of a string, is refused.
 
 A string such as "[1]" looks like an array once it has been read as text. The conditions here therefore only find
 suspects, for which the batch is read again.
@@ -19,14 +19,15 @@ from ..._warnings import warn
 from ...formats.data_types import format_type, parse_type
 from ..duckdb.database import Database
 from ..duckdb.errors import SqlError
+from ..duckdb.optimizers import keeping_order
 from ..duckdb.text import commas
 from ..duckdb.types import DataType
 from ..plan import Input
 from ..read.conversion import Path, converted, is_nested, naming
 from ..read.empty_columns import with_nulls
 from ..read.input_formats import Blocks, Format, has_bare_values
-from ..read.members import PATH_SEPARATOR, Uses, any_member, collections_around, paths_to, type_at_path, with_members
-from .guesses import Guesses, NarrowTypes
+from ..read.members import Uses, any_member, collections_around, paths_to, type_at_path, with_members
+from .guesses import Guesses, NarrowTypes, ObjectsInText
 
 # No writer escapes a character in such a key, so it can be found in the bytes of a batch.
 _SIMPLE_KEY = re.compile(r'[\w @.-]+', re.ASCII)
@@ -60,16 +61,27 @@ class MixedColumns:
                     conditions[path] = any_member(f'c{position}', column_type, path[1:], partial(_is_misread, uses))
         return {path: condition for path, condition in conditions.items() if path not in guesses.mixed.settled}
 
-    def check_staged(self, database: Database, blocks: Blocks) -> None:
-        """Raises NarrowTypes. The batch must be in the table `staged`."""
+    def check_staged(self, database: Database, blocks: Blocks) -> dict[int, str]:
+        """Returns the problems of the rows in `staged` that must be rejected. Raises NarrowTypes or ObjectsInText."""
         conditions = self.conditions()
-        if conditions:
-            counts = commas(f'count(*) FILTER ({condition})' for condition in conditions.values())
-            (found,) = database.rows(f'SELECT {counts} FROM staged')
-            self._check(database, blocks, list(compress(conditions, found)))
+        if not conditions:
+            return {}
+        counts = commas(f'count(*) FILTER ({condition})' for condition in conditions.values())
+        (found,) = database.rows(f'SELECT {counts} FROM staged')
+        suspects = list(compress(conditions, found))
+        refused = self._guesses.mixed.refused
+        self._check(database, blocks, [path for path in suspects if path not in refused])
+        problems: dict[int, str] = {}
+        for path in sorted(refused.intersection(suspects)):
+            problem = (
+                f'column {".".join(path)}: an object or array does not fit the text that the job has stored; '
+                'declare the column as VARCHAR to read it as text, or as JSON'
+            )
+            problems.update(dict.fromkeys(self._rows_with_nested_value(database, blocks, path), problem))
+        return problems
 
     def check_documents(self, database: Database, blocks: Blocks) -> None:
-        """Checks the text columns whose strings are known to hold JSON. Raises NarrowTypes.
+        """Checks the text columns whose strings are known to hold JSON. Raises ObjectsInText.
 
         Each such string would be a suspect, so this searches the batch's bytes for an unquoted object or array instead.
         """
@@ -77,31 +89,28 @@ class MixedColumns:
         self._check(database, blocks, sorted(mixed.documents - mixed.settled))
 
     def _check(self, database: Database, blocks: Blocks, suspects: list[Path]) -> None:
-        """Switches each confirmed suspect from text to JSON or back, by raising NarrowTypes, or else warns."""
+        """Reports text that has objects, and asks for text in place of JSON that the query uses as text."""
         guesses = self._guesses
+        texts = []
         changed: dict[str, str] = {}
         problem = ''
         for path in self._confirmed(database, blocks, suspects):
             name = path[0]
             known = parse_type(changed.get(name, self._spec.columns[name]))
-            is_text = type_at_path(known, path[1:]) == ('string',)
-            other_type = ('json',) if is_text else ('string',)
-            other = format_type(with_members(with_nulls(known, name, guesses.empty), {path: other_type}, (name,)))
+            if type_at_path(known, path[1:]) == ('string',):
+                texts.append(path)
+                continue
+            as_text = format_type(with_members(with_nulls(known, name, guesses.empty), {path: ('string',)}, (name,)))
             uses = guesses.uses(known, path)
-            should_change = self._may_become_json(path, other, uses) if is_text else uses.only_as_text
-            if should_change and guesses.accepts(name, other):
-                changed[name] = other
+            if uses.only_as_text and guesses.accepts(name, as_text):
+                changed[name] = as_text
                 problem = problem or f'the column {".".join(path)} has objects or arrays beside other values'
             else:
-                self._keep_type(path, is_text, uses)
+                self._keep_json(path, uses)
         if changed:
             raise NarrowTypes(changed, problem)
-
-    def _may_become_json(self, path: Path, column_type: str, uses: Uses) -> bool:
-        """Text becomes JSON only by a rebuild, and only if neither the query nor a reader relies on its type."""
-        guesses = self._guesses
-        is_relied_on = uses.may_need_text or uses.as_json or PATH_SEPARATOR.join(path) in guesses.kept_texts
-        return guesses.can_rebuild and not is_relied_on and column_type not in guesses.tried.get(path[0], ())
+        if texts:
+            raise ObjectsInText(texts)
 
     def _confirmed(self, database: Database, blocks: Blocks, suspects: list[Path]) -> Iterator[Path]:
         """The suspects that really have a value of the other kind. The rest have strings that hold JSON."""
@@ -114,33 +123,29 @@ class MixedColumns:
                 self._guesses.mixed.documents.add(path)
                 if not _has_nested_key(blocks, path[-1]):
                     continue
-            if self._has_nested_value(database, blocks, path):
+            if self._rows_with_nested_value(database, blocks, path):
                 yield path
 
-    def _has_nested_value(self, database: Database, blocks: Blocks, path: Path) -> bool:
+    def _rows_with_nested_value(self, database: Database, blocks: Blocks, path: Path) -> list[int]:
         name = path[0]
         with_json = with_members(parse_type(self._spec.columns[name]), {path: ('json',)}, (name,))
         raw = self._format.read(database, blocks, {name: with_json})
         is_found = naming(converted('value', with_json), 'typed', any_member('typed', with_json, path[1:], _is_nested))
-        values = f'SELECT {raw.values[0]} AS value FROM {raw.table}'
-        return bool(database.rows(f'SELECT 1::BIGINT FROM ({values}) WHERE {is_found} LIMIT 1'))
+        values = f'SELECT row_number() OVER () - 1 AS n, {raw.values[0]} AS value FROM {raw.table}'
+        with keeping_order(database):
+            return [n for (n,) in database.rows(f'SELECT n FROM ({values}) WHERE {is_found}')]
 
-    def _keep_type(self, path: Path, is_text: bool, uses: Uses) -> None:
+    def _keep_json(self, path: Path, uses: Uses) -> None:
         """Warns. Raises SqlError if the results would be wrong."""
         name = '.'.join(path)
-        if is_text:
-            problem = f'an object or array in the column {name} is read as text, like the other values'
-            if uses.as_text:
-                problem += ', so even numbers are compared alphabetically'
-            remedy = 'declare the column as VARCHAR to confirm that, or as JSON'
-        elif uses.may_need_text:
+        if uses.may_need_text:
             problem = f'the column {name} is JSON, so its strings keep their quotes, and its numbers sort as text'
             remedy = f"remove the quotes with {name}->>'$', or declare the column as JSON to keep them"
         else:
             problem = f'the column {name} is JSON, so the query finds no members in its strings that hold JSON'
             remedy = 'declare the column as VARCHAR to parse them, or as JSON to confirm that'
         message = f'{self._spec.name}: {problem}; {remedy}'
-        if not is_text and uses.trips_over_quotes:
+        if uses.trips_over_quotes:
             raise SqlError(message)
         self._guesses.mixed.settled.add(path)
         warn(f'{self._spec.name} {name} nested', message)

@@ -15,13 +15,14 @@ from ..duckdb.database import Database
 from ..duckdb.types import DataType
 from ..plan import Input
 from ..read.decimal_commas import comma_kind
-from ..read.empty_columns import MARKERS, with_nulls
-from ..read.empty_objects import with_open_objects
+from ..read.empty_columns import MARKERS, NULL, with_nulls
+from ..read.empty_objects import sampled_values, with_open_objects
 from ..read.given_types import given_member
 from ..read.inference import infer_columns
 from ..read.input_formats import CSV_OBJECTS, JSON_LINES, Blocks, Csv, Format
 from ..read.long_numbers import written_json
-from ..read.members import paths_to, with_members
+from ..read.members import paths_to, type_at_path, with_members
+from ..read.ordered_values import ordered_values
 from ..read.wider_types import is_number
 from .guesses import Guesses
 
@@ -80,7 +81,22 @@ class RawBatch:
         if self.guesses.is_open and self.guesses.plain and not is_text:
             paths = [path for path in paths_to(found, 'json', (name,)) if self._may_become_struct(found, path)]
             found = with_open_objects(found, paths, texts)
+        if name in self.guesses.plain:
+            found = self._with_ordered_types(name, found, lines)
         return found, doubts
+
+    def _with_ordered_types(self, name: str, found: DataType, lines: str) -> DataType:
+        """Gives an empty member the type of its numbers or times, despite other values, if the query orders it."""
+        is_csv = self.guesses.is_csv
+        for path in (*paths_to(found, 'string', (name,)), *paths_to(found, 'json', (name,))):
+            if type_at_path(self.known_type(name), path[1:]) not in (NULL, None):
+                continue
+            ordered = ordered_values(sampled_values(lines, found, ('v', *path[1:]), with_maps=True), is_csv)
+            if ordered and self.guesses.order(found, path).misread(ordered.kind):
+                rows = ''.join(json.dumps({'v': value}) + '\n' for value in ordered.values)
+                types, _ = infer_columns(rows.encode(), CSV_OBJECTS if is_csv else JSON_LINES, self.spec.spelling)
+                found = with_members(found, {path: parse_type(types['v'])}, (name,))
+        return found
 
     def _may_become_struct(self, column_type: DataType, path: tuple[str, ...]) -> bool:
         uses = self.guesses.uses(column_type, path)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 
 from ..duckdb.database import Database
+from ..duckdb.text import commas
 from ..plan import Plan
 from .state import State
 
@@ -18,7 +19,9 @@ def is_lossless(database: Database, old: Plan, new: Plan) -> bool:
     for before, after in zip(old.stores, new.stores):
         lost = []
         for n, (narrow, wide) in enumerate(zip(before.types, after.types)):
-            if narrow != wide:
+            if _becomes_json(narrow, wide):
+                lost.append(f'to_json(c{n}) IS DISTINCT FROM to_json(TRY_CAST(to_json(c{n}) AS {wide}))')
+            elif narrow != wide:
                 lost.append(f'c{n} IS DISTINCT FROM TRY_CAST(TRY_CAST(c{n} AS {wide}) AS {narrow})')
         lost.append(f'h <> {hashes.get(before.name, 0)}')
         if database.value(f'SELECT count(*) FROM {before.name} WHERE {" OR ".join(lost)}'):
@@ -26,17 +29,22 @@ def is_lossless(database: Database, old: Plan, new: Plan) -> bool:
     return True
 
 
-def copy_state(old: State, new: State, database: Database, plan: Plan) -> None:
+def copy_state(old: State, old_plan: Plan, new: State, plan: Plan, database: Database) -> None:
     """`database` and `plan` are those of `new`. A key may be hashed in another type even if its store is unchanged."""
     hashes = _hashes(plan)
-    for name in old.stores:
-        copy_rows(old, new, name)
+    for before, after in zip(old_plan.stores, plan.stores):
+        name = before.name
+        quoted = []
+        for n, (narrow, wide) in enumerate(zip(before.types, after.types)):
+            if _becomes_json(narrow, wide):
+                quoted.append(f'to_json(c{n}::{narrow}) AS c{n}')
+        copy_rows(old, new, name, selected=f'* REPLACE ({commas(quoted)})' if quoted else '*')
         if name in hashes:
             database.run(f'UPDATE {name} SET h = {hashes[name]}')
     new.continue_from(old.progress)
 
 
-def copy_rows(old: State, new: State, name: str, target: str | None = None) -> None:
+def copy_rows(old: State, new: State, name: str, target: str | None = None, selected: str = '*') -> None:
     """Adds the rows of a store that are still needed to `target` in `new`, or to the store of the same name."""
     store = old.stores[name]
     values = old.progress.parameters()
@@ -44,7 +52,12 @@ def copy_rows(old: State, new: State, name: str, target: str | None = None) -> N
         return
     for start in range(0, store.count, _ROWS_AT_ONCE):
         if data := store.export(f'rowid >= {start} AND rowid < {start + _ROWS_AT_ONCE}', values):
-            new.stores[target or name].load(memoryview(data))
+            new.stores[target or name].load(memoryview(data), selected=selected)
+
+
+def _becomes_json(narrow: str, wide: str) -> bool:
+    """Such text must be quoted, because a cast would parse it."""
+    return wide.count('JSON') > narrow.count('JSON') and wide.count('VARCHAR') < narrow.count('VARCHAR')
 
 
 def _hashes(plan: Plan) -> dict[str, str]:

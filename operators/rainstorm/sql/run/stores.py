@@ -159,8 +159,8 @@ class StoredRows:
         rows = self._database.rows(f'SELECT {self._line} FROM {self._layout.name} WHERE {condition}')
         return b''.join(line + b'\n' for (line,) in rows)
 
-    def load(self, *exports: memoryview) -> None:
-        """Appends the rows of Parquet files, in their order."""
+    def load(self, *exports: memoryview, selected: str = '*') -> None:
+        """Appends the rows of Parquet files, in their order. `selected` is a select list that converts them."""
         database = self._database
         files = database.group_files if len(exports) > 1 and database.group_files else [database.file]
         for start in range(0, len(exports), len(files)):
@@ -168,7 +168,8 @@ class StoredRows:
             for file, data in zip(files, exports[start:]):
                 file.write(data)
                 paths.append(literal(file.path))
-            self.count += database.run(f'INSERT INTO {self._layout.name} FROM read_parquet([{commas(paths)}])')
+            rows = f'SELECT {selected} FROM read_parquet([{commas(paths)}])'
+            self.count += database.run(f'INSERT INTO {self._layout.name} {rows}')
 
     def load_lines(self, *exports: memoryview) -> None:
         file = self._database.file

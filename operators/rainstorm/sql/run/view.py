@@ -324,7 +324,7 @@ class View(ViewInput):
             if needs_recomputing(other._plan, self._plan):
                 recompute(other._state, other._plan, self._state, self._plan, self._database)
             else:
-                copy_state(other._state, self._state, self._database, self._plan)
+                copy_state(other._state, other._plan, self._state, self._plan, self._database)
 
     def repeat_probes(self, stored: Probes) -> Probes:
         """Checks that the Python functions still give the results of some earlier calls. Returns what to store."""

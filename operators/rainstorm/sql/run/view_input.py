@@ -93,6 +93,7 @@ class ViewInput:
         Raises:
             NarrowTypes: A guess was wrong. Unless the table has a new field, nothing has been absorbed.
             FirstValues: A column that was empty has values. Nothing has been absorbed.
+            ObjectsInText: A text column has objects or arrays. Nothing has been absorbed.
         """
         index = self._indexes[table]
         spec = self._plan.inputs[index]

@@ -1,0 +1,67 @@
+"""Finds what the text columns and members of a sample hold, because later decisions no longer have the sample."""
+
+from __future__ import annotations
+
+import json
+import re
+
+from ...formats.data_types import parse_type
+from ...sql.api import PATH_SEPARATOR, ordered_values, paths_to, sampled_values
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator, Mapping
+
+    Path = tuple[str, ...]
+
+_MAY_PARSE_JSON = re.compile(r'->|json_|_json\b|(::|\bAS)\s*json', re.IGNORECASE)
+
+
+def text_paths(columns: Mapping[str, str], empty: Collection[str]) -> list[str]:
+    """The columns and members that are text, and not just for lack of values."""
+    keys = map(PATH_SEPARATOR.join, _paths(columns, 'string'))
+    return [key for key in keys if key not in empty]
+
+
+def word_paths(sample: str, columns: Mapping[str, str], sql: str) -> list[str]:
+    """The text paths that have words instead of JSON documents, if the query may parse them."""
+    if not _MAY_PARSE_JSON.search(sql):
+        return []
+    found = []
+    for path in _paths(columns, 'string'):
+        if path[-1].lower() not in sql.lower():
+            continue
+        values = sampled_values(sample, parse_type(columns[path[0]]), path)
+        if values and not any(map(_holds_document, values)):
+            found.append(PATH_SEPARATOR.join(path))
+    return found
+
+
+def ordered_kinds(sample: str, columns: Mapping[str, str], doubts: Mapping[str, str], is_csv: bool) -> dict[str, str]:
+    """By path, the kind of `ordered_values` that text or JSON has."""
+    kinds = {}
+    for path in (*_paths(columns, 'string'), *_paths(columns, 'json')):
+        key = PATH_SEPARATOR.join(path)
+        # To save time, this skips ordinary strings. Those that look like numbers or times have a doubt.
+        if is_csv and not doubts.get(key):
+            continue
+        values = sampled_values(sample, parse_type(columns[path[0]]), path, with_maps=True)
+        is_ordinary = not doubts.get(key) and set(map(type, values)) <= {str}
+        if not is_ordinary and (found := ordered_values(values, is_csv)):
+            kinds[key] = found.kind
+    return kinds
+
+
+def _paths(columns: Mapping[str, str], kind: str) -> Iterator[Path]:
+    for name, column_type in columns.items():
+        yield from paths_to(parse_type(column_type), kind, (name,))
+
+
+def _holds_document(value: object) -> bool:
+    if not isinstance(value, str) or not value.lstrip().startswith(('{', '[', '"')):
+        return False
+    try:
+        json.loads(value)
+    except (ValueError, RecursionError):
+        return False
+    return True

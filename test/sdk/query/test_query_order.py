@@ -1,0 +1,138 @@
+"""A few odd values never make a query compare numbers or times alphabetically, wherever they stand."""
+
+import random
+import unittest
+from unittest import mock
+
+from test_query_mixed import OBJECT, WRAPPERS, Bounded, column, table_of
+from test_query_sample import rebuilt
+from test_query_widening import Task
+
+from halves import long, scaled
+from rainstorm._errors import NarrowTypesError, UnsupportedError
+from rainstorm.sql.api import MixedUses
+from rainstorm.sql.read.ordered_values import NUMBERS, TIMES, OrderUses
+
+REFUSALS = (UnsupportedError, NarrowTypesError)
+
+
+def splits(table):
+    """The last row is in the sample, and then after it."""
+    return [table], [table[:-1], table[-1:]]
+
+
+class OddValues(unittest.TestCase):
+    def test_a_followed_query_rejects_the_odd_row_and_a_bounded_one_fails(self):
+        for seed in range(scaled(1, 8)):
+            dice = random.Random(seed)
+            wrapper = list(WRAPPERS)[seed % len(WRAPPERS)]
+            numbers = dice.sample([9, 10, 100, -2], 4)
+            table = table_of(*numbers, dice.choice(['ERR', OBJECT]), wrapper=wrapper)
+            query = f'SELECT max({wrapper}) AS r FROM t'
+            for batches in splits(table):
+                with self.subTest(query, batches=batches):
+                    self.assertEqual(column(rebuilt(query, *batches), failed=1), [100])
+                    with self.assertRaisesRegex(REFUSALS, 'alphabetically'):
+                        rebuilt(query, *batches, job=Bounded)
+
+    @long
+    def test_without_the_check_nine_is_the_largest(self):
+        with mock.patch.object(OrderUses, 'misread', return_value=False):
+            task = rebuilt('SELECT max(v) AS r FROM t WHERE g < 2', table_of(9, 100, 'ERR'))
+        self.assertEqual(column(task), ['9'])
+
+    @long
+    def test_the_rule_covers_a_column_that_is_empty_in_the_sample(self):
+        for wrapper in ('v', 'v.x'):
+            first, *later = table_of(None, 9, 100, 'ERR', wrapper=wrapper)
+            task = rebuilt(f'SELECT max({wrapper}) AS r FROM t', [first], later)
+            self.assertEqual(column(task, failed=1), [100])
+
+    @long
+    def test_times_are_compared_by_their_instants(self):
+        table = table_of('2026-03-01T10:00:00+02:00', '2026-03-01T09:30:00Z', 'N/A', wrapper='v.x')
+        for query in (
+            "SELECT g AS r FROM t WHERE v.x > '2026-03-01T09:00:00Z'",
+            'SELECT arg_max(g, v.x) AS r FROM t',
+        ):
+            for batches in splits(table):
+                self.assertEqual(column(rebuilt(query, *batches), failed=1), [1], query)
+
+    @long
+    def test_csv_fractions_are_numbers_but_whole_numbers_may_be_codes(self):
+        query = 'SELECT min(v) AS r FROM t'
+        for batches in splits(table_of('9.5', '10.5', 'ERR')):
+            self.assertEqual(column(rebuilt(query, *batches, delimiter=','), failed=1), [9.5])
+        for batches in splits(table_of('536365', '536366', 'C536379')):
+            self.assertEqual(column(rebuilt(query, *batches, delimiter=',')), ['536365'])
+
+    @long
+    def test_a_quoted_number_is_cast_but_a_phone_number_is_not(self):
+        query = 'SELECT v AS r FROM t ORDER BY v DESC LIMIT 1'
+        for batches in splits(table_of(9, 10, '100')):
+            self.assertEqual(column(rebuilt(query, *batches, job=Bounded)), [100])
+        for batches in splits(table_of(9, 10, '+4915112345')):
+            self.assertEqual(column(rebuilt(query, *batches), failed=1), [10])
+            with self.assertRaisesRegex(UnsupportedError, 'plus sign'):
+                rebuilt(query, *batches, job=Bounded)
+
+    @long
+    def test_a_query_that_needs_both_the_word_and_the_order_is_refused(self):
+        with self.assertRaisesRegex(UnsupportedError, '(?s)alphabetically.*try_cast'):
+            rebuilt("SELECT max(v) AS r FROM t WHERE v <> 'ERR'", table_of(9, 100, 'ERR'))
+
+    @long
+    def test_declared_text_and_words_beside_a_few_numbers_are_compared_as_text(self):
+        query = 'SELECT min(v) AS r FROM t'
+        table = table_of(9, 100, 'ERR')
+        self.assertEqual(column(Task(query, table, {'v': 'VARCHAR'}).send(table)), ['100'])
+        self.assertEqual(column(rebuilt(query, table_of('Blur', 'Oasis', 311))), ['311'])
+
+
+class Orders(unittest.TestCase):
+    def check(self, kind, expected, *queries, path=('v',), column_type=('string',)):
+        for query in queries:
+            self.assertEqual(MixedUses([query], 't').order_of(column_type, path).misread(kind), expected, query)
+
+    def test_picking_comparing_and_sorting_depend_on_the_order(self):
+        self.check(
+            NUMBERS,
+            True,
+            'SELECT g, max(v) AS v FROM t GROUP BY ALL',
+            'SELECT avg(try_cast(v AS INT)) AS v, arg_min(g, v) FROM t',
+            "FROM t WHERE '5' BETWEEN v AND w",
+            'FROM t ORDER BY g, v',
+            'SELECT DISTINCT v FROM t ORDER BY 1 LIMIT 3',
+            'CREATE VIEW w AS SELECT v AS x FROM t; SELECT rank() OVER (ORDER BY x) FROM w',
+        )
+
+    def test_labels_conversions_and_namesakes_do_not(self):
+        self.check(
+            NUMBERS,
+            False,
+            'SELECT v, count(*) FROM t GROUP BY 1 ORDER BY 1',
+            'SELECT v, count(*) AS n FROM t GROUP BY ALL ORDER BY n DESC, v LIMIT 3',
+            'SELECT g, v FROM t ORDER BY ALL',
+            'SELECT arg_max(v, g), max(try_cast(v AS INT)) FROM t',
+            'SELECT try_cast(v AS INT) AS v FROM t ORDER BY v',
+            'SELECT max(v) FROM (SELECT * REPLACE (try_cast(v AS INT) AS v) FROM t)',
+            'WITH c(v) AS (SELECT try_cast(v AS INT) FROM t) SELECT max(v) FROM c',
+            'SELECT v, (SELECT max(v) FROM u) FROM t',
+        )
+        member = {'path': ('o', 'id'), 'column_type': ('struct', {'id': ('string',)})}
+        self.check(NUMBERS, False, 'SELECT id, o.id AS other FROM t ORDER BY id', **member)
+        self.check(NUMBERS, True, 'SELECT max(id) FROM (SELECT o.id FROM t)', **member)
+
+    def test_iso_times_may_be_sorted_or_limited_to_a_range_of_dates(self):
+        self.check(
+            TIMES,
+            False,
+            'FROM t ORDER BY v',
+            "FROM t WHERE v >= '2026-03' AND v < '2026-04-01'",
+            "FROM t WHERE v >= '2026-03-01' AND v <> 'TBD'",
+        )
+        self.check(TIMES, True, "FROM t WHERE v >= '2026-03-01'", "FROM t WHERE v < '2026-03-01 10:00' AND v <> ''")
+
+
+if __name__ == '__main__':
+    unittest.main()
