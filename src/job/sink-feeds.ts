@@ -115,7 +115,8 @@ export function sinksByOutput(spec: JobSpec, stageName: string): Record<string, 
 
 function settingsOf({ sink }: JobSink): object {
   const { file, format, columns, keep, keyBy, ofQuery } = sink;
-  return { path: file, format, columns, keep, keyBy, ofQuery };
+  const hasRegistry = sink.connector?.options.registry === undefined ? undefined : true;
+  return { path: file, format, columns, keep, keyBy, ofQuery, hasRegistry };
 }
 
 /**

@@ -180,7 +180,7 @@ class Position(unittest.TestCase):
     @long
     def test_a_column_returns_to_text_but_to_no_other_type(self) -> None:
         for values in ((None, 2.5, 'free'), (0.5, LARGE, 1e300)):
-            task = rebuilt('SELECT count(v) AS n, typeof(min(v)) AS t FROM t', *map(rows, values))
+            task = rebuilt('SELECT count(v) AS n, min(typeof(v)) AS t FROM t', *map(rows, values))
             self.assertEqual(task.results, [(repr({'n': 3.0 - values.count(None), 't': 'VARCHAR'}), 1)])
 
 

@@ -243,7 +243,7 @@ class Followed(unittest.TestCase):
 
     @long
     def test_a_declaration_does_not_convert_an_order(self) -> None:
-        task = Task('SELECT max(price) AS top FROM t', None).send(priced(9, 10))
+        task = Task('SELECT max(price) AS top FROM t', priced(9)).casting_freely().send(priced(9, 10))
         with self.assertRaisesRegex(NarrowTypesError, "start over with types={'price': 'VARCHAR'} and --restart"):
             task.send(priced('1a'))
         with self.assertRaisesRegex(UnsupportedError, 'cannot be converted'):
