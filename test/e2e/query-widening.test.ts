@@ -18,6 +18,18 @@ test.serial('a bounded query reads stdin again with wider types', async (t) => {
   t.regex(stderr, /warning: code of \S+ is text, .* compares it alphabetically/);
 });
 
+test.serial(
+  'a union keeps the strings of one table beside the objects of another @long',
+  async (t) => {
+    const place = new Place(t);
+    place.write('a.jsonl', '{"v":"a"}\n{"v":{"k":1}}\n');
+    place.write('b.jsonl', '{"v":"b"}\n');
+    await place.done(t, ['sql', "FROM 'a.jsonl' UNION ALL FROM 'b.jsonl'", '--to', 'out.txt']);
+    const values = place.lines().map((line) => JSON.parse(line).v);
+    t.deepEqual(values.sort(), ['a', 'b', '{"k":1}']);
+  },
+);
+
 test.serial('a query may name a field that comes late on stdin @long', async (t) => {
   const rows = Array.from({ length: 2000 }, () => `{"note":"${PADDING}"}\n`);
   const place = new Place(t);

@@ -49,6 +49,12 @@ class OddValues(unittest.TestCase):
             self.assertEqual(column(task, failed=1), [100])
 
     @long
+    def test_a_position_counts_like_a_name(self):
+        table = [{'g': 0, 'r': value} for value in (9, 100, 'ERR')]
+        for batches in splits(table):
+            self.assertEqual(column(rebuilt('FROM t ORDER BY 2 LIMIT 1', *batches), failed=1), [9])
+
+    @long
     def test_times_are_compared_by_their_instants(self):
         table = table_of('2026-03-01T10:00:00+02:00', '2026-03-01T09:30:00Z', 'N/A', wrapper='v.x')
         for query in (

@@ -18,6 +18,7 @@ from rainstorm.runtime.query import widening
 from rainstorm.runtime.query.binding import Binding
 from rainstorm.runtime.query.state import ViewState
 from rainstorm.sql.api import JSON_LINES, Csv, Guesses, NarrowTypes, Plan, Table, View, compile_query
+from rainstorm.sql.read.ordered_values import OrderUses
 from rainstorm.sql.read.wider_types import common_type
 from rainstorm.state.store import IncompatibleStateError
 
@@ -242,8 +243,9 @@ class Followed(unittest.TestCase):
         self.assertEqual(accepted, ['UBIGINT', 'DOUBLE'])
 
     @long
+    @mock.patch.object(OrderUses, 'misread', lambda *_: False)  # as for whole numbers in CSV
     def test_a_declaration_does_not_convert_an_order(self) -> None:
-        task = Task('SELECT max(price) AS top FROM t', priced(9)).casting_freely().send(priced(9, 10))
+        task = Task('SELECT max(price) AS top FROM t', None).send(priced(9, 10))
         with self.assertRaisesRegex(NarrowTypesError, "start over with types={'price': 'VARCHAR'} and --restart"):
             task.send(priced('1a'))
         with self.assertRaisesRegex(UnsupportedError, 'cannot be converted'):

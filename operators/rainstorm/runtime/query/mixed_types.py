@@ -73,7 +73,12 @@ def check_order(uses: MixedUses, schema: Schema, name: str, column_type: DataTyp
     for path in (*paths_to(column_type, 'string', (name,)), *paths_to(column_type, 'json', (name,))):
         key = PATH_SEPARATOR.join(path)
         kind = schema.ordered.get(key)
-        if not (kind and uses.order_of(column_type, path).misread(kind)):
+        if not kind:
+            continue
+        order = uses.order_of(column_type, path)
+        if len(path) == 1 and uses.sorts_by_position(list(schema.columns or ()).index(name) + 1):
+            order = order._replace(orders=True)
+        if not order.misread(kind):
             continue
         example = schema.doubts.get(key, '')
         has_example = example not in ('', LATER_VALUE)

@@ -13,6 +13,7 @@ member, at the cost of rejecting the values that do not fit. This module tries n
 
 from __future__ import annotations
 
+import re
 from contextlib import suppress
 from dataclasses import replace
 
@@ -52,6 +53,7 @@ if TYPE_CHECKING:
 
 # An invalid query is compiled with so many sets of narrower types at most.
 _ATTEMPTS_MAX = 200
+_USES_UNNAMED_COLUMNS = re.compile(r'columns|union|order\s+by\s+\d')
 
 
 class SampleNarrowing:
@@ -145,7 +147,7 @@ class SampleNarrowing:
         if schema.sampled_lines and schema.is_inferred:
             guessed = guessed_columns(self._node, table, schema).difference(schema.wider)
             text = f'{self._node.text} {self._later_text}'.lower()
-            if 'columns' not in text:  # COLUMNS(*) computes with those that the query does not name
+            if not _USES_UNNAMED_COLUMNS.search(text):
                 guessed = {name for name in guessed if name.lower() in text or name == table.time}
             columns = {name: kind for name, kind in (schema.columns or {}).items() if name in guessed}
             found = narrowings(schema.sampled_lines, columns, schema.is_csv, schema.spelling(table.spelling))

@@ -11,7 +11,7 @@ from contextlib import closing
 from functools import cached_property
 
 from ..duckdb.database import Database
-from ..duckdb.syntax import Syntax, Tree
+from ..duckdb.syntax import Syntax, Tree, walk
 from ..duckdb.types import DataType
 from ..read.conversion import Path
 from ..read.members import Uses, collections_around
@@ -30,7 +30,7 @@ from .node_uses import (
     takes_text_or_list,
     uses_by_node,
 )
-from .order_uses import order_uses
+from .order_uses import order_uses, star_sort_positions
 from .value_flow import ValueFlow, called_name, united_columns
 
 
@@ -56,6 +56,10 @@ class MixedUses:
             with deep_recursion():
                 self._answers[question] = self._find(path, collections)
         return self._answers[question]
+
+    def sorts_by_position(self, position: int) -> bool:
+        """Whether the query is like `SELECT * FROM t ORDER BY 2`, for the column of the table with this number."""
+        return any(position in star_sort_positions(node, self._table) for node in walk(self._queries[0]))
 
     def order_of(self, column_type: DataType, path: Path) -> OrderUses:
         """How the results depend on the order of the values at a path."""

@@ -43,6 +43,15 @@ def order_uses(flow: NamedFlow) -> OrderUses:
     return OrderUses(orders, compares_times, only_orders=orders and not (has_other_uses or is_grouped))
 
 
+def star_sort_positions(node: Tree, table: str) -> list[object]:
+    """The constant sort keys of a query that selects all columns of the table first, and in their order."""
+    first = (node.get('select_list') or [{}])[0]
+    is_altered = any(first.get(part) for part in ('columns', 'exclude_list', 'replace_list'))
+    if first.get('class') != 'STAR' or is_altered or node['from_table'].get('table_name') != table:
+        return []
+    return list(map(constant_of, order_keys(node)))
+
+
 def _only_orders(reader: Tree, flow: NamedFlow) -> bool:
     """Whether a node does no more than order, group or extract the values."""
     if 'modifiers' in reader or reader.get('type') in EXTRACTIONS or _is_inequality(reader):
