@@ -25,9 +25,10 @@ if TYPE_CHECKING:
 
 
 def change_of(record: Any, envelopes: Envelopes) -> Any:
-    """None for a blank line, and for the tombstone that Debezium sends after a deletion.
+    """The change in a record. None for a blank line, and for the tombstone that Debezium sends after a deletion.
 
-    A line that may have marks (`sql/read/marked_values.py`) stays as it is, unless it needs a conversion.
+    A tab may mark a special value (`sql/read/marked_values.py`), and parsing would lose it. So a line with a tab is
+    returned as text, unless it needs a conversion.
     """
     line = record.strip() if isinstance(record, str) else ''
     if isinstance(record, str):
@@ -60,12 +61,17 @@ def _without_placeholders(change: dict[str, Any]) -> dict[str, Any]:
     if not isinstance(row, dict):
         return change
     unchanged = [name for name, value in row.items() if is_placeholder(value)]
-    return {**change, 'after': {**row, **dict.fromkeys(unchanged)}, 'unchanged': unchanged} if unchanged else change
+    if not unchanged:
+        return change
+    nulls = dict.fromkeys(unchanged)
+    return {**change, 'after': {**row, **nulls}, 'unchanged': unchanged}
 
 
 def _opened(value: Any, table: TableInput, envelopes: Envelopes) -> Any:
     """Removes the envelope of a value. A `timeField` that the source has put beside it moves into the row."""
-    if not (isinstance(value, dict) and len(value) == 3 and 'payload' in value and (name := table.time_field)):
+    # An envelope has only `schema` and `payload`.
+    has_third_field = isinstance(value, dict) and len(value) == 3 and 'payload' in value
+    if not (has_third_field and (name := table.time_field)):
         return envelopes.open(value)
     row = envelopes.open({field: member for field, member in value.items() if field != name})
     if isinstance(row, dict) and name in row:

@@ -20,20 +20,27 @@ if TYPE_CHECKING:
 
 
 def extended(history: History, versions: Iterable[Version], is_partitioned: bool) -> History:
+    """The history after more messages. A version has the time of a message, if any, and the columns of its schema."""
     history = dict(history)
     for time, names in versions:
         for name, (since, _) in history.items():
-            is_later = not is_partitioned if time is None or since is None or time == since else time > since
+            if time is None or since is None or time == since:
+                is_later = not is_partitioned  # only a single partition keeps the order of its messages
+            else:
+                is_later = time > since
             if is_later and name not in names:
                 history[name] = since, True
-        history.update((name, (time, False)) for name in names if name not in history)
+        for name in names:
+            if name not in history:
+                history[name] = time, False
     return history
 
 
 def check_columns(history: History, table: str, used: Iterable[str]) -> None:
     """Raises UnsupportedError if one of the columns has been removed."""
     for name in used:
-        if name in history and history[name][1]:
+        _, is_removed = history.get(name, (None, False))
+        if is_removed:
             raise UnsupportedError(
                 f'the schema of {table} no longer has the column {name}, which the query reads; '
                 'run the job with --restart and a query for the new schema'

@@ -36,8 +36,9 @@ def check_header(names: Sequence[str]) -> None:
 def check_row(row: Row, is_quote_declared: bool) -> None:
     """Raises ValueError if the row must not be read."""
     if row._surplus:
+        noun = 'fields' if row._surplus > 1 else 'field'
         raise ValueError(
-            f'the row has {row._surplus} more field{"s" * (row._surplus > 1)} than its file has columns; '
+            f'the row has {row._surplus} more {noun} than its file has columns; '
             'quote a value that contains the delimiter, or read a log with lines()'
         )
     fields = [field for field in row if isinstance(field, str)]
@@ -46,11 +47,17 @@ def check_row(row: Row, is_quote_declared: bool) -> None:
         warn('short row', f'a CSV row has no field for {missing}, so it gets null; see `rainstorm help "short row"`')
     if is_quote_declared or len(fields) < 2 or '\n' not in ''.join(fields):
         return
+    _check_stray_quote(fields, len(row))
+
+
+def _check_stray_quote(fields: Sequence[str], columns: int) -> None:
+    """Joins the fields again with each usual delimiter, to see whether every line then looks like a whole row."""
     for delimiter in '\t|;,':
         lines = delimiter.join(fields).split('\n')
         first, *others, last = (line.count(delimiter) for line in lines)
         # The last line also has the fields of partition folders.
-        if set(others) - {first} or not 0 < first <= last == len(row) - 1:
+        are_alike = 0 < first <= last and all(count == first for count in others)
+        if not are_alike or last != columns - 1:
             continue
         problem = f'a quoted field spans {len(lines)} lines that each look like a row; {_REMEDY}'
         if delimiter == '\t':
@@ -75,5 +82,8 @@ def may_have_stray_quote(data: bytes, delimiter: str, columns: int) -> bool:
     """False if `check_row` would find no stray quote in these rows, which use this delimiter."""
     mark = re.escape(delimiter.encode())
     whole_row = b'(?:[^%b\n]*%b){%d}[^%b\n]*\n' % (mark, mark, columns - 1, mark)
-    rest = b'[^\n]*%b' % mark if delimiter == '\t' else whole_row
-    return columns > 1 and re.search(b'"(?<![^%b\n]")[^"\n]*\n%b' % (mark, rest), data) is not None
+    line_with_delimiter = b'[^\n]*%b' % mark
+    next_line = line_with_delimiter if delimiter == '\t' else whole_row
+    # A quote that may begin a field, and has no other after it on its line.
+    open_quote = b'"(?<![^%b\n]")[^"\n]*\n' % mark
+    return columns > 1 and re.search(open_quote + next_line, data) is not None

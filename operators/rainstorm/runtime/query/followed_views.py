@@ -1,4 +1,9 @@
-"""What differs for a query that follows a PostgreSQL view (`graph/followed_views.py`)."""
+"""Helpers for a query that reads a PostgreSQL view and keeps it up to date.
+
+The view is *expanded*: its definition becomes part of the query, which then follows the tables behind it
+(`graph/followed_views.py`). Its results must equal PostgreSQL's, so no row may be rejected. They may also have no key,
+in which case the sink deletes old rows by all their values.
+"""
 
 from __future__ import annotations
 
@@ -19,18 +24,20 @@ _AFTER = b',"after":'
 
 def view_tables(node: Query) -> dict[str, Table]:
     """The result of each view, as the rest of the query sees it."""
+    if not node.expansion:
+        return {}
     tables = {}
-    for name, view in node.expansion.views.items() if node.expansion else ():
+    for name, view in node.expansion.views.items():
         columns = {column['name']: column['type'] for column in view['columns']}
-        meanings = {
-            column: Meaning.from_json(fields).of_column(columns[column]) for column, fields in view['meanings'].items()
-        }
+        meanings = {}
+        for column, fields in view['meanings'].items():
+            meanings[column] = Meaning.from_json(fields).of_column(columns[column])
         tables[name] = Table(columns, followed=True, meanings=meanings)
     return tables
 
 
 def view_failure(node: Query, cause: str, has_flushed: bool) -> NarrowTypesError:
-    """Fails the job instead of rejecting a row, since a view without that row is nothing that PostgreSQL would return.
+    """The error that fails the job when a row of a view would be rejected.
 
     A resumed job would meet the same change again, so this asks for a rebuild from a new snapshot. After the first
     flush that happens at once, because a later change, even in the same transaction, may have corrected the row.
@@ -38,8 +45,10 @@ def view_failure(node: Query, cause: str, has_flushed: bool) -> NarrowTypesError
     assert node.expansion is not None
     names = ', '.join(dict.fromkeys(view['name'] for view in node.expansion.views.values()))
     problem = f'a row makes the query fail: {cause.rstrip(".")}'
-    # The engine rebuilds unasked if a request has columns, and differs from the previous one.
-    request = {'problem': problem, 'table': names, 'columns': [('row', str(time_ns()))] if has_flushed else []}
+    # This reuses the request for wider types. The engine rebuilds automatically only if that names a column and differs
+    # from the previous request, so it gets a dummy column with the current time.
+    columns = [('row', str(time_ns()))] if has_flushed else []
+    request = {'problem': problem, 'table': names, 'columns': columns}
     advice = 'correct the row or the view, and run the same command again to rebuild the results'
     return NarrowTypesError(f'{names}: {problem}; {advice}', request)
 
@@ -49,13 +58,14 @@ def rows_of_changes(changes: bytes) -> tuple[list[bytes], list[bytes]]:
     old_rows = []
     new_rows = []
     for line in changes.split(b'\n')[:-1]:
-        images = line[line.index(_BEFORE) + len(_BEFORE) : -1]
+        images = line[line.index(_BEFORE) + len(_BEFORE) : -1]  # OLD,"after":NEW
         if line.startswith(b'{"op":"insert"'):
             new_rows.append(images[len(b'null' + _AFTER) :])
         elif line.startswith(b'{"op":"delete"'):
             old_rows.append(images[: -len(_AFTER + b'null')])
         else:
-            end = _DECODER.raw_decode(images.decode('latin-1'))[1]  # which keeps the offsets of bytes
+            # Parsing finds the end of the old row. In Latin-1, an offset in characters is also one in bytes.
+            _, end = _DECODER.raw_decode(images.decode('latin-1'))
             old_rows.append(images[:end])
             new_rows.append(images[end + len(_AFTER) :])
     return old_rows, new_rows

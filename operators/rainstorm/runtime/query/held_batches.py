@@ -1,4 +1,7 @@
-"""The batches that wait in the store until a query has a plan."""
+"""The batches that a query holds in its task's state until it can be compiled.
+
+A query has no plan before the column types of all its tables are known, which may take a sample of their first rows.
+"""
 
 from __future__ import annotations
 
@@ -22,8 +25,8 @@ class HeldBatch(NamedTuple):
     lines: bytes  # JSON Lines
     is_csv: bool
     declared_types: dict[str, str]
-    given: DataType = NOT_GIVEN  # see `python_values.py`
-    split_id: SplitId | None = None  # in the table's clock
+    given: DataType = NOT_GIVEN  # the Python types that JSON hides (`python_values.py`)
+    split_id: SplitId | None = None  # the file or partition, whose watermark the rows advance
 
 
 def held_sizes(stored: Iterable[tuple[Any, ...]], side: int) -> list[int]:
@@ -32,7 +35,10 @@ def held_sizes(stored: Iterable[tuple[Any, ...]], side: int) -> list[int]:
 
 
 def joined(held: Iterable[HeldBatch]) -> Iterator[tuple[int, SplitId | None, bytes, DataType]]:
-    """The side, split, lines and given type of each. Small ones are joined, because each costs a statement."""
+    """Yields the side, split, lines and given type of each batch.
+
+    Consecutive small batches of one split are joined, because each batch costs a statement in DuckDB.
+    """
     side = 0
     split_id: SplitId | None = None
     lines = b''

@@ -1,4 +1,9 @@
-"""Gives a query the marks (`sql/read/marked_values.py`) that a shared source has lost by parsing its records."""
+"""Gives a query the original records of a source that it shares with Python steps.
+
+A source *marks* values that plain JSON cannot express: a tab after `null` distinguishes JSON's null from SQL's NULL,
+for example (`sql/read/marked_values.py`). Parsing the records for the other steps loses the marks. So the query gets
+them from the *piece*, the batch that the source sent, in which `chunk.origins` has their positions.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +22,7 @@ if TYPE_CHECKING:
 
 
 def marked_records(chunk: Chunk, schema: Schema, context: Context) -> Sequence[Any]:
-    """The records of a chunk that comes straight from a source. If a column may have marks, they are as it sent them.
+    """For a chunk straight from a source: the originals if a column may have marks, or else the parsed records.
 
     All chunks of a table get the same form, because a clock merges them, and a batch must not mix two spellings.
     """

@@ -76,6 +76,7 @@ class MergedKeys:
         self._sink = sink.context.graph.names[sink.node]
         is_known = connector in _FORMS and not isinstance(sink.key, str) and set(sink.key) <= set(plan.columns)
         self._key = [name for name in plan.columns if name in sink.key] if is_known else []
+        # The columns of the key that can collide: those with JSON, and for Kafka those with text.
         self._json = list(json_meanings({name: plan.columns[name] for name in self._key}))
         self._texts = [name for name in self._key if connector == 'kafka' and plan.columns[name] == 'string']
         self._nulls: list[bytes] = []  # how NULL and the text 'null' look in a line of results
@@ -91,7 +92,7 @@ class MergedKeys:
         return bool(self._json) or any(null in lines for null in self._nulls)
 
     def check(self) -> None:
-        """Call this at most once for a flush, before the end of its first part."""
+        """Raises if a new key collides with another. Call it at most once per flush, before its first commit."""
         held = self._state.table(f'{TABLE_PREFIX}{self._sink} as {self._connector} spells {self._key}')
         changed: dict[str, Any] = {}  # like `held`, maps the sink's form of a key to the query's; None if deleted
         for key, spelling, added in self._state.view.changed_keys(self.output, self._key, self._json, self._texts):
@@ -119,9 +120,9 @@ class MergedKeys:
 
     def _forms(self, key: bytes, spelling: bytes) -> tuple[str, str]:
         """The key as the sink compares it, and as the query does."""
-        fields = fields_of(key) or {'': key.decode()}  # if it is nested too deeply
+        fields = fields_of(key) or {'': key.decode()}  # a key that is too deep to parse is compared as text
         in_sink = list(map(_FORMS[self._connector], fields.values()))
-        if self._connector == 'postgres':  # which tells JSON's null from NULL
+        if self._connector == 'postgres':  # PostgreSQL distinguishes NULL from JSON's null, which a tab marks
             in_sink.append(re.findall(rb'null\t?', key))
         if self._is_unique:
             return repr(in_sink), spelling.decode()

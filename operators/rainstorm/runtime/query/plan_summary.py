@@ -15,7 +15,7 @@ def summary_of(plan: Plan, names: Sequence[str] = (), views: Sequence[str | None
 
     Args:
         plan: The plan.
-        names: Those of its outputs, if it has several.
+        names: The names of its outputs, if it has several.
         views: If the query follows views: for each output, the path of the view that it copies.
     """
     summary = {
@@ -58,11 +58,12 @@ def _key_traits(output: Plan) -> dict[str, Any]:
 
 
 def _never_null(plan: Plan, output: int) -> dict[str, Any]:
-    """A plan that has been read from a binding does not know them."""
+    """The columns that cannot be null. They are not stored, so only a newly compiled plan has them."""
     return {'neverNull': plan.never_null[output]} if plan.never_null else {}
 
 
 def _view_traits(output: Plan, views: Sequence[str | None] | None, number: int) -> dict[str, Any]:
+    """The members for a query that follows PostgreSQL views. A *bag* is a changing result without a key."""
     if not views:
         return {}
     traits: dict[str, Any] = {}

@@ -59,7 +59,9 @@ def compile_known(node: Query, schemas: Sequence[Schema]) -> Plan | None:
         probe = _compile(node, schemas, {UNDECLARED: 'string'})
     except SqlError:
         return None  # if the query is at fault, the error returns once the columns are known
-    return None if any(UNDECLARED in columns for columns in probe.used.values()) else _compile(node, schemas, {})
+    if any(UNDECLARED in columns for columns in probe.used.values()):
+        return None
+    return _compile(node, schemas, {})
 
 
 def compile_final(node: Query, schemas: Sequence[Schema], like: Plan | None = None) -> Plan:
@@ -118,16 +120,17 @@ def _compile(node: Query, schemas: Sequence[Schema], extra: dict[str, str], like
 
 
 def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]) -> Table:
-    columns = {**table_columns(node, table, schema), **(extra if schema.columns is None else {})}
+    columns = dict(table_columns(node, table, schema))
+    if schema.columns is None:
+        columns.update(extra)
     key = tuple(spelled_column(name, schema) or name for name in table.key or schema.key)
     changing = schema.form != ROWS or bool(table.key)
-    if table.takes_inserts and changing and schema.form != CHANGES:
-        raise SqlError(f'inserts := true needs changes, but the records of {table.name} replace rows. Remove its key.')
-    if changing and not (key or schema.has_old_rows or table.takes_inserts):
-        remedy = f'Add one, or name unique columns with {OPTIONS["keys"]}.'
-        raise SqlError(f'{table.name} changes, but has no primary key. {remedy}')
+    if changing:
+        _check_changing(table, schema, key)
     declared = declared_types(node, table, schema)
     inferred = tuple(name for name in columns if name not in declared)
+    guessed = tuple(name for name in inferred if schema.is_inferred or _may_round(schema, name))
+    has_event_time = not changing and columns.get(table.time or '') in TIME_TYPES
     commas, lists = _comma_columns(schema, declared)
     found = Table(
         {**columns, **dict.fromkeys(lists, 'string')},
@@ -135,8 +138,8 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
         key=key,
         changing=changing,
         has_null_keys=schema.has_old_rows and bool(schema.key) and not table.key,
-        time=table.time if not changing and columns.get(table.time or '') in TIME_TYPES else None,
-        inferred=inferred if schema.is_inferred else tuple(name for name in inferred if _may_round(schema, name)),
+        time=table.time if has_event_time else None,
+        inferred=guessed,
         doubts={path: example for path, example in schema.doubts.items() if column_of_path(path) in inferred},
         is_open=schema.columns is not None,
         filename=schema.filename,
@@ -152,6 +155,15 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
         floors=passed_floors(node, table, schema, columns),
     )
     return found.as_inserts(SKIP) if table.takes_inserts and changing else found
+
+
+def _check_changing(table: TableInput, schema: Schema, key: Sequence[str]) -> None:
+    """To apply an update or a delete, the query needs a key or the old row, unless it takes only the inserts."""
+    if table.takes_inserts and schema.form != CHANGES:
+        raise SqlError(f'inserts := true needs changes, but the records of {table.name} replace rows. Remove its key.')
+    if not (key or schema.has_old_rows or table.takes_inserts):
+        remedy = f'Add one, or name unique columns with {OPTIONS["keys"]}.'
+        raise SqlError(f'{table.name} changes, but has no primary key. {remedy}')
 
 
 def _spelling(table: TableInput, schema: Schema, columns: Mapping[str, str], commas: list[str]) -> Spelling:

@@ -1,4 +1,7 @@
-"""The batches of a source that wait to be absorbed together. None is left when the host answers."""
+"""Collects consecutive batches of a source, so that DuckDB can read them with one statement.
+
+A queue is not stored. It is always emptied before the process answers the engine, which then commits those batches.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +21,10 @@ if TYPE_CHECKING:
 class QueuedBatch:
     data: bytes
     count: int
-    start: int  # the place of its first record among all that wait for an answer
-    open_records: Callable[[], Callable[[int], Any]]  # for dead letters: what gives the record at an index
-    # For CSV, its rows as the package reads them, which accepts more than DuckDB does.
+    start: int  # the position of its first record among all that the engine has sent since the last answer
+    # Returns a function from an index to that record. Only a batch with a rejected row needs it.
+    open_records: Callable[[], Callable[[int], Any]]
+    # Parses a CSV batch in Python, whose reader accepts more than DuckDB's.
     read_rows: Callable[[], list[Any]] | None = None
 
 
@@ -31,7 +35,10 @@ class Queue:
     batches: list[QueuedBatch] = field(default_factory=list)
 
     def located(self, rejected: list[tuple[int, Exception]]) -> Iterator[tuple[int, Exception, Any]]:
-        """For each rejected row of the joined batches: its place as in `QueuedBatch.start`, its error and record."""
+        """Yields the position (as in `QueuedBatch.start`), the error and the record of each rejected row.
+
+        `rejected` numbers the rows through all batches of the queue.
+        """
         firsts = [0, *accumulate(batch.count for batch in self.batches)]
         readers: dict[int, Callable[[int], Any]] = {}
         for row, error in rejected:

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 # Fewer records do not pay for importing orjson.
 BULK_RECORDS_MIN = 200
-# Envelopes, tombstones and placeholders. A search for the first byte alone is several times as fast.
+# These bytes reveal the changes that need converting: Debezium's envelopes, tombstones and placeholders.
 _UNUSUAL_CHANGES = (b'"payload"', b'\nnull', *(mark.encode() for mark in PLACEHOLDER_MARKS))
 
 
@@ -50,6 +50,7 @@ def is_utf8(data: bytes) -> bool:
 
 def is_plain_json(data: bytes, form: str) -> bool:
     """Whether each line of a batch can go to DuckDB as it is."""
+    # Searching for the first byte of a mark alone is several times as fast, so that comes first.
     if form == CHANGES and any(mark[0] in data and contains(data, mark) for mark in _UNUSUAL_CHANGES):
         return False
     return form != MESSAGES and data[:1] == b'{' and is_utf8(data)
@@ -75,7 +76,7 @@ def _with_spelled_floats(value: Any) -> Any:
 
 
 def _float_text(value: float) -> str:
-    """Like JavaScript, it uses an exponent only below 1e-6 and from 1e21 on."""
+    """Spells a float as JavaScript does, with an exponent only below 1e-6 and from 1e21 on."""
     if not isfinite(value):
         return json.dumps(value)
     if not 1e-6 <= abs(value) < 1e21:
@@ -84,15 +85,15 @@ def _float_text(value: float) -> str:
 
 
 class Rows:
-    """JSON Lines for some records. `picks` has the index of each line's record, and `types` what they declare."""
+    """Some records as JSON Lines."""
 
     def __init__(self) -> None:
         self.data = b''
-        self.types: dict[str, str] = {}
-        self.given = NOT_GIVEN  # as in `python_values.py`
-        self.versions: list[Version] = []
-        self.picks: list[int] = []
-        self.failed: list[tuple[int, Exception, Any]] = []
+        self.types: dict[str, str] = {}  # the column types that Kafka Connect's envelopes declare
+        self.given = NOT_GIVEN  # the Python types that JSON hides (`python_values.py`)
+        self.versions: list[Version] = []  # the schemas in those envelopes
+        self.picks: list[int] = []  # for each line, the index of its record
+        self.failed: list[tuple[int, Exception, Any]] = []  # the index, the error and the record
 
 
 def values_of(records: Sequence[Any]) -> Rows:
@@ -113,17 +114,30 @@ def values_of(records: Sequence[Any]) -> Rows:
 
 
 def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool, columns: tuple[str, ...] = ()) -> Rows:
-    """A text record is a line of JSON, unless it comes from `lines()`; then it is the column `line`."""
+    """Converts the records of a table. A string is a line of JSON, or the column `line` if it comes from `lines()`."""
     rows = Rows()
-    objects = []
-    envelopes = Envelopes(is_change=form == CHANGES)
-    is_text = table.has_lines
-    if form == ROWS and not (is_text or is_csv) and (data := _ordinary_lines(records)):
+    may_be_ordinary = form == ROWS and not table.has_lines and not is_csv
+    if may_be_ordinary and (data := _ordinary_lines(records)):
         rows.data = data
         rows.picks = list(range(len(records)))
         return rows
-    origin = table.origin  # the results of a function are written as JSON, in which NaN is null
-    has_floats = form == ROWS and not is_csv and isinstance(origin, Source) and origin.function is None
+    objects = _objects_of(rows, records, table, form, is_csv, columns)
+    written = _write_lines(rows, objects, records)
+    if not is_csv:
+        rows.given = given_type([fields for fields in written if type(fields) is not str], form != ROWS)
+    return rows
+
+
+def _objects_of(
+    rows: Rows, records: Sequence[Any], table: TableInput, form: str, is_csv: bool, columns: tuple[str, ...]
+) -> list[Any]:
+    """The object or line to write for each record. Notes in `rows` which records they are, and which have failed."""
+    objects = []
+    envelopes = Envelopes(is_change=form == CHANGES)
+    is_text = table.has_lines
+    # Only a connector's NaN is kept. The results of a Python function are written as JSON, in which NaN is null.
+    is_from_connector = isinstance(table.origin, Source) and table.origin.function is None
+    has_floats = form == ROWS and not is_csv and is_from_connector
     for index, record in enumerate(records):
         try:
             if form == CHANGES:
@@ -136,7 +150,8 @@ def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool, 
                 if is_csv and isinstance(record, Row):
                     check_row(record, table.declares_quote)
                 fields = {'line': record} if is_text else _fields_of(record, is_csv, columns)
-                fields = _with_spelled_floats(fields) if has_floats else fields
+                if has_floats:
+                    fields = _with_spelled_floats(fields)
             if fields is not None and form == MESSAGES:
                 fields = message_change(fields, table, envelopes)
         except (ValueError, RecursionError) as error:
@@ -147,10 +162,7 @@ def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool, 
             rows.picks.append(index)
     rows.types = envelopes.columns()
     rows.versions = envelopes.versions
-    written = _write_lines(rows, objects, records)
-    if not is_csv:
-        rows.given = given_type([fields for fields in written if type(fields) is not str], form != ROWS)
-    return rows
+    return objects
 
 
 def _write_lines(rows: Rows, objects: list[Any], records: Sequence[Any]) -> list[Any]:

@@ -1,6 +1,9 @@
-"""Lets a query read the text of a folder or a topic in `timed(...)` itself, past the step that keeps its watermarks.
+"""A fast path that gives a query the raw text of a folder or a topic in `timed(...)`.
 
-That step would create each record. Unless it must sort them, it only follows the splits and their times.
+    source -> clock -> query
+
+The *clock* keeps a watermark for each *split*, which is a file or a partition. It would normally parse every record in
+Python. Unless it must sort the records, DuckDB can parse the text instead, and report their times to the clock.
 """
 
 from __future__ import annotations
@@ -22,7 +25,7 @@ if TYPE_CHECKING:
 def take_timed_text(
     built: Builder, source: Source, data: bytes, count: int, form: Mapping[str, Any], read: Callable[[], Piece]
 ) -> bool:
-    """False if the records of this batch must be read one by one."""
+    """Passes `count` records to the query. Returns False if they must go through the clock one by one."""
     graph = built.context.graph
     timed = graph.sole_consumer(source)
     clock = next((operator for operator in built.clocks if operator.node is timed), None)
@@ -30,7 +33,7 @@ def take_timed_text(
         return False
     reader = graph.sole_consumer(clock.node)
     query = next((operator for operator in built.queries if operator.node is reader), None)
-    # A function after the query might see its results in another order in a replay.
+    # A user's function might see the results in another order in a replay. `record` is only the JSON parser.
     has_functions = any(step.fn is not record for step in graph.user_steps())
     if query is None or query.state.binding.plan is None or has_functions:
         return False

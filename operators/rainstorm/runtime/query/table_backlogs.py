@@ -35,15 +35,16 @@ class TableBacklogs:
 
     @property
     def behind(self) -> list[Input]:
+        """The inputs that the query is still waiting for."""
         return [origin for origin in self._awaited if self._names[origin] not in self._exhausted]
 
     def report(self, origin: Input, notice: Mapping[str, Any]) -> None:
-        """Takes the `clock` of an input's notice. One that recovery repeats may be from before the outage."""
+        """Takes a source's report of its progress. Recovery may repeat an old one, so its time must be checked."""
         if origin not in self._names:
             return
         if notice.get('isFinal'):
             self._state.task.put('exhausted', self._exhausted | {self._names[origin]})
-        elif 'readUntil' not in notice:
+        elif 'readUntil' not in notice:  # the source has started or failed, so it may have a new backlog
             since = notice['failedAt'] if 'failedAt' in notice else notice['startedAt'] // 1000 * 1000
             self._awaited[origin] = max(since, self._awaited.get(origin, 0))
         elif notice['readUntil'] >= self._awaited.get(origin, 0):
