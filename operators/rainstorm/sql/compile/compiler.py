@@ -1,7 +1,7 @@
 """Compiles a query into a `Plan`.
 
-DuckDB optimizes the query, and `reader.py` applies a rule to each clause, which adds stores and statements. If no rule
-covers some part, such as a recursive CTE, the plan stores all input and recomputes the whole query instead.
+DuckDB optimizes the query, and `reader.py` applies a rule to each clause, which adds *stores* (tables of state) and
+the statements that fill them. If no rule covers some part, such as a recursive CTE, `whole_query.py` is the fallback.
 
 A table is *followed* if it never ends, and *static* if the first flush can wait for all its rows. A query is *bounded*
 if none of its tables is followed.
@@ -9,7 +9,7 @@ if none of its tables is followed.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
 from itertools import chain
@@ -22,7 +22,7 @@ from ..duckdb.optimizers import FOR_PLANNING, allow_optimizers
 from ..duckdb.python_calls import PythonCalls, PythonFunction, check_names
 from ..duckdb.stubs import register_condition
 from ..duckdb.syntax import Tree, ctes_of, walk
-from ..duckdb.text import columns, commas, distinct_names, identifier, parameter, without_nul
+from ..duckdb.text import parameter, without_nul
 from ..duckdb.types import from_duck, parse_duck
 from ..meaning import json_meanings
 from ..plan import LATEST_EDITION, LEVEL_COST, RESULT, Output, Plan, Table
@@ -35,11 +35,9 @@ from ..translate.trees import Trees
 from .bound_query import BoundQuery
 from .builder import Builder
 from .clock import check_no_marker
-from .clock_calls import CLOCK_WORDS, MARKER, at_clock, clock_calls, with_clock_time, with_markers
+from .clock_calls import CLOCK_WORDS, MARKER, clock_calls, with_clock_time, with_markers
 from .clock_pins import with_pinned_markers
 from .doubts import cast_warnings, text_order_warnings
-from .event_time import NOW
-from .general_rule import Recomputation, recompute
 from .inputs import inputs_of
 from .join_order import is_lateral
 from .lateral_unnests import cheaper_plan
@@ -50,7 +48,7 @@ from .maintained import ALL_RULES, LaterRules, with_kept_sinks
 from .money import trying_money_as_text
 from .notes import Notes
 from .number_casts import cast_texts
-from .outputs import cte_columns, tagged_query, untagged
+from .outputs import cte_columns
 from .passed_time import compile_passing_time, result_floors, timed_like
 from .places import repeatable
 from .reader import PlanReader, used_columns
@@ -61,7 +59,8 @@ from .result_store import result_rows
 from .sessions import with_session_markers
 from .sorted_rows import Sorted
 from .sources import source
-from .unread_columns import readable_columns, with_unread_columns
+from .unread_columns import readable_columns
+from .whole_query import recomputed_outputs
 
 
 @deep_recursion()
@@ -83,14 +82,18 @@ def compile_query(
     Raises:
         SqlError: The query is invalid or refused.
     """
-    options = functions, time_zone, like, prefers_changes, like.edition if like else edition
+    plan_edition = like.edition if like else edition
 
-    def compile_plan(timed: Mapping[str, Table]) -> Plan:
-        return trying_money_as_text(lambda typed: _compile_query(sql, typed, *options), timed)
+    def compile_typed(typed: Mapping[str, Table]) -> Plan:
+        return _compile_query(sql, typed, functions, time_zone, like, prefers_changes, plan_edition)
 
+    def compile_script(script: str) -> Plan:
+        return compile_query(script, tables, functions, time_zone, like, prefers_changes, plan_edition)
+
+    # Two wrappers may compile more than once: with the event time of an earlier query, and with money as text.
     try:
-        with repeatable(lambda script: compile_query(script, tables, *options)):
-            return compile_passing_time(sql, tables, like, compile_plan)
+        with repeatable(compile_script):
+            return compile_passing_time(sql, tables, like, lambda timed: trying_money_as_text(compile_typed, timed))
     except SqlError:
         check_each_view(sql, lambda script: _compile_query(script, tables, (), time_zone, None, False, edition))
         raise
@@ -120,6 +123,12 @@ def _compile_query(
         plan = compiler.compile()
         compiler.add_advice(plan)
     plan.functions = digests
+    _complete(plan, compiler, watched)
+    return plan
+
+
+def _complete(plan: Plan, compiler: _Compiler, watched: Collection[str]) -> None:
+    """Adds the warnings about types, and how to read each table. New fields are reported for the `watched` tables."""
     plan.meanings = json_meanings(plan.columns)
     plan.warnings += list_warnings(compiler.tables, plan)
     plan.warnings += text_order_warnings(compiler.query.node, compiler.tables, plan)
@@ -132,7 +141,6 @@ def _compile_query(
             spec.spelling['cast'] = [name for name in cast_texts(compiler.query.node, table) if name in spec.columns]
     if compiler.translation is not None:
         compiler.translation.complete(plan)
-    return plan
 
 
 @dataclass(frozen=True)
@@ -175,7 +183,9 @@ def compile_with_notes(
 
 
 class _Compiler(BoundQuery):
-    builder: Builder  # of the last plan
+    """Tries the ways to compile a query that DuckDB has accepted. `names` has the column names of each output."""
+
+    builder: Builder  # the one that has made the latest plan
     has_clock = False
     like: Plan | None = None
     prefers_changes = False
@@ -223,7 +233,7 @@ class _Compiler(BoundQuery):
         try:
             if not volatile and (self.is_followed or not self.has_clock):
                 return self._by_rules()
-        except ChangingStream as found:
+        except ChangingStream as found:  # a lookup join takes only the inserts of a changing table
             self.tables = found.tables
             return self.compile()
         except (UnreadablePlan, DuckError) as error:
@@ -308,22 +318,31 @@ class _Compiler(BoundQuery):
     def _read(self, optimized: Tree, uses_time: bool, rules: LaterRules = ALL_RULES) -> Plan:
         """Applies the rules to an optimized query. With `uses_time`, a table with event time is never static."""
         static = [not (table.followed or (uses_time and table.is_timed)) for table in self.tables.values()]
-        builder, sources = self._sources([used_columns(optimized, input_name(n)) for n in range(len(static))], static)
+        used = [used_columns(optimized, input_name(n)) for n in range(len(static))]
+        builder, sources = self._sources(used, static)
         builder.allows_optional_keys, builder.allows_final_rows = rules
         lookups = Lookups(builder, self.query, self.tables)
         reader = PlanReader(builder, {input_name(n): table for n, table in enumerate(sources)}, lookups)
         widths = [len(names) for names in self.names]
         if len(widths) == 1:
             outputs = [reader.query(optimized, shows_order=all(static))]
-            written = [self.query.node]
         else:
             outputs = reader.outputs(optimized, [output_name(n) for n in range(len(widths))], all(static))
-            written = [cte['value']['query_node'] for cte in self.query.script.node['cte_map']['map'][-len(widths) :]]
             if [output.width for output in outputs] != widths:
                 raise UnreadablePlan('these outputs')
+        warnings = self._remove_order(builder, outputs) if self.is_followed else []
+        plan = self._plan(builder, outputs, static, warnings, is_whole=False)
+        return lookups.completed(plan, optimized)
+
+    def _remove_order(self, builder: Builder, outputs: list[Sorted]) -> list[str]:
+        """Results that never end cannot be sorted, so this removes their order in place. Returns the warnings."""
+        written = [self.query.node]
+        if len(outputs) > 1:  # several outputs are the last CTEs
+            ctes = self.query.script.node['cte_map']['map'][-len(outputs) :]
+            written = [cte['value']['query_node'] for cte in ctes]
         warnings = []
         for n, rows in enumerate(outputs):
-            if not (self.is_followed and rows.directions):
+            if not rows.directions:
                 continue
             if len(outputs) > 1 and rows.relation.is_static:
                 builder.waits = True  # the first flush has all its rows, and sorts them
@@ -331,53 +350,43 @@ class _Compiler(BoundQuery):
             outputs[n] = Sorted(rows.unsorted())
             if {modifier['type'] for modifier in written[n]['modifiers']} == {'ORDER_MODIFIER'}:
                 warnings = ['ORDER BY without LIMIT has no effect on followed input']
-        return lookups.completed(self._plan(builder, outputs, static, warnings, is_whole=False), optimized)
+        return warnings
 
     def _as_a_whole(self, reason: str | None) -> Plan:
         """The whole query as one operator without a key. `reason` is what no rule covers."""
         tables = list(self.tables.values())
         static = [not table.followed for table in tables]
         builder, sources = self._sources([readable_columns(self.query.node, table) for table in tables], static)
-        text = self.text
-        types = [kind for _, kind in self.described]
-        widths = [len(names) for names in self.names]
-        if len(widths) > 1:
-            text = tagged_query(self.syntax, self.query.node, widths, types)
-            types = [*types, 'INTEGER']
-        if self.has_clock:
-            text = at_clock(text, NOW)
-        names = columns(len(types))
-        selected = []
-        for name, kind in zip(names, types):
-            # Without its collation, a value that changes only in case is still a change.
-            selected.append(f'{name} COLLATE "binary" AS {name}' if kind == 'VARCHAR' else name)
-
-        def body(*inputs: str) -> str:
-            ctes = []
-            for n, (table, (_, kept), rows) in enumerate(zip(tables, sources, inputs)):
-                values = commas(with_unread_columns(table, kept))
-                ctes.append(f'{input_name(n)}({commas(_quoted_columns(table))}) AS (SELECT {values} FROM ({rows}))')
-            with_clause = f'WITH {commas(ctes)}' if ctes else ''
-            return f'{with_clause} SELECT {commas(selected)} FROM ({text}) AS q({commas(names)})'
-
-        labels = [*chain.from_iterable(self.names), '(output)'][: len(names)]
-        relation = recompute(builder, Recomputation('whole query', body, labels), *(rows for rows, _ in sources))
+        outputs = recomputed_outputs(self, builder, sources, self.has_clock)
         when = 'after each change' if self.is_followed else 'from all its stored input at the end'
         warning = f'the whole query is recomputed {when}, which is slow on large input: no rule covers {reason}'
-        outputs = untagged(builder.shared(relation), widths) if len(widths) > 1 else [relation]
         warnings = [warning] if reason and tables else []
         return self._plan(builder, [*map(Sorted, outputs)], static, warnings, is_whole=True)
+
+    def _store_results(self, builder: Builder, rows: list[Sorted]) -> tuple[Relation, list[Output]]:
+        """Adds the last store, which holds the results of all outputs until they have been handed out."""
+        for number, output_rows in enumerate(rows):
+            builder.notes.results[output_name(number)] = output_rows.relation.labels[: output_rows.width]
+        result, outputs = result_rows(builder, rows, self.names, [kind for _, kind in self.described])
+        builder.store(result, dead=f'step <= {parameter("released")}', name=RESULT)
+        builder.stores[-1].merge = None  # Merging would mix released rows with others.
+        return result, outputs
+
+    def _as_one_output(self, outputs: list[Output], append_only: bool) -> Output:
+        """Describes several outputs together. The column `total` of the second is called `1.total`."""
+        names = []
+        for n, output in enumerate(outputs):
+            names += [f'{n}.{name}' for name in output.names]
+        # Any order makes all outputs of a bounded query wait for the end.
+        order = '' if self.is_followed else max(output.order for output in outputs)
+        return Output(names, positions=[], key=None, append_only=append_only, order=order, time=None)
 
     def _plan(
         self, builder: Builder, rows: list[Sorted], static: list[bool], warnings: list[str], is_whole: bool
     ) -> Plan:
         """Adds the store of the results, and assembles the plan from what the builder has collected."""
         self.builder = builder
-        for number, output_rows in enumerate(rows):
-            builder.notes.results[output_name(number)] = output_rows.relation.labels[: output_rows.width]
-        result, outputs = result_rows(builder, rows, self.names, [kind for _, kind in self.described])
-        builder.store(result, dead=f'step <= {parameter("released")}', name=RESULT)
-        builder.stores[-1].merge = None  # Merging would mix released rows with others.
+        result, outputs = self._store_results(builder, rows)
         if not builder.operators:
             builder.describe('select', 'applies to each change', (), 'none')
         # `decision` is how tasks can share the query, or else the reason why they cannot.
@@ -386,12 +395,7 @@ class _Compiler(BoundQuery):
             outputs = []
             decision = builder.partitioner.decide(result, builder.stores[self._table_stores :], builder.scratch)
         else:
-            names = []
-            for n, output in enumerate(outputs):
-                names += [f'{n}.{name}' for name in output.names]
-            # Any order makes all outputs of a bounded query wait for the end.
-            order = '' if self.is_followed else max(output.order for output in outputs)
-            whole = Output(names, [], None, result.append_only, order, None)
+            whole = self._as_one_output(outputs, result.append_only)
             decision = 'it has several outputs'
         if self.has_clock:
             check_no_marker(builder)
@@ -425,7 +429,3 @@ class _Compiler(BoundQuery):
             edition=self.edition,
             floors=result_floors(result, whole.names) if self.is_followed and self.edition >= LEVEL_COST else {},
         )
-
-
-def _quoted_columns(table: Table) -> list[str]:
-    return [identifier(name) for name in distinct_names(table.columns)]

@@ -1,4 +1,8 @@
-"""Finds the columns that a query only copies. Their types decide nothing but the values that it writes."""
+"""Finds the columns that a query only copies from a table to its result.
+
+No filter or expression reads such a column, so its type affects only how its values are written. The caller can then
+choose a type that preserves them, without changing which rows the query gives.
+"""
 
 from __future__ import annotations
 
@@ -26,9 +30,9 @@ def copied_columns(sql: str, columns: Collection[str]) -> dict[str, str]:
 
 
 def loaded_columns(sql: str, tables: Mapping[str, Sequence[str]], outputs: Collection[int]) -> dict[str, list[str]]:
-    """The columns of each table that all its readers only copy.
+    """The same for a script: for each table, the columns that all its readers only copy.
 
-    A table is left out if anything reads it but the outputs at the positions `outputs`.
+    A table is included only if each of its readers is a plain row-by-row SELECT, and is among the numbered `outputs`.
     """
     with closing(Database()) as database:
         query = Query(Syntax(database), sql)
@@ -59,6 +63,7 @@ def _split_select(node: Tree, columns: Collection[str]) -> tuple[list[tuple[str,
     pairs: list[tuple[str, str]] = []
     expressions: list[Tree] = [node['where_clause']]
     for item in node['select_list']:
+        # `t.price` has the path ['t', 'price'], `t.*` has ['t', '*'], and `*` has ['', '*'].
         path = item.get('column_names', [item.get('relation_name', ''), '*'])
         *owners, name = [part.lower() for part in path]
         is_of_table = owners in ([], [''], [table])

@@ -1,4 +1,10 @@
-"""The virtual column `filename`, which a query can name, but which is not part of `*`."""
+"""Provides the virtual column `filename`, which a query can name, but which is not part of `*`.
+
+The rows of a folder arrive with that column, and their `Table.filename` is empty. For a single file it is a constant:
+
+    SELECT *, filename FROM 'a.csv' AS t
+    SELECT * EXCLUDE (t.filename), filename FROM (SELECT *, 'a.csv' AS filename FROM 'a.csv') AS t
+"""
 
 from __future__ import annotations
 
@@ -14,21 +20,23 @@ FILENAME = 'filename'
 
 
 def with_filenames(syntax: Syntax, query: Tree, tables: Mapping[str, Table]) -> Tree:
-    """The rows of a folder bring the column. For a single file it is a constant."""
-    names = {input_name(n): table.filename for n, table in enumerate(tables.values()) if table.filename is not None}
-    if not names:
+    """Rewrites a query in that way. Its stars are changed in place."""
+    paths = {input_name(n): table.filename for n, table in enumerate(tables.values()) if table.filename is not None}
+    if not paths:
         return query
     selects = [node for node in walk(query) if node.get('type') == 'SELECT_NODE']
     for select in selects:
-        aliases = [table['alias'] for table in _joined(select['from_table']) if _name_of(table) in names]
+        aliases = [table['alias'] for table in _joined(select['from_table']) if _name_of(table) in paths]
         for star in _stars(select['select_list']):
             _exclude_filenames(star, aliases)
 
     def with_constant(node: Tree) -> Tree | None:
-        if not (path := names.get(_name_of(node))):
+        path = paths.get(_name_of(node))
+        if not path:
             return None
         table = syntax.parse(f'FROM (SELECT *, {literal(path)} AS {FILENAME} FROM {_name_of(node)})')['from_table']
-        return {**table, **{name: node[name] for name in ('alias', 'column_name_alias', 'sample')}}
+        kept = {name: node[name] for name in ('alias', 'column_name_alias', 'sample')}
+        return {**table, **kept}
 
     return dict(replaced(query, with_constant))
 

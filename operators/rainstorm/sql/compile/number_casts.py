@@ -35,10 +35,12 @@ def cast_texts(query: Tree, table: Table) -> list[str]:
 
 
 def is_cast_to(node: Tree, types: str) -> bool:
-    """`types` is a pattern for the name of the type, as the query may spell it."""
+    """Whether a node casts to a type whose name, as the query spells it, matches the pattern `types`."""
     if node.get('class') != 'CAST':
         return False
-    return bool(re.search(f'"({types})"', json.dumps({**node, 'child': None, 'alias': ''}), re.IGNORECASE))
+    # Without the operand and the alias, the only names left in the node are those of the type and its members.
+    target = json.dumps({**node, 'child': None, 'alias': ''})
+    return bool(re.search(f'"({types})"', target, re.IGNORECASE))
 
 
 def _origins(node: Tree) -> Iterator[str]:

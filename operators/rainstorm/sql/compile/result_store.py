@@ -1,4 +1,8 @@
-"""Turns the outputs of a query into the rows of its last store, and describes the key and the order of each."""
+"""Turns the outputs of a query into the rows of its last store, and describes the key and the order of each.
+
+A *store* is a table of the query's state. The last one holds the results until they are written. A script has an
+*output* for each COPY statement, and all of them share that store, each in columns of its own (`outputs.py`).
+"""
 
 from __future__ import annotations
 
@@ -28,7 +32,16 @@ def result_rows(
         key, may_repeat_nulls = _result_key(result, names)
         order = commas(rows.order, ARRIVAL) if rows.is_stable else commas(rows.order)
         relations.append(result)
-        described.append(Output(names, [], key, result.append_only, order, time, may_repeat_nulls))
+        output = Output(
+            names,
+            positions=[],  # only needed for several outputs
+            key=key,
+            append_only=result.append_only,
+            order=order,
+            time=time,
+            may_repeat_nulls=may_repeat_nulls,
+        )
+        described.append(output)
     if len(outputs) == 1:
         return relations[0], described
     result, positions = combined(builder, relations, [len(names) for names in output_names])

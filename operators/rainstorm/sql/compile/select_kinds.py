@@ -25,23 +25,30 @@ def is_grouped(node: Tree) -> bool:
 
 
 def source_of_aggregate(node: Tree) -> Tree | None:
-    """The SELECT with window functions from which only filters and projections lead to this grouped one."""
+    """For a grouped SELECT, the subquery with window functions that feeds it through only filters and projections.
+
+    That is the shape of `SELECT count(*) FROM session(...) GROUP BY ...`. Returns None for any other.
+    """
     if not is_grouped(node):
         return None
     source = node
     while source['from_table']['type'] == 'SUBQUERY':
         source = source['from_table']['subquery']['node']
-        if source['type'] != 'SELECT_NODE' or source['modifiers'] or any(map(is_unnest, walk(source['select_list']))):
+        if source['type'] != 'SELECT_NODE' or source['modifiers']:
+            return None
+        if any(map(is_unnest, walk(source['select_list']))):
             return None
         if has_window(source['select_list']):
-            return None if has_marker(node) else source
+            return None if has_marker(node) else source  # a marker stands for a condition on now()
         if is_grouped(source):
             return None
     return None
 
 
 def depends_on_order(node: Tree) -> bool:
-    if node.get('class') == 'WINDOW':
-        is_total = node['function_name'] in AGGREGATES - ORDER_SENSITIVE and 'ROWS' not in node['start'] + node['end']
-        return not node['orders'] and not is_total
+    """Whether the result of a call depends on the order in which rows arrive, as that of `first(x)` does."""
+    if is_window(node):
+        is_by_rows = 'ROWS' in node['start'] or 'ROWS' in node['end']
+        is_partition_total = node['function_name'] in AGGREGATES - ORDER_SENSITIVE and not is_by_rows
+        return not node['orders'] and not is_partition_total
     return function_name(node) in ORDER_SENSITIVE and not node['order_bys']['orders']

@@ -1,4 +1,8 @@
-"""Leaves out the columns of PostgreSQL that a query cannot read, where no optimized plan says which it does read."""
+"""Finds the columns that a query may read from its text alone, when it has no optimized plan (`whole_query.py`).
+
+Such a query stores all its input. The only columns that are left out are those that it cannot read and that have a
+*meaning*, a PostgreSQL type that DuckDB lacks. They are replaced by nulls, so that the table keeps its shape.
+"""
 
 from __future__ import annotations
 
@@ -37,6 +41,7 @@ def readable_columns(query: Tree, table: Table) -> set[int]:
 
 
 def _reads_without_names(node: Tree) -> bool:
+    """Whether a node can read a column that it does not name, as `*`, `#1`, NATURAL JOIN and `t(a, b)` do."""
     if node.get('type') == 'BASE_TABLE':
         return bool(node.get('column_name_alias'))
     is_implicit = node.get('type') in ('PIVOT', 'SHOW_REF') or node.get('ref_type') == 'NATURAL'

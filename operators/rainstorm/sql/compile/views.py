@@ -106,13 +106,7 @@ def describe_views(
         inlining = _Inlining(layout, inlined, apart)
         owners = [inlining.owner(operator, host) for host, operator in zip(owners, plan.operators)]
         reasons = inlining.reasons()
-    views = []  # the view of each operator
-    for position, (owner, operator, stores) in enumerate(zip(owners, plan.operators, _stores_by_operator(noted))):
-        table = operator.name.removeprefix('table ')
-        view = layout.keeper_of(table) if _is_table(operator) else layout.views[owner]
-        views.append(view)
-        if operator.name != 'select':
-            view.operators.append(ShownOperator(operator.name, operator.rule, operator.key, stores, position))
+    views = _assign_operators(noted, layout, plan, owners)
     _assign_statements(noted, layout, views, inlined)
     if plan.order:
         for number in range(len(outputs)):
@@ -253,6 +247,18 @@ class _Inlining:
                 host = self._views[self._hosts[key]]
                 reasons[key] = f'it is inlined into {host.name}'
         return reasons
+
+
+def _assign_operators(noted: NotedPlan, layout: _Layout, plan: Plan, owners: Sequence[str]) -> list[ShownView]:
+    """Lists each operator under the view with its key in `owners`. Returns the view of each operator."""
+    views = []
+    for position, (owner, operator, stores) in enumerate(zip(owners, plan.operators, _stores_by_operator(noted))):
+        table = operator.name.removeprefix('table ')
+        view = layout.keeper_of(table) if _is_table(operator) else layout.views[owner]
+        views.append(view)
+        if operator.name != 'select':  # a placeholder in a plan without operators
+            view.operators.append(ShownOperator(operator.name, operator.rule, operator.key, stores, position))
+    return views
 
 
 def _assign_statements(noted: NotedPlan, layout: _Layout, views: Sequence[ShownView], inlined: Sequence[str]) -> None:

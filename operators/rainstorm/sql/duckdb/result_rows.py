@@ -9,8 +9,13 @@ from typing import Any
 
 from .library import Result, load_library
 
-_BIGINT, _VARCHAR, _BLOB = 5, 17, 18
-_STRING = struct.Struct('<I4xQ')  # the length, a prefix and a pointer
+# The numbers by which DuckDB's C interface knows the types.
+_BIGINT = 5
+_VARCHAR = 17
+_BLOB = 18
+# A string takes 16 bytes, of which the first 4 have its length. The other 12 hold a short string itself. For a longer
+# one they hold a prefix of 4 bytes, and a pointer to the whole.
+_STRING = struct.Struct('<I4xQ')
 _INLINED_BYTES_MAX = 12
 
 
@@ -29,15 +34,16 @@ def fetch_rows(result: Result) -> list[tuple[Any, ...]]:
 
 
 def _cells(chunk: c_void_p, index: int, kind: int) -> list[Any]:
+    """The values of one column in a chunk of rows, with None for NULL."""
     library = load_library()
     vector = library.duckdb_data_chunk_get_vector(chunk, index)
     count = library.duckdb_data_chunk_get_size(chunk)
     validity = library.duckdb_vector_get_validity(vector)
     data = library.duckdb_vector_get_data(vector)
-    rows = list(range(count))  # those that are not null; the memory of the others is undefined
-    if validity:
+    rows = list(range(count))
+    if validity:  # a bitmap of the rows that are not null; the memory of the others is undefined
         mask = ctypes.string_at(validity, (count + 7) // 8)
-        rows = [row for row in rows if mask[row // 8] >> row % 8 & 1]
+        rows = [row for row in rows if mask[row // 8] >> (row % 8) & 1]
     cells: list[Any] = [None] * count
     if kind == _BIGINT:
         numbers = memoryview(ctypes.string_at(data, 8 * count)).cast('q')
@@ -47,7 +53,9 @@ def _cells(chunk: c_void_p, index: int, kind: int) -> list[Any]:
         strings = ctypes.string_at(data, 16 * count)
         for row in rows:
             size, pointer = _STRING.unpack_from(strings, 16 * row)
-            cells[row] = ctypes.string_at(data + 16 * row + 4 if size <= _INLINED_BYTES_MAX else pointer, size)
+            if size <= _INLINED_BYTES_MAX:
+                pointer = data + 16 * row + 4
+            cells[row] = ctypes.string_at(pointer, size)
     elif rows:
         raise TypeError(f'cannot read a column of the DuckDB type {kind}')
     return cells

@@ -111,21 +111,27 @@ class OldVersions:
         if not (old and new):
             raise Inexact('would switch between single rows and windows')
         start = max(newest, version.until) if pending else newest
+        until = self._first_common_end([*old.values(), *new.values()], gained, start, newest)
+        old_keys = self._open_keys(stores.old, old, until)
+        new_keys = self._open_keys(stores.new, new, until)
+        if old_keys.isdisjoint(new_keys):  # the new windows would not continue where the old ones stop
+            end = self._end_before_longer(old, new, newest) if len(tables) == 1 else None
+            if end is None:
+                raise Inexact('would have windows of another length or offset, which repeat or skip some starts')
+            until = end
+        return replace(version, until=until, tables=sorted({*tables, *version.tables}))
+
+    def _first_common_end(self, bounds: list[list[str]], gained: Collection[str], start: int, newest: int) -> int:
+        """The watermark from `start` on at which windows of both versions end, and no later new window lacks rows."""
         for store in sorted(gained):
             end = self._ends.last_partial_end(self._plan.closings[store], newest)
             if end is None:
                 raise Inexact('has windows over a time that is not a simple function of the event time')
             start = max(start, end)
-        until = self._ends.common_end([*old.values(), *new.values()], start)
+        until = self._ends.common_end(bounds, start)
         if until is None:
             raise Inexact('would have windows that never end together with the present ones')
-        old_keys = self._open_keys(stores.old, old, until)
-        new_keys = self._open_keys(stores.new, new, until)
-        if old_keys.isdisjoint(new_keys):  # the new windows would not continue where the old ones stop
-            until = self._end_before_longer(old, new, newest) if len(tables) == 1 else None
-        if until is None:
-            raise Inexact('would have windows of another length or offset, which repeat or skip some starts')
-        return replace(version, until=until, tables=sorted({*tables, *version.tables}))
+        return until
 
     def _end_before_longer(self, old: Mapping[str, Sequence[str]], new: Collection[str], newest: int) -> int | None:
         """Where the old version stops if sliding windows become longer, or None.

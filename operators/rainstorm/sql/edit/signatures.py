@@ -98,7 +98,12 @@ class Rows:
         return digest(path, [column.value for column in self.columns if column.name == _OTHERS])
 
 
+_NO_COLUMNS = Rows('', ())
+
+
 class Signatures:
+    """Besides its columns c0, c1, ..., a store has the hash `h` of its key, the weight `w`, and the `step` of a row."""
+
     def __init__(self, syntax: Syntax, plan: Plan, graph: StoreGraph) -> None:
         self._syntax = syntax
         self._plan = plan
@@ -109,7 +114,7 @@ class Signatures:
         self._written_in_cycle: dict[tuple[str, ...], tuple[list[Rows], int]] = {}
         self._path: list[str] = []  # the stack of stores whose writers are being read
         self._cycle_start = 0  # the lowest index in that stack to which a writer has referred back
-        self._netting = self._value(syntax.expression('sum(w) <> 0'), Rows('', ()))
+        self._netting = self._value(syntax.expression('sum(w) <> 0'), _NO_COLUMNS)
 
     def of_store(self, store: str) -> str:
         layout = self._graph.stores[store]
@@ -142,6 +147,7 @@ class Signatures:
     def _tree(self, query: str) -> Tree:
         """Parses a statement. Each parameter becomes a name that begins with $."""
         if query not in self._trees:
+            # A parameter's name stands between two NUL characters, so every second part is one.
             parts = with_retractions(query, are_possible=True).split('\0')
             parts[1::2] = [identifier(f'${name}') for name in parts[1::2]]
             self._trees[query] = self._syntax.parse(''.join(parts))
@@ -186,7 +192,7 @@ class Signatures:
         if is_reloaded and self._holds_version(store, writers):
             *shown, _ = self._batch(min(tables)).columns
             return Rows(digest('version', min(tables)), (*shown, Column('', 'w', 'w'), Column('', 'step', 'step')))
-        if store in self._path:
+        if store in self._path:  # a cycle, which is identified by its length
             self._cycle_start = min(self._cycle_start, self._path.index(store))
             return Rows.opaque(digest('cycle', len(self._path) - self._path.index(store)), names)
         # A store that only passes rows on is transparent, so adding or removing one changes no signature.
@@ -221,7 +227,7 @@ class Signatures:
         return Rows.opaque(source, [column.name for column in parts[0].columns])
 
     def _select(self, node: Tree) -> Rows:
-        rows = self._table(node['from_table'], Rows('', ()))
+        rows = self._table(node['from_table'], _NO_COLUMNS)
         tests = [self._condition(test, rows) for test in conjuncts(node['where_clause'])]
         rows = replace(rows, conditions=rows.conditions.union(tests))
         selected = []
@@ -239,7 +245,7 @@ class Signatures:
     def _only_nets(self, node: Tree) -> bool:
         """Whether a SELECT only merges equal rows (`text.consolidated`), which does not change what they mean."""
         *kept, weight = node['select_list']
-        if not node['having'] or self._value(node['having'], Rows('', ())) != self._netting:
+        if not node['having'] or self._value(node['having'], _NO_COLUMNS) != self._netting:
             return False
         return weight['alias'] == 'w' and all(item['class'] == 'COLUMN_REF' and not item['alias'] for item in kept)
 
@@ -293,8 +299,9 @@ class Signatures:
         return self._store(name) if name in self._graph.stores else Rows.opaque(name)
 
     def _join(self, table: Tree) -> Rows:
+        """The rows of a join. Left columns keep their signatures, and right ones depend on both sides."""
         kind = table['join_type']
-        left = self._table(table['left'], Rows('', ()))
+        left = self._table(table['left'], _NO_COLUMNS)
         if kind == 'SEMI' and table['using_columns'] == ['h']:  # `text.with_keys_of` only saves work
             return left
         right = self._table(table['right'], left)

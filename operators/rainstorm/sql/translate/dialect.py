@@ -28,7 +28,7 @@ from .values import Findings, Value
 
 _AVERAGES = frozenset('avg stddev stddev_pop stddev_samp variance var_pop var_samp'.split())
 _PLACES_MAX = 3
-_LIKES = ('~~', '!~~', '~~*', '!~~*')
+_LIKES = ('~~', '!~~', '~~*', '!~~*')  # LIKE, NOT LIKE, ILIKE and NOT ILIKE
 _SUSPECTS = frozenset(('/', 'round', 'date_part', *_AVERAGES, *_LIKES))
 
 
@@ -51,6 +51,18 @@ def dialect_warnings(
     if not suspects:
         return []
     traced = _TracedQuery(trees, query, inputs)
+    differences = _differences(traced, sql, suspects, written)
+    if not differences:
+        return []
+    listed = [_with_places(difference, places) for difference, places in differences.items()]
+    return [
+        f"PostgreSQL could give other values for {'; '.join(listed)}. The query has DuckDB's meaning. For "
+        "PostgreSQL's, create it as a view in the database, and read that view."
+    ]
+
+
+def _differences(traced: _TracedQuery, sql: str, suspects: list[Tree], written: list[Tree]) -> dict[str, set[Place]]:
+    """The phrase for each kind of difference, with its places in `sql`. `written` has all nodes that the user wrote."""
     # floor(minutes / 60), for example, is the same in both dialects.
     floored: set[int] = set()
     for node in written:
@@ -62,13 +74,7 @@ def dialect_warnings(
             places = differences.setdefault(difference, set())
             if place := Place.of_byte(sql, node.get('expression', node).get('query_location')):
                 places.add(place)
-    if not differences:
-        return []
-    listed = [_with_places(difference, places) for difference, places in differences.items()]
-    return [
-        f"PostgreSQL could give other values for {'; '.join(listed)}. The query has DuckDB's meaning. For "
-        "PostgreSQL's, create it as a view in the database, and read that view."
-    ]
+    return differences
 
 
 def _with_places(difference: str, places: Collection[Place]) -> str:
