@@ -28,7 +28,7 @@ _DOUBLE_DIGITS = 15
 
 
 def keeps_distinct(before: str, after: str) -> bool:
-    """Whether the cast between two DuckDB types does so. INTEGER to DOUBLE does, but BIGINT to DOUBLE rounds."""
+    """Whether a cast never merges two values. That holds for INTEGER to DOUBLE, but BIGINT to DOUBLE rounds."""
     places = _places(before)
     if before == after or before in _FITTING.get(after, ()):
         return True
@@ -60,7 +60,10 @@ def _places(kind: str) -> int | None:
 
 
 def with_cast_keys(before: Relation, after: Relation, sources: Mapping[int, int]) -> Relation:
-    """`sources` has, for some columns of `after`, the column of `before` that each copies, perhaps with such a cast."""
+    """Gives `after` the keys and the non-null columns of `before` that survive a projection.
+
+    `sources` maps columns of `after` to the column of `before` that each copies, perhaps with such a cast.
+    """
     # In reverse order, so that the first copy of a column wins.
     moved = {old: new for new, old in sorted(sources.items(), reverse=True)}
     keys = []

@@ -1,7 +1,8 @@
 """Keeps a comparison with the clock after the lookup joins that it follows in the query.
 
 DuckDB would move it before the join, so a row would be enriched when the clock lets it pass, and not when it arrives.
-A marker stays in its SELECT if it reads a scalar subquery, because that is joined there:
+During planning, such a comparison is a *marker*, a call of `__clock` (`clock_calls.py`). DuckDB cannot move a marker
+that reads a scalar subquery, because that is joined in the same SELECT. So each gets one, its *pin*:
 
     __clock(ts, '[...]')   becomes   __clock(ts, '[...]' || (SELECT '__clock_pin'))
 """
@@ -17,22 +18,23 @@ _CLAUSES = ('select_list', 'where_clause', 'group_expressions', 'having', 'quali
 
 
 def with_pinned_markers(syntax: Syntax, query: Tree) -> Tree:
+    """Pins the markers of each SELECT that reads a lookup, directly or through CTEs."""
     enriched = _enriched_ctes(query)
     template = syntax.expression(f"{MARKER}(c0, c1 || (SELECT '{_PIN}'))")
 
     def pin(node: Tree) -> Tree | None:
         if not is_marker(node):
-            return change(node)
-        given = replaced(arguments(node), change)
+            return pin_select(node)
+        given = replaced(arguments(node), pin_select)
         return {**substituted(template, lambda n: given[n]), 'alias': node.get('alias', '')}
 
-    def change(node: Tree) -> Tree | None:
+    def pin_select(node: Tree) -> Tree | None:
         if 'select_list' not in node:
             return None
         clauses = _CLAUSES if _reads_lookup(node['from_table'], enriched) else ()
-        return {name: replaced(part, pin if name in clauses else change) for name, part in node.items()}
+        return {name: replaced(part, pin if name in clauses else pin_select) for name, part in node.items()}
 
-    result: Tree = replaced(query, change)
+    result: Tree = replaced(query, pin_select)
     return result
 
 

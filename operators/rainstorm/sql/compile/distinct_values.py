@@ -28,14 +28,19 @@ def with_distinct_values(
 ) -> Relation:
     """Adds a column for each of `positions`, and further rows in which it has each value once for each group.
 
-    Without `keeps_rows` the original rows are left out, because no aggregate reads them.
+    The first `groups` columns are the group. With one of them and the position 1, two rows (a, 7) become:
+
+        (a, NULL, 7)                  for the DISTINCT aggregates
+        (a, 7, NULL), (a, 7, NULL)    for the others; only with `keeps_rows`
     """
     values = _distinct(builder, side_by_side(rows, groups, [[position] for position in positions]))
     labels = [*rows.labels, *values.labels[groups:]]
     nulls = [f'NULL::{kind}' for kind in builder.expression_types(rows, rows.columns)]
-    padded = [values.rearranged(Step((*values.columns[:groups], *nulls[groups:], *values.columns[groups:])), labels)]
+    padded_values = (*values.columns[:groups], *nulls[groups:], *values.columns[groups:])
+    padded = [values.rearranged(Step(padded_values), labels)]
     if keeps_rows:
-        padded.append(rows.rearranged(Step((*rows.columns, *(nulls[position] for position in positions))), labels))
+        no_values = [nulls[position] for position in positions]
+        padded.append(rows.rearranged(Step((*rows.columns, *no_values)), labels))
     return concatenate(padded)
 
 
@@ -46,6 +51,7 @@ def _distinct(builder: Builder, parts: Relation) -> Relation:
     terms = tuple(replace(term, query=consolidated(term.query, names, variants)) for term in values.terms)
 
     def difference(rows: str) -> str:
+        # The weight is 1 for a value that has appeared, and -1 for one whose last row has been deleted.
         change = '(sum(w) > 0)::BIGINT - (sum(CASE WHEN is_old THEN w ELSE 0 END) > 0)::BIGINT'
         return f'FROM (SELECT {commas(names)}, {change} AS w FROM ({rows}) GROUP BY {commas(names)}) WHERE w <> 0'
 

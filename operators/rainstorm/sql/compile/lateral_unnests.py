@@ -28,8 +28,9 @@ _ADVICE = (
 
 
 def cheaper_plan(joined: Compile, flat: Compile, has_lookups: bool) -> tuple[Plan, Builder]:
+    """`joined` and `flat` each compile one of the plans, and may fail."""
     try:
-        released = joined()
+        joined_plan, joined_builder = joined()
     except SqlError:
         return flat()
     except UnreadablePlan:
@@ -37,17 +38,16 @@ def cheaper_plan(joined: Compile, flat: Compile, has_lookups: bool) -> tuple[Pla
             return flat()
         raise
     try:
-        cheaper = flat()
+        flat_plan, flat_builder = flat()
     except (SqlError, UnreadablePlan, DuckError, ChangingStream):
-        return released
-    if _forms(cheaper[0]) == _forms(released[0]):
-        return cheaper
-    plan, builder = cheaper
-    if _waits_for_watermark(plan):
-        released[0].warnings.append(_ADVICE)
-        return released
-    outputs = list(map(_in_form_of, plan.outputs, released[0].outputs))
-    return replace(_in_form_of(plan, released[0]), outputs=outputs), builder
+        return joined_plan, joined_builder
+    if _forms(flat_plan) == _forms(joined_plan):
+        return flat_plan, flat_builder
+    if _waits_for_watermark(flat_plan):
+        joined_plan.warnings.append(_ADVICE)
+        return joined_plan, joined_builder
+    outputs = list(map(_in_form_of, flat_plan.outputs, joined_plan.outputs))
+    return replace(_in_form_of(flat_plan, joined_plan), outputs=outputs), flat_builder
 
 
 def _waits_for_watermark(plan: Plan) -> bool:

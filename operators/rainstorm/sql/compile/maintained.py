@@ -1,8 +1,13 @@
-"""Compiles a followed query again without its later rules, because its sinks must hold what they held before those.
+"""Keeps newer compiler rules from changing what the sinks of an existing program receive.
 
-Some results are plain rows only because of `ordered_windows.py`. Earlier releases gave changes for them, so a table or
-a topic held the current rows by their key, and a new run replaced those. Such results are *maintained*: these sinks
-still do so, instead of getting the rows appended. `optional_keys.py` has the other later rules.
+Two groups of rules were added after the first releases:
+
+    final rows      Deduplication and window functions give plain rows instead of changes (`ordered_windows.py`).
+    optional keys   More results have a known key (`optional_keys.py`).
+
+A query that uses either is compiled again without it, to see what an earlier release would have given. If that is
+changes, a table or topic held the current rows by their key, and a new run replaced them. Such results are marked as
+*maintained*, so that these sinks still work in that way, instead of getting the rows appended.
 """
 
 from __future__ import annotations
@@ -23,7 +28,7 @@ class LaterRules(NamedTuple):
     allows_final_rows: bool
 
 
-ALL_RULES = LaterRules(True, True)
+ALL_RULES = LaterRules(allows_optional_keys=True, allows_final_rows=True)
 Read = Callable[[LaterRules], tuple[Plan, Builder]]
 
 
@@ -41,7 +46,8 @@ def with_kept_sinks(read: Read, like: Plan | None, prefers_changes: bool) -> tup
             return earlier
     if builder.has_final_rows and any(output.append_only for output in plan.each_output()):
         changing, _ = _without_final_rows(read) or (_as_changes(plan), builder)
-        plan = replace(_marked(plan, changing), outputs=list(map(_marked, plan.outputs, changing.outputs)))
+        outputs = list(map(_marked, plan.outputs, changing.outputs))
+        plan = replace(_marked(plan, changing), outputs=outputs)
     return plan, builder
 
 
@@ -57,19 +63,22 @@ def _without_final_rows(read: Read) -> tuple[Plan, Builder] | None:
 
 
 def _as_changes(plan: Plan) -> Plan:
+    """Stands in for the earlier plan of a query that cannot be compiled without final rows."""
     outputs = [replace(output, append_only=False) for output in plan.outputs]
     return replace(plan, append_only=False, outputs=outputs)
 
 
 def _with_keys(read: Read, allows_final_rows: bool) -> tuple[Plan, Builder]:
-    keyed, builder = read(LaterRules(True, allows_final_rows))
+    """Compiles the query. If its results change, optional keys are noted in the plan but affect no statement."""
+    keyed, builder = read(LaterRules(allows_optional_keys=True, allows_final_rows=allows_final_rows))
     if not builder.has_optional_keys or keyed.append_only:
         return keyed, builder
-    plan, builder = read(LaterRules(False, allows_final_rows))
+    plan, builder = read(LaterRules(allows_optional_keys=False, allows_final_rows=allows_final_rows))
     return with_optional_keys(plan, keyed), builder
 
 
 def _marked(results: Results, changing: Results) -> Results:
+    """Marks plain rows as maintained, with the key of `changing`, if the earlier rules gave changes for them."""
     if changing.append_only or not results.append_only:
         return results
     return replace(results, is_maintained=True, key=changing.key, is_key_optional=changing.is_key_optional)

@@ -14,6 +14,7 @@ T = TypeVar('T')
 
 
 def trying_money_as_text(attempt: Callable[[Mapping[str, Table]], T], tables: Mapping[str, Table]) -> T:
+    """Calls `attempt`, and again with `money` as text if it fails. If both fail, raises the first error."""
     try:
         return attempt(tables)
     except SqlError as error:

@@ -1,4 +1,8 @@
-"""The names by which DuckDB's plan refers to the columns of a FROM clause."""
+"""Turns the column names in DuckDB's plan into the positions that the rules use.
+
+A *scope* lists the columns of a FROM clause. That of `(...) AS t(a, b)` is [('t', 'a'), ('t', 'b')], in which
+`t.b + 1` resolves to `c1 + 1`.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,7 @@ def scope_of(table: Tree) -> Scope:
 
 def resolved(tree: Any, scope: Scope) -> Any:
     """Expressions with the Nth column of `scope` as cN. Other unqualified names are parameters of lambdas."""
-    positions = {name: n for n, name in reversed(list(enumerate(scope)))}
+    positions = {name: n for n, name in reversed(list(enumerate(scope)))}  # the first of equal names wins
 
     def resolve(node: Tree) -> Tree | None:
         name = name_of(node)

@@ -1,6 +1,9 @@
-"""The key of groups that ignore case, as those of `citext` do.
+"""Finds a key for groups that ignore case, as those of PostgreSQL's `citext` do.
 
-`SELECT min(x), count(*) FROM t GROUP BY lower(x)` does not show its key, but `min(x)` determines it.
+    SELECT min(x), count(*) FROM t GROUP BY lower(x)
+
+The result lacks its key, `lower(x)`. But `min(x)` is one *spelling* of that key, such as 'Ann' for 'ann', and no two
+groups can share it. So it is a key too, and a sink can use it to replace rows.
 """
 
 from __future__ import annotations
@@ -16,7 +19,10 @@ from .scopes import Scope, scope_of
 def spelling_calls(
     syntax: Syntax, table: Tree, scope: Scope, groups: Sequence[Tree], calls: Sequence[Tree]
 ) -> dict[int, int]:
-    """For each group `lower(x)`, the position of `min(x)` after the groups. DuckDB computes groups in a subquery."""
+    """Maps the position of each group `lower(x)` to that of `min(x)`, in a row of `groups` followed by `calls`.
+
+    DuckDB's plan computes `lower(x)` in the subquery `table`, so that is where to look for it.
+    """
     items = table['subquery']['node'].get('select_list', ()) if table['type'] == 'SUBQUERY' else ()
     # How the subquery computes each column that the groups and calls can read.
     definitions = {scope.index(name): item for name, item in zip(scope_of(table), items) if name in scope}
@@ -42,7 +48,7 @@ def spelling_calls(
 
 
 def _uncast_text(syntax: Syntax, tree: Tree) -> str:
-    """DuckDB casts constants and results in one place, and not in another."""
+    """An expression as text for comparing, without the casts to VARCHAR that DuckDB adds only in some places."""
 
     def bare_constant(node: Tree) -> Tree | None:
         return node['child'] if _is_text_cast(node) and 'literal' in node['child'] else None
@@ -56,7 +62,10 @@ def _is_text_cast(node: Tree) -> bool:
 
 
 def with_spelling_key(grouped: Relation, outputs: list[Tree], calls: Mapping[int, int]) -> tuple[Relation, list[Tree]]:
-    """`calls` is from `spelling_calls`. `outputs` lose DuckDB's cast of the minimum, which hides it."""
+    """Adds keys in which a spelling replaces each group that `outputs` omit. `calls` is from `spelling_calls`.
+
+    Also returns `outputs` without DuckDB's cast around each spelling, which would hide that they copy the key.
+    """
     shown = columns_in(outputs)
     spellings = {group: call for group, call in calls.items() if group not in shown}
     if not spellings:

@@ -1,4 +1,8 @@
-"""Finds the columns that may have caused a binding error whose place names none, and gives them other types."""
+"""Helps `bound_query.py` to retry a query that DuckDB rejects because a column's type was guessed wrongly.
+
+A column without values in the sample is taken for text, so `sum(discount)` fails. The caller finds the *suspects* among
+such doubtful columns (`Table.doubts`), and tries other types for them. A *path* names a column, or a member inside one.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +15,7 @@ from ..read.members import PATH_SEPARATOR, column_of_path, with_members
 
 
 def is_about_text(message: str) -> bool:
+    """Whether an error may be caused by text. The signatures that DuckDB lists after 'Candidate' do not count."""
     return message.startswith('Cannot extract field') or 'VARCHAR' in message.partition('Candidate')[0]
 
 
@@ -23,6 +28,7 @@ def with_owners(query: Tree) -> list[Tree]:
 
 
 def with_type(table: Table, path: str, kind: str) -> Table:
+    """The table with another type for one path, which is then no longer in doubt."""
     column = column_of_path(path)
     doubts = {name: example for name, example in table.doubts.items() if name != path}
     if (table.columns[column], kind) == ('string', 'list<string>'):

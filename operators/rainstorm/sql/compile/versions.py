@@ -1,4 +1,14 @@
-"""The right side of an as-of join of timed inputs, whose old versions are dropped."""
+"""Drops the rows of an as-of join's right side that no later left row can match.
+
+In `trades ASOF JOIN prices`, each price is a *version*, which is valid until the next one of its key. The *floor* is
+the lowest time that a later row of either side can have. If it is 10:00, and a key has prices from 9:00, 9:30 and
+10:15, no trade can match the first again. So the right side has two stores (tables of state):
+
+    R   the recent versions, which the floor has not *passed*
+    V   the latest older version of each key
+
+`now` is the floor in this flush (round of updating the results), and `before` is the floor in the previous one.
+"""
 
 from __future__ import annotations
 
@@ -46,10 +56,10 @@ class Versions:
         recent = builder.store(right, key, dead=has_passed)
         live = f'{recent.all} WHERE NOT {has_passed}'
         passing = Term(latest(f'{live} AND {self.floor.exceeds(self.time, NOW)}'), frozenset({TIME}))
-        settled = builder.store(Relation((passing,), right.labels, append_only=True), key, merge=latest, dead=dead)
+        older = builder.store(Relation((passing,), right.labels, append_only=True), key, merge=latest, dead=dead)
         builder.notes.stores[recent.name].title = 'recent versions'
-        builder.notes.stores[settled.name].title = 'latest older versions'
-        return union_all([settled.old, live])
+        builder.notes.stores[older.name].title = 'latest older versions'
+        return union_all([older.old, live])
 
 
 def versions_of(

@@ -1,4 +1,9 @@
-"""Finds out whether a query's state depends on what its Python functions have returned."""
+"""Finds out whether a query's state depends on what its Python functions have returned.
+
+`SELECT f(x) FROM t` forgets each result once it is written, so `f` may be edited between two rows. `SELECT sum(f(x))`
+*holds* the calls in a store (a table of state), and would mix the results of both versions. A call that reads a store
+counts too, because it must give the same result again to retract a row. A *writer* is a statement that fills a store.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +14,7 @@ from .store_graph import output_store
 
 
 def calls(query: str, function: str) -> bool:
+    """Whether the text of a query has a call of the function, whose name may be quoted."""
     return re.search(rf'\b{re.escape(function)}"?\(', query, re.IGNORECASE) is not None
 
 
