@@ -8,8 +8,7 @@
  *    Arithmetic gives it 20 places.
  * 3. A value that does not fit fails the query. The exception is a *cut* number, which comes from a
  *    quotient or a float, and loses its places beyond the 20th. It is truncated, and not rounded,
- *    so
- *    that rounding it later gives what PostgreSQL gives.
+ *    so that rounding it later gives what PostgreSQL gives.
  *
  * In the SQL, `//` is integer division, and `fill` replaces `$1`, `$2` and so on by operands.
  */

@@ -11,13 +11,15 @@ import { nullOf } from './constants.ts';
 import { inForm, TEXT_FORM } from './decimals.ts';
 import { expression } from './expressions.ts';
 import { columnsOf, FromClause, selectList } from './from-clause.ts';
-import { grouped, layered, type Stage, windowed } from './grouping.ts';
+import { grouped } from './grouping.ts';
 import { nodesOf, type TreeNode, walk } from './node-tree.ts';
 import { requireEquality, unify } from './ordering.ts';
 import { refuse } from './refusal.ts';
 import { finished } from './result-rows.ts';
 import { attempt, type QueryOptions, type Rows, type Scope } from './scope.ts';
+import { layered, type Stage } from './stages.ts';
 import { elementOf, type Value } from './values.ts';
+import { windowed } from './windows.ts';
 
 /** Indexed by `SetOperation`. */
 const SET_OPERATIONS = ['', 'UNION', 'INTERSECT', 'EXCEPT'];

@@ -6,13 +6,15 @@
  *     SELECT name FROM t ORDER BY price LIMIT 3
  *     SELECT c1 FROM (SELECT name AS c1, price AS c2 FROM t) ORDER BY c2 LIMIT 3
  */
+
+import { checkedKey } from './aggregate-calls.ts';
 import { expression } from './expressions.ts';
 import { columnsOf, selectList } from './from-clause.ts';
-import { checkedKey, type Stage } from './grouping.ts';
 import type { TreeNode } from './node-tree.ts';
 import { refuse } from './refusal.ts';
 import type { QueryOptions, Rows, Scope } from './scope.ts';
 import { orderBy, type SortKey, sortKeyOf, targetOf } from './sorting.ts';
+import type { Stage } from './stages.ts';
 import type { Value } from './values.ts';
 
 /** A value of PostgreSQL's `LimitOption`. */
