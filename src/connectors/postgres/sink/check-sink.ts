@@ -6,6 +6,7 @@
  * A table is the sink's "own" if a sink has created it. Only such a table may be "reshaped": emptied,
  * and given the key, columns and types of the new results.
  */
+
 import type { FieldTypes, SinkSpec } from '../../../job/index.ts';
 import type { CheckContext } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
@@ -27,10 +28,11 @@ import type { ConnectionOptions } from '../client/connection-options.ts';
 import { lastingLock } from '../client/lasting-lock.ts';
 import { columnNameProblem } from './column-changes.ts';
 import { changedTypes, typesOfView } from './column-types.ts';
+import { userOfColumn } from './column-users.ts';
 import { copiedType } from './copied-types.ts';
 import { isUnlogged, mayKeepMarker } from './crash-marker.ts';
 import { foreignKeys, isReferredTo } from './foreign-keys.ts';
-import { isOwnTable, mayAlterOwn, userOfColumn } from './own-table.ts';
+import { isOwnTable, mayAlterOwn } from './own-table.ts';
 import { ownKey } from './reshape-table.ts';
 import { inspectAtSubmission, isExact } from './table-inspection.ts';
 import { viewTypeProblems } from './view-types.ts';
@@ -71,7 +73,10 @@ export async function checkSink(context: Context): Promise<CheckedTarget> {
   }
 }
 
-/** Replacing a primary key at the first null group would fail once a view or a foreign key depends on it. */
+/**
+ * Whether a query's results may have a null key. This is decided in advance, because a primary key
+ * cannot be replaced later if a view or a foreign key has come to depend on it.
+ */
 function hasNullableKey(context: Context): boolean {
   const { ofQuery, isMaintained, neverNull = [] } = context.spec;
   if (!ofQuery || !isMaintained) return false;
@@ -162,6 +167,7 @@ async function findingsAbout(
   connection: Connection,
   table: TableDefinition,
 ): Promise<Findings> {
+  await checkWritePrivileges(context, connection, table);
   const shape = await checkShape(context, connection, table);
   const inspected = await inspectAtSubmission(context, connection, table);
   const { resultView } = context.spec;
@@ -173,12 +179,11 @@ async function findingsAbout(
   return { ...shape, ...inspected, ...(obstacles.length > 0 && { obstacles }) };
 }
 
-/** Compares the table's key and columns with those of the results. */
-async function checkShape(
+async function checkWritePrivileges(
   context: Context,
   connection: Connection,
   table: TableDefinition,
-): Promise<Findings> {
+): Promise<void> {
   const keys = keyColumns(context);
   // An upsert also reads and updates the row with which it conflicts.
   const privileges = keys.length === 0 ? ['INSERT'] : ['INSERT', 'UPDATE', 'SELECT'];
@@ -188,6 +193,15 @@ async function checkShape(
       throw failed(context, `the user lacks the ${privilege} privilege on the table; grant it`);
     }
   }
+}
+
+/** Compares the table's key and columns with those of the results. */
+async function checkShape(
+  context: Context,
+  connection: Connection,
+  table: TableDefinition,
+): Promise<Findings> {
+  const keys = keyColumns(context);
   const keyProblem = await findKeyProblem(context, connection, table);
   const { resultColumns } = context.spec;
   const mayReshape = resultColumns !== undefined && (await mayAlterOwn(connection, table));

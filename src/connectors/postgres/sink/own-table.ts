@@ -4,8 +4,8 @@
  * Such a table is the sink's "own", and has `OWN_TABLE_MARK` as its comment. `column-changes.ts`
  * decides which columns to add or widen, and this file runs the statements.
  */
+
 import type { MirroredColumns } from '../../../job/index.ts';
-import { TableObstacle } from '../../sql/sql-table.ts';
 import { nameList, quoteName } from '../../sql/statements.ts';
 import { OWN_TABLE_MARK } from '../../sql/table-settings.ts';
 import { NULL, type Row } from '../../types/row.ts';
@@ -13,6 +13,7 @@ import { quoteTable, type TableName } from '../client/address.ts';
 import { describeTable, holds, type TableColumn, type TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 import { type ColumnChange, changesFor, UNTYPED_MARK, type Widening } from './column-changes.ts';
+import { canChangeType, hasViewOn, usedByView } from './column-users.ts';
 import { differsOnlyInSize, typeForSource } from './mirror-types.ts';
 import { columnComment, createdType, fits, NUMERIC, sqlType } from './sink-types.ts';
 import { BEGIN } from './write-transaction.ts';
@@ -104,6 +105,7 @@ interface Adaptation {
   readonly rows: readonly Row[];
 }
 
+/** Adds a column, gives a type to one that has held only nulls (`retype`), or widens one. */
 async function applyChange(
   connection: Connection,
   change: ColumnChange,
@@ -179,7 +181,7 @@ function converted({ name, sqlType: oldType }: TableColumn, type: string): strin
   return `${column}::${numericType}::text::${type}`;
 }
 
-/** Gives the columns of a mirror the types of its source. */
+/** Gives the columns of a mirror, which is a copy of a source table, the types of that source. */
 export async function retypeMirror(
   connection: Connection,
   definition: TableDefinition,
@@ -205,7 +207,7 @@ export async function retypeMirror(
   }
 }
 
-/** The types with which a mirror keeps its rows, and takes those of a source that has these columns. */
+/** The column types that fit both a mirror's present rows and the rows of a source with these `columns`. */
 export function widenedColumns(
   definition: TableDefinition,
   { columns }: MirroredColumns,
@@ -222,94 +224,4 @@ export function widenedColumns(
 /** Fails unless `type` is the name of a type. It comes from another server, and will be put into SQL. */
 export async function checkTypeName(connection: Connection, type: string): Promise<void> {
   await connection.query('SELECT $1::regtype', [type]);
-}
-
-async function usedByView(
-  connection: Connection,
-  table: string,
-  column: string,
-  type: string,
-): Promise<Error> {
-  const user = await userOfColumn(connection, table, column);
-  return new TableObstacle(
-    `the column '${column}' must become ${type}, but ${user} uses it; drop that`,
-  );
-}
-
-/**
- * Replaces the table's primary key, if it has one, with a unique constraint. It has one if an earlier release created it,
- * or if a source column was `NOT NULL` then.
- */
-export async function allowNullKeys(
-  connection: Connection,
-  target: TableName & { readonly keys: readonly string[] },
-  lock: Lock,
-): Promise<void> {
-  const table = quoteTable(target);
-  const [primary] = await connection.query(
-    "SELECT conname FROM pg_constraint WHERE contype = 'p' AND conrelid = $1::regclass",
-    [table],
-  );
-  if (primary === undefined) return;
-  const [user] = await connection.query(
-    `SELECT coalesce('view ' || ev_class::regclass, pg_describe_object(classid, objid, 0)) AS name
-     FROM pg_constraint k JOIN pg_depend ON deptype = 'n' AND (refclassid, refobjid) IN (
-         ('pg_constraint'::regclass, k.oid), ('pg_class'::regclass, conindid))
-       LEFT JOIN pg_rewrite r ON classid = 'pg_rewrite'::regclass AND r.oid = objid
-     WHERE contype = 'p' AND conrelid = $1::regclass ORDER BY 1 LIMIT 1`,
-    [table],
-  );
-  if (user !== undefined) {
-    throw new TableObstacle(
-      `a result has a null key, so the primary key must become a unique constraint, but the ${user.name} depends on it; drop that`,
-    );
-  }
-  await lock();
-  const nullable = target.keys.map((key) => `ALTER COLUMN ${quoteName(key)} DROP NOT NULL`);
-  await connection.query(
-    `SET LOCAL statement_timeout = 0;
-     ALTER TABLE ${table} DROP CONSTRAINT ${quoteName(primary.conname)};
-     ALTER TABLE ${table} ${nullable}, ${addKey({ keys: target.keys, hasNullableKey: true })};
-     SET LOCAL statement_timeout TO DEFAULT`,
-  );
-}
-
-/** False if another client has filled the column, or a view or an index uses it. Lock the table first. */
-async function canChangeType(connection: Connection, table: string, name: string) {
-  await connection.query('SET LOCAL statement_timeout = 0');
-  const [{ used }] = await connection.query(
-    `SELECT EXISTS (SELECT FROM ${table} WHERE ${quoteName(name)} IS NOT NULL)
-       OR EXISTS (SELECT FROM pg_depend JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid
-                  WHERE refobjid = $1::regclass AND attname = $2) AS used`,
-    [table, name],
-  );
-  await connection.query('SET LOCAL statement_timeout TO DEFAULT');
-  return used === 'f';
-}
-
-/** Whether anything uses the column that PostgreSQL does not rebuild for a new type, as it does indexes and constraints. */
-export async function hasViewOn(
-  connection: Connection,
-  table: string,
-  name: string,
-): Promise<boolean> {
-  return (await userOfColumn(connection, table, name)) !== null;
-}
-
-/** An object that keeps the column from changing its type, such as `the view totals`; null if there is none. */
-export async function userOfColumn(
-  connection: Connection,
-  table: string,
-  name: string,
-): Promise<string | null> {
-  const [found] = await connection.query(
-    `SELECT coalesce('view ' || ev_class::regclass, pg_describe_object(classid, objid, 0)) AS name
-     FROM pg_depend JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid
-       LEFT JOIN pg_rewrite r ON classid = 'pg_rewrite'::regclass AND r.oid = objid AND ev_type = '1'
-     WHERE refobjid = $1::regclass AND attname = $2
-       AND classid NOT IN ('pg_class'::regclass, 'pg_constraint'::regclass)
-     ORDER BY 1 LIMIT 1`,
-    [table, name],
-  );
-  return found === undefined ? null : `the ${found.name}`;
 }

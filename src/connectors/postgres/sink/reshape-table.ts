@@ -4,12 +4,14 @@
  *
  * One transaction deletes all rows, calls `dropOldShape`, adds the new columns, and calls `addMissingKey`.
  */
+
 import { quoteName } from '../../sql/statements.ts';
 import { isSameSet } from '../../sql/table-findings.ts';
 import { quoteTable } from '../client/address.ts';
 import type { TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
-import { addKey, hasViewOn, type Lock, lockDefinition, type TableKey } from './own-table.ts';
+import { hasViewOn } from './column-users.ts';
+import { addKey, type Lock, lockDefinition, type TableKey } from './own-table.ts';
 
 interface Key {
   readonly name: string;

@@ -6,6 +6,7 @@
  * number of a transaction, so what they record expires when the next one begins.
  * `SqlTable` documents the methods that it shares with this class.
  */
+
 import { present } from '../../../core/index.ts';
 import type { MirroredColumns } from '../../../job/index.ts';
 import { failed } from '../../external/errors.ts';
@@ -19,11 +20,11 @@ import { changeTypes } from './column-types.ts';
 import { type KeyedTable, runUnlimited } from './delete-rows.ts';
 import { LateKey } from './late-key.ts';
 import { createMirror } from './mirror-table.ts';
+import { allowNullKeys } from './null-keys.ts';
 import { publicationProblem } from './object-problems.ts';
 import {
   type Altering,
   adaptTable,
-  allowNullKeys,
   isOwnTable,
   type Lock,
   mayAlterOwn,

@@ -3,7 +3,7 @@ import { quoteName } from '../../sql/statements.ts';
 import { quoteTable } from '../client/address.ts';
 import { portableTypes, type TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
-import { userOfColumn } from './own-table.ts';
+import { userOfColumn } from './column-users.ts';
 
 const INTEGER = /^(?:smallint|integer|bigint)$/;
 /** `character varying(n)` refuses a value that is too long. */

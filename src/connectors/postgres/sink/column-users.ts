@@ -1,0 +1,66 @@
+/**
+ * Finds the database objects that keep a sink from altering a column. PostgreSQL rebuilds indexes and
+ * constraints for a new type, but refuses the change if a view, trigger or policy uses the column.
+ *
+ * Throughout, `table` is a quoted name.
+ */
+import { TableObstacle } from '../../sql/sql-table.ts';
+import { quoteName } from '../../sql/statements.ts';
+import type { Connection } from '../client/connection.ts';
+
+/** False if another client has filled the column, or a view or an index uses it. Lock the table first. */
+export async function canChangeType(
+  connection: Connection,
+  table: string,
+  name: string,
+): Promise<boolean> {
+  await connection.query('SET LOCAL statement_timeout = 0');
+  const [{ used }] = await connection.query(
+    `SELECT EXISTS (SELECT FROM ${table} WHERE ${quoteName(name)} IS NOT NULL)
+       OR EXISTS (SELECT FROM pg_depend JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid
+                  WHERE refobjid = $1::regclass AND attname = $2) AS used`,
+    [table, name],
+  );
+  await connection.query('SET LOCAL statement_timeout TO DEFAULT');
+  return used === 'f';
+}
+
+/** Whether a view or a similar object uses the column. */
+export async function hasViewOn(
+  connection: Connection,
+  table: string,
+  name: string,
+): Promise<boolean> {
+  return (await userOfColumn(connection, table, name)) !== null;
+}
+
+/** An object that keeps the column from changing its type, such as `the view totals`; null if there is none. */
+export async function userOfColumn(
+  connection: Connection,
+  table: string,
+  name: string,
+): Promise<string | null> {
+  const [found] = await connection.query(
+    `SELECT coalesce('view ' || ev_class::regclass, pg_describe_object(classid, objid, 0)) AS name
+     FROM pg_depend JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid
+       LEFT JOIN pg_rewrite r ON classid = 'pg_rewrite'::regclass AND r.oid = objid AND ev_type = '1'
+     WHERE refobjid = $1::regclass AND attname = $2
+       AND classid NOT IN ('pg_class'::regclass, 'pg_constraint'::regclass)
+     ORDER BY 1 LIMIT 1`,
+    [table, name],
+  );
+  return found === undefined ? null : `the ${found.name}`;
+}
+
+/** The error for a column that must become `type`, but cannot. */
+export async function usedByView(
+  connection: Connection,
+  table: string,
+  column: string,
+  type: string,
+): Promise<Error> {
+  const user = await userOfColumn(connection, table, column);
+  return new TableObstacle(
+    `the column '${column}' must become ${type}, but ${user} uses it; drop that`,
+  );
+}
