@@ -14,8 +14,8 @@ import { checkFollowing } from './source/check-following.ts';
 import { checkAccess, ungrantedColumns } from './source/column-access.ts';
 import { columnMeanings } from './source/column-meanings.ts';
 import { DatabaseSource } from './source/database-source.ts';
-import { needOfHistory, needsOnlyCurrentRows } from './source/downstream.ts';
 import { findView } from './source/followed-view.ts';
+import { needOfHistory, needsOnlyCurrentRows } from './source/need-of-history.ts';
 import { handedOverSlot, releaseSlot, slotNote } from './source/replication-slot.ts';
 import { handoverProblem } from './source/slot-handover.ts';
 import {

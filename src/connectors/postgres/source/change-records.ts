@@ -146,13 +146,14 @@ export class ChangeRecords {
   async #recordOf(change: RowChange, xid: number): Promise<ChangeRecord> {
     const { envelope } = this.#context.options;
     if (!envelope && change.kind === 'update') {
-      await this.#alertState('update');
+      await this.#warnOfWrongState('update');
     }
     const columns = this.#columns;
     const old = change.before && this.#oldValues(change.before);
     if (change.kind !== 'insert') this.#checkOldRow(old);
     const before = old === null ? 'null' : rowJson(columns, old);
     const { hasKeylessMirror } = this.table.downstream;
+    // Notes give a mirror what JSON cannot express, such as whether a null is SQL's or JSON's.
     const oldNotes = old !== null && hasKeylessMirror ? lostInJson(columns, old) : undefined;
     if (change.after === null)
       return { line: changeJson(change.kind, before, 'null', { old: oldNotes }) };
@@ -161,18 +162,20 @@ export class ChangeRecords {
       value === UNCHANGED ? (old?.[i] ?? value) : value,
     );
     const unchanged = columns.filter((_, i) => values[i] === UNCHANGED).map(({ name }) => name);
-    const row =
+    const received = { columns, values };
+    // The remaining large values are fetched from the table. The result is null if they are gone.
+    const completed =
       unchanged.length === 0
-        ? { columns, values }
+        ? received
         : await this.#largeValues.complete({ xid, columns, values, keys: this.#uniqueKeys });
-    const whole = row ?? { columns, values };
-    const after = rowJson(whole.columns, whole.values);
+    const row = completed ?? received;
+    const after = rowJson(row.columns, row.values);
     const { jsonNulls = [], arrays = [] } = this.#context.isMirrored
-      ? lostInJson(whole.columns, whole.values)
+      ? lostInJson(row.columns, row.values)
       : {};
-    const lists = { unchanged, jsonNulls, arrays, old: oldNotes, sqlTypes: this.#sqlTypes };
-    const line = envelope ? changeJson(change.kind, before, after, lists) : after;
-    return row === null ? this.#incomplete(line, unchanged) : { line };
+    const notes = { unchanged, jsonNulls, arrays, old: oldNotes, sqlTypes: this.#sqlTypes };
+    const line = envelope ? changeJson(change.kind, before, after, notes) : after;
+    return completed === null ? this.#incomplete(line, unchanged) : { line };
   }
 
   /**
@@ -237,7 +240,7 @@ export class ChangeRecords {
   }
 
   async #skipDeletion(): Promise<void> {
-    await this.#alertState('deletion');
+    await this.#warnOfWrongState('deletion');
     await this.table.warn({
       topic: 'changes',
       message:
@@ -249,7 +252,7 @@ export class ChangeRecords {
    * Plain rows do not say what they replace, so state that was built from them is wrong from here
    * on.
    */
-  async #alertState(change: 'update' | 'deletion'): Promise<void> {
+  async #warnOfWrongState(change: 'update' | 'deletion'): Promise<void> {
     const { statefulStep } = this.table.downstream;
     if (statefulStep === null) return;
     const problem =

@@ -95,16 +95,16 @@ export class ChangeStream {
   readonly #gate: GateWatch | null;
   readonly #inbox: Inbox<Buffer>;
   readonly #commitTimes: CommitTimes;
-  /** The accepted frames, and the index of the next one to decode. */
+  /** The accepted frames. Those before `#nextFrame` have been decoded. */
   #frames: Buffer[] = [];
-  #next = 0;
+  #nextFrame = 0;
   /** Frames that have left the inbox, while the tables are checked for them (4). */
   #unchecked: Buffer[] = [];
   /**
    * The time at which the accepted frames will have waited as long as their check took. Until then,
    * adding newer frames is not worth another check.
    */
-  #outdatedAt = 0;
+  #acceptMoreAt = 0;
   #decodedBytes = 0;
   /** The position after the last step. */
   #taken: ChangePosition;
@@ -115,7 +115,7 @@ export class ChangeStream {
   #timer: Timer;
   #ticks = 0;
   /** Each tick allows one step that has no records and only moves the position. */
-  #mayAdvance = true;
+  #mayLogEmptyStep = true;
   #isChecking = false;
   #hasFailedCheck = false;
   #checking: Promise<void> = Promise.resolve();
@@ -130,7 +130,7 @@ export class ChangeStream {
   ): Promise<ChangeStream> {
     const [{ context }] = tables;
     const timeline = await checkTimeline(context, sessions.data, from);
-    const checked = await check(context, sessions, from);
+    const checked = await checkSlotAndTables(context, sessions, from);
     await sessions.data.query(ACCEPT_ANY_BYTES);
     return new ChangeStream(tables, sessions, { from: { ...from, timeline }, ...checked }, events);
   }
@@ -164,7 +164,7 @@ export class ChangeStream {
   get intake(): SourceIntake {
     const { receivedBytes, waiting } = this.#inbox;
     const oldestCommitAt = this.#commitTimes.oldest(
-      { frames: this.#frames, from: this.#next },
+      { frames: this.#frames, from: this.#nextFrame },
       { frames: this.#unchecked, from: 0 },
       { frames: waiting, from: 0 },
     );
@@ -176,8 +176,8 @@ export class ChangeStream {
   async take(most: number): Promise<Taken | null> {
     // If the task was busy, one change has been waiting here and all later ones in the inbox. Join
     // them into one step. While the gate is closed they stay in the inbox, which limits their size.
-    const isFirstStep = this.#next === 0 && this.#frames.length > 0;
-    const hasWaited = this.#context.clock.now() >= this.#outdatedAt;
+    const isFirstStep = this.#nextFrame === 0 && this.#frames.length > 0;
+    const hasWaited = this.#context.clock.now() >= this.#acceptMoreAt;
     if (isFirstStep && hasWaited && !this.#isGated) await this.#accept(this.#inbox.takeWaiting());
     if (this.#hasFailedCheck) return null;
     const frames = this.#frames;
@@ -186,9 +186,10 @@ export class ChangeStream {
     let hasCommitted = false;
     // New marks get a step without records. They may call for a new copy of a table, whose next
     // changes could have types that it no longer has.
-    const limit = this.#hasNewMarks && !beganInTransaction ? 0 : most;
-    while (step.count < limit && !step.isFull && !hasCommitted && this.#next < frames.length) {
-      const frame = frames[this.#next];
+    const logsOnlyMarks = this.#hasNewMarks && !beganInTransaction;
+    const limit = logsOnlyMarks ? 0 : most;
+    while (step.count < limit && !step.isFull && !hasCommitted && this.#nextFrame < frames.length) {
+      const frame = frames[this.#nextFrame];
       const message = parseWalMessage(frame);
       if (this.#gate?.blocks(message)) {
         await this.#decoder.decode(this.#gate.substitute);
@@ -197,7 +198,7 @@ export class ChangeStream {
       await this.#decoder.decode(message);
       this.#commitTimes.decoded(frame);
       this.#decodedBytes += frame.length;
-      this.#next += 1;
+      this.#nextFrame += 1;
       // A step that began inside a transaction ends with its commit (3).
       hasCommitted =
         beganInTransaction && (!this.#decoder.isInTransaction || this.#decoder.isCopyDue);
@@ -206,14 +207,14 @@ export class ChangeStream {
     const stop = this.#gate?.stopAt(this.#decoder.position);
     const hasStopped = stop !== undefined && stop !== this.#taken.stop;
     const mustLogPosition =
-      limit === 0 || hasCommitted || hasStopped || (this.#mayAdvance && this.#hasMoved);
+      limit === 0 || hasCommitted || hasStopped || (this.#mayLogEmptyStep && this.#hasMoved);
     if (step.count === 0 && !mustLogPosition) {
       // Ask for more only now. Otherwise a task that waits for its query would find the first few
       // changes in a step of their own.
-      if (frames.length > 0 && this.#next === frames.length) this.#receive();
+      if (frames.length > 0 && this.#nextFrame === frames.length) this.#receive();
       return null;
     }
-    this.#mayAdvance = false;
+    this.#mayLogEmptyStep = false;
     this.#markStaleTables();
     const { timeline } = this.#taken;
     this.#taken = { ...this.#decoder.position, timeline, ...this.#marks, ...(stop && { stop }) };
@@ -273,7 +274,7 @@ export class ChangeStream {
   /** Drops the decoded frames, and waits in the background for the next ones. */
   #receive(): void {
     this.#frames = [];
-    this.#next = 0;
+    this.#nextFrame = 0;
     this.#inbox.take().then(
       (frames) => {
         if (frames === null) {
@@ -304,11 +305,12 @@ export class ChangeStream {
     // A small transaction that is still arriving waits for the next step (6).
     this.#inbox.putBack(frames.splice(frames.length - unfinished));
     this.#unchecked = frames;
-    if (hasChanges && this.#tables.some(({ isLoadedWhole }) => isLoadedWhole)) {
+    const feedsMirrorOrQuery = this.#tables.some(({ isLoadedWhole }) => isLoadedWhole);
+    if (hasChanges && feedsMirrorOrQuery) {
       const version = await control.run((connection) => watch.version(connection));
       if (version !== this.#catalogVersion) {
         await this.#checking; // it may have begun before the migration
-        if (!this.#isChecking) this.#check();
+        if (!this.#isChecking) this.#startCheck();
         await this.#checking;
         this.#catalogVersion = version;
       }
@@ -317,7 +319,7 @@ export class ChangeStream {
     this.#frames = this.#frames.concat(frames);
     this.#unchecked = [];
     const tookMs = clock.now() - beganAt;
-    this.#outdatedAt = clock.now() + tookMs;
+    this.#acceptMoreAt = clock.now() + tookMs;
   }
 
   /**
@@ -340,7 +342,7 @@ export class ChangeStream {
    * running check may have ended the stream itself, and a new one explains a missing publication.
    */
   #fail(error: unknown): void {
-    if (!this.#isChecking && asRetryable(error) === null) this.#check();
+    if (!this.#isChecking && asRetryable(error) === null) this.#startCheck();
     void this.#checking.then(() => this.#events.failed(error));
   }
 
@@ -357,17 +359,17 @@ export class ChangeStream {
       this.#sessions.data.sendFrame(statusUpdate(status));
     }
     this.#ticks += 1;
-    if (this.#ticks % TICKS_PER_CHECK === 0 && !this.#isChecking) this.#check();
-    this.#mayAdvance = true;
+    if (this.#ticks % TICKS_PER_CHECK === 0 && !this.#isChecking) this.#startCheck();
+    this.#mayLogEmptyStep = true;
     if (this.#hasMoved) this.#events.arrived();
   }
 
   /** Starts the periodic check of the slot and the tables (2). */
-  #check(): void {
+  #startCheck(): void {
     this.#isChecking = true;
     const at = { lsn: this.#taken.lsn, ...this.#marks };
     const wall = this.#context.clock.wall();
-    this.#checking = check(this.#context, this.#sessions, at).then(
+    this.#checking = checkSlotAndTables(this.#context, this.#sessions, at).then(
       ({ serverLsn, marks }) => {
         this.serverLsn = serverLsn;
         this.checkedAt = wall;
@@ -386,7 +388,7 @@ function isBetweenTransactions({ partial, copied }: ChangePosition): boolean {
   return partial === null && copied === undefined;
 }
 
-function check(
+function checkSlotAndTables(
   context: CheckedSource,
   { control, watch }: WatchedSessions,
   { lsn, ...marks }: CatalogMarks & Pick<ChangePosition, 'lsn'>,

@@ -13,6 +13,7 @@
  * between their position and the copy is the *gap*. In it, the copied table's changes are skipped,
  * and readers see all of it as one transaction. `migration-gap.ts` has the rule for `lookup()`.
  */
+
 import type { FileWriter } from '../../../hydfs/index.ts';
 import type { GroupMember } from '../../connector.ts';
 import { OpenAgain } from '../../external/errors.ts';
@@ -32,12 +33,8 @@ import { dueCopy, MigrationGap } from './migration-gap.ts';
 import { parseLsn } from './pgoutput.ts';
 import { checkSlot, enableFailover, unpublishOthers, whenSlotIsFree } from './replication-slot.ts';
 import { takeSavedSlot } from './slot-handover.ts';
-import {
-  type SnapshotFile,
-  storeFollowedSnapshot,
-  storeSnapshot,
-  storeStaleTables,
-} from './snapshot.ts';
+import { storeFollowedSnapshot, storeSnapshot, storeStaleTables } from './snapshot.ts';
+import type { SnapshotFile } from './snapshot-file.ts';
 import { SnapshotSteps, snapshotEnd } from './snapshot-steps.ts';
 import type {
   ChangePosition,
@@ -72,6 +69,7 @@ export class DatabaseSource implements Source {
   readonly isReplayable = false;
   position: TablePosition;
   bytesRead = 0;
+  /** The number of rows copied so far, while a snapshot is being stored. */
   copying: number | undefined;
   readonly #tables: readonly SourceTable[];
   /** The context and the task options of the first table, which stands for the whole source. */
@@ -155,7 +153,10 @@ export class DatabaseSource implements Source {
     if (phase.kind === 'copied') taken = this.#reopenAt(phase.position);
     else if (phase.kind === 'changes') taken = await this.#takeChanges(phase.stream, most);
     else taken = await this.#takeRows(phase.steps, most);
-    if (taken === null) return this.#phase === phase ? { kind: 'waiting' } : this.take(first, most);
+    if (taken === null) {
+      const hasNewPhase = this.#phase !== phase;
+      return hasNewPhase ? this.take(first, most) : { kind: 'waiting' };
+    }
     // Each table has a share of the step. A step that only moves the position needs an empty one.
     const shares = taken.shares.length > 0 ? taken.shares : [{ table: this.#tables[0] }];
     const tables: TableRecords[] = [];
@@ -218,7 +219,8 @@ export class DatabaseSource implements Source {
 
   async #start(): Promise<void> {
     const { position } = this;
-    if (this.#task.until !== null) {
+    const wasStopped = this.#task.until !== null;
+    if (wasStopped) {
       this.#enter({ kind: 'ended' });
     } else if (position.kind !== 'start') {
       await this.#continueAt(position);

@@ -1,6 +1,6 @@
 /**
  * Works out from a job's graph what reads the records of a source. That decides what the source
- * must send, and whether a new copy of its table can repair the results after a migration.
+ * must send, and how it responds to a migration of its table.
  *
  * A source is identified by its index in the job. A *query* is an SQL step, and a *mirror* is a
  * sink that applies the changes to a copy of the table. A Python file is split into stages, and the
@@ -19,12 +19,10 @@ import {
   sinksOf,
   sourceReaders,
   sourcesReaching,
-  stepsOfFile,
 } from '../../../job/index.ts';
 
 /** The kinds of Python steps whose results depend on earlier records. */
 const STATEFUL_KINDS = ['aggregate', 'process', 'unique', 'join', 'sql'];
-const STATELESS_KINDS = ['filter', 'transform', 'batch'];
 
 export interface Downstream {
   /** The name of the first stateful step that the records reach. */
@@ -120,78 +118,7 @@ function useByQueries(spec: JobSpec, source: number) {
   };
 }
 
-/**
- * Whether a new snapshot of the table would leave all sinks as the history of its changes has left
- * them. Sinks that only append are not judged here.
- */
-export function needsOnlyCurrentRows(job: Pick<JobPlan, 'id' | 'spec'>, source: number): boolean {
-  const { mirrors, isQueryTable, statefulStep, hasInsertReader } = downstreamOf(job, source);
-  if (hasInsertReader) return false;
-  if (!isQueryTable && (mirrors !== 'all' || statefulStep !== null)) return false;
-  return sinkWithHistory(job, source) === undefined;
-}
-
-/**
- * Says why an edited job cannot start from a new snapshot, because something needs the table's
- * earlier changes; null if nothing does. Unlike `needsOnlyCurrentRows`, it allows stateless steps
- * between the source and a query, and assumes that they treat a snapshot like the changes.
- */
-export function needOfHistory(job: Pick<JobPlan, 'id' | 'spec'>, source: number): string | null {
-  if (needsOnlyCurrentRows(job, source)) return null;
-  if (downstreamOf(job, source).hasInsertReader) return 'the query takes only its inserts';
-  const { spec } = job;
-  if (spec.sources[source].connector?.options.envelope !== true)
-    return 'the job reads each of them as a row';
-  const reached = spec.stages.filter(
-    ({ protocol }, i) => protocol !== 'none' && sourcesReaching(spec, i + 1).includes(source),
-  );
-  // Only the steps of a single Python file can be examined.
-  const of = reached[0].part?.of;
-  const other = reached.find(({ part }) => part?.details === undefined || part.of !== of);
-  if (of === undefined || other !== undefined)
-    return `the stage ${(other ?? reached[0]).name} may depend on them`;
-  const sink = sinkWithHistory(job, source);
-  return stepWithHistory(spec, of, source) ?? (sink ? `${sink} keeps their results` : null);
-}
-
-/**
- * Follows the records through the stateless steps of the Python file `of`, and describes the first
- * step that needs the earlier changes.
- */
-function stepWithHistory(spec: JobSpec, of: string, source: number): string | null {
-  const inputs = spec.stages.flatMap(({ part }) => (part?.of === of ? part.inputs : []));
-  const sourceNames = inputs
-    .filter(({ numbers }) => numbers.includes(source))
-    .map((input) => input.source);
-  const steps = stepsOfFile(spec.stages, of);
-  // The loop also visits the names that it adds.
-  const reached = new Set(sourceNames);
-  for (const input of reached) {
-    const readers = steps.filter((step) => step.inputs.includes(input));
-    for (const { name, kind, stateful } of readers) {
-      if (STATELESS_KINDS.includes(kind) && !stateful) {
-        reached.add(name);
-        continue;
-      }
-      const query = spec.queries?.find((stored) => stored.of === of && stored.step === name);
-      if (query === undefined) return `the state of the step ${name} depends on them`;
-      const readsChanges = sourceNames.includes(input) || query.changesOf?.includes(input);
-      if (!readsChanges)
-        return `the query ${name} reads the records of the step ${input} as rows, not as changes`;
-    }
-  }
-  return null;
-}
-
-/** A sink that keeps the last result of each key, also of rows that the table no longer has. */
-function sinkWithHistory(job: Pick<JobPlan, 'id' | 'spec'>, source: number): string | undefined {
-  return sinksOf(job).find((output) => {
-    const { ofQuery, apply, again } = output.sink;
-    const isReplaced = (ofQuery || apply) && again !== 'append';
-    return !isReplaced && isUpsert(output.sink) && originOf(output).sources.includes(source);
-  })?.sink.file;
-}
-
+/** By source name, the types in which a query holds the columns that it reads. */
 function heldTypes({ reads, declaredNumbers = {} }: StoredQuery): Record<string, FieldTypes> {
   return Object.fromEntries(
     Object.entries(reads).map(([name, types]) => [name, { ...types, ...declaredNumbers[name] }]),
@@ -245,6 +172,7 @@ function isTableOfQuery(spec: JobSpec, source: number): boolean {
   });
 }
 
+/** Follows the source's records through the stages, and through the steps within Python stages. */
 function firstStatefulStep(spec: JobSpec, source: number): string | null {
   const { stages } = spec;
   const reachedStages = stages.filter((_, i) => sourcesReaching(spec, i + 1).includes(source));

@@ -15,29 +15,23 @@
  * The snapshot belongs to the `data` session, while the `control` session sees the present catalog.
  * The returned position has *marks*, which are fingerprints of that catalog (`table-marks.ts`).
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { fault, present } from '../../../core/index.ts';
-import type { FileSystem, FileWriter } from '../../../hydfs/index.ts';
 import type { MirroredColumns } from '../../../job/index.ts';
-import { skipLines } from '../../../tuples/index.ts';
-import { failed, temporary } from '../../external/errors.ts';
-import { quoteName } from '../../sql/statements.ts';
+import { temporary } from '../../external/errors.ts';
 import { quoteTable } from '../client/address.ts';
-import { describeTable, holds, portableTypes } from '../client/catalog.ts';
+import { holds, portableTypes } from '../client/catalog.ts';
 import { type Connection, serverError } from '../client/connection.ts';
-import type { Inbox } from '../client/inbox.ts';
-import { columnMeanings } from './column-meanings.ts';
-import {
-  dropsPadding,
-  type EncodedColumn,
-  encodedColumns,
-  isEncodedByType,
-  ValueEncoders,
-} from './json-encoder.ts';
-import { checkQueriedColumns, checkQueriedMeanings } from './queried-columns.ts';
-import { enableFailover, prepareSlot, START_OVER } from './replication-slot.ts';
+import { enableFailover, prepareSlot } from './replication-slot.ts';
 import { publicationName, slotName } from './slot-names.ts';
-import { snapshotLines } from './snapshot-lines.ts';
+import {
+  type CopiedTable,
+  copyTables,
+  planCopy,
+  type SnapshotFile,
+  tableGone,
+} from './snapshot-file.ts';
 import type {
   ChangePosition,
   CheckedSource,
@@ -54,16 +48,7 @@ import { checkTimeline, currentTimeline } from './timeline.ts';
 
 /** A wait for other transactions is shown to the user after this time. */
 const QUIET_WAIT_MS = 3000;
-/** Rows are stored in pieces of this size. Each costs a sync, and later a batch. */
-const PIECE_BYTES = 1024 * 1024;
 const UNDEFINED_TABLE = '42P01';
-
-export interface SnapshotFile {
-  readonly fs: FileSystem;
-  readonly writer: FileWriter;
-  /** Called with the number of rows in each batch that has been read. */
-  readonly onRows: (count: number) => void;
-}
 
 /**
  * Whether a relation that this session has locked was created, truncated or rewritten after its
@@ -76,11 +61,6 @@ const HAS_NEWER_FILES = `EXISTS (
 /** How many snapshots in a row may be outdated before the source backs off. */
 const SNAPSHOTS_MAX = 3;
 const JUST_ALTERED = 'the table was truncated or altered just as its snapshot was taken';
-
-interface CopiedTable extends Omit<StoredTable, 'end'> {
-  readonly context: CheckedSource;
-  readonly columns: readonly EncodedColumn[];
-}
 
 /** Stores the rows of tables that are not followed (1). */
 export async function storeSnapshot(
@@ -112,14 +92,15 @@ export async function storeFollowedSnapshot(
   // Before anything is published, fail if another table has taken one of the names.
   for (const context of tables) await control.run((connection) => planCopy(context, connection));
   await prepareSlot(tables, data, version);
-  const { slot, marks, ...position } = await copyWithSlot(tables, sessions, file);
+  const { slot, lsn, marks, sqlTypes, stored } = await copyWithSlot(tables, sessions, file);
   // The slot becomes permanent only now, so an interrupted copy leaves none behind.
   await data.query(
     `SELECT pg_copy_logical_replication_slot('${slot}', '${slotName(tables[0])}', false)`,
   );
   await data.query(`DROP_REPLICATION_SLOT ${slot}`);
   await enableFailover(tables[0], sessions);
-  return { ...position, timeline: await currentTimeline(data), ...catalogMarks(marks) };
+  const timeline = await currentTimeline(data);
+  return { ...stored, lsn, sqlTypes, timeline, ...catalogMarks(marks) };
 }
 
 /**
@@ -135,46 +116,52 @@ export async function storeStaleTables(
   const stale = tables.filter((table) => table.staleness(from) !== undefined);
   const timeline = await checkTimeline(tables[0].context, sessions.data, from);
   const contexts = stale.map(({ context }) => context);
-  const { slot, marks, lsn, offset, sqlTypes, ...stored } = await copyWithSlot(
-    contexts,
-    sessions,
-    file,
-  );
+  const { slot, lsn, marks, sqlTypes, stored } = await copyWithSlot(contexts, sessions, file);
   await sessions.data.query(`DROP_REPLICATION_SLOT ${slot}`);
-  const copies = [
-    { end: stored.end, types: stored.types, cells: stored.cells },
-    ...(stored.rest ?? []),
-  ];
-  const all: StoredTable[] = [];
-  for (const table of tables) {
-    // A table that was not copied has no rows in the file, so it ends where the previous one does.
-    const previousEnd = all.at(-1)?.end ?? offset;
-    all.push(stale.includes(table) ? copies[stale.indexOf(table)] : { end: previousEnd });
-  }
-  const newer = new Map(marks);
-  const marksNow = ({ oid }: SourceTable) => {
-    const newest = newer.get(oid) ?? marksOfTable(from, oid);
+
+  const [first, ...rest] = withEmptyEntries(tables, stale, stored);
+  const newMarks = new Map(marks);
+  const allMarks = tables.map(({ oid }) => {
+    const newest = newMarks.get(oid) ?? marksOfTable(from, oid);
     return [oid, present(newest, 'each table has been checked')] as const;
-  };
-  const [first, ...rest] = all;
-  const changes = { lsn: from.lsn, timeline, copied: { lsn, oids: [...newer.keys()] } };
+  });
   return {
     kind: 'snapshot',
-    offset,
+    offset: stored.offset,
     ...first,
     rest,
     sqlTypes,
-    ...changes,
-    ...catalogMarks(tables.map(marksNow)),
+    lsn: from.lsn,
+    timeline,
+    copied: { lsn, oids: [...newMarks.keys()] },
+    ...catalogMarks(allMarks),
   };
 }
 
-interface SlotCopy extends StoredTable, Pick<SnapshotPosition, 'kind' | 'offset' | 'rest'> {
+/** A position needs an entry for each of `tables`, so this adds empty ones for those that were not copied. */
+function withEmptyEntries(
+  tables: readonly SourceTable[],
+  copied: readonly SourceTable[],
+  stored: SlotCopy['stored'],
+): StoredTable[] {
+  const { offset, end, types, cells, rest = [] } = stored;
+  const copies = [{ end, types, cells }, ...rest];
+  const entries: StoredTable[] = [];
+  for (const table of tables) {
+    const previousEnd = entries.at(-1)?.end ?? offset;
+    entries.push(copied.includes(table) ? copies[copied.indexOf(table)] : { end: previousEnd });
+  }
+  return entries;
+}
+
+interface SlotCopy {
+  /** Where the rows are in the file. */
+  readonly stored: Omit<SnapshotPosition, 'lsn'>;
   /** The temporary slot, and where it starts. */
   readonly slot: string;
   readonly lsn: string;
   readonly sqlTypes: NonNullable<SnapshotPosition['sqlTypes']>;
-  readonly marks: readonly (readonly [number, TableMarks])[];
+  readonly marks: readonly (readonly [oid: number, marks: TableMarks])[];
 }
 
 /** Copies tables under the snapshot of a temporary slot (2). */
@@ -203,7 +190,7 @@ async function copyWithSlot(
       sqlTypes[oid] = await control.run((connection) => portableTypes(connection, { oid }));
     marks.push([oid, marksOf(state, publication)]);
   }
-  return { ...(await copyTables(copied, data, file)), slot, lsn, marks, sqlTypes };
+  return { stored: await copyTables(copied, data, file), slot, lsn, marks, sqlTypes };
 }
 
 /** Describes a locked table, which must still be as the snapshot shows it. */
@@ -256,86 +243,4 @@ async function showingWait(
     timer.cancel();
     waitsFor?.(null);
   }
-}
-
-function tableGone(context: CheckedSource): Error {
-  return failed(context, `the table has been dropped or renamed; ${START_OVER}`);
-}
-
-/** Checks the table against what the job expects, and chooses the columns and their format. */
-async function planCopy(context: CheckedSource, connection: Connection): Promise<CopiedTable> {
-  const { checked, spec } = context;
-  const table = await describeTable(connection, checked);
-  if (table === null || (spec.follow && table.oid !== checked.oid)) throw tableGone(context);
-  // Logical replication does not send generated columns.
-  const selected = table.columns.filter(({ isGenerated }) => !(isGenerated && spec.follow));
-  const { types } = await declaredFields(connection, table.oid);
-  if (context.queriedColumns) {
-    const omitted = table.columns.filter((column) => !selected.includes(column));
-    const omittedNames = omitted.map(({ name }) => name);
-    checkQueriedColumns(context, types, omittedNames);
-    checkQueriedMeanings(context, await columnMeanings(connection, table.oid));
-  }
-  const needed = selected.filter(({ name }) => context.neededColumns?.includes(name) ?? true);
-  const columns = await encodedColumns(needed, new ValueEncoders(context), connection);
-  const hasUsualTypes = columns.every((column) => isEncodedByType(column, types[column.name]));
-  if (!context.takesCopy || !hasUsualTypes || columns.length === 0) return { context, columns };
-  // With `cells`, the rows are stored as the text of COPY instead of JSON.
-  return { context, columns, cells: columns.map(({ name }) => [name, types[name]]) };
-}
-
-/**
- * Appends the rows to the file, in place of any earlier copy, and ends the transaction of `data`.
- */
-async function copyTables(
-  tables: readonly CopiedTable[],
-  data: Connection,
-  { fs, writer, onRows }: SnapshotFile,
-): Promise<Omit<SnapshotPosition, 'lsn'>> {
-  const { length: offset } = await fs.stat(writer.name);
-  await fs.trim(writer.name, offset);
-  const stored: StoredTable[] = [];
-  let { seq } = writer.position;
-  let end = offset;
-  let written = Promise.resolve();
-  for (const { context, columns, ...table } of tables) {
-    const names = columns.map(
-      (column) => quoteName(column.name) + (dropsPadding(column) ? '::text' : ''),
-    );
-    const rows = data.copyOut(
-      `COPY (SELECT ${names} FROM ${quoteTable(context.checked)}) TO STDOUT`,
-    );
-    for await (const text of inPieces(rows, onRows)) {
-      const lines = table.cells ? text : snapshotLines(context, columns, text);
-      seq += 1;
-      end += lines.length;
-      await written;
-      written = writer.append({ seq, parts: [lines] });
-      written.catch(() => {}); // awaited once the next piece has been converted
-    }
-    stored.push({ end, ...table });
-  }
-  await written;
-  await data.query('COMMIT');
-  const [first, ...rest] = stored;
-  return { kind: 'snapshot', offset, ...first, ...(rest.length > 0 && { rest }) };
-}
-
-async function* inPieces(
-  rows: Inbox<Buffer>,
-  onRows: SnapshotFile['onRows'],
-): AsyncGenerator<Buffer> {
-  const held: Buffer[] = [];
-  let bytes = 0;
-  for (let batch = await rows.take(); batch !== null; batch = await rows.take()) {
-    for (const text of batch) {
-      onRows(skipLines(text, 0, text.length, text.length).count);
-      held.push(text);
-      bytes += text.length;
-      if (bytes < PIECE_BYTES) continue;
-      yield Buffer.concat(held.splice(0));
-      bytes = 0;
-    }
-  }
-  if (bytes > 0) yield Buffer.concat(held);
 }
