@@ -233,15 +233,19 @@ export class BatchWork {
     const outputs: StagedOutput[] = [];
     let missing: readonly number[] = [];
     let emitted = 0;
+    let results = 0;
     for (const chunk of finalAnswer.outputs) {
       const built = await (this.#formatted.get(chunk) ?? this.#buildLast(chunk, emitted));
       counted.push(...(built.counted ?? []));
       outputs.push(...built.outputs);
       missing = built.missing.map((count, field) => count + (missing[field] ?? 0));
       emitted += this.#builder.hasSections ? built.out : chunk.count;
+      results += built.out;
     }
     await this.#storeWarnings(counted);
-    const counts = { tuplesIn: 0, tuplesOut: emitted, filtered: 0, missing };
+    // The lines for a sink include column types and the boundaries of transactions, which are not results.
+    const tuplesOut = this.#outputs.shape.kind === 'lines' ? results : emitted;
+    const counts = { tuplesIn: 0, tuplesOut, filtered: 0, missing };
     const deaths = await this.#letters.last(finalAnswer.failed, emitted);
     return { inputs: [], outputs, deaths, keep: null, counted, ...counts, isLast: true };
   }
