@@ -141,6 +141,7 @@ export {
 export { InputNames } from './sets/input-names.ts';
 export { isEmptyLocalSet, listFiles, tableFiles } from './sets/list-files.ts';
 export { storedLogs, storeLogs } from './sets/log-list.ts';
+export { type RepeatingFile, repeatingFiles } from './sets/repeated-rows.ts';
 export { readSeen, type SeenFile, SeenFiles, storeSeen } from './sets/seen-files.ts';
 export { tableColumns, withPartitionColumns } from './sets/table-columns.ts';
 export type { HeldProgress, Sink, SinkAppend } from './sink.ts';

@@ -57,6 +57,11 @@ export const connectorFaults = {
     exit: 2,
     says: 'an earlier run of {name} has read {file}, and this run would add its rows to {url} a second time; to load all files again, pass {option}',
   },
+  LOADED_FILE_CHANGED: {
+    domain: 'user',
+    exit: 2,
+    says: '{file} has changed since it was loaded, and this run would add its unchanged rows to {url} a second time; to reload from the files that are there now, pass {option}; to add only the rows that failed, move the file away and put them into a new one; if all of its rows are new, rename it',
+  },
   OVERWRITE_AMBIGUOUS: {
     domain: 'user',
     exit: 2,

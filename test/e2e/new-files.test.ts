@@ -155,3 +155,33 @@ test.serial(
     t.deepEqual(place.lines(), ['first']);
   },
 );
+
+test.serial('a changed file is refused if it would repeat its rows @long', async (t) => {
+  const place = new Place(t);
+  const words = place.job({ sources: [{ file: 'in', format: 'csv' }], stages: [same], sink });
+  const rows = range(0, 1003).map((id) => `${id},1`);
+  const write = (lines: string[], end = '\n'): void => {
+    place.write('in/export.csv', ['id,price', ...lines, ''].join(end));
+  };
+  const checkRefused = async (what: string): Promise<void> => {
+    const { code, stderr } = await place.run(words);
+    t.is(code, 2, what);
+    t.regex(stderr, /export\.csv has changed since it was loaded.*--overwrite/, what);
+  };
+  write(rows.slice(0, 1000));
+  await place.done(t, words);
+  write(rows);
+  await place.done(t, words);
+
+  write(rows.with(1001, '1001,2'));
+  await checkRefused('corrected in the part that has grown');
+  write(rows.slice(0, 300));
+  await checkRefused('shortened');
+  write(rows.toReversed(), '\r\n');
+  await checkRefused('sorted, and saved with other line ends');
+  t.is(place.lines().length, 1003);
+
+  write(range(0, 1000).map((id) => `${2000 + id},1`));
+  t.notRegex(await place.done(t, words), /warning/);
+  t.is(place.lines().length, 2003);
+});

@@ -14,14 +14,15 @@ import { decompressedText } from '../text/decompressed-text.ts';
 import type { SourceText } from '../text/source-text.ts';
 import type { Beginning } from '../text/text-source.ts';
 import { jsonLines, readJsonLines } from './json-lines.ts';
+import { LineHasher, type LineSample, LineSampler } from './line-sample.ts';
 import { allLogsOf } from './log-names.ts';
 
 /**
  * A file may be a known one that has grown if this many of their first bytes agree, whatever its
  * name.
  */
-const HEAD_BYTES = 1024;
-const CHUNK_BYTES = 256 * 1024;
+export const HEAD_BYTES = 1024;
+export const CHUNK_BYTES = 256 * 1024;
 const LF = 10;
 const CR = 13;
 
@@ -36,6 +37,8 @@ export interface Content {
   readonly head: number;
   /** The number of its lines, including a last one without a line end. */
   readonly lines: number;
+  /** A sample of the lines that were new. Earlier releases stored none. */
+  readonly sample?: LineSample | undefined;
 }
 
 export interface SeenFile extends Content {
@@ -111,8 +114,7 @@ export class SeenFiles {
       const isAlike = file.length >= HEAD_BYTES && file.head === start;
       return file.length > 0 && (isSameFile || isSameLog || isAlike);
     });
-    const stops = [...new Set(candidates.map(({ length }) => length))].toSorted((a, b) => a - b);
-    const { digests, ...content } = await readContent(text, stops, partition);
+    const { digests, ...content } = await readContent(text, candidates, partition);
     const about = { ...content, head: start };
     const same = this.#byDigest.get(about.digest);
     const grown = candidates
@@ -139,16 +141,23 @@ async function isInLine(text: SourceText, offset: number): Promise<boolean> {
 function readBefore({ records, withBlanks, ...file }: SeenFile, isAll: boolean): ReadBefore {
   const { length, digest, head, lines } = file;
   const text = { length, digest, head, lines };
-  if (records !== undefined) return { text, seen: { records, withBlanks } };
+  if (records !== undefined)
+    return { text: { ...text, sample: file.sample }, seen: { records, withBlanks } };
   return isAll ? { text, isSeen: true } : { text, seen: { lines } };
 }
 
-/** @param stops the lengths, in ascending order, of the prefixes whose digests are wanted too */
+/** @param candidates the files that it may have grown from; `digests` has its digest up to the length of each */
 async function readContent(
   text: SourceText,
-  stops: readonly number[],
+  candidates: readonly SeenFile[],
   partition: string,
 ): Promise<Omit<Content, 'head'> & { readonly digests: ReadonlyMap<number, string> }> {
+  const stops = [...new Set(candidates.map(({ length }) => length))].toSorted((a, b) => a - b);
+  const fullyRead = new Set(
+    candidates.filter(({ records }) => records === undefined).map(({ digest }) => digest),
+  );
+  let sampler = new LineSampler(0);
+  const hasher = new LineHasher((lineHash) => sampler.add(lineHash));
   const hash = createHash('sha256').update(partition);
   const digests = new Map<number, string>();
   const chunk = unsetBytes(CHUNK_BYTES);
@@ -161,12 +170,23 @@ async function readContent(
     if (got === 0) break;
     const piece = chunk.subarray(0, got);
     hash.update(piece);
+    hasher.update(piece);
     length += got;
     last = piece[got - 1];
     for (let at = piece.indexOf(LF); at >= 0; at = piece.indexOf(LF, at + 1)) lines += 1;
-    if (length === stop) digests.set(stop, hash.copy().digest('hex'));
+    if (length !== stop) continue;
+    const prefix = hash.copy().digest('hex');
+    digests.set(stop, prefix);
+    if (fullyRead.has(prefix)) sampler = new LineSampler(stop);
   }
-  return { length, digest: hash.digest('hex'), lines: last === LF ? lines : lines + 1, digests };
+  hasher.finish();
+  return {
+    length,
+    digest: hash.digest('hex'),
+    lines: last === LF ? lines : lines + 1,
+    sample: sampler.sample,
+    digests,
+  };
 }
 
 /** What `storeSeen` stored for `job`. */

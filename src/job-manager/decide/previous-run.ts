@@ -25,6 +25,7 @@ import { hadOnlyFailed } from '../../leader/index.ts';
 import { isListener } from '../runs/consumed-input.ts';
 import { findingsOf, isAppendedTo, isReloadable } from '../runs/row-holders.ts';
 import type { Permissions } from './command.ts';
+import { judgeCorrectedFiles } from './corrected-files.ts';
 import type { PreviousRun } from './facts.ts';
 import type { StartPlan } from './plan.ts';
 
@@ -49,6 +50,11 @@ export function judgePreviousRun(
   const reloaded = role.rebuilt === null ? previous.reloaded : null;
   const wasInterrupted = !hasEnded(previous) && previous.view.state !== 'cancelled';
 
+  if (role.rebuilt === null) {
+    const corrected = judgeCorrectedFiles(spec, previous, delivered);
+    verdict.obstacles.push(...corrected.obstacles);
+    verdict.warnings.push(...corrected.warnings);
+  }
   for (const [index, sink] of sinkSpecs(spec).entries()) {
     const { file, connector } = sink;
     const isAddedTo = delivered.includes(file) && !isUpsert(sink) && !ownsRows(sink);

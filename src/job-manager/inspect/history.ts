@@ -3,13 +3,16 @@
  * duplicating or destroying their results. It looks at the earlier runs of the same name, at the live jobs
  * that write the same URLs, and at the jobs that have already loaded the same input into the same tables.
  */
+
 import { resolve } from 'node:path';
+import { repeatingFiles } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   isPipe,
   type JobPlan,
   type JobSink,
   type JobSpec,
+  readsNewFiles,
   sinksOf,
   urlScheme,
 } from '../../job/index.ts';
@@ -65,6 +68,7 @@ async function previousRun({ fs, known }: InspectOptions, job: Job): Promise<Pre
     sinks,
     loaded,
     reloaded,
+    repeating: readsNewFiles(job.spec) ? await repeatingFiles(fs, job) : [],
     gone: startsOver ? await goneInput(fs, plan) : null,
   };
 }
