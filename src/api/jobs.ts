@@ -148,6 +148,8 @@ export interface SubmitRequest {
   readonly keepState?: true | undefined;
   /** Let a query replace all rows of its output tables. */
   readonly replaceRows?: true | undefined;
+  /** Refuse a new query if one of its files lacks a column that it reads. */
+  readonly requireColumns?: true | undefined;
   /** Change nothing, and answer with the plan. */
   readonly dryRun?: true | undefined;
   /** The id of the savepoint that a new job starts from. The client has already stored it under `id`. */
@@ -284,6 +286,7 @@ export const submitRequest = z.strictObject({
   dropState,
   keepState: z.literal(true).optional(),
   replaceRows: z.literal(true).optional(),
+  requireColumns: z.literal(true).optional(),
   dryRun: z.literal(true).optional(),
   manifest: manifestSchema.optional(),
   uploads: z.array(uploadSchema).readonly().optional(),

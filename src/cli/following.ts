@@ -20,8 +20,10 @@ import {
 import { firstDeadLetter } from '../job-manager/index.ts';
 import {
   endedAtSavepoint,
+  hadOnlyFailed,
   isResting,
   type JobView,
+  jobCause,
   limitOf,
   recordsFiltered,
   resultCount,
@@ -47,6 +49,7 @@ import { tasksAdvice } from './tasks-advice.ts';
 /** Outcomes by state; all others are `stopped`. */
 const outcomes: Readonly<Partial<Record<JobView['state'], JobSummary['outcome']>>> = {
   finished: 'done',
+  failed: 'failed',
   cancelled: 'cancelled',
   suspended: 'suspended',
 };
@@ -188,9 +191,12 @@ export class Following {
    * @throws JOB_FAILED
    */
   async conclude(view: JobView, first: JobView): Promise<void> {
-    const { io } = this.#options;
+    const { io, spec } = this.#options;
     for (const warning of await this.#newWarnings(view)) await this.say(warning);
     if (view.state === 'failed') {
+      // A strict job fails after it has processed all input, so its counts are final.
+      if (spec.strict && hadOnlyFailed(view) && jobCause(view)?.hasOnlyFailed !== true)
+        await this.say(renderSummary(await this.#summary(view, first), io.terminal('stderr')));
       throw fault('JOB_FAILED', { name: view.name, reason: view.reason ?? '' });
     }
     const summary = await this.#summary(view, first);
@@ -261,11 +267,17 @@ export class Following {
     };
   }
 
-  async #outputs({ job, stages }: JobView): Promise<Pick<JobSummary, 'output' | 'firstLines'>> {
+  async #outputs({
+    job,
+    stages,
+    state,
+  }: JobView): Promise<Pick<JobSummary, 'output' | 'firstLines'>> {
     const { spec } = this.#options;
     if (spec.sinks === undefined) {
       const [only] = sinksOf({ id: job, spec });
-      return { output: this.#outputName(only), firstLines: await this.#firstLines(only) };
+      // The output file of a failed job may be missing, or be that of an earlier run.
+      const firstLines = state === 'failed' ? [] : await this.#firstLines(only);
+      return { output: this.#outputName(only), firstLines };
     }
     const output = sinksOf({ id: job, spec }).map((sink) => {
       const counts = stages.at(sink.stage)?.counts;

@@ -3,13 +3,15 @@ import type { Flags } from './options.ts';
 
 /** What the options of a run allow. One that is not given is left out, because an older node would reject its name. */
 export function permissionsOf(flags: Flags): Omit<SubmitRequest, 'spec'> {
-  const { overwrite, restart, to, dropState, keepState, replaceRows, dryRun } = flags;
+  const { overwrite, restart, to, dropState, keepState, replaceRows, requireColumns, dryRun } =
+    flags;
   return {
     overwrite,
     restart,
     ...(dropState && { dropState }),
     ...(keepState && { keepState }),
     ...(replaceRows && { replaceRows }),
+    ...(requireColumns && { requireColumns }),
     ...(dryRun && { dryRun }),
     ...(to !== undefined && { ownOnly: true }),
   };

@@ -1,5 +1,12 @@
 /** A `strict` job fails at its end if a record is missing from its results. It can then be run again, not resumed. */
-import { lateCounts, tasksOf } from '../job/index.ts';
+import {
+  isUpsert,
+  type JobSpec,
+  lateCounts,
+  readsNewFiles,
+  sinkSpecs,
+  tasksOf,
+} from '../job/index.ts';
 import { sumCounts } from './counts.ts';
 import type { JobTurn } from './job-turn.ts';
 
@@ -20,7 +27,23 @@ export function strictFailure(job: JobTurn): string | null {
     ),
     ...(dead > 0 ? [`${records(dead)} failed (see \`rainstorm dlq ls ${plan.spec.name}\`)`] : []),
   ];
-  return problems.length === 0 ? null : `the job is strict, and ${problems.join(', and ')}`;
+  if (problems.length === 0) return null;
+  return `the job is strict, and ${problems.join(', and ')}${repairAdvice(plan.spec)}`;
+}
+
+/** What has become of the good rows, and how to load the others. `accept/seen-by.ts` has the matching rules. */
+function repairAdvice(spec: JobSpec): string {
+  const sinks = sinkSpecs(spec);
+  const external = sinks.filter(({ connector }) => connector !== undefined);
+  if (external.length === 0) return '';
+  const loaded = `; all other results were written to ${external.map(({ file }) => file).join(', ')}`;
+  if (!readsNewFiles(spec)) return loaded;
+  if (external.every(isUpsert))
+    return `${loaded}; correct the rows in their own files and run again, because every run reads those files until one succeeds`;
+  const guide = 'see `rainstorm help nightly-loads`';
+  if (external.length < sinks.length)
+    return `${loaded}; correct the rows and reload all files; ${guide}`;
+  return `${loaded}, and their files count as read; put only the corrected rows into a new file and run again, or correct them in place and reload all files; ${guide}`;
 }
 
 function records(count: number): string {

@@ -32,7 +32,7 @@ async function checkRefused(t: ExecutionContext, place: Place, words: string[]):
   t.notRegex(stderr, /--overwrite/);
 }
 
-test.serial('a corrected file and a lost history are reported @long', async (t) => {
+test.serial('a replaced file and a lost history are reported @long', async (t) => {
   const place = await afterFirstNight(t);
   const noHistory = /has rows, but no earlier run of load is known/;
   place.write('in/1.csv', 'day,amount\nmon,22\n');
@@ -192,6 +192,56 @@ test.serial('the load after a strict failure reads only the new files @long', as
   place.write('in/2.csv', 'day,amount\ntue,2\n');
   t.regex(await place.done(t, strict), /1 record failed in earlier runs/);
   t.deepEqual(days(place), ['mon', 'tue']);
+});
+
+test.serial('a file that is corrected after a strict failure is loaded once @long', async (t) => {
+  const place = new Place(t);
+  const strict = [...NIGHTLY, '--strict'];
+  place.write('load.sql', QUERY);
+  place.write('in/1.csv', 'day,amount\nmon,1\ntue,two\nwed,three\n');
+  const failed = await place.run(strict);
+  t.is(failed.code, 1);
+  t.regex(failed.stderr, /records in +3\n +records out +1\n/);
+  t.regex(failed.stderr, /all other results were written to .*corrected rows into a new file/);
+  t.regex((await place.run(['dlq', 'show', 'load'])).stdout, /^1 {2}record 2 of in\/1\.csv /);
+
+  place.write('in/1.csv', 'day,amount\nmon,1\ntue,2\nwed,3\n');
+  await checkRefused(t, place, strict);
+  place.write('in/1.csv', 'day,amount\ntue,2\nwed,3\n');
+  t.regex(await place.done(t, strict), /failed in earlier runs.*rainstorm dlq dismiss load/);
+  t.regex(await place.done(t, ['dlq', 'dismiss', 'load']), /dismissed 2 failed records/);
+  t.notRegex(await place.done(t, strict), /warning/);
+  t.deepEqual(days(place), ['mon', 'tue', 'wed']);
+});
+
+test.serial('--require-columns checks the new files before it writes @long', async (t) => {
+  const place = await afterFirstNight(t);
+  const checked = [...NIGHTLY, '--require-columns'];
+  place.write('in/2.csv', 'AMOUNT,extra,day\n2,x,tue\n');
+  place.write('in/3.csv', 'day,price\nwed,3\n');
+  const { code, stderr } = await place.run(checked);
+  t.is(code, 2, stderr);
+  t.regex(stderr, /in\/3\.csv has no column amount/);
+  t.deepEqual(days(place), ['mon']);
+  await place.done(t, NIGHTLY);
+  place.write('in/empty.csv', '');
+  await place.done(t, checked);
+});
+
+test.serial('the windows that a stop closes are counted exactly @long', async (t) => {
+  const place = new Place(t);
+  place.write('in.csv', 'ts\n2026-06-01 00:30:00\n2026-06-01 01:30:00\n');
+  const windows = "tumble(timed('in.csv', 'ts'), ts, INTERVAL '1 hour')";
+  const query = `SELECT window_start, count(*) AS n FROM ${windows} GROUP BY ALL`;
+  place.write('hours.sql', query);
+  const running = place.start(['run', 'hours.sql', '--follow', '--to', 'sqlite:shop.db/hours']);
+  await until(() => existsSync(place.path('shop.db')), { what: 'the database' });
+  const hasDelivered = async (): Promise<boolean> =>
+    /"delivered": *1\b/.test((await place.run(['jobs', '--json'])).stdout);
+  await until(hasDelivered, { what: 'the first window' });
+  await place.done(t, ['stop', 'hours']);
+  t.regex((await running.ended).stderr, /records out +2\n/);
+  t.regex((await place.run(['verify', 'hours'])).stdout, /\nPROVED: /);
 });
 
 test.serial('a partly loaded file is neither skipped nor loaded again @long', async (t) => {

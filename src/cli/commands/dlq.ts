@@ -1,5 +1,5 @@
 /**
- * `rainstorm dlq`: lists, shows and retries dead letters, the records that an operator failed on.
+ * `rainstorm dlq`: lists, shows, retries and dismisses dead letters, the records that an operator failed on.
  *
  * A job appends them to one file in HyDFS, and a letter's number is its position there, from 1. A
  * retry removes no letter; a second file records which ones have been retried.
@@ -31,6 +31,10 @@ import { retry as retryLetters } from '../run.ts';
 import { printJsonRows } from './print.ts';
 import { ask, REACH_FLAGS } from './reach.ts';
 import { updateCommand } from './update.ts';
+
+/** Matches `record 2 of a.csv` in `record 2 of a.csv: "VALUE"`, the form in which earlier runs have stored it. */
+const POSITION_IN_INPUT =
+  /^((?:a record derived from )?(?:record|line|result) \d+ (?:of|for) .*?): "/;
 
 async function list(line: CommandLine, io: Io): Promise<ExitCode> {
   await ask(
@@ -80,7 +84,7 @@ async function show(line: CommandLine, io: Io): Promise<ExitCode> {
       const { stages } = await service.spec(job);
       let count = 0;
       for await (const letter of rows) {
-        await write(io.stdout, detailText(letter, resultNameOf(letter, stages) ?? letter.id));
+        await write(io.stdout, detailText(letter, resultNameOf(letter, stages) ?? placeOf(letter)));
         count += 1;
       }
       return count;
@@ -135,6 +139,22 @@ async function retry(line: CommandLine, io: Io): Promise<ExitCode> {
     // The job is running. Its new version reads the failed records again with all others.
     return updateCommand.run({ ...line, words: ['update', job] }, io);
   }
+}
+
+/** Deletes the dead letters that the job has inherited, so that later runs do not inherit them either. */
+async function dismiss(line: CommandLine, io: Io): Promise<ExitCode> {
+  const [, , name] = line.words;
+  const message = await ask(line, io, async (service) => {
+    const { job } = await service.job(name);
+    let count = 0;
+    for await (const { number } of earlierLetters(service, job)) count = number;
+    if (count > 0) await service.remove(earlierLettersFileName(job));
+    const dismissed = `dismissed ${count} failed ${count === 1 ? 'record' : 'records'} of earlier runs`;
+    const own = await unretriedIds(service, job, null);
+    return own.size === 0 ? dismissed : `${dismissed}; those of the latest run stay`;
+  });
+  await write(io.stderr, `${message}\n`);
+  return 0;
 }
 
 /** The record ids of the letters with these numbers (null: all) that have not been retried. */
@@ -195,6 +215,12 @@ async function* currentLetters(service: Service, job: string, { stages }: JobSpe
   }
 }
 
+/** Names a record of a file as `dlq ls` does, and explains why its id has another number. */
+function placeOf({ id, input }: LetterDetails): string {
+  const position = POSITION_IN_INPUT.exec(input)?.[1];
+  return position === undefined ? id : `${position} (id ${id}, which counts from 0)`;
+}
+
 /** A dead letter with its stack trace. `place` identifies the record that failed. */
 function detailText(letter: LetterDetails, place: string): string {
   const { number, stage, task, reason, key, value, trace } = letter;
@@ -224,6 +250,17 @@ without it. N is a number from \`rainstorm dlq ls\`. To print the queue as JSON 
     flags: [...REACH_FLAGS, 'earlier', 'json'],
     words: [1, 2],
     run: show,
+  },
+  'dlq dismiss': {
+    usage: 'dlq dismiss JOB',
+    summary: 'delete the failed records of earlier loads',
+    help: `A job with again=new-files warns in every run about the records that failed in earlier runs.
+Once you have loaded or given up those records, this command deletes them, which ends the warning.
+To keep a copy, first run \`rainstorm dlq show JOB --earlier --json\`. The records that failed in the
+latest run stay.`,
+    flags: REACH_FLAGS,
+    words: [1, 1],
+    run: dismiss,
   },
   'dlq retry': {
     usage: 'dlq retry JOB [N...]',

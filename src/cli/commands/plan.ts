@@ -232,6 +232,7 @@ operator's rule, key and state, and says where the cost of a change grows with t
     ...REACH_FLAGS,
     'name',
     'strict',
+    'requireColumns',
     'freshness',
     'overwrite',
     'replaceRows',

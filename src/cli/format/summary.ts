@@ -6,7 +6,7 @@ import { displayWidth, fitText, visible } from './text.ts';
 /** A run that has ended. */
 export interface JobSummary {
   readonly name: string;
-  readonly outcome: 'done' | 'suspended' | 'stopped' | 'cancelled' | 'saved';
+  readonly outcome: 'done' | 'suspended' | 'stopped' | 'cancelled' | 'saved' | 'failed';
   readonly tuplesIn: number;
   readonly filtered: number;
   readonly tuplesOut: number;
@@ -82,6 +82,7 @@ function title({ name, outcome, deadLetters }: JobSummary, { style }: Terminal):
     suspended: [style.yellow, 'is suspended'] as const,
     stopped: [style.yellow, 'was stopped'] as const,
     cancelled: [style.yellow, 'was cancelled, so its output is incomplete'] as const,
+    failed: [style.yellow, 'ended with errors'] as const,
     saved: [style.yellow, 'was stopped at a savepoint'] as const,
   }[outcome];
   const failed =

@@ -89,7 +89,7 @@ export async function inheritHistory(
   if (letters > 0) {
     const records = letters === 1 ? '1 record' : `${letters} records`;
     warnings.push(
-      `warning: ${records} failed in earlier runs and will not be read again; see \`rainstorm dlq ls ${spec.name} --earlier\``,
+      `warning: ${records} failed in earlier runs and will not be read again; see \`rainstorm dlq ls ${spec.name} --earlier\`, and end this warning with \`rainstorm dlq dismiss ${spec.name}\``,
     );
   }
   return { seen: new SeenFiles(files.filter((file) => !file.isInDoubt)), warnings };

@@ -22,7 +22,10 @@ export interface Permissions
 
 export interface Command
   extends Permissions,
-    Pick<SubmitRequest, 'manifest' | 'uploads' | 'client' | 'ownOnly' | 'dryRun'>,
+    Pick<
+      SubmitRequest,
+      'manifest' | 'uploads' | 'client' | 'ownOnly' | 'requireColumns' | 'dryRun'
+    >,
     Pick<UpdateRequest, 'settings' | 'freshnessMs'> {
   /** The id of the new job or the new code. The command's uploaded files are stored under it. */
   readonly id: string;

@@ -13,6 +13,7 @@ import { fault, present } from '../../core/index.ts';
 import { isPipe, type JobSpec, nextCode, withPythonApi } from '../../job/index.ts';
 import { inheritHistory, warningsOfNewFiles } from '../accept/new-files.ts';
 import { checkPartialJoins } from '../accept/partial-joins.ts';
+import { requireColumns } from '../accept/required-columns.ts';
 import { checkUploads, copyUploads, requireInputs } from '../accept/uploaded-inputs.ts';
 import { type Command, type Context, isRestore, resetsHistory } from '../decide/command.ts';
 import type { AcceptedFacts, OpenedFacts, Role } from '../decide/facts.ts';
@@ -163,6 +164,7 @@ async function acceptFresh(
   const stdinBytes = client?.stdinBytes;
   const resolved = await resolveJob(id, { ...job, stdinBytes }, listed.spec.sources, options);
   checkClient(client, resolved.spec);
+  if (command.requireColumns) await requireColumns({ id, spec: resolved.spec, fs });
   const notes = [
     ...warnings,
     ...warningsOfNewFiles(job, run.written, resolved.spec),
