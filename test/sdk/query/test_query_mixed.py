@@ -89,6 +89,12 @@ class MixedValues(unittest.TestCase):
             self.assertEqual(column(task.restart().send(table[-1:])), values)
 
     @long
+    def test_stored_strings_that_are_only_passed_on_become_json(self):
+        table = table_of('12', '[1]', OBJECT, 'ann')
+        task = Task('SELECT a.g, a.v AS r FROM t a JOIN t b ON b.g = a.g + 1', table[:1]).send(table[:2])
+        self.assertEqual(column(task.send(table[2:3]).restart().send(table[3:])), ['12', '[1]', OBJECT])
+
+    @long
     def test_results_that_are_not_yet_flushed_stay_strings(self):
         views = []
         for kind in ('string', 'json'):
@@ -114,18 +120,19 @@ class MixedValues(unittest.TestCase):
     @long
     def test_the_text_column_of_a_typed_output_takes_an_object_as_text(self):
         first, second = table_of('ann', OBJECT)
-        with mock.patch.object(ResultReaders, 'formats', return_value={TYPED}):
+        with mock.patch.object(ResultReaders, 'formats', return_value=[TYPED]):
             task = rebuilt('SELECT g, v AS r FROM t', [first], [second])
         self.assertEqual(column(task), ['ann', '{"k":1}'])
         self.assertIn('is read as text', self.warn.call_args.args[1])
 
     @long
-    def test_json_functions_and_word_searches_get_json_wherever_the_object_is(self):
+    def test_json_functions_and_sorted_copies_get_json_wherever_the_object_is(self):
         table = table_of('oak', OBJECT)
         for batches in ([table], [table[:1], table[1:]]):
             parsed = rebuilt("SELECT g, coalesce(v->>'k', v->>'$') AS r FROM t", *batches)
             self.assertEqual(column(parsed), ['oak', '1'])
-            self.assertEqual(column(rebuilt("SELECT g, v AS r FROM t WHERE v LIKE '%k%'", *batches)), ['oak', OBJECT])
+            copied = rebuilt('SELECT * RENAME (v AS r) FROM t ORDER BY 1', *batches, job=Bounded)
+            self.assertEqual(column(copied), ['oak', OBJECT])
 
     @long
     def test_strings_that_hold_json_are_read_once_and_can_still_be_parsed_after_an_object(self):
@@ -237,12 +244,15 @@ class Uses(unittest.TestCase):
             uses = MixedUses([query], 't').of(('json',), ('v',))
             self.assertFalse(uses.only_as_text or uses.as_list or uses.members_as_text or uses.trips_over_quotes, query)
 
-    def test_unions_and_patterns_with_quotes_keep_text_as_it_is(self):
+    def test_text_is_kept_if_json_could_change_other_rows(self):
         for query, expected in (
             ('FROM t UNION ALL FROM u', True),
             ("""SELECT replace(v, '"', '') FROM t""", True),
             ('FROM t WHERE json_valid(v)', True),
-            ("FROM t WHERE v ILIKE '%word%' ORDER BY 1", False),
+            ("FROM t WHERE v ILIKE '%ne%'", True),
+            ('FROM t NATURAL JOIN u', True),
+            ('FROM t ORDER BY ALL LIMIT 1', True),
+            ('FROM t ORDER BY 1', False),
         ):
             uses = MixedUses([query], 't').of(('string',), ('v',))
             self.assertEqual(uses.is_united or uses.relies_on_spelling, expected, query)

@@ -11,7 +11,7 @@ from test_query_widening import Task
 from halves import long, scaled
 from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.sql.api import MixedUses
-from rainstorm.sql.read.ordered_values import NUMBERS, TIMES, OrderUses
+from rainstorm.sql.read.ordered_values import ISO_TIMES, NUMBERS, OrderUses
 
 REFUSALS = (UnsupportedError, NarrowTypesError)
 
@@ -84,8 +84,13 @@ class OddValues(unittest.TestCase):
 
     @long
     def test_a_query_that_needs_both_the_word_and_the_order_is_refused(self):
-        with self.assertRaisesRegex(UnsupportedError, '(?s)alphabetically.*try_cast'):
-            rebuilt("SELECT max(v) AS r FROM t WHERE v <> 'ERR'", table_of(9, 100, 'ERR'))
+        for query in (
+            "SELECT max(v) AS r FROM t WHERE v <> 'ERR'",
+            "SELECT max(nullif(v, 'ERR')) AS r FROM t",
+            'SELECT max(CASE WHEN g = 2 THEN v END) AS r FROM t',
+        ):
+            with self.assertRaisesRegex(UnsupportedError, '(?s)alphabetically.*try_cast'):
+                rebuilt(query, table_of(9, 100, 'ERR'))
 
     @long
     def test_declared_text_and_words_beside_a_few_numbers_are_compared_as_text(self):
@@ -108,6 +113,10 @@ class Orders(unittest.TestCase):
             'SELECT avg(try_cast(v AS INT)) AS v, arg_min(g, v) FROM t',
             "FROM t WHERE '5' BETWEEN v AND w",
             'FROM t ORDER BY g, v',
+            "SELECT max(nullif(v, 'ERR')) FROM t",
+            'SELECT count(DISTINCT v), first(g ORDER BY v) FROM t',
+            'WITH a AS (SELECT avg(try_cast(v AS INT)) AS v FROM t) SELECT max(t.v), first(a.v) FROM t, a',
+            "COPY (SELECT count(*) AS v FROM t) TO 'a.jsonl'; COPY (SELECT max(v) FROM t) TO 'b.jsonl'",
             'SELECT DISTINCT v FROM t ORDER BY 1 LIMIT 3',
             'CREATE VIEW w AS SELECT v AS x FROM t; SELECT rank() OVER (ORDER BY x) FROM w',
         )
@@ -119,6 +128,9 @@ class Orders(unittest.TestCase):
             'SELECT v, count(*) FROM t GROUP BY 1 ORDER BY 1',
             'SELECT v, count(*) AS n FROM t GROUP BY ALL ORDER BY n DESC, v LIMIT 3',
             'SELECT g, v FROM t ORDER BY ALL',
+            'FROM t ORDER BY try_cast(v AS INT), v',
+            'WITH a AS (SELECT try_cast(v AS INT) AS v FROM t), b AS (FROM a) SELECT max(b.v) FROM t, b',
+            'CREATE VIEW a AS SELECT len(v) AS v FROM t; CREATE VIEW b AS FROM a; SELECT max(v) FROM b',
             'SELECT arg_max(v, g), max(try_cast(v AS INT)) FROM t',
             'SELECT try_cast(v AS INT) AS v FROM t ORDER BY v',
             'SELECT max(v) FROM (SELECT * REPLACE (try_cast(v AS INT) AS v) FROM t)',
@@ -131,13 +143,14 @@ class Orders(unittest.TestCase):
 
     def test_iso_times_may_be_sorted_or_limited_to_a_range_of_dates(self):
         self.check(
-            TIMES,
+            ISO_TIMES,
             False,
             'FROM t ORDER BY v',
             "FROM t WHERE v >= '2026-03' AND v < '2026-04-01'",
             "FROM t WHERE v >= '2026-03-01' AND v <> 'TBD'",
+            "FROM t WHERE v >= '2026-03-01T10:00:00Z' AND v <> 'never'",
         )
-        self.check(TIMES, True, "FROM t WHERE v >= '2026-03-01'", "FROM t WHERE v < '2026-03-01 10:00' AND v <> ''")
+        self.check(ISO_TIMES, True, "FROM t WHERE v >= '2026-03-01'", "FROM t WHERE v < '2026-03-01 10:00' AND v <> ''")
 
 
 if __name__ == '__main__':

@@ -48,9 +48,8 @@ _SEPARATE_MEMBERS = (
     'plain',
     'kept_texts',
     'word_texts',
-    'has_text_output',
+    'output_formats',
     'ordered',
-    'has_offsets',
 )
 
 

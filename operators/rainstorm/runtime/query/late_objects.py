@@ -4,7 +4,7 @@ In the sample, that value would have made it JSON. The first of these rules that
 
 1. It stays text if the query needs text. The object is then read as its JSON text, with a warning.
 2. It also stays text if it fills a text column of a table or a Parquet file, whose strings would all get quotes.
-3. It becomes JSON if the job can read its input again, or if the query has no state.
+3. It becomes JSON if the job can read its input again, or convert its state.
 4. It stays text if the results would be spelled alike, as in a CSV file.
 5. The value is refused. A followed query makes its row a dead letter, and a bounded one fails.
 """
@@ -17,6 +17,7 @@ from ..._warnings import warn
 from ...formats.data_types import format_type, parse_type
 from ...sql.api import PATH_SEPARATOR, NarrowTypes, with_members, with_nulls
 from .empty_columns import EmptyColumns
+from .result_form import TYPED
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -73,12 +74,24 @@ class LateObjects(EmptyColumns):
         """Rules 2 and 4."""
         schema = self._state.binding.schemas[side]
         can_rebuild = self._context.can_rebuild
-        reaches_results = self._changes_columns(self._binding(side, {path[0]: with_json}))
-        if reaches_results:
-            return PATH_SEPARATOR.join(path) not in schema.kept_texts if can_rebuild else not schema.has_text_output
+        if formats := self._formats_that_show(side, {path[0]: with_json}):
+            if can_rebuild:
+                return TYPED not in formats or PATH_SEPARATOR.join(path) not in schema.kept_texts
+            return TYPED not in formats and formats != {'csv'}
         if uses.as_json or _BUILDS_JSON.search(self._node.text):
             return True
         return can_rebuild and not uses.may_need_text
+
+    def _formats_that_show(self, side: int, columns: dict[str, str]) -> set[str]:
+        """The formats of the outputs that would get other types."""
+        binding = self._state.binding
+        wider = self._binding(side, columns).plan
+        assert binding.plan is not None and wider is not None
+        formats = binding.schemas[side].output_formats
+        outputs = list(zip(binding.plan.each_output(), wider.each_output()))
+        if len(formats) != len(outputs):  # an earlier revision of the query is still running
+            formats = [TYPED] * len(outputs)
+        return {name for name, (before, after) in zip(formats, outputs) if before.columns != after.columns}
 
     def _keep_text(self, side: int, path: Path, guesses: Guesses) -> None:
         guesses.mixed.settled.add(path)

@@ -15,7 +15,9 @@ from ...formats.data_types import parse_type
 from ...graph.query import OPTIONS
 from ...sql.api import (
     LATER_VALUE,
+    NUMBERS,
     PATH_SEPARATOR,
+    UNSORTED_TIMES,
     SqlError,
     Table,
     collections_around,
@@ -32,6 +34,14 @@ if TYPE_CHECKING:
     from ...formats.data_types import DataType
     from ...sql.api import MixedUses, Plan
     from .schema import Schema
+
+
+class TextOrderError(SqlError):
+    """A query would order numbers or times as text. If it `may_need_words`, it must not start by rejecting them."""
+
+    def __init__(self, message: str, may_need_words: bool = False) -> None:
+        super().__init__(message)
+        self.may_need_words = may_need_words
 
 
 def check_wider_types(uses: MixedUses, schema: Schema, wider: Mapping[str, str]) -> None:
@@ -76,17 +86,18 @@ def check_order(uses: MixedUses, schema: Schema, name: str, column_type: DataTyp
         if not kind:
             continue
         order = uses.order_of(column_type, path)
-        if len(path) == 1 and uses.sorts_by_position(list(schema.columns or ()).index(name) + 1):
-            order = order._replace(orders=True)
-        if not order.misread(kind):
+        is_sorted = len(path) == 1 and uses.sorts_by_position(list(schema.columns or ()).index(name) + 1)
+        if not (order.misread(kind) or (is_sorted and kind in (NUMBERS, UNSORTED_TIMES))):
             continue
+        values = 'numbers' if kind == NUMBERS else 'times'
         example = schema.doubts.get(key, '')
         has_example = example not in ('', LATER_VALUE)
         others = f'values such as {json.dumps(example, ensure_ascii=False)}' if has_example else 'other values'
         remedy = remedy_for(Table({}, doubts={key: example}, spelling=schema.spelling({})), key)
-        raise SqlError(
-            f'{".".join(path)} has {kind} beside {others}, so the query would compare them alphabetically.\n'
-            f'{remedy} To compare text, declare it as VARCHAR with {OPTIONS["types"]}.'
+        raise TextOrderError(
+            f'{".".join(path)} has {values} beside {others}, so the query would compare them alphabetically.\n'
+            f'{remedy} To compare text, declare it as VARCHAR with {OPTIONS["types"]}.',
+            may_need_words=order.pivots,
         )
 
 

@@ -106,10 +106,13 @@ class ResultReaders:
                 return True
         return False
 
-    def formats(self) -> set[str]:
-        """The formats of the sinks, also after later queries. It has TYPED for typed columns, and '' for a step."""
+    def formats(self) -> list[str]:
+        """For each output, TYPED if any of its sinks has typed columns, 'csv' if all write that, and otherwise ''."""
+        return [self._format_after(output) for _, output in sorted(self._outputs().items())]
+
+    def _format_after(self, output: Node) -> str:
         found: set[str] = set()
-        readers = [reader for reader, _ in self._graph.consumers[self._query]]
+        readers = [reader for reader, _ in self._graph.consumers[output]]
         for reader in readers:  # the loop appends to this list
             if isinstance(reader, (Query, QueryOutput)) or (reader.is_hidden and not isinstance(reader, Sink)):
                 readers += [later for later, _ in self._graph.consumers[reader]]
@@ -117,7 +120,9 @@ class ResultReaders:
                 found.update(map(_format_of, self._facts(reader)))
             else:
                 found.add('')
-        return found
+        if TYPED in found:
+            return TYPED
+        return 'csv' if found == {'csv'} else ''
 
     def table_outputs(self) -> set[int]:
         """The positions of the outputs that go straight to tables, and nowhere else."""

@@ -38,15 +38,19 @@ def word_paths(sample: str, columns: Mapping[str, str], sql: str) -> list[str]:
 
 
 def ordered_kinds(sample: str, columns: Mapping[str, str], doubts: Mapping[str, str], is_csv: bool) -> dict[str, str]:
-    """By path, the kind of `ordered_values` that text or JSON has."""
+    """By path, the kind of `ordered_values` that text or JSON has. Times are included, since they may become text."""
+    times: list[Path] = []
+    for kind in ('date', 'timestamp', 'timestamptz'):
+        times += _paths(columns, kind)
     kinds = {}
-    for path in (*_paths(columns, 'string'), *_paths(columns, 'json')):
+    for path in (*_paths(columns, 'string'), *_paths(columns, 'json'), *times):
         key = PATH_SEPARATOR.join(path)
         # To save time, this skips ordinary strings. Those that look like numbers or times have a doubt.
-        if is_csv and not doubts.get(key):
+        looks_ordered = doubts.get(key) or path in times
+        if is_csv and not looks_ordered:
             continue
         values = sampled_values(sample, parse_type(columns[path[0]]), path, with_maps=True)
-        is_ordinary = not doubts.get(key) and set(map(type, values)) <= {str}
+        is_ordinary = not looks_ordered and set(map(type, values)) <= {str}
         if not is_ordinary and (found := ordered_values(values, is_csv)):
             kinds[key] = found.kind
     return kinds

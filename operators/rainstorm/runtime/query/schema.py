@@ -35,7 +35,6 @@ from ...sql.api import (
     column_of_path,
     deep_recursion,
     has_known_keys,
-    has_offsets,
     infer_columns,
     is_number,
     named_objects,
@@ -118,12 +117,11 @@ class Schema:
     # A job of an earlier release has none, and keeps reading its values as it did.
     plain: list[str] = field(default_factory=list)
     # For `late_objects.py`:
-    kept_texts: list[str] = field(default_factory=list)  # the sampled text paths, if an output has typed columns
+    kept_texts: list[str] = field(default_factory=list)  # the paths that have text in the sample
     word_texts: list[str] = field(default_factory=list)  # the sampled text paths whose strings do not hold JSON
-    has_text_output: bool = False  # an output has typed columns, or is CSV
-    # The text and JSON paths that mostly hold numbers or times, with that kind (`sql/read/ordered_values.py`).
+    output_formats: list[str] = field(default_factory=list)  # as `ResultReaders.formats` gives them
+    # By path, the kind of times, and of numbers that have become text or JSON (`sql/read/ordered_values.py`).
     ordered: dict[str, str] = field(default_factory=dict)
-    has_offsets: bool = False  # the sample has times with UTC offsets
     # Until the query has been compiled: the sample, or what `usable_types.py` has found in it.
     sampled_lines: str = ''
     narrowings: list[Narrowing] = field(default_factory=list)
@@ -206,7 +204,6 @@ class Schema:
         # Declared types count too: SQLite does not enforce its types, and a later message may have another schema.
         self.guessed = list(self.columns)
         self.ordered = ordered_kinds(self.sampled_lines, inferred, self.doubts, self.is_csv)
-        self.has_offsets = has_offsets(self.sampled_lines)
         if not self.is_csv:
             undeclared = {name: kind for name, kind in inferred.items() if name not in declared}
             self.kept_texts = text_paths(undeclared, self.empty)
@@ -280,8 +277,8 @@ class Schema:
         ordered = dict(self.ordered)
         for path in (*paths_to(wider, 'string', (name,)), *paths_to(wider, 'json', (name,))):
             before = type_at_path(present, path[1:]) or ('string',)
-            if name in self.plain and (kind := ordered_kind(before, self.is_csv, self.has_offsets)):
-                ordered[PATH_SEPARATOR.join(path)] = kind
+            if name in self.plain and (kind := ordered_kind(before, self.is_csv)):
+                ordered.setdefault(PATH_SEPARATOR.join(path), kind)
         return ordered
 
     def extended_by(self, edited: Schema) -> Schema:

@@ -37,8 +37,7 @@ from ...sql.api import (
 )
 from .declarations import guessed_columns
 from .later_queries import LaterQueries
-from .mixed_types import check_order, check_sampled_type, is_united_with_text, prefers_text
-from .result_form import TYPED
+from .mixed_types import TextOrderError, check_order, check_sampled_type, is_united_with_text, prefers_text
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -112,6 +111,8 @@ class SampleNarrowing:
         try:
             plan = self._compile_plan()
         except SqlError as error:
+            if isinstance(error, TextOrderError) and error.may_need_words:
+                raise
             chosen, plan = self._search(error)
         if plan is not None and (numbers := self._numbers_in_json(plan, chosen)) is not None:
             chosen += numbers
@@ -131,12 +132,8 @@ class SampleNarrowing:
             # Without a plan, the choice waits for the columns of another table.
             schema.narrowings = self._narrowings(side) if plan is None else []
             schema.sampled_lines = ''
-            if self._samples[side] and not schema.is_csv:
-                readers = self._node.result_readers
-                formats = readers.formats() if readers else set()
-                schema.has_text_output = TYPED in formats or formats == {'csv'}
-                if TYPED not in formats:
-                    schema.kept_texts = []
+            if schema.plain and not schema.is_csv and self._node.result_readers:
+                schema.output_formats = self._node.result_readers.formats()
         if plan is not None:
             plan.warnings += [self._warning(side, narrowing) for side, narrowing in chosen if narrowing.misfit]
 

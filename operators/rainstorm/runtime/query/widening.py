@@ -36,7 +36,7 @@ from ...sql.api import (
 )
 from .binding import Binding
 from .later_queries import LaterQueries
-from .mixed_types import check_wider_types
+from .mixed_types import TextOrderError, check_wider_types
 from .planning import compile_final
 from .schema import type_with
 
@@ -263,6 +263,9 @@ class Widening:
         if not present:
             return advice
         rejecting = f'resume with {self._declaration(side, present)} to send such rows to the dead-letter queue'
+        if isinstance(error, TextOrderError):
+            advice = f'{cause}; to confirm that, start over with {self._declaration(side, found.columns)} and --restart'
+            return f'{advice}; otherwise convert the column with try_cast(), or {rejecting}'
         return f'{advice}; convert the column with try_cast(), or {rejecting}'
 
     def _failure(self, side: int, found: NarrowTypes, advice: str, columns: Mapping[str, str]) -> NarrowTypesError:

@@ -16,11 +16,13 @@ from ...formats.data_types import parse_type
 from ..duckdb.database import Database
 from ..duckdb.syntax import Syntax, Tree, case_results, function_name, member_name
 from ..duckdb.types import DataType
-from ..plan import RESULT, Plan
+from ..plan import RESULT, Input, Plan
+from ..read.members import paths_to, with_members
 from ..read.wider_types import common_type, is_number
 from ..script.script import read_script
 from .dependent_nodes import is_joined_by_name, uses_of
 from .tiers import has_tiers
+from .value_flow import ValueFlow
 
 # Functions that only count values or pass them on.
 _OF_ANY_TYPE = frozenset('count first last any_value lag lead first_value last_value'.split())
@@ -38,7 +40,7 @@ _TRANSPARENT = ('COLUMN_REF', 'SUBQUERY', 'STAR')
 _NUMERIC_CLASSES = ('COMPARISON', 'BETWEEN', 'CONJUNCTION', 'CASE', 'OPERATOR')
 _CAST_TO_FRACTION = re.compile(r'AS "?(DOUBLE|DECIMAL)"?(\(\d+, ?\d+\))?\)$')
 _NUMBER_TYPE = r'DOUBLE|FLOAT|DECIMAL|NUMERIC|U?(?:TINY|SMALL|BIG|HUGE)INT|U?INTEGER'
-_SCALAR_TYPE = rf'(?:{_NUMBER_TYPE}|VARCHAR|BOOLEAN|DATE|TIME\w*(?: WITH TIME ZONE)?)(?:\(\d+, ?\d+\))?'
+_SCALAR_TYPE = rf'(?:{_NUMBER_TYPE}|VARCHAR|JSON|BOOLEAN|DATE|TIME\w*(?: WITH TIME ZONE)?)(?:\(\d+, ?\d+\))?'
 # What a wider type may change in generated SQL.
 _CASTS = re.compile(
     rf'(?:::| AS )"?{_SCALAR_TYPE}"?(?!\w)'  # the target of a cast
@@ -59,6 +61,8 @@ def can_convert(sql: str, old: Plan, new: Plan, only_numbers: bool) -> bool:
         return list(old.columns) == list(new.columns)
     if _shape(old) != _shape(new):
         return False
+    if not only_numbers and (quoted := _texts_becoming_json(old, new)):
+        return _only_passes_on(sql, old, quoted)
     widened = _widened_columns(old, new, only_numbers)
     if widened is None:
         return False
@@ -68,6 +72,35 @@ def can_convert(sql: str, old: Plan, new: Plan, only_numbers: bool) -> bool:
         query = read_script(syntax, sql).node
         is_numeric = all(_is_numeric(use, syntax) for use in uses_of(query, numbers))
     return is_numeric and all(map(_ignores_type, uses_of(query, others)))
+
+
+def _texts_becoming_json(old: Plan, new: Plan) -> set[str]:
+    """The names on the paths to the texts that become JSON. It is empty if any other type changes too."""
+    names: set[str] = set()
+    for change in _changed_types(old, new):
+        before = parse_type(change.before)
+        after = parse_type(change.after)
+        paths = set(paths_to(before, 'string', (change.name,))).intersection(paths_to(after, 'json', (change.name,)))
+        if with_members(before, dict.fromkeys(paths, ('json',)), (change.name,)) != after:
+            return set()
+        for path in paths:
+            names.update(map(str.lower, path))
+    return names
+
+
+def _only_passes_on(sql: str, plan: Plan, names: Collection[str]) -> bool:
+    """Whether no stored value is compared with a later one. The number 5 has been stored like the string "5"."""
+    if has_tiers(plan) or any(table.changing and not _are_outside_key(table, names) for table in plan.inputs):
+        return False
+    with closing(Database()) as database:
+        query = read_script(Syntax(database), sql).node
+    return not any(ValueFlow(query, names, has_maps=False).readers())
+
+
+def _are_outside_key(table: Input, names: Collection[str]) -> bool:
+    columns = list(map(str.lower, table.columns))
+    key = columns if table.is_keyless else [columns[position] for position in table.key]
+    return set(key).isdisjoint(names)
 
 
 def _widened_columns(old: Plan, new: Plan, only_numbers: bool) -> tuple[set[str], set[str]] | None:

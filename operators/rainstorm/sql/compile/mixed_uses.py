@@ -26,7 +26,6 @@ from .node_uses import (
     SHOWN,
     TOLERANT,
     inspects_json,
-    searches_words,
     takes_text_or_list,
     uses_by_node,
 )
@@ -76,10 +75,13 @@ class MixedUses:
         name = path[-1].lower()
         is_item = bool(collections)
         possible = ValueFlow(self._queries, [name], has_maps=True)
-        may_need_text = any(use not in (EITHER, AS_JSON) for _, use in uses_by_node(possible, is_item))
+        possible_uses = {use for _, use in uses_by_node(possible, is_item)}
+        may_need_text = bool(possible_uses - {EITHER, AS_JSON})
+        validates = any(called_name(reader) == 'json_valid' for reader in possible.readers())
+        relies_on_spelling = validates or bool(possible_uses & {AS_TEXT, TOLERANT})
         is_united = _is_united(ValueFlow(self._queries, list(map(str.lower, path)), has_maps=True))
         if not self._may_reach(path):
-            return Uses(may_need_text=may_need_text, is_united=is_united)
+            return Uses(may_need_text=may_need_text, relies_on_spelling=relies_on_spelling, is_united=is_united)
 
         # Any member of a JSON value is JSON too, as any entry of a map has the map's type.
         values = NamedFlow(self._queries, self._table, path, has_maps='map' in collections)
@@ -94,7 +96,7 @@ class MixedUses:
         is_shadowed = as_json and not all(map(with_members.carries, renamed))
         expects_json = is_shadowed or any(map(inspects_json, with_members.readers()))
         as_text = AS_TEXT in uses or SHOWN in uses
-        found = Uses(as_text, may_need_text, as_json, expects_json, _relies_on_spelling(values, by_node), is_united)
+        found = Uses(as_text, may_need_text, as_json, expects_json, relies_on_spelling, is_united)
         if is_shadowed:
             return found
 
@@ -123,10 +125,3 @@ def _is_united(flow: ValueFlow) -> bool:
             if any(map(flow.carries, column)):
                 return True
     return False
-
-
-def _relies_on_spelling(flow: ValueFlow, by_node: set[tuple[int, str]]) -> bool:
-    if any(called_name(reader) == 'json_valid' for reader in flow.readers()):
-        return True
-    tolerant = [node for node in flow.nodes if 'class' in node and (id(node), TOLERANT) in by_node]
-    return not all(map(searches_words, tolerant))

@@ -10,7 +10,7 @@ from __future__ import annotations
 from ..duckdb.syntax import Tree, ctes_of, member_name, walk
 from ..read.conversion import Path
 from .dependent_nodes import row_names
-from .value_flow import ValueFlow, called_name
+from .value_flow import ValueFlow, called_name, sort_keys
 
 
 class NamedFlow(ValueFlow):
@@ -18,6 +18,8 @@ class NamedFlow(ValueFlow):
 
     def __init__(self, queries: list[Tree], table: str, path: Path, has_maps: bool) -> None:
         nodes = list(walk(queries))
+        self._queries = queries
+        self._table = table
         self._name = path[-1].lower()
         self._tables = row_names(nodes)
         self._own_tables = _own_tables(nodes, table) if len(queries) == 1 else None
@@ -29,15 +31,48 @@ class NamedFlow(ValueFlow):
 
     def certain_nodes(self) -> list[Tree]:
         """The nodes in which the names cannot mean a computed value, or a column of another table."""
-        nodes = self.nodes
-        # After `try_cast(v AS INT) AS v`, the name means the original only in what comes before that select list.
+        views = self._redefining_views()
+        found: list[Tree] = []
+        for query in self._queries:
+            for node in walk(query):
+                if 'modifiers' in node and not self._reads_only_other_tables(node):
+                    found += self._certain_in(node, views)
+            if self._hides_name(query, views):
+                break  # the later queries read its results
+        return found
+
+    def _certain_in(self, query: Tree, views: set[str]) -> list[Tree]:
+        if self._hides_name([query.get('from_table'), query.get('children')], views):
+            return self._qualified_by_table(query)
+        # After `try_cast(v AS INT) AS v`, the name means the original only in the clauses that are evaluated earlier.
+        is_redefined = self._redefines_name(query)
+        clauses = [query['select_list'], query.get('where_clause'), query['from_table']] if is_redefined else query
+        subqueries = [node for node in walk(clauses) if 'modifiers' in node and node is not query]
+        nested = set(map(id, walk(subqueries)))
+        return [node for node in walk(clauses) if id(node) not in nested]
+
+    def _qualified_by_table(self, query: Tree) -> list[Tree]:
+        """The query's nodes that name the values only together with their table, as `max(t.v)` does."""
+        aliases = row_names([node for node in walk(query.get('from_table')) if node.get('table_name') == self._table])
+        found = []
+        for node in walk(query):
+            parts = walk(sort_keys(node) if 'modifiers' in node else node)
+            references = [part['column_names'] for part in parts if 'column_names' in part and self.carries(part)]
+            if references and all(len(names) > 1 and names[0].lower() in aliases for names in references):
+                found.append(node)
+        return found
+
+    def _redefining_views(self) -> set[str]:
+        """The views and CTEs in whose results a name may mean something else. Each follows those that it reads."""
+        views: set[str] = set()
         for node in self.nodes:
-            if self._redefines_name(node):
-                clauses = ('select_list', 'where_clause', 'from_table', 'subquery', 'query_node')
-                earlier = set(map(id, walk([node.get(clause) for clause in clauses])))
-                nodes = [other for other in nodes if id(other) in earlier]
-        foreign = set(map(id, walk([node for node in nodes if self._reads_only_other_tables(node)])))
-        return [node for node in nodes if id(node) not in foreign]
+            for cte in ctes_of(node):
+                if self._hides_name(cte, views):
+                    views.add(cte['key'].lower())
+        return views
+
+    def _hides_name(self, tree: object, views: set[str]) -> bool:
+        return any(self._redefines_name(node) or node.get('table_name', '').lower() in views for node in walk(tree))
 
     def _redefines_name(self, node: Tree) -> bool:
         if names := node.get('column_name_alias') or node.get('aliases'):

@@ -36,7 +36,6 @@ _NODES_FOR_EITHER = frozenset(
 _FOR_TEXT_OR_LISTS = (*LENGTH_FUNCTIONS, 'contains', 'array_extract', 'list_extract', 'array_slice', 'list_slice')
 # A constant with a quote, one that begins like an object or array, or a pattern such as '%word%'.
 _FITS_JSON_SPELLING = re.compile(r'"|^[{\[][%}\]]|^%[^\\\n\t]*%$')
-_WORD_PATTERN = re.compile(r'%[^"\\\n\t]*%')
 _TEXT_TYPES = ('varchar', 'text', 'string', 'char', 'bpchar', 'nvarchar', 'blob')
 
 
@@ -67,11 +66,6 @@ def inspects_json(reader: Tree) -> bool:
     """Whether it is `json_type(v)`, `v->>'$'` or `v[0]`, whose author knows that the value is JSON of any shape."""
     unquotes = '$' in map(constant_of, arguments(reader)[1:])
     return called_name(reader) == 'json_type' or unquotes or _index_of(reader) == 0
-
-
-def searches_words(reader: Tree) -> bool:
-    """Whether it is like `v LIKE '%word%'`, which finds the same rows with and without quotes."""
-    return any(_WORD_PATTERN.fullmatch(str(constant_of(operand))) for operand in operands_of(reader))
 
 
 def takes_text_or_list(reader: Tree) -> bool:

@@ -11,13 +11,15 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from ..duckdb.syntax import Tree, arguments, constant_of, order_keys
-from ..read.ordered_values import OrderUses
+from ..duckdb.syntax import Tree, arguments, constant_of, order_keys, walk
+from ..read.ordered_values import ISO_TIMES, NUMBERS, SPACED_TIMES, UNSORTED_TIMES, OrderUses
 from .doubts import ORDERING_FUNCTIONS
 from .named_flow import NamedFlow
 from .value_flow import EXTRACTIONS, called_name, grouping_keys, operands_of, sort_keys
 
-_DATE = re.compile(r'\d{4}(-\d\d){0,2}')  # or its beginning, such as 2026-03
+_DATE = r'\d{4}(-\d\d){0,2}'  # or its beginning, such as 2026-03
+# For each kind of times, the constants that compare with them alike as text and as times.
+_BOUNDS_FOR_TEXT = {ISO_TIMES: rf'{_DATE}(T[\d:.]+Z?)?', SPACED_TIMES: rf'{_DATE}( [\d:.]+)?'}
 _LOWER = 'lower'
 _UPPER = 'upper'
 
@@ -30,17 +32,23 @@ def order_uses(flow: NamedFlow) -> OrderUses:
 
     bounds: list[tuple[str, Tree]] = []
     orders = False
+    pivots = False
     for node in nodes:
         bounds += _bounds(node, flow)
-        keys = _deciding_keys(node) if is_grouped else _named_sort_keys(node)
-        orders = orders or any(map(flow.carries, [*keys, *_ordered_arguments(node)]))
-    orders = orders or bool(bounds)
+        keys = _deciding_keys(node) if is_grouped else _named_sort_keys(node, flow)
+        picked = list(filter(flow.carries, _ordered_arguments(node)))
+        orders = orders or bool(picked or bounds) or any(map(flow.carries, keys))
+        pivots = pivots or any(node.get('filter') or value['class'] == 'CASE' for value in picked)
 
-    # As text, a word lies outside any range of dates. With one bound, another condition has to exclude it.
-    are_dates = all(_DATE.fullmatch(str(constant_of(bound))) for _, bound in bounds)
+    # As text, a word lies outside any range of times. With one bound, another condition has to exclude it.
     excludes_words = has_other_uses or {side for side, _ in bounds} == {_LOWER, _UPPER}
-    compares_times = bool(bounds) and not (are_dates and excludes_words)
-    return OrderUses(orders, compares_times, only_orders=orders and not (has_other_uses or is_grouped))
+    misread = {NUMBERS, UNSORTED_TIMES} if orders else set()
+    for kind, pattern in _BOUNDS_FOR_TEXT.items():
+        are_spelled_alike = all(re.fullmatch(pattern, str(constant_of(bound))) for _, bound in bounds)
+        if bounds and not (are_spelled_alike and excludes_words):
+            misread.add(kind)
+    only_orders = orders and not (has_other_uses or is_grouped)
+    return OrderUses(frozenset(misread), only_orders, pivots)
 
 
 def star_sort_positions(node: Tree, table: str) -> list[object]:
@@ -93,14 +101,17 @@ def _ordered_arguments(node: Tree) -> list[Tree]:
     return arguments(node)[ORDERING_FUNCTIONS[function] :] if function in ORDERING_FUNCTIONS else []
 
 
-def _named_sort_keys(node: Tree) -> list[Tree]:
-    """The later keys of ORDER BY ALL only make the order of the rows repeatable."""
-    is_by_all = any(key['class'] == 'STAR' for key in order_keys(node))
-    return sort_keys(node)[:1] if is_by_all else sort_keys(node)
+def _named_sort_keys(node: Tree, flow: NamedFlow) -> list[Tree]:
+    """The first sort key that has the values. In `ORDER BY try_cast(v AS INT), v`, the second only breaks ties."""
+    keys = sort_keys(node)
+    if any(key['class'] == 'STAR' for key in order_keys(node)):
+        return keys[:1]  # the later keys of ORDER BY ALL only make the order of the rows repeatable
+    return [key for key in keys if any(map(flow.carries, walk(key)))][:1]
 
 
 def _deciding_keys(node: Tree) -> list[Tree]:
     """The first sort key, if it selects or ranks rows instead of only arranging them."""
     modifiers = node.get('modifiers', ())
     selects_rows = any('LIMIT' in part['type'] or part.get('distinct_on_targets') for part in modifiers)
-    return sort_keys(node)[:1] if selects_rows or node.get('class') == 'WINDOW' else []
+    ranks_rows = node.get('class') == 'WINDOW' or called_name(node) in ('first', 'last', 'any_value', 'arbitrary')
+    return sort_keys(node)[:1] if selects_rows or ranks_rows else []

@@ -25,7 +25,7 @@ _PASS_FIRST = frozenset(
     map_values""".split()
 )
 # These return their first argument too, but only after comparing its values.
-_SORTING_FUNCTIONS = frozenset('min max mode list_sort list_distinct'.split())
+_SORTING_FUNCTIONS = frozenset('min max mode nullif list_sort list_distinct'.split())
 # These hand the items of a list to a lambda, and return its results.
 _TRANSFORMS = frozenset('list_transform list_apply array_transform'.split())
 _PASSING_OPERATORS = ('OPERATOR_COALESCE', 'OPERATOR_UNPACK', 'ARRAY_CONSTRUCTOR')

@@ -28,7 +28,7 @@ class Uses(NamedTuple):
     may_need_text: bool = False  # also where the query does not show it, as in `SELECT * FROM t UNION ALL ...`
     as_json: bool = False  # `v->>'name'`, `v.name`
     expects_json: bool = False  # the query was written for mixed JSON, as `json_type(v)` and `v[0]` show
-    relies_on_spelling: bool = False  # `replace(v, '"', '')` and `json_valid(v)` work on both types, but differently
+    relies_on_spelling: bool = False  # JSON in place of text may change more than the order of the results
     is_united: bool = False  # a set operation may put other text into its column, which would be parsed as JSON
     # JSON would give a wrong result for these, and so would text.
     as_list: bool = False  # `v[1]`, `len(v)`

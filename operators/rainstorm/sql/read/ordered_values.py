@@ -14,12 +14,13 @@ from typing import Any, NamedTuple
 
 from ..duckdb.types import DataType
 from .conversion import MISSING
-from .plain_values import is_plain_text
+from .plain_values import TIME_PATTERNS, is_plain_text
 from .wider_types import is_number
 
 NUMBERS = 'numbers'
-TIMES = 'times'
-OFFSET_TIMES = 'times with UTC offsets'
+ISO_TIMES = 'ISO times'  # 2026-03-01 and 2026-03-01T10:00:00Z, which sort well as text
+SPACED_TIMES = 'spaced times'  # 2026-03-01 10:00:00, likewise
+UNSORTED_TIMES = 'times'  # those with UTC offsets, or of unknown spelling
 _OFFSET = re.compile(r':\d\d(\.\d+)? ?[+-](?!00)\d\d')
 # A zero before another digit, as in the code 038.9.
 _LEADING_ZERO = re.compile(r'0\d')
@@ -28,13 +29,13 @@ _LEADING_ZERO = re.compile(r'0\d')
 class OrderUses(NamedTuple):
     """How the results of a query depend on the order of a column or member `v`."""
 
-    orders: bool = False  # `max(v)`, `ORDER BY v`, or any comparison with `<`
-    compares_times: bool = False  # `v > '2026-03-01 10:00'`, which depends on the spelling of both sides
+    misread_kinds: frozenset[str] = frozenset()
     only_orders: bool = False  # it does nothing else with the values, apart from copying them
+    pivots: bool = False  # `max(CASE WHEN key = 'state' THEN v END)`, which may be meant to return the words too
 
     def misread(self, kind: str) -> bool:
-        """Whether text would give other results for NUMBERS, TIMES or OFFSET_TIMES. ISO times sort well as text."""
-        return self.compares_times if kind == TIMES else self.orders
+        """Whether text would give other results for values of a kind such as NUMBERS."""
+        return kind in self.misread_kinds
 
 
 class OrderedValues(NamedTuple):
@@ -42,17 +43,11 @@ class OrderedValues(NamedTuple):
     values: list[Any]  # those of that kind
 
 
-def has_offsets(text: str) -> bool:
-    return _OFFSET.search(text) is not None
-
-
-def ordered_kind(data_type: DataType, is_csv: bool, may_have_offsets: bool) -> str | None:
+def ordered_kind(data_type: DataType, is_csv: bool) -> str | None:
     """What a column of this type still holds after it has widened to text."""
     if is_number(data_type):
         return None if is_csv and 'int' in data_type[0] else NUMBERS
-    if data_type[0].startswith('timestamptz') and may_have_offsets:
-        return OFFSET_TIMES
-    return TIMES if data_type[0].startswith(('date', 'timestamp')) else None
+    return UNSORTED_TIMES if data_type[0].startswith(('date', 'timestamp')) else None
 
 
 def ordered_values(values: Sequence[Any], is_csv: bool) -> OrderedValues | None:
@@ -62,10 +57,17 @@ def ordered_values(values: Sequence[Any], is_csv: bool) -> OrderedValues | None:
     numbers = _fractions(texts) if is_csv else [value for value in present if type(value) in (int, float)]
     if numbers and 2 * len(numbers) >= len(present):
         return OrderedValues(NUMBERS, numbers)
-    times = [text for text in texts if is_plain_text(text, ('timestamptz',))]
+    times = [text for text in texts if re.fullmatch(TIME_PATTERNS['timestamptz'], text)]
     if times and 2 * len(times) >= len(present):
-        return OrderedValues(OFFSET_TIMES if any(map(has_offsets, times)) else TIMES, times)
+        return OrderedValues(_kind_of_times(times), times)
     return None
+
+
+def _kind_of_times(times: Sequence[str]) -> str:
+    separators = {text[len('2026-03-01') :][:1] for text in times} - {''}
+    if len(separators) > 1 or _OFFSET.search('\n'.join(times)):
+        return UNSORTED_TIMES
+    return SPACED_TIMES if ' ' in separators else ISO_TIMES
 
 
 def _fractions(texts: Sequence[str]) -> list[str]:

@@ -75,7 +75,7 @@ class MixedColumns:
         for path in sorted(refused.intersection(suspects)):
             problem = (
                 f'column {".".join(path)}: an object or array does not fit the text that the job has stored; '
-                'declare the column as VARCHAR to read it as text, or as JSON'
+                'to read such rows, declare the column as VARCHAR or JSON, and start over with --restart'
             )
             problems.update(dict.fromkeys(self._rows_with_nested_value(database, blocks, path), problem))
         return problems
