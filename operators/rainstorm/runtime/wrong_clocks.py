@@ -11,6 +11,8 @@ One record from the year 2099 would otherwise make all later records of its *spl
    the present, so (3) and (4) do not apply, and a first time is compared with the wall clock alone.
 6. A watermark cannot move back. So if a job has begun in the future by (4), and that makes records of the present or
    past late, it fails. One such *stray* record may itself be wrong, so it takes two.
+7. The present reaches `ahead` beyond the wall clock, as for local time that is read as UTC. But a simulation may have
+   late records there too, so such a time is a stray only if it is `ahead` before both that start and the watermark.
 """
 
 from __future__ import annotations
@@ -129,12 +131,12 @@ class WrongClocks:
 
     def may_have_strays(self, lowest: int) -> bool:
         """Whether `find_strays` has anything to decide in a batch with this `lowest` time."""
-        return self.assumes_simulation and lowest <= self._wall_clock
+        return self.assumes_simulation and lowest <= self.limit
 
     def find_strays(
         self, times: Sequence[int], newest: int | None, late: int, window_end: Callable[[int], int] | None = None
     ) -> None:
-        """Stores the first times that are not in the future, and are late because of one that is (6).
+        """Stores the first times that are not in the future, and are late because of one that is (6, 7).
 
         `times` has no outliers. With `window_end`, a record is late only if the watermark has closed its window.
         """
@@ -145,22 +147,31 @@ class WrongClocks:
             if len(strays) == _STRAYS_TO_FAIL:
                 break
             newest = time if newest is None else max(newest, time)
-            if time > wall_clock or newest <= limit:
+            if time > limit or newest <= limit:
+                continue
+            watermark = newest - late
+            is_near_simulation = time + self._ahead > min(self._future_start, watermark)
+            if time > wall_clock and is_near_simulation:
                 continue
             late_from = time + 1 if window_end is None else window_end(time)
-            if newest - late >= late_from:
+            if watermark >= late_from:
                 strays = (*strays, time)
                 self._state.task.put(_STRAYS, strays)
 
     def refuse_strays(self, is_sql: bool) -> None:
         """Raises UnsupportedError if `find_strays` has shown that the input is no simulation (6)."""
+        if refusal := self.stray_refusal(is_sql):
+            raise UnsupportedError(refusal)
+
+    def stray_refusal(self, is_sql: bool) -> str | None:
+        """The message that `refuse_strays` would raise."""
         strays = self._state.task.data.get(_STRAYS, ())
         if len(strays) < _STRAYS_TO_FAIL or not self.assumes_simulation:
-            return
+            return None
         option = 'ahead := ' if is_sql else 'ahead='
         days_ahead = (self._future_start - self._wall_clock) // DAY
         ample_days = 10 ** len(str(2 * days_ahead))
-        raise UnsupportedError(
+        return (
             f'{self._step} cannot tell which event times are right: its input began in the future, at '
             f'{shown_time(self._future_start)}, so records such as that of {shown_time(strays[0])} would be late. '
             f"If the future times come from a wrong clock, set {option}'1d'; if they are right, set "

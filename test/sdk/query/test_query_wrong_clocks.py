@@ -181,6 +181,21 @@ class FutureStart(Kinds):
 
         self.check(scenario, scaled(('timed', 'aggregate', 'text', 'one file'), KINDS))
 
+    def test_rows_in_local_time_are_ordinary_too(self):
+        def scenario(start):
+            with self.assertRaisesRegex(UnsupportedError, 'began in the future.* of 2026-03-01T12:00:00Z'):
+                start().send('a', YEAR, YEAR + 1, 7200, 7201)
+
+        self.check(scenario, self.few)
+
+    def test_a_simulation_from_the_present_may_have_a_file_that_begins_later(self):
+        def scenario(start):
+            job = start()
+            job.send('b', 9 * DAY, 9 * DAY + 1, opened=['a', 'b'])
+            self.drops_two_rows(job, 0, DAY, DAY + 600, DAY - 600, DAY - 500)
+
+        self.check(scenario, scaled(('timed',), ('timed', 'text')))
+
     def test_one_stray_row_is_late_and_the_second_fails_after_each_recovery(self):
         def scenario(start):
             job = start()
@@ -213,7 +228,8 @@ class FutureStart(Kinds):
 
     def test_late_rows_that_show_no_wrong_start_are_dropped(self):
         def scenario(start):
-            self.drops_two_rows(start(), YEAR, YEAR + 1, 60, 70)  # all are in the future
+            self.drops_two_rows(start(), YEAR, YEAR + 1, DAY + 60, DAY + 70)  # all are in the future
+            self.drops_two_rows(start(), DAY + 600, 9 * DAY, DAY - 600, DAY - 500)  # they are near its start
             self.drops_two_rows(start(), 0, DAY, 2 * DAY, 3 * DAY, -10, 0)  # it began in the present
             job = start()
             job.send('a', 2 * DAY, YEAR)
