@@ -7,6 +7,8 @@ may have no rows yet. `compile_final` is for when nothing more can be learned.
 
 from __future__ import annotations
 
+import re
+
 from ...formats.data_types import parse_type
 from ...graph.query import CHANGES, OPTIONS, ROWS
 from ...graph.refusals import about_table, located_warning
@@ -17,6 +19,7 @@ from ...sql.api import (
     LATEST_EDITION,
     SKIP,
     Meaning,
+    Place,
     Plan,
     Spelling,
     SqlError,
@@ -76,7 +79,23 @@ def compile_final(node: Query, schemas: Sequence[Schema], like: Plan | None = No
             if schema.columns is not None and name not in (*schema.columns, *plan.used[table.name]):
                 problem = f'{table.name} has no such column, and the query does not read it'
                 raise SqlError(f'a type is declared for {name}, but {problem}. Check the spelling.', table=table.name)
+        plan.warnings += _added_column_warnings(node, table, schema)
     return plan
+
+
+def _added_column_warnings(node: Query, table: TableInput, schema: Schema) -> list[str]:
+    """Finds likely typos in `types := {...}`: columns that the table lacks, and that only a `*` reads."""
+    warnings = []
+    for name in table.types:
+        if not schema.columns or spelled_column(name, schema):
+            continue
+        word = rf'(?<!\w){re.escape(name)}(?!\w)'
+        declaration = re.search(rf"""{word}['"]?\s*:\s*'""", node.text)
+        if declaration and len(re.findall(word, node.text, re.IGNORECASE)) == 1:
+            place = Place(node.text, declaration.start())
+            problem = f'a type is declared for {name} at {place}, but {table.name} has no such column so far'
+            warnings.append(located_warning(node, f'{problem}, so * adds it as null. Check the spelling.'))
+    return warnings
 
 
 def _unknown_column_error(node: Query, schemas: Sequence[Schema], name: str) -> SqlError:
