@@ -139,6 +139,39 @@ test.serial('a refused option or output has its position, also in Python @long',
   }
 });
 
+test.serial('a declared column that only * reads gets a warning @long', async (t) => {
+  const place = new Place(t);
+  place.write('a.csv', 'k\n1\n');
+  const types = "{K: 'INT', zz: 'INT', later: 'INT'}";
+  place.write('app.sql', `FROM source('a.csv', types :=\n${types}) WHERE later IS NULL`);
+  const { stdout, stderr } = await rainstorm(t, ['run', 'app.sql'], { cwd: place.dir });
+  t.deepEqual(JSON.parse(stdout), { k: 1, zz: null, later: null });
+  t.deepEqual(stderr.match(/declared for [^,]*/g), ['declared for zz at app.sql:2:12']);
+});
+
+test.serial('a keyed task fails if wrong clocks have made its changes late @long', async (t) => {
+  const place = new Place(t);
+  const rows = [2236, 2236, 2020, 2020].map((year, id) => `${id},1,${year}-01-01T00:00:00Z\n`);
+  place.write('in.csv', `id,shop,ts\n${rows.join('')}`);
+  place.write('shops.csv', 'shop,name\n1,x\n');
+  // Without the join, the reading task would find the late changes itself.
+  place.write(
+    'q.sql',
+    `CREATE VIEW sales AS FROM timed(source('in.csv', key := 'id', follow := true), 'ts');
+     SELECT window_start, shop, name, count(*)
+     FROM tumble(sales, ts, INTERVAL 1 MINUTE) JOIN 'shops.csv' USING (shop) GROUP BY ALL`,
+  );
+  const job = place.job({
+    name: 'sales',
+    sources: [{ file: '-' }],
+    stages: [{ name: 'q', type: 'aggregate', run: 'q.sql', tasks: 1, tasksMax: 2 }],
+    sink: { file: 'out.jsonl', format: 'value' },
+  });
+  const { code, stderr } = await place.run(job);
+  t.is(code, 1, stderr);
+  t.regex(stderr, /sales\/q\[\d\].* its input began in the future, at 2236/);
+});
+
 test.serial('an error about an option shows no password @long', async (t) => {
   const place = new Place(t);
   place.write('j.sql', "FROM 'postgres://app:hidden@127.0.0.1/shop/t'");

@@ -11,6 +11,8 @@ Keys hash to a fixed number of *slots*, and each slot is owned by one keyed task
    a single task could have given, and a deletion and an insertion from two tasks become one update.
 4. Slots move while the old and the new owner have processed the same rounds (`src/worker/channels/output-slots.ts`).
    Rows that were flushed stay flushed, and the others count for the next round.
+5. Only the reading part sees that a table began with a wrong clock, and only a keyed task sees that a change is late.
+   So the end of a round carries the error with which a late change fails the job (`runtime/wrong_clocks.py`).
 """
 
 from __future__ import annotations
@@ -69,9 +71,12 @@ class Reader(QueryOperator):
         owners = set(self.port.table or [0])
         number = self.state.task.data.get('round', 0) + 1
         self.state.task.put('round', number)
-        end = json.dumps({'round': number, 'clocks': clocks, 'owners': len(owners)}).encode()
+        end = {'round': number, 'clocks': clocks, 'owners': len(owners)}
+        if refusal := self._stray_refusal():  # (5)
+            end['errorIfLate'] = refusal
+        payload = json.dumps(end).encode()
         for task in owners:  # (1)
-            self.port.add(task, message(ROUND_END, '', 1, end))
+            self.port.add(task, message(ROUND_END, '', 1, payload))
 
 
 class Receiver(QueryOperator):
@@ -110,6 +115,10 @@ class KeyedTask(Receiver):
         super().__init__(context, node)
         self._waiting = self.state.table('messages')  # by number; the end of a round stays until it is passed on
         self._round = 0
+        self._error_if_late: str | None = None  # (5)
+
+    def _stray_refusal(self) -> str | None:
+        return self._error_if_late
 
     def _take(self, kind: int, payload: bytes) -> None:
         if kind == RECORDS and not self._waiting.data:  # (2)
@@ -134,6 +143,7 @@ class KeyedTask(Receiver):
         end = json.loads(payload)
         view = self.state.view
         self._round = end['round']
+        self._error_if_late = end.get('errorIfLate')
         view.follow(end['clocks'])
         with refusing():
             if not view.has_parts:

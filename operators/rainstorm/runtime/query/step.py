@@ -20,6 +20,7 @@ from __future__ import annotations
 
 from time import monotonic
 
+from ..._errors import UnsupportedError
 from ..._warnings import warn
 from ...graph.query import Query
 from ...sql.api import MERGE, DataError, read_marks
@@ -313,16 +314,19 @@ class QueryOperator(QueryTables):
                 raise
             raise self._view_failure(error.cause) from None
         if late := self.state.view.take_late_changes():
-            self._refuse_stray_changes()
+            if refusal := self._stray_refusal():
+                raise UnsupportedError(refusal)
             self.context.late[self.node] += late
 
-    def _refuse_stray_changes(self) -> None:
-        """Raises if changes are late because their table began with times from a wrong clock."""
+    def _stray_refusal(self) -> str | None:
+        """Why a late change must fail the job, if a table of changes began with times from a wrong clock."""
         clocks = self._clocks
         for side in range(len(self.node.tables)):
             if self.keeps_late(side):
                 wrong_clocks = clocks[side].outliers.wrong_clocks if side in clocks else self._wrong_clocks(side)
-                wrong_clocks.refuse_strays(is_sql=True)
+                if refusal := wrong_clocks.stray_refusal(is_sql=True):
+                    return refusal
+        return None
 
     def _continue_flush(self) -> bool:
         """Emit the next part of a large flush, or the rest if no later commit can take it. True once it is over."""
