@@ -90,12 +90,14 @@ function stdinFault({ target, flags }: ClusterRun): Error {
 async function unstoredFault(
   { spec, target, flags, io }: ClusterRun,
   name: string,
-  cause: unknown,
+  cause: Fault,
 ): Promise<Error> {
   const path = await fileAt(resolve(spec.baseDir, name), resolve(io.cwd, name));
   const command = commandAt(target, flags.data, ['fs', 'create', name, path ?? 'FILE']);
-  if (path === null) return fault('SOURCE_UNSTORED', { name, command }, cause);
-  return fault('SOURCE_NOT_STORED', { name, path, command }, cause);
+  const { position } = cause.parameters;
+  const parameters = { name, command, ...(position && { position }) };
+  if (path === null) return fault('SOURCE_UNSTORED', parameters, cause);
+  return fault('SOURCE_NOT_STORED', { ...parameters, path }, cause);
 }
 
 /** The first of `paths` at which there is a file. */
@@ -154,11 +156,16 @@ async function submitWithInput(
     } catch (error) {
       if (!isFault(error, 'UPLOADS_WANTED')) throw error;
       const paths: string[] = JSON.parse(String(error.parameters.paths));
+      // A node of an earlier release sends no positions.
+      const positions: string[] = JSON.parse(String(error.parameters.positions ?? '[]'));
       const sources = [];
-      for (const path of paths) {
+      for (const [index, path] of paths.entries()) {
         assert(!uploads.some((each) => each.path === path), 'a node asks for a source once');
         const source = await findLocal(run, path);
-        if (source === null) throw fault('SOURCE_MISSING', { source: path }, error);
+        if (source === null) {
+          const parameters = { source: path, position: positions.at(index) ?? '' };
+          throw fault('SOURCE_MISSING', parameters, error);
+        }
         sources.push(source);
       }
       for (const source of sources) {

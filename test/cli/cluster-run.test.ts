@@ -107,6 +107,20 @@ sink: { file: out.txt }
   t.is((await ask('run', 'jobs/job.yaml')).code, 0);
 });
 
+test('the refusal of a source that is not in HyDFS has its position in a query @long', async (t) => {
+  const { cwd, ask } = await place(t);
+  writeFileSync(join(cwd, 'here.csv'), 'k\n1\n');
+  for (const name of ['in.csv', 'hydfs:in.csv']) {
+    writeFileSync(
+      join(cwd, 'app.sql'),
+      `COPY (FROM 'here.csv' UNION\n  FROM '${name}') TO 'out.csv'`,
+    );
+    const { code, stderr } = await ask('run', 'app.sql');
+    t.is(code, 2, stderr);
+    t.regex(stderr, /in\.csv is not in HyDFS.* \(app\.sql:2:8\)/);
+  }
+});
+
 test('a folder and a pattern stand for files of the cluster, and a later run reads the new ones', async (t) => {
   const { cwd, node, ask } = await place(t);
   const store = async (name: string, text: string): Promise<void> => {

@@ -20,11 +20,15 @@ import {
 /** The parameters of a fault are limited in size; the other paths are asked for in the next round. */
 const PATHS_BYTES_MAX = 8000;
 
-/** Asks the client for missing sources by throwing UPLOADS_WANTED, or PATH_IN_CLUSTER if it cannot upload. */
+/**
+ * Asks the client for missing sources by throwing UPLOADS_WANTED, or PATH_IN_CLUSTER if it cannot upload.
+ * @param positionOf where a query names a source; the client shows that if it lacks the file too
+ */
 export async function requireInputs(
   fs: FileSystem,
   spec: JobSpec,
   client: SubmitClient | undefined,
+  positionOf: (file: string) => string = () => '',
 ): Promise<void> {
   if (spec.names !== 'hydfs') return;
   const paths = spec.sources.filter(
@@ -34,12 +38,17 @@ export async function requireInputs(
     for (const { file } of paths) clusterName(file);
     return;
   }
-  const wanted = new Set<string>();
+  const wanted = new Map<string, string>();
   for (const source of paths) {
     if (Buffer.byteLength(JSON.stringify([...wanted])) > PATHS_BYTES_MAX) break;
-    if (!(await isStored(fs, spec, source))) wanted.add(source.file);
+    if (!(await isStored(fs, spec, source))) wanted.set(source.file, positionOf(source.file));
   }
-  if (wanted.size > 0) throw fault('UPLOADS_WANTED', { paths: JSON.stringify([...wanted]) });
+  if (wanted.size === 0) return;
+  const parameters = {
+    paths: JSON.stringify([...wanted.keys()]),
+    positions: JSON.stringify([...wanted.values()]),
+  };
+  throw fault('UPLOADS_WANTED', parameters);
 }
 
 async function isStored(fs: FileSystem, spec: JobSpec, source: SourceSpec): Promise<boolean> {

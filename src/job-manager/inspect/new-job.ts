@@ -30,7 +30,7 @@ import { withFirstFiles } from '../runs/consumed-input.ts';
 import { inheritInput, withoutPredecessors } from '../runs/rebuild.ts';
 import { storeScripts } from '../runs/script-versions.ts';
 import { Restore } from '../savepoints/restore.ts';
-import { withFilePositions } from '../streams/file-positions.ts';
+import { positionSuffix, withFilePositions } from '../streams/file-positions.ts';
 import { refusePartialTables } from '../streams/lookup-tables.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
@@ -62,8 +62,10 @@ export async function openNewJob(options: InspectOptions, next: NewJob): Promise
   if (command.manifest) await adoptPackage(fs, id, { from: id, manifest: command.manifest });
   const opened = await openJob(id, written, options);
   const codeDeclaresSources = opened.spec.sources !== written.sources;
-  if (codeDeclaresSources || role.kind === 'version')
-    await withFilePositions(opened, () => requireInputs(fs, opened.spec, client));
+  if (codeDeclaresSources || role.kind === 'version') {
+    const positionOf = (file: string): string => positionSuffix([file], opened);
+    await withFilePositions(opened, () => requireInputs(fs, opened.spec, client, positionOf));
+  }
   const spec = withDataFormat(opened.spec, leader.nodes(), client);
   if (spec.names === 'hydfs' && spec.sources.some(({ file }) => isPipe(file))) {
     throw fault('STDIN_IN_CLUSTER', {

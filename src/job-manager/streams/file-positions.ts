@@ -36,18 +36,24 @@ export async function withFilePositions<T>(
 }
 
 /** `refusal` with the positions of its subject, if a query of `job` names that. */
-export function located(refusal: Fault, { written, streams }: Described): Fault {
+export function located(refusal: Fault, job: Described): Fault {
   const { code, parameters, cause } = refusal;
   if (refusal.domain !== 'user' && refusal.exit !== 2) return refusal;
-  const normalized = (name: string | number): string =>
-    resolve(written.baseDir, String(name).replace(URL_WITH_OPTIONS, '$1'));
-  const subjects = SUBJECTS.flatMap((name) => parameters[name] ?? []).map(normalized);
+  const names = SUBJECTS.flatMap((name) => parameters[name] ?? []);
+  const position = positionSuffix(names.map(String), job);
+  return position === '' ? refusal : new Fault(code, { ...parameters, position }, cause);
+}
+
+/** The end of a message about these paths or URLs, such as ` (app.sql:2:11)`. Empty if no query names them. */
+export function positionSuffix(names: readonly string[], { written, streams }: Described): string {
+  const normalized = (name: string): string =>
+    resolve(written.baseDir, name.replace(URL_WITH_OPTIONS, '$1'));
+  const subjects = names.map(normalized);
   const named = streams.flatMap((stream) => (stream ? [...stream.sources, ...stream.sinks] : []));
   const positions = new Set<string>();
   for (const { path, position } of named) {
     if (path === null || position === undefined) continue;
     if (subjects.includes(normalized(path))) positions.add(position);
   }
-  if (positions.size === 0) return refusal;
-  return new Fault(code, { ...parameters, position: ` (${[...positions].join(', ')})` }, cause);
+  return positions.size === 0 ? '' : ` (${[...positions].join(', ')})`;
 }
