@@ -93,7 +93,7 @@ def find_header(dialect: Dialect, rows: Sequence[list[str]], may_have_title: boo
 
 
 def unclear_title(rows: Sequence[list[str]], known: Sequence[str]) -> list[str] | None:
-    """The row above the `known` names in a later file, if it is as wide as a record, but is unlike those below."""
+    """The row above the `known` names in a later file, if it is as wide as a record, and no row up to it is like those below."""
     if len(known) < 2:
         return None
     names = sorted(known)
@@ -102,7 +102,7 @@ def unclear_title(rows: Sequence[list[str]], known: Sequence[str]) -> list[str] 
         return None
     above = rows[place - 1]
     is_reordered = rows[place] != list(known)
-    is_unlike = is_reordered or is_header(above, rows[place + 1:])
+    is_unlike = is_reordered or all(is_header(row, rows[place + 1:]) for row in rows[:place])
     return above if len(above) == len(known) and is_unlike else None
 
 

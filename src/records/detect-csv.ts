@@ -15,6 +15,7 @@ import { dataValueIn, isNumeric } from './header.ts';
 import { LeadingLines } from './leading-lines.ts';
 import { doubledQuotes, doubledRows, escapesIn, quoteDoubts } from './quotes.ts';
 import { isBlankRow, type SampleRow, sampleRows } from './sample-rows.ts';
+import { type Rows, tableRows } from './wide-title.ts';
 
 /** How the records of a table are read; each field of the source that can be `auto`, decided. */
 export type TableFields = Pick<
@@ -28,6 +29,8 @@ export interface DetectedCsv {
   readonly found: readonly string[];
   /** those parts that warn a Python stream about decimals */
   readonly warnings: readonly string[];
+  /** the first rows, for `checkTitle` */
+  readonly rows: Rows;
 }
 
 /** What a Python file says about the table that it reads. */
@@ -93,7 +96,7 @@ export function detectCsv(
     ...(skipsHeaders && { skipsHeaders }),
     ...(skipsHeaders && headerRow.join('\n') !== names.join('\n') && { headerRow }),
   };
-  if (rows.length === 0) return { fields, found: ['the file is empty'], warnings: [] };
+  if (rows.length === 0) return { fields, found: ['the file is empty'], warnings: [], rows: [] };
   const isUndeclared = stream !== null && !stream.saysDecimal && source.decimal === '.';
   const warnings = isUndeclared ? decimalWarnings(records, names, delimiter) : [];
   const option = stream === null ? jobFileOption : stream.isQuery ? queryOption : pythonOption;
@@ -106,7 +109,7 @@ export function detectCsv(
     ...decimals.found,
     ...warnings,
   ];
-  return { fields, found, warnings };
+  return { fields, found, warnings, rows: tableRows(columns, below) };
 }
 
 /** Spells a setting the way the user would write it. */

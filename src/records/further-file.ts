@@ -20,26 +20,19 @@
 import { fault, truncate } from '../core/index.ts';
 import { type CsvOptions, type SourceSpec, suggest } from '../job/index.ts';
 import { checkQuotes, checkWidth } from './check-table.ts';
-import {
-  type FoundColumns,
-  isAboveNumbers,
-  isSameRow,
-  uniqueNames,
-  withoutRepeats,
-} from './columns.ts';
+import { type FoundColumns, isAboveNumbers, uniqueNames, withoutRepeats } from './columns.ts';
 import { commaColumns, decimalsOf, hasPoint } from './decimals.ts';
 import { delimiterOf, withBlank } from './delimiter.ts';
 import { columnsFor, escapesQuotes, recordsOf, type TableFields } from './detect-csv.ts';
-import { dataValueIn, isHeader, isNumeric } from './header.ts';
+import { dataValueIn, isNumeric } from './header.ts';
 import { doubledQuotes } from './quotes.ts';
 import { isBlankRow, type SampleRow, sampleRows, usualWidth } from './sample-rows.ts';
+import { checkTitle, tableRows } from './wide-title.ts';
 
 /** A row is a header when it has this share of the known names. */
 const KNOWN_SHARE_MIN = 0.5;
 /** A first line such as `sep=;`, which tells Excel the delimiter. */
 const SEPARATOR_HINT = /^sep=[^\r\n]\r?\n/;
-/** How many rows may stand above a header for (5). */
-const TITLE_ROWS_MAX = 5;
 const DECIMAL_COMMA = /\d,\d/;
 /** Characters of a line, or of the names of columns, that are shown. */
 const SHOWN_CHARS_MAX = 80;
@@ -135,7 +128,8 @@ function ownColumns(source: SourceSpec, said: CsvOptions, { rows, header }: Pars
   const table = rowsAfter(rows, given);
   const own = columnsFor({ header: said.header, skip }, table, stream);
   const records = recordsOf(table, own.skip);
-  if (said.header === 'auto') checkTitle(source.file, own, records, known);
+  if (said.header === 'auto' && known.some(isRealName))
+    checkTitle(source.file, tableRows(own, records), known); // (5)
   const hasHeader =
     own.hasHeader &&
     (said.header === true || !continuesTable(own, records, known, stream !== null));
@@ -153,29 +147,6 @@ function ownColumns(source: SourceSpec, said: CsvOptions, { rows, header }: Pars
   const headerless = columnsFor({ header: false, skip }, table, null);
   const isAlike = usualWidth(table.filter((row) => !isBlankRow(row))) === known.length;
   return { skip: given + headerless.skip, header: isAlike ? known : headerless.names };
-}
-
-/** Refuses a title that was taken for the header or for a record (5). */
-function checkTitle(
-  file: string,
-  own: FoundColumns,
-  records: readonly SampleRow[],
-  known: readonly string[],
-): void {
-  if (known.length < 2 || !known.some(isRealName)) return;
-  const below = records.map(({ fields }) => fields);
-  const rows = own.hasHeader ? [own.headerRow, ...below] : below;
-  const names = known.toSorted();
-  const place = rows
-    .slice(0, TITLE_ROWS_MAX + 1)
-    .findIndex((row) => isSameRow(row.toSorted(), names));
-  if (place <= 0) return;
-  const above = rows[place - 1];
-  const isReordered = !isSameRow(rows[place], known);
-  const isUnlike = isReordered || isHeader(above, rows.slice(place + 1));
-  if (above.length !== known.length || !isUnlike) return;
-  const line = truncate(above.join(', '), SHOWN_CHARS_MAX);
-  throw fault('SOURCE_TITLE_UNCLEAR', { source: file, line });
 }
 
 function rowsAfter(rows: readonly SampleRow[], lines: number): readonly SampleRow[] {

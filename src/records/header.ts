@@ -15,7 +15,7 @@ type Row = readonly string[];
 type Kind = 'missing' | 'year' | 'number' | 'date' | 'word';
 
 /** Rows that the first one is compared with. Both readers see this many of almost any file. */
-const ROWS_COMPARED = 200;
+export const ROWS_COMPARED = 200;
 
 /** The usual spellings of a missing value: empty, `n/a`, `null`, `\N`, `-`, `?` and so on. */
 const MISSING = /^(?:n\/?a|nan|null|none|\\n|[+-]?inf|[-?.]*)$/i;

@@ -91,6 +91,25 @@ test.serial('a title as wide as a later file is not taken for a record @long', a
   place.write('2.csv', 'Ulm,4\ncity,amount\nUlm,2\n');
   for (const { stdout } of await sumsOfFolder(place))
     t.deepEqual(JSON.parse(stdout), { city: 'Ulm', sum: 7 });
+  place.write('2.csv', 'Ulm,4\nUlm,2026\ncity,amount\nUlm,2\nRom,3\n');
+  for (const { stdout } of await sumsOfFolder(place)) t.regex(stdout, /"Ulm", "sum": 2033/);
+});
+
+test.serial('files that are listed one by one are checked for a title too @long', async (t) => {
+  const place = new Place(t);
+  place.write('rows.py', 'import rainstorm\nrainstorm.csv().run()\n');
+  place.write('1.csv', 'city,amount\nUlm,1\n');
+  place.write('2.csv', 'Report,2026\ncity,amount\nUlm,2\n');
+  const { code, stderr } = await place.run(['run', 'rows.py', '1.csv', '2.csv']);
+  t.is(code, 2);
+  t.regex(stderr, /2\.csv \(Report, 2026\) is a title or a record/);
+  place.write('2.csv', 'Ulm,4\ncity,amount\nUlm,2\n');
+  const { stdout } = await place.run(['run', 'rows.py', '1.csv', '2.csv']);
+  const amounts = stdout
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line).amount);
+  t.deepEqual(amounts.sort(), ['1', '2', '4']);
 });
 
 test.serial('a later part that starts with a year-like number starts with a record', async (t) => {

@@ -33,6 +33,7 @@ import {
   hasOwnMarks,
   holdsValues,
   isSpreadJson,
+  type Rows,
   type StreamTable,
 } from '../../records/index.ts';
 import { streamReader } from '../streams/source-readers.ts';
@@ -58,6 +59,8 @@ export interface ResolvedSource {
   readonly note: string | null;
   /** The types that it declares, also in a job that is too old to store them. */
   readonly types?: FieldTypes | undefined;
+  /** The first rows of a CSV file. */
+  readonly rows?: Rows | undefined;
 }
 
 export interface ResolveSourceOptions {
@@ -109,7 +112,7 @@ export async function resolveSource(
     checkFieldOptions(options.spec, source, false);
     return { source, note: null, types: source.types };
   }
-  const { source, note, types } = await resolveFromFirstFile(options, index);
+  const { source, note, types, rows } = await resolveFromFirstFile(options, index);
   const { dataFormat } = options.spec;
   if (types !== undefined || !(await awaitsParquet(options, index))) {
     checkFieldOptions(options.spec, { ...source, types }, types !== undefined);
@@ -127,6 +130,7 @@ export async function resolveSource(
       ...(dataFormat && { dataFormat, ...(types && { types }) }),
     },
     types,
+    rows,
     note: decimalWarning === null ? note : `${note}; ${decimalWarning}`,
   };
 }
@@ -211,14 +215,18 @@ function resolveFromFirstFile(
     if (encoding === null) throw fault('SOURCE_ENCODING_UNKNOWN', { source: nameOf(source) });
     const delimiter = await delimiterToRewrite(source, sample, encoding);
     const { text, isAll } = await sample.withDelimiter(delimiter).text(encoding);
-    const { fields, found } =
+    const { fields, found, rows } =
       source.format === 'json'
-        ? { fields: { skip: skipOf(source) }, found: [] }
+        ? { fields: { skip: skipOf(source) }, found: [], rows: [] }
         : detectCsv({ ...source, delimiter }, text, isAll, options.table);
     const parts = [...aboutEncoding(source, encoding, text), ...found];
     const prefix = isGuessed(source, encoding) ? 'warning: ' : '';
     const note = `${prefix}${nameOf(source)} is read as ${source.format}: ${parts.join('; ')}`;
-    return { source: { ...source, ...fields, encoding }, note: parts.length === 0 ? null : note };
+    return {
+      source: { ...source, ...fields, encoding },
+      note: parts.length === 0 ? null : note,
+      rows,
+    };
   });
 }
 

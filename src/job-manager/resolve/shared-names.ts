@@ -4,7 +4,7 @@
  */
 import { fault, truncate } from '../../core/index.ts';
 import type { SourceSpec } from '../../job/index.ts';
-import { couldContinue, isNumeric } from '../../records/index.ts';
+import { checkTitle, couldContinue, isNumeric } from '../../records/index.ts';
 import type { ResolvedSource } from './resolve-source.ts';
 
 /** Characters of a line, or of the names of columns, that are shown. */
@@ -13,7 +13,7 @@ const SHOWN_CHARS_MAX = 80;
 /**
  * @param written the sources before their headers were detected
  * @param withoutHeader resolves source number `index` again, as a file without a header
- * @throws SOURCE_HEADER_UNCLEAR
+ * @throws SOURCE_HEADER_UNCLEAR, SOURCE_TITLE_UNCLEAR
  */
 export async function withSharedNames(
   written: readonly SourceSpec[],
@@ -23,6 +23,9 @@ export async function withSharedNames(
   const first = detected.findIndex(({ source }) => isNamed(source.header));
   const names = detected.at(first)?.source.header;
   if (first < 0 || !Array.isArray(names)) return detected;
+  for (const [i, { source, rows = [] }] of detected.entries()) {
+    if (i > first && written[i].header === 'auto') checkTitle(source.file, rows, names);
+  }
   const resolved = await Promise.all(
     detected.map((each, i) => {
       const isRecord =
@@ -39,7 +42,10 @@ export async function withSharedNames(
       ? decimal.map((column) => names[header.indexOf(String(column))] ?? column)
       : decimal;
     const note = `${each.note}; column names are taken from ${resolved[first].source.file}`;
-    return { source: { ...each.source, header: names, decimal: renamed }, note };
+    // If files were concatenated before they were split, this part may repeat the header.
+    const { skipsHeaders, headerRow } = resolved[first].source;
+    const repeats = { ...(skipsHeaders && { skipsHeaders }), ...(headerRow && { headerRow }) };
+    return { source: { ...each.source, ...repeats, header: names, decimal: renamed }, note };
   });
 }
 
