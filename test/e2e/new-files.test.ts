@@ -156,9 +156,19 @@ test.serial(
   },
 );
 
-test.serial('a changed file is refused if it would repeat its rows @long', async (t) => {
+test.serial('a repaired file is refused if it would repeat its rows @long', async (t) => {
   const place = new Place(t);
-  const words = place.job({ sources: [{ file: 'in', format: 'csv' }], stages: [same], sink });
+  const words = [
+    'sql',
+    "FROM 'in'",
+    '--types=price=INT',
+    '--to',
+    'sqlite:out.db/t?again=new-files',
+  ];
+  const count = async (): Promise<number> => {
+    const { stdout } = await place.run(['sql', "SELECT count(*) AS n FROM 'sqlite:out.db/t'"]);
+    return JSON.parse(stdout).n;
+  };
   const rows = range(0, 1003).map((id) => `${id},1`);
   const write = (lines: string[], end = '\n'): void => {
     place.write('in/export.csv', ['id,price', ...lines, ''].join(end));
@@ -166,11 +176,13 @@ test.serial('a changed file is refused if it would repeat its rows @long', async
   const checkRefused = async (what: string): Promise<void> => {
     const { code, stderr } = await place.run(words);
     t.is(code, 2, what);
-    t.regex(stderr, /export\.csv has changed since it was loaded.*--overwrite/, what);
+    t.regex(stderr, /export\.csv has changed since it was loaded.*--replace-rows/, what);
   };
-  write(rows.slice(0, 1000));
+  write(rows.slice(0, 1000).with(0, '0,2'));
   await place.done(t, words);
-  write(rows);
+  write(rows.slice(0, 1000));
+  t.regex(await place.done(t, words), /warning: some rows .* again/, 'a snapshot is appended');
+  write(rows.with(1001, '1001,two'));
   await place.done(t, words);
 
   write(rows.with(1001, '1001,2'));
@@ -179,9 +191,9 @@ test.serial('a changed file is refused if it would repeat its rows @long', async
   await checkRefused('shortened');
   write(rows.toReversed(), '\r\n');
   await checkRefused('sorted, and saved with other line ends');
-  t.is(place.lines().length, 1003);
+  t.is(await count(), 2002);
 
   write(range(0, 1000).map((id) => `${2000 + id},1`));
-  t.notRegex(await place.done(t, words), /warning/);
-  t.is(place.lines().length, 2003);
+  t.notRegex(await place.done(t, words), /some rows/);
+  t.is(await count(), 3002);
 });

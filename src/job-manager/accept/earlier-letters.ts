@@ -46,6 +46,12 @@ export async function inheritLetters(
   return count;
 }
 
+/** Whether this run or an earlier one has a dead letter that was neither retried nor dismissed. */
+export async function hasOpenLetters(fs: FileSystem, run: JobPlan): Promise<boolean> {
+  for await (const _ of openLetters(fs, run, true)) return true;
+  return false;
+}
+
 async function* openLetters(
   fs: FileSystem,
   { id, spec }: JobPlan,

@@ -23,7 +23,9 @@ export function judgeCorrectedFiles(
   // After a strict failure, a correction is likely, and it may have changed most of the rows.
   const followsBadRows = previous.view.state === 'failed' && previous.loaded === 'all';
   for (const { name, share } of previous.repeating) {
-    if (followsBadRows || (share !== null && share >= CORRECTED_SHARE)) {
+    // A job that has nothing to repair may append similar snapshots on purpose, such as each day's stock.
+    const isRepair = previous.hasFailedRecords && share !== null && share >= CORRECTED_SHARE;
+    if (followsBadRows || isRepair) {
       const option = reloadOption(spec, sink);
       obstacles.push(fault('LOADED_FILE_CHANGED', { file: name, url: sink.file, option }));
     } else if (share !== null) {

@@ -158,6 +158,8 @@ export interface PreviousRun {
   readonly reloaded: string | null;
   /** The files that have changed since they were loaded, and may still have some of the loaded rows. */
   readonly repeating: readonly RepeatingFile[];
+  /** Whether the job has dead letters that such a change may be meant to repair. */
+  readonly hasFailedRecords: boolean;
 }
 
 export interface EarlierLoad {

@@ -16,6 +16,7 @@ import {
   sinksOf,
   urlScheme,
 } from '../../job/index.ts';
+import { hasOpenLetters } from '../accept/earlier-letters.ts';
 import { loadedBy } from '../accept/seen-by.ts';
 import type { EarlierLoad, History, PreviousRun } from '../decide/facts.ts';
 import { deliveredUrls } from '../resolve/external-systems.ts';
@@ -62,13 +63,15 @@ async function previousRun({ fs, known }: InspectOptions, job: Job): Promise<Pre
   const hasUrls = sinksOf(job).some(({ sink }) => sink.connector !== undefined);
   const loaded = await loadedBy(fs, known, plan);
   const reloaded = hasUrls ? await reloadedFile(fs, job, { view, plan, sinks, loaded }) : null;
+  const repeating = readsNewFiles(job.spec) ? await repeatingFiles(fs, job) : [];
   return {
     view,
     plan,
     sinks,
     loaded,
     reloaded,
-    repeating: readsNewFiles(job.spec) ? await repeatingFiles(fs, job) : [],
+    repeating,
+    hasFailedRecords: repeating.length > 0 && (await hasOpenLetters(fs, plan)),
     gone: startsOver ? await goneInput(fs, plan) : null,
   };
 }
