@@ -48,7 +48,9 @@ export const groups = {
     http: 'downloads, listeners and webhooks',
   },
   Operations: {
-    operations: 'job lifecycle, dead-letter queue, scaling and disk space',
+    operations: 'suspend, resume and stop a job; services and disk space',
+    'dead-letters': 'inspect and retry failed records; strict jobs',
+    scaling: 'change the number of tasks of a running job',
     'running-again': 'what a repeated command does to state, files and tables',
     'nightly-loads': 'load new files on a schedule; backfills',
     'code-changes': 'edit a running Python job, and keep its state',

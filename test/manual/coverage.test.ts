@@ -71,7 +71,7 @@ test('every key of a job file is described on the page of its section', (t) => {
     sources: rowNames('sources'),
     sink: rowNames('sinks'),
     sinks: rowNames('sinks'),
-    autoscale: codeSpans(readPage('operations')),
+    autoscale: codeSpans(readPage('scaling')),
   };
   const keys = keysOf(jobSpecJsonSchema());
   t.true(keys.includes('autoscale.cooldown') && keys.includes('stages.keyBy'));
