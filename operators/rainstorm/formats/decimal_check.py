@@ -152,7 +152,7 @@ class DecimalCheck:
         One file of a folder may have commas although most rows have points. A batch does not say where its files
         begin, so each run of rows without a decimal point is judged alone.
         """
-        from .._decimals import COMMA_NUMBER, is_point
+        from .._decimals import COMMA_NUMBER, SURE, is_point
 
         self.searched.add(column)
         records = self.latest.made(iter(self.latest.origins)) if self.latest else ()
@@ -162,7 +162,8 @@ class DecimalCheck:
             commas = [text for text in numbers if ',' in text]
             misread = [text for text in numbers if '.' in text and ',' not in text]
             is_format = len(commas) > 1 or any('.' in text for text in commas)
-            if is_format and misread:
+            may_be_thousands = not any(SURE.search(text) for text in commas)  # as in 1,200
+            if is_format and misread and not may_be_thousands:
                 raise DecimalCommaError(
                     f'cannot convert {commas[0]!r} in column {column!r} to a number: part of the input uses decimal '
                     f"commas, so {misread[0]!r} would be misread; use csv(decimal=','), which decides for each file, "

@@ -47,6 +47,12 @@ class DecimalCheck(unittest.TestCase):
             _, failed = run(convert, prices('1.234', '2,5', *points, '3,5', '4,5'))
             self.assertEqual(failed, 3)
 
+    def test_thousands_among_points_are_no_run_of_decimal_commas(self):
+        points = ['1.5'] * 9
+        for convert in CONVERSIONS.values():
+            _, failed = run(convert, prices(*points, '1,200', '1.125', '2,300', *points))
+            self.assertEqual(failed, 2)
+
     def test_replacing_only_the_comma_is_the_same_mistake(self):
         with self.assertRaisesRegex(DecimalCommaError, "'2.500,50' in column 'price'"):
             run(lambda row: float(row.price.replace(',', '.')), prices('1.234', '2.500,50'))
