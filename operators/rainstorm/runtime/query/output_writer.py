@@ -44,57 +44,38 @@ if TYPE_CHECKING:
     from .applied import AppliedResults
     from .state import ViewState
 
+    Row = Mapping['str | int', Any]
+
 # Begins a line that tells a sink to delete a row.
 _DELETE = b'\xffD'
 _DECODER = json.JSONDecoder(parse_float=Digits, parse_int=Digits, parse_constant=lambda _: Digits(JSON_NULL))
 
 
-class OutputWriter:
-    def __init__(self, operator: Operator, plan: Plan, is_followed: bool, state: ViewState) -> None:
-        self._operator = operator
-        self._plan = plan
-        self._steps: list[tuple[Operator, int]] = []
-        self._bags: list[LineSink] = []
-        self._upserting: list[LineSink] = []
-        self._appending: list[LineSink] = []
+def _takes_key(sink: LineSink) -> bool:
+    """`sink.key` lists the key's columns. A sink that cannot delete by key has a string there, which says why not."""
+    return not isinstance(sink.key, str)
+
+
+class _Consumers:
+    """Groups the consumers of an output by how they take its results, and gives each sink its fields and key."""
+
+    def __init__(self, operator: Operator, plan: Plan) -> None:
+        self.steps: list[tuple[Operator, int]] = []  # each with the number of the input that gets the results
+        self.bags: list[LineSink] = []
+        self.upserting: list[LineSink] = []
+        self.appending: list[LineSink] = []
         for consumer, side in operator.outputs:
             if isinstance(consumer, LineSink):
-                self._add_sink(consumer)
+                self._add_sink(consumer, plan)
             else:
-                self._steps.append((consumer, side))
-        sinks = [*self._upserting, *self._appending]
-        self._transactional = transactional_sinks(operator) if is_followed else []
-        self.times = event_times(operator, plan)
+                self.steps.append((consumer, side))
 
-        self._types = json.dumps(plan.columns)
-        row = format_type(('struct', {name: parse_type(kind) for name, kind in plan.columns.items()}))
-        self._change_types = json.dumps({'op': 'string', 'before': row, 'after': row})
-        self._has_marks = any(meaning.is_marked for meaning in plan.meanings.values())
-        self._typed = TypedResults(plan.columns)
-        self._refuse_changes_in_tables()
-
-        self.rekeyed: list[LineSink] = []
-        self._keys: dict[LineSink, SinkKeys] = {}  # checks the keys that the plan does not prove to be unique
-        self._find_rekeyed(state)
-        keys = [set(sink.key) for sink in (*sinks, *transactional_sinks(operator)) if not isinstance(sink.key, str)]
-        self.needs_unique_nulls = plan.may_repeat_nulls and set(plan.key or ()) in keys
-
-        self.form = self._choose_form()
-        self._encoding = self._shared_encoding(sinks)
-        self.partition_by = [name for sink in sinks for name in sink.partition_by]
-
-        self.applied: list[AppliedResults] = []
-        self._open: dict[LineSink, None] = {}  # the sinks that are in a transaction
-        self._changes: list[bytes] = []  # held for the upserting sinks until `end`
-        self._is_in_parts = False
-
-    def _add_sink(self, sink: LineSink) -> None:
-        plan = self._plan
+    def _add_sink(self, sink: LineSink, plan: Plan) -> None:
         sink.fields = list(plan.columns)
         if sink.is_bag:
-            self._bags.append(sink)
+            self.bags.append(sink)
             return
-        if isinstance(sink.key, list) and not sink.key:  # an empty key asks for the plan's
+        if isinstance(sink.key, list) and not sink.key:  # an empty list asks for the plan's key
             if plan.key is None:
                 raise UnsupportedError(
                     'a sink needs a key, but no columns of the query identify its rows; name unique columns '
@@ -102,15 +83,57 @@ class OutputWriter:
                 )
             sink.key.extend(plan.key)
         if plan.append_only:
-            self._appending.append(sink)
-        elif isinstance(sink.key, str):
+            self.appending.append(sink)
+        elif not _takes_key(sink):
             sink.fields = ['op', 'before', 'after']
-            self._appending.append(sink)
+            self.appending.append(sink)
         else:
-            self._upserting.append(sink)
+            self.upserting.append(sink)
+
+
+class _ResultTypes:
+    """The types of an output. `of_rows` and `of_changes` are the JSON that a sink gets with lines of that form."""
+
+    def __init__(self, plan: Plan) -> None:
+        self.of_rows = json.dumps(plan.columns)
+        row = format_type(('struct', {name: parse_type(kind) for name, kind in plan.columns.items()}))
+        self.of_changes = json.dumps({'op': 'string', 'before': row, 'after': row})
+        self.marks_json_null = any(meaning.is_marked for meaning in plan.meanings.values())
+        self.parser = TypedResults(plan.columns)
+
+
+class OutputWriter:
+    def __init__(self, operator: Operator, plan: Plan, is_followed: bool, state: ViewState) -> None:
+        self._operator = operator
+        self._plan = plan
+        self._consumers = _Consumers(operator, plan)
+        self._transactional = transactional_sinks(operator) if is_followed else []
+        self.applied: list[AppliedResults] = []
+        self.times = event_times(operator, plan)
+        self._types = _ResultTypes(plan)
+        self._refuse_changes_in_tables()
+
+        self.rekeyed: list[LineSink] = []
+        self._keys: dict[LineSink, SinkKeys] = {}  # checks the keys that the plan does not prove to be unique
+        self._find_rekeyed(state)
+
+        # What the query must produce for these consumers.
+        sinks = [*self._consumers.upserting, *self._consumers.appending]
+        keys = [set(sink.key) for sink in (*sinks, *transactional_sinks(operator)) if _takes_key(sink)]
+        self.needs_unique_nulls = plan.may_repeat_nulls and set(plan.key or ()) in keys
+        self.form = self._choose_form()
+        self._encoding = self._shared_encoding(sinks)
+        self.partition_by = [name for sink in sinks for name in sink.partition_by]
+
+        # The state of the current flush.
+        self._open: dict[LineSink, None] = {}  # the sinks that are in a transaction
+        self._changes: list[bytes] = []  # held for the upserting sinks until `end`
+        self._is_in_parts = False
 
     def _refuse_changes_in_tables(self) -> None:
-        if not self._plan.append_only and any(self._terms(sink).get('isTable') for sink in self._appending):
+        if self._plan.append_only:
+            return
+        if any(self._terms(sink).get('isTable') for sink in self._consumers.appending):
             raise UnsupportedError(
                 f'the results of {self._operator.name} change, and their key was unknown when the job started; '
                 f'declare the columns that the query reads with {OPTIONS["types"]}, or give the table a key'
@@ -118,7 +141,7 @@ class OutputWriter:
 
     def _find_rekeyed(self, state: ViewState) -> None:
         names = self._operator.context.graph.names
-        for sink in self._upserting:
+        for sink in self._consumers.upserting:
             if not is_proven(sink.key, self._plan):
                 self._keys[sink] = SinkKeys(state, names[sink.node], sink.key)
             if sink in self._keys or set(sink.key) != set(self._plan.key or ()):
@@ -136,7 +159,7 @@ class OutputWriter:
         if self._plan.append_only:
             return 'rows'
         is_keyed = self._plan.key is not None and not self.rekeyed
-        all_upsert = len(self._upserting) == len(self._operator.outputs)
+        all_upsert = len(self._consumers.upserting) == len(self._operator.outputs)
         return 'upserts' if is_keyed and all_upsert else 'changes'
 
     def add_applied(self, applied: AppliedResults) -> None:
@@ -163,7 +186,7 @@ class OutputWriter:
 
     def begin(self, view: View, is_first: bool) -> None:
         """Prepares for a flush, or a part of one. The first flush empties the tables that hold only these results."""
-        sinks = *self._upserting, *self._appending, *self._bags
+        sinks = *self._consumers.upserting, *self._consumers.appending, *self._consumers.bags
         tables = [sink for sink in sinks if self._terms(sink).get('isMaintained')]
         emptied = [sink for sink in tables if is_first and self._terms(sink)['replaces']]
         for sink in emptied:
@@ -187,21 +210,21 @@ class OutputWriter:
             tap.results(self._operator.node, lines.data)
         if lines.kind == 'preview':
             if self.rekeyed:
-                self._upsert_changes(self.rekeyed, [lines.data], puts=False)
+                self._write_preview(lines.data)
         elif lines.encoding:
-            for sink in (*self._upserting, *self._appending):
+            for sink in (*self._consumers.upserting, *self._consumers.appending):
                 # A pass-through stage numbers lines, and a piece of Parquet is a single line.
                 count = 1 if sink.is_forwarded and lines.encoding == 'parquet' else lines.count
-                sink.write_lines(count, lines.data, lines.encoding + self._types)
+                sink.write_lines(count, lines.data, lines.encoding + self._types.of_rows)
         elif self.form == 'upserts':
-            self._write(self._upserting, lines.count, lines.data, lines.kind == 'delete')
+            self._write(self._consumers.upserting, lines.count, lines.data, lines.kind == 'delete')
         else:
-            for sink in self._appending:
-                types = self._types if self.form == 'rows' else self._change_types
+            for sink in self._consumers.appending:
+                types = self._types.of_rows if self.form == 'rows' else self._types.of_changes
                 sink.write_lines(lines.count, self._for_sink(sink, lines.data), types)
             self._push_to_steps(lines)
             self._write_to_bags(lines)
-            if self._upserting:
+            if self._consumers.upserting:
                 self._changes.append(lines.data)
 
     def end(self, view: View) -> None:
@@ -209,7 +232,7 @@ class OutputWriter:
         changes = self._changes
         self._changes = []
         if changes:
-            self._upsert_changes(self._upserting, changes, previewed=self.rekeyed if self._is_in_parts else ())
+            self._upsert_changes(changes)
         if not view.has_parts:
             for sink in self._open:
                 sink.push(0, Chunk([END]))
@@ -218,60 +241,71 @@ class OutputWriter:
         if is_delete:
             data = _DELETE + data[:-1].replace(b'\n', b'\n' + _DELETE) + b'\n'
         for sink in sinks:
-            sink.write_lines(count, self._for_sink(sink, data), self._types)
+            sink.write_lines(count, self._for_sink(sink, data), self._types.of_rows)
 
     def _write_to_bags(self, changes: Lines) -> None:
-        if not self._bags:
+        if not self._consumers.bags:
             return
         old_rows, new_rows = rows_of_changes(changes.data)
         for rows, is_delete in ((old_rows, True), (new_rows, False)):
             if rows:
-                self._write(self._bags, len(rows), b'\n'.join([*rows, b'']), is_delete)
+                self._write(self._consumers.bags, len(rows), b'\n'.join([*rows, b'']), is_delete)
 
     def _for_sink(self, sink: LineSink, data: bytes) -> bytes:
         """Removes the tabs that mark JSON's null, unless the sink has typed columns that distinguish it from NULL."""
-        if not self._has_marks or sink.keeps_infinity or self._terms(sink).get('isTable'):
+        if not self._types.marks_json_null or sink.keeps_infinity or self._terms(sink).get('isTable'):
             return data
         return data.replace(b'\t', b'')
 
-    def _upsert_changes(
-        self, sinks: Sequence[LineSink], blocks: list[bytes], puts: bool = True, previewed: Sequence[LineSink] = ()
-    ) -> None:
-        """Turns lines of changes into the deletions of the keys that are gone, followed by the new rows.
+    def _write_preview(self, changes: bytes) -> None:
+        """Deletes the keys that are gone from the rekeyed sinks. The new rows come when the part is repeated."""
+        old_rows, new_rows = _decode_changes([changes])
+        for sink in self.rekeyed:
+            old_keys = self._keys_of(sink, old_rows)
+            new_keys = self._keys_of(sink, new_rows)
+            self._track_keys(sink, removed=old_keys, added=())
+            self._delete_gone_keys(sink, old_keys, new_keys)
 
-        Without `puts`, only the deletions are written. The sinks in `previewed` have had theirs already.
-        """
+    def _upsert_changes(self, blocks: list[bytes]) -> None:
+        """Deletes the keys that are gone from the upserting sinks, and then writes the new rows."""
+        old_rows, new_rows = _decode_changes(blocks)
+        for sink in self._consumers.upserting:
+            had_preview = self._is_in_parts and sink in self.rekeyed
+            old_keys = [] if had_preview else self._keys_of(sink, old_rows)
+            new_keys = self._keys_of(sink, new_rows)
+            self._track_keys(sink, removed=old_keys, added=new_keys)
+            self._delete_gone_keys(sink, old_keys, new_keys)
+            self._write_json(sink, list(map(JsonWriter().text, new_rows)), is_delete=False)
+
+    def _keys_of(self, sink: LineSink, rows: Sequence[Row]) -> list[str]:
+        """The sink's key of each row, as JSON."""
+        for name in sink.key:
+            if name not in self._plan.columns:
+                raise UnsupportedError(f'the key of a sink is {name!r}, which is no column of the query')
         text = JsonWriter().text
+        return [text({name: row[name] for name in sink.key}) for row in rows]
 
-        def key_text(row: Mapping[str | int, Any], key: Iterable[str | int]) -> str:
-            return text({name: row[name] for name in key})
+    def _track_keys(self, sink: LineSink, removed: Sequence[str], added: Sequence[str]) -> None:
+        """Fails if two rows now share a key. A key that the plan proves to be unique is not tracked."""
+        if held := self._keys.get(sink):
+            held.remove(removed)
+            held.add(added)
+            held.check()
 
-        changes = [_decode_digits(line) for line in _lines_in(blocks)]
-        old_rows = [change['before'] for change in changes if change['before'] is not None]
-        new_rows = [change['after'] for change in changes if change['after'] is not None]
-        for sink in sinks:
-            missing = [name for name in sink.key if name not in self._plan.columns]
-            if missing:
-                raise UnsupportedError(f'the key of a sink is {missing[0]!r}, which is no column of the query')
-            before = [] if sink in previewed else [key_text(row, sink.key) for row in old_rows]
-            after = [key_text(row, sink.key) for row in new_rows]
-            if held := self._keys.get(sink):
-                held.remove(before)
-                held.add(after if puts else ())
-                held.check()
-            kept = set(after)
-            gone = [key for key in before if key not in kept]
-            written = list(map(text, new_rows)) if puts else []
-            for lines, is_delete in ((gone, True), (written, False)):
-                if lines:
-                    self._write([sink], len(lines), '\n'.join([*lines, '']).encode(), is_delete)
+    def _delete_gone_keys(self, sink: LineSink, old_keys: Sequence[str], new_keys: Sequence[str]) -> None:
+        kept = set(new_keys)
+        self._write_json(sink, [key for key in old_keys if key not in kept], is_delete=True)
+
+    def _write_json(self, sink: LineSink, lines: Sequence[str], is_delete: bool) -> None:
+        if lines:
+            self._write([sink], len(lines), '\n'.join([*lines, '']).encode(), is_delete)
 
     def _push_to_steps(self, lines: Lines) -> None:
         """Parses the results once for each Python step, which may mutate them. Another query gets the text."""
-        texts = list(_lines_in([lines.data])) if self._steps else []
+        texts = list(_lines_in([lines.data])) if self._consumers.steps else []
         for start in range(0, len(texts), CHUNK_RECORDS):
             batch = texts[start : start + CHUNK_RECORDS]
-            for step, side in self._steps:
+            for step, side in self._consumers.steps:
                 if is_query(step):
                     step.push(side, Chunk(batch))
                     continue
@@ -282,7 +316,7 @@ class OutputWriter:
 
     def _records(self, lines: Sequence[str]) -> list[Any]:
         try:
-            return self._typed.records(lines) if self.form == 'rows' else self._typed.changes(lines)
+            return self._types.parser.records(lines) if self.form == 'rows' else self._types.parser.changes(lines)
         except UnrepresentableError as error:
             raise UnsupportedError(f'{error}; cast the column to VARCHAR in the query') from None
 
@@ -290,6 +324,14 @@ class OutputWriter:
 def _lines_in(blocks: Iterable[bytes]) -> Iterator[str]:
     for data in blocks:
         yield from data.decode().split('\n')[:-1]
+
+
+def _decode_changes(blocks: Iterable[bytes]) -> tuple[list[Row], list[Row]]:
+    """The old rows and the new rows in lines of changes."""
+    changes = [_decode_digits(line) for line in _lines_in(blocks)]
+    old_rows = [change['before'] for change in changes if change['before'] is not None]
+    new_rows = [change['after'] for change in changes if change['after'] is not None]
+    return old_rows, new_rows
 
 
 def _decode_digits(line: str) -> Any:

@@ -1,11 +1,14 @@
 """Rewrites calls of functions, aggregates and window functions, so that they treat values as PostgreSQL does.
 
 Each argument is a `Value`: an expression and its *meaning*, such as "text that is an enum" (`../meaning.py`). Its
-*depth* is the number of lists around it. A call is one of three kinds:
+*kind* names that meaning, here 'enum', and its *depth* is the number of lists around it. Calls fall into three groups:
 
     selection    It returns an argument, as max() does. The result keeps the meaning, and an enum is ranked by position.
     comparison   It compares arguments, as LIKE does. For `citext`, that becomes ILIKE.
     other        It gets each `numeric` as a decimal. Where its result may differ from PostgreSQL's, a warning is noted.
+
+`value.of(tree, depth)` gives the expression `tree` the meaning of `value`, inside `depth` more lists. In a template
+such as `expression('c0 = c1', left, right)`, c0 and c1 stand for the trees that follow it.
 """
 
 from __future__ import annotations
@@ -163,9 +166,7 @@ class Calls:
             # The parameter of a lambda has no meaning, so it would compare an enum's labels as text.
             if _SORTING.fullmatch(name) or (has_lambda and operand.kind == 'enum'):
                 self.sorts_itself(operand)
-            is_matched = operand.depth or _MATCHING.fullmatch(name) or name in _PATTERNS
-            may_miss_matches = is_matched and operand.kind != 'json' and _ignores_spelling(operand.meaning)
-            if operand.kind == 'other' or may_miss_matches:
+            if operand.kind == 'other' or _may_miss_matches(name, operand.meaning):
                 self._findings.differs(operand, 'computes with')
 
     def sorts_itself(self, value: Value) -> None:
@@ -181,28 +182,36 @@ class Calls:
         operands = [operand for operand in operands if operand.meaning is not None]
         if not operands:
             return Value(tree)
-        kind = self._trees.type_of(tree)
-        if kind:
-            tree = defined(tree, self._trees.define(kind))  # so that it is not bound again
-        if 'VARCHAR' in kind and not is_nested:
+        result_type = self._trees.type_of(tree)
+        if result_type:
+            # Register the type and mark the tree with it, so that `type_of` need not ask DuckDB again.
+            tree = defined(tree, self._trees.define(result_type))
+        if 'VARCHAR' in result_type and not is_nested:
             for operand in operands:
                 assert operand.meaning is not None
                 if operand.kind == 'numeric' or operand.meaning.arithmetic:
                     self._findings.differs(operand, 'formats')  # it does not keep the decimal places of each value
 
         number = computed_meaning(operands)
-        may_be_decimal = not kind or kind.startswith('DECIMAL')
+        may_be_decimal = not result_type or result_type.startswith('DECIMAL')
         if number and may_be_decimal:
-            return Value(tree, replace(number, depth=kind.count('[]')), origins_of(operands))
+            return Value(tree, replace(number, depth=result_type.count('[]')), origins_of(operands))
         for operand in operands:
             assert operand.meaning is not None
-            if inherited := _inherited_meaning(operand.meaning, kind, is_nested):
+            if inherited := _inherited_meaning(operand.meaning, result_type, is_nested):
                 return Value(tree, inherited, operand.origins)
         return Value(tree)
 
 
 def _inherited_meaning(operand: Meaning, result_type: str, is_nested: bool) -> Meaning | None:
-    """What a result keeps of the meaning of an operand. `result_type` is '' if it is unknown."""
+    """What a result keeps of the meaning of an operand. `result_type` is '' if it is unknown.
+
+    doc -> 'a'         JSON from JSON keeps the whole meaning.
+    upper(name)        Text from text keeps its collation, and so still sorts differently than in DuckDB.
+    row(mood)          A row or a list may contain the operand, here an enum, and so sorts differently too.
+    doc ->> 'a'        Text from JSON or an enum gets the collation that PostgreSQL gives to such text.
+    length(name)       Any other result keeps nothing.
+    """
     depth = result_type.count('[]')
     if operand.kind == 'json' and result_type.startswith('JSON'):
         return replace(operand, depth=depth)
@@ -210,7 +219,8 @@ def _inherited_meaning(operand: Meaning, result_type: str, is_nested: bool) -> M
     may_have_text = has_text or not result_type or is_nested
     sorts_differently = operand.collation or operand.kind == 'text'
     may_contain_operand = is_nested or (depth and operand.depth)
-    if may_have_text and not operand.is_number and (sorts_differently or may_contain_operand):
+    affects_order = not operand.is_number and (sorts_differently or may_contain_operand)
+    if may_have_text and affects_order:
         is_inexact = operand.is_inexact or (is_nested and operand.kind == 'citext')
         return replace(operand, kind='text', depth=depth, is_inexact=is_inexact)
     if has_text and operand.text_collation:
@@ -218,8 +228,14 @@ def _inherited_meaning(operand: Meaning, result_type: str, is_nested: bool) -> M
     return None
 
 
-def _ignores_spelling(meaning: Meaning) -> bool:
-    return meaning.kind == 'citext' or meaning.is_inexact
+def _may_miss_matches(function: str, operand: Meaning) -> bool:
+    """Whether PostgreSQL may match text that DuckDB does not, as `strpos(x, 'a')` finds 'A' in a `citext`."""
+    ignores_spelling = operand.kind == 'citext' or operand.is_inexact
+    if operand.kind == 'json' or not ignores_spelling:
+        return False
+    if operand.depth:  # any function of a list may compare its elements
+        return True
+    return function in _PATTERNS or _MATCHING.fullmatch(function) is not None
 
 
 def _with_arguments(node: Tree, values: Sequence[Value]) -> Tree:
