@@ -4,6 +4,7 @@
  * or a few by chance.
  *
  * The old content is gone, so the file is compared with the samples of its lines in the job's history.
+ * A sample counts the lines with the lowest hashes, so it covers every line up to its highest hash.
  * A file that grew between runs has one entry there for each *part* that a run has read.
  */
 import { unsetBytes } from '../../core/index.ts';
@@ -44,12 +45,12 @@ export async function repeatingFiles(
 ): Promise<RepeatingFile[]> {
   const history = (await readSeen(fs, job.id)).filter(({ records }) => records !== 0);
   if (history.length === 0) return [];
-  const versions = Map.groupBy(history, ({ name }) => name);
+  const historyByName = Map.groupBy(history, ({ name }) => name);
   const repeating: RepeatingFile[] = [];
   for (const [index, source] of job.spec.sources.entries()) {
     if (source.pattern !== true || source.connector !== undefined) continue;
     for (const file of withoutRotatedLogs(await readInputList(job, index, fs))) {
-      const parts = changedParts(file, versions.get(file.name) ?? []);
+      const parts = changedParts(file, historyByName.get(file.name) ?? []);
       if (parts.length === 0) continue;
       const input = await openInput(fileLocation(job.spec, file.name), fs);
       const scan = await scanRows(input, source, file, parts).finally(() => input.close());
@@ -72,16 +73,25 @@ function withoutRotatedLogs(files: readonly ListedFile[]): ListedFile[] {
   return files.filter(({ name }) => !rotated.has(name));
 }
 
-/** The parts of the file's last version that the new run does not skip. A file that only grew has none. */
-function changedParts({ text, isSeen, seen }: ListedFile, versions: SeenFile[]): SeenFile[] {
-  const continuesStoppedRun = seen !== undefined && 'records' in seen;
-  if (text?.sample === undefined || isSeen || continuesStoppedRun) return [];
+/**
+ * The parts of the file's last version that the new run does not skip. A file that only grew has none.
+ *
+ * The history, oldest first, also has parts of older versions. The last version is found by walking backwards,
+ * since each of its parts ends where the next begins. Of the byte ranges 0-90, 0-40 and 40-70, it has the last two.
+ */
+function changedParts(file: ListedFile, history: SeenFile[]): SeenFile[] {
+  const { text, isSeen: wasReadWhole, seen: readPrefix } = file;
+  // A run that stopped within a file has counted records; one that reached the end has counted lines.
+  const continuesStoppedRun = readPrefix !== undefined && 'records' in readPrefix;
+  if (text?.sample === undefined || wasReadWhole || continuesStoppedRun) return [];
+  const skippedBytes = text.sample.from;
   const parts: SeenFile[] = [];
-  let end = versions.at(-1)?.length ?? 0;
-  for (const version of versions.toReversed()) {
-    if (version.length !== end || end <= text.sample.from) continue;
-    parts.push(version);
-    end = version.sample?.from ?? 0;
+  let expectedEnd = history.at(-1)?.length ?? 0;
+  for (const part of history.toReversed()) {
+    if (expectedEnd <= skippedBytes) break;
+    if (part.length !== expectedEnd) continue;
+    parts.push(part);
+    expectedEnd = part.sample?.from ?? 0;
   }
   return parts;
 }
@@ -134,6 +144,7 @@ async function scanRows(
   return { occurrences, headings, sample: sampler.sample, firstRowEnd };
 }
 
+/** Estimates `RepeatingFile.share` for one part of the old version. */
 function repeatedShare(part: SeenFile, file: ListedFile, scan: Scan): number {
   if (part.sample === undefined) {
     // Earlier releases stored no sample, so only the rows among the first bytes can be compared.
@@ -144,6 +155,7 @@ function repeatedShare(part: SeenFile, file: ListedFile, scan: Scan): number {
   // Exports with few distinct rows share most of them, but rarely the same number of times.
   const repeated = oldRows.filter(([hash, count]) => scan.occurrences.get(hash) === count);
   if (repeated.length === 0) return 0;
+  // A full sample says nothing about hashes above its highest, so count only the new rows in its range.
   const hasAllLines = counts.length < SAMPLED_LINES;
   const highest = Math.max(...counts.map(([hash]) => hash));
   const newRows = scan.sample.counts.filter(([hash]) => hasAllLines || hash <= highest);

@@ -6,8 +6,9 @@
  * results again, and a *version* is a rebuild that runs beside that job until it has caught up.
  *
  * 1. A changing query and a mirror maintain all rows of their sink. They need consent if another job has filled it.
- * 2. Any other query replaces the rows of its table with `--replace-rows`. For a new version, `--overwrite` means the same,
- *    but not in a `run` that upserts, whose command may always have had that flag (`added-rows.ts`).
+ * 2. Any other query keeps the rows of its table, unless the user passes `--replace-rows`. For a version, `--overwrite`
+ *    means the same, except with `rainstorm run` into a table that is upserted. There the flag normally keeps the rows
+ *    (`added-rows.ts`), so a script that always passes it must not start to delete them when its query is edited.
  * 3. A rebuild replaces what the rebuilt job has written, and no more: `--replace-rows` empties a table only once.
  */
 import { boundSink, type TableFindings } from '../../connectors/index.ts';
@@ -39,23 +40,17 @@ import type { History, Role } from './facts.ts';
 type Owner = NonNullable<TableFindings['owner']>;
 
 /** Records in each sink of `spec` which rows it replaces, and from which jobs it may take its table. */
-export function replacingSinks(
-  spec: JobSpec,
-  { kind, rebuilt }: Role,
-  { verb, replaceRows, overwrite }: Permissions,
-): JobSpec {
+export function replacingSinks(spec: JobSpec, role: Role, permissions: Permissions): JobSpec {
+  const { kind, rebuilt } = role;
   const isVersion = kind === 'version';
   const writers = isVersion ? (rebuilt?.writers ?? []) : [];
   const sinks = sinksOf({ id: '', spec }).map((output): SinkSpec => {
     const { sink } = output;
     const { rows, owners } = rebuilt?.sinks.find(({ file }) => file === sink.file) ?? {};
-    const isOverwritten = overwrite && (verb === 'update' || !isUpsert(sink));
-    // A new version also accepts `--overwrite`; a rebuild does not empty the table again (2, 3).
-    const isAsked = isVersion ? replaceRows || isOverwritten : replaceRows && rebuilt === null;
-    const isAdding = addsToTable(output) || isReloadable(spec);
-    const takesOwnedTable = isVersion && owners !== undefined;
-    const replacesAll = isAdding && (isAsked || takesOwnedTable);
-    const replacesRows = replacesAll ? ALL_ROWS : rows;
+    const canEmpty = addsToTable(output) || isReloadable(spec);
+    const inheritsTable = isVersion && owners !== undefined;
+    const shouldEmpty = inheritsTable || flagsAskToEmpty(sink, role, permissions);
+    const replacesRows = canEmpty && shouldEmpty ? ALL_ROWS : rows;
     return {
       ...sink,
       ...(replacesRows !== undefined && { replacesRows }),
@@ -65,6 +60,17 @@ export function replacingSinks(
   });
   const replacing = withSinks(spec, sinks);
   return isVersion ? withSwitchedFiles(replacing) : replacing;
+}
+
+/** Whether the flags of the command ask to delete all rows of the sink (rules 2 and 3). */
+function flagsAskToEmpty(
+  sink: SinkSpec,
+  { kind, rebuilt }: Role,
+  { verb, replaceRows, overwrite }: Permissions,
+): boolean {
+  if (kind !== 'version') return replaceRows === true && rebuilt === null;
+  if (replaceRows) return true;
+  return overwrite === true && (verb === 'update' || !isUpsert(sink));
 }
 
 /** Withdraws the right to delete rows that a flag gave to `old`, because each edit needs that flag again. */
@@ -78,7 +84,7 @@ export function withoutInheritedReplacing(spec: JobSpec, old: JobSpec): JobSpec 
 
 /**
  * Refuses a `--replace-rows` that cannot apply, and the replacement of another job's rows without a flag
- * (1).
+ * (rule 1).
  * @param own the URLs that earlier runs of the job have written
  */
 export function obstaclesToReplacing(
@@ -112,12 +118,14 @@ function occupiedSinks(
     const { file: url, connector } = output.sink;
     if (!boundSink(output)?.side.hasRows?.(connector?.checked)) continue;
     // The same table may have another URL now, such as one with another user.
-    const found = findingsOf(output.sink).owner;
-    if (found !== undefined && history.runs.some(({ id }) => id === jobOf(found))) continue;
-    const hint = own.includes(url)
-      ? hintOnTakeover(output.sink, history.runs)
-      : hintOnWriter(url, history);
-    if (hint !== null) obstacles.push(fault('MIRROR_OCCUPIED', { url, owner: hint }));
+    const { owner } = findingsOf(output.sink);
+    if (owner !== undefined && history.runs.some(({ id }) => id === jobOf(owner))) continue;
+    if (!own.includes(url)) {
+      obstacles.push(fault('MIRROR_OCCUPIED', { url, owner: hintOnWriter(url, history) }));
+    } else if (owner !== undefined && hasTakenOver(owner, output.sink, history.runs)) {
+      const hint = `; the job ${owner.name} (${jobOf(owner).slice(0, 8)}) has taken over this table, so stop that first`;
+      obstacles.push(fault('MIRROR_OCCUPIED', { url, owner: hint }));
+    }
   }
   return obstacles;
 }
@@ -128,18 +136,26 @@ function hintOnWriter(url: string, { writers }: History): string {
   return name === undefined ? '' : `; the job ${name} writes it, so stop that first`;
 }
 
-/** The end of an error message that names the job which has taken the table from `runs`. Null if none has. */
-function hintOnTakeover(sink: SinkSpec, runs: readonly JobPlan[]): string | null {
-  const { owner } = findingsOf(sink);
-  if (owner === undefined || owner.id === sink.ownedBy || isAmong(owner, runs, sink.file))
-    return null;
+/**
+ * Whether `owner` has taken the table from the job's earlier `runs`, and a flag would take it back.
+ * For example, job A fills a table, job B replaces its rows with `--overwrite`, and A is run again.
+ */
+function hasTakenOver(owner: Owner, sink: SinkSpec, runs: readonly JobPlan[]): boolean {
+  if (owner.id === sink.ownedBy || isRunOrPredecessor(owner, runs, sink.file)) return false;
   // A rebuild cannot take a table from an unexpected owner even with `--overwrite`. The sink reports that itself.
-  if (sink.previousOwners?.includes(owner.id) === false) return null;
-  return `; the job ${owner.name} (${jobOf(owner).slice(0, 8)}) has taken over this table, so stop that first`;
+  return mayTakeFrom(owner, sink);
 }
 
-/** Whether `owner` is one of `runs`, or a job that one of them was allowed to replace. */
-function isAmong(owner: Owner, runs: readonly JobPlan[], url: string): boolean {
+/** A sink without a list of `previousOwners` may take its table from any job. */
+function mayTakeFrom(owner: Owner, { previousOwners }: SinkSpec): boolean {
+  return previousOwners === undefined || previousOwners.includes(owner.id);
+}
+
+/**
+ * Whether `owner` is one of `runs`, or a job that one of them was allowed to replace. For example,
+ * if B was accepted with `--overwrite` but failed before it took A's table, A is still the owner.
+ */
+function isRunOrPredecessor(owner: Owner, runs: readonly JobPlan[], url: string): boolean {
   const sinks = runs
     .flatMap(({ spec }) => sinkSpecs(spec))
     .filter((sink) => sink.file === url && ownsRows(sink));
@@ -147,11 +163,10 @@ function isAmong(owner: Owner, runs: readonly JobPlan[], url: string): boolean {
   if (sinks.length === 0) return runs.some(({ spec }) => spec.name === owner.name);
   const jobs = runs.map(({ id }) => id);
   for (const sink of sinks) {
-    const { previousOwners } = sink;
-    jobs.push(...(previousOwners ?? []));
-    const found = findingsOf(sink).owner;
-    if (found === undefined) continue;
-    if (previousOwners === undefined || previousOwners.includes(found.id)) jobs.push(jobOf(found));
+    jobs.push(...(sink.previousOwners ?? []));
+    const ownerAtStart = findingsOf(sink).owner;
+    if (ownerAtStart !== undefined && mayTakeFrom(ownerAtStart, sink))
+      jobs.push(jobOf(ownerAtStart));
   }
   return jobs.includes(jobOf(owner));
 }

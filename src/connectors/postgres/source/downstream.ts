@@ -5,7 +5,8 @@
  * A source is identified by its index in the job. A *query* is an SQL step, and a *mirror* is a
  * sink that applies the changes to a copy of the table. A Python file is split into stages, and the
  * `part` of each lists its inputs, steps (`details`) and outputs, and names the file's stage
- * (`of`).
+ * (`of`). An input has a name in the file (`source`), and lists the indexes of the job's sources
+ * that feed it (`numbers`).
  */
 import {
   type FieldTypes,
@@ -15,6 +16,7 @@ import {
   NO_FIELD,
   originOf,
   queriesOf,
+  type SinkSpec,
   type StoredQuery,
   sinksOf,
   sourceReaders,
@@ -75,16 +77,28 @@ export function downstreamOf(job: Pick<JobPlan, 'id' | 'spec'>, source: number):
     statefulStep,
     onlyUpserts: statefulStep === null && sinks.every(({ sink }) => isUpsert(sink)),
     mirrors: queries.isQueryTable ? 'all' : mirrorsAmong(sinks),
-    hasKeylessMirror: sinks.some(
-      ({ sink }) => sink.apply && !sink.ofQuery && sink.keyBy[0] === NO_FIELD,
-    ),
-    needsSqlTypes: sinks.some(({ sink }) => sink.mirrored && sink.connector?.kind === 'postgres'),
+    hasKeylessMirror: sinks.some(({ sink }) => isKeylessMirror(sink)),
+    needsSqlTypes: sinks.some(({ sink }) => copiesSqlTypes(sink)),
     ...queries,
   };
 }
 
+function isMirror(sink: SinkSpec): boolean {
+  return sink.apply === true;
+}
+
+/** A sink after a query does not count, because its key is that of the results, not of the table. */
+function isKeylessMirror(sink: SinkSpec): boolean {
+  return isMirror(sink) && !sink.ofQuery && sink.keyBy[0] === NO_FIELD;
+}
+
+/** `mirrored` holds the table's column definitions. A mirror has it only if no step precedes it. */
+function copiesSqlTypes(sink: SinkSpec): boolean {
+  return sink.mirrored !== undefined && sink.connector?.kind === 'postgres';
+}
+
 function mirrorsAmong(sinks: ReturnType<typeof sinksOf>): Downstream['mirrors'] {
-  const mirrorCount = sinks.filter(({ sink }) => sink.apply === true).length;
+  const mirrorCount = sinks.filter(({ sink }) => isMirror(sink)).length;
   if (mirrorCount === 0) return 'none';
   return mirrorCount < sinks.length ? 'some' : 'all';
 }
@@ -92,79 +106,69 @@ function mirrorsAmong(sinks: ReturnType<typeof sinksOf>): Downstream['mirrors'] 
 /** The members of `Downstream` that describe the queries which read the source. */
 function useByQueries(spec: JobSpec, source: number) {
   const isQueryTable = isTableOfQuery(spec, source);
-  const isQueried = sourceReaders(spec.stages, source).some(
-    (stage) => queriesOf(spec, spec.stages[stage - 1]).length > 0,
-  );
-  const columnsByQuery = ofQueries(spec, source, ({ reads }) => reads);
-  const queriedColumns: FieldTypes | null =
-    columnsByQuery.length === 0 ? null : Object.assign({}, ...columnsByQuery);
+  const inputs = queryInputs(spec, source);
+  const readers = inputs.filter(({ query, name }) => query.reads[name] !== undefined);
+  const inserts = inputs.filter(({ query, name }) => query.inserts?.includes(name));
+  const lookups = inputs.filter(({ query, name }) => query.lookups?.includes(name));
+  const isTimed = inputs.some(({ query, name }) => query.timedChanges?.includes(name));
   // Both sides of a lookup need their commits, so every table of such a query counts.
-  const withLookups = ofQueries(spec, source, ({ reads, lookups }) => (lookups ? reads : {}));
-  const withInserts = queriesListing(spec, source, 'inserts');
-  const lookups = queriesListing(spec, source, 'lookups');
-  const isTimed = queriesListing(spec, source, 'timedChanges').length > 0;
+  const feedsLookup = readers.some(({ query }) => query.lookups !== undefined);
+  const columnsByQuery = readers.map(({ query, name }) => query.reads[name]);
+  const queriedColumns: FieldTypes | null =
+    readers.length === 0 ? null : Object.assign({}, ...columnsByQuery);
+  const keys = inputs.map(({ query, name }) => query.identities?.[name]);
   return {
     isQueryTable,
-    isQueried,
+    isQueried: stagesReading(spec, source).some((stage) => queriesOf(spec, stage).length > 0),
     queriedColumns,
-    heldColumns: ofQueries(spec, source, heldTypes),
-    queriedKeys: ofQueries(spec, source, ({ identities = {} }) => identities),
-    needsCommits: withLookups.length > 0 || isTimed,
+    heldColumns: readers.map(heldTypes),
+    queriedKeys: keys.filter((key) => key !== undefined),
+    needsCommits: feedsLookup || isTimed,
     lookedUpBy: lookups.map(({ query }) => query),
     migrations: lookups.map(({ query, name }) => query.migrations?.[name]),
-    insertReaders: withInserts.map(({ query }) => query),
-    hasInsertReader: withInserts.length > 0,
-    hasOnlyInsertReaders: isQueryTable && withInserts.length === columnsByQuery.length,
+    insertReaders: inserts.map(({ query }) => query),
+    hasInsertReader: inserts.length > 0,
+    hasOnlyInsertReaders: isQueryTable && inserts.length === readers.length,
   };
 }
 
-/** By source name, the types in which a query holds the columns that it reads. */
-function heldTypes({ reads, declaredNumbers = {} }: StoredQuery): Record<string, FieldTypes> {
-  return Object.fromEntries(
-    Object.entries(reads).map(([name, types]) => [name, { ...types, ...declaredNumbers[name] }]),
-  );
+/** A query, and the name by which its file knows the source. The query may not read it. */
+interface QueryInput {
+  readonly query: StoredQuery;
+  readonly name: string;
 }
 
-/**
- * Collects each query's entry for the source. `pick` chooses a record that is keyed by source name.
- */
-function ofQueries<T>(
-  spec: JobSpec,
-  source: number,
-  pick: (query: StoredQuery) => Readonly<Record<string, T>>,
-): T[] {
-  const entries: T[] = [];
+/** Lists the queries of each stage that has the source as an input. */
+function queryInputs(spec: JobSpec, source: number): QueryInput[] {
+  const found: QueryInput[] = [];
   for (const { part } of spec.stages) {
     const inputs = part?.inputs.filter(({ numbers }) => numbers.includes(source)) ?? [];
     for (const query of queriesOf(spec, { part })) {
-      for (const input of inputs) {
-        const entry = pick(query)[input.source];
-        if (entry !== undefined) entries.push(entry);
-      }
+      for (const input of inputs) found.push({ query, name: input.source });
     }
   }
-  return entries;
+  return found;
 }
 
-/** The queries that have the source in their `list`, each with its name for the source. */
-function queriesListing(
-  spec: JobSpec,
-  source: number,
-  list: 'inserts' | 'lookups' | 'timedChanges',
-) {
-  return ofQueries(spec, source, (query) =>
-    Object.fromEntries((query[list] ?? []).map((name) => [name, { query, name }])),
-  );
+/** The types in which a query holds the columns that it reads. */
+function heldTypes({ query, name }: QueryInput): FieldTypes {
+  return { ...query.reads[name], ...query.declaredNumbers?.[name] };
+}
+
+function stagesReading({ stages }: JobSpec, source: number): JobSpec['stages'] {
+  // Stages are numbered from 1.
+  return sourceReaders(stages, source).map((number) => stages[number - 1]);
 }
 
 /** Whether only queries read the changes of a source, so that they hold its current rows. */
 function isTableOfQuery(spec: JobSpec, source: number): boolean {
-  const { stages, sources } = spec;
-  if (sources[source].connector?.options.envelope !== true) return false;
-  return sourceReaders(stages, source).every((stage) => {
-    const { part } = stages[stage - 1];
+  // With `envelope`, each record is a change, `{ op, before, after }`, rather than a plain row.
+  const sendsChanges = spec.sources[source].connector?.options.envelope === true;
+  if (!sendsChanges) return false;
+  return stagesReading(spec, source).every(({ part }) => {
     const name = part?.inputs.find(({ numbers }) => numbers.includes(source))?.source ?? '';
     const readers = part?.details?.filter(({ inputs }) => inputs.includes(name)) ?? [];
+    // A table clock is a step that only keeps the watermark for `timed()`. It belongs to its query.
     const clocks = queriesOf(spec, { part }).flatMap(({ tableClocks = [] }) => tableClocks);
     const areQueries = readers.every((step) => step.kind === 'sql' || clocks.includes(step.name));
     const goesToSink = part?.outputs.some(({ after }) => after === name);

@@ -10,6 +10,8 @@ import type { Connection } from '../client/connection.ts';
 import { keyIndex } from './table-key.ts';
 
 const ACTIONS = ['insert', 'update', 'delete', 'truncate'];
+/** Types with lower OIDs are built in, and contain no enums. */
+const FIRST_USER_OID = 16384;
 
 /** The table that submission found. Changes are matched by its OID, so it may be renamed later. */
 export interface FoundTable extends TableName {
@@ -77,7 +79,10 @@ export interface FieldState {
 export interface TableState {
   /** In the order of their OIDs; empty if the table has been dropped. */
   readonly members: readonly Member[];
-  /** A digest that changes when a column is added, altered or dropped. */
+  /**
+   * A digest of the columns' versions, which changes when one is added, altered or dropped. Jobs
+   * store it under this name; the columns themselves are in `fields`.
+   */
   readonly columns: string;
   /** All columns by number, including dropped ones. */
   readonly fields: readonly FieldState[];
@@ -95,22 +100,30 @@ export interface WatchedTable {
   readonly version: number;
 }
 
-/** Defines `tree (oid)` for a recursive WITH. Unlike `pg_partition_tree`, it locks nothing. */
+/**
+ * Defines `tree (oid)` for a recursive WITH: the table and its descendants. Unlike
+ * `pg_partition_tree`, it locks nothing.
+ */
 export function tableTree(oid: number): string {
   return `tree (oid) AS (
     SELECT ${oid}::oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = tree.oid)`;
 }
 
 /**
- * `FieldState.labels` of the column `a`, through domains, arrays and composite types. Built-in
- * types have low OIDs.
+ * Defines `lineage (oid, links)` for a recursive WITH: the table and the ancestors of which it is a
+ * partition. Publishing any of them publishes the table.
+ *
+ * `links` has the version of each attachment on the way up, such as `/812/790` for a grandparent.
+ * It is part of each publication entry, so that the entry differs after a partition is detached and
+ * attached again. Changes in between were not published.
  */
-const LABELS = `CASE WHEN a.atttypid < 16384 THEN '{}' ELSE ARRAY(
-  WITH RECURSIVE used (oid) AS (
-    SELECT a.atttypid UNION
-    SELECT unnest(ARRAY[typbasetype, typelem] || ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = typrelid))
-    FROM used JOIN pg_type USING (oid))
-  SELECT json_build_array(e.oid::bigint, enumlabel) FROM used JOIN pg_enum e ON enumtypid = used.oid ORDER BY e.oid) END`;
+function tableLineage(oid: number): string {
+  return `lineage (oid, links) AS (
+       SELECT ${oid}::oid, ''::text UNION
+       SELECT inhparent, concat(links, '/', i.xmin) FROM lineage
+         JOIN pg_inherits i ON inhrelid = lineage.oid
+         JOIN pg_class c ON c.oid = inhrelid AND relispartition)`;
+}
 
 /**
  * The query takes no lock on the table, so it never waits for a migration. It has no parameters, so
@@ -120,33 +133,25 @@ export async function readTableState(
   connection: Connection,
   { table, publication, version }: WatchedTable,
 ): Promise<TableState> {
-  // `tree` is the table with its descendants. `lineage` is the table with the ancestors of which it
-  // is a partition, since publishing any of those publishes it too.
   const [{ json }] = await connection.query(
     `WITH RECURSIVE ${tableTree(table.oid)},
-     lineage (oid, links) AS (
-       SELECT ${table.oid}::oid, ''::text UNION
-       SELECT inhparent, concat(links, '/', i.xmin) FROM lineage
-         JOIN pg_inherits i ON inhrelid = lineage.oid
-         JOIN pg_class c ON c.oid = inhrelid AND relispartition)
+     ${tableLineage(table.oid)}
      SELECT json_build_object(
        'members', ${membersSql(table)},
-       'columns', (SELECT encode(sha256(string_agg(concat(attnum, '/', xmin), ' ' ORDER BY attnum)::bytea), 'base64')
-                   FROM pg_attribute WHERE attrelid = ${table.oid} AND attnum > 0),
+       'columns', ${columnsDigestSql(table)},
        'fields', ${fieldsSql(table)},
-       'key', ARRAY(SELECT attname FROM pg_index JOIN pg_attribute ON attrelid = indrelid
-                      AND attnum = ANY (indkey[:indnkeyatts - 1])
-                    WHERE indexrelid = (${keyIndex(table.oid)}) ORDER BY attname),
-       'named', (SELECT json_build_object('oid', c.oid::bigint, 'kind', relkind)
-                 FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-                 WHERE nspname = ${quoteText(table.schema)} AND relname = ${quoteText(table.table)}),
+       'key', ${keySql(table)},
+       'named', ${namedRelationSql(table)},
        'publication', ${publicationSql(publication, version)}
      ) AS json`,
   );
   return JSON.parse(json);
 }
 
-/** Selects a `Member` for each table in `tree`. */
+/**
+ * Selects a `Member` for each table in `tree`. The version of a table's row type stands for the
+ * transaction that created the table.
+ */
 function membersSql(table: FoundTable): string {
   return `ARRAY(
          SELECT json_build_object(
@@ -159,16 +164,49 @@ function membersSql(table: FoundTable): string {
          ORDER BY c.oid)`;
 }
 
-/** Selects a `FieldState` for each column. */
+/** Selects a digest of the number and version of each column. System columns have negative numbers. */
+function columnsDigestSql(table: FoundTable): string {
+  return `(SELECT encode(sha256(string_agg(concat(attnum, '/', xmin), ' ' ORDER BY attnum)::bytea), 'base64')
+                   FROM pg_attribute WHERE attrelid = ${table.oid} AND attnum > 0)`;
+}
+
+/** Selects the names of the key's columns. The slice leaves out the index's INCLUDE columns. */
+function keySql(table: FoundTable): string {
+  return `ARRAY(SELECT attname FROM pg_index JOIN pg_attribute ON attrelid = indrelid
+                      AND attnum = ANY (indkey[:indnkeyatts - 1])
+                    WHERE indexrelid = (${keyIndex(table.oid)}) ORDER BY attname)`;
+}
+
+/** Selects the relation that now has the table's original name. */
+function namedRelationSql(table: FoundTable): string {
+  return `(SELECT json_build_object('oid', c.oid::bigint, 'kind', relkind)
+                 FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+                 WHERE nspname = ${quoteText(table.schema)} AND relname = ${quoteText(table.table)})`;
+}
+
+/** Selects a `FieldState` for each column. It needs `tree`, since partitions hold the rows. */
 function fieldsSql(table: FoundTable): string {
   return `ARRAY(SELECT json_build_object('definition', concat_ws(' ', atttypid, atttypmod, attgenerated, attname),
-                         'name', attname, 'version', a.xmin::text, 'labels', ${LABELS},
+                         'name', attname, 'version', a.xmin::text, 'labels', ${enumLabelsSql('a.atttypid')},
                          'fills', EXISTS (SELECT FROM tree JOIN pg_attribute m ON m.attrelid = tree.oid
                                           WHERE m.attname = a.attname AND m.atthasmissing))
                        FROM pg_attribute a WHERE attrelid = ${table.oid} AND attnum > 0 ORDER BY attnum)`;
 }
 
-/** Selects the `PublicationState`. Whole schemas can be published since PostgreSQL 15. */
+/**
+ * Selects `FieldState.labels` for the type that the expression `typeOid` gives. `used` collects the
+ * types within it: the base of a domain, the element of an array and the fields of a composite.
+ */
+function enumLabelsSql(typeOid: string): string {
+  return `CASE WHEN ${typeOid} < ${FIRST_USER_OID} THEN '{}' ELSE ARRAY(
+  WITH RECURSIVE used (oid) AS (
+    SELECT ${typeOid} UNION
+    SELECT unnest(ARRAY[typbasetype, typelem] || ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = typrelid))
+    FROM used JOIN pg_type USING (oid))
+  SELECT json_build_array(e.oid::bigint, enumlabel) FROM used JOIN pg_enum e ON enumtypid = used.oid ORDER BY e.oid) END`;
+}
+
+/** Selects the `PublicationState` from `lineage`. Schemas can be published since PostgreSQL 15. */
 function publicationSql(publication: string, version: number): string {
   // A table that moves to another schema gets a new version of its dependency on the schema.
   const bySchema = `UNION ALL

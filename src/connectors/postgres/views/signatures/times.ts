@@ -3,6 +3,8 @@
  * DuckDB's SQL. Each signature has a *rule*: a template in which `$1` and `$2` are the operands, or
  * a function that builds the SQL.
  *
+ * `fill` puts operands into a template. `bind` gives them names, so that SQL computes each only once.
+ *
  * An *instant* is a `timestamptz`. Each conversion to local time names its zone, so nothing depends
  * on the job's own.
  *
@@ -26,7 +28,7 @@ import {
 } from './rule.ts';
 
 const DAY_UNITS = ['day', 'week', 'month', 'quarter', 'year'];
-const CLOCK_UNITS = ['second', 'minute', 'hour'];
+const SUBDAY_UNITS = ['second', 'minute', 'hour'];
 /** An instant in winter and one in summer. */
 const SEASONS = [Date.UTC(2026, 0, 1), Date.UTC(2026, 6, 1)];
 const MONTHS_FROM_NOW =
@@ -73,16 +75,16 @@ export function intervalParts(sql: string): [string, string, string] {
 
 /**
  * Lets a rule take a clock value, if its other arguments are constants. The result is one too.
- * @param isMidnight whether that result is always the start of a day
+ * @param givesMidnight whether that result is always the start of a day
  */
-export function rising(rule: Rule, isMidnight?: (call: Call) => boolean): Rule {
+export function rising(rule: Rule, givesMidnight?: (call: Call) => boolean): Rule {
   return (call) => {
     const result = resultOf(rule, call);
     const clock = call.args.find((value) => value.isClock);
     if (clock === undefined) return result;
     const isConstant = ({ constant }: Value) => constant !== undefined && constant !== null;
     if (!call.args.every((value) => value === clock || isConstant(value))) refuse(CLOCK_AS_VALUE);
-    return { ...result, isClock: true, isMidnight: isMidnight?.(call) ?? false };
+    return { ...result, isClock: true, isMidnight: givesMidnight?.(call) ?? false };
   };
 }
 
@@ -139,7 +141,7 @@ function shiftByVariable(operator: string, call: Call): string {
 
 function unitOf(value: Value): string {
   const unit = constantText(value, 'the unit of date_trunc()').toLowerCase().replace(/s$/, '');
-  return [...DAY_UNITS, ...CLOCK_UNITS].includes(unit)
+  return [...DAY_UNITS, ...SUBDAY_UNITS].includes(unit)
     ? unit
     : refuse(`the unit ${unit} of date_trunc()`);
 }
@@ -157,11 +159,17 @@ function truncate({ args: [unitName, time, zoneName], translation }: Call): stri
   const zone = zoneName
     ? checkedZone(constantText(zoneName, 'a time zone'))
     : translation.timeZone();
-  if (DAY_UNITS.includes(unit) || zone.endsWith('UTC'))
-    return inZone(truncated(inZone(time.sql, zone)), zone);
-  if (time.isClock && (unit !== 'hour' || hasWholeHours(zone)))
-    return inZone(truncated(inZone(time.sql, 'UTC')), 'UTC');
-  if (time.isClock) refuse(`date_trunc('${unit}') of the current time in the zone ${zone}`);
+  const truncatedIn = (name: string): string => inZone(truncated(inZone(time.sql, name)), name);
+  // For a day or more, PostgreSQL also converts back from local time. In UTC, which repeats no hour,
+  // that is right for every unit.
+  if (DAY_UNITS.includes(unit) || zone.endsWith('UTC')) return truncatedIn(zone);
+  if (time.isClock) {
+    // The subtraction below would not be recognized as rising. Truncating in UTC is, and gives the
+    // same instant unless the zone's hours begin at other times than UTC's, as in India.
+    if (unit === 'hour' && !hasWholeHours(zone))
+      refuse(`date_trunc('${unit}') of the current time in the zone ${zone}`);
+    return truncatedIn('UTC');
+  }
   // Within a day PostgreSQL keeps the offset, which tells the two passes through a repeated hour
   // apart. So subtract the excess instead of converting back from local time.
   const local = inZone('$1', zone);
@@ -269,37 +277,40 @@ export const TIMES: Rules = {
 
 /**
  * `interval_mul` and `interval_div` in PostgreSQL's `timestamp.c`: the fraction of each unit spills
- * into the next.
+ * into the next. For example, '1 month' * 0.25 is 7.5 days, which is '7 days 12 hours'.
  */
 export function scaleInterval(interval: string, operator: string, factor: string): string {
   return bind([interval, factor], (length, by) => {
     const nonZero = failIf(`${by} = 0 AND ${length} IS NOT NULL`, 'division by zero', by);
     const checked = operator === '/' ? `(${nonZero})` : by;
     const scaled = intervalParts(length).map((part) => `(${part}::DOUBLE ${operator} ${checked})`);
-    return bind(scaled, (months, days, micros) => {
-      const spilledDays = toSixPlaces(`(${months} - trunc(${months})) * 30`);
-      return bind([months, days, micros, spilledDays], intervalOfFloats);
-    });
+    return bind(scaled, spillMonths);
   });
 }
 
-/** Builds an interval from parts with fractions. `spilledDays` is the fraction of the months. */
-function intervalOfFloats(
-  months: string,
-  days: string,
-  micros: string,
-  spilledDays: string,
-): string {
+/** Turns the fraction of the months into days, at 30 days a month, and builds the interval. */
+function spillMonths(months: string, days: string, micros: string): string {
+  const spilledDays = toSixPlaces(`(${months} - trunc(${months})) * 30`);
+  return bind([months, days, micros, spilledDays], spillDays);
+}
+
+/** Turns the fractions of both numbers of days into seconds, and builds the interval. */
+function spillDays(months: string, days: string, micros: string, spilledDays: string): string {
   const dayFractions = `${days} - trunc(${days}) + ${spilledDays} - trunc(${spilledDays})`;
   const spilledSeconds = toSixPlaces(`(${dayFractions}) * 86400`);
-  // The two fractions may add up to another whole day.
-  const extraDay = 'trunc($5 / 86400)';
-  const terms = [
-    'to_months(trunc($1)::INTEGER)',
-    `to_days((trunc($2) + trunc($4) + ${extraDay})::INTEGER)`,
-    `to_microseconds(($3 + ($5 - ${extraDay} * 86400) * 1000000)::BIGINT)`,
-  ];
-  return fill(terms.join(' + '), [months, days, micros, spilledDays, spilledSeconds]);
+  return fill(sumOfPartsTemplate(), [months, days, micros, spilledDays, spilledSeconds]);
+}
+
+/** Adds up the whole months, the whole days and the remaining time. */
+function sumOfPartsTemplate(): string {
+  const [months, days, micros, spilledDays, spilledSeconds] = ['$1', '$2', '$3', '$4', '$5'];
+  // The two fractions of a day may add up to another whole day.
+  const extraDay = `trunc(${spilledSeconds} / 86400)`;
+  return [
+    `to_months(trunc(${months})::INTEGER)`,
+    `to_days((trunc(${days}) + trunc(${spilledDays}) + ${extraDay})::INTEGER)`,
+    `to_microseconds((${micros} + (${spilledSeconds} - ${extraDay} * 86400) * 1000000)::BIGINT)`,
+  ].join(' + ');
 }
 
 function toSixPlaces(float: string): string {
