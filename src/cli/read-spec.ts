@@ -6,7 +6,7 @@
  *   rainstorm sql "SELECT ..."              a query, which may also be a .sql file
  *   the positional form                     the original system's arguments; see `parsePositional`
  */
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { tagConnectors } from '../connectors/index.ts';
@@ -145,7 +145,9 @@ async function warnOfName(spec: JobSpec, { flags }: CommandLine, io: Io): Promis
 /** The message for a missing file, with a similar name from its folder if there is one. */
 function noFile(path: string, cwd: string): string {
   const folder = dirname(path);
-  const beside = existsSync(resolve(cwd, folder)) ? readdirSync(resolve(cwd, folder)) : [];
+  const absolute = resolve(cwd, folder);
+  const isFolder = existsSync(absolute) && statSync(absolute).isDirectory();
+  const beside = isFolder ? readdirSync(absolute) : [];
   const near = suggest(basename(path), beside);
   const hint = near === null ? '' : ` (did you mean ${join(folder, near)}?)`;
   return `there is no file ${path}${hint}`;

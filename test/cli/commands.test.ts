@@ -49,6 +49,16 @@ for (const [words, code, says] of mistakes) {
   });
 }
 
+test('a path that leads through a file is reported as a missing file', async (t) => {
+  const cwd = tmpDir(t);
+  writeFileSync(join(cwd, 'data.csv'), 'id\n1\n');
+  for (const path of ['data.csv/q.sql', 'data.csv/more/q.sql', 'data.csv/job.yaml']) {
+    const { code, stderr } = await command(cwd, ['run', path, 'data.csv']);
+    t.is(code, 2, stderr);
+    t.true(stderr.includes(`there is no file ${path};`), stderr);
+  }
+});
+
 test('what does not exist is named', async (t) => {
   const cwd = tmpDir(t);
   await command(cwd, ['fs', 'create', 'a']);
