@@ -39,6 +39,28 @@ testUnless(
 
 testUnless(
   postgresMissing,
+  "a constant interval that leads out of PostgreSQL's range of times fails @long",
+  async (t) => {
+    const shifts = [
+      ['-', '7000 years'],
+      ['+', '-2600000 days'],
+      ['-', '62000000 hours'],
+      // Only the intermediate result is out of range.
+      ['-', '7000 years -300000 days'],
+    ];
+    const cases = shifts.map(([operator, interval]) => ({
+      signature: `${operator}(timestamptz,interval)`,
+      kind: 'scalar' as const,
+      expression: `a1 ${operator} interval '${interval}'`,
+      columns: ['timestamptz'],
+    }));
+    t.deepEqual(await trySignatures(server.port, LOCALES.c, cases), []);
+  },
+  SERIAL,
+);
+
+testUnless(
+  postgresMissing,
   'a refusal names each problem and its place',
   async (t) => {
     const refusal = await inDatabase(server.port, LOCALES.icu, async (comparer) => {

@@ -31,6 +31,8 @@ const DAY_UNITS = ['day', 'week', 'month', 'quarter', 'year'];
 const SUBDAY_UNITS = ['second', 'minute', 'hour'];
 /** An instant in winter and one in summer. */
 const SEASONS = [Date.UTC(2026, 0, 1), Date.UTC(2026, 6, 1)];
+/** About 1,000 years in each unit. Even all three cannot lead from the year 1 to before 4714 BC. */
+const MILLENNIUM = { months: 12_000, days: 365_000, micros: 365_000 * 86_400e6 };
 const MONTHS_FROM_NOW =
   "months added to the current time, which goes backwards at the end of a month; start from current_date, or write '30 days'";
 
@@ -109,18 +111,32 @@ function shiftLocally(instant: string, operator: string, interval: string, zone:
   return inZone(`(${inZone(instant, zone)} ${operator} ${interval})`, zone);
 }
 
-/** Shifts an instant by only those parts of the interval that are not zero. */
-function shiftByConstant(
-  operator: string,
-  { months, days, micros }: Interval,
-  { args: [time], translation }: Call,
-): string {
+/** Whether some part of the interval moves a time back by more than 1,000 years. */
+function goesFarBack(operator: string, interval: Interval): boolean {
+  const sign = operator === '-' ? 1 : -1;
+  const units = ['months', 'days', 'micros'] as const;
+  return units.some((unit) => sign * Number(interval[unit]) > MILLENNIUM[unit]);
+}
+
+/**
+ * Shifts an instant by only those parts of the interval that are not zero. PostgreSQL checks the
+ * range after each part. That costs time for every row, so ordinary intervals are not checked.
+ */
+function shiftByConstant(operator: string, interval: Interval, call: Call): string {
+  const { months, days, micros } = interval;
+  const { translation } = call;
+  const [time] = call.args;
+  const needsCheck = !time.isClock && goesFarBack(operator, interval);
+  const checked = (instant: string): string =>
+    needsCheck ? inZone(inRange(inZone(instant, 'UTC'), call), 'UTC') : instant;
   const only = (part: Partial<Interval>): string =>
     `'${intervalText({ months: 0, days: 0, micros: 0n, ...part })}'::INTERVAL`;
   let { sql } = time;
-  if (months !== 0) sql = shiftLocally(sql, operator, only({ months }), translation.timeZone());
-  if (days !== 0) sql = shiftLocally(sql, operator, only({ days }), translation.timeZone());
-  return micros === 0n ? sql : `(${sql} ${operator} ${only({ micros })})`;
+  if (months !== 0)
+    sql = checked(shiftLocally(sql, operator, only({ months }), translation.timeZone()));
+  if (days !== 0)
+    sql = checked(shiftLocally(sql, operator, only({ days }), translation.timeZone()));
+  return micros === 0n ? sql : checked(`(${sql} ${operator} ${only({ micros })})`);
 }
 
 function shiftByVariable(operator: string, call: Call): string {
