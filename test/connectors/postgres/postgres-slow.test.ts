@@ -8,6 +8,7 @@ import {
   TICK_MS,
 } from '../../../src/connectors/postgres/client/silence-watch.ts';
 import { postgresConnector } from '../../../src/connectors/postgres/postgres-connector.ts';
+import { ChangeStream } from '../../../src/connectors/postgres/source/change-stream.ts';
 import { type Fault, present } from '../../../src/core/index.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
@@ -149,6 +150,29 @@ withServer('a source waits for the transactions that delay its slot @long', asyn
   t.deepEqual(await task.outlast((await open()).read(2), 'transactionid', commit), ids(1, 2));
   t.regex(String(task.shown.findLast(Boolean)), /once all open transactions have ended/);
 });
+
+withServer(
+  'a check that fails during a step is reported with its own error @long',
+  async (t, task) => {
+    await server.sql(`CREATE TABLE checked (id int PRIMARY KEY); ${insert('checked', 1, 1)}`);
+    const cause = new Error('the view has changed');
+    const openStream = ChangeStream.open;
+    t.teardown(() => {
+      ChangeStream.open = openStream;
+    });
+    ChangeStream.open = async (tables, sessions, from, events) => {
+      const stream = await openStream(tables, sessions, from, events);
+      stream.take = async () => {
+        events.failed(cause);
+        await sessions.control.run((connection) => connection.query('SELECT 1'));
+        return null;
+      };
+      return stream;
+    };
+    const { open } = await submitSource(t, server, 'checked', {}, task);
+    await t.throwsAsync((await open()).read(2), { is: cause });
+  },
+);
 
 withServer('a slow statement completes if the server allows no probe @long', async (t, task) => {
   await server.sql(`CREATE USER single PASSWORD '${PASSWORD}' CONNECTION LIMIT 1`);

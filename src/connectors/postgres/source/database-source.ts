@@ -145,6 +145,17 @@ export class DatabaseSource implements Source {
   }
 
   async take(first: number, most: number): Promise<SourceStep> {
+    try {
+      return await this.#takeStep(first, most);
+    } catch (error) {
+      // A failure in the background aborts the statements of this step. Report that cause instead.
+      const phase = this.#phase;
+      const hasCause = phase.kind === 'failed' && phase.error !== this.#closed.signal.reason;
+      throw hasCause ? phase.error : error;
+    }
+  }
+
+  async #takeStep(first: number, most: number): Promise<SourceStep> {
     const phase = this.#phase;
     if (phase.kind === 'failed') throw phase.error;
     if (phase.kind === 'ended') return { kind: 'end' };
