@@ -310,7 +310,13 @@ for (const [name, { settings = [], rewrite }] of Object.entries<{
 
 withPooler('a slow statement completes if the pooler allows no probe @long', async (t, task) => {
   await server.replacePooler('max_client_conn=1');
-  const connection = await task.connect(t, server.pooledUrl('t'));
+  // The pooler may still count the connection with which its script checked that it had started.
+  const connectIfFree = () =>
+    task.connect(t, server.pooledUrl('t')).catch((error: Error) => {
+      if (!error.message.includes('max_client_conn')) throw error;
+      return null;
+    });
+  const connection = await until(connectIfFree, { what: 'a free connection' });
   t.deepEqual(await task.outlast(connection.query('SELECT pass()')), [{ pass: 't' }]);
 });
 
