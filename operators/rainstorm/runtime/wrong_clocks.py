@@ -10,7 +10,8 @@ One record from the year 2099 would otherwise make all later records of its *spl
 5. A simulation looks like a device whose first times are all wrong. A job that sets `ahead` declares that it runs in
    the present, so (3) and (4) do not apply, and a first time is compared with the wall clock alone.
 6. A watermark cannot move back. So if a job has begun in the future by (4), and that makes records of the present or
-   past late, it fails. One such *stray* record may itself be wrong, so it takes two.
+   past late, it fails. Such *stray* records may themselves be wrong, so it takes as many of them as there have been
+   different future times, but at least two and at most ten.
 7. The present reaches `ahead` beyond the wall clock, as for local time that is read as UTC. But a simulation may have
    late records there too, so such a time is a stray only if it is `ahead` before both that start and the watermark.
 """
@@ -37,12 +38,20 @@ _UNCONFIRMED = 'unconfirmed times'
 _HIGHEST = 'highest outlier'
 _FUTURE_START = 'future start'
 _STRAYS = 'stray times'
-_STRAYS_TO_FAIL = 2
+_FUTURE_TIMES = 'future times'
+_STRAYS_MIN = 2
+# A clock may be wrong for any length of time before it is corrected, so this limits the records that are lost.
+_STRAYS_MAX = 10
 
 
 def highest_outlier(state: StepState) -> int:
     """The highest time that has moved no watermark of a step. An edit needs it, because its window is open."""
     return int(state.task.data.get(_HIGHEST, NEVER))
+
+
+def _are_too_many(strays: Sequence[int], future_times: set[int]) -> bool:
+    """Whether the strays show that the input may be no simulation (6)."""
+    return len(strays) >= max(_STRAYS_MIN, min(len(future_times), _STRAYS_MAX))
 
 
 class WrongClocks:
@@ -129,23 +138,32 @@ class WrongClocks:
         """Whether the job has begun at a time that the wall clock has not reached yet."""
         return self._allows_future and self._future_start > self._wall_clock
 
+    @property
+    def _future_times(self) -> set[int]:
+        """The first `_STRAYS_MAX` different times that speak for a simulation (6)."""
+        return {self._future_start, *self._state.task.data.get(_FUTURE_TIMES, ())}
+
     def may_have_strays(self, lowest: int) -> bool:
         """Whether `find_strays` has anything to decide in a batch with this `lowest` time."""
-        return self.assumes_simulation and lowest <= self.limit
+        return self.assumes_simulation and (lowest <= self.limit or len(self._future_times) < _STRAYS_MAX)
 
     def find_strays(
         self, times: Sequence[int], newest: int | None, late: int, window_end: Callable[[int], int] | None = None
     ) -> None:
-        """Stores the first times that are not in the future, and are late because of one that is (6, 7).
+        """Stores the first future times, and the first other times that are late because of them (6, 7).
 
         `times` has no outliers. With `window_end`, a record is late only if the watermark has closed its window.
         """
         wall_clock = self._wall_clock
         limit = self.limit
         strays = self._state.task.data.get(_STRAYS, ())
+        future_times = self._future_times
         for time in times:
-            if len(strays) == _STRAYS_TO_FAIL:
+            if _are_too_many(strays, future_times):
                 break
+            if time > limit and len(future_times) < _STRAYS_MAX and time not in future_times:
+                future_times.add(time)
+                self._state.task.put(_FUTURE_TIMES, tuple(sorted(future_times)))
             newest = time if newest is None else max(newest, time)
             if time > limit or newest <= limit:
                 continue
@@ -166,7 +184,7 @@ class WrongClocks:
     def stray_refusal(self, is_sql: bool) -> str | None:
         """The message that `refuse_strays` would raise."""
         strays = self._state.task.data.get(_STRAYS, ())
-        if len(strays) < _STRAYS_TO_FAIL or not self.assumes_simulation:
+        if not _are_too_many(strays, self._future_times) or not self.assumes_simulation:
             return None
         option = 'ahead := ' if is_sql else 'ahead='
         days_ahead = (self._future_start - self._wall_clock) // DAY

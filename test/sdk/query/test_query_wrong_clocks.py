@@ -196,15 +196,38 @@ class FutureStart(Kinds):
 
         self.check(scenario, scaled(('timed',), ('timed', 'text')))
 
-    def test_one_stray_row_is_late_and_the_second_fails_after_each_recovery(self):
+    def test_as_many_stray_rows_as_future_times_fail_after_each_recovery(self):
         def scenario(start):
             job = start()
-            for time in (YEAR, YEAR + 1, -10, YEAR + 70):
+            for time in (YEAR, YEAR + 1, -10, YEAR + 70, -5):
                 job.send('a', time)
-            self.assertEqual((counts(job), sum(job.late.values())), ({YEAR: 2}, 1))
+            self.assertEqual((counts(job), sum(job.late.values())), ({YEAR: 2}, 2))
             for _ in range(2):
                 with self.fails():
                     start(job.state).send('a', 0)
+
+        self.check(scenario, self.few)
+
+    def test_a_simulation_keeps_its_results_beside_two_rows_of_the_past(self):
+        times = [YEAR, YEAR + 1, YEAR + 2, -10, 0, YEAR + 70]
+
+        def scenario(start):
+            for batches in ([times], [[time] for time in times]):
+                job = start()
+                for batch in batches:
+                    job = start(job.state) if batch == [-10] else job
+                    job.send('a', *batch)
+                self.assertEqual((counts(job), sum(job.late.values())), ({YEAR: 3}, 2))
+
+        self.check(scenario, self.few)
+
+    def test_the_tenth_stray_row_fails_however_long_the_clock_was_wrong(self):
+        def scenario(start):
+            job = start()
+            job.send('a', *range(YEAR, YEAR + 50))
+            job.send('a', *range(-10, -1))
+            with self.fails():
+                job.send('a', 0)
 
         self.check(scenario, self.few)
 
