@@ -159,6 +159,11 @@ def is_point(text: str) -> bool:
     return bool(POINT.fullmatch(text)) and not COMMA_NUMBER.fullmatch(text)
 
 
+def is_ambiguous(text: str) -> bool:
+    """Whether the point of a number may mark thousands or decimals, as in `1.234`."""
+    return bool(POINT.fullmatch(text) and COMMA_NUMBER.fullmatch(text))
+
+
 def with_point(text: str) -> str:
     """`1.234,56` as programs read it, `1234.56`; any other text as it is."""
     if len(text) <= NUMBER_LENGTH and COMMA_NUMBER.fullmatch(text):

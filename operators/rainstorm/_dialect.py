@@ -7,7 +7,9 @@ from __future__ import annotations
 import re
 from itertools import islice
 
-from .formats.header import data_value_in, has_name_above_numbers, is_header, is_numeric, title_rows, usual_width, without_repeats
+from ._encoding import Unreadable
+from .formats.header import (data_value_in, has_name_above_numbers, has_recurring_word, is_header, is_numeric, title_rows,
+                             usual_width, without_repeats)
 from ._rows import unique_names
 from .formats.csv_text import SAMPLE_ROWS, lines_of, reader_of, rows_in
 
@@ -21,7 +23,7 @@ if TYPE_CHECKING:
 CANDIDATES = '\t|;,'
 # Rows that a title above the table, or its header, is among.
 FIRST_ROWS = 3
-# How many rows may stand above a header for `unclear_title`.
+# How many rows may stand above a header for `check_title`.
 TITLE_ROWS_MAX = 5
 # Characters of a line that a sentence shows.
 SHOWN = 80
@@ -92,18 +94,20 @@ def find_header(dialect: Dialect, rows: Sequence[list[str]], may_have_title: boo
     return place if is_header(first, rest) and not continues_table(first, dialect.found) else None
 
 
-def unclear_title(rows: Sequence[list[str]], known: Sequence[str]) -> list[str] | None:
-    """The row above the `known` names in a later file, if it is as wide as a record, and no row up to it is like those below."""
-    if len(known) < 2:
-        return None
+def check_title(source: str, rows: Sequence[list[str]], known: Sequence[str]) -> None:
+    """Refuses a later file if the row above the `known` names is as wide as a record, and no row up to it is like those below."""
     names = sorted(known)
     place = next((place for place, row in enumerate(rows[:TITLE_ROWS_MAX + 1]) if sorted(row) == names), 0)
-    if place == 0:
-        return None
-    above = rows[place - 1]
+    if len(known) < 2 or place == 0 or len(rows[place - 1]) != len(known):
+        return
+    below = rows[place + 1:]
     is_reordered = rows[place] != list(known)
-    is_unlike = is_reordered or all(is_header(row, rows[place + 1:]) for row in rows[:place])
-    return above if len(above) == len(known) and is_unlike else None
+    has_record = any(not is_header(row, below) or has_recurring_word(row, below) for row in rows[:place])
+    if is_reordered or not has_record:
+        line = ', '.join(rows[place - 1])[:SHOWN]
+        remedy = 'move it to a file of its own' if is_reordered else 'name the columns with csv(header=[...])'
+        raise Unreadable(f'cannot determine whether the row above the header of {source} ({line}) is a title or a record; '
+                         f'if it is a title, remove it; if it is a record, {remedy}')
 
 
 def continues_table(row: Sequence[str], known: Sequence[str]) -> bool:

@@ -78,7 +78,7 @@ class Format:
             return None
         from .formats.decimal_check import DecimalCheck
 
-        return DecimalCheck(self.dialect.decimal)
+        return DecimalCheck(self.dialect.decimal, self.dialect.refuses_mixed_decimals)
 
     def reader(self, source: str) -> LineReader | TableReader:
         if self.dialect is None:

@@ -52,6 +52,7 @@ class Dialect:
         self.delimiter = None if delimiter == 'auto' else delimiter
         self.header = header_option(header)
         self.decimal = decimal
+        self.refuses_mixed_decimals = False  # set by `rainstorm.csv()`, except in a job of an earlier release
         self.quote, self.comment = quote, comment or None
         self.needed: dict[str, str] = {}  # columns, and which step cannot do without
         self.found: tuple[str, ...] = ()  # names in the first file that has any, for parts without a header
@@ -69,6 +70,7 @@ class Dialect:
     def afresh(self, names: Sequence[str] | None) -> Dialect:
         dialect = Dialect(self.delimiter, names or self.header, self.decimal, self.quote, self.comment)
         dialect.needed = self.needed
+        dialect.refuses_mixed_decimals = self.refuses_mixed_decimals
         return dialect
 
 
@@ -99,7 +101,7 @@ class TableReader:
         if dialect.decimal == ',':
             from .formats.mixed_decimals import MixedDecimals
 
-            self.mixed_decimals = MixedDecimals()
+            self.mixed_decimals = MixedDecimals(source, dialect.refuses_mixed_decimals)
         self.header: list[str] = []  # as it may stand again further down
         self.rest = ''
         self.is_in_quotes = False  # whether `rest` ends inside a quoted field
@@ -152,7 +154,7 @@ class TableReader:
 
             self.integers = warn_of_thousands(self.integers, self.names, rows, text)
         if self.mixed_decimals:
-            self.mixed_decimals.check(self.names, self.decimals, rows)
+            self.mixed_decimals.check(self.names, self.decimals, rows, self.delimiter)
         for place in self.decimals:
             with_points(rows, place)
         made: Callable[[Iterator[Any]], Iterator[Any]] = partial(map, partial(tuple.__new__, row_type(self.names)))
@@ -218,7 +220,7 @@ class TableReader:
     def settle(self, text: str, final: bool) -> str:
         """Finds out how the table is written, if there is enough of it; the text behind its header."""
         from ._decimals import decimal_doubts, decimals_of
-        from ._dialect import delimiter_of, find_header, header_notes, is_certain, names_for, told_delimiter, unclear_title
+        from ._dialect import check_title, delimiter_of, find_header, header_notes, is_certain, names_for, told_delimiter
         from .formats.header import is_other_header, is_same_row
 
         dialect = self.dialect
@@ -256,10 +258,8 @@ class TableReader:
         header, rest = (None, rows) if place is None else (rows[place], rows[place + 1:])
         if place is not None and spans[place][1] > 1 + place:
             self.refuse_runaway(''.join(lines[:spans[place][1]]))
-        title = unclear_title(rows[place or 0:], dialect.found) if dialect.header is None else None
-        if title is not None:
-            raise Unreadable(f"cannot determine whether the row above the header of {self.source} ({', '.join(title)[:SHOWN]}) "
-                             'is a title or a record; remove it, or move the header to the first line')
+        if dialect.header is None:
+            check_title(self.source, rows[place or 0:], dialect.found)
         names = names_for(dialect, header, rest)
         notes = [f'the title above the header in line {self.line + spans[place][0]} is skipped'] if place else []
         notes += header_notes(dialect, header, names, rest)

@@ -105,7 +105,7 @@ export const sourceFaults = {
   SOURCE_TITLE_UNCLEAR: {
     domain: 'user',
     exit: 2,
-    says: 'cannot determine whether the row above the header of {source} ({line}) is a title or a record; remove it, or move the header to the first line',
+    says: 'cannot determine whether the row above the header of {source} ({line}) is a title or a record; if it is a title, remove it; if it is a record, {remedy}',
   },
   SOURCE_SETTING_CHANGED: {
     domain: 'user',

@@ -15,7 +15,7 @@
  *    no particular column, a mistake would go unnoticed, so the input is refused.
  * 4. A first row of the same width, with a value that could be data and no known name, is a record.
  * 5. A title as wide as the table, such as `Report,2026`, would pass for a record by (4). If the known
- *    names follow it, and it is unlike the rows below them, the input is refused.
+ *    names follow it, and it is unlike the rows below them, `checksTitle` refuses the input.
  */
 import { fault, truncate } from '../core/index.ts';
 import { type CsvOptions, type SourceSpec, suggest } from '../job/index.ts';
@@ -71,6 +71,7 @@ export function fieldsOfFurtherFile(
   source: SourceSpec,
   text: Uint8Array,
   isAll: boolean,
+  { checksTitle = false } = {},
 ): TableFields | null {
   const { header: names, skip, found = [], said } = source;
   if (!hasNamedColumns(source) || typeof names !== 'object') return source;
@@ -94,7 +95,7 @@ export function fieldsOfFurtherFile(
       decimal: decimalIn(source, sample, parsed, columns),
     };
   }
-  const columns = ownColumns(source, said, parsed);
+  const columns = ownColumns(source, said, parsed, checksTitle);
   checkQuotes(
     source.file,
     { ...sample, delimiter: parsed.delimiter, linesBefore: 0 },
@@ -120,7 +121,12 @@ function escapesIn(source: SourceSpec, text: string, isAll: boolean): boolean | 
  * Finds a file's header as if it were the only file (2). Text above text, without any known name,
  * is a record for a job file and a header for a Python file (3).
  */
-function ownColumns(source: SourceSpec, said: CsvOptions, { rows, header }: ParsedSample): Columns {
+function ownColumns(
+  source: SourceSpec,
+  said: CsvOptions,
+  { rows, header }: ParsedSample,
+  checksTitle: boolean,
+): Columns {
   const known = Array.isArray(source.header) ? source.header : [];
   const { skip, stream } = said;
   if (stream === null && header !== null) return header;
@@ -128,7 +134,7 @@ function ownColumns(source: SourceSpec, said: CsvOptions, { rows, header }: Pars
   const table = rowsAfter(rows, given);
   const own = columnsFor({ header: said.header, skip }, table, stream);
   const records = recordsOf(table, own.skip);
-  if (said.header === 'auto' && known.some(isRealName))
+  if (checksTitle && said.header === 'auto' && known.some(isRealName))
     checkTitle(source.file, tableRows(own, records), known); // (5)
   const hasHeader =
     own.hasHeader &&

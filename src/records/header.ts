@@ -66,6 +66,15 @@ export function dataValueIn(first: Row, below: readonly Row[]): string | undefin
   });
 }
 
+/** Whether a word of the row recurs in its column, and none stands above nothing but numbers. */
+export function hasRecurringWord(first: Row, below: readonly Row[]): boolean {
+  const rows = below.slice(0, ROWS_COMPARED);
+  if (hasNameAboveNumbers(first, rows)) return false;
+  return first.some(
+    (value, place) => kindOf(value) === 'word' && columnOf(rows, place).includes(value),
+  );
+}
+
 type Vote = 'record' | 'header' | 'neither';
 
 /**

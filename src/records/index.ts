@@ -43,4 +43,4 @@ export { isSpreadJson } from './spread-json.ts';
 export { type TextKind, textKindOf } from './text-kind.ts';
 export { beginsWithMark } from './transcoder.ts';
 export { hasOnlyUnreadAccents } from './unread-accents.ts';
-export { checkTitle, type Rows } from './wide-title.ts';
+export { checksTitles, checkTitle, type Rows } from './wide-title.ts';

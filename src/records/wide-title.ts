@@ -2,11 +2,12 @@
  * Finds a title that fills every column of a later CSV file, such as `Report,2026` above `city,amount`.
  *
  * It would pass for a record. But files that were concatenated and split again have real records above a header,
- * so it cannot be skipped either. `unclear_title` in `operators/rainstorm/_dialect.py` has the same rule.
+ * so it cannot be skipped either. `check_title` in `operators/rainstorm/_dialect.py` has the same rule.
  */
 import { fault, truncate } from '../core/index.ts';
+import type { JobSpec } from '../job/index.ts';
 import { type FoundColumns, isSameRow } from './columns.ts';
-import { isHeader, ROWS_COMPARED } from './header.ts';
+import { hasRecurringWord, isHeader, ROWS_COMPARED } from './header.ts';
 import type { SampleRow } from './sample-rows.ts';
 
 export type Rows = readonly (readonly string[])[];
@@ -14,6 +15,13 @@ export type Rows = readonly (readonly string[])[];
 /** How many rows may stand above the header. */
 const TITLE_ROWS_MAX = 5;
 const SHOWN_CHARS_MAX = 80;
+/** The first `pythonApi` whose jobs refuse such a title. */
+const TITLES_API = 6;
+
+/** Whether the tasks of a job check its files. A job of an earlier release continues as it began. */
+export function checksTitles({ pythonApi }: JobSpec): boolean {
+  return (pythonApi ?? 0) >= TITLES_API;
+}
 
 /** The first rows that were not skipped: the one taken for the header, if any, and the records. */
 export function tableRows(columns: FoundColumns, records: readonly SampleRow[]): Rows {
@@ -35,8 +43,14 @@ export function checkTitle(file: string, rows: Rows, known: readonly string[]): 
   const title = rows[place - 1];
   const below = rows.slice(place + 1);
   const isReordered = !isSameRow(rows[place], known);
-  const isUnlike = isReordered || rows.slice(0, place).every((row) => isHeader(row, below));
+  const isRecord = (row: Rows[number]): boolean =>
+    !isHeader(row, below) || hasRecurringWord(row, below);
+  const isUnlike = isReordered || !rows.slice(0, place).some(isRecord);
   if (title.length !== known.length || !isUnlike) return;
   const line = truncate(title.join(', '), SHOWN_CHARS_MAX);
-  throw fault('SOURCE_TITLE_UNCLEAR', { source: file, line });
+  // With declared names, the rows below a reordered header would be misread.
+  const remedy = isReordered
+    ? 'move it to a file of its own'
+    : 'name the columns with csv(header=[...])';
+  throw fault('SOURCE_TITLE_UNCLEAR', { source: file, line, remedy });
 }

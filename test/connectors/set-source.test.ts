@@ -19,7 +19,7 @@ import { tuplesOf } from '../kernels/tuples.ts';
 type Open = (from?: SourcePosition | null) => Promise<Source>;
 
 /** Accepts a job for the folder `in`; what opens its source. @param settings such as `follow: true` */
-async function accept(fs: FileSystem, settings: string): Promise<Open> {
+async function accept(fs: FileSystem, settings: string, pythonApi?: 5 | 6): Promise<Open> {
   const job = `name: folder
 sources: [{ file: 'hydfs:in', ${settings} }]
 stages: [{ name: same, type: transform, run: identity }]
@@ -30,7 +30,7 @@ sink: { file: out.txt }
     { id: 'j', spec, fs, usesColumns: false, isStream: false },
     0,
   );
-  const plan = planJob('j', { ...spec, sources: [source] });
+  const plan = planJob('j', { ...spec, sources: [source], pythonApi });
   return (from = null) =>
     openSource({
       plan,
@@ -73,6 +73,20 @@ async function valuesOf(source: Source, read = 0, most = 1000): Promise<string[]
   }
   return values;
 }
+
+test('a job of an earlier release keeps a record that looks like a title', async (t) => {
+  const fs = await openFiles(simDisk().mount());
+  await store(fs, { 'in/a': 'city,amount\nUlm,1\n', 'in/b': 'Rom,2026\ncity,amount\nUlm,2\n' });
+  const read = async (pythonApi?: 5 | 6): Promise<string[]> => {
+    const open = await accept(fs, 'format: csv', pythonApi);
+    const source = await open();
+    t.teardown(() => source.close());
+    return (await valuesOf(source)).map((value) => JSON.parse(value).amount);
+  };
+  t.deepEqual(await read(), ['1', '2026', '2']);
+  t.deepEqual(await read(5), ['1', '2026', '2']);
+  await t.throwsAsync(read(6), { code: 'SOURCE_TITLE_UNCLEAR' });
+});
 
 test('a followed folder that is emptied waits, and reads what comes later', async (t) => {
   const fs = await openFiles(simDisk().mount());

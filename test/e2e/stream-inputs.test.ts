@@ -95,6 +95,36 @@ test.serial('a title as wide as a later file is not taken for a record @long', a
   for (const { stdout } of await sumsOfFolder(place)) t.regex(stdout, /"Ulm", "sum": 2033/);
 });
 
+test.serial(
+  'a record that resembles a title counts if it recurs or is declared @long',
+  async (t) => {
+    const place = new Place(t);
+    place.write('1.csv', 'city,amount\nUlm,1\n');
+    place.write('2.csv', 'Rom,2026\ncity,amount\nUlm,2\nRom,3\n');
+    for (const { stdout } of await sumsOfFolder(place)) t.regex(stdout, /"Rom", "sum": 2029/);
+    place.write('2.csv', 'Rom,2026\ncity,amount\nUlm,2\n');
+    for (const { stderr } of await sumsOfFolder(place))
+      t.regex(stderr, /if it is a record, name the columns with csv\(header=/);
+    for (const { stdout } of await sumsOfFolder(place, "header=['city', 'amount']"))
+      t.regex(stdout, /"Rom", "sum": 2026/);
+  },
+);
+
+test.serial('a job without Python is refused for a title before it starts @long', async (t) => {
+  const place = new Place(t);
+  place.write('1.csv', 'city,amount\nUlm,1\n');
+  place.write('2.csv', 'Report,2026\ncity,amount\nUlm,2\n');
+  const job = place.job({
+    name: 'copy',
+    sources: [{ file: '*.csv', format: 'csv' }],
+    stages: [{ name: 'copy', type: 'transform', run: 'identity' }],
+    sink: { file: 'out.jsonl' },
+  });
+  const { code, stderr } = await place.run(job);
+  t.is(code, 2);
+  t.regex(stderr, /2\.csv \(Report, 2026\) is a title or a record/);
+});
+
 test.serial('files that are listed one by one are checked for a title too @long', async (t) => {
   const place = new Place(t);
   place.write('rows.py', 'import rainstorm\nrainstorm.csv().run()\n');

@@ -119,7 +119,9 @@ def csv(
     """
     from .._table import Dialect
 
-    form = Format('csv', encoding, skip, Dialect(delimiter, header, decimal), *_field_options(typed, columns))
+    dialect = Dialect(delimiter, header, decimal)
+    dialect.refuses_mixed_decimals = True
+    form = Format('csv', encoding, skip, dialect, *_field_options(typed, columns))
     return _stream(Source(form, path, follow, name))
 
 

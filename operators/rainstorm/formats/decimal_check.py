@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 
 # Records at the start of the input that are kept as evidence, in addition to the current batch.
 SAMPLE_RECORDS = 2000
+# A mistyped number is less than this many times as large as the numbers around it.
+TYPO_RATIO_MAX = 10
 FLOAT_ERROR = 'could not convert string to float: '
 INT_ERROR = 'invalid literal for int() with base 10: '
 THOUSANDS = r'[+-]?[1-9]\d{0,2}(?:,\d{2,3})*,\d{3}(?:\.\d+)?'
@@ -36,8 +38,9 @@ class DecimalCommaError(Unreadable):
 class DecimalCheck:
     """Watches the records of one CSV source and the exceptions that steps raise on them."""
 
-    def __init__(self, decimal: str | Sequence[str] | None) -> None:
+    def __init__(self, decimal: str | Sequence[str] | None, checks_runs: bool) -> None:
         """`decimal` is the option: '.', or the columns that it already covers."""
+        self.checks_runs = checks_runs
         self.has_points = decimal == '.'
         self.declared = () if isinstance(decimal, str) else decimal or ()
         self.sample: list[Piece] = []
@@ -75,7 +78,7 @@ class DecimalCheck:
         for column, value in () if self.has_points else self.causes(error, record):
             if column not in self.declared and column not in self.have_points:
                 self.judge(column, value, is_earlier=False)
-            if column not in self.declared and column not in self.searched:
+            if self.checks_runs and column not in self.declared and column not in self.searched:
                 self.check_runs(column)
         self.warn_of_thousands(error, record)
 
@@ -150,20 +153,28 @@ class DecimalCheck:
         """Raises if a run of rows in the current batch has decimal commas, and a number that `float()` misreads.
 
         One file of a folder may have commas although most rows have points. A batch does not say where its files
-        begin, so each run of rows without a decimal point is judged alone.
+        begin, so each run of rows without a decimal point is judged alone. Its commas are typos if they are no more
+        than the column's numbers with three decimals, and of their size, as `1,79` is beside `1.799`.
         """
-        from .._decimals import COMMA_NUMBER, SURE, is_point
+        from .._decimals import COMMA_NUMBER, GROUPS, SURE, is_ambiguous, is_point
 
         self.searched.add(column)
         records = self.latest.made(iter(self.latest.origins)) if self.latest else ()
         texts = (dict(fields_of(record)).get(column, '') for record in records)
+        ambiguous = sum(map(is_ambiguous, self.column(column)))
         for _, run in groupby(texts, lambda text: bool(is_point(text))):
             numbers = [text for text in run if COMMA_NUMBER.fullmatch(text)]
             commas = [text for text in numbers if ',' in text]
-            misread = [text for text in numbers if '.' in text and ',' not in text]
-            is_format = len(commas) > 1 or any('.' in text for text in commas)
+            misread = [text for text in numbers if is_ambiguous(text)]
+            shows_thousands = any('.' in text for text in commas)  # as in 2.500,50
+            is_format = len(commas) > 1 or shows_thousands
             may_be_thousands = not any(SURE.search(text) for text in commas)  # as in 1,200
-            if is_format and misread and not may_be_thousands:
+            if not is_format or not misread or may_be_thousands:
+                continue
+            largest_comma = max(abs(float(text.translate(GROUPS))) for text in commas)
+            smallest_fraction = min(abs(float(text)) for text in misread)
+            are_typos = len(commas) <= ambiguous and largest_comma < TYPO_RATIO_MAX * smallest_fraction
+            if shows_thousands or not are_typos:
                 raise DecimalCommaError(
                     f'cannot convert {commas[0]!r} in column {column!r} to a number: part of the input uses decimal '
                     f"commas, so {misread[0]!r} would be misread; use csv(decimal=','), which decides for each file, "

@@ -69,6 +69,14 @@ def data_value_in(first: Row, below: Sequence[Row]) -> str | None:
     return None
 
 
+def has_recurring_word(first: Row, below: Sequence[Row]) -> bool:
+    """Whether a word of the row recurs in its column, and none stands above nothing but numbers."""
+    rows = below[:ROWS_COMPARED]
+    if has_name_above_numbers(first, rows):
+        return False
+    return any(kind_of(value) == 'word' and value in column_of(rows, place) for place, value in enumerate(first))
+
+
 def vote(value: str, column: Sequence[str]) -> str:
     """Rules 2 and 3."""
     kind = kind_of(value)

@@ -31,8 +31,8 @@ if TYPE_CHECKING:
 
 # The first `pythonApi` whose nodes can restore the lines of `sql/run/row_texts.py`.
 _LINES_API = 6
-# The first `pythonApi` that detects wrong clocks.
-_WRONG_CLOCKS_API = 6
+# The first `pythonApi` that refuses wrong clocks and mixed decimal separators.
+_INPUT_CHECKS_API = 6
 
 
 def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], None], sink: MakeSink) -> Builder:
@@ -57,10 +57,18 @@ def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], No
     for node in graph.nodes:
         if isinstance(node, Join):
             node.grouping.resume(head.get('pythonApi'), wanted['plan']['parallel'])
+    for source in graph.sources:
+        if source.form.dialect is not None and _predates_input_checks(head):
+            source.form.dialect.refuses_mixed_decimals = False
     _keep_copied_digits(graph, head.get('sinks', {}))
     context = _context(graph, head, inputs, sources, failed)
     make_builder = _builder_for_several_parts(head) if len(parts) > 1 else Builder
     return make_builder(context, parts, part, lambda node: sink(context, node))
+
+
+def _predates_input_checks(head: dict[str, Any]) -> bool:
+    """Whether an earlier release began the job, which must then continue as it began."""
+    return 'dataFormat' not in head or head.get('pythonApi', _INPUT_CHECKS_API) < _INPUT_CHECKS_API
 
 
 def _planned_again(graph: Graph, wanted: dict[str, Any], sources: dict[str, Source]) -> list[Part]:
@@ -95,8 +103,7 @@ def _context(
     context.transactions = head.get('transactions', {})
     context.spills_joins = not head.get('spill', {}).get('keepsJoins')
     context.logs_rows_as_lines = head.get('pythonApi', _LINES_API) >= _LINES_API
-    knows_wrong_clocks = head.get('pythonApi', _WRONG_CLOCKS_API) >= _WRONG_CLOCKS_API
-    context.checks_future_start = knows_wrong_clocks and 'dataFormat' in head
+    context.checks_future_start = not _predates_input_checks(head)
     context.queries = head.get('queries', {})
     context.can_rebuild = head.get('canRebuild', False)
     context.dropped = head.get('dropped', {})

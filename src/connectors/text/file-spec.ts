@@ -29,6 +29,8 @@ export interface FurtherFile {
   readonly input: SourceInput;
   readonly extent: TextExtent;
   readonly isCompressed: boolean;
+  /** Whether to refuse a CSV file whose first row may be a title or a record. */
+  readonly checksTitle?: boolean;
 }
 
 /** Whether the file is compressed, or Parquet; an empty one is not. */
@@ -76,7 +78,7 @@ export async function specOfFurtherFile(
   if (!hasNamedColumns(source)) return decoded;
   const fields = await withText(decoded, file, async (text) => {
     const { sample, isAll } = await firstLines(text, sizeFor(file, SAMPLE_BYTES));
-    return fieldsOfFurtherFile({ ...decoded, file: file.input.name }, sample, isAll);
+    return fieldsOfFurtherFile({ ...decoded, file: file.input.name }, sample, isAll, file);
   });
   return fields === null ? null : { ...decoded, ...fields };
 }

@@ -20,6 +20,7 @@ import {
   sourceFormat,
   takesColumns,
 } from '../../kernels/index.ts';
+import { checksTitles } from '../../records/index.ts';
 import { BLOCK_BYTES } from '../../tuples/index.ts';
 import { fileLocation, sourceLocation } from '../locations.ts';
 import { openInput } from '../open-input.ts';
@@ -155,7 +156,8 @@ export class TextSource implements Source {
       const position = from ?? { identity, offset: 0, crc: 0 };
       const extent =
         file === null ? extentOf(plan, index, identity, fs) : endAt(file.end ?? identity.size);
-      const source = await specOf(plan.spec.sources[index], { input, extent, file });
+      const checksTitle = checksTitles(plan.spec);
+      const source = await specOf(plan.spec.sources[index], { input, extent, file, checksTitle });
       const text = new SourceText({ input, source, extent });
       const format = sourceFormat(plan.spec, index, file === null ? undefined : source);
       const cutting = {
@@ -418,19 +420,20 @@ interface SpecQuestion {
   readonly input: SourceInput;
   readonly extent: TextExtent;
   readonly file: SetFile | null;
+  readonly checksTitle: boolean;
 }
 
 /** How the file is written: when the job was accepted, the first one of a set was looked at. */
 async function specOf(
   resolved: SourceSpec,
-  { input, extent, file }: SpecQuestion,
+  { input, extent, file, checksTitle }: SpecQuestion,
 ): Promise<SourceSpec> {
   if (file === null) return resolved;
   const isArchive = await isCompressed(input);
   const source = withPartitionFields(isArchive ? withDecompression(resolved) : resolved, file.name);
   // A connector may have sampled another file, and a reloaded table may have changed since.
   const isUnchecked = resolved.connector !== undefined || resolved.reload !== undefined;
-  const further = { input, extent, isCompressed: isArchive };
+  const further = { input, extent, isCompressed: isArchive, checksTitle };
   const isSampled = file.number === 0 && !isUnchecked;
   const own = isSampled ? source : ((await specOfFurtherFile(source, further)) ?? source);
   // Submission checks this for the files that it can list, if the first one has this format.

@@ -11,6 +11,7 @@
 import { makePipedFiles, resolveInputLists } from '../../connectors/index.ts';
 import { fault, present } from '../../core/index.ts';
 import { isPipe, type JobSpec, nextCode, withPythonApi } from '../../job/index.ts';
+import { checkLaterTitles } from '../accept/later-titles.ts';
 import { inheritHistory, warningsOfNewFiles } from '../accept/new-files.ts';
 import { checkPartialJoins } from '../accept/partial-joins.ts';
 import { requireColumns } from '../accept/required-columns.ts';
@@ -166,6 +167,7 @@ async function acceptFresh(
   const stdinBytes = client?.stdinBytes;
   const resolved = await resolveJob(id, { ...job, stdinBytes }, listed.spec.sources, options);
   checkClient(client, resolved.spec);
+  await checkLaterTitles({ id, spec: resolved.spec, fs });
   if (command.requireColumns) await requireColumns({ id, spec: resolved.spec, fs });
   const notes = [
     ...warnings,

@@ -71,6 +71,8 @@ export interface InputAccess {
   readonly ahead: readonly (Promise<string | null> | null)[];
   /** The sinks of a query are not opened. */
   readonly isPreview: boolean;
+  /** Whether the job resumes a stored one, or starts from its savepoint. */
+  readonly continuesJob?: boolean;
 }
 
 /** What every pass is given, and none changes. */
@@ -180,7 +182,7 @@ async function decideSources({ spec, readers, job, input }: Reading): Promise<Pa
     );
     return { ...input, spec, usesColumns, ...readers[source] };
   };
-  const resolved = await resolveSources(spec, optionsOf);
+  const resolved = await resolveSources(spec, optionsOf, !input.continuesJob);
   const sources = resolved.map(({ source }) => source);
   await refuseCutJson({ ...spec, sources }, input.fs);
   const notesOnRecords = sourceReaders(spec.stages).map((stage) => {

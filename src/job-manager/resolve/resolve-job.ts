@@ -95,6 +95,7 @@ export async function resolveJob(
   const measured = { ...job, spec: { ...job.spec, sources: listed } };
   const measuring = { fs, clock, host, stdinBytes: job.stdinBytes };
   const decided = job.inherited ?? (await measureInput(measured, measuring));
-  const input = { id, fs, host, ahead, isPreview: job.isPreview === true };
+  const continuesJob = job.inherited !== undefined;
+  const input = { id, fs, host, ahead, isPreview: job.isPreview === true, continuesJob };
   return runPasses({ job, facts: { ...decided, sources: listed }, clock, input });
 }

@@ -3,9 +3,11 @@ import { type JobSpec, sourceReaders } from '../../job/index.ts';
 import { type ResolvedSource, type ResolveSourceOptions, resolveSource } from './resolve-source.ts';
 import { withSharedNames } from './shared-names.ts';
 
+/** @param isNew false if the job continues a stored one, which must not be refused for a title */
 export async function resolveSources(
   spec: JobSpec,
   optionsOf: (source: number) => ResolveSourceOptions,
+  isNew: boolean,
 ): Promise<ResolvedSource[]> {
   const resolved = await Promise.all(spec.sources.map((_, i) => resolveSource(optionsOf(i), i)));
   const withoutHeader = (i: number): Promise<ResolvedSource> => {
@@ -21,6 +23,7 @@ export async function resolveSources(
       group.map((i) => spec.sources[i]),
       group.map((i) => resolved[i]),
       (place) => withoutHeader(group[place]),
+      isNew,
     );
     for (const [place, i] of group.entries()) resolved[i] = shared[place];
   }

@@ -19,12 +19,14 @@ export async function withSharedNames(
   written: readonly SourceSpec[],
   detected: readonly ResolvedSource[],
   withoutHeader: (index: number) => Promise<ResolvedSource>,
+  checksTitles: boolean,
 ): Promise<readonly ResolvedSource[]> {
   const first = detected.findIndex(({ source }) => isNamed(source.header));
   const names = detected.at(first)?.source.header;
   if (first < 0 || !Array.isArray(names)) return detected;
   for (const [i, { source, rows = [] }] of detected.entries()) {
-    if (i > first && written[i].header === 'auto') checkTitle(source.file, rows, names);
+    if (checksTitles && i > first && written[i].header === 'auto')
+      checkTitle(source.file, rows, names);
   }
   const resolved = await Promise.all(
     detected.map((each, i) => {

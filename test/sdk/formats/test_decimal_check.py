@@ -6,7 +6,9 @@ from unittest import mock
 
 import rainstorm
 from harness import Pipeline, form_of
+from local_process import LocalProcess
 from rainstorm import _files
+from rainstorm._encoding import Unreadable
 from rainstorm.formats.decimal_check import DecimalCommaError
 
 
@@ -40,12 +42,38 @@ class DecimalCheck(unittest.TestCase):
 
     def test_a_run_of_commas_among_points_fails_only_if_a_number_would_be_misread(self):
         points = ['1.5'] * 9
+        mostly_thousands = ['1.234', '950,5', '2.500', '80,25', '1.100']
         for convert in CONVERSIONS.values():
-            for values in (['1.234', '2.500,50'], ['3,5', '7', '4,5', '1.234']):
+            for values in (['1.234', '2.500,50'], ['3,5', '7', '4,5', '1.234'], mostly_thousands):
                 with self.assertRaisesRegex(DecimalCommaError, "'1.234' would be misread"):
                     run(convert, prices(*points, *values, *points))
             _, failed = run(convert, prices('1.234', '2,5', *points, '3,5', '4,5'))
             self.assertEqual(failed, 3)
+
+    def test_two_typos_beside_numbers_with_three_decimals_are_failed_records(self):
+        for convert in CONVERSIONS.values():
+            for values in (['1.799', '1,79', '1.689', '1,65', '1.75'], ['1,79', '1.799', '1,65', '1.75', '1.689']):
+                results, failed = run(convert, prices(*['1.75'] * 9, *values))
+                self.assertEqual((round(float(sum(results)), 3), failed), (20.988, 2))
+
+    def test_a_job_of_an_earlier_release_continues_with_mixed_decimals(self):
+        def results(decimal, python_api):
+            steps = "rows.transform(lambda row: float(row.v))\nrows.to('out')"
+            process = LocalProcess(f'import rainstorm\nrows = rainstorm.csv(decimal={decimal!r})\n{steps}')
+            plan = {'parallel': False, 'splitSources': []}
+            [part] = process.ask({'kind': 'plan', **plan})[0][0]['parts']
+            records = {'format': 'csv', 'delimiter': ';', 'names': ['v'], 'decimals': [0] if decimal else []}
+            inputs = [{'source': part['sources'][0], 'name': 'in', 'records': records}]
+            versions = {'dataFormat': 4, 'pythonApi': python_api}
+            process.ask({'kind': 'open', 'part': {**part, 'plan': plan}, 'inputs': inputs, **versions})
+            with mock.patch('sys.stderr', io.StringIO()):
+                answers = process.ask({'kind': 'batch', 'records': 4}, b'1.5\n1.5\n1.234\n2.500,50\n')
+            return b''.join(body for _, body in answers)
+
+        for decimal, released in ((None, b'1.234'), (',', b'1234.0')):
+            self.assertIn(released, results(decimal, python_api=5))
+            with self.assertRaises(Unreadable):
+                results(decimal, python_api=6)
 
     def test_thousands_among_points_are_no_run_of_decimal_commas(self):
         points = ['1.5'] * 9

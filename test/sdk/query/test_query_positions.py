@@ -14,6 +14,7 @@ from test_query_widening import Task, lines
 
 import rainstorm
 from halves import long, scaled
+from rainstorm._encoding import Unreadable
 from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.formats import mixed_decimals
 from rainstorm.sql.api import JSON_LINES, Csv
@@ -177,20 +178,35 @@ class PythonReaders(unittest.TestCase):
                 from_csv = rainstorm.csv().test('id,v', *(f'{row["id"]},{row["v"]}' for row in table))
                 self.assertEqual([row['v'] for row in from_csv], list(map(str, values)))
 
-    def test_a_decimal_comma_is_read_alike_anywhere_or_gets_a_warning(self) -> None:
-        for usual, others, is_alike in (
-            ('7', ['1.234', '2,5', 'n/a'], True),
-            ('7', ['1.234', '52.5'], False),
-            ('word', ['1.234'], False),
-            ('52.5', ['1.234', '2,5'], False),
+    def test_a_number_with_two_meanings_is_read_alike_anywhere_or_refused(self) -> None:
+        def reading(values: list[str], decimal: str | list[str] = ',') -> str:
+            try:
+                with mock.patch.object(mixed_decimals, 'warn'):
+                    found = rainstorm.csv(decimal=decimal).test('id;v', *(f'{"x" * 40};{value}' for value in values))
+            except Unreadable as error:
+                self.assertRegex(str(error), r"'1.234' in column 'v'.*decimal=\['v'\].*decimal='.'")
+                return 'refused'
+            return found[values.index('1.234')]['v']
+
+        for usual, moved, at_start, at_end in (
+            (['7'], ['1.234', '2,5', 'n/a'], '1234', '1234'),
+            (['2,5'], ['1.234', '52.5'], '1234', '1234'),
+            (['7'], ['1.234', '52.5'], '1.234', 'refused'),
+            (['1.234'], ['1.75'], '1.234', 'refused'),
+            (['n/a'], ['1.234'], '1234', 'refused'),
+            (['52.5'], ['1.234', '2,5'], 'refused', '1.234'),
+            (['7', '1.234', '2,5'], ['1.5'], 'refused', '1234'),
+            (['7', '1.234', '2.500'], ['1-2'], 'refused', '1234'),
         ):
-            filler = [usual] * 2_100
-            readings = []
-            for values in (others + filler, filler + others):
-                with mock.patch.object(mixed_decimals, 'warn') as warn:
-                    found = rainstorm.csv(decimal=',').test('id;v', *(f'{"x" * 40};{value}' for value in values))
-                readings.append(sorted(row['v'] for row in found))
-            self.assertEqual((readings[0] == readings[1], warn.called), (is_alike, not is_alike), others)
+            rest = usual[:1] * 2_100 + usual
+            self.assertEqual((reading(moved + rest), reading(rest + moved)), (at_start, at_end), (usual, moved))
+            self.assertEqual((reading(rest + moved, ['v']), reading(rest + moved, '.')), ('1234', '1.234'))
+
+    def test_a_late_number_in_a_column_of_text_stays_with_a_warning(self) -> None:
+        notes = [f'{"x" * 40};note {number}' for number in range(2_100)]
+        with mock.patch.object(mixed_decimals, 'warn') as warn:
+            found = rainstorm.csv(decimal=',').test('id;v', *notes, 'x;1.234')
+        self.assertEqual((found[-1]['v'], warn.called), ('1.234', True))
 
 
 class Shortcuts(unittest.TestCase):
