@@ -96,10 +96,8 @@ def _schema(
             fields.clear()
         has_all = all(file.get('isAll') for file in _files(facts))
         is_whole = has_all and not facts['follow'] and len(data) < SAMPLE_BYTES
+        schema.is_sqlite = facts.get('connector') == 'sqlite'
         schema.sample(data, declared or types, table.spelling, node.text, is_whole=is_whole)
-        if facts.get('connector') == 'sqlite':
-            # SQLite orders words beside numbers, and released queries rely on that. An empty kind is not checked.
-            schema.ordered = dict.fromkeys(schema.columns or (), '')
         if schema.columns is None and schema.is_csv and not facts['follow']:
             schema.take_header(facts['csv']['names'])
     return schema

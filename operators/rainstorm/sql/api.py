@@ -52,7 +52,15 @@ from .read.maps import FIELDS_MAX, has_known_keys
 from .read.marked_values import read_marks
 from .read.members import PATH_SEPARATOR, Uses, collections_around, column_of_path, paths_to, type_at_path, with_members
 from .read.mixed_values import Narrowing, narrowings, type_at, with_type_at
-from .read.ordered_values import NUMBERS, UNSORTED_TIMES, ordered_kind, ordered_values
+from .read.ordered_values import (
+    FEW_NUMBERS,
+    NUMBER_KINDS,
+    NUMBERS,
+    SQLITE_NUMBERS,
+    UNSORTED_TIMES,
+    ordered_kind,
+    ordered_values,
+)
 from .read.postgres_values import ALL_PLACES, FEWER_PLACES
 from .read.results import Lines, ResultForm
 from .read.row_groups import RowGroups
@@ -104,7 +112,10 @@ __all__ = [
     'LATER_VALUE',
     'ObjectsInText',
     'Uses',
+    'FEW_NUMBERS',
+    'NUMBER_KINDS',
     'NUMBERS',
+    'SQLITE_NUMBERS',
     'UNSORTED_TIMES',
     'ordered_kind',
     'ordered_values',

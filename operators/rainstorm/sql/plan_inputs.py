@@ -58,6 +58,8 @@ class Table:
         is_postgres: Whether it is a table of PostgreSQL, whose users may expect that dialect.
         not_null: The columns that it declares NOT NULL. That may change, so no statement may rely on it.
         floors: If it is the result of an earlier query, the bounds of each column that rises with its event time.
+        mixable: The inferred columns whose uses `compile/mixed_rewrites.py` may correct.
+        ordered: By path, the kind of the numbers or times in such a column (`read/ordered_values.py`).
     """
 
     columns: Mapping[str, str]
@@ -82,6 +84,8 @@ class Table:
     is_postgres: bool = False
     not_null: tuple[str, ...] = ()
     floors: Mapping[str, list[str]] = field(default_factory=dict)
+    mixable: tuple[str, ...] = ()
+    ordered: Mapping[str, str] = field(default_factory=dict)
 
     def as_inserts(self, other_changes: str) -> Table:
         """The table of only this one's inserts. It has no key, because a deleted row may be inserted again."""

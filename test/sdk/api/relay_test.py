@@ -62,6 +62,17 @@ class Relayed(unittest.TestCase):
         query = rainstorm.sql("SELECT max(n) AS most, count(*) AS n FROM 'sqlite:shop.db/numbers'")
         self.assertEqual(query.collect(), [{'most': 'many', 'n': 100_001}])
 
+    def test_numbers_beside_a_word_are_ordered_as_in_sqlite(self):
+        query = (
+            'SELECT n % 2 AS odd, CAST(min(a) AS TEXT) AS a, CAST(max(b) AS TEXT) AS b FROM {} GROUP BY 1 ORDER BY 1'
+        )
+        with closing(sqlite3.connect('shop.db')) as database:
+            database.executescript("""CREATE TABLE mixed (n INTEGER, a INTEGER, b);
+                INSERT INTO mixed VALUES (0, 9, 9), (2, 100, 100), (1, 5, 5), (3, 'ERR', '?')""")
+            expected = database.execute(query.format('mixed')).fetchall()
+        found = rainstorm.sql(query.format("'sqlite:shop.db/mixed'")).collect()
+        self.assertEqual([tuple(row.values()) for row in found], expected)
+
     def test_the_engines_refusal_is_raised(self):
         with self.assertRaisesRegex(Unreadable, 'nothing'):
             rainstorm.jsonl('sqlite:shop.db/nothing').collect()

@@ -1,7 +1,9 @@
 """A few odd values never make a query compare numbers or times alphabetically, wherever they stand."""
 
 import random
+import sqlite3
 import unittest
+from contextlib import closing
 from unittest import mock
 
 from test_query_mixed import OBJECT, WRAPPERS, Bounded, column, table_of
@@ -11,7 +13,9 @@ from test_query_widening import Task
 from halves import long, scaled
 from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.sql.api import MixedUses
+from rainstorm.sql.compile import mixed_rewrites
 from rainstorm.sql.read.ordered_values import ISO_TIMES, NUMBERS, OrderUses
+from rainstorm.sql.run import late_numbers
 
 REFUSALS = (UnsupportedError, NarrowTypesError)
 
@@ -87,7 +91,7 @@ class OddValues(unittest.TestCase):
         for query in (
             "SELECT max(v) AS r FROM t WHERE v <> 'ERR'",
             "SELECT max(nullif(v, 'ERR')) AS r FROM t",
-            'SELECT max(CASE WHEN g = 2 THEN v END) AS r FROM t',
+            'SELECT max(CASE WHEN g = 2 THEN v END) AS r, arg_max(g, v) FROM t',
         ):
             with self.assertRaisesRegex(UnsupportedError, '(?s)alphabetically.*try_cast'):
                 rebuilt(query, table_of(9, 100, 'ERR'))
@@ -98,6 +102,95 @@ class OddValues(unittest.TestCase):
         table = table_of(9, 100, 'ERR')
         self.assertEqual(column(Task(query, table, {'v': 'VARCHAR'}).send(table)), ['100'])
         self.assertEqual(column(rebuilt(query, table_of('Blur', 'Oasis', 311))), ['311'])
+
+
+class Corrections(unittest.TestCase):
+    PIVOT = 'SELECT g % 3 AS g, max(CASE WHEN g > 0 THEN v END) AS r FROM t GROUP BY 1'
+
+    def sqlite_answer(self, query, table):
+        with closing(sqlite3.connect(':memory:')) as database:
+            database.execute('CREATE TABLE t (g, v)')
+            database.executemany('INSERT INTO t VALUES (:g, :v)', table)
+            return [None if row[-1] is None else str(row[-1]) for row in database.execute(f'{query} ORDER BY 1')]
+
+    def test_pivots_and_pairs_agree_with_sqlite(self):
+        queries = [
+            self.PIVOT,
+            'SELECT g % 2 AS g, min(v) FILTER (WHERE g > 1) AS r FROM t GROUP BY 1',
+            'SELECT g, max(CASE WHEN g > 1 THEN v END) OVER (PARTITION BY g % 3) AS r FROM t',
+            'SELECT a.g, CAST(count(*) AS TEXT) AS r FROM t a JOIN t b ON b.v < a.v GROUP BY a.g, a.v',
+        ]
+        for seed in range(scaled(1, 8)):
+            dice = random.Random(seed)
+            query = queries[seed % len(queries)]
+            numbers = dice.sample([9, 10, 100, -2, -30, None, -(2**60), -(2**60) - 1], 8)
+            table = table_of(*numbers, dice.choice(['open', '?']))
+            for batches in splits(table):
+                task = rebuilt(query, *batches, job=Bounded) if seed >= len(queries) else rebuilt(query, *batches)
+                self.assertEqual(column(task), self.sqlite_answer(query, table), (query, batches))
+
+    @long
+    def test_without_the_sort_key_a_pivot_prefers_nine(self):
+        query = 'SELECT max(v) FILTER (g < 2) AS r FROM t'
+        with mock.patch.object(mixed_rewrites, '_SORT_KEY', "{'original': c0}"):
+            self.assertEqual(column(rebuilt(query, table_of(9, 100, 'open'))), ['9'])
+
+    @long
+    def test_columns_keep_their_names(self):
+        table = table_of(9, 100, 'open')
+        for query in (
+            'SELECT "max(v) FILTER (WHERE (g < 2))" AS r FROM (SELECT max(v) FILTER (g < 2) FROM t)',
+            'SELECT "0" AS r FROM (PIVOT (SELECT g // 2 AS k, v FROM t) ON k IN (0, 1) USING max(v))',
+            'SELECT "0_max(v)" AS r FROM (PIVOT (SELECT g // 2 AS k, v FROM t) ON k IN (0, 1) USING min(v), max(v))',
+        ):
+            self.assertEqual(column(rebuilt(query, table, job=Bounded)), ['100'], query)
+
+    @long
+    def test_a_job_that_cannot_rebuild_rejects_the_word_and_continues(self):
+        table = table_of(9, 100, 'ERR')
+        task = Task('SELECT max(v) FILTER (g < 9) AS r FROM t', table[:2]).send(table)
+        self.assertEqual(column(task, failed=1), [100])
+
+    @long
+    def test_a_formatted_number_is_not_taken_for_a_word(self):
+        for batches in splits(table_of(9.5, 2000.5, '1,200.50')):
+            with self.assertRaisesRegex(REFUSALS, 'alphabetically'):
+                rebuilt(self.PIVOT, *batches, job=Bounded)
+
+    @long
+    def test_no_word_comes_before_a_date(self):
+        for word in ('TBD', '(none)'):
+            for batches in splits(table_of('2026-03-01', '2026-04-01', word)):
+                task = rebuilt("SELECT g AS r FROM t WHERE v < '2026-03-15'", *batches, job=Bounded)
+                self.assertEqual(column(task), [0])
+
+    @long
+    def test_a_search_ignores_the_escapes_of_json(self):
+        for batches in splits(table_of('a\nerror', 'new', OBJECT)):
+            self.assertEqual(column(rebuilt("SELECT g AS r FROM t WHERE v LIKE '%ne%'", *batches)), [1])
+
+
+@long
+class MostlyWords(unittest.TestCase):
+    def test_a_repeated_word_does_not_outvote_the_numbers(self):
+        task = rebuilt('SELECT max(v) AS r FROM t', table_of('ERR', 'ERR', 'ERR', 9, 100))
+        self.assertEqual(column(task, failed=3), [100])
+
+    def test_numbers_after_a_sample_of_one_word_fail_the_job(self):
+        for wrapper in WRAPPERS:
+            batches = [[row] for row in table_of('ERR', 9, 100, wrapper=wrapper)]
+            with self.assertRaisesRegex(UnsupportedError, 'first values.*alphabetically'):
+                rebuilt(f'SELECT min({wrapper}) AS r FROM t', *batches)
+
+    def test_a_few_numbers_have_their_extremes_by_value(self):
+        task = rebuilt('SELECT min(v) AS r FROM t', table_of('Up', 'Cars', 'Heat', 1917, 300))
+        self.assertEqual(column(task), ['300'])
+
+    def test_titles_are_sorted_as_text_with_a_warning(self):
+        for batches in splits(table_of('Up', 'Cars', 1917)):
+            with mock.patch.object(late_numbers, 'warn') as warn:
+                self.assertEqual(column(rebuilt('SELECT v AS r FROM t ORDER BY v LIMIT 1', *batches)), ['1917'])
+            self.assertIn('alphabetically', warn.call_args.args[1])
 
 
 class Orders(unittest.TestCase):

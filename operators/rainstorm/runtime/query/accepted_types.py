@@ -44,7 +44,7 @@ class AcceptedTypes:
         schemas = [replace(schema) for schema in self.binding.schemas]
         schemas[side].widen({column: kind})
         try:
-            check_wider_types(self.uses[side], self.binding.schemas[side], {column: kind})
+            check_wider_types(self.uses[side], self.binding.schemas[side], {column: kind}, self._context.can_rebuild)
             plan = compile_final(self._node, schemas, self.binding.plan)
         except SqlError:
             return False

@@ -50,6 +50,8 @@ _SEPARATE_MEMBERS = (
     'word_texts',
     'output_formats',
     'ordered',
+    'word_counts',
+    'is_sqlite',
 )
 
 

@@ -8,14 +8,16 @@ the query does not accept. A followed query therefore rejects the odd row, and a
 from __future__ import annotations
 
 import json
+import re
 from dataclasses import replace
 from itertools import compress
 
 from ...formats.data_types import parse_type
 from ...graph.query import OPTIONS
 from ...sql.api import (
+    FEW_NUMBERS,
     LATER_VALUE,
-    NUMBERS,
+    NUMBER_KINDS,
     PATH_SEPARATOR,
     UNSORTED_TIMES,
     SqlError,
@@ -35,6 +37,9 @@ if TYPE_CHECKING:
     from ...sql.api import MixedUses, Plan
     from .schema import Schema
 
+# 1,200.50 and $5 are no words, so it would be wrong to count them as larger than any number.
+_FORMATTED_NUMBER = re.compile(r'\d,\d|[$€£]\d')
+
 
 class TextOrderError(SqlError):
     """A query would order numbers or times as text. If it `may_need_words`, it must not start by rejecting them."""
@@ -44,15 +49,19 @@ class TextOrderError(SqlError):
         self.may_need_words = may_need_words
 
 
-def check_wider_types(uses: MixedUses, schema: Schema, wider: Mapping[str, str]) -> None:
-    """Raises SqlError if the query would misread columns of the schema with these types."""
+def check_wider_types(
+    uses: MixedUses, schema: Schema, wider: Mapping[str, str], can_rebuild: bool, problem: str = ''
+) -> None:
+    """Raises SqlError if the query would misread columns with these types. `problem` quotes a value that needs them."""
+    # A corrected query needs new state. A followed job that cannot rebuild it rejects the odd row, and keeps running.
+    may_correct = (can_rebuild or not schema.followed) and not _FORMATTED_NUMBER.search(problem)
     for name, kind in wider.items():
-        if name not in schema.plain or not ('json' in kind or 'string' in kind):
+        if name not in schema.mixable or not ('json' in kind or 'string' in kind):
             continue
         before = parse_type((schema.columns or {})[name])
         after = parse_type(kind)
         _check_members(uses, name, after)
-        check_order(uses, replace(schema, ordered=schema.ordered_after(name, after)), name, after)
+        check_order(uses, replace(schema, ordered=schema.ordered_after(name, after)), name, after, may_correct)
         for path in (*paths_to(after, 'json', (name,)), *paths_to(after, 'string', (name,))):
             if _list_depth(before, path) > _list_depth(after, path) and uses.of(after, path).as_list:
                 raise _lost_list(path)
@@ -78,19 +87,25 @@ def check_sampled_type(uses: MixedUses, name: str, sampled: str, chosen: str, sa
             raise _lost_list(path)
 
 
-def check_order(uses: MixedUses, schema: Schema, name: str, column_type: DataType) -> None:
+def check_order(uses: MixedUses, schema: Schema, name: str, column_type: DataType, may_correct: bool = True) -> None:
     """Raises SqlError if the query would compare the numbers or times in a column of this type as text."""
     for path in (*paths_to(column_type, 'string', (name,)), *paths_to(column_type, 'json', (name,))):
         key = PATH_SEPARATOR.join(path)
         kind = schema.ordered.get(key)
-        if not kind:
+        if not kind or kind == FEW_NUMBERS:
             continue
         order = uses.order_of(column_type, path)
         is_sorted = len(path) == 1 and uses.sorts_by_position(list(schema.columns or ()).index(name) + 1)
-        if not (order.misread(kind) or (is_sorted and kind in (NUMBERS, UNSORTED_TIMES))):
-            continue
-        values = 'numbers' if kind == NUMBERS else 'times'
         example = schema.doubts.get(key, '')
+        was_mixed = type_at_path(parse_type((schema.columns or {})[name]), path[1:]) in (('string',), ('json',))
+        is_corrected = (
+            kind in order.corrected_kinds and (may_correct or was_mixed) and not _FORMATTED_NUMBER.search(example)
+        )
+        if kind not in NUMBER_KINDS and type_at_path(column_type, path[1:]) == ('json',):
+            is_corrected = False  # the times would have quotes
+        if not ((order.misread(kind) and not is_corrected) or (is_sorted and kind in (*NUMBER_KINDS, UNSORTED_TIMES))):
+            continue
+        values = 'numbers' if kind in NUMBER_KINDS else 'times'
         has_example = example not in ('', LATER_VALUE)
         others = f'values such as {json.dumps(example, ensure_ascii=False)}' if has_example else 'other values'
         remedy = remedy_for(Table({}, doubts={key: example}, spelling=schema.spelling({})), key)

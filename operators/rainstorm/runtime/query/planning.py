@@ -172,6 +172,8 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
         is_postgres=str(getattr(table.origin, 'path', '')).startswith(('postgres://', 'postgresql://')),
         not_null=table.not_null,
         floors=passed_floors(node, table, schema, columns),
+        mixable=tuple(filter(schema.mixable.__contains__, guessed)),
+        ordered=schema.ordered,
     )
     return found.as_inserts(SKIP) if table.takes_inserts and changing else found
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import json
 import re
+from typing import NamedTuple
 
 from ...formats.data_types import parse_type
-from ...sql.api import PATH_SEPARATOR, ordered_values, paths_to, sampled_values
+from ...sql.api import FEW_NUMBERS, PATH_SEPARATOR, ordered_values, paths_to, sampled_values
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -37,12 +38,18 @@ def word_paths(sample: str, columns: Mapping[str, str], sql: str) -> list[str]:
     return found
 
 
-def ordered_kinds(sample: str, columns: Mapping[str, str], doubts: Mapping[str, str], is_csv: bool) -> dict[str, str]:
-    """By path, the kind of `ordered_values` that text or JSON has. Times are included, since they may become text."""
+class SampledOrders(NamedTuple):
+    kinds: dict[str, str]  # as `Schema.ordered`
+    word_counts: dict[str, int]
+
+
+def sampled_orders(sample: str, columns: Mapping[str, str], doubts: Mapping[str, str], is_csv: bool) -> SampledOrders:
+    """Finds the numbers and times in text and JSON. Columns of times are included, since they may become text."""
     times: list[Path] = []
     for kind in ('date', 'timestamp', 'timestamptz'):
         times += _paths(columns, kind)
     kinds = {}
+    word_counts = {}
     for path in (*_paths(columns, 'string'), *_paths(columns, 'json'), *times):
         key = PATH_SEPARATOR.join(path)
         # To save time, this skips ordinary strings. Those that look like numbers or times have a doubt.
@@ -53,7 +60,11 @@ def ordered_kinds(sample: str, columns: Mapping[str, str], doubts: Mapping[str, 
         is_ordinary = not looks_ordered and set(map(type, values)) <= {str}
         if not is_ordinary and (found := ordered_values(values, is_csv)):
             kinds[key] = found.kind
-    return kinds
+        elif not is_csv:
+            word_counts[key] = len({value for value in values if isinstance(value, str)})
+            if any(type(value) in (int, float) for value in values):
+                kinds[key] = FEW_NUMBERS
+    return SampledOrders(kinds, word_counts)
 
 
 def _paths(columns: Mapping[str, str], kind: str) -> Iterator[Path]:

@@ -24,8 +24,11 @@ from ...sql.api import (
     JSON_LINES,
     LATER_VALUE,
     NOT_GIVEN,
+    NUMBER_KINDS,
+    NUMBERS,
     PATH_SEPARATOR,
     REQUEST,
+    SQLITE_NUMBERS,
     Narrowing,
     Plan,
     Spelling,
@@ -49,7 +52,7 @@ from ...sql.api import (
 )
 from .csv_checks import check_header
 from .rows import current_rows
-from .sampled_texts import ordered_kinds, text_paths, word_paths
+from .sampled_texts import sampled_orders, text_paths, word_paths
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -89,6 +92,7 @@ class Schema:
     is_inferred: bool = False
     doubts: dict[str, str] = field(default_factory=dict)  # by path
     is_csv: bool = False  # an empty field is null
+    is_sqlite: bool = False  # any column may have words beside numbers
     is_partitioned: bool = False  # only the records of one key are in order
     is_log: bool = False  # as in `TableInput`
     # The columns with a decimal comma, if the user has not named them and the file has some, or has semicolons.
@@ -122,6 +126,7 @@ class Schema:
     output_formats: list[str] = field(default_factory=list)  # as `ResultReaders.formats` gives them
     # By path, the kind of times, and of numbers that have become text or JSON (`sql/read/ordered_values.py`).
     ordered: dict[str, str] = field(default_factory=dict)
+    word_counts: dict[str, int] = field(default_factory=dict)  # how many different strings each sampled text path has
     # Until the query has been compiled: the sample, or what `usable_types.py` has found in it.
     sampled_lines: str = ''
     narrowings: list[Narrowing] = field(default_factory=list)
@@ -203,9 +208,12 @@ class Schema:
         self.sampled_lines = '' if declared else data.decode(errors='replace')
         # Declared types count too: SQLite does not enforce its types, and a later message may have another schema.
         self.guessed = list(self.columns)
-        self.ordered = ordered_kinds(self.sampled_lines, inferred, self.doubts, self.is_csv)
+        undeclared = {name: kind for name, kind in inferred.items() if name not in declared}
+        lines = data.decode(errors='replace') if self.is_sqlite else self.sampled_lines
+        found = sampled_orders(lines, undeclared, self.doubts, self.is_csv)
+        self.ordered = self._for_source(found.kinds)
+        self.word_counts = found.word_counts if lines else {}
         if not self.is_csv:
-            undeclared = {name: kind for name, kind in inferred.items() if name not in declared}
             self.kept_texts = text_paths(undeclared, self.empty)
             self.word_texts = word_paths(self.sampled_lines, undeclared, sql)
             self._add_named_members(data, undeclared, sql)
@@ -277,9 +285,21 @@ class Schema:
         ordered = dict(self.ordered)
         for path in (*paths_to(wider, 'string', (name,)), *paths_to(wider, 'json', (name,))):
             before = type_at_path(present, path[1:]) or ('string',)
-            if name in self.plain and (kind := ordered_kind(before, self.is_csv)):
+            if (kind := ordered_kind(before, self.is_csv)) and name in self.mixable:
                 ordered.setdefault(PATH_SEPARATOR.join(path), kind)
-        return ordered
+        return self._for_source(ordered)
+
+    def _for_source(self, kinds: dict[str, str]) -> dict[str, str]:
+        """SQLite has its own order for numbers beside words, and compares times as text."""
+        if not self.is_sqlite:
+            return kinds
+        numbers = {path: kind for path, kind in kinds.items() if kind in NUMBER_KINDS}
+        return {path: SQLITE_NUMBERS if kind == NUMBERS else kind for path, kind in numbers.items()}
+
+    @property
+    def mixable(self) -> set[str]:
+        """The columns that are checked for values of several kinds."""
+        return set(self.guessed if self.is_sqlite else self.plain)
 
     def extended_by(self, edited: Schema) -> Schema:
         """A copy with what the job has decided for an edited query: the types of its sink, and further columns."""

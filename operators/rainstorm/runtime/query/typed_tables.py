@@ -225,6 +225,8 @@ class TypedTables(StatefulOperator):
             typed_later=sorted(guessed.intersection([*schema.empty, *schema.wider])),
             uses=self._accepted.uses[side].of,
             order=self._accepted.uses[side].order_of,
+            ordered=schema.ordered,
+            word_counts=schema.word_counts,
             mixed=self._accepted.mixed_paths[side],
         )
 

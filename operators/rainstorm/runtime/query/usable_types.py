@@ -100,7 +100,7 @@ class SampleNarrowing:
         """Raises SqlError if the plan has fallen back to a type that changes the meaning of the query."""
         planned = {spec.name: spec.columns for spec in plan.inputs}
         for table, schema, sample, uses in zip(self._node.tables, self._sampled, self._samples, self._uses):
-            guessed = guessed_columns(self._node, table, schema).intersection(schema.plain)
+            guessed = guessed_columns(self._node, table, schema).intersection(schema.mixable)
             for name, kind in planned.get(table.name, {}).items():
                 if name in guessed:
                     check_sampled_type(uses, name, (schema.columns or {})[name], kind, sample)

@@ -109,7 +109,7 @@ class Widening:
             self._widen_meanings(side, found)
             return
         try:
-            wider = self._binding(side, found.columns)
+            wider = self._binding(side, found.columns, found.problem)
         except SqlError as error:
             raise self._failure(side, found, self._advice_without_type(side, found, error), {}) from None
         if self._keeps_results(wider) and self._is_convertible(wider, only_numbers=True) and self._state.convert(wider):
@@ -176,11 +176,11 @@ class Widening:
     def _is_followed(self) -> bool:
         return any(schema.followed for schema in self._state.binding.schemas)
 
-    def _binding(self, side: int, columns: Mapping[str, str]) -> Binding:
+    def _binding(self, side: int, columns: Mapping[str, str], problem: str = '') -> Binding:
         """Compiles the query with these types for the table with the number `side`. Raises SqlError."""
         binding = self._state.binding
         uses = LaterQueries.running(self._context, self._node).mixed_uses()
-        check_wider_types(uses[side], binding.schemas[side], columns)
+        check_wider_types(uses[side], binding.schemas[side], columns, self._context.can_rebuild, problem)
         schemas = [replace(schema) for schema in binding.schemas]
         schemas[side].widen(columns)
         try:

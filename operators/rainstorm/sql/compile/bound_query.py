@@ -24,12 +24,14 @@ from ..read.new_fields import widened
 from ..script.window_calls import explained
 from ..translate.followed_views import HiddenViews
 from ..translate.translation import Translation, stored_table, translate
+from ..translate.trees import Trees
 from .aliases import place_of_duplicate
 from .doubts import TYPES_TO_TRY, doubts_in, explain_doubt, remedy_for
 from .filenames import with_filenames
 from .late_rows import late_name, late_table, obstacle_to_late_rows
 from .limits import check_width
 from .lists import as_text, numbers_of, with_numbers
+from .mixed_rewrites import with_mixed_values
 from .nanoseconds import with_microseconds
 from .outputs import output_columns
 from .references import Query, Reference, input_name
@@ -51,6 +53,7 @@ class BoundQuery:
         query, tables, text: The query, its tables and its SQL, after all rewriting.
         written, declared_tables: The syntax tree and the tables before that.
         translation: The rewriting for PostgreSQL's values, if any table has those.
+        warnings: What the user should know about the rewriting.
         described: The name and DuckDB type of each result column.
         names: The column names of each output.
     """
@@ -66,6 +69,7 @@ class BoundQuery:
         for name, table in self.tables.items():
             self._declare(name, with_numbers(self.query.node, table, self.tables))
 
+        self.query.node, self.warnings = with_mixed_values(Trees(database, self.syntax), self.query.node, self.tables)
         self.query.node = with_filenames(self.syntax, self.query.node, self.tables)
         spell_view_times(database, self.syntax, self.query)
         views = {name: tables[name] for name in self.query.script.followed_views if name in tables}

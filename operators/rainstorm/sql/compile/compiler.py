@@ -130,6 +130,7 @@ def _compile_query(
 def _complete(plan: Plan, compiler: _Compiler, watched: Collection[str]) -> None:
     """Adds the warnings about types, and how to read each table. New fields are reported for the `watched` tables."""
     plan.meanings = json_meanings(plan.columns)
+    plan.warnings += compiler.warnings
     plan.warnings += list_warnings(compiler.tables, plan)
     plan.warnings += text_order_warnings(compiler.query.node, compiler.tables, plan)
     plan.warnings += cast_warnings(compiler.query.node, compiler.tables)

@@ -6,6 +6,7 @@ Text gets that right, but makes a string of the object. The query decides, so th
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from contextlib import closing
 from functools import cached_property
@@ -17,6 +18,7 @@ from ..read.conversion import Path
 from ..read.members import Uses, collections_around
 from ..read.ordered_values import OrderUses
 from ..script.script import read_script
+from .doubts import ORDERING_FUNCTIONS
 from .limits import deep_recursion
 from .named_flow import NamedFlow
 from .node_uses import (
@@ -31,6 +33,9 @@ from .node_uses import (
 )
 from .order_uses import order_uses, star_sort_positions
 from .value_flow import ValueFlow, called_name, united_columns
+
+# A query without any of these need not be parsed.
+_MAY_ORDER = re.compile(rf'[<>]|\b(order|between|{"|".join(ORDERING_FUNCTIONS)})\b', re.IGNORECASE)
 
 
 class MixedUses:
@@ -64,7 +69,7 @@ class MixedUses:
         """How the results depend on the order of the values at a path."""
         if path not in self._orders:
             self._orders[path] = OrderUses()
-            if self._may_reach(path):
+            if self._may_reach(path) and any(map(_MAY_ORDER.search, self._texts)):
                 has_maps = 'map' in collections_around(column_type, path[1:])
                 with deep_recursion():
                     self._orders[path] = order_uses(NamedFlow(self._queries, self._table, path, has_maps))

@@ -7,6 +7,8 @@ references that clearly mean something else: for `repo.name` of the table `event
 
 from __future__ import annotations
 
+from functools import cached_property
+
 from ..duckdb.syntax import Tree, ctes_of, member_name, walk
 from ..read.conversion import Path
 from .dependent_nodes import row_names
@@ -19,6 +21,7 @@ class NamedFlow(ValueFlow):
     def __init__(self, queries: list[Tree], table: str, path: Path, has_maps: bool) -> None:
         nodes = list(walk(queries))
         self._queries = queries
+        self.first_query = queries[0]
         self._table = table
         self._name = path[-1].lower()
         self._tables = row_names(nodes)
@@ -29,6 +32,7 @@ class NamedFlow(ValueFlow):
         self._has_bare_name = len(path) == 1 or any(_exposes_member(node, self._name) for node in nodes)
         super().__init__(queries, [self._name], has_maps)
 
+    @cached_property
     def certain_nodes(self) -> list[Tree]:
         """The nodes in which the names cannot mean a computed value, or a column of another table."""
         views = self._redefining_views()

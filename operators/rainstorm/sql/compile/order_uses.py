@@ -11,8 +11,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from ..duckdb.syntax import Tree, arguments, constant_of, order_keys, walk
-from ..read.ordered_values import ISO_TIMES, NUMBERS, SPACED_TIMES, UNSORTED_TIMES, OrderUses
+from ..duckdb.syntax import Tree, arguments, constant_of, member_name, order_keys, walk
+from ..read.ordered_values import ISO_TIMES, NUMBER_KINDS, NUMBERS, SPACED_TIMES, UNSORTED_TIMES, OrderUses
 from .doubts import ORDERING_FUNCTIONS
 from .named_flow import NamedFlow
 from .value_flow import EXTRACTIONS, called_name, grouping_keys, operands_of, sort_keys
@@ -20,35 +20,99 @@ from .value_flow import EXTRACTIONS, called_name, grouping_keys, operands_of, so
 _DATE = r'\d{4}(-\d\d){0,2}'  # or its beginning, such as 2026-03
 # For each kind of times, the constants that compare with them alike as text and as times.
 _BOUNDS_FOR_TEXT = {ISO_TIMES: rf'{_DATE}(T[\d:.]+Z?)?', SPACED_TIMES: rf'{_DATE}( [\d:.]+)?'}
+_CONSTRUCTORS = ('list_value', 'list', 'array_agg', 'struct_pack', 'row')
 _LOWER = 'lower'
 _UPPER = 'upper'
 
 
 def order_uses(flow: NamedFlow) -> OrderUses:
-    nodes = flow.certain_nodes()
-    readers = list(flow.readers())
-    has_other_uses = not all(_only_orders(reader, flow) for reader in readers)
-    is_grouped = any(_groups(node, flow) for node in nodes)
-
+    has_other_uses = not all(_only_orders(reader, flow) for reader in flow.readers())
+    ordering = _ordering_nodes(flow)
     bounds: list[tuple[str, Tree]] = []
-    orders = False
-    pivots = False
-    for node in nodes:
+    for node in ordering:
         bounds += _bounds(node, flow)
-        keys = _deciding_keys(node) if is_grouped else _named_sort_keys(node, flow)
-        picked = list(filter(flow.carries, _ordered_arguments(node)))
-        orders = orders or bool(picked or bounds) or any(map(flow.carries, keys))
-        pivots = pivots or any(node.get('filter') or value['class'] == 'CASE' for value in picked)
 
     # As text, a word lies outside any range of times. With one bound, another condition has to exclude it.
     excludes_words = has_other_uses or {side for side, _ in bounds} == {_LOWER, _UPPER}
-    misread = {NUMBERS, UNSORTED_TIMES} if orders else set()
-    for kind, pattern in _BOUNDS_FOR_TEXT.items():
-        are_spelled_alike = all(re.fullmatch(pattern, str(constant_of(bound))) for _, bound in bounds)
+    misread = {*NUMBER_KINDS, UNSORTED_TIMES} if ordering else set()
+    for kind in _BOUNDS_FOR_TEXT:
+        are_spelled_alike = all(_is_spelled_as(kind, bound) for _, bound in bounds)
         if bounds and not (are_spelled_alike and excludes_words):
             misread.add(kind)
-    only_orders = orders and not (has_other_uses or is_grouped)
-    return OrderUses(frozenset(misread), only_orders, pivots)
+
+    corrected = set()
+    for kind in misread:
+        misreading = list(filter(_is_inequality, ordering)) if kind in _BOUNDS_FOR_TEXT else ordering
+        if set(map(id, misreading)) == set(map(id, correctable_nodes(flow, kind))):
+            corrected.add(kind)
+    only_orders = bool(ordering) and not (has_other_uses or _is_grouped(flow))
+    pivots = any(_pivots(node, flow) for node in ordering)
+    return OrderUses(frozenset(misread), frozenset(corrected), only_orders, pivots)
+
+
+def correctable_nodes(flow: NamedFlow, kind: str) -> list[Tree]:
+    """The comparisons that have a clear meaning beside words, so that `mixed_rewrites.py` can correct them."""
+    own_nodes = set(map(id, walk(flow.first_query)))  # a later query only knows that the column is text
+    nodes = [node for node in _ordering_nodes(flow) if id(node) in own_nodes]
+    if kind in _BOUNDS_FOR_TEXT:
+        return [node for node in nodes if _is_upper_bound(node, flow, kind)]
+    if kind not in NUMBER_KINDS:
+        return []
+    extremes = [node for node in nodes if _is_extreme(node) and not any(map(flow.carries, sort_keys(node)))]
+    if kind == NUMBERS and not any(_pivots(node, flow) for node in extremes):
+        extremes = []  # nobody wants ERR as the highest temperature
+    pairs = [node for node in nodes if _forms_pairs(node, flow)] if _is_grouped(flow) else []
+    return extremes + pairs
+
+
+def _ordering_nodes(flow: NamedFlow) -> list[Tree]:
+    is_grouped = _is_grouped(flow)
+    found = []
+    for node in flow.certain_nodes:
+        keys = _deciding_keys(node) if is_grouped else _named_sort_keys(node, flow)
+        if any(map(flow.carries, keys + _ordered_arguments(node))) or any(_bounds(node, flow)):
+            found.append(node)
+    return found
+
+
+def _is_grouped(flow: NamedFlow) -> bool:
+    return any(_groups(node, flow) for node in flow.certain_nodes)
+
+
+def _is_extreme(node: Tree) -> bool:
+    """Whether it is the min() or max() of single values, as opposed to lists or structs."""
+    if called_name(node) not in ('min', 'max') or len(arguments(node)) != 1:
+        return False
+    parts = walk(arguments(node))
+    return not any(called_name(part) in _CONSTRUCTORS or part.get('class') == 'STAR' for part in parts)
+
+
+def _pivots(node: Tree, flow: NamedFlow) -> bool:
+    """Whether an aggregate picks among only some rows, such as those with one key."""
+    picked = list(filter(flow.carries, _ordered_arguments(node)))
+    if not picked:
+        return False
+    has_condition = any(value['class'] == 'CASE' or called_name(value) == 'if' for value in picked)
+    is_in_pivot = any(node in other.get('aggregates', ()) for other in flow.nodes)
+    return has_condition or is_in_pivot or bool(node.get('filter'))
+
+
+def _forms_pairs(node: Tree, flow: NamedFlow) -> bool:
+    """Whether it is like `a.v < b.v`, with which a join lists each pair of labels once."""
+    if node.get('class') != 'COMPARISON':
+        return False
+    sides = [node['left'], node['right']]
+    return all(map(flow.carries, sides)) and len(set(map(member_name, sides))) == 1
+
+
+def _is_upper_bound(node: Tree, flow: NamedFlow, kind: str) -> bool:
+    if node.get('class') != 'COMPARISON':
+        return False
+    return all(side == _UPPER and _is_spelled_as(kind, bound) for side, bound in _bounds(node, flow))
+
+
+def _is_spelled_as(kind: str, bound: Tree) -> bool:
+    return bool(re.fullmatch(_BOUNDS_FOR_TEXT[kind], str(constant_of(bound))))
 
 
 def star_sort_positions(node: Tree, table: str) -> list[object]:

@@ -1,7 +1,8 @@
 """Recognizes numbers and times that have become text because of a few other values, such as the word ERR.
 
 As text, 10 comes before 9, so `max(temp)` would be wrong even for the sensors that never sent a word. A query that
-depends on their order therefore does not accept text for them (`compile/order_uses.py`).
+depends on their order therefore does not accept text for them, unless it can be corrected
+(`compile/order_uses.py`).
 
 Whole numbers in CSV are left out. Nothing in such a file tells them from codes, as in the invoices 536365 and C536379.
 """
@@ -18,6 +19,9 @@ from .plain_values import TIME_PATTERNS, is_plain_text
 from .wider_types import is_number
 
 NUMBERS = 'numbers'
+FEW_NUMBERS = 'few numbers'  # the film 1917 among other titles; these never cause a refusal by themselves
+SQLITE_NUMBERS = 'SQLite numbers'  # SQLite defines their order: they precede all words
+NUMBER_KINDS = (NUMBERS, FEW_NUMBERS, SQLITE_NUMBERS)
 ISO_TIMES = 'ISO times'  # 2026-03-01 and 2026-03-01T10:00:00Z, which sort well as text
 SPACED_TIMES = 'spaced times'  # 2026-03-01 10:00:00, likewise
 UNSORTED_TIMES = 'times'  # those with UTC offsets, or of unknown spelling
@@ -30,6 +34,7 @@ class OrderUses(NamedTuple):
     """How the results of a query depend on the order of a column or member `v`."""
 
     misread_kinds: frozenset[str] = frozenset()
+    corrected_kinds: frozenset[str] = frozenset()  # those for which `compile/mixed_rewrites.py` corrects every use
     only_orders: bool = False  # it does nothing else with the values, apart from copying them
     pivots: bool = False  # `max(CASE WHEN key = 'state' THEN v END)`, which may be meant to return the words too
 
@@ -51,11 +56,13 @@ def ordered_kind(data_type: DataType, is_csv: bool) -> str | None:
 
 
 def ordered_values(values: Sequence[Any], is_csv: bool) -> OrderedValues | None:
-    """The numbers or the times among some parsed JSON values, if they are at least half of those that are not null."""
+    """The numbers or the times among some parsed JSON values, if they prevail among those that are not null."""
     present = [value for value in values if value not in (None, '', *MISSING)]
     texts = [value for value in present if isinstance(value, str)]
     numbers = _fractions(texts) if is_csv else [value for value in present if type(value) in (int, float)]
-    if numbers and 2 * len(numbers) >= len(present):
+    # A broken sensor may send ERR most of the time, so the different values are counted too.
+    are_varied = 2 * len(set(numbers)) > len(set(map(repr, present))) if numbers else False
+    if numbers and (are_varied or 2 * len(numbers) >= len(present)):
         return OrderedValues(NUMBERS, numbers)
     times = [text for text in texts if re.fullmatch(TIME_PATTERNS['timestamptz'], text)]
     if times and 2 * len(times) >= len(present):

@@ -29,6 +29,7 @@ from ..read.watched_values import strict_conditions, watches
 from .first_values import check_first_values
 from .guesses import NO_GUESSES, Guesses, NarrowTypes
 from .late_commas import check_late_commas
+from .late_numbers import check_late_numbers
 from .misfits import Misfits
 from .mixed_columns import MixedColumns
 from .raw_batch import RawBatch
@@ -114,6 +115,7 @@ class Batch:
         misfits.check_odd_values(self._odd_columns)
         refused = misfits.signed_strings(self._odd_columns)
         check_late_commas(raw)
+        check_late_numbers(raw)
         self._mixed.check_documents(self._database, self._staged_blocks)
         if is_lenient:
             refused |= self._mixed.check_staged(self._database, self._staged_blocks)

@@ -21,6 +21,7 @@ from .batch import split_changes
 from .guesses import Guesses
 from .intake import Intake
 from .late_commas import check_late_commas
+from .late_numbers import check_late_numbers
 from .mixed_columns import MixedColumns
 from .raw_batch import RawBatch
 from .state import State
@@ -77,6 +78,7 @@ class FewRows:
         unusual = strict_conditions(spec, watches(spec, guesses.as_written))
         rows = typed.query(raw, [*unusual, *mixed.conditions().values()])
         try:
+            check_late_numbers(raw_batch)
             mixed.check_documents(database, blocks)
             added = self._fill_stores(self._staged(rows, input_format, guesses))
         except DuckError:  # the usual route reports it

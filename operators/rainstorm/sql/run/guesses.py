@@ -18,12 +18,13 @@ from ..read.ordered_values import OrderUses
 
 
 class MixedPaths:
-    """What `mixed_columns.py` and `late_commas.py` have learned under one plan. A recovery may forget it."""
+    """What the checks of batches have learned under one plan. A recovery may forget it."""
 
     def __init__(self) -> None:
         self.settled: set[Path] = set()  # these have values of several kinds, and keep their types
         self.documents: set[Path] = set()  # these have strings that hold JSON
         self.refused: set[Path] = set()  # these are text, and reject the rows that have an object or array
+        self.ordered_texts: dict[Path, set[object]] | None = None  # the numbers that `late_numbers.py` has seen
 
     def refuse(self, paths: Collection[Path]) -> None:
         self.refused.update(paths)
@@ -51,6 +52,8 @@ class Guesses:
         typed_later: The guessed columns that were empty in the sample, or have widened since.
         uses: How the query uses the values at a path, given the type of their column (`compile/mixed_uses.py`).
         order: Likewise, how its results depend on their order.
+        ordered: By path, the kind of the numbers or times that are known to be in text (`read/ordered_values.py`).
+        word_counts: For each path that has mostly words in the sample, how many different ones.
     """
 
     columns: Collection[str] = ()
@@ -69,6 +72,8 @@ class Guesses:
     typed_later: Collection[str] = ()
     uses: Callable[[DataType, Path], Uses] = field(default=lambda column_type, path: Uses())
     order: Callable[[DataType, Path], OrderUses] = field(default=lambda column_type, path: OrderUses())
+    ordered: Mapping[str, str] = field(default_factory=dict)
+    word_counts: Mapping[str, int] = field(default_factory=dict)
     mixed: MixedPaths = field(default_factory=MixedPaths)
 
 

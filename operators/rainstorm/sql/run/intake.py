@@ -23,6 +23,7 @@ from ..read.typed_rows import TypedRows
 from ..read.watched_values import strict_conditions, watches
 from .guesses import Guesses
 from .late_commas import check_late_commas
+from .late_numbers import check_late_numbers
 from .mixed_columns import MixedColumns
 from .raw_batch import RawBatch
 from .state import State
@@ -95,4 +96,5 @@ class Intake:
         raw_batch = RawBatch(database, self._spec, blocks, input_format, guesses)
         check_fields(raw_batch)
         check_late_commas(raw_batch)
+        check_late_numbers(raw_batch)
         return store, count

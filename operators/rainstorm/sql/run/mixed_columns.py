@@ -52,7 +52,7 @@ class MixedColumns:
             for path in paths_to(column_type, 'string', (name,)):
                 if path not in guesses.mixed.documents:
                     # Each mention of a wide struct slows down planning, so its members get the rougher test.
-                    is_member = len(path) > 1 and _is_searchable(column_type, path)
+                    is_member = len(path) > 1 and is_searchable(column_type, path)
                     test = _is_nested if is_member else _spells_nested_value
                     conditions[path] = any_member(f'c{position}', column_type, path[1:], test)
             for path in paths_to(column_type, 'json', (name,)):
@@ -119,7 +119,7 @@ class MixedColumns:
             if type_at_path(column_type, path[1:]) == ('json',):
                 yield path
                 continue
-            if _is_searchable(column_type, path):
+            if is_searchable(column_type, path):
                 self._guesses.mixed.documents.add(path)
                 if not _has_nested_key(blocks, path[-1]):
                     continue
@@ -171,7 +171,7 @@ def preferring_text(wider: Mapping[str, str], present: Mapping[str, str], guesse
     return columns
 
 
-def _is_searchable(column_type: DataType, path: Path) -> bool:
+def is_searchable(column_type: DataType, path: Path) -> bool:
     """Whether a key precedes each value at the path. The items of a list have none."""
     return _SIMPLE_KEY.fullmatch(path[-1]) is not None and not collections_around(column_type, path[1:])
 
