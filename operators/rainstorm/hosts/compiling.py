@@ -17,8 +17,9 @@ from ..graph.nodes import Map
 from ..graph.query import Query
 from ..graph.refusals import locating
 from ..runtime.query.binding import Binding
-from ..runtime.query.declarations import types_of_unguessed
+from ..runtime.query.declarations import guessed_columns, types_of_unguessed
 from ..runtime.query.later_queries import LaterQueries
+from ..runtime.query.mixed_types import check_edited_types
 from ..runtime.query.planning import compile_known
 from ..runtime.query.result_form import ResultReaders
 from ..runtime.query.schema import Schema
@@ -102,6 +103,8 @@ def _bind(
     binding = Binding(schemas, _compile(node, schemas, new_tables, later), node.untyped_digest, lateness=lateness)
     if stored:
         binding.edition = stored.stored_edition
+    if stored and 'edit' in head and binding.plan:
+        _check_edit(node, schemas, binding.plan, later)
     if binding.plan is None and not keeps_rows:
         binding.sinks = sinks
     check_clock(graph, node, binding, head['sources'])
@@ -111,6 +114,14 @@ def _bind(
     if stored and ('edit' in head or is_same_edit(stored, binding)):
         binding = as_next_revision(stored, binding, stored_digest, dropped)
     return binding, node.digest
+
+
+def _check_edit(node: Query, schemas: list[Schema], plan: Plan, later: LaterQueries) -> None:
+    planned = {spec.name: spec.columns for spec in plan.inputs}
+    for table, schema, uses in zip(node.tables, schemas, later.mixed_uses()):
+        guessed = guessed_columns(node, table, schema)
+        columns = {name: kind for name, kind in planned.get(table.name, {}).items() if name in guessed}
+        check_edited_types(uses, schema, columns)
 
 
 def _widen(schema: Schema, step: str, table: str, head: Head) -> None:

@@ -9,6 +9,7 @@ from test_query_positions import JOBS
 from test_query_sample import Rebuilding, rebuilt
 from test_query_widening import Task
 
+from edited_job import EditedJob
 from halves import long, scaled
 from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.formats.data_types import parse_type
@@ -68,6 +69,16 @@ class MixedValues(unittest.TestCase):
             for sampled in (1, 2, 3):
                 task = Task(f"SELECT g, {wrapper} LIKE 'a%' AS r FROM t", table[:sampled]).send(table)
                 self.assertEqual(column(task), [None, True, False], (wrapper, sampled))
+
+    @long
+    def test_an_edit_that_needs_text_in_place_of_json_is_refused(self):
+        query = "COPY (SELECT g, v FROM 'in' WHERE {}) TO 'out';"
+        job = EditedJob(query.format('true'), sample=b'{"g":0,"v":"ann"}\n{"g":1,"v":{"k":1}}\n')
+        with self.assertRaisesRegex(AssertionError, 'reads v as JSON'):  # EditedJob asserts that a query compiles
+            job.edit(query.format("v LIKE 'a%'"))
+        job.edit(query.format("(v->>'$') LIKE 'a%'"))
+        job.send(table_of('ann', OBJECT))
+        self.assertEqual(job.end()['out'], [{'g': 0, 'v': 'ann'}])
 
     @long
     def test_changes_and_later_queries_follow_the_rule(self):

@@ -116,6 +116,17 @@ def check_order(uses: MixedUses, schema: Schema, name: str, column_type: DataTyp
         )
 
 
+def check_edited_types(uses: MixedUses, schema: Schema, columns: Mapping[str, str]) -> None:
+    """Raises SqlError if an edited query needs text where the job has stored strings as JSON, with their quotes."""
+    for name, kind in columns.items():
+        column_type = parse_type(kind)
+        for path in paths_to(column_type, 'json', (name,)):
+            has_strings = bool(schema.word_counts.get(PATH_SEPARATOR.join(path)))
+            if has_strings and uses.of(column_type, path).only_as_text:
+                shown = '.'.join(path)
+                raise SqlError(f"the job reads {shown} as JSON, so the query needs {shown}->>'$' to use it as text.")
+
+
 def prefers_text(uses: MixedUses, column_type: DataType, path: tuple[str, ...], sample: str) -> bool:
     """Whether sampled JSON should be text. JSON's functions parse text, but find no members in a JSON string."""
     found = uses.of(column_type, path)
