@@ -24,8 +24,6 @@ if TYPE_CHECKING:
 
 # Records at the start of the input that are kept as evidence, in addition to the current batch.
 SAMPLE_RECORDS = 2000
-# A mistyped number is less than this many times as large as the numbers around it.
-TYPO_RATIO_MAX = 10
 FLOAT_ERROR = 'could not convert string to float: '
 INT_ERROR = 'invalid literal for int() with base 10: '
 THOUSANDS = r'[+-]?[1-9]\d{0,2}(?:,\d{2,3})*,\d{3}(?:\.\d+)?'
@@ -153,15 +151,13 @@ class DecimalCheck:
         """Raises if a run of rows in the current batch has decimal commas, and a number that `float()` misreads.
 
         One file of a folder may have commas although most rows have points. A batch does not say where its files
-        begin, so each run of rows without a decimal point is judged alone. Its commas are typos if they are no more
-        than the column's numbers with three decimals, and of their size, as `1,79` is beside `1.799`.
+        begin, so each run of rows without a decimal point is judged alone.
         """
-        from .._decimals import COMMA_NUMBER, GROUPS, SURE, is_ambiguous, is_point
+        from .._decimals import COMMA_NUMBER, SURE, is_ambiguous, is_point
 
         self.searched.add(column)
         records = self.latest.made(iter(self.latest.origins)) if self.latest else ()
         texts = (dict(fields_of(record)).get(column, '') for record in records)
-        ambiguous = sum(map(is_ambiguous, self.column(column)))
         for _, run in groupby(texts, lambda text: bool(is_point(text))):
             numbers = [text for text in run if COMMA_NUMBER.fullmatch(text)]
             commas = [text for text in numbers if ',' in text]
@@ -169,12 +165,7 @@ class DecimalCheck:
             shows_thousands = any('.' in text for text in commas)  # as in 2.500,50
             is_format = len(commas) > 1 or shows_thousands
             may_be_thousands = not any(SURE.search(text) for text in commas)  # as in 1,200
-            if not is_format or not misread or may_be_thousands:
-                continue
-            largest_comma = max(abs(float(text.translate(GROUPS))) for text in commas)
-            smallest_fraction = min(abs(float(text)) for text in misread)
-            are_typos = len(commas) <= ambiguous and largest_comma < TYPO_RATIO_MAX * smallest_fraction
-            if shows_thousands or not are_typos:
+            if is_format and misread and not may_be_thousands:
                 raise DecimalCommaError(
                     f'cannot convert {commas[0]!r} in column {column!r} to a number: part of the input uses decimal '
                     f"commas, so {misread[0]!r} would be misread; use csv(decimal=','), which decides for each file, "

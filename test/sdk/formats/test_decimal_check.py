@@ -50,11 +50,11 @@ class DecimalCheck(unittest.TestCase):
             _, failed = run(convert, prices('1.234', '2,5', *points, '3,5', '4,5'))
             self.assertEqual(failed, 3)
 
-    def test_two_typos_beside_numbers_with_three_decimals_are_failed_records(self):
+    def test_small_numbers_with_commas_are_not_taken_for_typos(self):
         for convert in CONVERSIONS.values():
-            for values in (['1.799', '1,79', '1.689', '1,65', '1.75'], ['1,79', '1.799', '1,65', '1.75', '1.689']):
-                results, failed = run(convert, prices(*['1.75'] * 9, *values))
-                self.assertEqual((round(float(sum(results)), 3), failed), (20.988, 2))
+            for values in (['3,50', '4,50', '1.200', '1.500'], ['1.799', '1,79', '1.689', '1,65']):
+                with self.assertRaisesRegex(DecimalCommaError, r"would be misread.*decimal='\.'"):
+                    run(convert, prices(*['1.75'] * 9, *values))
 
     def test_a_job_of_an_earlier_release_continues_with_mixed_decimals(self):
         def results(decimal, python_api):
