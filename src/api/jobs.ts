@@ -150,6 +150,8 @@ export interface SubmitRequest {
   readonly replaceRows?: true | undefined;
   /** Refuse a new query if one of its files lacks a column that it reads. */
   readonly requireColumns?: true | undefined;
+  /** Refuse a run with `again: new-files` if a loaded file has changed other than by growing. */
+  readonly requireUnchanged?: true | undefined;
   /** Change nothing, and answer with the plan. */
   readonly dryRun?: true | undefined;
   /** The id of the savepoint that a new job starts from. The client has already stored it under `id`. */
@@ -287,6 +289,7 @@ export const submitRequest = z.strictObject({
   keepState: z.literal(true).optional(),
   replaceRows: z.literal(true).optional(),
   requireColumns: z.literal(true).optional(),
+  requireUnchanged: z.literal(true).optional(),
   dryRun: z.literal(true).optional(),
   manifest: manifestSchema.optional(),
   uploads: z.array(uploadSchema).readonly().optional(),

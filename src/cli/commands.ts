@@ -39,7 +39,7 @@ import { PAGE_FLAGS, withPage } from './serve-page.ts';
 
 const runCommand: Command = {
   usage: 'run FILE [DATA...]',
-  summary: 'run a job file, Python file or SQL file; run it again to resume',
+  summary: 'run or resume a job file, Python file or SQL file',
   help: `A local job runs in this process and reads local files. Ctrl-C suspends it, and the same command
 resumes it. With --cluster, or with the --data directory of a cluster node, the job runs on the
 cluster and writes HyDFS files. Its code is uploaded, and so is local input that is not in HyDFS;
@@ -103,6 +103,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
     'timeZone',
     'strict',
     'requireColumns',
+    'requireUnchanged',
     'spark',
     'sparkConf',
     'files',

@@ -110,6 +110,10 @@ export const options = {
   timeZone: text('--time-zone NAME', 'in SQL, the zone of dates and local times (default: UTC)'),
   follow: flag('--follow', 'keep reading the sources of a query or a Python file as they change'),
   requireColumns: flag('--require-columns', 'refuse a file that lacks a column of the query'),
+  requireUnchanged: flag(
+    '--require-unchanged',
+    'refuse a file that was edited after it was loaded',
+  ),
   strict: flag('--strict', 'fail if any record was late or went to the dead-letter queue'),
   spark: text('--spark MASTER', 'run the job on Apache Spark, as in spark://HOST:7077'),
   sparkConf: texts('--spark-conf NAME=VALUE', 'set a Spark property; may be repeated'),

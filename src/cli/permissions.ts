@@ -3,8 +3,8 @@ import type { Flags } from './options.ts';
 
 /** What the options of a run allow. One that is not given is left out, because an older node would reject its name. */
 export function permissionsOf(flags: Flags): Omit<SubmitRequest, 'spec'> {
-  const { overwrite, restart, to, dropState, keepState, replaceRows, requireColumns, dryRun } =
-    flags;
+  const { overwrite, restart, to, dropState, keepState, replaceRows, dryRun } = flags;
+  const { requireColumns, requireUnchanged } = flags;
   return {
     overwrite,
     restart,
@@ -12,6 +12,7 @@ export function permissionsOf(flags: Flags): Omit<SubmitRequest, 'spec'> {
     ...(keepState && { keepState }),
     ...(replaceRows && { replaceRows }),
     ...(requireColumns && { requireColumns }),
+    ...(requireUnchanged && { requireUnchanged }),
     ...(dryRun && { dryRun }),
     ...(to !== undefined && { ownOnly: true }),
   };

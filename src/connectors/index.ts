@@ -133,6 +133,7 @@ export { type Chunks, wholeLines } from './results/whole-lines.ts';
 export {
   filesRead,
   firstLocation,
+  type ListedFile,
   lookAt,
   placeInList,
   readInputList,

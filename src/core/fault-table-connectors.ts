@@ -60,7 +60,7 @@ export const connectorFaults = {
   LOADED_FILE_CHANGED: {
     domain: 'user',
     exit: 2,
-    says: '{file} has changed since it was loaded, and this run would add its unchanged rows to {url} a second time; to reload from the files that are there now, pass {option}; to add only the rows that failed, move the file away and put them into a new one; if all of its rows are new, rename it',
+    says: '{file} has changed since it was loaded, and this run could add its rows to {url} a second time; to reload from the files that are there now, pass {option}; to add only the rows that failed, move the file away and put them into a new one; if all of its rows are new, rename it',
   },
   OVERWRITE_AMBIGUOUS: {
     domain: 'user',

@@ -40,7 +40,7 @@ function repairAdvice(spec: JobSpec): string {
   if (!readsNewFiles(spec)) return loaded;
   if (external.every(isUpsert))
     return `${loaded}; correct the rows in their own files and run again, because every run reads those files until one succeeds`;
-  const guide = 'see `rainstorm help nightly-loads`';
+  const guide = 'see `rainstorm help repair-loads`';
   if (external.length < sinks.length)
     return `${loaded}; correct the rows and reload all files; ${guide}`;
   return `${loaded}, and their files count as read; put only the corrected rows into a new file and run again, or correct them in place and reload all files; ${guide}`;

@@ -11,7 +11,7 @@ export const groups = {
   Start: {
     install: 'requirements, the wheel, the executable and containers',
     tutorial: 'from a file to a live dashboard in SQL, in ten minutes',
-    concepts: 'the terms of this manual; guarantees; a table for Flink users',
+    concepts: 'terms and guarantees; a table for Flink users',
     cookbook: 'short recipes',
   },
   'SQL guides': {
@@ -35,7 +35,7 @@ export const groups = {
   Connectors: {
     files: 'read files, folders and stdin; Parquet',
     'log-files': 'follow a log as it grows and is rotated',
-    'output-files': 'write JSON Lines or CSV; keep the latest result of each key',
+    'output-files': 'write JSON Lines or CSV; keep the latest result per key',
     archives: 'folders that grow by finished files; Hive partitions',
     connectors: 'options, secrets, failures and proxies of all connectors',
     kafka: 'read and write topics; keys and headers; TLS and SASL',
@@ -53,6 +53,7 @@ export const groups = {
     scaling: 'change the number of tasks of a running job',
     'running-again': 'what a repeated command does to state, files and tables',
     'nightly-loads': 'load new files on a schedule; backfills',
+    'repair-loads': 'bad rows, corrected files and failed runs of a load',
     'code-changes': 'edit a running Python job, and keep its state',
     'edit-queries': 'edit a running query while its table stays readable',
     'edit-from-now': 'edit a query whose old input is gone',
@@ -62,11 +63,11 @@ export const groups = {
     clusters: 'start a cluster; fault tolerance and security',
     spark: 'run a query or a Python job on Apache Spark',
     monitoring: 'the web UI, Prometheus metrics and alerts',
-    debugging: 'finding bugs, crash tests, verification and troubleshooting',
+    debugging: 'find bugs; crash tests, verification and troubleshooting',
   },
   Reference: {
     'sql-reference': 'statements, table functions, type inference and limits',
-    'postgres-reference': 'options, requirements, transactions, migrations and mirrors',
+    'postgres-reference': 'options, requirements, transactions, migrations, mirrors',
     'postgres-views': 'the SQL that a followed view may contain, and its digits',
     'changes-reference': 'every rule for reruns, dry runs and edits',
     'release-changes': 'programs that releases read differently; corrected results',
@@ -78,7 +79,7 @@ export const groups = {
     errors: 'the code and the message of every error',
     'job-files': 'YAML job files, and operators in any language',
     formats: 'format detection, time formats and column types',
-    semantics: 'keys, order, failed calls, retries and state in Python jobs',
+    semantics: 'keys, order, failed calls, retries and state in Python',
   },
 } as const;
 
@@ -141,6 +142,6 @@ export function topicList(): string {
     return [title, ...rows].join('\n');
   });
   const title =
-    'Manual (`rainstorm help TOPIC` prints a page, and `rainstorm help WORD` searches):';
+    'Manual (`rainstorm help TOPIC` prints a page; `rainstorm help WORD` searches):';
   return [title, ...lists].join('\n\n');
 }

@@ -1,5 +1,6 @@
 /** `again: new-files`: each run appends the results of what no run before it has read. */
 import { appendFileSync, copyFileSync, renameSync, rmSync, utimesSync } from 'node:fs';
+import { DatabaseSync } from 'node:sqlite';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
 import { holdSources } from './helpers/held-sources.ts';
@@ -131,6 +132,9 @@ test.serial('a run that was stopped is gone on with by the next one', async (t) 
   release();
   await place.done(t, place.job({ sources: ['in'], stages: [same], sink }));
   t.deepEqual(place.lines(), lines);
+  appendFileSync(place.path('in/2.txt'), 'grown\n');
+  await place.done(t, place.job({ sources: ['in'], stages: [same], sink }));
+  t.deepEqual(place.lines(), [...lines, 'grown']);
 });
 
 test.serial(
@@ -197,3 +201,56 @@ test.serial('a repaired file is refused if it would repeat its rows @long', asyn
   t.notRegex(await place.done(t, words), /some rows/);
   t.is(await count(), 3002);
 });
+
+test.serial(
+  '--require-unchanged lets a loaded file grow, and refuses any edit @long',
+  async (t) => {
+    const place = new Place(t);
+    const words = [...place.job({ sources: ['in'], stages: [same], sink }), '--require-unchanged'];
+    for (const text of ['a\n', 'a\nb\n']) {
+      place.write('in/1.txt', text);
+      await place.done(t, words);
+    }
+    for (const text of ['a\nB\n', 'A\nB\n']) {
+      place.write('in/1.txt', text);
+      const { code, stderr } = await place.run(words);
+      t.is(code, 2, stderr);
+      t.regex(stderr, /1\.txt has changed since it was loaded.*--overwrite/);
+    }
+    t.deepEqual(place.lines(), ['a', 'b']);
+    await place.done(t, [...words, '--overwrite']);
+    t.deepEqual(place.lines(), ['A', 'B']);
+  },
+);
+
+test.serial(
+  'a repaired file is loaded only if a key rejects its repeated rows @long',
+  async (t) => {
+    const place = new Place(t);
+    const database = new DatabaseSync(place.path('out.db'));
+    t.teardown(() => database.close());
+    const words = [
+      'sql',
+      "FROM 'in'",
+      '--types=price=INT',
+      '--to',
+      'sqlite:out.db/t?again=new-files',
+    ];
+    // None of these keys rejects the first row, whose tag is null.
+    database.exec(`CREATE TABLE t (serial INTEGER PRIMARY KEY, id INT, tag TEXT UNIQUE, price INT);
+    CREATE UNIQUE INDEX partial ON t (id) WHERE id > 1;
+    CREATE UNIQUE INDEX computed ON t (id, lower(tag))`);
+    place.write('in/1.csv', 'id,tag,price\n1,,5\n2,b,six\n');
+    await place.done(t, words);
+    place.write('in/1.csv', 'id,tag,price\n1,,5\n2,b,6\n');
+    t.regex((await place.run(words)).stderr, /1\.csv has changed since it was loaded/);
+
+    database.exec('CREATE UNIQUE INDEX whole ON t (id)');
+    t.regex(await place.done(t, words), /rejects the rows whose key \(id\)/);
+    const rows = database.prepare('SELECT price FROM t ORDER BY id').all();
+    t.deepEqual(
+      rows.map(({ price }) => price),
+      [5, 6],
+    );
+  },
+);

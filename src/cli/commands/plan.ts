@@ -233,6 +233,7 @@ operator's rule, key and state, and says where the cost of a change grows with t
     'name',
     'strict',
     'requireColumns',
+    'requireUnchanged',
     'freshness',
     'overwrite',
     'replaceRows',

@@ -72,9 +72,10 @@ export type FilePlace = readonly [
 ];
 
 export interface ListedFile extends Omit<SetFile, 'number' | 'content'> {
-  /** This and `isCut` are set only with `again: new-files`; see `ReadBefore`. */
+  /** This and the next two are set only with `again: new-files`; see `ReadBefore`. */
   readonly text?: Content;
   readonly isCut?: true;
+  readonly isRewritten?: true;
 }
 
 export interface ListedInputs {

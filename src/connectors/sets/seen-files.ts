@@ -37,7 +37,7 @@ export interface Content {
   readonly head: number;
   /** The number of its lines, including a last one without a line end. */
   readonly lines: number;
-  /** A sample of the lines that were new. Earlier releases stored none. */
+  /** A sample of the lines that were new. Earlier releases stored none, and neither does a run that needs none. */
   readonly sample?: LineSample | undefined;
 }
 
@@ -61,6 +61,8 @@ export interface ReadBefore {
   readonly seen?: Beginning;
   /** its last line was read before it was complete, and the rest of that line is not read */
   readonly isCut?: true;
+  /** It no longer starts with the content that was last read under its name. */
+  readonly isRewritten?: true;
 }
 
 export class SeenFiles {
@@ -68,8 +70,11 @@ export class SeenFiles {
   readonly #byDigest: ReadonlyMap<string, SeenFile>;
   /** the newest of each name */
   readonly #byName: ReadonlyMap<string, SeenFile>;
+  readonly #samplesLines: boolean;
 
-  constructor(files: readonly SeenFile[]) {
+  /** Sampling the lines of new files costs more than their digests, so it is optional. */
+  constructor(files: readonly SeenFile[], { samplesLines = false } = {}) {
+    this.#samplesLines = samplesLines;
     this.#files = files;
     this.#byDigest = new Map(files.map((file) => [file.digest, file]));
     this.#byName = new Map(files.map((file) => [file.name, file]));
@@ -77,7 +82,7 @@ export class SeenFiles {
 
   /** A copy that also knows `file`. */
   and(file: SeenFile): SeenFiles {
-    return new SeenFiles([...this.#files, file]);
+    return new SeenFiles([...this.#files, file], { samplesLines: this.#samplesLines });
   }
 
   /** Whether a run has read a file of this name that was not empty. */
@@ -114,20 +119,26 @@ export class SeenFiles {
       const isAlike = file.length >= HEAD_BYTES && file.head === start;
       return file.length > 0 && (isSameFile || isSameLog || isAlike);
     });
-    const { digests, ...content } = await readContent(text, candidates, partition);
+    const { digests, ...content } = await readContent(text, candidates, {
+      partition,
+      samplesLines: this.#samplesLines,
+    });
     const about = { ...content, head: start };
     const same = this.#byDigest.get(about.digest);
+    // Of entries with the same content, the newest says how far a stopped run has since been continued.
     const grown = candidates
       .filter(({ length, digest }) => digests.get(length) === digest)
-      .toSorted((a, b) => b.length - a.length)
-      .at(0);
+      .toSorted((a, b) => a.length - b.length)
+      .at(-1);
     const continuesAtOldEnd =
       same === undefined && grown !== undefined && grown.records === undefined;
     const isCut = continuesAtOldEnd && (await isInLine(text, grown.length));
     text.close();
     if (same !== undefined) return { ...readBefore(same, true), text: about };
     const before = grown === undefined ? {} : readBefore(grown, false);
-    return { ...before, text: about, ...(isCut ? { isCut } : {}) };
+    const loaded = candidates.findLast((file) => file.name === name && file.records !== 0);
+    const isRewritten = loaded !== undefined && digests.get(loaded.length) !== loaded.digest;
+    return { ...before, text: about, ...(isCut && { isCut }), ...(isRewritten && { isRewritten }) };
   }
 }
 
@@ -150,7 +161,7 @@ function readBefore({ records, withBlanks, ...file }: SeenFile, isAll: boolean):
 async function readContent(
   text: SourceText,
   candidates: readonly SeenFile[],
-  partition: string,
+  { partition, samplesLines }: { readonly partition: string; readonly samplesLines: boolean },
 ): Promise<Omit<Content, 'head'> & { readonly digests: ReadonlyMap<number, string> }> {
   const stops = [...new Set(candidates.map(({ length }) => length))].toSorted((a, b) => a - b);
   const fullyRead = new Set(
@@ -170,7 +181,7 @@ async function readContent(
     if (got === 0) break;
     const piece = chunk.subarray(0, got);
     hash.update(piece);
-    hasher.update(piece);
+    if (samplesLines) hasher.update(piece);
     length += got;
     last = piece[got - 1];
     for (let at = piece.indexOf(LF); at >= 0; at = piece.indexOf(LF, at + 1)) lines += 1;
@@ -184,7 +195,7 @@ async function readContent(
     length,
     digest: hash.digest('hex'),
     lines: last === LF ? lines : lines + 1,
-    sample: sampler.sample,
+    sample: samplesLines ? sampler.sample : undefined,
     digests,
   };
 }

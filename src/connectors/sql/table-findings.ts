@@ -12,6 +12,8 @@ import type { ForeignKey } from './sql-table.ts';
 
 export interface TableFindings {
   readonly hasRows?: boolean;
+  /** The columns of a unique key that rejects a repeated result (`repeat-guard.ts`). */
+  readonly repeatGuard?: readonly string[];
   /** Its database has a progress table, so some job has written there. */
   readonly hasProgress?: true;
   /** The job whose results the table holds (`table-owner.ts`). */

@@ -5,6 +5,7 @@
 import type { SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { failed } from '../external/errors.ts';
+import { findRepeatGuard } from '../sql/repeat-guard.ts';
 import { nameList } from '../sql/statements.ts';
 import {
   findingsOf,
@@ -16,7 +17,7 @@ import {
 import { findOwner } from '../sql/table-owner.ts';
 import { keyColumns } from '../sql/table-settings.ts';
 import type { SqliteTable } from './sqlite-table.ts';
-import { declaredKey, folded } from './table-schema.ts';
+import { declaredKey, folded, uniqueIndexes } from './table-schema.ts';
 import { viewProblems } from './views.ts';
 
 type Context = ConnectorContext<unknown, SinkSpec>;
@@ -48,8 +49,15 @@ export async function checkTable(context: Context, table: SqliteTable): Promise<
   // Creating the table again would lose the defaults and generated columns that a user has added.
   const mayRecreate = mayChange && plain.length === columns.length;
   if (keyProblem !== null && !mayRecreate) throw failed(context, keyProblem);
+  const isSame = (name: string, other: string): boolean => folded(name) === folded(other);
+  const guard = await findRepeatGuard(spec, {
+    uniqueKeys: () => uniqueKeys(table, columns),
+    mayHaveRow: async (condition) =>
+      (await table.query(`SELECT 1 FROM ${table.name} WHERE ${condition} LIMIT 1`)).length > 0,
+    isSame,
+  });
   const isExact = spec.apply || spec.isMaintained;
-  if (!isExact && !context.takesQueryResults) return {};
+  if (!isExact && !context.takesQueryResults) return guard;
 
   const findings = findingsOf(spec, {
     id: table.id,
@@ -62,7 +70,7 @@ export async function checkTable(context: Context, table: SqliteTable): Promise<
     children: await table.children(),
     parents: await table.parents(),
     has: (name) => table.accepts(name),
-    isSame: (name, other) => folded(name) === folded(other),
+    isSame,
   });
   const shape = { all: namesOf(columns), plain: namesOf(plain), results: spec.resultColumns ?? [] };
   const progress = await table.query('SELECT 1 FROM pragma_table_info($1)', [table.progress]);
@@ -74,6 +82,7 @@ export async function checkTable(context: Context, table: SqliteTable): Promise<
     ...(mayChange && { viewProblems: await viewProblems(table, shape) }),
     hasRows: (await table.query(`SELECT 1 FROM ${table.name} LIMIT 1`)).length > 0,
     ...findings,
+    ...guard,
   };
 }
 
@@ -118,10 +127,27 @@ function copiedType(column: ColumnInfo | undefined, guessed: string): string | n
   return NUMBER_RESULT.test(guessed) ? 'string' : null;
 }
 
-function notNullColumns(columns: readonly ColumnInfo[]): NotNullColumn[] {
+/** The INTEGER PRIMARY KEY, in which SQLite numbers the rows; null if there is none. */
+function rowIdOf(columns: readonly ColumnInfo[]): ColumnInfo | null {
   const key = columns.filter(({ isInPrimaryKey }) => isInPrimaryKey);
-  // SQLite numbers the rows in an INTEGER PRIMARY KEY.
-  const rowId = key.length === 1 && /^integer$/i.test(key[0].type) ? key[0] : null;
+  return key.length === 1 && /^integer$/i.test(key[0].type) ? key[0] : null;
+}
+
+async function uniqueKeys(
+  table: SqliteTable,
+  columns: readonly ColumnInfo[],
+): Promise<ColumnInfo[][]> {
+  const keys: ColumnInfo[][] = [];
+  const rowId = rowIdOf(columns);
+  if (rowId !== null) keys.push([{ ...rowId, isNotNull: true, hasDefault: true }]);
+  for (const names of await uniqueIndexes(table)) {
+    keys.push(columns.filter(({ name }) => names.includes(name)));
+  }
+  return keys;
+}
+
+function notNullColumns(columns: readonly ColumnInfo[]): NotNullColumn[] {
+  const rowId = rowIdOf(columns);
   return columns
     .filter((column) => column.isNotNull && !column.isGenerated && column !== rowId)
     .map(({ name, hasDefault }) => ({ name, hasDefault }));

@@ -18,6 +18,16 @@ export async function declaredKey(table: Table): Promise<string[]> {
   return columns.map(({ name }) => folded(String(name)));
 }
 
+/** The columns of each unique index that covers all rows and has no expression. An INTEGER PRIMARY KEY has no index. */
+export async function uniqueIndexes(table: Table): Promise<string[][]> {
+  const indexes = await table.query(
+    `SELECT json_group_array(c.name) AS names FROM pragma_index_list($1) i, pragma_index_info(i.name) c
+     WHERE i."unique" AND NOT i.partial GROUP BY i.name HAVING count(c.name) = count(*)`,
+    [table.id],
+  );
+  return indexes.map(({ names }) => JSON.parse(String(names)));
+}
+
 /** The statements that create the table's triggers, and those of its indexes that need only the folded `columns`. */
 export async function additionsTo(table: Table, columns: readonly string[]): Promise<string[]> {
   const found = await table.query(

@@ -6,6 +6,7 @@
  * letters. It inherits no state, so the user is warned if a window or an aggregate may span several runs.
  */
 import { SeenFiles, storeSeen } from '../../connectors/index.ts';
+import { fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   isQueryJob,
@@ -27,6 +28,7 @@ interface NewRun {
   readonly spec: JobSpec;
   /** The job as the command or job file defines it, without the sinks that its scripts declare. */
   readonly written: JobSpec;
+  readonly requireUnchanged: boolean;
 }
 
 interface Inherited {
@@ -63,15 +65,22 @@ function refuseRepeatedResults(spec: JobSpec): void {
 /** Stores the history for the new job `id`. A run without `again: new-files` only passes it on to the next one. */
 export async function inheritHistory(
   { fs, known }: { readonly fs: FileSystem; readonly known: KnownJobs },
-  { id, spec, written }: NewRun,
+  { id, spec, written, requireUnchanged }: NewRun,
   isReset: boolean,
 ): Promise<Inherited> {
   const isIncremental = skipsSeenFiles(spec, written);
   if (!isIncremental) refuseRepeatedResults(spec);
+  if (!isIncremental && requireUnchanged) {
+    const problem =
+      '--require-unchanged needs a job that reads only new files; add again=new-files to its output, or leave the option out';
+    throw fault('USAGE', { problem });
+  }
+  // A job that upserts, or refuses every changed file, never has to estimate whether one repeats its rows.
+  const samplesLines = !requireUnchanged && sinkSpecs(spec).some(appendsNewFiles);
   const newest = known.named(spec.name).at(0);
   if (newest === undefined || isReset) {
     if (isIncremental) await storeSeen(fs, id, []);
-    return { seen: isIncremental ? new SeenFiles([]) : null, warnings: [] };
+    return { seen: isIncremental ? new SeenFiles([], { samplesLines }) : null, warnings: [] };
   }
 
   const previous = known.planOf(newest.job);
@@ -92,7 +101,8 @@ export async function inheritHistory(
       `warning: ${records} failed in earlier runs and will not be read again; see \`rainstorm dlq ls ${spec.name} --earlier\`, and end this warning with \`rainstorm dlq dismiss ${spec.name}\``,
     );
   }
-  return { seen: new SeenFiles(files.filter((file) => !file.isInDoubt)), warnings };
+  const certain = files.filter((file) => !file.isInDoubt);
+  return { seen: new SeenFiles(certain, { samplesLines }), warnings };
 }
 
 /**

@@ -24,7 +24,13 @@ export interface Command
   extends Permissions,
     Pick<
       SubmitRequest,
-      'manifest' | 'uploads' | 'client' | 'ownOnly' | 'requireColumns' | 'dryRun'
+      | 'manifest'
+      | 'uploads'
+      | 'client'
+      | 'ownOnly'
+      | 'requireColumns'
+      | 'requireUnchanged'
+      | 'dryRun'
     >,
     Pick<UpdateRequest, 'settings' | 'freshnessMs'> {
   /** The id of the new job or the new code. The command's uploaded files are stored under it. */

@@ -15,6 +15,7 @@ import { checkLaterTitles } from '../accept/later-titles.ts';
 import { inheritHistory, warningsOfNewFiles } from '../accept/new-files.ts';
 import { checkPartialJoins } from '../accept/partial-joins.ts';
 import { requireColumns } from '../accept/required-columns.ts';
+import { requireUnchanged } from '../accept/unchanged-files.ts';
 import { checkUploads, copyUploads, requireInputs } from '../accept/uploaded-inputs.ts';
 import { type Command, type Context, isRestore, resetsHistory } from '../decide/command.ts';
 import type { AcceptedFacts, OpenedFacts, Role } from '../decide/facts.ts';
@@ -160,7 +161,12 @@ async function acceptFresh(
     ? await withFirstFiles(fs, { id, spec: job.spec }, role.rebuilt)
     : job.spec;
   await makePipedFiles(fs, id, spec);
-  const run = { id, spec, written: facts.definition ?? spec };
+  const run = {
+    id,
+    spec,
+    written: facts.definition ?? spec,
+    requireUnchanged: command.requireUnchanged === true,
+  };
   const { seen, warnings } = await inheritHistory(options, run, resetsHistory(command, role));
   const listed = await resolveInputLists(fs, id, spec, seen);
   if (seen !== null) await refusePartialTables({ id, spec: listed.spec }, job.streams, fs);
@@ -168,6 +174,7 @@ async function acceptFresh(
   const resolved = await resolveJob(id, { ...job, stdinBytes }, listed.spec.sources, options);
   checkClient(client, resolved.spec);
   await checkLaterTitles({ id, spec: resolved.spec, fs });
+  if (command.requireUnchanged) await requireUnchanged({ id, spec: resolved.spec }, fs);
   if (command.requireColumns) await requireColumns({ id, spec: resolved.spec, fs });
   const notes = [
     ...warnings,

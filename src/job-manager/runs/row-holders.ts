@@ -102,6 +102,13 @@ export function isReloadable(spec: JobSpec): boolean {
   return readsNewFiles(spec) && sinksOf({ id: '', spec }).every(isQueryTable);
 }
 
+/** For messages: the option that makes a job with `again: new-files` load all files afresh. */
+export function reloadOption(spec: JobSpec, { connector }: SinkSpec): string {
+  if (isReloadable(spec)) return '--replace-rows once, which first deletes all rows of the table';
+  if (connector === undefined) return '--overwrite once, which replaces the output';
+  return '--overwrite once, after emptying the output';
+}
+
 /** Whether the user has said that each run adds its results to the earlier ones. */
 export function isAppendedTo({ again }: SinkSpec): boolean {
   return again === 'append' || again === 'new-files';

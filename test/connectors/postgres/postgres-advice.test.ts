@@ -66,3 +66,21 @@ serialTest('after a duplicate key, the same command runs an edited query', async
   const query = 'SELECT DISTINCT ON (seat) id, seat FROM @ ORDER BY seat, id DESC';
   await job.shows(job.start(query), '1|10', '3|20');
 });
+
+serialTest('a repaired file is loaded only if a key rejects its repeated rows @long', async (t) => {
+  // None of these keys rejects the first row, whose tag is null.
+  await server.sql(`CREATE TABLE fares (n serial PRIMARY KEY, id int, tag text UNIQUE, fare int);
+    CREATE UNIQUE INDEX ON fares (id) WHERE id > 1`);
+  const place = new Place(t);
+  const secret = `password.file=${place.write('password', PASSWORD)}`;
+  const url = `${server.directUrl('fares')}?${secret}&again=new-files`;
+  const words = ['sql', "FROM 'in'", '--types=fare=INT', '--to', url];
+  place.write('in/1.csv', 'id,tag,fare\n1,,5\n2,b,six\n');
+  await place.done(t, words);
+  place.write('in/1.csv', 'id,tag,fare\n1,,5\n2,b,6\n');
+  t.regex((await place.run(words)).stderr, /1\.csv has changed since it was loaded/);
+
+  await server.sql('CREATE UNIQUE INDEX ON fares (id)');
+  t.regex(await place.done(t, words), /rejects the rows whose key \(id\)/);
+  t.deepEqual(await server.sql('SELECT fare FROM fares ORDER BY id'), ['5', '6']);
+});

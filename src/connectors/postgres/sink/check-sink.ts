@@ -10,6 +10,7 @@
 import type { FieldTypes, SinkSpec } from '../../../job/index.ts';
 import type { CheckContext } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
+import { findRepeatGuard } from '../../sql/repeat-guard.ts';
 import { nameList } from '../../sql/statements.ts';
 import {
   declaredColumns,
@@ -32,6 +33,7 @@ import { userOfColumn } from './column-users.ts';
 import { copiedType } from './copied-types.ts';
 import { isUnlogged, mayKeepMarker } from './crash-marker.ts';
 import { foreignKeys, isReferredTo } from './foreign-keys.ts';
+import { mirrorFacts } from './mirror-table.ts';
 import { isOwnTable, mayAlterOwn } from './own-table.ts';
 import { ownKey } from './reshape-table.ts';
 import { inspectAtSubmission, isExact } from './table-inspection.ts';
@@ -96,7 +98,10 @@ async function checkTarget(context: Context, connection: Connection): Promise<Ch
   if (progress !== null) await checkProgressTable(connection, progress);
   if (table === null) return context.takesQueryResults ? { schema, isNew: true } : { schema };
 
-  const findings = await findingsAbout(context, connection, table);
+  const findings = {
+    ...(await findingsAbout(context, connection, table)),
+    ...(await repeatGuardOf(context, connection, table)),
+  };
   if (await isUnlogged(connection, table)) await noteUnlogged(context, connection, schema);
   const may = (privilege: string): Promise<boolean> =>
     holds(connection, 'has_table_privilege($1::oid, $2)', [table.oid, privilege]);
@@ -177,6 +182,28 @@ async function findingsAbout(
   const obstacles = await viewTypeProblems(connection, table, viewTypes);
   obstacles.push(...(inspected.obstacles ?? []));
   return { ...shape, ...inspected, ...(obstacles.length > 0 && { obstacles }) };
+}
+
+function repeatGuardOf(
+  { spec }: Context,
+  connection: Connection,
+  table: TableDefinition,
+): Promise<Findings> {
+  return findRepeatGuard(spec, {
+    async uniqueKeys() {
+      const { uniqueKeys } = await mirrorFacts(connection, table, false);
+      return uniqueKeys.map((key) =>
+        table.columns.filter(({ name }) => key.columns.includes(name)),
+      );
+    },
+    async mayHaveRow(condition) {
+      const seesAllRows =
+        "has_table_privilege($1::oid, 'SELECT') AND NOT row_security_active($1::oid)";
+      if (!(await holds(connection, seesAllRows, [table.oid]))) return true;
+      return holds(connection, `EXISTS (SELECT FROM ${quoteTable(table)} WHERE ${condition})`);
+    },
+    isSame: (name, other) => name === other,
+  });
 }
 
 async function checkWritePrivileges(
