@@ -9,6 +9,7 @@ import {
   renderPage,
   searchManual,
   topicList,
+  wrap,
 } from '../manual/index.ts';
 import type { Command } from './command.ts';
 import { options } from './options.ts';
@@ -17,6 +18,8 @@ type Commands = Readonly<Record<string, Command>>;
 
 /** Manual pages are wrapped at this width. */
 const PAGE_COLUMNS = 80;
+/** In a list of commands, the summaries start at this column, like those of the topics. */
+const SUMMARY_COLUMN = 22;
 const JOB_FILE = /\.(py|sql|ya?ml)$/;
 
 /**
@@ -80,9 +83,21 @@ function about({ usage, summary, help, flags, optionTexts }: Command): string {
   return `Usage: rainstorm ${usage}\n\n${capital(summary)}.${more}\n\nOptions\n${lines.join('\n')}`;
 }
 
-function rows(commands: readonly Command[]): string {
-  const width = Math.max(...commands.map(({ usage }) => usage.length));
-  return commands.map(({ usage, summary }) => `  ${usage.padEnd(width)}  ${summary}`).join('\n');
+/** Lists commands with their summaries. A usage that reaches the column of the summaries gets a line of its own. */
+function rows(commands: readonly Pick<Command, 'usage' | 'summary'>[]): string {
+  const lines: string[] = [];
+  for (const { usage, summary } of commands) {
+    let label = `  ${usage}  `;
+    if (label.length > SUMMARY_COLUMN) {
+      lines.push(label.trimEnd());
+      label = '';
+    }
+    for (const text of wrap(summary, PAGE_COLUMNS - SUMMARY_COLUMN)) {
+      lines.push(label.padEnd(SUMMARY_COLUMN) + text);
+      label = '';
+    }
+  }
+  return lines.join('\n');
 }
 
 function capital(text: string): string {
@@ -92,29 +107,27 @@ function capital(text: string): string {
 function overview(commands: Commands): string {
   const version = {
     usage: 'version',
-    summary: 'print the version (with --json, also the commit and data format)',
+    summary: 'print the version; --json adds the commit and data format',
   };
   const help = {
     usage: 'help [COMMAND|TOPIC|WORD]',
-    summary: 'show help for a command or a page of the manual, or search the manual',
+    summary: 'explain a command, or print or search the manual',
   };
-  const all = [...Object.values(commands), version, help];
-  const width = Math.max(...all.map(({ usage }) => usage.length));
-  const lines = all.map(({ usage, summary }) => `  ${usage.padEnd(width)}  ${summary}`);
   return `RainStorm: exactly-once stream processing in one executable.
 
 Usage: rainstorm [options] <command>
 
-${lines.join('\n')}
+${rows([...Object.values(commands), version, help])}
 
 The original positional command line also runs a job:
-  rainstorm [run] [options] <WorkerBinPath> <NStages> <NTasks> (<Op_Exe> <Op_Args> <Op_Type>)xNStages
-            <N_SRC> <src>... <AutoScalable> <InputRate> <LW> <HW> <Dest> <ExactlyOnce>
+  rainstorm [run] [options] <WorkerBinPath> <NStages> <NTasks>
+            (<Op_Exe> <Op_Args> <Op_Type>)xNStages <N_SRC> <src>...
+            <AutoScalable> <InputRate> <LW> <HW> <Dest> <ExactlyOnce>
 
 \`rainstorm <command> --help\` lists the options of a command.
 
-Exit codes: 0 success, 1 the job or a check failed, 2 usage error, 3 the data directory or
-cluster cannot be reached, 130 interrupted and resumable.
+Exit codes: 0 success, 1 the job or a check failed, 2 usage error, 3 the data
+directory or cluster cannot be reached, 130 interrupted and resumable.
 
 ${topicList()}`;
 }

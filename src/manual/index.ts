@@ -8,7 +8,7 @@
  * so that the tests run it.
  */
 export { type Block, parseBlocks } from './markdown.ts';
-export { renderPage } from './render.ts';
+export { renderPage, wrap } from './render.ts';
 export { searchManual } from './search.ts';
 export {
   groups,

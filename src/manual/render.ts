@@ -56,7 +56,7 @@ function wordsOf(text: string): string[] {
   return words.flatMap((word) => (word.length > SPAN_LENGTH_MAX ? word.split(' ') : [word]));
 }
 
-function wrap(text: string, width: number): string[] {
+export function wrap(text: string, width: number): string[] {
   const lines: string[] = [];
   let line = '';
   for (const word of wordsOf(text)) {

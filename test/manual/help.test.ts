@@ -6,9 +6,10 @@ import { command } from '../cli/helpers.ts';
 import { rainstorm } from '../helpers/processes.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 
-test('help lists the topics as well as the commands', async (t) => {
+test('help lists the topics as well as the commands, within 80 columns', async (t) => {
   const { stdout } = await command(tmpDir(t), ['help']);
   for (const word of [...topics, 'verify JOB']) t.true(stdout.includes(`\n  ${word} `), word);
+  t.notRegex(stdout, /.{81}/);
 });
 
 test('the built program prints an embedded page', async (t) => {

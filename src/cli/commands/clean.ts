@@ -78,7 +78,7 @@ async function cleanable(service: Service, wanted: readonly string[]): Promise<C
 
 export const cleanCommand: Command = {
   usage: 'clean [JOB...]',
-  summary: 'list the disk space used by finished jobs; free it with --yes',
+  summary: 'list the disk space of finished jobs; free it with --yes',
   help: `Removes the logs of finished jobs and their internal copy of the results, which only
 \`rainstorm verify\` reads. Output files, dead letters and the entries in \`rainstorm jobs\` are kept.
 Running and suspended jobs are never cleaned. A failed job can be resumed, so it is skipped unless

@@ -164,7 +164,7 @@ async function keygen(line: CommandLine, io: Io): Promise<ExitCode> {
 export const clusterCommands: Readonly<Record<string, Command>> = {
   members: {
     usage: 'members',
-    summary: 'list the members of the cluster with their load and version',
+    summary: 'list the nodes of the cluster with their load and version',
     flags: [...REACH_FLAGS, 'json', 'self', 'ids', 'suspects', 'protocol'],
     words: [0, 0],
     run: members,
@@ -178,7 +178,7 @@ export const clusterCommands: Readonly<Record<string, Command>> = {
   },
   voters: {
     usage: 'voters',
-    summary: 'show the leader and the voters; remove a voter with --remove',
+    summary: 'show the leader and the voters; --remove removes a voter',
     flags: [...REACH_FLAGS, 'json', 'remove'],
     words: [0, 0],
     run: voters,

@@ -54,7 +54,7 @@ function stagesOf({ stages }: JobView, name: string): StageView[] {
 
 export const scaleCommand: Command = {
   usage: 'scale JOB STAGE TASKS',
-  summary: 'change the number of tasks of a stage while its job is running',
+  summary: 'change the number of tasks of a running stage',
   help: `The stage's keys are repartitioned without stopping the job. Processing stays exactly-once, and the
 records of each key stay in order. A stage can have up to \`tasksMax\` tasks, as set in the job file.
 The state of a Python \`aggregate\` or of a SQL query moves with its keys; other aggregates cannot be

@@ -9,7 +9,7 @@ export function sqlCommand(run: Command): Command {
   return {
     ...run,
     usage: 'sql QUERY',
-    summary: 'run a SQL query over files, topics or tables; run it again to resume',
+    summary: 'run or resume a SQL query over files, topics or tables',
     help: `The dialect is DuckDB's. A table name in single quotes is a source, and '-' is stdin:
 
   rainstorm sql "SELECT country, sum(price) FROM 'orders.csv' GROUP BY 1"

@@ -163,7 +163,7 @@ function storesText({ note, operators }: StoredView): string | null {
 
 export const stateCommand: Command = {
   usage: 'state JOB [NAME [KEY]]',
-  summary: 'print what a job stores for a view of a query, or for a Python step',
+  summary: 'print what a job stores for a SQL view or a Python step',
   help: `Without NAME, lists the job's views, outputs and stateful steps. For a view or an output, prints the
 rows that its operators store, as tables or with --json as JSON lines. For a Python step, prints one
 JSON line for each key, window or buffered record.

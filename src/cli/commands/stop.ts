@@ -90,7 +90,7 @@ async function stopAndWait(
 
 export const stopCommand: Command = {
   usage: 'stop JOB',
-  summary: 'stop a job after it has processed everything that it has read',
+  summary: 'stop a job once it has processed all that it has read',
   help: `Waits until the job has drained, so that its output covers every record that was read. --now cancels
 the job immediately instead. A stopped job cannot be resumed; to suspend a job, press Ctrl-C in
 \`rainstorm run\`.`,

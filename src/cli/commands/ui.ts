@@ -22,7 +22,7 @@ async function ui(line: CommandLine, io: Io): Promise<ExitCode> {
 
 export const uiCommand: Command = {
   usage: 'ui',
-  summary: 'serve the web UI for jobs, dead letters and nodes until Ctrl-C',
+  summary: 'serve the web UI for jobs, dead letters and nodes',
   help: `Serves the web UI on this machine and prints its link. The link contains an access token, so anyone
 who has the link can see everything. For a cluster, the web UI queries any node and fails over to
 another; the nodes need no additional open port. It is read-only unless you pass --ui-actions, which
