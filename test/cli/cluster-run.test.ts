@@ -143,6 +143,39 @@ test('a folder and a pattern stand for files of the cluster, and a later run rea
   t.regex((await runOver('nights/*')).stderr, /no file matches nights\/\*/);
 });
 
+test('the dead letters of earlier loads are dismissed for good @long', async (t) => {
+  const { cwd, node, ask } = await place(t);
+  await node.service.create('in/1.txt');
+  await node.service.append('in/1.txt', Buffer.from('1\ntwo\n'));
+  const script = `import rainstorm
+lines = rainstorm.lines()
+lines.transform(lambda line: int(line))
+lines.run()
+`;
+  writeFileSync(join(cwd, 'load.py'), script);
+  const sink = { file: 'out.jsonl', format: 'value', again: 'new-files' };
+  const job = {
+    name: 'load',
+    sources: [{ file: 'in' }],
+    stages: [{ name: 'parse', type: 'transform', run: './load.py' }],
+    sink,
+  };
+  writeFileSync(join(cwd, 'job.yaml'), JSON.stringify(job));
+  const load = async (): Promise<string> => {
+    const { code, stderr } = await ask('run', 'job.yaml', '--require-unchanged');
+    t.is(code, 0, stderr);
+    return stderr;
+  };
+  await load();
+  t.regex((await ask('dlq', 'dismiss', 'load')).stderr, /dismissed 0 .* latest run stay/);
+  t.regex(await load(), /1 record failed in earlier runs/);
+  t.regex((await ask('dlq', 'ls', 'load', '--earlier')).stdout, /"two"/);
+  t.regex((await ask('dlq', 'dismiss', 'load')).stderr, /dismissed 1 failed record/);
+  t.is((await ask('dlq', 'ls', 'load', '--earlier')).stdout, '');
+  t.notRegex(await load(), /failed in earlier runs/);
+  t.is((await ask('fs', 'cat', 'out.jsonl')).stdout, '1\n');
+});
+
 test('a script and what is beside it travel with the job, and --print streams what comes out @short', async (t) => {
   const { cwd, node, ask } = await place(t);
   writeScript(cwd);
