@@ -38,6 +38,8 @@ class Format:
 
     def __init__(self, kind: str, encoding: str | None = None, skip: int = 0,
                  dialect: Dialect | None = None, typed: bool = False, columns: Sequence[str] | None = None) -> None:
+        if isinstance(skip, str) and skip != 'auto':
+            raise TypeError(f'skip= must be a number of lines, not {skip!r}')
         self.kind = kind
         self.encoding = encoding
         self.skip = skip

@@ -76,6 +76,8 @@ class Batch(Step):
 
     def __init__(self, fn: Callable[..., Any], size: int | None, stateful: bool = False) -> None:
         super().__init__(fn, stateful)
+        if isinstance(size, str):
+            raise TypeError(f'{self.name}: size= must be a number of records, not {size!r}')
         if size is not None and size < 1:
             raise ValueError(f'{self.name}: size= must be at least 1')
         self.size = size

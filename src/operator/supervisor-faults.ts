@@ -5,7 +5,7 @@
 import { type Fault, type FaultCode, type FaultParameters, fault } from '../core/index.ts';
 import { operatorName } from './command/resolve-operator.ts';
 import type { Refusal } from './protocol.ts';
-import { startTrace } from './shadowed-module.ts';
+import { startTrace } from './start-trace.ts';
 import { quoteTrace } from './stderr-tail.ts';
 import type { OperatorCommand } from './types.ts';
 

@@ -335,3 +335,18 @@ test.serial('a file that cannot say what it does is told why', async (t) => {
   const slip = await place.run(['run', 'slip.py', 'in.txt']);
   t.regex(slip.stderr, /slip\.py exited with 1 before it read any input[\s\S]*AttributeError/);
 });
+
+test.serial('a bad argument is reported without the frames of the package @long', async (t) => {
+  const place = new Place(t);
+  place.write('in.csv', 'n\n1\n');
+  for (const [call, message] of [
+    [`sql("FROM 'in.csv'", emit='x')`, /job\.py", line 2[\s\S]*emit= must be 'rows' or 'changes'/],
+    ["csv('in.csv', skip=-1)", /job\.py gave an invalid value for \S*skip/],
+  ] as const) {
+    place.write('job.py', `import rainstorm\nrainstorm.${call}.run()\n`);
+    const { code, stderr } = await place.run(['run', 'job.py']);
+    t.is(code, 1);
+    t.regex(stderr, message);
+    t.notRegex(stderr, /query\.py|ZodError/);
+  }
+});

@@ -16,6 +16,7 @@ from ..graph.query_files import QueryFile
 from ..graph.refusals import declaring, locating_in, mention_at
 from ..graph.time import microseconds
 from ..sql.declaring import SqlError, at_place, default_alias, outline_of, time_zone_named
+from .arguments import names_in, require
 from .functions import source
 from .query_sources import declare_source, is_file, may_grow, scheme_of, spelling_of
 from .stream import Stream, node_of
@@ -83,6 +84,7 @@ def sql(
     if isinstance(emit, Stream):
         tables = {**tables, 'emit': emit}
         emit = None
+    _check_arguments(query, types, keys, time_zone)
     caller = sys._getframe(1)
     file = QueryFile(caller.f_code.co_filename, caller.f_lineno)
     try:
@@ -102,8 +104,21 @@ def sql(
     if functions:
         from .sql_functions import declared_functions
 
-        node.python_functions = declared_functions(functions, _names(unpinned))
+        node.python_functions = declared_functions(functions, names_in('unpinned=', unpinned))
     return Stream(node)
+
+
+def _check_arguments(query: object, types: Any, keys: object, time_zone: object) -> None:
+    require(isinstance(query, str), 'the query of sql()', 'a string', query)
+    require(isinstance(time_zone, str), 'time_zone=', "a name such as 'Europe/Berlin'", time_zone)
+    require(not keys or hasattr(keys, 'items'), 'keys=', "a dictionary such as {'orders': 'id'}", keys)
+    expected = "a dictionary of SQL types, such as {'price': 'DECIMAL(9,2)'}"
+    require(not types or hasattr(types, 'items'), 'types=', expected, types)
+    for given in (types or {}).values():
+        if hasattr(given, 'items'):  # the types of one table
+            require(all(isinstance(text, str) for text in given.values()), 'types=', expected, types)
+        elif given:
+            require(isinstance(given, str), 'types=', expected, types)
 
 
 def _refuse_script_statements(query: str, outline: Outline) -> None:
@@ -141,7 +156,7 @@ def query_node(
     except SqlError as error:
         raise GraphError(str(error)) from None
     followed = _followed_tables(follow, references, paths)
-    changes = [_table_name(table, references) for table in _names(changes)]
+    changes = [_table_name(table, references) for table in names_in('changes=', changes)]
     keys = {_table_name(table, references): key for table, key in (keys or {}).items()}
     own_types = {_table_name(table, references): given for table, given in own_types.items()}
     known = [reference.name for reference in references]
@@ -154,7 +169,7 @@ def query_node(
     def table_input(reference: Reference) -> TableInput:
         table = reference.name
         options = reference.source or {}
-        key = _names(keys.get(table, options.get('key', ())))
+        key = names_in('a key in keys=', keys.get(table, options.get('key', ())))
         is_changes = table in changes or options.get('changes', False)
         if reference.is_quoted:
             is_followed = table in followed or options.get('follow', False)
@@ -189,7 +204,7 @@ def _followed_tables(
 ) -> list[str]:
     """The tables that the option `follow` asks for."""
     if follow is not True:
-        return [_table_name(table, references) for table in _names(follow or ())]
+        return [_table_name(table, references) for table in names_in('follow=', follow or ())]
     written = {reference.name: reference.source or {} for reference in references}
     allowed = [table for table in paths if written[table].get('follow', True)]
     growing = [table for table in allowed if may_grow(paths[table])]
@@ -240,10 +255,6 @@ def _not_overridden(table: str, written: Mapping[str, str], shared: Mapping[str,
 def _no_table(position: int = 0) -> Iterator[Any]:
     """The source of a query without tables, because every job has one."""
     yield from ()
-
-
-def _names(names: str | Sequence[str]) -> list[str]:
-    return [names] if isinstance(names, str) else list(names)
 
 
 def _table_name(given: str, references: Sequence[Reference]) -> str:

@@ -11,6 +11,7 @@ from ..graph.nodes import Node, Sink, function_path
 from ..graph.time import ARRIVAL, Late, Timed, microseconds
 from .advice import remedy_for
 from .aliases import Head
+from .arguments import names_in
 from .keyed_steps import KeyedSteps
 from .running import check_steps, declare, is_skipped, start
 from .unused import note_use
@@ -211,7 +212,7 @@ class Stream(KeyedSteps):
                 A path that ends with a slash is a folder, which grows by finished files.
                 A function is called as `fn(records, number)` with committed batches and rising numbers. After a
                 crash the last batch may come again, so store its number with the records to be exactly-once.
-            format: The format, whatever the extension.
+            format: Such as 'json', 'csv' or 'parquet', whatever the extension. A file gets JSON for an unknown name.
             columns: The fields to write as columns, in this order.
             keep: 'last' keeps only the newest result of each key, and lets steps return `rainstorm.Delete(key)`.
             key: The fields that identify a result for `keep='last'`. By default, those of the last aggregate.
@@ -234,9 +235,19 @@ class Stream(KeyedSteps):
         """
         if keep not in (None, 'all', 'last'):
             raise ValueError(f"keep= must be 'all' or 'last', not {keep!r}")
-        given = {'format': format, 'columns': _names(columns), 'keep': keep, 'keyBy': _names(key)}
-        given['partitionBy'] = _names(partition_by)
-        options = {**given, 'types': types and dict(types), 'spreadsheet': spreadsheet}
+        try:
+            declared_types = dict(types or {})
+        except (TypeError, ValueError):
+            raise TypeError(f"types= must be a dictionary such as {{'price': 'double'}}, not {types!r}") from None
+        options: dict[str, Any] = {
+            'format': format,
+            'columns': names_in('columns=', columns),
+            'keep': keep,
+            'keyBy': names_in('key=', key),
+            'partitionBy': names_in('partition_by=', partition_by),
+            'types': declared_types,
+            'spreadsheet': spreadsheet,
+        }
         options = {name: value for name, value in options.items() if value}
         node = self._node
         if apply:
@@ -370,10 +381,6 @@ def node_of(stream: Stream, role: str) -> Node:
             f'{role} needs a stream, such as rainstorm.csv(path), not {stream!r}{cause if callable(stream) else ""}'
         )
     return stream._node
-
-
-def _names(names: str | Sequence[str] | None) -> list[str]:
-    return [names] if isinstance(names, str) else list(names or ())
 
 
 def _function_url(function: Callable[..., object], again: str | None, typed: bool, every: Duration | None) -> str:

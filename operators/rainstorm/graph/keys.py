@@ -23,7 +23,7 @@ class Key:
         self.function = option if callable(option) else None
         self.fields: tuple[str, ...] | None = None
         if option is not None and not callable(option):
-            self.fields = (option,) if isinstance(option, str) else tuple(option)
+            self.fields = (option,) if isinstance(option, (str, int)) else tuple(option)
             if not self.fields or not all(isinstance(field, str) for field in self.fields):
                 raise TypeError(f'{step}: key= must be a field name, a list of names or a function, not {option!r}')
         self.is_global = option is None

@@ -5,13 +5,14 @@
  * When the file calls `run()`, the process sends the description of its stream unasked, and then
  * waits for frames. `describe-stream.ts` asks the questions, and later hands the process to a task.
  */
+import { z } from 'zod';
 import { type Clock, fault, type Timer } from '../../core/index.ts';
 import { queryFault } from '../command/query.ts';
 import { operatorName } from '../command/resolve-operator.ts';
 import { becauseOf } from '../command/why-not-started.ts';
 import { type Exit, OperatorProcess } from '../operator-process.ts';
 import { GroupsFile } from '../process-groups.ts';
-import { startTrace } from '../shadowed-module.ts';
+import { startTrace } from '../start-trace.ts';
 import { refusedGraph } from '../supervisor-faults.ts';
 import type { OperatorCommand } from '../types.ts';
 import type { StreamDescription } from './description.ts';
@@ -72,7 +73,14 @@ export function loadStream(
     owner: {
       output: (chunk) => {
         output.push(chunk);
-        for (const { head } of frames.push(chunk)) receive(readMessage(head));
+        try {
+          for (const { head } of frames.push(chunk)) receive(readMessage(head));
+        } catch (error) {
+          // The description has the arguments of the script's calls as they were given, such as `skip=-1`.
+          if (!(error instanceof z.ZodError)) throw error;
+          const [{ path, message }] = error.issues;
+          fail({ code: null, how: `gave an invalid value for ${path.join('.')} (${message})` });
+        }
       },
       began: () => undefined,
       drained: () => undefined,

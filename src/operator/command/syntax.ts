@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { fault } from '../../core/index.ts';
-import { startTrace } from '../shadowed-module.ts';
+import { startTrace } from '../start-trace.ts';
 import type { OperatorCommand } from '../types.ts';
 import { operatorName } from './resolve-operator.ts';
 

@@ -255,5 +255,18 @@ class OtherLibraries(unittest.TestCase):
         self.assertTrue(run_script("trips.filter(len)\n''.transform")[1].endswith("has no attribute 'transform'\n"))
 
 
+class WrongArguments(unittest.TestCase):
+    def test_the_error_names_the_option(self):
+        for option, call in (
+            ('skip', lambda: rainstorm.csv(skip='1')),
+            ('size', lambda: rainstorm.csv().batch(list, size='9')),
+            ('key', lambda: rainstorm.csv().unique(1)),
+            ('types', lambda: rainstorm.csv().to('out.parquet', types='n=int64')),
+            ('columns', lambda: rainstorm.csv().to('out.csv', columns=3)),
+        ):
+            with self.subTest(option), self.assertRaisesRegex(TypeError, f'{option}= must be'):
+                call()
+
+
 if __name__ == '__main__':
     unittest.main()

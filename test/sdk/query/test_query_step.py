@@ -65,6 +65,19 @@ class Bounded(unittest.TestCase):
             query = f'SELECT ort, sum(preis * n) AS total FROM {tables} GROUP BY 1'
             self.assertEqual(rainstorm.sql(query).collect(), [{'ort': 'Köln', 'total': 7.5}])
 
+    def test_a_bad_argument_is_named(self):
+        for option, given in (
+            ('emit', 'x'),
+            ('types', 'n=INT'),
+            ('types', {'n': int}),
+            ('types', {'trips': {'n': int}}),
+            ('keys', 'id'),
+            ('time_zone', 2),
+            ('follow', 1),
+        ):
+            with self.subTest(given), self.assertRaisesRegex((TypeError, GraphError), f'{option}= must be'):
+                rainstorm.sql("FROM 'trips.csv'", **{option: given})
+
     def test_mistakes_are_named(self):
         with self.assertRaisesRegex(GraphError, 'there is no table orders'):
             rainstorm.sql('FROM orders')
