@@ -141,7 +141,6 @@ export function topicList(): string {
     const rows = Object.entries(group).map(([name, about]) => `  ${name.padEnd(width)}  ${about}`);
     return [title, ...rows].join('\n');
   });
-  const title =
-    'Manual (`rainstorm help TOPIC` prints a page; `rainstorm help WORD` searches):';
+  const title = 'Manual (`rainstorm help TOPIC` prints a page; `rainstorm help WORD` searches):';
   return [title, ...lists].join('\n\n');
 }
