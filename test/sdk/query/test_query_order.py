@@ -91,7 +91,7 @@ class OddValues(unittest.TestCase):
         for query in (
             "SELECT max(v) AS r FROM t WHERE v <> 'ERR'",
             "SELECT max(nullif(v, 'ERR')) AS r FROM t",
-            'SELECT max(CASE WHEN g = 2 THEN v END) AS r, arg_max(g, v) FROM t',
+            'SELECT max(CASE WHEN g = 2 THEN v END) AS r, median(v) FROM t',
         ):
             with self.assertRaisesRegex(UnsupportedError, '(?s)alphabetically.*try_cast'):
                 rebuilt(query, table_of(9, 100, 'ERR'))
@@ -176,21 +176,42 @@ class MostlyWords(unittest.TestCase):
         task = rebuilt('SELECT max(v) AS r FROM t', table_of('ERR', 'ERR', 'ERR', 9, 100))
         self.assertEqual(column(task, failed=3), [100])
 
-    def test_numbers_after_a_sample_of_one_word_fail_the_job(self):
+    def test_numbers_after_a_sample_of_one_word_rebuild_the_job_or_fail_it(self):
         for wrapper in WRAPPERS:
-            batches = [[row] for row in table_of('ERR', 9, 100, wrapper=wrapper)]
-            with self.assertRaisesRegex(UnsupportedError, 'first values.*alphabetically'):
-                rebuilt(f'SELECT min({wrapper}) AS r FROM t', *batches)
-
-    def test_a_few_numbers_have_their_extremes_by_value(self):
-        task = rebuilt('SELECT min(v) AS r FROM t', table_of('Up', 'Cars', 'Heat', 1917, 300))
-        self.assertEqual(column(task), ['300'])
-
-    def test_titles_are_sorted_as_text_with_a_warning(self):
-        for batches in splits(table_of('Up', 'Cars', 1917)):
+            query = f'SELECT min({wrapper}) AS r FROM t'
+            first, second, third = [[row] for row in table_of('ERR', 9, 100, wrapper=wrapper)]
+            self.assertEqual(column(rebuilt(query, first, second, third)), ['9'])
             with mock.patch.object(late_numbers, 'warn') as warn:
-                self.assertEqual(column(rebuilt('SELECT v AS r FROM t ORDER BY v LIMIT 1', *batches)), ['1917'])
+                task = Task(query, first).send(first + second)
             self.assertIn('alphabetically', warn.call_args.args[1])
+            self.assertRaisesRegex(UnsupportedError, 'first values.*alphabetically', task.send, third)
+
+    def test_every_way_to_sort_has_the_numbers_by_value(self):
+        table = table_of('Up', 'Nan', 'Heat', 1917, 300)
+        for query in (
+            'SELECT min(v) AS r FROM t',
+            'SELECT arg_min(v, v) AS r FROM t',
+            'SELECT mode() WITHIN GROUP (ORDER BY v) AS r, min(v) FROM t WHERE g = 4',
+            'SELECT first(v ORDER BY v) AS r FROM t',
+            'SELECT v AS r FROM t ORDER BY ALL LIMIT 1',
+            'SELECT v AS r FROM (FROM t ORDER BY v LIMIT 1)',
+            'SELECT DISTINCT v AS r FROM t ORDER BY 1 LIMIT 1',
+            'SELECT DISTINCT ON (g < 9) v AS r FROM t ORDER BY g < 9, v',
+            'SELECT v AS r, count(*) FROM t GROUP BY ALL ORDER BY v LIMIT 1',
+            'SELECT v AS r, count(*) FROM t GROUP BY 1 ORDER BY r LIMIT 1',
+            'SELECT g, max(v) AS r FROM t GROUP BY ALL ORDER BY r LIMIT 1',
+            'SELECT v AS r FROM (SELECT max(v) AS v FROM t GROUP BY g ORDER BY v LIMIT 1)',
+            'SELECT v AS r FROM (SELECT a.v FROM t a JOIN t b USING (g) ORDER BY v LIMIT 1)',
+            'SELECT v AS r FROM t QUALIFY rank() OVER (ORDER BY v) = 1',
+        ):
+            with self.subTest(query):
+                self.assertEqual(column(rebuilt(query, table, job=Bounded)), ['300'])
+                self.assertEqual(column(rebuilt(query, table[:3], table[3:])), ['300'])
+
+    def test_other_text_keeps_its_order(self):
+        table = table_of('Up', 'Nan', 'Heat', 300)
+        self.assertEqual(column(rebuilt('SELECT max(v) AS r FROM t', table)), ['Up'])
+        self.assertEqual(column(rebuilt("SELECT max(if(g = 3, v, '')) AS r FROM t", table)), ['300'])
 
 
 class Orders(unittest.TestCase):

@@ -20,6 +20,7 @@ from ...sql.api import (
     COMMA_KINDS,
     COMMAS_IN_TEXT,
     CSV_OBJECTS,
+    FEW_NUMBERS,
     FIELDS_MAX,
     JSON_LINES,
     LATER_VALUE,
@@ -237,8 +238,10 @@ class Schema:
         """Give some columns these types, now or once there is a sample. A column may be new, or have had no value."""
         self.wider = {**self.wider, **columns}
         self.choices = {name: other for name, other in (self.choices or {}).items() if name not in columns} or None
+        with_numbers = [key.removesuffix(PATH_SEPARATOR) for key, kind in columns.items() if kind == FEW_NUMBERS]
+        self.ordered = dict.fromkeys(with_numbers, FEW_NUMBERS) | self.ordered
         # A request changes how the query computes with a PostgreSQL value, but not the column's type.
-        columns = {name: kind for name, kind in columns.items() if not kind.startswith(REQUEST)}
+        columns = {name: kind for name, kind in columns.items() if not kind.startswith(REQUEST) and kind != FEW_NUMBERS}
         for name, kind in columns.items():
             had = {kind, (self.columns or {}).get(name, kind), *self.tried.get(name, ())}
             self.tried = {**self.tried, name: sorted(had - {'string'})}  # an empty column may have to return to text

@@ -227,6 +227,7 @@ class TypedTables(StatefulOperator):
             order=self._accepted.uses[side].order_of,
             ordered=schema.ordered,
             word_counts=schema.word_counts,
+            can_rebuild=self.context.can_rebuild,
             mixed=self._accepted.mixed_paths[side],
         )
 

@@ -23,6 +23,7 @@ from ...sql.api import (
     COMMA_KINDS,
     COMMAS,
     COMMAS_IN_TEXT,
+    FEW_NUMBERS,
     FEWER_PLACES,
     LABELS_REQUEST,
     REQUEST,
@@ -105,6 +106,8 @@ class Widening:
 
     def widen(self, side: int, found: NarrowTypes) -> None:
         """Converts the state, so that the batch can be tried again. Raises NarrowTypesError if that is impossible."""
+        if FEW_NUMBERS in found.columns.values():  # the state is in alphabetical order
+            raise self._failure(side, found, f'declare its type with {OPTIONS["types"]}', found.columns)
         if any(kind.startswith(REQUEST) for kind in found.columns.values()):
             self._widen_meanings(side, found)
             return

@@ -9,7 +9,8 @@ Names are matched without their types, so each replacement is valid for an opera
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 
 from ...formats.data_types import parse_type
 from ..duckdb.syntax import Tree, arguments, constant_of, walk
@@ -17,38 +18,50 @@ from ..plan import Table
 from ..read.conversion import Path
 from ..read.members import PATH_SEPARATOR, collections_around, paths_to
 from ..read.ordered_values import ISO_TIMES, SPACED_TIMES
-from ..translate.trees import Trees
+from ..translate.trees import GROUP_BY_ALL, Trees
+from .doubts import ORDERING_FUNCTIONS
 from .named_flow import NamedFlow
-from .order_uses import correctable_nodes
+from .order_uses import EXTREMES, correctable_nodes
 from .references import input_name
-from .value_flow import called_name
+from .value_flow import called_name, sort_keys
 
-# Sorts numbers by value and before all words, as SQLite does. `whole` separates the integers that share a double.
+# Sorts numbers by value. Other text keeps its side of them, so 'open' follows all numbers, and '' precedes them.
+# `whole` separates the integers that share a double.
 _SORT_KEY = """CASE WHEN c0 IS NOT NULL THEN {
-    'number': coalesce(try_cast(c0::VARCHAR AS DOUBLE), 'inf'::DOUBLE),
+    'number': CASE
+        WHEN isfinite(try_cast(c0::VARCHAR AS DOUBLE)) THEN try_cast(c0::VARCHAR AS DOUBLE)
+        WHEN c0::VARCHAR < '0' THEN '-inf'::DOUBLE
+        ELSE 'inf'::DOUBLE
+    END,
     'whole': coalesce(try_cast(c0::VARCHAR AS HUGEINT), 0),
     'original': c0
 } END"""
+_PICKING_AGGREGATES = (*EXTREMES, 'mode', 'first', 'last', 'any_value', 'arbitrary')
 _LIKE_OPERATORS = ('~~', '~~*', '!~~', '!~~*')
 # A pattern such as '%error%', which is not written for the quotes and escapes of JSON.
 _SEARCH_PATTERN = re.compile(r'%[^"\\]*%')
 
-Rewrite = Callable[[Trees, Tree], Tree]
+# It gets a node as it was written, and a copy that it may change, in which the inner nodes have been rewritten.
+Rewrite = Callable[[Trees, Tree, Tree], Tree]
 
 
 def with_mixed_values(trees: Trees, query: Tree, tables: Mapping[str, Table]) -> tuple[Tree, list[str]]:
     """Returns the rewritten query, and warnings about it."""
     rewrites: dict[int, Rewrite] = {}  # by the id of the node
+    number_flows: list[NamedFlow] = []  # one node may sort by several such columns
     warnings = []
     for number, (name, table) in enumerate(tables.items()):
         for path, kind in _mixed_paths(table).items():
-            nodes = correctable_nodes(_flow(query, number, table, path), kind)
-            has_times = kind in (ISO_TIMES, SPACED_TIMES)
-            rewrites.update(dict.fromkeys(map(id, nodes), _without_words if has_times else _by_value))
-            if nodes and not has_times:
+            flow = _flow(query, number, table, path)
+            nodes = correctable_nodes(flow, kind)
+            if kind in (ISO_TIMES, SPACED_TIMES):
+                rewrites.update(dict.fromkeys(map(id, nodes), _without_words))
+            elif nodes:
+                number_flows.append(flow)
+                rewrites.update(dict.fromkeys(map(id, nodes), partial(_by_value, number_flows)))
                 warnings.append(
-                    f'{".".join(path)} of {name} has numbers beside other values, which count as larger than any '
-                    'number. To leave those out, use try_cast(). To compare alphabetically, declare VARCHAR.'
+                    f'{".".join(path)} of {name} has numbers beside words, which count as larger than any number. '
+                    'To leave the words out, use try_cast(). To compare all values as text, declare VARCHAR.'
                 )
         json_paths = _inferred_paths(table, 'json')
         searches = list(filter(_is_search, walk(query))) if json_paths else []
@@ -98,28 +111,79 @@ def _rewritten(trees: Trees, node: Tree, rewrites: Mapping[int, Rewrite]) -> Tre
         copy['aggregates'] = list(map(trees.syntax.with_name_of, node['aggregates'], copy['aggregates']))
     if id(node) not in rewrites:
         return copy
-    return {**rewrites[id(node)](trees, copy), 'alias': node['alias']}
+    rewritten = rewrites[id(node)](trees, node, copy)
+    return {**rewritten, 'alias': node['alias']} if 'class' in node else rewritten
 
 
-def _by_value(trees: Trees, node: Tree) -> Tree:
-    """For `min(v)`, `max(v)` and `a.v < b.v`."""
-    if node['class'] == 'COMPARISON':
+def _by_value(flows: Sequence[NamedFlow], trees: Trees, original: Tree, node: Tree) -> Tree:
+    """For `max(v)`, `arg_max(id, v)`, `a.v < b.v` and `ORDER BY v`."""
+
+    def is_mixed(expression: Tree) -> bool:
+        return any(flow.carries(expression) for flow in flows)
+
+    if node.get('class') == 'COMPARISON':
         keys = {side: trees.expression(_SORT_KEY, node[side]) for side in ('left', 'right')}
         return {**node, **keys}
-    return trees.expression("struct_extract(c0, 'original')", _with_first_argument(trees, node, _SORT_KEY))
+    _expand_order_by_all(trees, node)
+    for order, key in zip(_orders(node), sort_keys(original)):
+        if is_mixed(key):
+            order['expression'] = trees.expression(_SORT_KEY, _sortable(trees, node, order['expression']))
+    position = ORDERING_FUNCTIONS.get(called_name(node))
+    if position is None or not any(map(is_mixed, arguments(original)[position:])):
+        return node
+    _wrap_argument(trees, node, position, _SORT_KEY)
+    returns_key = position == 0
+    return trees.expression("struct_extract(c0, 'original')", node) if returns_key else node
 
 
-def _without_words(trees: Trees, comparison: Tree) -> Tree:
+def _orders(node: Tree) -> list[Tree]:
+    """The items of the ORDER BY clauses of a query, an aggregate or a window function, in the order of `sort_keys`."""
+    orders = [*node.get('orders', ()), *node.get('arg_orders', ()), *node.get('order_bys', {}).get('orders', ())]
+    for modifier in node.get('modifiers', ()):
+        orders += modifier.get('orders', ())
+    return orders
+
+
+def _expand_order_by_all(trees: Trees, query: Tree) -> None:
+    for modifier in query.get('modifiers', ()):
+        orders = modifier.get('orders')
+        if orders and orders[0]['expression']['class'] == 'STAR':
+            positions = range(1, len(query['select_list']) + 1)
+            modifier['orders'] = [{**orders[0], 'expression': trees.expression(str(n))} for n in positions]
+
+
+def _sortable(trees: Trees, query: Tree, key: Tree) -> Tree:
+    """After GROUP BY ALL, DuckDB sorts by an expression over a grouping key only through an aggregate."""
+    expression = _selected_as(query, key)
+    has_aggregate = any(called_name(part) in _PICKING_AGGREGATES for part in walk(expression))
+    if query.get('aggregate_handling') == GROUP_BY_ALL and not has_aggregate:
+        return trees.expression('min(c0)', expression)
+    return expression
+
+
+def _selected_as(query: Tree, key: Tree) -> Tree:
+    """The expression that a position or an alias stands for. Either would lose that meaning inside `_SORT_KEY`."""
+    names = [name.lower() for name in key.get('column_names', ())]
+    selected: list[Tree] = query.get('select_list', [])
+    for position, item in enumerate(selected, 1):
+        column = item['alias'] or item.get('column_names', [''])[-1]
+        if constant_of(key) == position or names == [column.lower()]:
+            return item
+    return key
+
+
+def _without_words(trees: Trees, _original: Tree, comparison: Tree) -> Tree:
     """For `day < '2026-03-15'`. Letters follow every date, but a value such as `-` precedes them all."""
     day = comparison['left' if 'LESS' in comparison['type'] else 'right']
     return trees.expression("c0 AND c1::VARCHAR >= '0'", comparison, day)
 
 
-def _unescaped(trees: Trees, search: Tree) -> Tree:
+def _unescaped(trees: Trees, _original: Tree, search: Tree) -> Tree:
     r"""For `v LIKE '%ne%'`, which would otherwise match the JSON string "a\nerror"."""
-    return _with_first_argument(trees, search, "json_extract_string(to_json(c0), '$')")
+    _wrap_argument(trees, search, 0, "json_extract_string(to_json(c0), '$')")
+    return search
 
 
-def _with_first_argument(trees: Trees, call: Tree, template: str) -> Tree:
-    first, *others = call['arguments']
-    return {**call, 'arguments': [{**first, 'expression': trees.expression(template, first['expression'])}, *others]}
+def _wrap_argument(trees: Trees, call: Tree, position: int, template: str) -> None:
+    argument = call['arguments'][position]
+    argument['expression'] = trees.expression(template, argument['expression'])

@@ -92,7 +92,7 @@ class NamedFlow(ValueFlow):
     def _reads_only_other_tables(self, node: Tree) -> bool:
         if node.get('type') != 'SELECT_NODE' or self._own_tables is None:
             return False
-        names = {part['table_name'].lower() for part in walk(node) if part.get('type') == 'BASE_TABLE'}
+        names = {part['table_name'].lower() for part in walk(node['from_table']) if part.get('type') == 'BASE_TABLE'}
         return bool(names) and names.isdisjoint(self._own_tables)
 
     def _may_be_unnamed(self, node: Tree) -> bool:

@@ -12,7 +12,15 @@ import re
 from collections.abc import Iterator
 
 from ..duckdb.syntax import Tree, arguments, constant_of, member_name, order_keys, walk
-from ..read.ordered_values import ISO_TIMES, NUMBER_KINDS, NUMBERS, SPACED_TIMES, UNSORTED_TIMES, OrderUses
+from ..read.ordered_values import (
+    ISO_TIMES,
+    NUMBER_KINDS,
+    NUMBERS,
+    SPACED_TIMES,
+    SQLITE_NUMBERS,
+    UNSORTED_TIMES,
+    OrderUses,
+)
 from .doubts import ORDERING_FUNCTIONS
 from .named_flow import NamedFlow
 from .value_flow import EXTRACTIONS, called_name, grouping_keys, operands_of, sort_keys
@@ -20,6 +28,8 @@ from .value_flow import EXTRACTIONS, called_name, grouping_keys, operands_of, so
 _DATE = r'\d{4}(-\d\d){0,2}'  # or its beginning, such as 2026-03
 # For each kind of times, the constants that compare with them alike as text and as times.
 _BOUNDS_FOR_TEXT = {ISO_TIMES: rf'{_DATE}(T[\d:.]+Z?)?', SPACED_TIMES: rf'{_DATE}( [\d:.]+)?'}
+EXTREMES = ('min', 'max', 'arg_min', 'arg_max', 'argmin', 'argmax', 'min_by', 'max_by')
+_RETURNING_SORT_KEY = ('mode', 'quantile_disc', 'percentile_disc')  # as in `mode() WITHIN GROUP (ORDER BY v)`
 _CONSTRUCTORS = ('list_value', 'list', 'array_agg', 'struct_pack', 'row')
 _LOWER = 'lower'
 _UPPER = 'upper'
@@ -43,7 +53,7 @@ def order_uses(flow: NamedFlow) -> OrderUses:
     corrected = set()
     for kind in misread:
         misreading = list(filter(_is_inequality, ordering)) if kind in _BOUNDS_FOR_TEXT else ordering
-        if set(map(id, misreading)) == set(map(id, correctable_nodes(flow, kind))):
+        if set(map(id, misreading)) <= set(map(id, correctable_nodes(flow, kind))):
             corrected.add(kind)
     only_orders = bool(ordering) and not (has_other_uses or _is_grouped(flow))
     pivots = any(_pivots(node, flow) for node in ordering)
@@ -58,17 +68,43 @@ def correctable_nodes(flow: NamedFlow, kind: str) -> list[Tree]:
         return [node for node in nodes if _is_upper_bound(node, flow, kind)]
     if kind not in NUMBER_KINDS:
         return []
-    extremes = [node for node in nodes if _is_extreme(node) and not any(map(flow.carries, sort_keys(node)))]
-    if kind == NUMBERS and not any(_pivots(node, flow) for node in extremes):
-        extremes = []  # nobody wants ERR as the highest temperature
-    pairs = [node for node in nodes if _forms_pairs(node, flow)] if _is_grouped(flow) else []
-    return extremes + pairs
+    is_grouped = _is_grouped(flow)
+    needs_words = any(_pivots(node, flow) or (is_grouped and _forms_pairs(node, flow)) for node in nodes)
+    if kind == NUMBERS and not needs_words:
+        return []  # nobody wants ERR as the highest temperature
+    if not nodes and kind != SQLITE_NUMBERS:
+        return []  # the values are only labels
+    return [node for node in flow.certain_nodes if id(node) in own_nodes and _takes_sort_keys(node, flow)]
+
+
+def _takes_sort_keys(node: Tree, flow: NamedFlow) -> bool:
+    """Whether a node compares the values, and would work with a key in place of each."""
+    if _is_inequality(node):
+        return node['class'] == 'COMPARISON' and flow.carries(node['left']) and flow.carries(node['right'])
+    picked = list(filter(flow.carries, _ordered_arguments(node)))
+    if picked and not (called_name(node) in EXTREMES and len(_ordered_arguments(node)) == 1):
+        return False
+    if node.get('type') == 'SET_OPERATION_NODE':  # it can sort only by its result columns
+        return False
+    if node.get('distinct') and sort_keys(node):  # such an aggregate can sort only by its arguments
+        return False
+    if called_name(node) in _RETURNING_SORT_KEY:
+        return False
+    written = order_keys(node)
+    has_star = any(part.get('class') == 'STAR' for part in walk(node.get('select_list', [])))
+    if has_star and any(key['class'] in ('STAR', 'CONSTANT') for key in written):
+        return False  # the positions of the columns are unknown
+    compared = picked + list(filter(flow.carries, sort_keys(node)))
+    is_nested = any(called_name(part) in _CONSTRUCTORS or part.get('class') == 'STAR' for part in walk(compared))
+    return bool(compared) and not is_nested
 
 
 def _ordering_nodes(flow: NamedFlow) -> list[Tree]:
     is_grouped = _is_grouped(flow)
     found = []
     for node in flow.certain_nodes:
+        if called_name(node) == 'mode':  # its ORDER BY only names the values to count
+            continue
         keys = _deciding_keys(node) if is_grouped else _named_sort_keys(node, flow)
         if any(map(flow.carries, keys + _ordered_arguments(node))) or any(_bounds(node, flow)):
             found.append(node)
@@ -79,14 +115,6 @@ def _is_grouped(flow: NamedFlow) -> bool:
     return any(_groups(node, flow) for node in flow.certain_nodes)
 
 
-def _is_extreme(node: Tree) -> bool:
-    """Whether it is the min() or max() of single values, as opposed to lists or structs."""
-    if called_name(node) not in ('min', 'max') or len(arguments(node)) != 1:
-        return False
-    parts = walk(arguments(node))
-    return not any(called_name(part) in _CONSTRUCTORS or part.get('class') == 'STAR' for part in parts)
-
-
 def _pivots(node: Tree, flow: NamedFlow) -> bool:
     """Whether an aggregate picks among only some rows, such as those with one key."""
     picked = list(filter(flow.carries, _ordered_arguments(node)))
@@ -94,7 +122,7 @@ def _pivots(node: Tree, flow: NamedFlow) -> bool:
         return False
     has_condition = any(value['class'] == 'CASE' or called_name(value) == 'if' for value in picked)
     is_in_pivot = any(node in other.get('aggregates', ()) for other in flow.nodes)
-    return has_condition or is_in_pivot or bool(node.get('filter'))
+    return has_condition or is_in_pivot or bool(node.get('filter') or node.get('filter_expr'))
 
 
 def _forms_pairs(node: Tree, flow: NamedFlow) -> bool:

@@ -24,7 +24,7 @@ class MixedPaths:
         self.settled: set[Path] = set()  # these have values of several kinds, and keep their types
         self.documents: set[Path] = set()  # these have strings that hold JSON
         self.refused: set[Path] = set()  # these are text, and reject the rows that have an object or array
-        self.ordered_texts: dict[Path, set[object]] | None = None  # the numbers that `late_numbers.py` has seen
+        self.number_lengths: dict[Path, set[int]] | None = None  # the digits of the numbers that have come in text
 
     def refuse(self, paths: Collection[Path]) -> None:
         self.refused.update(paths)
@@ -54,6 +54,7 @@ class Guesses:
         order: Likewise, how its results depend on their order.
         ordered: By path, the kind of the numbers or times that are known to be in text (`read/ordered_values.py`).
         word_counts: For each path that has mostly words in the sample, how many different ones.
+        can_rebuild: Whether the job can read its input again.
     """
 
     columns: Collection[str] = ()
@@ -74,6 +75,7 @@ class Guesses:
     order: Callable[[DataType, Path], OrderUses] = field(default=lambda column_type, path: OrderUses())
     ordered: Mapping[str, str] = field(default_factory=dict)
     word_counts: Mapping[str, int] = field(default_factory=dict)
+    can_rebuild: bool = False
     mixed: MixedPaths = field(default_factory=MixedPaths)
 
 
@@ -83,7 +85,8 @@ NO_GUESSES = Guesses()
 class NarrowTypes(Exception):
     """A batch needs these types for some columns of its table. `problem` describes a value that shows it.
 
-    A member that has had no value has the type 'null'. One of `COMMA_KINDS` may stand for a type.
+    A member that has had no value has the type 'null'. One of `COMMA_KINDS` may stand for a type,
+    and so may `FEW_NUMBERS` (`late_numbers.py`).
     """
 
     def __init__(self, columns: dict[str, str], problem: str) -> None:

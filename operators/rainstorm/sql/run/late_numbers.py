@@ -1,8 +1,11 @@
 """Notices JSON numbers in a column that had mostly words in the sample, if the query orders that column.
 
-A sensor's first message may be "ERR", which makes `temp` text, and then `max(temp)` would prefer 9 to 100. The job
-fails once it has seen more different numbers than different words. A column with many different words is text in any
-case, like the titles of films beside 1917, so it only gets a warning.
+A sensor's first message may be "ERR", which makes `temp` text, and then `max(temp)` would prefer 9 to 100. The first
+of these rules that applies decides:
+
+1. The job is rebuilt with the plan that a number in the sample would have given it (`compile/mixed_rewrites.py`).
+2. A column with many different words is text in any case, like the titles of films beside 1917. It gets a warning.
+3. The job warns, and fails once text may misorder the numbers, because they are negative or differ in length.
 """
 
 from __future__ import annotations
@@ -13,11 +16,12 @@ from ..._warnings import warn
 from ...formats.data_types import parse_type
 from ..duckdb.errors import SqlError
 from ..duckdb.types import DataType
-from ..read.conversion import Path
+from ..read.conversion import Path, converted, naming
 from ..read.empty_objects import sampled_values
 from ..read.input_formats import has_bare_values
-from ..read.members import PATH_SEPARATOR, paths_to
+from ..read.members import PATH_SEPARATOR, any_member, paths_to, with_members
 from ..read.ordered_values import FEW_NUMBERS
+from .guesses import NarrowTypes
 from .mixed_columns import is_searchable
 from .raw_batch import RawBatch
 
@@ -25,34 +29,34 @@ _FEW_WORDS_MAX = 20
 
 
 def check_late_numbers(batch: RawBatch) -> None:
-    """Warns, or raises SqlError."""
-    if not (batch.guesses.word_counts and has_bare_values(batch.format)):
+    """Warns, or raises NarrowTypes or SqlError."""
+    guesses = batch.guesses
+    if not (guesses.word_counts and has_bare_values(batch.format)):
         return
-    learned = batch.guesses.mixed
-    if learned.ordered_texts is None:
-        learned.ordered_texts = {path: set() for path in _ordered_texts(batch)}
-    for path, seen in list(learned.ordered_texts.items()):
+    learned = guesses.mixed
+    if learned.number_lengths is None:
+        learned.number_lengths = {path: set() for path in _ordered_texts(batch)}
+    for path, lengths in list(learned.number_lengths.items()):
         if path[0] not in batch.spec.columns:  # an earlier revision of the query may not read it
             continue
         column_type = parse_type(batch.spec.columns[path[0]])
-        if not _may_have_number(batch, column_type, path):
-            continue
-        values = _values(batch, column_type, path)
-        numbers = {value for value in values if type(value) in (int, float)}
+        numbers = _numbers(batch, column_type, path)
         if not numbers:
             continue
-        seen.update(numbers)
 
         name = '.'.join(path)
+        key = PATH_SEPARATOR.join(path)
+        if guesses.can_rebuild and key not in guesses.ordered:  # (1)
+            # The final separator keeps this request apart from one for the column's type.
+            raise NarrowTypes({key + PATH_SEPARATOR: FEW_NUMBERS}, f'the column {name} has numbers beside its words')
         message = (
             f'{batch.spec.name}: {name} is text because of its first values, so the query compares its numbers '
             'alphabetically; declare a numeric type or use try_cast(), or declare VARCHAR to compare text'
         )
-        sampled_count = batch.guesses.word_counts.get(PATH_SEPARATOR.join(path), 0)
-        word_count = max(sampled_count, len({value for value in values if isinstance(value, str)}))
-        if not sampled_count or word_count > _FEW_WORDS_MAX:
-            del learned.ordered_texts[path]
-        elif len(seen) > word_count:
+        lengths.update(len(str(number).partition('.')[0]) for number in numbers)
+        if guesses.word_counts[key] > _FEW_WORDS_MAX:  # (2)
+            del learned.number_lengths[path]
+        elif len(lengths) > 1 or min(numbers) < 0:  # (3)
             raise SqlError(message)
         warn(f'{batch.spec.name} {name} numbers', message)
 
@@ -73,17 +77,22 @@ def _ordered_texts(batch: RawBatch) -> list[Path]:
     return found
 
 
-def _may_have_number(batch: RawBatch, column_type: DataType, path: Path) -> bool:
-    """Searches the bytes, which is much faster than reading the batch again."""
-    if not is_searchable(column_type, path):
-        return True
+def _numbers(batch: RawBatch, column_type: DataType, path: Path) -> list[float]:
+    """The unquoted numbers at a path. Searching the bytes first is much faster than reading the batch again."""
     pattern = re.compile(rf'"{re.escape(path[-1])}"\s*:\s*[-\d]'.encode())
-    return any(map(pattern.search, batch.blocks))
-
-
-def _values(batch: RawBatch, column_type: DataType, path: Path) -> list[object]:
-    """The parsed JSON values at a path."""
-    name = path[0]
-    rows = batch.database.texts(f'SELECT DISTINCT * FROM ({batch.values_query(name, "true")})')
+    if is_searchable(column_type, path) and not any(map(pattern.search, batch.blocks)):
+        return []
+    with_json = with_members(column_type, {path: ('json',)}, path[:1])
+    has_number = naming(converted('value', with_json), 'typed', any_member('typed', with_json, path[1:], _is_number))
+    raw = batch.format.read(batch.database, batch.blocks, {path[0]: with_json})
+    values = f'SELECT {raw.values[0]} AS value FROM {raw.table}'
+    if not batch.database.rows(f'SELECT 1::BIGINT FROM ({values}) WHERE {has_number} LIMIT 1'):
+        return []
+    rows = batch.database.texts(f'SELECT DISTINCT * FROM ({batch.values_query(path[0], "true")})')
     lines = '\n'.join(f'{{"v":{value}}}' for (value,) in rows)
-    return sampled_values(lines, column_type, ('v', *path[1:]), with_maps=True)
+    members = sampled_values(lines, column_type, ('v', *path[1:]), with_maps=True)
+    return [member for member in members if type(member) in (int, float)]
+
+
+def _is_number(json_value: str) -> str:
+    return f'(unicode({json_value}) BETWEEN {ord("-")} AND {ord("9")})'
