@@ -53,6 +53,7 @@ class Dialect:
         self.header = header_option(header)
         self.decimal = decimal
         self.refuses_mixed_decimals = False  # set by `rainstorm.csv()`, except in a job of an earlier release
+        self.tally_inboxes: dict[tuple[str, str], Any] = {}  # by query and table; see `ChosenDecimals`
         self.quote, self.comment = quote, comment or None
         self.needed: dict[str, str] = {}  # columns, and which step cannot do without
         self.found: tuple[str, ...] = ()  # names in the first file that has any, for parts without a header
@@ -71,6 +72,7 @@ class Dialect:
         dialect = Dialect(self.delimiter, names or self.header, self.decimal, self.quote, self.comment)
         dialect.needed = self.needed
         dialect.refuses_mixed_decimals = self.refuses_mixed_decimals
+        dialect.tally_inboxes = self.tally_inboxes
         return dialect
 
 
@@ -101,7 +103,7 @@ class TableReader:
         if dialect.decimal == ',':
             from .formats.mixed_decimals import MixedDecimals
 
-            self.mixed_decimals = MixedDecimals(source, dialect.refuses_mixed_decimals)
+            self.mixed_decimals = MixedDecimals(source, dialect)
         self.header: list[str] = []  # as it may stand again further down
         self.rest = ''
         self.is_in_quotes = False  # whether `rest` ends inside a quoted field
@@ -342,7 +344,16 @@ def quoted_line(text: str, delimiter: str, first: int, index: int) -> int:
 
 def with_points(rows: Rows, place: int) -> None:
     from ._decimals import with_point
+    from .formats.decimal_tally import converted_column, has_only_digits, joined_column
 
+    values = joined_column(rows, place)
+    if has_only_digits(values):
+        return
+    if numbers := converted_column(values, len(rows)):
+        for row, number in zip(rows, numbers):
+            if number:
+                row[place] = number
+        return
     for row in rows:
         if len(row) > place and not row[place].isdigit():
             row[place] = with_point(row[place])

@@ -103,7 +103,7 @@ def _context(
     context.transactions = head.get('transactions', {})
     context.spills_joins = not head.get('spill', {}).get('keepsJoins')
     context.logs_rows_as_lines = head.get('pythonApi', _LINES_API) >= _LINES_API
-    context.checks_future_start = not _predates_input_checks(head)
+    context.checks_input = not _predates_input_checks(head)
     context.queries = head.get('queries', {})
     context.can_rebuild = head.get('canRebuild', False)
     context.dropped = head.get('dropped', {})

@@ -18,7 +18,17 @@ if TYPE_CHECKING:
     from .protocols import Answers
 
 # What the steps of a single task keep about its input, and about its results.
-_OF_INPUT = 'ended', 'open', 'snapshot', 'loaded', 'column history', 'empty columns', 'respelled', 'highest outlier'
+_OF_INPUT = (
+    'ended',
+    'open',
+    'snapshot',
+    'loaded',
+    'column history',
+    'empty columns',
+    'respelled',
+    'highest outlier',
+    'decimal tallies',
+)
 _OF_RESULTS = 'has flushed', 'null keys'
 
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from ..duckdb.text import literal
 
+_USUAL_NUMBER = r'-?(?:\d{1,12}|[1-9]\d{0,2}(?:\.\d{3}){1,3})(?:,\d{1,9})?'
+
 
 def is_comma_number(text: str) -> str:
     """A condition that the text can be read with a decimal comma, as 7, 1.234 and 1.234,56 can."""
@@ -16,7 +18,11 @@ def is_comma_number(text: str) -> str:
 def with_decimal_point(text: str) -> str:
     """An expression that spells 1.234,56 as 1234.56, like `_decimals.with_point`. Any other text stays as it is."""
     is_number = is_comma_number(text)
-    return f"CASE WHEN {is_number} THEN replace(regexp_replace({text}, '[^-+,0-9]', '', 'g'), ',', '.') ELSE {text} END"
+    rewritten = f"replace(regexp_replace({text}, '[^-+,0-9]', '', 'g'), ',', '.')"
+    # The usual numbers avoid regexp_replace(), which is slow. None of them exceeds the limit on the length.
+    is_usual = f'regexp_full_match({text}, {literal(_USUAL_NUMBER)})'
+    usual = f"replace(replace({text}, '.', ''), ',', '.')"
+    return f'CASE WHEN {is_usual} THEN {usual} WHEN {is_number} THEN {rewritten} ELSE {text} END'
 
 
 def float_text(value: str) -> str:
