@@ -13,7 +13,7 @@ import re
 from collections import Counter
 from operator import itemgetter
 
-from .._decimals import BETWEEN, COMMA_NUMBER, GROUPS, NUMBER_LENGTH, SHOWN, SURE, is_ambiguous, is_point
+from .._decimals import BETWEEN, COMMA_NUMBER, GROUPS, NUMBER_LENGTH, SHOWN, SURE, WORDS, is_ambiguous, is_point
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -29,6 +29,10 @@ _TO_SHAPE = bytes.maketrans(b'023456789' + _LEADING_ZERO, b'1111111110')
 _NUMBER_START = re.compile(rf'{SEPARATOR}[-+0-9]')
 # Up to this many different words may stand for missing numbers, as `n/a` does. A column with more is text.
 _PLACEHOLDERS_MAX = 3
+# The start of a column that is left unconverted because it has only words.
+_LEADING_WORDS = re.compile(rf'(?:{SEPARATOR}+[^0-9{SEPARATOR}]+){{{WORDS}}}')
+# So many ambiguous numbers without a comma between them may be another file of a folder, which has decimal points.
+_STRETCH_MIN = 100
 
 
 class Tally:
@@ -40,6 +44,9 @@ class Tally:
     sure         one whose comma must be decimal                     2,50
     figure       any other digits with separators    1.5     1-2     31.12.2026
     point        a figure with a decimal point       1.5
+
+    Two further counts are of batches: `wordy` ones begin with many words, and `unconfirmed` ones have many ambiguous
+    numbers in a stretch without commas.
     """
 
     def __init__(self, counts: Any = (), examples: Any = (), words: Any = ()) -> None:
@@ -55,6 +62,10 @@ class Tally:
     def is_text(self) -> bool:
         return len(self._words) > _PLACEHOLDERS_MAX
 
+    def take_as_numbers(self) -> None:
+        """All words of the column stand for missing numbers, however many there are."""
+        self._words = set(sorted(self._words)[:_PLACEHOLDERS_MAX])
+
     def add(self, other: Tally) -> None:
         self.counts.update(other.counts)
         self.examples = {**other.examples, **self.examples}
@@ -66,6 +77,8 @@ class Tally:
         text = f'{SEPARATOR}{values}{SEPARATOR}'
         if collects_words:
             self._collect_words(text)
+            if _LEADING_WORDS.match(text):
+                self.counts['wordy'] += 1
         if not _NUMBER_START.search(text) or has_only_digits(text):
             return
         data = text.encode(errors='replace')
@@ -76,6 +89,8 @@ class Tally:
                 if kind not in self.examples:
                     start = shapes.index(_SEPARATOR + shape + _SEPARATOR) + 1
                     self.examples[kind] = data[start : start + len(shape)].decode()[:SHOWN]
+        if self.counts['ambiguous'] >= _STRETCH_MIN and _has_unconfirmed_numbers(shapes):
+            self.counts['unconfirmed'] += 1
 
     def _collect_words(self, text: str) -> None:
         has_only_figures = not text.encode(errors='replace').translate(None, b'0123456789.,:/' + _SEPARATOR)
@@ -95,12 +110,12 @@ class Tally:
         else:
             suggests_commas = counts['rewritable'] > counts['figure']
         if is_chosen:
-            is_contradicted = not suggests_commas
+            is_contradicted = not suggests_commas or bool(counts['point'] and counts['unconfirmed'])
         else:
             # A decimal point may have decided elsewhere: in rows that another task has read, or, in a comma-separated
             # file, in another column. So numbers such as 1.234 count only if this column shows another reason.
             if delimiter[0] == ',':
-                shows_reason = counts['sure'] > 0
+                shows_reason = bool(counts['sure'] or counts['wordy'])
             else:
                 shows_reason = bool(counts['comma'] or counts['figure'] or self._words)
             is_contradicted = suggests_commas and not self.is_text and shows_reason
@@ -143,6 +158,14 @@ def _shapes_of(data: bytes) -> bytes:
         if sign in data:
             data = data.replace(_SEPARATOR + sign + b'0', _SEPARATOR + sign + _LEADING_ZERO)
     return data.translate(_TO_SHAPE)
+
+
+def _has_unconfirmed_numbers(shapes: bytes) -> bool:
+    for stretch in set(shapes.split(b',')):
+        counts = Counter(stretch.split(_SEPARATOR)[1:-1])  # both ends belong to values with a comma
+        if sum(count for shape, count in counts.items() if is_ambiguous(shape.decode())) >= _STRETCH_MIN:
+            return True
+    return False
 
 
 def _kinds_of(shape: str) -> list[str]:

@@ -97,6 +97,23 @@ class Decimals(unittest.TestCase):
             unread = Followed('1.799', True, padding, 'SELECT count(id) AS total')
             self.assertTrue(unread.add('1.75').has_total(4.0))
 
+    @long
+    def test_the_commas_of_other_files_do_not_hide_a_file_with_points(self) -> None:
+        for padding in ('', ' '):
+            task = Followed('2,50', True, padding).add(*['2,50'] * 100, *['1.799'] * 2_100)
+            self.assertRaisesRegex(UnsupportedError, REMEDY, task.add, '1.75')
+
+    @long
+    def test_thousands_after_words_are_refused_between_commas_too(self) -> None:
+        text = 'id,v\n' + f'{"x" * 40},n/a\n' * 2_100 + 'x,1.234\n'
+        self.assertRaisesRegex(UnsupportedError, REMEDY, run, f"{SUM} FROM csv(FILE, decimal := ',')", text)
+
+    @long
+    def test_a_column_of_many_words_counts_if_the_query_casts_it(self) -> None:
+        values = ['n/a', 'none', 'ERR', 'off', 'low'] * 420 + ['1.234']
+        self.assertRaisesRegex(UnsupportedError, REMEDY, total_of, values)
+        self.assertEqual(total_of(values, select='SELECT min(v)'), '1.234')
+
     def test_a_comma_separated_file_with_decimal_points_stays_as_it_is(self) -> None:
         rows, _ = run("SELECT v FROM csv(FILE, decimal := ',')", 'id,v\na,"1,200"\nb,3.50\nc,1.234\n')
         self.assertEqual(rows, [('1,200',), ('3.50',), ('1.234',)])

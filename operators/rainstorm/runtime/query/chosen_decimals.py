@@ -10,11 +10,13 @@ from __future__ import annotations
 
 import csv
 from contextlib import contextmanager
-from functools import cache
+from functools import cache, partial
 
 from ...formats.decimal_tally import SEPARATOR, Tally
+from ...sql.api import casts_to_number
 from ..context import UnsupportedError
 from .rows import as_columns
+from .schema import NUMBER_TYPES
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -36,7 +38,8 @@ _ENOUGH_VALUES = 1000
 class ChosenDecimals:
     """The check for one table. The package's reader leaves its tallies in an inbox of the dialect."""
 
-    def __init__(self, state: ViewState, table: str, dialect: Dialect) -> None:
+    def __init__(self, state: ViewState, table: str, dialect: Dialect, sql: str) -> None:
+        self._is_cast = cache(partial(casts_to_number, sql))
         self._state = state
         self._table = table
         self._inboxes = dialect.tally_inboxes
@@ -102,12 +105,22 @@ class ChosenDecimals:
                 key = name, is_chosen, delimiter[0]
                 total = Tally(*stored.get(key, ()))
                 total.add(tally)
+                if total.is_text and self._is_number(name):
+                    total.take_as_numbers()
                 stored[key] = total.stored()
         for key, parts in stored.items():
             self._judge(key, Tally(*parts))
         if stored != self._stored:
             by_table = self._state.task.data.get(_ENTRY, {})
             self._state.task.put(_ENTRY, {**by_table, self._table: stored})
+
+    def _is_number(self, name: str) -> bool:
+        """Whether a column is declared as a number, or cast to one."""
+        plan = self._state.binding.plan
+        for spec in plan.inputs if plan else ():
+            if spec.name == self._table and NUMBER_TYPES.fullmatch(spec.columns.get(name, '')):
+                return True
+        return self._is_cast(name)
 
     def _judge(self, key: Key, tally: Tally) -> None:
         name, is_chosen, delimiter = key

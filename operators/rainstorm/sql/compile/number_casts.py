@@ -5,9 +5,12 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
+from contextlib import closing
 
-from ..duckdb.syntax import Tree, arguments, case_results, walk
+from ..duckdb.database import Database
+from ..duckdb.syntax import Syntax, Tree, arguments, case_results, walk
 from ..plan import Table
+from ..script.script import read_script
 
 # These return a value of their first argument.
 _PICKING = frozenset('first last any_value mode lag lead first_value last_value nullif ifnull trim ltrim rtrim'.split())
@@ -32,6 +35,13 @@ def cast_texts(query: Tree, table: Table) -> list[str]:
             if str(node.get('alias')).lower() in cast_names:
                 cast_names.update(_origins(node))
     return [name for name in texts if name.lower() in cast_names or '*' in cast_names]
+
+
+def casts_to_number(sql: str, column: str) -> bool:
+    if '::' not in sql and 'cast' not in sql.lower():
+        return False
+    with closing(Database()) as database:
+        return bool(cast_texts(read_script(Syntax(database), sql).node, Table({column: 'string'})))
 
 
 def is_cast_to(node: Tree, types: str) -> bool:
