@@ -1,8 +1,8 @@
 /**
  * Monotonic counters of the work done on this node, by job and stage.
  *
- * An attempt inherits the counts of earlier attempts from its log. Those were counted on the nodes
- * that did the work, so only its own increments are added here.
+ * An *attempt* is one run of a task. It inherits the counts of earlier attempts from its log. Those
+ * were counted on the nodes that did the work, so only its own increments are added here.
  */
 import { type JobSpec, lateCounts, sumOfLate } from '../job/index.ts';
 import type { TaskCounts } from './counts.ts';
@@ -16,6 +16,7 @@ const counted = [
   'filtered',
   'dead',
   'restarts',
+  // The milliseconds that tasks have spent in each state:
   'working',
   'heldBack',
   'waiting',
@@ -25,7 +26,6 @@ const counted = [
 type Late = { dropped: number; handled: number };
 type Totals = { [N in (typeof counted)[number]]: number };
 
-/** Includes the milliseconds spent in each `Doing`. */
 export interface StageTotals extends Readonly<Totals> {
   /** Names of the job and of its stage. */
   readonly job: string;
@@ -48,7 +48,7 @@ interface Kept {
   readonly stage: string;
   readonly totals: Totals;
   readonly late: Late;
-  at: number;
+  updatedAt: number;
 }
 
 export class WorkTotals {
@@ -65,19 +65,25 @@ export class WorkTotals {
       stage,
       totals: zeros(),
       late: { dropped: 0, handled: 0 },
-      at: now,
+      updatedAt: now,
     };
     this.#stages.set(key, kept);
-    kept.at = now;
+    kept.updatedAt = now;
     for (const name of counted)
       kept.totals[name] += Math.max(0, recordCount(counts, name) - recordCount(before, name));
-    const [earlier, late] = [before, counts].map((each) => lateCounts(spec, number, each));
-    for (const outcome of ['dropped', 'handled'] as const)
-      kept.late[outcome] += Math.max(0, sumOfLate(late, outcome) - sumOfLate(earlier, outcome));
+    const lateBefore = lateCounts(spec, number, before);
+    const lateNow = lateCounts(spec, number, counts);
+    for (const outcome of ['dropped', 'handled'] as const) {
+      const increase = sumOfLate(lateNow, outcome) - sumOfLate(lateBefore, outcome);
+      kept.late[outcome] += Math.max(0, increase);
+    }
   }
 
+  /** Forgets the stages that have expired, and returns the totals of the others. */
   all(now: number): readonly StageTotals[] {
-    for (const [key, { at }] of this.#stages) if (now - at > KEPT_MS) this.#stages.delete(key);
+    for (const [key, { updatedAt }] of this.#stages) {
+      if (now - updatedAt > KEPT_MS) this.#stages.delete(key);
+    }
     return [...this.#stages.values()].map(({ job, stage, totals, late }) => ({
       job,
       stage,
@@ -87,12 +93,21 @@ export class WorkTotals {
   }
 }
 
-/** The named counts by which records differ from sequence numbers (`NamedCount`). */
-type Correction = 'marks' | 'sentMarks' | 'packed' | 'sentPacked' | 'unfiltered';
+/** A task counts messages, but not every message is one record. These counts give the difference. */
+interface Corrections {
+  /** The messages received and sent that are not records, such as watermarks. */
+  readonly marks?: number;
+  readonly sentMarks?: number;
+  /** A Parquet row group is one message. These are its further rows, received and sent. */
+  readonly packed?: number;
+  readonly sentPacked?: number;
+  /** The inputs that only seem filtered, because their results left in a row group. */
+  readonly unfiltered?: number;
+}
 
-/** Control messages and markers take sequence numbers, but are not records. Rejected records are dead letters too. */
+/** The count `name` in records instead of messages. Rejected records are dead letters too. */
 export function recordCount(
-  counts: TaskCounts & Partial<Record<Correction, number>>,
+  counts: TaskCounts & Corrections,
   name: (typeof counted)[number],
 ): number {
   if (name === 'dead') return counts.dead + (counts.rejected ?? 0);

@@ -10,6 +10,10 @@ The logical type applies unless:
 
 For example, such a column `created` is a timestamp in `SELECT year(created)`, and by (3) an integer in
 `SELECT created // 1000`.
+
+A *registered* schema is an Avro or Protobuf schema in a schema registry. A table's *side* is its position among the
+query's tables, and its *form* says whether its records are rows, changes or Kafka messages with their envelopes.
+A *guessed* column is one whose type may widen while the job runs.
 """
 
 from __future__ import annotations
@@ -85,9 +89,12 @@ def apply_registered_types(graph: Graph, node: Query, schemas: Sequence[Schema],
         for name, kind in alternatives.items():
             plain[side, name] = kind
         schema.schema_id = facts['schemaId']
-    if not plain:
-        return
+    if plain:
+        _restore_plain_types(node, schemas, plain, was_sampled)
 
+
+def _restore_plain_types(node: Query, schemas: Sequence[Schema], plain: PlainTypes, was_sampled: list[bool]) -> None:
+    """Gives columns their plain types back if the query is written for those (3)."""
     expected = _expected_plain_types(node, schemas, plain)
     # An earlier release read these times as counts, so the integer is offered as another choice.
     converted_counts = _time_counts(schemas, plain).keys() - expected.keys()
@@ -118,7 +125,10 @@ def _apply_logical_types(
     is_avro = schema.columns is not None and not schema.is_inferred
     columns = {}
     for name, logical_type in logical.items():
-        plain_type = plain.get(name, logical_type) if is_avro else _DURATION_WITHOUT_UNIT.sub('string', logical_type)
+        if is_avro:
+            plain_type = plain.get(name, logical_type)
+        else:
+            plain_type = _DURATION_WITHOUT_UNIT.sub('string', logical_type)
         user_wants_plain = name in user_types and _is_meant_for_plain(user_types[name], plain_type)
         kind = logical_type if may_convert and not user_wants_plain else plain_type
         sample_has_nanoseconds = not is_avro and 'timestamptz_ns' in plain.get(name, '')
@@ -139,9 +149,13 @@ def _apply_logical_types(
 
 
 def _is_meant_for_plain(user_type: str, plain_type: str) -> bool:
-    """A user's type applies to the plain values (2), unless it is a time, or a number while they are not numbers."""
-    is_decoded_number = _NUMBER.fullmatch(user_type) and not _NUMBER.fullmatch(plain_type)
-    return not (_TIME.search(user_type) or is_decoded_number)
+    """Whether the type that the user has declared describes the plain values (2), and not the converted ones."""
+    if _TIME.search(user_type):
+        return False
+    if _NUMBER.fullmatch(user_type):
+        # A decimal that is encoded as bytes, for example, is a number only after conversion.
+        return _NUMBER.fullmatch(plain_type) is not None
+    return True
 
 
 def _time_counts(schemas: Sequence[Schema], plain: PlainTypes) -> PlainTypes:
@@ -211,13 +225,17 @@ def _tables_of(graph: Graph, source: Node, sources: Facts) -> list[TableInput] |
 
 
 def source_tables(graph: Graph, node: Query, binding: Binding, sources: Facts) -> dict[str, Any]:
-    """The optional `sourceTables` of a compiled query (`src/job/queries.ts`). Without a plan, it has all columns."""
+    """Tells the engine which columns the query reads from each SQLite table or source with a registered schema.
+
+    The result has the optional `sourceTables` of `src/job/queries.ts`. A query without a plan lists all columns.
+    """
     found: dict[str, dict[str, Any]] = {}
     for table, schema in zip(node.tables, binding.schemas):
         name = graph.names[table.origin] if isinstance(table.origin, Source) else ''
         facts = sources.get(name, {})
         is_sqlite = facts.get('connector') == 'sqlite'
-        if schema.columns is None or not (is_sqlite or schema.schema_id is not None):
+        is_registered = schema.schema_id is not None
+        if schema.columns is None or not (is_sqlite or is_registered):
             continue
         types = dict(schema.columns)
         if is_sqlite:

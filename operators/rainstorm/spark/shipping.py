@@ -1,4 +1,4 @@
-"""Brings the user's file to the executors as source, with its modules and the files that it opens while it loads.
+"""Brings the user's file to Spark's executors as source, with its modules and the files that it opens while loading.
 
 Functions are never pickled: each Python worker runs the file again, up to its call of `run()`.
 """
@@ -31,8 +31,8 @@ QUERY = 'RAINSTORM_SPARK_QUERY'
 QUERY_VARIABLES = 'RAINSTORM_SQL_VARIABLES'
 PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
-opened: set[str] = set()
-_loaded: dict[str, tuple[Graph, Watch]] = {}
+opened: set[str] = set()  # the paths that `note_opened` has seen
+_loaded: dict[str, tuple[Graph, Watch]] = {}  # by shipment, so that a worker runs each file only once
 _replaced: list[ModuleType] = []  # keeps Spark's own main module alive, because it is still running
 
 
@@ -78,17 +78,12 @@ class Shipment:
         cwd = os.getcwd()
         job_file = _job_file(script) or script
         home = os.path.dirname(job_file)
-        files = _imported_files()
-        folders = []  # the entries of sys.path that the executors need
-        for folder in map(os.path.abspath, sys.path):
-            if any(_is_in(path, folder) for path in files):
-                folders.append(folder)
-        files.update(_modules_in(home), filter(_is_own, list(opened)))
-        files = {path for path in files if any(_is_in(path, folder) for folder in (cwd, home, *folders))}
-        for path in map(os.path.abspath, extra):
-            if not os.path.exists(path):
-                raise RefusedError(f'cannot ship {path}: there is no such file; check --files')
-            files.update(_files_in(path) if os.path.isdir(path) else [path])
+        imported = _imported_files()
+        folders = _import_folders(imported)
+        # A step may import further modules later, and each executor opens the same data files again.
+        candidates = {*imported, *_modules_in(home), *filter(_is_own, list(opened))}
+        files = _files_within(candidates, [cwd, home, *folders])
+        files.update(_requested_files(extra))
 
         root = os.path.commonpath([cwd, home, script, *folders, *files])
         self.files = {os.path.relpath(path, root): path for path in {*files, script, job_file}}
@@ -173,13 +168,43 @@ def _imported_files() -> set[str]:
     return files
 
 
+def _import_folders(imported: set[str]) -> list[str]:
+    """The entries of sys.path that the executors need to find the `imported` files."""
+    folders = []
+    for folder in map(os.path.abspath, sys.path):
+        if any(_is_in(path, folder) for path in imported):
+            folders.append(folder)
+    return folders
+
+
+def _files_within(paths: Iterable[str], folders: Sequence[str]) -> set[str]:
+    """Leaves out the files outside the job's `folders`, such as the system's settings."""
+    files = set()
+    for path in paths:
+        if any(_is_in(path, folder) for folder in folders):
+            files.add(path)
+    return files
+
+
+def _requested_files(paths: Sequence[str]) -> Iterator[str]:
+    """The files that the user has listed with --files. A folder stands for all files in it."""
+    for path in map(os.path.abspath, paths):
+        if not os.path.exists(path):
+            raise RefusedError(f'cannot ship {path}: there is no such file; check --files')
+        if os.path.isdir(path):
+            yield from _files_in(path)
+        else:
+            yield path
+
+
 def _is_in(path: str, folder: str) -> bool:
     return path.startswith(os.path.join(folder, ''))
 
 
 def _is_own(path: str) -> bool:
     """Whether a file is the user's: not bytecode, and not part of Python or of an installed library."""
-    return is_user_file(f'{path}.py') and not path.endswith('.pyc') and os.path.isfile(path)
+    is_in_user_folder = is_user_file(f'{path}.py')  # it accepts only the names of Python files
+    return is_in_user_folder and not path.endswith('.pyc') and os.path.isfile(path)
 
 
 def _modules_in(folder: str) -> Iterator[str]:

@@ -4,9 +4,14 @@ A parallel query has three parts (`part_plans.py`), between which rows travel as
 
     read (one task) -> keyed (several tasks) -> merge (one task)
 
-Each key hashes to a *slot*, and each slot belongs to one keyed task. A *round* is one flush of the reading part, and
-all that follows from it. A *store* is a table of the query's state, with the columns h, c0, c1, ..., w (the weight)
-and step. When the tasks change, `leaving` exports the rows of some slots, and `adopt` adds them to another view.
+Each key hashes to a *slot*, and each slot belongs to one keyed task. A *flush* brings a part's results up to date.
+A *round* is one flush of the reading part, and all that follows from it.
+
+A *store* is a table of the query's state, with the columns h (a hash), c0, c1, ..., w (the weight) and step.
+The *step* tells when a row was added (`run/progress.py`). Rows up to the step `flushed` have been processed, and
+results up to the step `released` have been handed out.
+
+When the tasks change, `leaving` exports the rows of some slots, and `adopt` adds them to another view.
 """
 
 from __future__ import annotations
@@ -33,6 +38,12 @@ FIRST_BLOCK_ROWS = 4096
 
 # The watermark of each table, and whether it has ended.
 Clocks = Sequence[Sequence[Any]]
+
+# *Shares* divide rows among their receivers: they map each target to the SQL condition for its rows.
+_ALL_TO_FIRST_TARGET = {0: 'true'}
+# Stands for the exported rows in a query around them.
+_ROWS = '{}'
+_PARQUET_OPTIONS = 'FORMAT parquet, USE_TMP_FILE false, DICTIONARY_SIZE_LIMIT 0, PARQUET_VERSION V2'
 
 
 @dataclass(frozen=True)
@@ -86,13 +97,14 @@ class PartView(SwitchingView):
     # Rounds.
 
     def clocks(self) -> Clocks | None:
-        """As of the last flush. None while the query waits for a table to end, and so cannot flush."""
+        """The clocks at the last flush. None while the query waits for a table to end, and so cannot flush."""
         tables = self._state.progress.tables
         if not all(tables[self._indexes[name]].had_ended for name in self._whole.waits_for):
             return None
         return [(table.flushed_watermark, table.had_ended) for table in tables]
 
     def follow(self, clocks: Clocks) -> None:
+        """Advances the tables to the `clocks` of another part."""
         for table, (watermark, has_ended) in zip(self._plan.inputs, clocks):
             if watermark is not None:
                 self.advance(table.name, watermark)
@@ -111,13 +123,19 @@ class PartView(SwitchingView):
     # The exchange.
 
     def blocks(self, owners: Sequence[int] | None) -> Iterator[Block]:
-        """Takes the place of `results`. `owners` has the target of each slot; without it, all rows go to target 0."""
+        """Hands out the flushed results as blocks for the next part, in place of `results`.
+
+        `owners` has the target of each slot; without it, all rows go to target 0.
+
+        A large flush takes several calls, each of which stops after about PART_BYTES. `progress.sent` then counts
+        the rows that have left so far. It is None at all other times.
+        """
         progress = self._state.progress
         if not self._has_results:
             progress.sent = None
             return
         rows = f'step > {progress.released} AND step <= {progress.flushed}'
-        shares = {0: 'true'} if owners is None else _conditions(Outbox.SLOT, owners)
+        shares = _ALL_TO_FIRST_TARGET if owners is None else _shares(Outbox.SLOT, owners)
         with reported():
             start = self._database.value(f'SELECT rowid FROM {RESULT} WHERE {rows} LIMIT 1 OFFSET {progress.sent or 0}')
             if start is None:  # no row is left to send
@@ -130,9 +148,15 @@ class PartView(SwitchingView):
                     progress.sent += sum(block.count for block in blocks)
                     if size >= PART_BYTES:
                         return
+        self._release_flushed()
+
+    def _release_flushed(self) -> None:
+        """Records that all flushed results have left."""
+        progress = self._state.progress
         progress.sent = None
         progress.released = progress.flushed
-        if RESULT not in progress.causes:
+        has_unflushed_results = RESULT in progress.causes
+        if not has_unflushed_results:
             progress.unreleased = 0
             with reported():
                 self._state.compact()
@@ -155,7 +179,7 @@ class PartView(SwitchingView):
         slots = self._whole.partitioning.slots if self._whole.partitioning else {}
         with reported():
             for name, layout in self._layouts.items():
-                shares = _conditions(slots[name], owners) if name in slots else {0: 'true'}
+                shares = _shares(slots[name], owners) if name in slots else _ALL_TO_FIRST_TARGET
                 for blocks in self._exported(layout, 'true', shares):
                     for block in blocks:
                         yield name, block
@@ -167,36 +191,34 @@ class PartView(SwitchingView):
             self._state.compact()
 
     def _opened(self, data: bytes) -> str:
+        """A query for the rows of a block. It is valid until the scratch file is written again."""
         self._database.file.write(data)
         return f'FROM read_parquet({literal(self._database.file.path)})'
 
     def _exported(
-        self, layout: StoreLayout, condition: str, shares: dict[int, str], start: int = 0, selection: str = '{}'
+        self, layout: StoreLayout, condition: str, shares: dict[int, str], start: int = 0, selection: str = _ROWS
     ) -> Iterator[list[Block]]:
         """Exports the rows of a store that meet `condition`, from the row `start` on, in ranges of about BLOCK_BYTES.
 
         Each range gives a block for each target, whose rows `shares` selects. `selection` is a query around the rows.
         """
-        exact = []
-        for position, kind in enumerate(layout.types):
-            name = f'c{position}'
-            exact_type = _exact(kind)
-            exact.append(f'{name}::{exact_type} AS {name}' if exact_type else name)
+        columns = _exported_columns(layout)
         file = self._database.file
-        options = 'FORMAT parquet, USE_TMP_FILE false, DICTIONARY_SIZE_LIMIT 0, PARQUET_VERSION V2'
         while start < self._state.stores[layout.name].count:
-            size = self._block_rows
+            range_rows = self._block_rows
             blocks = []
             for target, share in shares.items():
-                where = f'rowid >= {start} AND rowid < {start + size} AND {condition} AND {share}'
-                rows = selection.replace('{}', f'SELECT {commas("h", exact, "w")} FROM {layout.name} WHERE {where}')
-                if count := self._database.run(f'COPY ({rows}) TO {literal(file.path)} ({options})'):
+                where = f'rowid >= {start} AND rowid < {start + range_rows} AND {condition} AND {share}'
+                rows = selection.replace(_ROWS, f'SELECT {columns} FROM {layout.name} WHERE {where}')
+                if count := self._database.run(f'COPY ({rows}) TO {literal(file.path)} ({_PARQUET_OPTIONS})'):
                     blocks.append(Block(target, count, file.read()))
-            total = sum(len(block.data) for block in blocks)
-            fitting_rows = size * BLOCK_BYTES // max(total, 1)
-            self._block_rows = max(1, min(4 * size, fitting_rows, BLOCK_ROWS_MAX))
-            if total <= 4 * BLOCK_BYTES or size == 1:  # otherwise the range is exported again, with fewer rows
-                start += size
+            # The width of the rows is unknown in advance, so each range sets the length of the next.
+            range_bytes = sum(len(block.data) for block in blocks)
+            fitting_rows = range_rows * BLOCK_BYTES // max(range_bytes, 1)
+            self._block_rows = max(1, min(4 * range_rows, fitting_rows, BLOCK_ROWS_MAX))
+            is_small_enough = range_bytes <= 4 * BLOCK_BYTES or range_rows == 1
+            if is_small_enough:  # otherwise the range is exported again, with fewer rows
+                start += range_rows
                 yield blocks
 
     # Moving state.
@@ -213,7 +235,7 @@ class PartView(SwitchingView):
     def leaving(self, owners: Sequence[int | None]) -> Iterator[tuple[str, bool, Block]]:
         """The rows that are still needed, each block with its store and whether it was flushed.
 
-        `owners` has the target of each slot, or None if it stays. The rows of other stores go to target 0.
+        `owners` has the target of each slot, or None if it stays. The rows of stores without slots go to target 0.
         """
         assert self._whole.partitioning is not None
         progress = self._state.progress
@@ -227,9 +249,9 @@ class PartView(SwitchingView):
                 if name == RESULT:
                     yield from self._unreleased(layout, owners)
                     continue
-                shares = _conditions(slots[name], owners) if name in slots else {0: 'true'}
+                shares = _shares(slots[name], owners) if name in slots else _ALL_TO_FIRST_TARGET
                 old = f'step <= {flushed}'
-                if layout.dead:
+                if layout.dead:  # rows that will never be read again, as in a closed window
                     old += f' AND NOT ({layout.dead})'
                 for is_flushed, condition in ((True, old), (False, f'step > {flushed}')):
                     for blocks in self._exported(layout, bind(condition, values), shares):
@@ -240,11 +262,11 @@ class PartView(SwitchingView):
         """The results that have not left yet. Those of the reading part move as rows of the stores they are for."""
         if self._role == READ:
             outbox = Outbox(self._whole)
-            shares = _conditions(Outbox.SLOT, owners)
-            selections = {name: outbox.rows_for(name, '{}') for name in outbox.columns}
+            shares = _shares(Outbox.SLOT, owners)
+            selections = {name: outbox.rows_for(name, _ROWS) for name in outbox.columns}
         else:
-            shares = {0: 'true'}
-            selections = {RESULT: '{}'}
+            shares = _ALL_TO_FIRST_TARGET
+            selections = {RESULT: _ROWS}
         for name, selection in selections.items():
             for blocks in self._exported(layout, f'step > {self._state.progress.released}', shares, 0, selection):
                 for block in blocks:
@@ -292,13 +314,18 @@ class PartView(SwitchingView):
                 self._state.cause(cause)
 
 
-def _exact(kind: str) -> str | None:
-    """The type in which Parquet must store a column, if its own would be rounded."""
-    safe = parquet_safe(parse_duck(kind))
-    return safe if safe.count('VARCHAR') != kind.count('VARCHAR') else None
+def _exported_columns(layout: StoreLayout) -> str:
+    """The select list of a block. Values that Parquet would round are cast to text."""
+    columns = []
+    for position, kind in enumerate(layout.types):
+        name = f'c{position}'
+        safe_type = parquet_safe(parse_duck(kind))
+        needs_text = safe_type.count('VARCHAR') != kind.count('VARCHAR')
+        columns.append(f'{name}::{safe_type} AS {name}' if needs_text else name)
+    return commas('h', columns, 'w')
 
 
-def _conditions(slot: str, owners: Sequence[int | None]) -> dict[int, str]:
+def _shares(slot: str, owners: Sequence[int | None]) -> dict[int, str]:
     """For each target, the condition for the rows of its slots. `slot` is the expression for a row's slot."""
     slots_by_target: dict[int, set[int]] = {}
     for number, target in enumerate(owners):
