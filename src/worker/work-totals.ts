@@ -103,6 +103,8 @@ interface Corrections {
   readonly sentPacked?: number;
   /** The inputs that only seem filtered, because their results left in a row group. */
   readonly unfiltered?: number;
+  /** The boundaries of transactions that a pass-through stage has dropped. */
+  readonly boundaries?: number;
 }
 
 /** The count `name` in records instead of messages. Rejected records are dead letters too. */
@@ -113,7 +115,8 @@ export function recordCount(
   if (name === 'dead') return counts.dead + (counts.rejected ?? 0);
   if (name === 'in') return counts.in - (counts.marks ?? 0) + (counts.packed ?? 0);
   if (name === 'out') return counts.out - (counts.sentMarks ?? 0) + (counts.sentPacked ?? 0);
-  if (name === 'filtered') return counts.filtered - (counts.unfiltered ?? 0);
+  if (name === 'filtered')
+    return counts.filtered - (counts.unfiltered ?? 0) - (counts.boundaries ?? 0);
   return counts[name];
 }
 

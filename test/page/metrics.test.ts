@@ -179,6 +179,13 @@ test('a record that a connector rejects counts as a dead letter', (t) => {
   t.is(totals.all(0)[0].dead, 4);
 });
 
+test('the boundaries of transactions are not counted as filtered records', (t) => {
+  const totals = new WorkTotals();
+  const counts = { filtered: 5, boundaries: 2 };
+  totals.add({ job: 'j', stage: 's' }, { before: { filtered: 0 }, counts, now: 0 });
+  t.is(totals.all(0)[0].filtered, 3);
+});
+
 test('late records are counted as dropped or handled, without those of earlier attempts', async (t) => {
   const details = [{ name: 'timed', handlesLate: true }, { name: 'hourly' }];
   const spec = { stages: [{ part: { of: 'count', details } }] };
