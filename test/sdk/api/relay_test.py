@@ -67,7 +67,7 @@ class Relayed(unittest.TestCase):
             'SELECT n % 2 AS odd, CAST(min(a) AS TEXT) AS a, CAST(max(b) AS TEXT) AS b FROM {} GROUP BY 1 ORDER BY 1'
         )
         with closing(sqlite3.connect('shop.db')) as database:
-            database.executescript("""CREATE TABLE mixed (n INTEGER, a INTEGER, b);
+            database.executescript("""CREATE TABLE mixed (n INTEGER, a NUMERIC, b);
                 INSERT INTO mixed VALUES (0, 9, 9), (2, 100, 100), (1, 5, 5), (3, 'ERR', '?')""")
             expected = database.execute(query.format('mixed')).fetchall()
         found = rainstorm.sql(query.format("'sqlite:shop.db/mixed'")).collect()

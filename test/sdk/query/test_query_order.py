@@ -18,6 +18,7 @@ from rainstorm.sql.read.ordered_values import ISO_TIMES, NUMBERS, OrderUses
 from rainstorm.sql.run import late_numbers
 
 REFUSALS = (UnsupportedError, NarrowTypesError)
+FILTER = "SELECT v AS r FROM t WHERE v > '50'"
 
 
 def splits(table):
@@ -26,31 +27,37 @@ def splits(table):
 
 
 class OddValues(unittest.TestCase):
-    def test_a_followed_query_rejects_the_odd_row_and_a_bounded_one_fails(self):
+    def test_numbers_keep_their_order_wherever_the_odd_row_is(self):
         for seed in range(scaled(1, 8)):
             dice = random.Random(seed)
             wrapper = list(WRAPPERS)[seed % len(WRAPPERS)]
             numbers = dice.sample([9, 10, 100, -2], 4)
             table = table_of(*numbers, dice.choice(['ERR', OBJECT]), wrapper=wrapper)
-            query = f'SELECT max({wrapper}) AS r FROM t'
+            query = f'SELECT max({wrapper}) AS r FROM t WHERE g < 4'
             for batches in splits(table):
                 with self.subTest(query, batches=batches):
-                    self.assertEqual(column(rebuilt(query, *batches), failed=1), [100])
-                    with self.assertRaisesRegex(REFUSALS, 'alphabetically'):
-                        rebuilt(query, *batches, job=Bounded)
+                    self.assertEqual(column(rebuilt(query, *batches)), ['100'])
+                    self.assertEqual(column(rebuilt(query, *batches, job=Bounded)), ['100'])
 
     @long
-    def test_without_the_check_nine_is_the_largest(self):
+    def test_a_followed_filter_rejects_the_odd_row_and_a_bounded_one_fails(self):
+        for batches in splits(table_of(9, 100, 'ERR')):
+            self.assertEqual(column(rebuilt(FILTER, *batches), failed=1), [100])
+            with self.assertRaisesRegex(REFUSALS, 'alphabetically'):
+                rebuilt(FILTER, *batches, job=Bounded)
+
+    @long
+    def test_without_the_check_nine_is_above_fifty(self):
         with mock.patch.object(OrderUses, 'misread', return_value=False):
-            task = rebuilt('SELECT max(v) AS r FROM t WHERE g < 2', table_of(9, 100, 'ERR'))
-        self.assertEqual(column(task), ['9'])
+            self.assertEqual(column(rebuilt(FILTER, table_of(9, 100, 'ERR'))), ['9', 'ERR'])
 
     @long
     def test_the_rule_covers_a_column_that_is_empty_in_the_sample(self):
         for wrapper in ('v', 'v.x'):
             first, *later = table_of(None, 9, 100, 'ERR', wrapper=wrapper)
-            task = rebuilt(f'SELECT max({wrapper}) AS r FROM t', [first], later)
-            self.assertEqual(column(task, failed=1), [100])
+            self.assertEqual(column(rebuilt(f'SELECT min({wrapper}) AS r FROM t', [first], later)), ['9'])
+        first, *later = table_of('', '9.5', '10.5', 'ERR')
+        self.assertEqual(column(rebuilt('SELECT min(v) AS r FROM t', [first], later, delimiter=',')), ['9.5'])
 
     @long
     def test_a_position_counts_like_a_name(self):
@@ -72,13 +79,13 @@ class OddValues(unittest.TestCase):
     def test_csv_fractions_are_numbers_but_whole_numbers_may_be_codes(self):
         query = 'SELECT min(v) AS r FROM t'
         for batches in splits(table_of('9.5', '10.5', 'ERR')):
-            self.assertEqual(column(rebuilt(query, *batches, delimiter=','), failed=1), [9.5])
+            self.assertEqual(column(rebuilt(query, *batches, delimiter=',')), ['9.5'])
         for batches in splits(table_of('536365', '536366', 'C536379')):
             self.assertEqual(column(rebuilt(query, *batches, delimiter=',')), ['536365'])
 
     @long
     def test_a_quoted_number_is_cast_but_a_phone_number_is_not(self):
-        query = 'SELECT v AS r FROM t ORDER BY v DESC LIMIT 1'
+        query = "SELECT v AS r FROM t WHERE v > '0' ORDER BY v DESC LIMIT 1"
         for batches in splits(table_of(9, 10, '100')):
             self.assertEqual(column(rebuilt(query, *batches, job=Bounded)), [100])
         for batches in splits(table_of(9, 10, '+4915112345')):
@@ -89,8 +96,8 @@ class OddValues(unittest.TestCase):
     @long
     def test_a_query_that_needs_both_the_word_and_the_order_is_refused(self):
         for query in (
-            "SELECT max(v) AS r FROM t WHERE v <> 'ERR'",
-            "SELECT max(nullif(v, 'ERR')) AS r FROM t",
+            "SELECT median(v) AS r FROM t WHERE v <> 'ERR'",
+            "SELECT median(nullif(v, 'ERR')) AS r FROM t",
             'SELECT max(CASE WHEN g = 2 THEN v END) AS r, median(v) FROM t',
         ):
             with self.assertRaisesRegex(UnsupportedError, '(?s)alphabetically.*try_cast'):
@@ -116,11 +123,12 @@ class Corrections(unittest.TestCase):
     def test_pivots_and_pairs_agree_with_sqlite(self):
         queries = [
             self.PIVOT,
+            'SELECT g % 4 AS g, max(v) AS r FROM t GROUP BY 1',
             'SELECT g % 2 AS g, min(v) FILTER (WHERE g > 1) AS r FROM t GROUP BY 1',
             'SELECT g, max(CASE WHEN g > 1 THEN v END) OVER (PARTITION BY g % 3) AS r FROM t',
             'SELECT a.g, CAST(count(*) AS TEXT) AS r FROM t a JOIN t b ON b.v < a.v GROUP BY a.g, a.v',
         ]
-        for seed in range(scaled(1, 8)):
+        for seed in range(scaled(1, 10)):
             dice = random.Random(seed)
             query = queries[seed % len(queries)]
             numbers = dice.sample([9, 10, 100, -2, -30, None, -(2**60), -(2**60) - 1], 8)
@@ -173,7 +181,7 @@ class Corrections(unittest.TestCase):
 @long
 class MostlyWords(unittest.TestCase):
     def test_a_repeated_word_does_not_outvote_the_numbers(self):
-        task = rebuilt('SELECT max(v) AS r FROM t', table_of('ERR', 'ERR', 'ERR', 9, 100))
+        task = rebuilt(FILTER, table_of('ERR', 'ERR', 'ERR', 9, 100))
         self.assertEqual(column(task, failed=3), [100])
 
     def test_numbers_after_a_sample_of_one_word_rebuild_the_job_or_fail_it(self):
@@ -191,6 +199,8 @@ class MostlyWords(unittest.TestCase):
         for query in (
             'SELECT min(v) AS r FROM t',
             'SELECT arg_min(v, v) AS r FROM t',
+            "SELECT min(v) AS r FROM t HAVING r > '90'",
+            "SELECT v AS r FROM t WHERE v BETWEEN '100' AND '400'",
             'SELECT mode() WITHIN GROUP (ORDER BY v) AS r, min(v) FROM t WHERE g = 4',
             'SELECT first(v ORDER BY v) AS r FROM t',
             'SELECT v AS r FROM t ORDER BY ALL LIMIT 1',
@@ -207,6 +217,10 @@ class MostlyWords(unittest.TestCase):
             with self.subTest(query):
                 self.assertEqual(column(rebuilt(query, table, job=Bounded)), ['300'])
                 self.assertEqual(column(rebuilt(query, table[:3], table[3:])), ['300'])
+
+    def test_a_function_without_sort_keys_is_refused_among_many_words(self):
+        table = table_of(*'abcdefghijklmnopqrstuvwxyz', 9, 100)
+        self.assertRaisesRegex(UnsupportedError, 'alphabetically', rebuilt, 'SELECT min(v, 2) AS r FROM t', table)
 
     def test_other_text_keeps_its_order(self):
         table = table_of('Up', 'Nan', 'Heat', 300)

@@ -54,7 +54,8 @@ def check_wider_types(
 ) -> None:
     """Raises SqlError if the query would misread columns with these types. `problem` quotes a value that needs them."""
     # A corrected query needs new state. A followed job that cannot rebuild it rejects the odd row, and keeps running.
-    may_correct = (can_rebuild or not schema.followed) and not _FORMATTED_NUMBER.search(problem)
+    value = problem.partition(' does not fit ')[0]  # what follows may be a type such as decimal(38,9)
+    may_correct = (can_rebuild or not schema.followed) and not _FORMATTED_NUMBER.search(value)
     for name, kind in wider.items():
         if name not in schema.mixable or not ('json' in kind or 'string' in kind):
             continue

@@ -243,7 +243,9 @@ class Schema:
         # A request changes how the query computes with a PostgreSQL value, but not the column's type.
         columns = {name: kind for name, kind in columns.items() if not kind.startswith(REQUEST) and kind != FEW_NUMBERS}
         for name, kind in columns.items():
-            had = {kind, (self.columns or {}).get(name, kind), *self.tried.get(name, ())}
+            had = {kind, *self.tried.get(name, ())}
+            if name not in map(column_of_path, self.empty):  # text has only stood in for the type of an empty member
+                had.add((self.columns or {}).get(name, kind))
             self.tried = {**self.tried, name: sorted(had - {'string'})}  # an empty column may have to return to text
         if self.columns is not None:  # otherwise `sample` calls this method again
             self._retype(columns)
@@ -270,6 +272,9 @@ class Schema:
         self.empty = [path for path in self.empty if path in self.doubts] + still_empty
         self.doubts.update(dict.fromkeys(still_empty, ''))
         self.doubts.update(dict.fromkeys(unordered, LATER_VALUE))
+        if not self.is_csv:
+            later_texts = text_paths({name: new_types[name] for name in self.mixable & set(new_types)}, self.ordered)
+            self.word_counts = dict.fromkeys(sorted(later_texts), 0) | self.word_counts
 
     def _paths_losing_order(self, name: str, wider: DataType) -> list[str]:
         """The paths of a column at which numbers or times become text, in which 10 comes before 9."""

@@ -26,6 +26,8 @@ from ...sql.api import (
     FEW_NUMBERS,
     FEWER_PLACES,
     LABELS_REQUEST,
+    NUMBERS,
+    PATH_SEPARATOR,
     REQUEST,
     NarrowTypes,
     Plan,
@@ -279,6 +281,10 @@ class Widening:
         table = self._node.tables[side].name
         schema = self._state.binding.schemas[side]
         learned = {**schema.wider, **columns} if columns else {}
+        for name, kind in columns.items():
+            # The new job's sample does not show that a column which has got its type later has had numbers.
+            if name in schema.wider and kind == 'string' and schema.ordered_after(name, (kind,)).get(name) == NUMBERS:
+                learned[name + PATH_SEPARATOR] = FEW_NUMBERS
         # A column keeps its decimal commas when it widens further.
         commas = [(name, kind) for name, kind in (schema.commas or {}).items() if learned.get(name, kind) != kind]
         problem = f'{"stdin" if table == "-" else table}: {found.problem}'

@@ -25,17 +25,14 @@ from .order_uses import EXTREMES, correctable_nodes
 from .references import input_name
 from .value_flow import called_name, sort_keys
 
+_NUMBER = 'CASE WHEN isfinite(try_cast(c0::VARCHAR AS DOUBLE)) THEN try_cast(c0::VARCHAR AS DOUBLE) END'
 # Sorts numbers by value. Other text keeps its side of them, so 'open' follows all numbers, and '' precedes them.
 # `whole` separates the integers that share a double.
-_SORT_KEY = """CASE WHEN c0 IS NOT NULL THEN {
-    'number': CASE
-        WHEN isfinite(try_cast(c0::VARCHAR AS DOUBLE)) THEN try_cast(c0::VARCHAR AS DOUBLE)
-        WHEN c0::VARCHAR < '0' THEN '-inf'::DOUBLE
-        ELSE 'inf'::DOUBLE
-    END,
-    'whole': coalesce(try_cast(c0::VARCHAR AS HUGEINT), 0),
-    'original': c0
-} END"""
+_SORT_KEY = f"""CASE WHEN c0 IS NOT NULL THEN struct_pack(
+    number := coalesce({_NUMBER}, CASE WHEN c0::VARCHAR < '0' THEN '-inf'::DOUBLE ELSE 'inf'::DOUBLE END),
+    whole := coalesce(try_cast(c0::VARCHAR AS HUGEINT), 0),
+    original := c0
+) END"""
 _PICKING_AGGREGATES = (*EXTREMES, 'mode', 'first', 'last', 'any_value', 'arbitrary')
 _LIKE_OPERATORS = ('~~', '~~*', '!~~', '!~~*')
 # A pattern such as '%error%', which is not written for the quotes and escapes of JSON.
@@ -121,9 +118,8 @@ def _by_value(flows: Sequence[NamedFlow], trees: Trees, original: Tree, node: Tr
     def is_mixed(expression: Tree) -> bool:
         return any(flow.carries(expression) for flow in flows)
 
-    if node.get('class') == 'COMPARISON':
-        keys = {side: trees.expression(_SORT_KEY, node[side]) for side in ('left', 'right')}
-        return {**node, **keys}
+    if node.get('class') in ('COMPARISON', 'BETWEEN'):
+        return _compared_by_value(trees, node, is_mixed)
     _expand_order_by_all(trees, node)
     for order, key in zip(_orders(node), sort_keys(original)):
         if is_mixed(key):
@@ -134,6 +130,15 @@ def _by_value(flows: Sequence[NamedFlow], trees: Trees, original: Tree, node: Tr
     _wrap_argument(trees, node, position, _SORT_KEY)
     returns_key = position == 0
     return trees.expression("struct_extract(c0, 'original')", node) if returns_key else node
+
+
+def _compared_by_value(trees: Trees, node: Tree, is_mixed: Callable[[Tree], bool]) -> Tree:
+    sides = ('left', 'right') if node['class'] == 'COMPARISON' else ('input', 'lower', 'upper')
+    if all(is_mixed(node[side]) for side in sides):
+        return node | {side: trees.expression(_SORT_KEY, node[side]) for side in sides}
+    # A bound such as '2026' may also be meant for the dates among the words, so those are still compared as text.
+    numbers = node | {side: trees.expression(_NUMBER, node[side]) for side in sides}
+    return trees.expression('coalesce(c0, c1)', numbers, node)
 
 
 def _orders(node: Tree) -> list[Tree]:

@@ -57,7 +57,8 @@ def order_uses(flow: NamedFlow) -> OrderUses:
             corrected.add(kind)
     only_orders = bool(ordering) and not (has_other_uses or _is_grouped(flow))
     pivots = any(_pivots(node, flow) for node in ordering)
-    return OrderUses(frozenset(misread), frozenset(corrected), only_orders, pivots)
+    picks = any(map(_ordered_arguments, ordering))
+    return OrderUses(frozenset(misread), frozenset(corrected), only_orders, pivots, picks)
 
 
 def correctable_nodes(flow: NamedFlow, kind: str) -> list[Tree]:
@@ -68,19 +69,18 @@ def correctable_nodes(flow: NamedFlow, kind: str) -> list[Tree]:
         return [node for node in nodes if _is_upper_bound(node, flow, kind)]
     if kind not in NUMBER_KINDS:
         return []
-    is_grouped = _is_grouped(flow)
-    needs_words = any(_pivots(node, flow) or (is_grouped and _forms_pairs(node, flow)) for node in nodes)
-    if kind == NUMBERS and not needs_words:
-        return []  # nobody wants ERR as the highest temperature
     if not nodes and kind != SQLITE_NUMBERS:
         return []  # the values are only labels
-    return [node for node in flow.certain_nodes if id(node) in own_nodes and _takes_sort_keys(node, flow)]
+    found = [node for node in flow.certain_nodes if id(node) in own_nodes and _takes_sort_keys(node, flow)]
+    # A filter such as `temp > '30'` would let ERR pass, and the results would not show that.
+    filters = [node for node in found if _is_inequality(node) and not _forms_pairs(node, flow)]
+    return [] if filters and kind == NUMBERS else found
 
 
 def _takes_sort_keys(node: Tree, flow: NamedFlow) -> bool:
     """Whether a node compares the values, and would work with a key in place of each."""
     if _is_inequality(node):
-        return node['class'] == 'COMPARISON' and flow.carries(node['left']) and flow.carries(node['right'])
+        return any(_bounds(node, flow))
     picked = list(filter(flow.carries, _ordered_arguments(node)))
     if picked and not (called_name(node) in EXTREMES and len(_ordered_arguments(node)) == 1):
         return False
@@ -130,7 +130,7 @@ def _forms_pairs(node: Tree, flow: NamedFlow) -> bool:
     if node.get('class') != 'COMPARISON':
         return False
     sides = [node['left'], node['right']]
-    return all(map(flow.carries, sides)) and len(set(map(member_name, sides))) == 1
+    return all(map(flow.carries, sides)) and len(set(map(member_name, sides))) == 1 and _is_grouped(flow)
 
 
 def _is_upper_bound(node: Tree, flow: NamedFlow, kind: str) -> bool:

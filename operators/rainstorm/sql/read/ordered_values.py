@@ -1,8 +1,8 @@
 """Recognizes numbers and times that have become text because of a few other values, such as the word ERR.
 
 As text, 10 comes before 9, so `max(temp)` would be wrong even for the sensors that never sent a word. A query that
-depends on their order therefore does not accept text for them, unless it can be corrected
-(`compile/order_uses.py`).
+depends on their order therefore gets sort keys (`compile/mixed_rewrites.py`). Where those do not apply, it does not
+accept text for them (`compile/order_uses.py`).
 
 Whole numbers in CSV are left out. Nothing in such a file tells them from codes, as in the invoices 536365 and C536379.
 """
@@ -37,6 +37,7 @@ class OrderUses(NamedTuple):
     corrected_kinds: frozenset[str] = frozenset()  # those for which `compile/mixed_rewrites.py` corrects every use
     only_orders: bool = False  # it does nothing else with the values, apart from copying them
     pivots: bool = False  # `max(CASE WHEN key = 'state' THEN v END)`, which may be meant to return the words too
+    picks: bool = False  # it calls a function such as max() or median()
 
     def misread(self, kind: str) -> bool:
         """Whether text would give other results for values of a kind such as NUMBERS."""

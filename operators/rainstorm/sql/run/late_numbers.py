@@ -4,7 +4,7 @@ A sensor's first message may be "ERR", which makes `temp` text, and then `max(te
 of these rules that applies decides:
 
 1. The job is rebuilt with the plan that a number in the sample would have given it (`compile/mixed_rewrites.py`).
-2. A column with many different words is text in any case, like the titles of films beside 1917. It gets a warning.
+2. A column with many different words, like the titles of films beside 1917, is sorted as text, with a warning.
 3. The job warns, and fails once text may misorder the numbers, because they are negative or differ in length.
 """
 
@@ -54,7 +54,7 @@ def check_late_numbers(batch: RawBatch) -> None:
             'alphabetically; declare a numeric type or use try_cast(), or declare VARCHAR to compare text'
         )
         lengths.update(len(str(number).partition('.')[0]) for number in numbers)
-        if guesses.word_counts[key] > _FEW_WORDS_MAX:  # (2)
+        if guesses.word_counts[key] > _FEW_WORDS_MAX and not guesses.order(column_type, path).picks:  # (2)
             del learned.number_lengths[path]
         elif len(lengths) > 1 or min(numbers) < 0:  # (3)
             raise SqlError(message)
