@@ -192,7 +192,7 @@ class MostlyWords(unittest.TestCase):
             with mock.patch.object(late_numbers, 'warn') as warn:
                 task = Task(query, first).send(first + second)
             self.assertIn('alphabetically', warn.call_args.args[1])
-            self.assertRaisesRegex(UnsupportedError, 'first values.*alphabetically', task.send, third)
+            self.assertRaisesRegex(UnsupportedError, 'first values.*alphabetically', task.restart().send, third)
 
     def test_every_way_to_sort_has_the_numbers_by_value(self):
         table = table_of('Up', 'Nan', 'Heat', 1917, 300)

@@ -228,8 +228,16 @@ class TypedTables(StatefulOperator):
             ordered=schema.ordered,
             word_counts=schema.word_counts,
             can_rebuild=self.context.can_rebuild,
+            first_length=partial(self._first_length, side),
             mixed=self._accepted.mixed_paths[side],
         )
+
+    def _first_length(self, side: int, path: str, length: int) -> int:
+        """It is part of the task's state, so that a restart between 9 and 10 does not hide their difference."""
+        entry = f'number length {side} {path}'
+        if entry not in self.state.task.data:
+            self.state.task.put(entry, length)
+        return int(self.state.task.data[entry])
 
     def _widening(self) -> LateObjects:
         """What gives the query wider types, as far as the readers of its results allow."""

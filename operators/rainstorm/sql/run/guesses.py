@@ -24,7 +24,7 @@ class MixedPaths:
         self.settled: set[Path] = set()  # these have values of several kinds, and keep their types
         self.documents: set[Path] = set()  # these have strings that hold JSON
         self.refused: set[Path] = set()  # these are text, and reject the rows that have an object or array
-        self.number_lengths: dict[Path, set[int]] | None = None  # the digits of the numbers that have come in text
+        self.ordered_texts: list[Path] | None = None  # those that `late_numbers.py` still watches
 
     def refuse(self, paths: Collection[Path]) -> None:
         self.refused.update(paths)
@@ -55,6 +55,7 @@ class Guesses:
         ordered: By path, the kind of the numbers or times that are known to be in text (`read/ordered_values.py`).
         word_counts: For each path that has mostly words in the sample, how many different ones.
         can_rebuild: Whether the job can read its input again.
+        first_length: Stores the digits of the first number in a text path, and returns them ever after.
     """
 
     columns: Collection[str] = ()
@@ -76,6 +77,7 @@ class Guesses:
     ordered: Mapping[str, str] = field(default_factory=dict)
     word_counts: Mapping[str, int] = field(default_factory=dict)
     can_rebuild: bool = False
+    first_length: Callable[[str, int], int] = field(default=lambda path, length: length)
     mixed: MixedPaths = field(default_factory=MixedPaths)
 
 

@@ -34,9 +34,9 @@ def check_late_numbers(batch: RawBatch) -> None:
     if not (guesses.word_counts and has_bare_values(batch.format)):
         return
     learned = guesses.mixed
-    if learned.number_lengths is None:
-        learned.number_lengths = {path: set() for path in _ordered_texts(batch)}
-    for path, lengths in list(learned.number_lengths.items()):
+    if learned.ordered_texts is None:
+        learned.ordered_texts = _ordered_texts(batch)
+    for path in list(learned.ordered_texts):
         if path[0] not in batch.spec.columns:  # an earlier revision of the query may not read it
             continue
         column_type = parse_type(batch.spec.columns[path[0]])
@@ -53,10 +53,10 @@ def check_late_numbers(batch: RawBatch) -> None:
             f'{batch.spec.name}: {name} is text because of its first values, so the query compares its numbers '
             'alphabetically; declare a numeric type or use try_cast(), or declare VARCHAR to compare text'
         )
-        lengths.update(len(str(number).partition('.')[0]) for number in numbers)
+        lengths = {len(str(number).partition('.')[0]) for number in numbers}
         if guesses.word_counts[key] > _FEW_WORDS_MAX and not guesses.order(column_type, path).picks:  # (2)
-            del learned.number_lengths[path]
-        elif len(lengths) > 1 or min(numbers) < 0:  # (3)
+            learned.ordered_texts.remove(path)
+        elif min(numbers) < 0 or lengths != {guesses.first_length(key, min(lengths))}:  # (3)
             raise SqlError(message)
         warn(f'{batch.spec.name} {name} numbers', message)
 
