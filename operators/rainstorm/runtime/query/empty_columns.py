@@ -49,6 +49,7 @@ class EmptyColumns(Widening):
             # If only their combination is refused, the last column stays, and the next try has one fewer.
             paths = _doubts_about(refused or list(columns)[-1:], found)
             self._keep(side, paths)
+            self._state.note_needs_text(side, paths)
             self._warn_of_order(side, paths)
             return
         paths = _doubts_about(columns, found)

@@ -166,6 +166,13 @@ class ViewState(StepState):
                 empty[path] = path in has_values
         return empty
 
+    def paths_needing_text(self, side: int) -> tuple[str, ...]:
+        """The paths that were empty, and stay text because of the query, as in `coalesce(code, '-')`."""
+        return tuple(self.task.data.get(f'needs text {side}', ()))
+
+    def note_needs_text(self, side: int, paths: Collection[str]) -> None:
+        self.task.put(f'needs text {side}', (*self.paths_needing_text(side), *paths))
+
     def note_absorbed(self, side: int, paths: Collection[str], has_values: bool) -> None:
         """These paths, which were empty in the sample, get values in their present type, or else markers such as NA."""
         if paths:

@@ -228,6 +228,7 @@ class TypedTables(StatefulOperator):
             ordered=schema.ordered,
             word_counts=schema.word_counts,
             can_rebuild=self.context.can_rebuild,
+            needing_text=self.state.paths_needing_text(side),
             first_length=partial(self._first_length, side),
             mixed=self._accepted.mixed_paths[side],
         )

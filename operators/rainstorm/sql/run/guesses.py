@@ -55,6 +55,7 @@ class Guesses:
         ordered: By path, the kind of the numbers or times that are known to be in text (`read/ordered_values.py`).
         word_counts: For each path that has mostly words in the sample, how many different ones.
         can_rebuild: Whether the job can read its input again.
+        needing_text: The paths that were empty in the sample, and stay text because of the query.
         first_length: Stores the digits of the first number in a text path, and returns them ever after.
     """
 
@@ -77,6 +78,7 @@ class Guesses:
     ordered: Mapping[str, str] = field(default_factory=dict)
     word_counts: Mapping[str, int] = field(default_factory=dict)
     can_rebuild: bool = False
+    needing_text: Collection[str] = ()
     first_length: Callable[[str, int], int] = field(default=lambda path, length: length)
     mixed: MixedPaths = field(default_factory=MixedPaths)
 

@@ -5,6 +5,7 @@ of these rules that applies decides:
 
 1. The job is rebuilt with the plan that a number in the sample would have given it (`compile/mixed_rewrites.py`).
 2. A column with many different words, like the titles of films beside 1917, is sorted as text, with a warning.
+   So is one that was empty, if the query itself has made it text.
 3. The job warns, and fails once text may misorder the numbers, because they are negative or differ in length.
 """
 
@@ -54,7 +55,8 @@ def check_late_numbers(batch: RawBatch) -> None:
             'alphabetically; declare a numeric type or use try_cast(), or declare VARCHAR to compare text'
         )
         lengths = {len(str(number).partition('.')[0]) for number in numbers}
-        if guesses.word_counts[key] > _FEW_WORDS_MAX and not guesses.order(column_type, path).picks:  # (2)
+        sorts_words = guesses.word_counts[key] > _FEW_WORDS_MAX and not guesses.order(column_type, path).picks
+        if sorts_words or key in guesses.needing_text:  # (2)
             learned.ordered_texts.remove(path)
         elif min(numbers) < 0 or lengths != {guesses.first_length(key, min(lengths))}:  # (3)
             raise SqlError(message)
