@@ -136,6 +136,8 @@ def code_page(data: bytes, source: str) -> str:
 
     words = [len(word) for word in re.findall(rb'[\x80-\xff]+', data)]
     if 2 * sum(length for length in words if length > 2) > sum(words):
+        if data.startswith(b'\x89PNG\r\n'):
+            raise Unreadable(f'cannot read {source} as text: it is a PNG image; find the file that contains the data')
         raise Unreadable(f'cannot detect the encoding of {source}: it is neither Unicode nor a Western code page; '
                          "set it, such as encoding='shift_jis'")
     if b'\r' in data and b'\n' not in data:

@@ -68,6 +68,11 @@ const DOCUMENTS: readonly Signature[] = [
   [String.raw`\x7fELF`, 'an executable', 'find the file that contains the data'],
 ];
 
+/** Apart from the shared table, because a stream may read the lines of an image as bytes. */
+const IMAGES: readonly Signature[] = [
+  [String.raw`\x89PNG\r\n`, 'a PNG image', 'find the file that contains the data'],
+];
+
 export interface TextCheck {
   /** what people call the file */
   readonly source: string;
@@ -75,6 +80,8 @@ export interface TextCheck {
   readonly inside?: string;
   /** Operators that read raw lines may be meant to get documents, but never archives. */
   readonly allowsDocuments?: boolean;
+  /** Set if the file is read as a table. */
+  readonly refusesImages?: boolean;
 }
 
 /**
@@ -82,9 +89,11 @@ export interface TextCheck {
  * @throws SOURCE_NOT_TEXT
  */
 export function refuseNotText(head: Uint8Array, check: TextCheck): void {
-  const { source, inside, allowsDocuments = false } = check;
+  const { source, inside, allowsDocuments = false, refusesImages = false } = check;
   const start = Buffer.from(head.subarray(0, SIGNATURE_BYTES)).toString('latin1');
-  const signatures = allowsDocuments ? ARCHIVES : [...ARCHIVES, ...DOCUMENTS];
+  const signatures = [...ARCHIVES];
+  if (!allowsDocuments) signatures.push(...DOCUMENTS);
+  if (refusesImages) signatures.push(...IMAGES);
   const found = signatures.find(([pattern]) => new RegExp(`^(?:${pattern})`, 's').test(start));
   if (found === undefined) return;
   const [, kind, remedy] = found;

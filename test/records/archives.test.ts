@@ -53,6 +53,13 @@ for (const [i, [name, content, expected]] of refused.entries()) {
   });
 }
 
+test('an image is refused as a table, but its lines can be read', async (t) => {
+  const content = latin1('\x89PNG\r\n\x1a\n\xf0\xf1\xf2\xf3');
+  await t.throwsAsync(readSource(t, content, 'format: csv'), { message: /a PNG image/ });
+  t.regex(JSON.stringify(readWithPython([{ content }])), /a PNG image/);
+  t.is((await readSource(t, content, 'format: lines')).values.length, 3);
+});
+
 test('text that starts like an archive is read', async (t) => {
   const names = ['BZh9', 'PK', 'PAR1', 'Rar!', '7z', 'ORC', 'Obj', 'P*M', ']', 'LZIP', '%PDF-size'];
   const cases = [...names, `${'x'.repeat(257)}ustar`].map((name) => ({

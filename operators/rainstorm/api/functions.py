@@ -119,6 +119,8 @@ def csv(
     """
     from .._table import Dialect
 
+    if delimiter is not None and not isinstance(delimiter, str):
+        raise TypeError(f"delimiter= must be a string such as ';', not {delimiter!r}")
     dialect = Dialect(delimiter, header, decimal)
     dialect.refuses_mixed_decimals = True
     form = Format('csv', encoding, skip, dialect, *_field_options(typed, columns))

@@ -20,6 +20,8 @@ class FrameBatch(Batch):
         self, fn: Callable[..., Any], size: int | None, stateful: bool, frame: str, types: Mapping[str, type] | None
     ) -> None:
         super().__init__(fn, size, stateful)
+        if not isinstance(frame, str):
+            raise TypeError(f"{self.name}: frame= must be a string such as 'pandas', not {frame!r}")
         if frame not in MODULES:
             raise ValueError(f"{self.name}: frame= must be 'pandas', 'polars' or 'arrow', not {frame!r}")
         for column, kind in (types or {}).items():

@@ -209,7 +209,9 @@ function resolveFromFirstFile(
       const note = aboutPeriods(source, parquet.periods);
       return { source: asParquet(source), note, types: parquet.types };
     }
-    if (!wantsBytes) await sample.checkText({ source: nameOf(source), allowsDocuments });
+    const refusesImages = source.format !== 'lines' || isQueried(options);
+    if (!wantsBytes)
+      await sample.checkText({ source: nameOf(source), allowsDocuments, refusesImages });
     if (source.format === 'lines') return resolveLines(source, sample, options, index);
     const encoding = await sample.encoding(options.ahead?.[index]);
     if (encoding === null) throw fault('SOURCE_ENCODING_UNKNOWN', { source: nameOf(source) });
@@ -241,6 +243,10 @@ async function delimiterToRewrite(
   return delimiterWithMarks(source, Buffer.from(text).toString(), isAll);
 }
 
+function isQueried({ needsText, spec }: ResolveSourceOptions): boolean {
+  return needsText === true || isQueryJob(spec);
+}
+
 function skipOf({ skip }: SourceSpec): number {
   return skip === 'auto' ? 0 : skip;
 }
@@ -256,9 +262,8 @@ async function resolveLines(
   index: number,
 ): Promise<ResolvedSource> {
   const { usesColumns, isStream, readsJson, takesValues = false, ahead } = options;
-  const needsText = options.needsText === true || isQueryJob(options.spec);
   const found = await sample.encoding(ahead?.[index]);
-  if (found === null && needsText)
+  if (found === null && isQueried(options))
     throw fault('SOURCE_ENCODING_UNKNOWN', { source: nameOf(source) });
   const wantsText = isStream || source.encoding !== 'auto';
   const isDecoded = found !== null && (wantsText || found.startsWith('utf-16'));

@@ -259,6 +259,8 @@ class WrongArguments(unittest.TestCase):
     def test_the_error_names_the_option(self):
         for option, call in (
             ('skip', lambda: rainstorm.csv(skip='1')),
+            ('delimiter', lambda: rainstorm.csv(delimiter=-3)),
+            ('frame', lambda: rainstorm.csv().batch(list, frame=['x'])),
             ('size', lambda: rainstorm.csv().batch(list, size='9')),
             ('key', lambda: rainstorm.csv().unique(1)),
             ('types', lambda: rainstorm.csv().to('out.parquet', types='n=int64')),
