@@ -13,7 +13,7 @@ from rainstorm import Stream, run, sql  # noqa: F401 (first, because `sql` start
 from rainstorm._bytecode import kept_bytecode
 from rainstorm.graph.nodes import GraphError
 from rainstorm.graph.query import OPTIONS
-from rainstorm.sql.declaring import LibraryError, SqlError
+from rainstorm.sql.declaring import LibraryError, Place, SqlError
 
 with kept_bytecode():
     from rainstorm.api.script import declare_script
@@ -33,7 +33,9 @@ def _read(path: str) -> str:
         with open(path, encoding='utf-8-sig') as file:
             return file.read()
     except UnicodeDecodeError as error:
-        raise SqlError(f'byte {error.start} is not valid UTF-8; save the file as UTF-8') from None
+        before = error.object[: error.start].decode()
+        position = QueryFile(path).position_of(Place(before, len(before)))
+        raise SqlError(f'byte {error.start} is not valid UTF-8; save the file as UTF-8 ({position})') from None
 
 
 def _stream(words: list[str]) -> Stream | None:
@@ -51,7 +53,9 @@ def _stream(words: list[str]) -> Stream | None:
 
 
 if __name__ == '__main__':
-    OPTIONS.update(follow='--follow', types='--types', keys='--key', changes='--changes', emit='--emit')
+    OPTIONS.update(
+        follow='--follow', types='--types', keys='--key', changes='--changes', emit='--emit', time_zone='--time-zone'
+    )
     try:
         stream = _stream(json.loads(os.environ[SPARK_QUERY]) if SPARK_QUERY in os.environ else sys.argv[1:])
     except (SqlError, GraphError) as error:

@@ -171,7 +171,7 @@ export {
   tasksOf,
   topologicalOrder,
 } from './job-plan.ts';
-export { describe, formatKeyPath } from './job-problems.ts';
+export { describe, formatKeyPath, valueAt } from './job-problems.ts';
 export {
   ARG_LENGTH_MAX,
   jobSpecJsonSchema,
@@ -233,6 +233,7 @@ export {
   storedName,
   urlScheme,
   validateFileName,
+  withoutPassword,
 } from './location.ts';
 export { originOf, transactionalOutputs } from './mirrors.ts';
 export {

@@ -60,7 +60,7 @@ export function hidePasswords(text: string): string {
   return text.replace(URL_IN_TEXT, withoutPassword);
 }
 
-function withoutPassword(url: string): string {
+export function withoutPassword(url: string): string {
   return url.replace(USER_AND_PASSWORD, '$1***@').replace(SECRET_PARAMETER, '$1***');
 }
 

@@ -1,5 +1,5 @@
 /** A script with several outputs is one job. */
-import { appendFileSync, existsSync } from 'node:fs';
+import { appendFileSync, existsSync, writeFileSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test from 'ava';
 import { PASSWORD, PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
@@ -125,6 +125,9 @@ test.serial('a refused option or output has its position, also in Python @long',
     ["'a.csv/x.csv'", /cannot write the output file.*\(app\.sql:2:11\)/],
     ["'x.csv' (columns (z))", /no column 'z'.*\(app\.sql:2:11\)/],
     ["'x.parquet' (types {k: 'foo'})", /cannot be written as 'foo'.*\(app\.sql:2:11\)/],
+    ["'parts/?foo=1'", /not a known option.*\(app\.sql:2:11\)/],
+    ["'postgres://u:hidden@127.0.0.1/d/t'", /u:\*{3}@.*contains a password.*\(app\.sql:2:11\)/],
+    ["'postgres://u@127.0.0.1:21100/d/t?password.file=none'", /read the secret.*\(app\.sql:2:11\)/],
     ["'sqlite:x.db/t?foo=1'", /not a known option.*\(app\.sql:2:11\)/],
   ] as const) {
     const script = `CREATE VIEW a AS FROM 'a.csv';\nCOPY a TO ${output}`;
@@ -136,6 +139,25 @@ test.serial('a refused option or output has its position, also in Python @long',
   ] as const) {
     const script = `import rainstorm\nrainstorm.sql("""\n  FROM ${table}""").run()`;
     t.regex(await refusalOf('app.py', script), expected);
+  }
+});
+
+test.serial('a refusal points at a wrong byte or source, or names its option @long', async (t) => {
+  const place = new Place(t);
+  place.write('a.csv', 'k\n1\n');
+  writeFileSync(place.path('image.jsonl'), '\x89PNG\r\n\x1a\n\xf0\xf1\xf2\xf3', 'latin1');
+  for (const [query, flags, exitCode, expected] of [
+    ["SELECT 'Köln'", [], 2, /not valid UTF-8.*\(app\.sql:2:10\)/],
+    ["FROM 'image.jsonl'", [], 2, /is a PNG image.*\(app\.sql:2:6\)/],
+    ["FROM csv('a.csv', skip := -1)", [], 1, /skip.* at app\.sql:2:6/],
+    ["FROM 'a.csv'", ['--time-zone', 'Mars'], 2, /no time zone.*\(--time-zone\)/],
+    ["FROM 'a.csv'", ['--types', 'k=foo'], 2, /not a type.*\(--types\)/],
+    ["FROM 'a.csv'", ['--types', 'z=int'], 2, /no table has that column.*\(--types\)/],
+  ] as const) {
+    writeFileSync(place.path('app.sql'), `-- report\r\n${query}`, 'latin1');
+    const { code, stderr } = await rainstorm(t, ['run', 'app.sql', ...flags], { cwd: place.dir });
+    t.is(code, exitCode, stderr);
+    t.regex(stderr, expected);
   }
 });
 

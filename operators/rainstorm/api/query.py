@@ -13,7 +13,7 @@ from .._bytecode import kept_bytecode
 from ..graph.nodes import GraphError, Node, Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query, TableClock, TableInput
 from ..graph.query_files import QueryFile
-from ..graph.refusals import declaring, locating_in, mention_at
+from ..graph.refusals import about_option, declaring, locating_in, mention_at
 from ..graph.time import microseconds
 from ..sql.declaring import SqlError, at_place, default_alias, outline_of, time_zone_named
 from .arguments import names_in, require
@@ -149,12 +149,11 @@ def query_node(
     if emit not in (None, ROWS, CHANGES):
         raise GraphError(f"{OPTIONS['emit']} must be 'rows' or 'changes', not {emit!r}")
     tables = tables or {}
-    try:
+    with about_option(OPTIONS['types']):
         own_types = {table: _parsed(given) for table, given in (types or {}).items() if not isinstance(given, str)}
         shared_types = _parsed({column: given for column, given in (types or {}).items() if isinstance(given, str)})
+    with about_option(OPTIONS['time_zone']):
         zone = time_zone_named(time_zone)
-    except SqlError as error:
-        raise GraphError(str(error)) from None
     followed = _followed_tables(follow, references, paths)
     changes = [_table_name(table, references) for table in names_in('changes=', changes)]
     keys = {_table_name(table, references): key for table, key in (keys or {}).items()}

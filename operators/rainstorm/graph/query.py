@@ -28,7 +28,7 @@ CHANGES = 'changes'  # `op`, `before` and `after`
 MESSAGES = 'messages'  # Kafka envelopes, in which a null value deletes its key
 
 # How messages spell the options of a query. `rainstorm_sql.py` replaces them with those of the command line.
-OPTIONS = {'follow': 'follow=', 'types': 'types=', 'keys': 'keys=', 'changes': 'changes=', 'emit': 'emit='}
+OPTIONS = {name: f'{name}=' for name in ('follow', 'types', 'keys', 'changes', 'emit', 'time_zone')}
 
 
 class TableClock(Timed):

@@ -61,6 +61,17 @@ def declaring(text: str, offset: int, file: QueryFile | None) -> Iterator[None]:
 
 
 @contextmanager
+def about_option(option: str) -> Iterator[None]:
+    """An option has no place in the query, so its refusal ends with its name instead."""
+    try:
+        yield
+    except LibraryError as error:
+        raise GraphError(str(error)) from None
+    except SqlError as error:
+        raise GraphError(f'{error} ({option})') from None
+
+
+@contextmanager
 def about_table(name: str) -> Iterator[None]:
     """Attributes any SqlError to this table, unless it names another."""
     try:

@@ -7,7 +7,7 @@
  * the connector's source or sink half, whose hooks `connector.ts` describes.
  */
 
-import { present, reasonOf } from '../../core/index.ts';
+import { about, isFault, present, reasonOf } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   type Guarantees,
@@ -368,6 +368,9 @@ async function limited<Spec, T>(
     return await withPatience(bound.endpoint, host.clock, (onAnswer) =>
       call(bound.context({ ...host, onAnswer }, stop.signal)),
     );
+  } catch (error) {
+    // Unlike the other faults of a connector, this one does not name its URL.
+    throw isFault(error, 'SECRET_MISSING') ? about(bound.endpoint.url, error) : error;
   } finally {
     stop.abort();
   }

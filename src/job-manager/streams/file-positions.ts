@@ -6,7 +6,7 @@
  */
 import { resolve } from 'node:path';
 import { Fault, isFault } from '../../core/index.ts';
-import type { JobSpec } from '../../job/index.ts';
+import { type JobSpec, namesLocalFolder, withoutPassword } from '../../job/index.ts';
 
 interface Named {
   readonly path: string | null;
@@ -20,7 +20,7 @@ interface Described {
 
 /** The parameters by which a fault names its subject. */
 const SUBJECTS = ['subject', 'source', 'url', 'destination', 'file', 'text'];
-/** A URL and its options, which faults leave out. In a path, a question mark is a wildcard. */
+/** A URL and its options. In a path, a question mark is a wildcard. */
 const URL_WITH_OPTIONS = /^([a-z][\w+.-]*:[^?]*)\?.*$/is;
 
 /** What `check` returns. @throws what it throws */
@@ -46,8 +46,7 @@ export function located(refusal: Fault, job: Described): Fault {
 
 /** The end of a message about these paths or URLs, such as ` (app.sql:2:11)`. Empty if no query names them. */
 export function positionSuffix(names: readonly string[], { written, streams }: Described): string {
-  const normalized = (name: string): string =>
-    resolve(written.baseDir, name.replace(URL_WITH_OPTIONS, '$1'));
+  const normalized = (name: string): string => resolve(written.baseDir, asInFaults(name));
   const subjects = names.map(normalized);
   const named = streams.flatMap((stream) => (stream ? [...stream.sources, ...stream.sinks] : []));
   const positions = new Set<string>();
@@ -56,4 +55,10 @@ export function positionSuffix(names: readonly string[], { written, streams }: D
     if (subjects.includes(normalized(path))) positions.add(position);
   }
   return positions.size === 0 ? '' : ` (${[...positions].join(', ')})`;
+}
+
+/** Faults name a URL or an output folder without its options, and mask a password. */
+function asInFaults(name: string): string {
+  if (namesLocalFolder(name)) return name.slice(0, name.lastIndexOf('/') + 1);
+  return withoutPassword(name).replace(URL_WITH_OPTIONS, '$1');
 }

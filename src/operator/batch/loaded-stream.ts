@@ -7,6 +7,7 @@
  */
 import { z } from 'zod';
 import { type Clock, fault, type Timer } from '../../core/index.ts';
+import { valueAt } from '../../job/index.ts';
 import { queryFault } from '../command/query.ts';
 import { operatorName } from '../command/resolve-operator.ts';
 import { becauseOf } from '../command/why-not-started.ts';
@@ -73,13 +74,15 @@ export function loadStream(
     owner: {
       output: (chunk) => {
         output.push(chunk);
-        try {
-          for (const { head } of frames.push(chunk)) receive(readMessage(head));
-        } catch (error) {
-          // The description has the arguments of the script's calls as they were given, such as `skip=-1`.
-          if (!(error instanceof z.ZodError)) throw error;
-          const [{ path, message }] = error.issues;
-          fail({ code: null, how: `gave an invalid value for ${path.join('.')} (${message})` });
+        for (const { head } of frames.push(chunk)) {
+          try {
+            receive(readMessage(head));
+          } catch (error) {
+            // The description has the arguments of the script's calls as they were given, such as `skip=-1`.
+            if (!(error instanceof z.ZodError)) throw error;
+            fail({ code: null, how: invalidValue(head, error) });
+            return;
+          }
         }
       },
       began: () => undefined,
@@ -126,4 +129,14 @@ function startFault(
     queryFault(command, code, stderr) ??
     fault('OPERATOR_START_FAILED', { operator, how: why, trace })
   );
+}
+
+/** Names the invalid value in `head`, and the position of its source or sink if a query names that. */
+function invalidValue(head: unknown, error: z.ZodError): string {
+  const [{ path, message }] = error.issues;
+  // `source` repeats the options of the first source.
+  const [list, index] = path[0] === 'source' ? ['sources', 0] : path;
+  const position = valueAt(head, [list, index, 'position']);
+  const suffix = typeof position === 'string' ? ` at ${position}` : '';
+  return `gave an invalid value for ${path.join('.')} (${message})${suffix}`;
 }

@@ -107,7 +107,8 @@ def _unknown_column_error(node: Query, schemas: Sequence[Schema], name: str) -> 
             sampled.append(default_alias(table.name))
     listed = ', '.join(columns)
     remedy = f' If only later rows have it, name its table too, as in {sampled[0]}.{name}.' if sampled else ''
-    return SqlError(f'a type is declared for {name}, but no table has that column. The columns are: {listed}.{remedy}')
+    problem = f'a type is declared for {name}, but no table has that column. The columns are: {listed}.'
+    return SqlError(f'{problem}{remedy} ({OPTIONS["types"]})')
 
 
 def tables_of(node: Query, schemas: Sequence[Schema], extra: dict[str, str] | None = None) -> dict[str, Table]:
