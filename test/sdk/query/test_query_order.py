@@ -13,7 +13,7 @@ from test_query_widening import Task
 from halves import long, scaled
 from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.sql.api import MixedUses
-from rainstorm.sql.compile import mixed_rewrites
+from rainstorm.sql.compile import compiler, mixed_rewrites
 from rainstorm.sql.read.ordered_values import ISO_TIMES, NUMBERS, OrderUses
 from rainstorm.sql.run import late_numbers
 
@@ -200,7 +200,7 @@ class MostlyWords(unittest.TestCase):
             'SELECT min(v) AS r FROM t',
             'SELECT arg_min(v, v) AS r FROM t',
             "SELECT min(v) AS r FROM t HAVING r > '90'",
-            "SELECT v AS r FROM t WHERE v BETWEEN '100' AND '400'",
+            "SELECT v AS r FROM t WHERE v BETWEEN '90' AND '1000'",
             'SELECT mode() WITHIN GROUP (ORDER BY v) AS r, min(v) FROM t WHERE g = 4',
             'SELECT first(v ORDER BY v) AS r FROM t',
             'SELECT v AS r FROM t ORDER BY ALL LIMIT 1',
@@ -222,10 +222,47 @@ class MostlyWords(unittest.TestCase):
         table = table_of(*'abcdefghijklmnopqrstuvwxyz', 9, 100)
         self.assertRaisesRegex(UnsupportedError, 'alphabetically', rebuilt, 'SELECT min(v, 2) AS r FROM t', table)
 
+    def test_a_job_that_cannot_rebuild_fails_if_text_would_select_other_rows(self):
+        *words, nine, hundred = table_of(*'abcdefghijklmnopqrstuvwxyz', 9, 100)
+        for query in ("FROM t WHERE v BETWEEN '90' AND '1000'", 'FROM t ORDER BY v LIMIT 1'):
+            task = Task(query, words).send(words)
+            self.assertRaisesRegex(UnsupportedError, 'alphabetically', task.send, [nine, hundred])
+        for query, expected in (
+            ("SELECT count(*) AS r FROM t WHERE v < 'b'", [3]),
+            ("SELECT count(*) AS r FROM t WHERE v BETWEEN '1' AND '999'", [2]),
+            ('SELECT v AS r FROM t ORDER BY g DESC, v LIMIT 1', ['100']),
+        ):
+            self.assertEqual(column(Task(query, words).send(words).send([nine, hundred])), expected, query)
+
     def test_other_text_keeps_its_order(self):
         table = table_of('Up', 'Nan', 'Heat', 300)
         self.assertEqual(column(rebuilt('SELECT max(v) AS r FROM t', table)), ['Up'])
         self.assertEqual(column(rebuilt("SELECT max(if(g = 3, v, '')) AS r FROM t", table)), ['300'])
+
+
+class FoldedFilters(unittest.TestCase):
+    """Each filter is always false for the type of the first value."""
+
+    CASES = (
+        ('ok', 300, "v BETWEEN '90' AND '1000'"),
+        (None, 2.5, "v > '2' AND v < '10'"),
+        ('2026-03-01', '2026-03-01 10:30:00', "v > '2026-03-01 10:00:00' AND v < '2026-03-01 11:00:00'"),
+        (1, 2.5, "typeof(v) = 'DOUBLE' AND g = 2"),
+    )
+
+    def test_a_later_row_still_corrects_the_type(self):
+        for first, later, condition in self.CASES[: scaled(1, len(self.CASES))]:
+            query = f'SELECT g AS r FROM (FROM t) WHERE {condition}'
+            together, apart = splits(table_of(first, first, later))
+            self.assertEqual(column(rebuilt(query, *together)), [2], condition)
+            self.assertEqual(column(rebuilt(query, *apart)), [2], condition)
+            with mock.patch.object(compiler, 'folded_columns', return_value=[]):
+                self.assertEqual(column(rebuilt(query, *apart)), [], condition)
+
+    def test_a_column_that_the_results_do_not_need_stays_unread(self):
+        table = table_of(1, 'ERR')
+        task = Task('SELECT g AS r FROM (SELECT *, v + 1 FROM t)', table[:1]).send(table)
+        self.assertEqual(column(task), [0, 1])
 
 
 class Orders(unittest.TestCase):

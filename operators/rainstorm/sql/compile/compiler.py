@@ -38,6 +38,7 @@ from .clock import check_no_marker
 from .clock_calls import CLOCK_WORDS, MARKER, clock_calls, with_clock_time, with_markers
 from .clock_pins import with_pinned_markers
 from .doubts import cast_warnings, text_order_warnings
+from .folded_columns import folded_columns
 from .inputs import inputs_of
 from .join_order import is_lateral
 from .lateral_unnests import cheaper_plan
@@ -192,6 +193,7 @@ class _Compiler(BoundQuery):
     prefers_changes = False
     edition = LATEST_EDITION
     _table_stores = 0  # how many of the first stores belong to changing tables
+    _folded: Sequence[set[int]] = ()  # by table, the columns that are read only to check their types
 
     @property
     def _column_names(self) -> set[str]:
@@ -270,7 +272,9 @@ class _Compiler(BoundQuery):
     def _by_rules(self) -> Plan:
         if any(node.get('class') == 'COLLATE' for node in walk(self.query.node)):
             raise UnreadablePlan('a collation')
-        optimized = self._optimized(FOR_PLANNING)
+        optimized = self._optimized(self.text, FOR_PLANNING)
+        if self.edition >= LEVEL_COST:
+            self._folded = folded_columns(self, optimized, self._optimized)
         if self.is_followed:
             plan, self.builder = self._followed(optimized)
             return plan
@@ -280,11 +284,11 @@ class _Compiler(BoundQuery):
                 return plan
         return self._read(optimized, uses_time=False)
 
-    def _optimized(self, optimizers: Sequence[str]) -> Tree:
+    def _optimized(self, sql: str, optimizers: Sequence[str]) -> Tree:
         """DuckDB's optimized plan, as the syntax tree of an equivalent query."""
         allow_optimizers(self.database, optimizers)
         try:
-            text = with_session_markers(self.syntax, self.text)
+            text = with_session_markers(self.syntax, sql)
             explained = self.database.texts(f'EXPLAIN (SQL) {text}')[0][1]
             return self.syntax.parse(without_nul(explained) if self.edition >= LEVEL_COST else explained)
         except SqlError as error:
@@ -304,7 +308,7 @@ class _Compiler(BoundQuery):
             return compiled(optimized)
         return cheaper_plan(
             joined=lambda: compiled(optimized),
-            flat=lambda: compiled(self._optimized([*FOR_PLANNING, 'unnest_rewriter'])),
+            flat=lambda: compiled(self._optimized(self.text, [*FOR_PLANNING, 'unnest_rewriter'])),
             has_lookups=bool(self.query.looked_up),
         )
 
@@ -320,6 +324,8 @@ class _Compiler(BoundQuery):
         """Applies the rules to an optimized query. With `uses_time`, a table with event time is never static."""
         static = [not (table.followed or (uses_time and table.is_timed)) for table in self.tables.values()]
         used = [used_columns(optimized, input_name(n)) for n in range(len(static))]
+        for positions, folded in zip(used, self._folded):
+            positions.update(folded)
         builder, sources = self._sources(used, static)
         builder.allows_optional_keys, builder.allows_final_rows = rules
         lookups = Lookups(builder, self.query, self.tables)

@@ -57,8 +57,17 @@ def order_uses(flow: NamedFlow) -> OrderUses:
             corrected.add(kind)
     only_orders = bool(ordering) and not (has_other_uses or _is_grouped(flow))
     pivots = any(_pivots(node, flow) for node in ordering)
-    picks = any(map(_ordered_arguments, ordering))
-    return OrderUses(frozenset(misread), frozenset(corrected), only_orders, pivots, picks)
+    constants = [constant_of(bound) for _, bound in bounds]
+    picks = None in constants or any(_picks(node, flow) for node in ordering)
+    return OrderUses(
+        frozenset(misread),
+        frozenset(corrected),
+        only_orders,
+        pivots,
+        picks,
+        sorts=picks or not all(map(_is_inequality, ordering)),
+        bounds=tuple(str(constant) for constant in constants if constant is not None),
+    )
 
 
 def correctable_nodes(flow: NamedFlow, kind: str) -> list[Tree]:
@@ -113,6 +122,10 @@ def _ordering_nodes(flow: NamedFlow) -> list[Tree]:
 
 def _is_grouped(flow: NamedFlow) -> bool:
     return any(_groups(node, flow) for node in flow.certain_nodes)
+
+
+def _picks(node: Tree, flow: NamedFlow) -> bool:
+    return any(map(flow.carries, _ordered_arguments(node) + _deciding_keys(node)))
 
 
 def _pivots(node: Tree, flow: NamedFlow) -> bool:

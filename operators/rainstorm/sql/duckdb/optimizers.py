@@ -23,6 +23,8 @@ FOR_PLANNING = (
     'outer_join_simplification',
     'duplicate_groups',
 )
+# These drop the columns that nothing reads, but never conclude anything from a column's type.
+WITHOUT_FOLDING = ('deliminator', 'unused_columns', 'column_lifetime', 'cte_inlining')
 # Generated statements already have the small side of each join on the right, and planning is much of their cost.
 FOR_CHANGES = (
     'expression_rewriter',

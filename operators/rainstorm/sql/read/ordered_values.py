@@ -37,7 +37,9 @@ class OrderUses(NamedTuple):
     corrected_kinds: frozenset[str] = frozenset()  # those for which `compile/mixed_rewrites.py` corrects every use
     only_orders: bool = False  # it does nothing else with the values, apart from copying them
     pivots: bool = False  # `max(CASE WHEN key = 'state' THEN v END)`, which may be meant to return the words too
-    picks: bool = False  # it calls a function such as max() or median()
+    picks: bool = False  # the order decides values or rows, as in max(v), `v < w` or `ORDER BY v LIMIT 3`
+    sorts: bool = False  # it compares the values with anything but constants
+    bounds: tuple[str, ...] = ()  # the constants that it compares them with
 
     def misread(self, kind: str) -> bool:
         """Whether text would give other results for values of a kind such as NUMBERS."""

@@ -4,9 +4,11 @@ A sensor's first message may be "ERR", which makes `temp` text, and then `max(te
 of these rules that applies decides:
 
 1. The job is rebuilt with the plan that a number in the sample would have given it (`compile/mixed_rewrites.py`).
-2. A column with many different words, like the titles of films beside 1917, is sorted as text, with a warning.
-   So is one that was empty, if the query itself has made it text.
-3. The job warns, and fails once text may misorder the numbers, because they are negative or differ in length.
+2. A column that was empty is compared as text if the query itself has made it text. The job warns.
+3. The job fails if a filter would misjudge a number, as `v > '90'` does with 300.
+4. If the order only arranges rows or breaks ties, a column with many different words, like the titles of films beside
+   1917, is sorted as text. The job warns.
+5. The job warns, and fails once text may missort the numbers, because they are negative or differ in length.
 """
 
 from __future__ import annotations
@@ -21,12 +23,13 @@ from ..read.conversion import Path, converted, naming
 from ..read.empty_objects import sampled_values
 from ..read.input_formats import has_bare_values
 from ..read.members import PATH_SEPARATOR, any_member, paths_to, with_members
-from ..read.ordered_values import FEW_NUMBERS
-from .guesses import NarrowTypes
+from ..read.ordered_values import FEW_NUMBERS, OrderUses
+from .guesses import Guesses, NarrowTypes
 from .mixed_columns import is_searchable
 from .raw_batch import RawBatch
 
 _FEW_WORDS_MAX = 20
+_NUMBER = re.compile(r'[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?')
 
 
 def check_late_numbers(batch: RawBatch) -> None:
@@ -54,13 +57,25 @@ def check_late_numbers(batch: RawBatch) -> None:
             f'{batch.spec.name}: {name} is text because of its first values, so the query compares its numbers '
             'alphabetically; declare a numeric type or use try_cast(), or declare VARCHAR to compare text'
         )
-        lengths = {len(str(number).partition('.')[0]) for number in numbers}
-        sorts_words = guesses.word_counts[key] > _FEW_WORDS_MAX and not guesses.order(column_type, path).picks
-        if sorts_words or key in guesses.needing_text:  # (2)
+        if key in guesses.needing_text:  # (2)
             learned.ordered_texts.remove(path)
-        elif min(numbers) < 0 or lengths != {guesses.first_length(key, min(lengths))}:  # (3)
+        elif _are_misread(numbers, guesses.order(column_type, path), guesses, key):
             raise SqlError(message)
         warn(f'{batch.spec.name} {name} numbers', message)
+
+
+def _are_misread(numbers: list[float], order: OrderUses, guesses: Guesses, key: str) -> bool:
+    for bound in filter(_NUMBER.fullmatch, order.bounds):  # (3)
+        for number in numbers:
+            as_text = str(number) < bound, str(number) > bound
+            by_value = number < float(bound), number > float(bound)
+            if as_text != by_value:
+                return True
+    arranges_words = guesses.word_counts[key] > _FEW_WORDS_MAX and not order.picks
+    if arranges_words or not order.sorts:  # (4)
+        return False
+    lengths = {len(str(number).partition('.')[0]) for number in numbers}
+    return min(numbers) < 0 or lengths != {guesses.first_length(key, min(lengths))}  # (5)
 
 
 def _ordered_texts(batch: RawBatch) -> list[Path]:
