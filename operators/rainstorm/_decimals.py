@@ -2,6 +2,7 @@
 
 The rules are those of `src/records/decimals.ts`.
 """
+
 from __future__ import annotations
 
 import re
@@ -12,16 +13,15 @@ if TYPE_CHECKING:
 
 # Longer than any number that somebody writes with decimals.
 NUMBER_LENGTH = 64
-# Texts of a column without any number that make it one of words.
-WORDS = 100
 # Characters that a sentence shows of names and texts.
 SHOWN = 80
 
 DIGITS = r"(?:\d+|[1-9]\d{0,2}(?:[. '\u00a0\u202f]\d{3})+)(?:,\d+)?"
 COMMA_NUMBER = re.compile(r'[+-]?' + DIGITS, re.ASCII)
 # A number with its unit or currency: 1,5 €.
-MEASURE = re.compile(r'(?:(?:[$€£¥]|[A-Z]{3})[ \u00a0\u202f]?)?[+-]?' + DIGITS +
-                     r'(?:[ \u00a0\u202f]?(?:[$€£¥%°]|[^\W\d_]{1,4}\.?))?')
+MEASURE = re.compile(
+    r'(?:(?:[$€£¥]|[A-Z]{3})[ \u00a0\u202f]?)?[+-]?' + DIGITS + r'(?:[ \u00a0\u202f]?(?:[$€£¥%°]|[^\W\d_]{1,4}\.?))?'
+)
 SURE = re.compile(r",(?:\d{1,2}|\d{4,})$|^[+-]?0,|[. '\u00a0\u202f]\d{3},", re.ASCII)
 NO_LIST = re.compile(r",0\d|[. '\u00a0\u202f]\d{3},", re.ASCII)
 COMMA = re.compile(r'\d,\d')
@@ -33,8 +33,13 @@ BETWEEN = re.compile(r"[+-]?\d[\d.,:;/'\- \u00a0\u202f]*", re.ASCII)
 GROUPS = str.maketrans(',', '.', ". '\u00a0\u202f")
 
 
-def decimal_doubts(decimal: str | Sequence[str] | None, names: Sequence[str], records: Sequence[Sequence[str]],
-                   fields: str, delimiter: str) -> Iterator[str]:
+def decimal_doubts(
+    decimal: str | Sequence[str] | None,
+    names: Sequence[str],
+    records: Sequence[Sequence[str]],
+    fields: str,
+    delimiter: str,
+) -> Iterator[str]:
     """What stays as it is, a sentence each. `fields`: those of all records, one to a line."""
     if decimal is None and may_have_commas(fields):
         sure, open_ = undecided(names, records, delimiter)
@@ -45,13 +50,17 @@ def decimal_doubts(decimal: str | Sequence[str] | None, names: Sequence[str], re
     elif decimal is not None and not isinstance(decimal, str):
         unknown = [name for name in decimal if name not in names]
         if unknown:
-            yield f"decimal= names {', '.join(unknown)[:SHOWN]}, but the columns are {', '.join(names)[:SHOWN]}"
+            yield f'decimal= names {", ".join(unknown)[:SHOWN]}, but the columns are {", ".join(names)[:SHOWN]}'
     elif decimal == ',':
         columns = columns_of(names, records)
         point = point_among(columns, delimiter)
         for name, texts in zip(names, columns):
             is_read, left = read_with_comma(texts)
-            if point and is_read and any(COMMA_NUMBER.fullmatch(text) and not text.lstrip('+-').isdigit() for text in texts):
+            if (
+                point
+                and is_read
+                and any(COMMA_NUMBER.fullmatch(text) and not text.lstrip('+-').isdigit() for text in texts)
+            ):
                 is_read, left = False, point
             if left and is_read:
                 yield f'{left[:SHOWN]!r} in {name} is not a plain number and is not converted'
@@ -60,8 +69,10 @@ def decimal_doubts(decimal: str | Sequence[str] | None, names: Sequence[str], re
 
 
 def ambiguous(columns: Sequence[str]) -> str:
-    return (f"numbers in {', '.join(columns)[:SHOWN]} are not converted, because their separator could mark thousands or "
-            "decimals (set csv(decimal=',') or csv(decimal='.'))")
+    return (
+        f'numbers in {", ".join(columns)[:SHOWN]} are not converted, because their separator could mark thousands or '
+        "decimals (set csv(decimal=',') or csv(decimal='.'))"
+    )
 
 
 def may_have_commas(fields: str) -> bool:
@@ -77,8 +88,9 @@ def undecided(names: Sequence[str], records: Sequence[Sequence[str]], delimiter:
     return sure, [name for name, kind in zip(names, kinds) if kind in wanted]
 
 
-def decimals_of(decimal: str | Sequence[str] | None, names: Sequence[str], rows: Sequence[Sequence[str]],
-                delimiter: str) -> list[int]:
+def decimals_of(
+    decimal: str | Sequence[str] | None, names: Sequence[str], rows: Sequence[Sequence[str]], delimiter: str
+) -> list[int]:
     """Places of the columns whose numbers have a decimal comma."""
     if decimal is None or decimal == '.':
         return []
@@ -87,8 +99,11 @@ def decimals_of(decimal: str | Sequence[str] | None, names: Sequence[str], rows:
     if decimal == 'auto':
         return detected(columns_of(names, rows), delimiter)
     columns = columns_of(names, rows)
-    return [] if point_among(columns, delimiter) else [
-        place for place, texts in enumerate(columns) if read_with_comma(texts)[0]]
+    return (
+        []
+        if point_among(columns, delimiter)
+        else [place for place, texts in enumerate(columns) if read_with_comma(texts)[0]]
+    )
 
 
 def detected(columns: Sequence[Sequence[str]], delimiter: str) -> list[int]:
@@ -107,8 +122,9 @@ def point_among(columns: Sequence[Sequence[str]], delimiter: str) -> str:
 
 def columns_of(names: Sequence[str], rows: Sequence[Sequence[str]]) -> list[list[str]]:
     """The texts of each column, empty ones left out."""
-    return [[row[place].strip() for row in rows if len(row) > place and row[place].strip()]
-            for place in range(len(names))]
+    return [
+        [row[place].strip() for row in rows if len(row) > place and row[place].strip()] for place in range(len(names))
+    ]
 
 
 def read_with_comma(column: Sequence[str]) -> tuple[bool, str]:
@@ -124,11 +140,10 @@ def read_with_comma(column: Sequence[str]) -> tuple[bool, str]:
     measures = sum(bool(MEASURE.fullmatch(text)) for text in others)
     telling = [text for text in numbers if not text.lstrip('+-').isdigit()]
     is_other = 0 < figures >= len(telling) or bool(points) and not any(',' in text for text in telling)
-    is_text = len(column) >= WORDS and not numbers and not measures
     words = len(others) - points - figures - measures
     is_told = len(numbers) + measures + points > words and bool(points or telling or measures)
     left = next((text for text in others if re.search('[0-9]', text)), '') if is_told else ''
-    return not is_other and not is_text, left
+    return not is_other, left
 
 
 def kinds_of(names: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:
@@ -142,8 +157,9 @@ def kind_of(column: Sequence[str]) -> str:
     measures = sum(bool(MEASURE.fullmatch(text)) for text in others)
     if any(map(is_point, others)):
         return 'point'
-    if len(others) - measures > len(numbers) or any(re.search('[0-9]', text) and not MEASURE.fullmatch(text)
-                                                    for text in others):
+    if len(others) - measures > len(numbers) or any(
+        re.search('[0-9]', text) and not MEASURE.fullmatch(text) for text in others
+    ):
         return 'other'
     if any(map(SURE.search, numbers)):
         return 'open' if measures else 'sure'

@@ -6,6 +6,7 @@
 2. Text without quotes is cut by `str.split`, which is twice as fast as the csv module.
 3. Rows of the usual width become `Row`s without a look at each; the others go through `fit`.
 """
+
 from __future__ import annotations
 
 import sys
@@ -41,8 +42,14 @@ class Dialect:
     numbers that can be thousands are pointed out.
     """
 
-    def __init__(self, delimiter: str | None = None, header: bool | Sequence[str] | None = None,
-                 decimal: str | Sequence[str] | None = None, quote: str | None = None, comment: str | None = None) -> None:
+    def __init__(
+        self,
+        delimiter: str | None = None,
+        header: bool | Sequence[str] | None = None,
+        decimal: str | Sequence[str] | None = None,
+        quote: str | None = None,
+        comment: str | None = None,
+    ) -> None:
         if quote is not None or comment is not None:
             from ._requoting import check_marks
 
@@ -116,7 +123,9 @@ class TableReader:
         try:
             return self.read(text, final)
         except CsvError as error:  # NUL characters, before Python 3.11
-            raise Unreadable(f'cannot read {self.source} as CSV: {error}; Python 3.11 and later accept NUL characters') from None
+            raise Unreadable(
+                f'cannot read {self.source} as CSV: {error}; Python 3.11 and later accept NUL characters'
+            ) from None
 
     def read(self, text: str, final: bool) -> Piece | None:
         if self.has_backslashes and '\\"' in text:
@@ -145,7 +154,7 @@ class TableReader:
         if is_plain and (piece := self.regular_piece(text)):
             return piece
         rows, has_blank = self.cut_plain(text) if is_plain else self.cut_quoted(text, final)
-        self.rest = given[len(given) - len(self.rest):]  # what follows may show another meaning of its backslashes
+        self.rest = given[len(given) - len(self.rest) :]  # what follows may show another meaning of its backslashes
         if self.header and (not is_plain or self.delimiter.join(self.header) in text):
             headers = headers_of(self.header)
             if any(header in rows for header in headers):
@@ -174,7 +183,13 @@ class TableReader:
         """Rows that need no attention are split as they are read, which takes half the time."""
         delimiter = self.delimiter
         watches_thousands = self.integers != () and delimiter == ';' and self.dialect.decimal is None
-        if self.decimals or self.mixed_decimals or watches_thousands or self.header and delimiter.join(self.header) in text:
+        if (
+            self.decimals
+            or self.mixed_decimals
+            or watches_thousands
+            or self.header
+            and delimiter.join(self.header) in text
+        ):
             return None
         lines = regular_lines(text, delimiter, len(self.names))
         if lines is None:
@@ -222,7 +237,15 @@ class TableReader:
     def settle(self, text: str, final: bool) -> str:
         """Finds out how the table is written, if there is enough of it; the text behind its header."""
         from ._decimals import decimal_doubts, decimals_of
-        from ._dialect import check_title, delimiter_of, find_header, header_notes, is_certain, names_for, told_delimiter
+        from ._dialect import (
+            check_title,
+            delimiter_of,
+            find_header,
+            header_notes,
+            is_certain,
+            names_for,
+            told_delimiter,
+        )
         from .formats.header import is_other_header, is_same_row
 
         dialect = self.dialect
@@ -257,11 +280,11 @@ class TableReader:
             self.rest, self.is_in_quotes, self.quote_line = given, is_open, spans[-1][0] if is_open else 0
             return ''
         place = find_header(dialect, rows, self.line == 1)
-        header, rest = (None, rows) if place is None else (rows[place], rows[place + 1:])
+        header, rest = (None, rows) if place is None else (rows[place], rows[place + 1 :])
         if place is not None and spans[place][1] > 1 + place:
-            self.refuse_runaway(''.join(lines[:spans[place][1]]))
+            self.refuse_runaway(''.join(lines[: spans[place][1]]))
         if dialect.header is None:
-            check_title(self.source, rows[place or 0:], dialect.found)
+            check_title(self.source, rows[place or 0 :], dialect.found)
         names = names_for(dialect, header, rest)
         notes = [f'the title above the header in line {self.line + spans[place][0]} is skipped'] if place else []
         notes += header_notes(dialect, header, names, rest)
@@ -270,8 +293,10 @@ class TableReader:
             self.header, rest = repeated, [row for row in rest if not is_same_row(row, repeated)]
             for row in rest:
                 if len(row) == len(repeated) and is_other_header(row, repeated):
-                    raise Unreadable(f'cannot read {self.source}: it has a second header with the columns in another order '
-                                     f"({', '.join(row)[:SHOWN]}); pass the original files instead of concatenating them")
+                    raise Unreadable(
+                        f'cannot read {self.source}: it has a second header with the columns in another order '
+                        f'({", ".join(row)[:SHOWN]}); pass the original files instead of concatenating them'
+                    )
         if not dialect.has_other_quote and ('\\"' in text or ' "' in text):
             from ._quotes import quote_doubts
 
@@ -284,7 +309,7 @@ class TableReader:
         dialect.layout = dialect.layout or {'delimiter': self.delimiter, 'names': self.names, 'decimals': self.decimals}
         end = spans[0][0] if place is None else spans[place][1]
         self.line += end
-        return given[sum(map(len, lines[:end])):]
+        return given[sum(map(len, lines[:end])) :]
 
     def refuse_runaway(self, text: str) -> None:
         """An unclosed quote must not swallow the rows up to the next quoted field."""
@@ -296,15 +321,18 @@ class TableReader:
 
     def open_quote(self, lines: int) -> Unreadable:
         """The error for the record that starts so many lines after the current one."""
-        return Unreadable(f'cannot read {self.source}: a quote in the record at line {self.line + lines} is never closed; '
-                          'close or remove it (write "" for a quote inside a quoted field)')
+        return Unreadable(
+            f'cannot read {self.source}: a quote in the record at line {self.line + lines} is never closed; '
+            'close or remove it (write "" for a quote inside a quoted field)'
+        )
 
     def name_columns(self, names: tuple[str, ...]) -> None:
         is_empty = names == ('0',)  # what the engine calls the column of a table without any text
         for name, step in self.dialect.needed.items():
             if name not in names and not is_empty:
-                raise Unreadable(f"{self.source} has no column {name!r}, which {step} needs; "
-                                 f"its columns are {', '.join(names)}")
+                raise Unreadable(
+                    f'{self.source} has no column {name!r}, which {step} needs; its columns are {", ".join(names)}'
+                )
         self.names = names
 
 
@@ -344,10 +372,10 @@ def quoted_line(text: str, delimiter: str, first: int, index: int) -> int:
 
 def with_points(rows: Rows, place: int) -> None:
     from ._decimals import with_point
-    from .formats.decimal_tally import converted_column, has_only_digits, joined_column
+    from .formats.decimal_tally import converted_column, has_nothing_to_convert, joined_column
 
     values = joined_column(rows, place)
-    if has_only_digits(values):
+    if has_nothing_to_convert(values):
         return
     if numbers := converted_column(values, len(rows)):
         for row, number in zip(rows, numbers):

@@ -39,9 +39,6 @@ const POINT = /^[+-]?(?:\d+|\d{1,3}(?:,\d{3})+)\.\d+$/;
 /** Digits with any separators: a date, a time, a version or a list. */
 const FIGURES = /^[+-]?\d[\d.,:;/'\- \u00a0\u202f]*$/;
 
-/** A column with this many values and no number among them is text. */
-const TEXT_VALUES_MIN = 100;
-
 export interface FoundDecimals {
   /** The indexes of the columns with a decimal comma. */
   readonly sure: readonly number[];
@@ -139,8 +136,9 @@ export function commaColumns(
   const point = delimiter[0] === ',' ? pointAmong(texts) : undefined;
   const columns = texts.map((values, column) => {
     const found = readWithComma(values);
-    const isOverruled = point !== undefined && found.isRead && found.isShown; // rule 4
-    if (isOverruled) return { column, isRead: false, isShown: true, text: point };
+    const isOverruled = point !== undefined && found.isRead; // rule 4
+    if (isOverruled)
+      return { column, ...found, isRead: false, text: found.isShown ? point : undefined };
     return { column, ...found };
   });
   const placesOf = (wanted: typeof columns): number[] => wanted.map(({ column }) => column);
@@ -173,8 +171,7 @@ function readWithComma(texts: readonly string[]): {
   const withSeparator = numbers.filter((text) => /\d\D/.test(text));
   const isMostlyFigures = figures.length > 0 && figures.length >= withSeparator.length;
   const hasOnlyPoints = points.length > 0 && !withSeparator.some((text) => text.includes(','));
-  const isText = texts.length >= TEXT_VALUES_MIN && numbers.length + measures.length === 0;
-  const isRead = !isMostlyFigures && !hasOnlyPoints && !isText;
+  const isRead = !isMostlyFigures && !hasOnlyPoints;
 
   // An unconverted value is worth reporting only in a column that is mostly numbers.
   const words = others.length - points.length - figures.length - measures.length;

@@ -191,6 +191,16 @@ test('a column whose decimals begin far down has them where the job file says so
   t.is(await last(''), '{"price":"1.5","discount":"0,5","note":"2,5"}');
 });
 
+test('declared decimal commas apply after any words, but not in a file of decimal points', async (t) => {
+  const last = async (table: string): Promise<unknown> =>
+    (await readSource(t, table, 'format: csv, decimal: ","')).values.at(-1);
+  t.is(await last(`id;v\n${'7;off\n'.repeat(2100)}7;1.234\n`), '{"id":"7","v":"1234"}');
+  for (const usual of ['off', '0']) {
+    const table = `price,v\n${`3.50,${usual}\n`.repeat(2100)}3.50,1.234\n`;
+    t.is(await last(table), '{"price":"3.50","v":"1.234"}');
+  }
+});
+
 /** What a column holds, what is read of it where `decimal: ','` is said, and what is pointed out. */
 const commas: readonly (readonly [string, readonly string[], readonly string[], RegExp])[] = [
   ['thousands', ['1.234', '2.500'], ['1234', '2500'], /decimal comma in v$/],

@@ -13,7 +13,7 @@ import re
 from collections import Counter
 from operator import itemgetter
 
-from .._decimals import BETWEEN, COMMA_NUMBER, GROUPS, NUMBER_LENGTH, SHOWN, SURE, WORDS, is_ambiguous, is_point
+from .._decimals import BETWEEN, COMMA_NUMBER, GROUPS, MILLIONS, NUMBER_LENGTH, SHOWN, SURE, is_ambiguous, is_point
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -27,10 +27,6 @@ _SEPARATOR = SEPARATOR.encode()
 _LEADING_ZERO = b'\xff'
 _TO_SHAPE = bytes.maketrans(b'023456789' + _LEADING_ZERO, b'1111111110')
 _NUMBER_START = re.compile(rf'{SEPARATOR}[-+0-9]')
-# Up to this many different words may stand for missing numbers, as `n/a` does. A column with more is text.
-_PLACEHOLDERS_MAX = 3
-# The start of a column that is left unconverted because it has only words.
-_LEADING_WORDS = re.compile(rf'(?:{SEPARATOR}+[^0-9{SEPARATOR}]+){{{WORDS}}}')
 # So many ambiguous numbers without a comma between them may be another file of a folder, which has decimal points.
 _STRETCH_MIN = 100
 
@@ -40,47 +36,33 @@ class Tally:
 
     rewritable   a number that conversion changes    1.234   1,200   2,50
     ambiguous    one that is a number either way     1.234
+    millions     one with several points             1.234.567
     comma        one with a comma                            1,200   2,50
     sure         one whose comma must be decimal                     2,50
     figure       any other digits with separators    1.5     1-2     31.12.2026
     point        a figure with a decimal point       1.5
+    list         a figure with several commas        1,2,3
 
-    Two further counts are of batches: `wordy` ones begin with many words, and `unconfirmed` ones have many ambiguous
-    numbers in a stretch without commas.
+    `unconfirmed` counts the batches that have many ambiguous numbers in a stretch without commas.
     """
 
-    def __init__(self, counts: Any = (), examples: Any = (), words: Any = ()) -> None:
+    def __init__(self, counts: Any = (), examples: Any = ()) -> None:
         self.counts: Counter[str] = Counter(dict(counts))
         self.examples: dict[str, str] = dict(examples)  # the first value of each kind
-        self._words: set[str] = set(words)
 
-    def stored(self) -> tuple[dict[str, int], dict[str, str], list[str]]:
+    def stored(self) -> tuple[dict[str, int], dict[str, str]]:
         """The arguments that create it again."""
-        return dict(self.counts), dict(self.examples), sorted(self._words)
-
-    @property
-    def is_text(self) -> bool:
-        return len(self._words) > _PLACEHOLDERS_MAX
-
-    def take_as_numbers(self) -> None:
-        """All words of the column stand for missing numbers, however many there are."""
-        self._words = set(sorted(self._words)[:_PLACEHOLDERS_MAX])
+        return dict(self.counts), dict(self.examples)
 
     def add(self, other: Tally) -> None:
         self.counts.update(other.counts)
         self.examples = {**other.examples, **self.examples}
-        if not self.is_text:
-            self._words.update(other._words)
 
-    def count(self, values: str, collects_words: bool) -> None:
+    def count(self, values: str) -> None:
         """Adds values that are joined by `SEPARATOR`."""
-        text = f'{SEPARATOR}{values}{SEPARATOR}'
-        if collects_words:
-            self._collect_words(text)
-            if _LEADING_WORDS.match(text):
-                self.counts['wordy'] += 1
-        if not _NUMBER_START.search(text) or has_only_digits(text):
+        if has_nothing_to_convert(values):
             return
+        text = f'{SEPARATOR}{values}{SEPARATOR}'
         data = text.encode(errors='replace')
         shapes = _shapes_of(data)
         for shape, count in Counter(shapes.split(_SEPARATOR)).items():
@@ -92,21 +74,12 @@ class Tally:
         if self.counts['ambiguous'] >= _STRETCH_MIN and _has_unconfirmed_numbers(shapes):
             self.counts['unconfirmed'] += 1
 
-    def _collect_words(self, text: str) -> None:
-        has_only_figures = not text.encode(errors='replace').translate(None, b'0123456789.,:/' + _SEPARATOR)
-        if has_only_figures:
-            return
-        for value in dict.fromkeys(text.split(SEPARATOR)):
-            if self.is_text:
-                return
-            if value and not BETWEEN.fullmatch(value):
-                self._words.add(value[:SHOWN])
-
     def misread(self, is_chosen: bool, delimiter: str) -> str | None:
         """A number such as `1.234`, if the column has one and most of its values contradict the choice."""
         counts = self.counts
         if counts['point']:
-            suggests_commas = counts['comma'] >= counts['figure']
+            may_be_thousands = delimiter[0] == ',' and not counts['sure']  # as in 1,200
+            suggests_commas = counts['comma'] >= counts['figure'] and not may_be_thousands
         else:
             suggests_commas = counts['rewritable'] > counts['figure']
         if is_chosen:
@@ -114,17 +87,23 @@ class Tally:
         else:
             # A decimal point may have decided elsewhere: in rows that another task has read, or, in a comma-separated
             # file, in another column. So numbers such as 1.234 count only if this column shows another reason.
-            if delimiter[0] == ',':
-                shows_reason = bool(counts['sure'] or counts['wordy'])
-            else:
-                shows_reason = bool(counts['comma'] or counts['figure'] or self._words)
-            is_contradicted = suggests_commas and not self.is_text and shows_reason
-        return self.examples.get('ambiguous') if is_contradicted else None
+            commas = counts['sure' if delimiter[0] == ',' else 'comma']
+            is_contradicted = suggests_commas and bool(commas or counts['figure'])
+        if not is_contradicted:
+            return None
+        return self.examples.get('ambiguous') or (self._converted_figure() if is_chosen else None)
+
+    def _converted_figure(self) -> str | None:
+        """A value that only looks like a number, such as `1,2` beside `1,2,3`, or an IP address beside others."""
+        counts = self.counts
+        if 0 < counts['comma'] <= counts['list']:
+            return self.examples['comma']
+        return self.examples.get('millions') if counts['figure'] > counts['point'] else None
 
     def missed_comma(self, delimiter: str) -> str | None:
         """For a column that is not chosen, a number such as `2,50` that would have changed that in the first rows."""
         has_dates_or_lists = self.counts['figure'] > self.counts['point']
-        if self.is_text or has_dates_or_lists:
+        if has_dates_or_lists:
             return None
         may_be_thousands = delimiter[0] == ',' or self.counts['point']  # as in 1,200
         return self.examples.get('sure' if may_be_thousands else 'comma')
@@ -137,7 +116,10 @@ def joined_column(rows: Sequence[Sequence[str]], place: int) -> str:
         return SEPARATOR.join(row[place] if len(row) > place else '' for row in rows)
 
 
-def has_only_digits(values: str) -> bool:
+def has_nothing_to_convert(values: str) -> bool:
+    """Whether joined values are all words, or all plain integers."""
+    if not _NUMBER_START.search(SEPARATOR + values):
+        return True
     return values.encode(errors='replace').translate(None, _SEPARATOR).isdigit()
 
 
@@ -173,9 +155,13 @@ def _kinds_of(shape: str) -> list[str]:
         return []
     if is_point(shape):
         return ['figure', 'point']
+    if shape.count(',') > 1:
+        return ['figure', 'list']
     if not COMMA_NUMBER.fullmatch(shape):
         is_padded_number = COMMA_NUMBER.fullmatch(shape.rstrip(' '))
         return [] if is_padded_number else ['figure']
     if ',' in shape:
         return ['rewritable', 'comma', 'sure'] if SURE.search(shape) else ['rewritable', 'comma']
+    if MILLIONS.fullmatch(shape):
+        return ['rewritable', 'millions']
     return ['rewritable', 'ambiguous'] if is_ambiguous(shape) else ['rewritable']

@@ -35,14 +35,14 @@ class MixedDecimals:
         for place, (name, total) in enumerate(zip(names, self._totals)):
             is_chosen = place in chosen
             batch = Tally()
-            batch.count(joined_column(rows, place), collects_words=not is_chosen and not total.is_text)
+            batch.count(joined_column(rows, place))
             total.add(batch)
             for inbox in self._dialect.tally_inboxes.values():
                 inbox.setdefault((name, is_chosen, delimiter), Tally()).add(batch)
             if self._dialect.refuses_mixed_decimals and (number := total.misread(is_chosen, delimiter)):
                 raise Unreadable(
-                    f'cannot tell whether the point of {number!r} in column {name!r} of {self._source} '
-                    'marks thousands or decimals, because the values of that column disagree; list the columns with '
+                    f'cannot tell what {number!r} in column {name!r} of {self._source} '
+                    'means, because the values of that column disagree; list the columns with '
                     f"decimal commas, as in csv(decimal=[{name!r}]), or use csv(decimal='.') if there are none"
                 )
             _warn_of_mix(name, total, is_chosen)

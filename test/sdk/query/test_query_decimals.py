@@ -61,9 +61,9 @@ class Decimals(unittest.TestCase):
             ('7', ['1.234', '1.5'], 14702.734, None),
             ('1.75', ['1.234', '2,50'], None, None),
             ('1.75', ['2,50'], 3677.5, None),
-            ('n/a', ['1.234', '2,50'], 1236.5, None),
-            ('n/a', ['1.234'], 1234, None),
-            ('n/a', ['2,500'], 2.5, None),
+            ('n/a', ['1.234', '2,50'], 1236.5, 1236.5),
+            ('n/a', ['1.234'], 1234, 1234),
+            ('n/a', ['2,500'], 2.5, 2.5),
             ('2,50', ['1.234', '1.5'], 6485.5, 6485.5),
             ('1.799', ['2,50'], 3777902.5, 3777902.5),
             ('1.75', ['1.234'], 3676.234, 3676.234),
@@ -86,7 +86,7 @@ class Decimals(unittest.TestCase):
     @long
     def test_both_readers_remember_earlier_rows_after_a_restart(self) -> None:
         for padding in ('', ' '):
-            for first, is_chosen, late in (('1.799', True, '1.75'), ('none', False, '1.234'), ('none', False, '2,50')):
+            for first, is_chosen, late in (('1.799', True, '1.75'), ('none', False, '2,50')):
                 task = Followed(first, is_chosen, padding)
                 for _ in range(2):
                     self.assertRaisesRegex(UnsupportedError, REMEDY, task.add, late)
@@ -104,15 +104,27 @@ class Decimals(unittest.TestCase):
             self.assertRaisesRegex(UnsupportedError, REMEDY, task.add, '1.75')
 
     @long
-    def test_thousands_after_words_are_refused_between_commas_too(self) -> None:
+    def test_thousands_after_words_are_converted_between_commas_too(self) -> None:
         text = 'id,v\n' + f'{"x" * 40},n/a\n' * 2_100 + 'x,1.234\n'
-        self.assertRaisesRegex(UnsupportedError, REMEDY, run, f"{SUM} FROM csv(FILE, decimal := ',')", text)
+        self.assertEqual(run(f"{SUM} FROM csv(FILE, decimal := ',')", text)[0], [(1234,)])
 
     @long
-    def test_a_column_of_many_words_counts_if_the_query_casts_it(self) -> None:
+    def test_a_number_is_converted_after_any_words(self) -> None:
         values = ['n/a', 'none', 'ERR', 'off', 'low'] * 420 + ['1.234']
-        self.assertRaisesRegex(UnsupportedError, REMEDY, total_of, values)
-        self.assertEqual(total_of(values, select='SELECT min(v)'), '1.234')
+        self.assertEqual(total_of(values), 1234)
+        self.assertEqual(total_of(values, select='SELECT min(v)'), '1234')
+
+    @long
+    def test_late_lists_and_addresses_are_not_taken_for_numbers(self) -> None:
+        for padding, late in product(('', ' '), (['1,2', '1,2,3'], ['192.168.100.200', '10.0.0.1'])):
+            task = Followed('none', True, padding, 'SELECT min(v)').add(late[0])
+            self.assertRaisesRegex(UnsupportedError, REMEDY, task.add, late[1])
+
+    @long
+    def test_a_comma_after_decimal_points_is_refused_among_numbers_but_kept_among_notes(self) -> None:
+        select = "SELECT count(*) FILTER (v LIKE '2,%')"
+        self.assertRaisesRegex(UnsupportedError, REMEDY, total_of, ['1.5'] * 2_100 + ['2,5'], select=select)
+        self.assertEqual(total_of(['1.5'] + ['a note'] * 2_100 + ['2,5'], select=select), 1)
 
     def test_a_comma_separated_file_with_decimal_points_stays_as_it_is(self) -> None:
         rows, _ = run("SELECT v FROM csv(FILE, decimal := ',')", 'id,v\na,"1,200"\nb,3.50\nc,1.234\n')
@@ -133,7 +145,7 @@ class Decimals(unittest.TestCase):
         for parts in product(('', '-', '+'), wholes, ('', '.', ','), ('', '05', '250', '250 ')):
             value = ''.join(parts)
             tally = decimal_tally.Tally()
-            tally.count(decimal_tally.SEPARATOR.join(['ü', value, '7']), collects_words=True)
+            tally.count(decimal_tally.SEPARATOR.join(['ü', value, '7']))
             self.assertEqual(tally.examples, dict.fromkeys(decimal_tally._kinds_of(value), value))
             self.assertEqual('rewritable' in tally.examples, with_point(value) != value)
             rows = [[value], ['1.000,5'], ['']]

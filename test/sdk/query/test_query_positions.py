@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import io
 import json
 import random
 import unittest
-from contextlib import closing
+from contextlib import closing, redirect_stderr, suppress
+from itertools import permutations, product
 from typing import Any
 from unittest import mock
 
@@ -193,7 +195,7 @@ class PythonReaders(unittest.TestCase):
             (['2,5'], ['1.234', '52.5'], '1234', '1234'),
             (['7'], ['1.234', '52.5'], '1.234', 'refused'),
             (['1.234'], ['1.75'], '1.234', 'refused'),
-            (['n/a'], ['1.234'], '1234', 'refused'),
+            (['n/a'], ['1.234'], '1234', '1234'),
             (['52.5'], ['1.234', '2,5'], 'refused', '1.234'),
             (['7', '1.234', '2,5'], ['1.5'], 'refused', '1234'),
             (['7', '1.234', '2.500'], ['1-2'], 'refused', '1234'),
@@ -202,11 +204,25 @@ class PythonReaders(unittest.TestCase):
             self.assertEqual((reading(moved + rest), reading(rest + moved)), (at_start, at_end), (usual, moved))
             self.assertEqual((reading(rest + moved, ['v']), reading(rest + moved, '.')), ('1234', '1.234'))
 
-    def test_a_late_number_in_a_column_of_text_stays_with_a_warning(self) -> None:
+    @long
+    def test_no_order_of_rows_gives_a_number_a_second_meaning(self) -> None:
+        others = ['2,5', '1,200', '1.5', '31.12.2026', '1,2,3', '1.234.567']
+        all_meanings = set()
+        for delimiter, usual, pair in product(';,', ('off', '1,200'), permutations(others, 2)):
+            meanings = set()
+            for early in range(3):
+                values = [*pair[:early], *[usual] * 2_100, *pair[early:], '1.234']
+                lines = [f'{"x" * 40}{delimiter}"{value}"' for value in values]
+                with suppress(Unreadable), redirect_stderr(io.StringIO()):
+                    meanings.add(rainstorm.csv(decimal=',').test(f'id{delimiter}v', *lines)[-1]['v'])
+            self.assertLess(len(meanings), 2, (delimiter, usual, pair))
+            all_meanings |= meanings
+        self.assertEqual(all_meanings, {'1234', '1.234'})
+
+    def test_a_number_in_a_column_of_text_is_converted_wherever_it_stands(self) -> None:
         notes = [f'{"x" * 40};note {number}' for number in range(2_100)]
-        with mock.patch.object(mixed_decimals, 'warn') as warn:
-            found = rainstorm.csv(decimal=',').test('id;v', *notes, 'x;1.234')
-        self.assertEqual((found[-1]['v'], warn.called), ('1.234', True))
+        self.assertEqual(rainstorm.csv(decimal=',').test('id;v', 'x;1.234', *notes)[0]['v'], '1234')
+        self.assertEqual(rainstorm.csv(decimal=',').test('id;v', *notes, 'x;1.234')[-1]['v'], '1234')
 
 
 class Shortcuts(unittest.TestCase):

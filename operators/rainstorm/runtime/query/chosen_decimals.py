@@ -1,7 +1,7 @@
 """Refuses a query over `csv(..., decimal := ',')` whose numbers would depend on the order of the rows.
 
 The first rows of a file decide which columns are *chosen* for conversion. Prices such as `1.799` are thousands if no
-`1.75` is among those rows, and `2,50` stays text if they have only `n/a`. So the values of each column that the query
+`1.75` is among those rows, and `2,50` stays text if they have only points. So the values of each column that the query
 reads are tallied as they were written (`formats/decimal_tally.py`). The tallies are part of the task's state, because
 a resumed job would otherwise accept the rows that it has just refused.
 """
@@ -38,9 +38,10 @@ _ENOUGH_VALUES = 1000
 class ChosenDecimals:
     """The check for one table. The package's reader leaves its tallies in an inbox of the dialect."""
 
-    def __init__(self, state: ViewState, table: str, dialect: Dialect, sql: str) -> None:
+    def __init__(self, state: ViewState, side: int, table: str, dialect: Dialect, sql: str) -> None:
         self._is_cast = cache(partial(casts_to_number, sql))
         self._state = state
+        self._side = side
         self._table = table
         self._inboxes = dialect.tally_inboxes
         self._address = state.name, table
@@ -81,7 +82,7 @@ class ChosenDecimals:
             is_chosen = place in layout.decimals
             key = name, is_chosen, layout.delimiter
             total = Tally(*stored.get(key, ()))
-            if name not in used or total.is_text:
+            if name not in used:
                 continue
             marks = marks_by_column() if key in stored else None
             if marks is None or _may_matter(marks[place], total, is_chosen):
@@ -91,9 +92,8 @@ class ChosenDecimals:
         columns = self._state.view.written_columns(blocks, layout, list(keys), SEPARATOR)
         tallies = {}
         for key, values in zip(keys.values(), columns):
-            _, is_chosen, _ = key
             tallies[key] = Tally()
-            tallies[key].count(values, collects_words=not is_chosen)
+            tallies[key].count(values)
         self._add(tallies)
 
     def _add(self, tallies: dict[Key, Tally]) -> None:
@@ -105,8 +105,6 @@ class ChosenDecimals:
                 key = name, is_chosen, delimiter[0]
                 total = Tally(*stored.get(key, ()))
                 total.add(tally)
-                if total.is_text and self._is_number(name):
-                    total.take_as_numbers()
                 stored[key] = total.stored()
         for key, parts in stored.items():
             self._judge(key, Tally(*parts))
@@ -115,7 +113,10 @@ class ChosenDecimals:
             self._state.task.put(_ENTRY, {**by_table, self._table: stored})
 
     def _is_number(self, name: str) -> bool:
-        """Whether a column is declared as a number, or cast to one."""
+        """Whether a column is a number, was one before it widened, or is cast to one."""
+        schema = self._state.binding.schemas[self._side]
+        if name in schema.ordered or name in schema.wider:
+            return True
         plan = self._state.binding.plan
         for spec in plan.inputs if plan else ():
             if spec.name == self._table and NUMBER_TYPES.fullmatch(spec.columns.get(name, '')):
@@ -127,8 +128,9 @@ class ChosenDecimals:
         if name not in self._used:
             return
         number = tally.misread(is_chosen, delimiter)
-        if not number and not is_chosen:
-            number = tally.missed_comma(delimiter)
+        missed = None if is_chosen else tally.missed_comma(delimiter)
+        if not number and missed and self._is_number(name):  # in a column of notes, 2,50 may stay as it was written
+            number = missed
         if number:
             raise UnsupportedError(
                 f'{self._table}: cannot tell what {number!r} in the column {name} means, because the values of that '
@@ -162,5 +164,5 @@ def _may_matter(marks: set[str], total: Tally, is_chosen: bool) -> bool:
     has_point = any(mark.lstrip(',') == '.' for mark in marks)
     has_comma = any(mark.lstrip('.') == ',' for mark in marks)
     if is_chosen:
-        return has_point or (has_comma and total.counts['comma'] < _ENOUGH_VALUES)
+        return has_point or (any(marks) and total.counts['comma'] < _ENOUGH_VALUES)
     return has_comma or (has_point and total.counts['point'] < _ENOUGH_VALUES)

@@ -97,7 +97,7 @@ class QueryTables(ViewFeeder):
             if dialect is not None and dialect.decimal == ',':
                 from .chosen_decimals import ChosenDecimals
 
-                checks[side] = ChosenDecimals(self.state, table.name, dialect, self.node.text)
+                checks[side] = ChosenDecimals(self.state, side, table.name, dialect, self.node.text)
         return checks
 
     def take_text(self, side: int, data: bytes, count: int, form: Mapping[str, Any], read: Callable[[], Piece]) -> bool:
