@@ -26,7 +26,8 @@ _SEPARATOR = SEPARATOR.encode()
 # This byte does not occur in UTF-8.
 _LEADING_ZERO = b'\xff'
 _TO_SHAPE = bytes.maketrans(b'023456789' + _LEADING_ZERO, b'1111111110')
-_NUMBER_START = re.compile(rf'{SEPARATOR}[-+0-9]')
+# A value that starts like a number, and has no letters.
+_NUMBER_LIKE = re.compile(rf'{SEPARATOR}[-+0-9][^{SEPARATOR}A-Za-z]*{SEPARATOR}')
 # So many ambiguous numbers without a comma between them may be another file of a folder, which has decimal points.
 _STRETCH_MIN = 100
 
@@ -118,7 +119,7 @@ def joined_column(rows: Sequence[Sequence[str]], place: int) -> str:
 
 def has_nothing_to_convert(values: str) -> bool:
     """Whether joined values are all words, or all plain integers."""
-    if not _NUMBER_START.search(SEPARATOR + values):
+    if not _NUMBER_LIKE.search(f'{SEPARATOR}{values}{SEPARATOR}'):
         return True
     return values.encode(errors='replace').translate(None, _SEPARATOR).isdigit()
 
