@@ -234,6 +234,19 @@ class MostlyWords(unittest.TestCase):
         ):
             self.assertEqual(column(Task(query, words).send(words).send([nine, hundred])), expected, query)
 
+    def test_a_default_for_an_empty_column_does_not_make_nine_the_largest_number(self):
+        empty, *numbers = table_of(None, 9, 10)
+        for query in (
+            "SELECT max(coalesce(v, '-')) FROM t",
+            "SELECT min(coalesce(v, '-')) FROM t WHERE g > 0",
+            "SELECT g > 0, max(coalesce(v, 'none')) FROM t GROUP BY ALL",
+            "FROM t WHERE coalesce(v, '-') > '5'",
+        ):
+            task = Task(query, [empty]).send([empty])
+            self.assertRaisesRegex(UnsupportedError, 'alphabetically', task.send, numbers)
+        task = Task("SELECT max(coalesce(v, 'none')) AS r FROM t", [empty]).send([empty])
+        self.assertEqual(column(task.send(numbers)), ['none'])
+
     def test_other_text_keeps_its_order(self):
         table = table_of('Up', 'Nan', 'Heat', 300)
         self.assertEqual(column(rebuilt('SELECT max(v) AS r FROM t', table)), ['Up'])

@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from ..duckdb.syntax import Tree, arguments, constant_of, member_name, order_keys, walk
+from ..duckdb.syntax import Tree, arguments, constant_of, ctes_of, member_name, order_keys, walk
 from ..read.ordered_values import (
     ISO_TIMES,
     NUMBER_KINDS,
@@ -67,6 +67,7 @@ def order_uses(flow: NamedFlow) -> OrderUses:
         picks,
         sorts=picks or not all(map(_is_inequality, ordering)),
         bounds=tuple(str(constant) for constant in constants if constant is not None),
+        null_wins=all(_picks_default(node, flow.first_query) for node in ordering),
     )
 
 
@@ -126,6 +127,21 @@ def _is_grouped(flow: NamedFlow) -> bool:
 
 def _picks(node: Tree, flow: NamedFlow) -> bool:
     return any(map(flow.carries, _ordered_arguments(node) + _deciding_keys(node)))
+
+
+def _picks_default(node: Tree, query: Tree) -> bool:
+    """Whether it is min() or max() over a whole table, with a default for null that beats every number."""
+    if called_name(node) not in ('min', 'max') or node not in query.get('select_list', ()):
+        return False
+    reads_table = query['from_table']['type'] == 'BASE_TABLE' and not ctes_of(query)
+    splits_rows = query['where_clause'] or grouping_keys(query) or node.get('filter') or node['class'] == 'WINDOW'
+    value, *count = arguments(node)
+    if not reads_table or splits_rows or count or value['type'] != 'OPERATOR_COALESCE':
+        return False
+    default = constant_of(value['children'][1])
+    if value['children'][0]['class'] != 'COLUMN_REF' or not isinstance(default, str):
+        return False
+    return default in ('', '-') if called_name(node) == 'min' else default[:1].isalpha()
 
 
 def _pivots(node: Tree, flow: NamedFlow) -> bool:

@@ -40,6 +40,7 @@ class OrderUses(NamedTuple):
     picks: bool = False  # the order decides values or rows, as in max(v), `v < w` or `ORDER BY v LIMIT 3`
     sorts: bool = False  # it compares the values with anything but constants
     bounds: tuple[str, ...] = ()  # the constants that it compares them with
+    null_wins: bool = False  # one null decides the result for good, as in `SELECT max(coalesce(v, 'none')) FROM t`
 
     def misread(self, kind: str) -> bool:
         """Whether text would give other results for values of a kind such as NUMBERS."""

@@ -4,10 +4,10 @@ A sensor's first message may be "ERR", which makes `temp` text, and then `max(te
 of these rules that applies decides:
 
 1. The job is rebuilt with the plan that a number in the sample would have given it (`compile/mixed_rewrites.py`).
-2. A column that was empty is compared as text if the query itself has made it text. The job warns.
+2. The job only warns if the nulls in the sample have decided the result, as in `max(coalesce(v, 'none'))`.
 3. The job fails if a filter would misjudge a number, as `v > '90'` does with 300.
 4. If the order only arranges rows or breaks ties, a column with many different words, like the titles of films beside
-   1917, is sorted as text. The job warns.
+   1917, is sorted as text. So is one that was empty, if the query itself has made it text. The job warns.
 5. The job warns, and fails once text may missort the numbers, because they are negative or differ in length.
 """
 
@@ -57,9 +57,10 @@ def check_late_numbers(batch: RawBatch) -> None:
             f'{batch.spec.name}: {name} is text because of its first values, so the query compares its numbers '
             'alphabetically; declare a numeric type or use try_cast(), or declare VARCHAR to compare text'
         )
-        if key in guesses.needing_text:  # (2)
+        order = guesses.order(column_type, path)
+        if key in guesses.needing_text and order.null_wins and not batch.spec.changing:  # (2)
             learned.ordered_texts.remove(path)
-        elif _are_misread(numbers, guesses.order(column_type, path), guesses, key):
+        elif _are_misread(numbers, order, guesses, key):
             raise SqlError(message)
         warn(f'{batch.spec.name} {name} numbers', message)
 
@@ -71,8 +72,8 @@ def _are_misread(numbers: list[float], order: OrderUses, guesses: Guesses, key: 
             by_value = number < float(bound), number > float(bound)
             if as_text != by_value:
                 return True
-    arranges_words = guesses.word_counts[key] > _FEW_WORDS_MAX and not order.picks
-    if arranges_words or not order.sorts:  # (4)
+    is_text = guesses.word_counts[key] > _FEW_WORDS_MAX or key in guesses.needing_text
+    if (is_text and not order.picks) or not order.sorts:  # (4)
         return False
     lengths = {len(str(number).partition('.')[0]) for number in numbers}
     return min(numbers) < 0 or lengths != {guesses.first_length(key, min(lengths))}  # (5)
