@@ -39,6 +39,9 @@ const POINT = /^[+-]?(?:\d+|\d{1,3}(?:,\d{3})+)\.\d+$/;
 /** Digits with any separators: a date, a time, a version or a list. */
 const FIGURES = /^[+-]?\d[\d.,:;/'\- \u00a0\u202f]*$/;
 
+/** A column with this many values and no number among them is text. */
+const TEXT_VALUES_MIN = 100;
+
 export interface FoundDecimals {
   /** The indexes of the columns with a decimal comma. */
   readonly sure: readonly number[];
@@ -126,19 +129,23 @@ export interface CommaColumns {
   readonly left: readonly LeftColumn[];
 }
 
-/** The columns whose numbers have a decimal comma because the user has said so (2). */
+/**
+ * The columns whose numbers have a decimal comma because the user has said so (2).
+ * @param isChecked whether a query or a Python stream checks the later rows. Without that check, a
+ *   column of words stays as it is, because `192.168.100.200` would pass for a number.
+ */
 export function commaColumns(
   rows: readonly SampleRow[],
   width: number,
   delimiter: string,
+  isChecked: boolean,
 ): CommaColumns {
   const texts = Array.from({ length: width }, (_, column) => textsOf(rows, column));
   const point = delimiter[0] === ',' ? pointAmong(texts) : undefined;
   const columns = texts.map((values, column) => {
-    const found = readWithComma(values);
-    const isOverruled = point !== undefined && found.isRead; // rule 4
-    if (isOverruled)
-      return { column, ...found, isRead: false, text: found.isShown ? point : undefined };
+    const found = readWithComma(values, isChecked && point === undefined);
+    const isOverruled = point !== undefined && found.isRead && found.isShown; // rule 4
+    if (isOverruled) return { column, isRead: false, isShown: true, text: point };
     return { column, ...found };
   });
   const placesOf = (wanted: typeof columns): number[] => wanted.map(({ column }) => column);
@@ -158,7 +165,10 @@ function pointAmong(columns: readonly (readonly string[])[]): string | undefined
 }
 
 /** Judges one column by rule 2. The results correspond to `read`, `shown` and `left`. */
-function readWithComma(texts: readonly string[]): {
+function readWithComma(
+  texts: readonly string[],
+  includesText: boolean,
+): {
   readonly isRead: boolean;
   readonly isShown: boolean;
   readonly text: string | undefined;
@@ -171,7 +181,8 @@ function readWithComma(texts: readonly string[]): {
   const withSeparator = numbers.filter((text) => /\d\D/.test(text));
   const isMostlyFigures = figures.length > 0 && figures.length >= withSeparator.length;
   const hasOnlyPoints = points.length > 0 && !withSeparator.some((text) => text.includes(','));
-  const isRead = !isMostlyFigures && !hasOnlyPoints;
+  const isText = texts.length >= TEXT_VALUES_MIN && numbers.length + measures.length === 0;
+  const isRead = !isMostlyFigures && !hasOnlyPoints && (includesText || !isText);
 
   // An unconverted value is worth reporting only in a column that is mostly numbers.
   const words = others.length - points.length - figures.length - measures.length;

@@ -86,7 +86,7 @@ export function detectCsv(
     isNamed && names.length > 1 && (isCertain || isAboveNumbers(headerRow, below));
   const records = skipsHeaders ? below.filter((row) => !isSameRow(row.fields, headerRow)) : below;
   if (skipsHeaders) refuseOtherOrder(source, headerRow, records);
-  const decimals = decimalsFor({ ...source, delimiter }, records, names, stream?.isQuery === true);
+  const decimals = decimalsFor({ ...source, delimiter }, records, names, stream);
   const fields: TableFields = {
     delimiter,
     header: names,
@@ -250,7 +250,7 @@ function decimalsFor(
   { decimal, delimiter }: SourceSpec,
   records: readonly SampleRow[],
   names: readonly string[],
-  isQuery: boolean,
+  stream: StreamTable | null,
 ): Decimals {
   if (decimal === '.') return { columns: [], found: [] };
   if (typeof decimal === 'object')
@@ -258,10 +258,11 @@ function decimalsFor(
   const describePlaces = (places: readonly number[]): string[] =>
     places.length > 0 ? [`decimal comma in ${namesAt(places, names)}`] : [];
   if (decimal === ',') {
-    const { read, shown, left } = commaColumns(records, names.length, delimiter);
+    const { read, shown, left } = commaColumns(records, names.length, delimiter, stream !== null);
     const columns = read.map((place) => names[place]);
     return { columns, found: [...describePlaces(shown), ...leftAsWritten(left, names)] };
   }
+  const isQuery = stream?.isQuery === true;
   const { sure, open } = decimalsOf(records, names.length, delimiter, isQuery);
   const remedy = isQuery
     ? "csv(..., decimal := ',') or decimal := '.'"

@@ -273,7 +273,8 @@ function decimalIn(
   { skip, header }: Columns,
 ): SourceSpec['decimal'] {
   if (said?.comma === true) {
-    const { read } = commaColumns(recordsOf(parsed.rows, skip), header.length, parsed.delimiter);
+    const rows = recordsOf(parsed.rows, skip);
+    const { read } = commaColumns(rows, header.length, parsed.delimiter, said.stream !== null);
     return read.length === 0 ? '.' : read.map((place) => header[place]);
   }
   if (!found.includes('decimal')) return decimal;

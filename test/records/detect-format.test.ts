@@ -1,7 +1,9 @@
 import zlib from 'node:zlib';
 import test from 'ava';
 import { resolveSource } from '../../src/job-manager/resolve/resolve-source.ts';
+import { commaColumns } from '../../src/records/decimals.ts';
 import { detectCsv } from '../../src/records/index.ts';
+import { sampleRows } from '../../src/records/sample-rows.ts';
 import { detect, jobOver, readSource } from './read-source.ts';
 
 const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, 'utf16le');
@@ -191,14 +193,19 @@ test('a column whose decimals begin far down has them where the job file says so
   t.is(await last(''), '{"price":"1.5","discount":"0,5","note":"2,5"}');
 });
 
-test('declared decimal commas apply after any words, but not in a file of decimal points', async (t) => {
+test('a job file keeps an address after words, and converts a late comma beside coordinates', async (t) => {
   const last = async (table: string): Promise<unknown> =>
     (await readSource(t, table, 'format: csv, decimal: ","')).values.at(-1);
-  t.is(await last(`id;v\n${'7;off\n'.repeat(2100)}7;1.234\n`), '{"id":"7","v":"1234"}');
-  for (const usual of ['off', '0']) {
-    const table = `price,v\n${`3.50,${usual}\n`.repeat(2100)}3.50,1.234\n`;
-    t.is(await last(table), '{"price":"3.50","v":"1.234"}');
-  }
+  const hosts = `id;v\n${'7;host\n'.repeat(2100)}7;192.168.100.200\n`;
+  t.is(await last(hosts), '{"id":"7","v":"192.168.100.200"}');
+  t.is(await last(`lat,v\n${'52.5,0\n'.repeat(2100)}52.5,"0,5"\n`), '{"lat":"52.5","v":"0.5"}');
+});
+
+test('a stream converts a column of words, but not in a comma-separated file of decimal points', (t) => {
+  const converted = (row: string, delimiter: string) =>
+    commaColumns(sampleRows(row.repeat(200), delimiter, true), 2, delimiter, true).read;
+  t.deepEqual(converted('7;off\n', ';'), [0, 1]);
+  t.deepEqual(converted('3.50,off\n', ','), []);
 });
 
 /** What a column holds, what is read of it where `decimal: ','` is said, and what is pointed out. */
