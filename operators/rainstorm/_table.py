@@ -60,7 +60,7 @@ class Dialect:
         self.header = header_option(header)
         self.decimal = decimal
         self.refuses_mixed_decimals = False  # set by `rainstorm.csv()`, except in a job of an earlier release
-        self.tally_inboxes: dict[tuple[str, str], Any] = {}  # by query and table; see `ChosenDecimals`
+        self.decimal_problems: dict[tuple[str, str], str] = {}  # by column and use; see `chosen_decimals.py`
         self.quote, self.comment = quote, comment or None
         self.needed: dict[str, str] = {}  # columns, and which step cannot do without
         self.found: tuple[str, ...] = ()  # names in the first file that has any, for parts without a header
@@ -79,7 +79,7 @@ class Dialect:
         dialect = Dialect(self.delimiter, names or self.header, self.decimal, self.quote, self.comment)
         dialect.needed = self.needed
         dialect.refuses_mixed_decimals = self.refuses_mixed_decimals
-        dialect.tally_inboxes = self.tally_inboxes
+        dialect.decimal_problems = self.decimal_problems
         return dialect
 
 

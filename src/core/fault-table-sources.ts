@@ -107,6 +107,11 @@ export const sourceFaults = {
     exit: 2,
     says: 'cannot determine whether the row above the header of {source} ({line}) is a title or a record; if it is a title, remove it; if it is a record, {remedy}',
   },
+  SOURCE_DECIMALS_UNCLEAR: {
+    domain: 'user',
+    exit: 1,
+    says: "cannot tell what '{number}' in column '{column}' of {source} means, because the values of that file disagree; set `decimal` to a list of the columns with decimal commas, such as ['{column}'], or to '.' if there are none, and run the job with --restart",
+  },
   SOURCE_SETTING_CHANGED: {
     domain: 'user',
     exit: 2,

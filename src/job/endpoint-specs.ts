@@ -102,6 +102,11 @@ export interface SourceSpec {
   readonly encoding: string;
   /** The decimal separator, or a list of the columns that have a decimal comma. */
   readonly decimal: 'auto' | '.' | ',' | readonly FieldRef[];
+  /**
+   * Set if `decimal` was `,`, so that later rows may contradict the list that replaced it
+   * (`connectors/text/decimal-check.ts`). `hasCommas`: a column of the sample had them for certain.
+   */
+  readonly checksDecimals?: { readonly hasCommas: boolean } | undefined;
   /** The number of lines before the first record. */
   readonly skip: 'auto' | number;
   /** The CSV quote character, if it is not `"`. Empty if fields are never quoted (`records/requoter.ts`). */

@@ -278,7 +278,12 @@ export {
   separatedLookups,
   withLaterVersions,
 } from './query-lookups.ts';
-export { projectionOf, sourceTableOf } from './query-projection.ts';
+export {
+  type DecimalColumns,
+  decimalColumnsOf,
+  projectionOf,
+  sourceTableOf,
+} from './query-projection.ts';
 export { INLINE_QUERY, isQuery, isQueryJob } from './query-stage.ts';
 export { isReadAsUpserts } from './query-upserts.ts';
 export { type ConsumedLog, type RebuiltJob, readRebuilt, rebuiltFileName } from './rebuilt-job.ts';

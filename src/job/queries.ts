@@ -89,6 +89,16 @@ export const compiledQuery = z.strictObject({
   callsFunctions: z.literal(true).optional(),
   /** By the name of each source whose rows only this query reads, the columns that it needs. */
   projections: z.record(z.string(), texts),
+  /** Its tables with `decimal := ','`. If one `isStream`, Python steps may read other columns too. */
+  decimalColumns: z
+    .array(
+      z.strictObject({
+        source: z.string(),
+        uses: z.array(z.tuple([z.string(), z.enum(['any', 'number'])])),
+        isStream: z.boolean(),
+      }),
+    )
+    .optional(),
   /** The typed columns of each source that is a SQLite table or a topic with a schema, by its name. */
   sourceTables: z.record(z.string(), sourceTable).optional(),
   /** The names of the sources that it reads within `lookup()`. Set only if it follows a source. */

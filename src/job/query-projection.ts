@@ -28,3 +28,25 @@ export function sourceTableOf(spec: JobSpec, source: number): SourceTable | null
   const columns = Object.assign({}, ...tables.map((table) => table.columns));
   return { ...tables[0], columns, isShared: tables.some(({ isShared }) => isShared) };
 }
+
+/** The columns of a source whose decimal separators matter. */
+export interface DecimalColumns {
+  /** How queries use each column, by its name in lower case. */
+  readonly uses: ReadonlyMap<string, 'any' | 'number'>;
+  /** Whether the other columns matter too, because user code may read them. */
+  readonly includesAll: boolean;
+}
+
+export function decimalColumnsOf(spec: JobSpec, source: number): DecimalColumns {
+  const tables = sourceReaders(spec.stages, source).flatMap((stage) => {
+    const { part } = spec.stages[stage - 1];
+    const inputs = part?.inputs.filter(({ numbers }) => numbers.includes(source)) ?? [];
+    const all = queriesOf(spec, { part }).flatMap(({ decimalColumns = [] }) => decimalColumns);
+    return all.filter((table) => inputs.some((input) => input.source === table.source));
+  });
+  const uses = new Map<string, 'any' | 'number'>();
+  for (const [name, use] of tables.flatMap((table) => table.uses)) {
+    if (uses.get(name) !== 'number') uses.set(name, use);
+  }
+  return { uses, includesAll: tables.length === 0 || tables.some(({ isStream }) => isStream) };
+}

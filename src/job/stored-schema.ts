@@ -109,6 +109,7 @@ const storedJob = z.strictObject({
       quote: z.string().max(1).optional(),
       comment: z.string().length(1).optional(),
       escapes: z.boolean().optional(),
+      checksDecimals: z.strictObject({ hasCommas: z.boolean() }).optional(),
       skipsHeaders: z.boolean().optional(),
       headerRow: z.array(z.string()).optional(),
       declaredBy: name.optional(),

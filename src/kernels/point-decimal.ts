@@ -16,7 +16,7 @@ const LENGTH_MAX = 64;
 export function pointDecimal(to: ByteSink, start: number): void {
   const { bytes, length: end } = to;
   if (end === start || end - start > LENGTH_MAX) return;
-  if (!isNumber(bytes, start, end)) return;
+  if (!isCommaNumber(bytes, start, end)) return;
   let length = start;
   for (let i = start; i < end; i++) {
     const byte = bytes[i];
@@ -26,7 +26,7 @@ export function pointDecimal(to: ByteSink, start: number): void {
   to.length = length;
 }
 
-function isNumber(bytes: Buffer, start: number, end: number): boolean {
+export function isCommaNumber(bytes: Buffer, start: number, end: number): boolean {
   let i = bytes[start] === MINUS || bytes[start] === PLUS ? start + 1 : start;
   const first = i;
   while (i < end && isDigit(bytes[i])) i += 1;
@@ -43,7 +43,7 @@ function isNumber(bytes: Buffer, start: number, end: number): boolean {
 }
 
 /** Bytes of what parts two groups of digits at `at`; 0 when nothing does. */
-function partLength(bytes: Buffer, at: number, end: number): number {
+export function partLength(bytes: Buffer, at: number, end: number): number {
   if (at >= end) return 0;
   const byte = bytes[at];
   if (byte === DOT || byte === 32 || byte === 39) return 1;
@@ -56,6 +56,6 @@ function isGroup(bytes: Buffer, at: number, end: number): boolean {
   return isDigit(bytes[at]) && isDigit(bytes[at + 1]) && isDigit(bytes[at + 2]);
 }
 
-function isDigit(byte: number): boolean {
+export function isDigit(byte: number): boolean {
   return byte >= ZERO && byte < ZERO + 10;
 }

@@ -1,4 +1,5 @@
 /** Cuts a piece of a source into records, whatever its format. */
+
 import { assert, spareBytes } from '../core/index.ts';
 import type { SourceSpec } from '../job/index.ts';
 import {
@@ -9,6 +10,7 @@ import {
   withNotice,
 } from '../tuples/index.ts';
 import type { RoutedBlock } from './block-writer.ts';
+import { type DecimalTally, tallyDecimals } from './decimal-tally.ts';
 import type { TupleRoutes } from './partitioner.ts';
 import { splitItems, splitJson } from './split-json.ts';
 import { splitRows } from './split-rows.ts';
@@ -40,6 +42,12 @@ type Cutting =
 export interface SplitRecordsArgs extends SplitSourceArgs {
   /** lines without one */
   readonly format?: RecordFormat;
+  /** asks for the decimal tallies of so many columns, in the records from this offset of the chunk on */
+  readonly tallied?: { readonly width: number; readonly from: number } | undefined;
+}
+
+export interface SplitRecordsResult extends SplitSourceResult {
+  readonly tallies?: readonly DecimalTally[];
 }
 
 /** The format of `source`, whose job was accepted: nothing of it is left to be found out. */
@@ -66,9 +74,15 @@ function placeOf(column: number | string, names: readonly string[]): number {
   return typeof column === 'number' ? column : names.indexOf(column);
 }
 
-export function splitRecords(args: SplitRecordsArgs): SplitSourceResult {
-  const result = split(args);
-  return { ...result, blocks: withLayout(result.blocks, args.format?.layout) };
+export function splitRecords(args: SplitRecordsArgs): SplitRecordsResult {
+  const { format, tallied } = args;
+  const chunk = asMeant(args, format);
+  const records = split({ ...args, chunk });
+  const result = { ...records, blocks: withLayout(records.blocks, format?.layout) };
+  const delimiter = format && 'delimiter' in format ? format.delimiter : null;
+  if (tallied === undefined || delimiter === null) return result;
+  const text = chunk.subarray(tallied.from, result.consumedBytes);
+  return { ...result, tallies: tallyDecimals(text, delimiter, tallied.width) };
 }
 
 /** `blocks` must not be read afterwards. */
@@ -82,7 +96,7 @@ export function withLayout(blocks: RoutedBlock[], layout: RecordLayout | undefin
 }
 
 function split({ format, ...given }: SplitRecordsArgs): SplitSourceResult {
-  const args = { ...given, chunk: asMeant(given, format), fields: format?.fields };
+  const args = { ...given, fields: format?.fields };
   if (format?.kind === 'text') return splitForOperator(args, format.delimiter);
   if (format?.kind === 'lines' && format.asText) return splitForOperator(args, null, BLOCK_BYTES);
   if (format?.kind === 'table') return splitTable({ ...args, ...format });

@@ -131,19 +131,18 @@ export interface CommaColumns {
 
 /**
  * The columns whose numbers have a decimal comma because the user has said so (2).
- * @param isChecked whether a query or a Python stream checks the later rows. Without that check, a
- *   column of words stays as it is, because `192.168.100.200` would pass for a number.
+ * @param includesText whether to include the columns that have only words. Job files do not.
  */
 export function commaColumns(
   rows: readonly SampleRow[],
   width: number,
   delimiter: string,
-  isChecked: boolean,
+  includesText: boolean,
 ): CommaColumns {
   const texts = Array.from({ length: width }, (_, column) => textsOf(rows, column));
   const point = delimiter[0] === ',' ? pointAmong(texts) : undefined;
   const columns = texts.map((values, column) => {
-    const found = readWithComma(values, isChecked && point === undefined);
+    const found = readWithComma(values, includesText && point === undefined);
     const isOverruled = point !== undefined && found.isRead && found.isShown; // rule 4
     if (isOverruled) return { column, isRead: false, isShown: true, text: point };
     return { column, ...found };

@@ -20,7 +20,14 @@ import { type Rows, tableRows } from './wide-title.ts';
 /** How the records of a table are read; each field of the source that can be `auto`, decided. */
 export type TableFields = Pick<
   SourceSpec,
-  'delimiter' | 'header' | 'decimal' | 'skip' | 'escapes' | 'skipsHeaders' | 'headerRow'
+  | 'delimiter'
+  | 'header'
+  | 'decimal'
+  | 'checksDecimals'
+  | 'skip'
+  | 'escapes'
+  | 'skipsHeaders'
+  | 'headerRow'
 >;
 
 export interface DetectedCsv {
@@ -91,6 +98,9 @@ export function detectCsv(
     delimiter,
     header: names,
     decimal: decimals.columns.length === 0 ? '.' : decimals.columns,
+    ...(source.decimal === ',' && {
+      checksDecimals: { hasCommas: decimalsOf(records, names.length, delimiter).sure.length > 0 },
+    }),
     skip: given + columns.skip,
     ...(escapes !== undefined && { escapes }),
     ...(skipsHeaders && { skipsHeaders }),

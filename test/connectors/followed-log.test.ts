@@ -101,6 +101,7 @@ class Log extends RotatedLog {
     const records = {
       source: this.#source,
       formatOf: recordFormatOf,
+      decimalColumns: { uses: new Map(), includesAll: true },
       sourceIndex: 0,
       kernels: this.#kernels,
       routes,

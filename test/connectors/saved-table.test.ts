@@ -48,7 +48,14 @@ async function outcome(
   const path = join(tmpDir(t), 'prices');
   const kernels = new KernelPool({ threads: 0, log: silentLog });
   const routes = { consumers: 1, slots: new Uint16Array(1024), keyBy: [] };
-  const records = { source, formatOf: recordFormatOf, sourceIndex: 0, kernels, routes };
+  const records = {
+    source,
+    formatOf: recordFormatOf,
+    decimalColumns: { uses: new Map(), includesAll: true },
+    sourceIndex: 0,
+    kernels,
+    routes,
+  };
   let marks = '';
   const warn = async (): Promise<void> => {
     marks += '!';

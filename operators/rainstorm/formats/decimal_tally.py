@@ -1,7 +1,6 @@
 """Counts the values of a CSV column that speak for and against decimal commas.
 
-With `decimal=','`, the first rows of a file decide which columns are *chosen* for conversion. `1.234` is a thousand in
-a chosen column and a fraction in any other. A `Tally` tells whether the other rows contradict that choice.
+`mixed_decimals.py` judges the counts. `src/kernels/decimal-tally.ts` counts the same kinds for the engine.
 
 For speed, values are counted by their *shape*, in which every digit but a leading zero is 1. Thus `2.500,50` and
 `7.125,99` are both `1.111,11`, and a batch has only a few shapes to examine.
@@ -18,7 +17,6 @@ from .._decimals import BETWEEN, COMMA_NUMBER, GROUPS, MILLIONS, NUMBER_LENGTH, 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
-    from typing import Any
 
 # Stands between the values of a column. It is ASCII's unit separator.
 SEPARATOR = '\x1f'
@@ -26,10 +24,9 @@ _SEPARATOR = SEPARATOR.encode()
 # This byte does not occur in UTF-8.
 _LEADING_ZERO = b'\xff'
 _TO_SHAPE = bytes.maketrans(b'023456789' + _LEADING_ZERO, b'1111111110')
+_LEADING_PADDING = re.compile(f'{SEPARATOR}[ \t]+')
 # A value that starts like a number, and has no letters.
 _NUMBER_LIKE = re.compile(rf'{SEPARATOR}[-+0-9][^{SEPARATOR}A-Za-z]*{SEPARATOR}')
-# So many ambiguous numbers without a comma between them may be another file of a folder, which has decimal points.
-_STRETCH_MIN = 100
 
 
 class Tally:
@@ -39,75 +36,32 @@ class Tally:
     ambiguous    one that is a number either way     1.234
     millions     one with several points             1.234.567
     comma        one with a comma                            1,200   2,50
+    unsure       one whose comma may mark thousands          1,200
     sure         one whose comma must be decimal                     2,50
     figure       any other digits with separators    1.5     1-2     31.12.2026
     point        a figure with a decimal point       1.5
     list         a figure with several commas        1,2,3
-
-    `unconfirmed` counts the batches that have many ambiguous numbers in a stretch without commas.
     """
 
-    def __init__(self, counts: Any = (), examples: Any = ()) -> None:
-        self.counts: Counter[str] = Counter(dict(counts))
-        self.examples: dict[str, str] = dict(examples)  # the first value of each kind
-
-    def stored(self) -> tuple[dict[str, int], dict[str, str]]:
-        """The arguments that create it again."""
-        return dict(self.counts), dict(self.examples)
-
-    def add(self, other: Tally) -> None:
-        self.counts.update(other.counts)
-        self.examples = {**other.examples, **self.examples}
+    def __init__(self) -> None:
+        self.counts: Counter[str] = Counter()
+        self.examples: dict[str, str] = {}  # the first value of each kind
 
     def count(self, values: str) -> None:
-        """Adds values that are joined by `SEPARATOR`."""
-        if has_nothing_to_convert(values):
-            return
+        """Adds values that are joined by `SEPARATOR`. Like format detection, it ignores padding."""
         text = f'{SEPARATOR}{values}{SEPARATOR}'
+        if ' ' in text or '\t' in text:
+            text = _LEADING_PADDING.sub(SEPARATOR, text)
+        if has_nothing_to_convert(text):
+            return
         data = text.encode(errors='replace')
         shapes = _shapes_of(data)
         for shape, count in Counter(shapes.split(_SEPARATOR)).items():
-            for kind in _kinds_of(shape.decode()):
+            for kind in _kinds_of(shape.decode().rstrip(' \t')):
                 self.counts[kind] += count
                 if kind not in self.examples:
                     start = shapes.index(_SEPARATOR + shape + _SEPARATOR) + 1
-                    self.examples[kind] = data[start : start + len(shape)].decode()[:SHOWN]
-        if self.counts['ambiguous'] >= _STRETCH_MIN and _has_unconfirmed_numbers(shapes):
-            self.counts['unconfirmed'] += 1
-
-    def misread(self, is_chosen: bool, delimiter: str) -> str | None:
-        """A number such as `1.234`, if the column has one and most of its values contradict the choice."""
-        counts = self.counts
-        if counts['point']:
-            may_be_thousands = delimiter[0] == ',' and not counts['sure']  # as in 1,200
-            suggests_commas = counts['comma'] >= counts['figure'] and not may_be_thousands
-        else:
-            suggests_commas = counts['rewritable'] > counts['figure']
-        if is_chosen:
-            is_contradicted = not suggests_commas or bool(counts['point'] and counts['unconfirmed'])
-        else:
-            # A decimal point may have decided elsewhere: in rows that another task has read, or, in a comma-separated
-            # file, in another column. So numbers such as 1.234 count only if this column shows another reason.
-            commas = counts['sure' if delimiter[0] == ',' else 'comma']
-            is_contradicted = suggests_commas and bool(commas or counts['figure'])
-        if not is_contradicted:
-            return None
-        return self.examples.get('ambiguous') or (self._converted_figure() if is_chosen else None)
-
-    def _converted_figure(self) -> str | None:
-        """A value that only looks like a number, such as `1,2` beside `1,2,3`, or an IP address beside others."""
-        counts = self.counts
-        if 0 < counts['comma'] <= counts['list']:
-            return self.examples['comma']
-        return self.examples.get('millions') if counts['figure'] > counts['point'] else None
-
-    def missed_comma(self, delimiter: str) -> str | None:
-        """For a column that is not chosen, a number such as `2,50` that would have changed that in the first rows."""
-        has_dates_or_lists = self.counts['figure'] > self.counts['point']
-        if has_dates_or_lists:
-            return None
-        may_be_thousands = delimiter[0] == ',' or self.counts['point']  # as in 1,200
-        return self.examples.get('sure' if may_be_thousands else 'comma')
+                    self.examples[kind] = data[start : start + len(shape)].decode().rstrip(' \t')[:SHOWN]
 
 
 def joined_column(rows: Sequence[Sequence[str]], place: int) -> str:
@@ -143,14 +97,6 @@ def _shapes_of(data: bytes) -> bytes:
     return data.translate(_TO_SHAPE)
 
 
-def _has_unconfirmed_numbers(shapes: bytes) -> bool:
-    for stretch in set(shapes.split(b',')):
-        counts = Counter(stretch.split(_SEPARATOR)[1:-1])  # both ends belong to values with a comma
-        if sum(count for shape, count in counts.items() if is_ambiguous(shape.decode())) >= _STRETCH_MIN:
-            return True
-    return False
-
-
 def _kinds_of(shape: str) -> list[str]:
     if not BETWEEN.fullmatch(shape) or shape.lstrip('+-').isdigit():
         return []
@@ -159,10 +105,9 @@ def _kinds_of(shape: str) -> list[str]:
     if shape.count(',') > 1:
         return ['figure', 'list']
     if not COMMA_NUMBER.fullmatch(shape):
-        is_padded_number = COMMA_NUMBER.fullmatch(shape.rstrip(' '))
-        return [] if is_padded_number else ['figure']
+        return ['figure']
     if ',' in shape:
-        return ['rewritable', 'comma', 'sure'] if SURE.search(shape) else ['rewritable', 'comma']
+        return ['rewritable', 'comma', 'sure' if SURE.search(shape) else 'unsure']
     if MILLIONS.fullmatch(shape):
         return ['rewritable', 'millions']
     return ['rewritable', 'ambiguous'] if is_ambiguous(shape) else ['rewritable']

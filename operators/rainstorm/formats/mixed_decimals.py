@@ -1,10 +1,11 @@
-"""Checks the columns that `csv(decimal=',')` has chosen from the first rows of a file against all of its rows.
+"""Checks the columns that `decimal=','` has chosen from the first rows of a file against all of its rows.
 
 `1.234` is a thousand in a chosen column and a fraction in any other, and `float()` accepts both. So the job fails if
-a column has such a number, and most of its values contradict the choice. For example, 2,000 prices such as `1.799`
+a column has such a number, and the file's values contradict the choice. For example, 2,000 prices such as `1.799`
 are taken for thousands until `1.75` follows. Any other mix of values gets a warning.
 
-A query judges only the columns that it reads, so it gets the tallies (`runtime/query/chosen_decimals.py`).
+The rules are those of `src/connectors/text/decimal-check.ts`. Under the engine, that file applies them and this one
+only warns. A query fails only for the columns that it reads (`runtime/query/chosen_decimals.py`).
 """
 
 from __future__ import annotations
@@ -16,14 +17,19 @@ from .decimal_tally import Tally, joined_column
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from typing import Literal
 
     from .._table import Dialect
 
+    # What all columns of a comma-separated file that has a decimal point suggest together.
+    Convention = Literal['points', 'commas', None]
+
 
 class MixedDecimals:
-    """`source` names the file in errors."""
+    """The check for one file, which `source` names in errors."""
 
     def __init__(self, source: str, dialect: Dialect) -> None:
+        self.only_warns = False
         self._source = source
         self._dialect = dialect
         self._totals: list[Tally] = []
@@ -32,20 +38,70 @@ class MixedDecimals:
         """Call it before the `chosen` columns are rewritten."""
         if not self._totals:
             self._totals = [Tally() for _ in names]
-        for place, (name, total) in enumerate(zip(names, self._totals)):
-            is_chosen = place in chosen
-            batch = Tally()
-            batch.count(joined_column(rows, place))
-            total.add(batch)
-            for inbox in self._dialect.tally_inboxes.values():
-                inbox.setdefault((name, is_chosen, delimiter), Tally()).add(batch)
-            if self._dialect.refuses_mixed_decimals and (number := total.misread(is_chosen, delimiter)):
-                raise Unreadable(
-                    f'cannot tell what {number!r} in column {name!r} of {self._source} '
-                    'means, because the values of that column disagree; list the columns with '
-                    f"decimal commas, as in csv(decimal=[{name!r}]), or use csv(decimal='.') if there are none"
-                )
-            _warn_of_mix(name, total, is_chosen)
+        for place, tally in enumerate(self._totals):
+            tally.count(joined_column(rows, place))
+        convention = _convention(self._totals, delimiter)
+        for place, (name, tally) in enumerate(zip(names, self._totals)):
+            if not self.only_warns:
+                self._judge(name, tally, place in chosen, convention)
+            _warn_of_mix(name, tally, place in chosen)
+
+    def _judge(self, name: str, tally: Tally, is_chosen: bool, convention: Convention) -> None:
+        if number := _misread(tally, is_chosen, convention):
+            if self._dialect.refuses_mixed_decimals:
+                raise Unreadable(self._problem(name, number))
+            self._dialect.decimal_problems[name, 'any'] = self._problem(name, number)
+        elif not is_chosen and tally.counts['sure'] and not _has_dates_or_lists(tally):
+            self._dialect.decimal_problems[name, 'number'] = self._problem(name, tally.examples['sure'])
+
+    def _problem(self, name: str, number: str) -> str:
+        return (
+            f'cannot tell what {number!r} in column {name!r} of {self._source} means, because the values of that file '
+            f"disagree; set `decimal` to a list of the columns with decimal commas, such as [{name!r}], or to '.' if "
+            'there are none'
+        )
+
+
+def _convention(tallies: Sequence[Tally], delimiter: str) -> Convention:
+    if delimiter[0] != ',' or not any(tally.counts['point'] for tally in tallies):
+        return None
+    return 'commas' if any(map(_proves_commas, tallies)) else 'points'
+
+
+def _proves_commas(tally: Tally) -> bool:
+    counts = tally.counts
+    return counts['sure'] > 0 and not counts['list'] and counts['comma'] >= counts['figure']
+
+
+def _suggests_commas(tally: Tally, convention: Convention) -> bool:
+    counts = tally.counts
+    if convention == 'points':
+        return False
+    if counts['point']:
+        return counts['comma'] >= counts['figure']
+    return counts['rewritable'] > counts['figure']
+
+
+def _misread(tally: Tally, is_chosen: bool, convention: Convention) -> str | None:
+    """A value with two meanings, if the column has one and the file contradicts the choice."""
+    if is_chosen == _suggests_commas(tally, convention):
+        return None
+    if tally.counts['ambiguous']:
+        return tally.examples['ambiguous']
+    if convention and tally.counts['unsure']:
+        return tally.examples['unsure']
+    return _false_number(tally) if is_chosen else None
+
+
+def _false_number(tally: Tally) -> str | None:
+    """A value that only looks like a number: `1,2` beside `1,2,3`, or an IP address beside others."""
+    if 0 < tally.counts['comma'] <= tally.counts['list']:
+        return tally.examples['comma']
+    return tally.examples.get('millions') if _has_dates_or_lists(tally) else None
+
+
+def _has_dates_or_lists(tally: Tally) -> bool:
+    return tally.counts['figure'] > tally.counts['point']
 
 
 def _warn_of_mix(name: str, tally: Tally, is_chosen: bool) -> None:

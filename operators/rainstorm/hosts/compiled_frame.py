@@ -10,6 +10,7 @@ from ..formats.data_types import parse_type
 from ..graph.nodes import Map, Source
 from ..graph.query import CHANGES, MESSAGES, ROWS, Query, QueryOutput
 from ..runtime.query.binding import Binding
+from ..runtime.query.chosen_decimals import comma_dialect, decimal_uses
 from ..runtime.query.declarations import declared_types
 from ..runtime.query.plan_summary import summary_of
 from ..runtime.query.preview import preview_members
@@ -64,6 +65,7 @@ def _described(graph: Graph, node: Query, binding: Binding, digest: str, head: H
     }
     optional = {
         'declaredNumbers': _declared_numbers(graph, node, binding),
+        'decimalColumns': _decimal_columns(graph, node, with_earlier_columns(binding)),
         'identities': _identities(graph, node, binding),
         'changesOf': _steps_with_changes(graph, node, binding),
         'hasChangesFromSteps': _has_changes_from_steps(graph, node, binding, head),
@@ -142,6 +144,19 @@ def _declared_numbers(graph: Graph, node: Query, binding: Binding) -> dict[str, 
             for name, kind in declared_types(node, table, schema).items():
                 if (schema.columns or {}).get(name, kind) != kind and is_number(parse_type(kind)):
                     found.setdefault(graph.names[table.origin], {})[name] = kind
+    return found
+
+
+def _decimal_columns(graph: Graph, node: Query, binding: Binding) -> list[Head]:
+    """For each table with `decimal := ','`, the columns in which the engine must check the numbers."""
+    found = []
+    for side, table in enumerate(node.tables):
+        dialect = comma_dialect(table)
+        if dialect is not None and binding.schemas[side].columns is not None:
+            uses = list(decimal_uses(node, binding, side).items())
+            found.append(
+                {'source': graph.names[table.origin], 'uses': uses, 'isStream': dialect.refuses_mixed_decimals}
+            )
     return found
 
 

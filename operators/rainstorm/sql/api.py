@@ -20,7 +20,7 @@ from .compile.doubts import LATER_VALUE, late_order_warnings, remedy_for
 from .compile.filenames import FILENAME
 from .compile.limits import deep_recursion
 from .compile.mixed_uses import MixedUses
-from .compile.number_casts import casts_to_number
+from .compile.number_casts import cast_columns
 from .compile.outline import Outline, find_tables, is_row_by_row, outline_of
 from .compile.partitioning import SLOTS
 from .compile.references import Reference
@@ -113,7 +113,7 @@ __all__ = [
     'LATER_VALUE',
     'ObjectsInText',
     'Uses',
-    'casts_to_number',
+    'cast_columns',
     'FEW_NUMBERS',
     'NUMBER_KINDS',
     'NUMBERS',

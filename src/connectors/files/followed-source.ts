@@ -6,7 +6,7 @@
  * The file's content may be gone when an attempt restarts, so the source is not replayable, and the
  * task logs the records themselves.
  */
-import type { JobWarning, SourceSpec } from '../../job/index.ts';
+import { decimalColumnsOf, type JobWarning, type SourceSpec } from '../../job/index.ts';
 import { sourceFormat } from '../../kernels/index.ts';
 import { openLocalInput } from '../local-input.ts';
 import type { Source, SourceEnd, SourceOptions, SourceStep } from '../source.ts';
@@ -34,6 +34,7 @@ export interface LogOfMany {
   readonly number: number;
   readonly neighbours: LogNeighbours;
   readonly writers: Writers;
+  readonly pausedChecks: LogRecords['pausedChecks'];
   /** bytes per read, if fewer than the default */
   readonly readBytes?: number | undefined;
 }
@@ -256,6 +257,8 @@ export function recordsOf(
   return {
     source: sources[index],
     formatOf,
+    pausedChecks: ofMany?.pausedChecks,
+    decimalColumns: decimalColumnsOf(plan.spec, index),
     sourceIndex: index,
     fileNumber,
     readBytes,

@@ -7,9 +7,10 @@
  *   const cut = await file.take(line, 1000);      // null: no complete record yet
  */
 import { crc32 } from '../../core/index.ts';
-import type { SourceSpec } from '../../job/index.ts';
+import type { DecimalColumns, SourceSpec } from '../../job/index.ts';
 import type { KernelPool, RecordFormat, TupleRoutes } from '../../kernels/index.ts';
 import type { SourceIdentity } from '../source-input.ts';
+import { DecimalCheck } from '../text/decimal-check.ts';
 import {
   isCompressed,
   SAMPLE_BYTES,
@@ -46,6 +47,9 @@ export interface LogRecords {
   readonly source: SourceSpec;
   /** the record format of a file with these settings */
   readonly formatOf: (source: SourceSpec) => RecordFormat;
+  readonly decimalColumns: DecimalColumns;
+  /** The checks of files that were closed halfway, so that their next turn need not count again. */
+  readonly pausedChecks?: Map<string, DecimalCheck> | undefined;
   readonly sourceIndex: number;
   /** its number, where the source has several logs */
   readonly fileNumber?: number | undefined;
@@ -78,6 +82,7 @@ export class LogGeneration {
   readonly #file: GrowingFile;
   #place: GenerationPlace;
   #reader: Reader | null = null;
+  #decimals: DecimalCheck | undefined;
   #isFinished = false;
   /** The file has content, but too little to detect its format. */
   #isFormatUnknown = false;
@@ -87,6 +92,8 @@ export class LogGeneration {
     this.#options = options;
     this.#file = file;
     this.#place = place;
+    this.#decimals = options.records.pausedChecks?.get(this.#pauseKey);
+    options.records.pausedChecks?.delete(this.#pauseKey);
   }
 
   /** Opens a file at its beginning. */
@@ -252,12 +259,21 @@ export class LogGeneration {
       const { length, hasText, state } = restOfRecord(rest, inRecord, source);
       this.#hasSkippedText ||= hasText;
       const moved = { offset: offset + length, crc: crc32(rest.subarray(0, length), crc) };
+      this.#decimals?.skip(offset, moved.offset);
       this.#place = { ...place, ...moved, ...(state !== null && { inRecord: state }) };
     }
     return this.#place.offset === start ? reader : this.#readerOf(source, text);
   }
 
+  /** Identifies the text that has been read. */
+  get #pauseKey(): string {
+    return `${this.#place.offset} ${this.#place.crc} ${this.#options.path}`;
+  }
+
   async close(): Promise<void> {
+    const isHalfway = this.#place.offset > 0 && !this.isReadToEnd;
+    if (this.#decimals && isHalfway)
+      this.#options.records.pausedChecks?.set(this.#pauseKey, this.#decimals);
     this.#reader?.text.close();
     await this.#file.close();
   }
@@ -291,7 +307,10 @@ export class LogGeneration {
 
   #readerOf(source: SourceSpec, text: SourceText): Reader {
     const { kernels, routes, sourceIndex, fileNumber, readBytes, formatOf } = this.#options.records;
+    const columns = this.#options.records.decimalColumns;
+    this.#decimals ??= DecimalCheck.of({ name: this.#options.path, source, columns });
     const cutter = new RecordCutter({
+      decimals: this.#decimals,
       kernels,
       text,
       offset: this.#place.offset,

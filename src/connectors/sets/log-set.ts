@@ -29,6 +29,7 @@ import {
 } from '../source.ts';
 import { NO_FILE } from '../source-input.ts';
 import { Splits } from '../splits.ts';
+import type { DecimalCheck } from '../text/decimal-check.ts';
 import { tableFiles } from './list-files.ts';
 import {
   type FileLook,
@@ -74,6 +75,7 @@ export class LogSet implements Source {
   readonly #writers: Writers;
   readonly #tables = new TableLogs();
   /** Least recently used first. */
+  readonly #pausedChecks = new Map<string, DecimalCheck>();
   readonly #open = new Map<number, OpenLog>();
   /**
    * The state of each log's file at the last look. Like the sets below, it is keyed by log number.
@@ -292,7 +294,11 @@ export class LogSet implements Source {
         this.#wake();
       },
     };
-    const shared = { neighbours: this.#neighbours, writers: this.#writers };
+    const shared = {
+      neighbours: this.#neighbours,
+      writers: this.#writers,
+      pausedChecks: this.#pausedChecks,
+    };
     // with more splits than open logs, each is opened for one small piece
     const readBytes = this.splits && this.#ready.size > OPEN_MAX ? STEP_BYTES / 2 : undefined;
     const source = await FollowedSource.open(path, options, { number, ...shared, readBytes });

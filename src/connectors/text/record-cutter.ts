@@ -8,11 +8,14 @@ import type {
   TupleRoutes,
 } from '../../kernels/index.ts';
 import { BLOCK_TUPLES, TEXT_TUPLES } from '../../tuples/index.ts';
+import type { DecimalCheck } from './decimal-check.ts';
 import type { SourceText } from './source-text.ts';
 import { TextBuffer } from './text-buffer.ts';
 
 /** Length of a record before any has been seen. */
 const RECORD_BYTES_GUESS = 256;
+/** The columns with decimal commas were chosen from at most so much of a file. */
+const SAMPLE_BYTES_MAX = 256 * 1024;
 
 export interface RecordCutterOptions {
   readonly routes: TupleRoutes;
@@ -30,6 +33,8 @@ export interface RecordCutterOptions {
   readonly readBytes?: number | undefined;
   /** how many times the usual number of records one `take` may return */
   readonly scale?: number;
+  /** shared by all cutters of a file that needs it */
+  readonly decimals?: DecimalCheck | undefined;
 }
 
 export interface CutRecords {
@@ -72,9 +77,44 @@ export class RecordCutter {
 
   /**
    * Up to `most` records from number `first` on; null when the text that is there has no whole one.
-   * @throws SOURCE_LINE_TOO_LONG, SOURCE_QUOTE_OPEN, and what reading the source throws
+   * @throws SOURCE_LINE_TOO_LONG, SOURCE_QUOTE_OPEN, SOURCE_DECIMALS_UNCLEAR, and what reading the source throws
    */
-  async take(first: number, most: number): Promise<CutRecords | null> {
+  take(first: number, most: number): Promise<CutRecords | null> {
+    const { decimals } = this.#options;
+    return decimals ? this.#takeChecked(decimals, first, most) : this.#take(first, most);
+  }
+
+  async #takeChecked(
+    decimals: DecimalCheck,
+    first: number,
+    most: number,
+  ): Promise<CutRecords | null> {
+    // The tallies are not stored, so a resumed source counts its earlier rows again.
+    const { start } = this.#buffer;
+    await this.#countUpTo(decimals, start, start);
+    const cut = await this.#take(first, most);
+    if (cut === null || decimals.problem() === null) return cut;
+    // The rest of the sample may still justify the choice that was made from it.
+    await this.#countUpTo(decimals, SAMPLE_BYTES_MAX, this.limit);
+    const problem = decimals.problem();
+    if (problem !== null) throw problem;
+    return cut;
+  }
+
+  /** Adds the records before `offset` to the tallies, as far as they exist, without taking them. */
+  async #countUpTo(decimals: DecimalCheck, offset: number, limit: number | null): Promise<void> {
+    if (decimals.countedTo >= offset) return;
+    const cutter = new RecordCutter({ ...this.#options, offset: decimals.countedTo });
+    cutter.limit = limit;
+    for (let first = 0; decimals.countedTo < offset; ) {
+      const cut = await cutter.#take(first, Number.MAX_SAFE_INTEGER);
+      if (cut !== null) first += cut.count;
+      else if (cutter.limit !== null || this.#options.text.end === null) return;
+      else cutter.limit = this.#options.text.end; // the last record may have no line end
+    }
+  }
+
+  async #take(first: number, most: number): Promise<CutRecords | null> {
     const buffer = this.#buffer;
     if (this.#hasRemainder) await buffer.fill(this.limit);
     this.#hasRemainder = false;
@@ -88,11 +128,17 @@ export class RecordCutter {
   async #cut(first: number, most: number): Promise<CutRecords | null> {
     const { kernels, file, fileNumber, routes, sourceIndex, format, scale = 1 } = this.#options;
     const buffer = this.#buffer;
+    const { decimals } = this.#options;
+    const tallied = decimals && {
+      width: decimals.width,
+      from: Math.max(0, decimals.countedTo - buffer.start),
+    };
     const full = format.kind === 'text' ? TEXT_TUPLES : scale * BLOCK_TUPLES;
     const maxTuples = Math.min(most, full);
     for (let chunk = this.#portion(maxTuples); ; chunk = buffer.bytes) {
       const result = await kernels.run('source', {
         format,
+        tallied,
         chunk,
         final: this.limit !== null && buffer.start + chunk.length === this.limit,
         sourceIndex,
@@ -106,6 +152,7 @@ export class RecordCutter {
       if (result.overlong !== null) throw fault('SOURCE_LINE_TOO_LONG', { tuple });
       if (result.unclosed === true) throw fault('SOURCE_QUOTE_OPEN', { place: `record ${tuple}` });
       const text = chunk.subarray(0, result.consumedBytes);
+      if (result.tallies) decimals?.add(result.tallies, buffer.start + text.length);
       this.#hasRemainder = result.lines === full && buffer.bytes.length < 1.5 * text.length;
       if (text.length > 0) return this.#used(text, result);
       // A record longer than expected: look at more.

@@ -9,6 +9,7 @@
  */
 import { crc32, fault, isFault, type Timer, unsetBytes } from '../../core/index.ts';
 import {
+  decimalColumnsOf,
   type FileLocation,
   projectionOf,
   type SourceSpec,
@@ -29,10 +30,11 @@ import { parquetFile } from '../parquet/read-parquet.ts';
 import { withPartitionFields } from '../paths/partitions.ts';
 import type { Source, SourceOptions, SourceStep } from '../source.ts';
 import { HYDFS_INODE, type SourceIdentity, type SourceInput } from '../source-input.ts';
+import { DecimalCheck } from './decimal-check.ts';
 import { warnOfColumns } from './file-columns.ts';
 import { countsRows, isCompressed, specOfFurtherFile, withDecompression } from './file-spec.ts';
 import { ParquetRecords, withFieldChoice } from './parquet-records.ts';
-import { type CutRecords, RecordCutter } from './record-cutter.ts';
+import { type CutRecords, RecordCutter, type RecordCutterOptions } from './record-cutter.ts';
 import { SourceText, type TextExtent } from './source-text.ts';
 import { READ_BYTES } from './text-buffer.ts';
 import { extentOf } from './text-extent.ts';
@@ -176,6 +178,8 @@ export class TextSource implements Source {
         routes,
       };
       const queried = projectionOf(plan.spec, index);
+      const columns = decimalColumnsOf(plan.spec, index);
+      const decimals = DecimalCheck.of({ name: cutting.file, source, columns });
       const asColumns = takesColumns(plan.spec, index, queried);
       const records = (await countsRows(source, input))
         ? await ParquetRecords.open({
@@ -187,21 +191,15 @@ export class TextSource implements Source {
             isQueried: queried !== undefined,
             readBytes: readBytesFor({ kind: asColumns ? 'text' : 'lines' }, options),
           })
-        : new RecordCutter(cutting);
+        : new RecordCutter({ ...cutting, decimals });
       await warnOfColumns(file && queried && { ...file, source, queried }, records, options);
-      const otherCutter = (withBlanks: boolean): RecordCutter | null => {
-        const table = recordFormatOf(source);
-        if (table.kind !== 'table' || withBlanks === (format.kind === 'text')) return null;
-        const other = withBlanks ? { ...table, kind: 'text' as const } : table;
-        return new RecordCutter({ ...cutting, format: other });
-      };
       records.limit = until?.offset ?? null;
       const opened = new TextSource(options, content === null ? location() : null, {
         input,
         text,
         extent,
         records,
-        otherCutter,
+        otherCutter: (withBlanks) => otherCutter(source, cutting, withBlanks),
         position,
         skipped: source.skip === 'auto' ? 0 : source.skip,
       });
@@ -384,6 +382,18 @@ export class TextSource implements Source {
       throw fault('SOURCE_CHANGED', { source: this.#input.name, how });
     }
   }
+}
+
+/** Null unless `cutting` is for a CSV file, and counts its blank rows the other way. */
+function otherCutter(
+  source: SourceSpec,
+  cutting: RecordCutterOptions,
+  withBlanks: boolean,
+): RecordCutter | null {
+  const table = recordFormatOf(source);
+  if (table.kind !== 'table' || withBlanks === (cutting.format.kind === 'text')) return null;
+  const format = withBlanks ? { ...table, kind: 'text' as const } : table;
+  return new RecordCutter({ ...cutting, format });
 }
 
 /**

@@ -13,7 +13,7 @@ To *absorb* rows is to add them to the query's state in DuckDB. Before that, the
 
 from __future__ import annotations
 
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager
 from functools import partial
 from typing import cast
 
@@ -28,7 +28,6 @@ from ...sql.api import (
     JSON_LINES,
     ColumnBlocks,
     CopyText,
-    Csv,
     Format,
     MalformedError,
     RowGroups,
@@ -36,6 +35,7 @@ from ...sql.api import (
 )
 from ..chunk import FOREVER, Chunk
 from ..context import Failure
+from .chosen_decimals import check_decimals, comma_dialect
 from .csv_checks import may_have_stray_quote, retried_row
 from .empty_strings import mark_empty_strings
 from .held_batches import HeldBatch, held_sizes, joined
@@ -61,7 +61,6 @@ if TYPE_CHECKING:
     from ...sql.api import Horizon
     from ..context import Context
     from ..split_tracker import SplitId
-    from .chosen_decimals import ChosenDecimals
     from .table_clock import QueryClock
 
 # Takes the place of the split of held records that their clock has found to be late.
@@ -84,21 +83,11 @@ class QueryTables(ViewFeeder):
         self._held = self.state.table('held')  # (1)
         self._queues: dict[int, Queue] = {}  # (2)
         self._held_split: SplitId | None = None  # see `holding`
-        self._decimals = self._decimal_checks() if context.checks_input else {}
+        for dialect in filter(None, map(comma_dialect, node.tables)):
+            dialect.decimal_problems.clear()  # the file may have been corrected since an earlier run
         context.chunk_records = None
         if not context.graph.user_steps():
             context.least_records = _WHOLE_BATCH
-
-    def _decimal_checks(self) -> dict[int, ChosenDecimals]:
-        """By side, for the tables that are read with `decimal := ','`."""
-        checks = {}
-        for side, table in enumerate(self.node.tables):
-            dialect = table.origin.form.dialect if isinstance(table.origin, Source) else None
-            if dialect is not None and dialect.decimal == ',':
-                from .chosen_decimals import ChosenDecimals
-
-                checks[side] = ChosenDecimals(self.state, side, table.name, dialect, self.node.text)
-        return checks
 
     def take_text(self, side: int, data: bytes, count: int, form: Mapping[str, Any], read: Callable[[], Piece]) -> bool:
         """Queue a batch of a source without creating its records. False if they must be read one by one."""
@@ -128,8 +117,7 @@ class QueryTables(ViewFeeder):
             return False
 
         def open_records() -> Callable[[int], Any]:
-            with self._decimals[side].reading_again() if side in self._decimals else nullcontext():
-                return read().origins.__getitem__
+            return read().origins.__getitem__
 
         def read_rows() -> list[Any]:
             return list(self.with_empty_strings(side, read(), plain, form).records)
@@ -256,8 +244,6 @@ class QueryTables(ViewFeeder):
             for batch in queue.batches:
                 self._absorb_queue(side, Queue(queue.format, queue.is_ordered, [batch]))
             return
-        if side in self._decimals and isinstance(queue.format, Csv) and not self._is_satisfied(side):
-            self._decimals[side].check_text(blocks, queue.format)
         for place, error, record in queue.located(rejected):
             self._reject(place - self.context.unanswered, error, record)
 
@@ -279,8 +265,8 @@ class QueryTables(ViewFeeder):
         self.count(self.node, len(chunk.values), 0)
         if self.state.binding.plan is None:
             self._take_upstream_plans()
-        if side in self._decimals and not self._is_satisfied(side):
-            self._decimals[side].check_records()
+        if not self._is_satisfied(side):
+            check_decimals(self.node, self.state.binding, side)
         records = self._records_of(side, chunk)
         rows = self._rows_of(side, records)
         if rows.data:
@@ -373,8 +359,7 @@ class QueryTables(ViewFeeder):
             binding.plan = compile_sampled(self.node, binding.schemas, LaterQueries.running(self.context, self.node))
         for side in range(len(self.node.tables)):
             self._check_schemas(side, [])
-        for check in self._decimals.values():
-            check.check_records()
+            check_decimals(self.node, binding, side)
         for number, message in enumerate(binding.plan.warnings):
             warn(f'{self.name} {number}', message)
         self._absorb_all_held()

@@ -6,6 +6,7 @@ import json
 import re
 from collections.abc import Iterator
 from contextlib import closing
+from functools import lru_cache
 
 from ..duckdb.database import Database
 from ..duckdb.syntax import Syntax, Tree, arguments, case_results, walk
@@ -37,11 +38,13 @@ def cast_texts(query: Tree, table: Table) -> list[str]:
     return [name for name in texts if name.lower() in cast_names or '*' in cast_names]
 
 
-def casts_to_number(sql: str, column: str) -> bool:
+@lru_cache(maxsize=16)
+def cast_columns(sql: str, columns: tuple[str, ...]) -> tuple[str, ...]:
+    """Like `cast_texts`, for a query that has not been parsed."""
     if '::' not in sql and 'cast' not in sql.lower():
-        return False
+        return ()
     with closing(Database()) as database:
-        return bool(cast_texts(read_script(Syntax(database), sql).node, Table({column: 'string'})))
+        return tuple(cast_texts(read_script(Syntax(database), sql).node, Table(dict.fromkeys(columns, 'string'))))
 
 
 def is_cast_to(node: Tree, types: str) -> bool:

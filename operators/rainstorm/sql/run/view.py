@@ -19,9 +19,8 @@ from ..duckdb.errors import SqlError
 from ..duckdb.library import LIBRARY_VERSION
 from ..duckdb.optimizers import FOR_CHANGES, allow_optimizers
 from ..duckdb.python_calls import Probes, PythonCalls, PythonFunction
-from ..duckdb.text import bind, literal
+from ..duckdb.text import bind
 from ..plan import RESULT, START, Plan, Statement
-from ..read.input_formats import Blocks, Csv
 from ..read.parquet_results import PARQUET
 from ..read.results import Lines, ResultForm, check_form
 from .failures import reported
@@ -182,14 +181,6 @@ class View(ViewInput):
             self.end(table)
         elif len(watermarks) == len(running):
             self.advance(table, min(watermarks))
-
-    def written_columns(self, blocks: Blocks, layout: Csv, names: Sequence[str], separator: str) -> list[str]:
-        """For each of these columns of a well-formed batch, its unconverted values, joined by the separator."""
-        with reported():
-            raw = replace(layout, decimals=()).read(self._database, blocks, dict.fromkeys(names, ('string',)))
-            joined = ', '.join(f"coalesce(string_agg({value}, {literal(separator)}), '')" for value in raw.values)
-            [columns] = self._database.texts(f'SELECT {joined} FROM {raw.table}')
-        return list(columns)
 
     def take_late_changes(self) -> int:
         """How many changes the flushes since the last call have ignored, because their windows had been emitted."""

@@ -1,0 +1,146 @@
+/**
+ * Refuses a CSV file whose numbers would depend on the order of its rows.
+ *
+ * With `decimal: ','`, the first rows decide which columns are *chosen* for conversion
+ * (`records/decimals.ts`). `1.234` is a thousand in a chosen column and a fraction in any other. So
+ * the source counts the values of the whole file, and fails if a column has such a number and the
+ * counts contradict the choice. The counts do not depend on the order of the rows, so all orders
+ * that succeed give a number the same meaning. No later task could do this, because each sees only
+ * its share of the rows.
+ *
+ * `formats/mixed_decimals.py` applies the same rules without the engine.
+ */
+import { assert, type Fault, fault } from '../../core/index.ts';
+import type { DecimalColumns, SourceSpec } from '../../job/index.ts';
+import {
+  addTally,
+  type DecimalTally,
+  recordFormatOf,
+  type ValueKind,
+} from '../../kernels/index.ts';
+
+export interface CheckedFile {
+  readonly name: string;
+  /** The settings for this file. */
+  readonly source: SourceSpec;
+  readonly columns: DecimalColumns;
+}
+
+/** What all columns of a comma-separated file that has a decimal point suggest together. */
+type Convention = 'points' | 'commas' | null;
+
+export class DecimalCheck {
+  /** The offset up to which the text has been counted. */
+  countedTo = 0;
+  readonly #file: CheckedFile;
+  readonly #names: readonly string[];
+  readonly #chosen: ReadonlySet<number>;
+  readonly #totals: readonly DecimalTally[];
+  /** All files of a followed log or folder take the choice that was made for the first one. */
+  readonly #isInherited: boolean;
+
+  private constructor(file: CheckedFile) {
+    const format = recordFormatOf(file.source);
+    assert(format.kind === 'table', 'only a table has decimal commas');
+    this.#file = file;
+    this.#names = format.names;
+    this.#chosen = new Set(format.decimals);
+    this.#totals = format.names.map(() => ({}));
+    this.#isInherited = file.source.follow && file.source.said === undefined;
+  }
+
+  /** Undefined if the file needs no check. */
+  static of(file: CheckedFile): DecimalCheck | undefined {
+    const { checksDecimals, format } = file.source;
+    const isTable = format === 'csv' || format === 'tsv';
+    return checksDecimals && isTable ? new DecimalCheck(file) : undefined;
+  }
+
+  get width(): number {
+    return this.#names.length;
+  }
+
+  /** Adds the tallies of the text between `countedTo` and `end`. */
+  add(tallies: readonly DecimalTally[], end: number): void {
+    for (const [column, tally] of tallies.entries()) addTally(this.#totals[column], tally);
+    this.countedTo = Math.max(this.countedTo, end);
+  }
+
+  /** Passes over text that is no record. */
+  skip(start: number, end: number): void {
+    if (this.countedTo === start) this.countedTo = end;
+  }
+
+  /** The error for the rows so far; null if they agree with the choice. */
+  problem(): Fault | null {
+    const { name: source, columns } = this.#file;
+    const convention = this.#convention();
+    for (const [place, column] of this.#names.entries()) {
+      const use = columns.uses.get(column.toLowerCase());
+      if (use === undefined && !columns.includesAll) continue;
+      const tally = this.#totals[place];
+      const isChosen = this.#chosen.has(place);
+      let number = isChosen ? wronglyConverted(tally, convention) : this.#missed(tally, convention);
+      if (!isChosen && use === 'number') number ??= commaAmongPoints(tally);
+      if (number !== undefined) return fault('SOURCE_DECIMALS_UNCLEAR', { source, column, number });
+    }
+    return null;
+  }
+
+  #convention(): Convention {
+    const { delimiter, checksDecimals } = this.#file.source;
+    if (delimiter[0] !== ',' || !this.#totals.some(({ point }) => point)) return null;
+    if (this.#isInherited && checksDecimals?.hasCommas) return null;
+    return this.#totals.some(provesCommas) ? 'commas' : 'points';
+  }
+
+  /** A number of a column that is not chosen, but should be. */
+  #missed(tally: DecimalTally, convention: Convention): string | undefined {
+    if (!suggestsCommas(tally, convention)) return undefined;
+    // Another file may have had the decimal points, so `52.123` alone proves nothing.
+    const comma = this.#file.source.delimiter[0] === ',' ? tally.sure : tally.comma;
+    const hasOtherReason = comma !== undefined || tally.figure !== undefined || convention !== null;
+    return hasOtherReason || !this.#isInherited ? withTwoMeanings(tally, convention) : undefined;
+  }
+}
+
+function count(tally: DecimalTally, kind: ValueKind): number {
+  return tally[kind]?.count ?? 0;
+}
+
+function provesCommas(tally: DecimalTally): boolean {
+  if (tally.sure === undefined || tally.list !== undefined) return false;
+  return count(tally, 'comma') >= count(tally, 'figure');
+}
+
+function suggestsCommas(tally: DecimalTally, convention: Convention): boolean {
+  if (convention === 'points') return false;
+  if (tally.point !== undefined) return count(tally, 'comma') >= count(tally, 'figure');
+  return count(tally, 'rewritable') > count(tally, 'figure');
+}
+
+/** `1.234`, or `1,200` in a comma-separated file that has a decimal point. */
+function withTwoMeanings(tally: DecimalTally, convention: Convention): string | undefined {
+  return tally.ambiguous?.example ?? (convention === null ? undefined : tally.unsure?.example);
+}
+
+/** A value of a column that is chosen, but should not be. */
+function wronglyConverted(tally: DecimalTally, convention: Convention): string | undefined {
+  if (suggestsCommas(tally, convention)) return undefined;
+  return withTwoMeanings(tally, convention) ?? falseNumber(tally);
+}
+
+/** A value that only looks like a number: `1,2` beside `1,2,3`, or an IP address beside others. */
+function falseNumber(tally: DecimalTally): string | undefined {
+  if (tally.comma && tally.comma.count <= count(tally, 'list')) return tally.comma.example;
+  return hasDatesOrLists(tally) ? tally.millions?.example : undefined;
+}
+
+/** A number such as `2,50`, which would have been converted in the first rows. */
+function commaAmongPoints(tally: DecimalTally): string | undefined {
+  return hasDatesOrLists(tally) ? undefined : tally.sure?.example;
+}
+
+function hasDatesOrLists(tally: DecimalTally): boolean {
+  return count(tally, 'figure') > count(tally, 'point');
+}
