@@ -1,5 +1,6 @@
 import type { ByteSink } from './growable.ts';
 
+const SPACE = 32;
 const PLUS = 43;
 const MINUS = 45;
 const DOT = 46;
@@ -7,6 +8,7 @@ const COMMA = 44;
 const ZERO = 48;
 /** More than any number that somebody writes with decimals. */
 const LENGTH_MAX = 64;
+const PADDED_THOUSANDS = /^ *[+-]?[1-9]\d{0,2}\.\d{3} *$/;
 
 /**
  * Writes the number with a decimal comma that `to` ends with, from `start` on, as programs read it:
@@ -16,7 +18,7 @@ const LENGTH_MAX = 64;
 export function pointDecimal(to: ByteSink, start: number): void {
   const { bytes, length: end } = to;
   if (end === start || end - start > LENGTH_MAX) return;
-  if (!isCommaNumber(bytes, start, end)) return;
+  if (!isCommaNumber(bytes, start, end) && !isPaddedThousands(bytes, start, end)) return;
   let length = start;
   for (let i = start; i < end; i++) {
     const byte = bytes[i];
@@ -24,6 +26,15 @@ export function pointDecimal(to: ByteSink, start: number): void {
     else if (isDigit(byte) || byte === MINUS || byte === PLUS) bytes[length++] = byte;
   }
   to.length = length;
+}
+
+/**
+ * A padded `1.234` would be parsed as a fraction, so it is converted too. A padded `2,5` cannot be
+ * misread, and stays as it is for the programs that convert it themselves.
+ */
+function isPaddedThousands(bytes: Buffer, start: number, end: number): boolean {
+  const isPadded = bytes[start] === SPACE || bytes[end - 1] === SPACE;
+  return isPadded && PADDED_THOUSANDS.test(bytes.toString('latin1', start, end));
 }
 
 export function isCommaNumber(bytes: Buffer, start: number, end: number): boolean {
@@ -46,7 +57,7 @@ export function isCommaNumber(bytes: Buffer, start: number, end: number): boolea
 export function partLength(bytes: Buffer, at: number, end: number): number {
   if (at >= end) return 0;
   const byte = bytes[at];
-  if (byte === DOT || byte === 32 || byte === 39) return 1;
+  if (byte === DOT || byte === SPACE || byte === 39) return 1;
   if (byte === 0xc2 && bytes[at + 1] === 0xa0) return 2;
   return byte === 0xe2 && bytes[at + 1] === 0x80 && bytes[at + 2] === 0xaf ? 3 : 0;
 }

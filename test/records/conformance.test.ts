@@ -85,6 +85,12 @@ const cases: readonly Case[] = [
   ['names for a file without a header', 'Ulm,paid\n', ['a|b', 'Ulm|paid'], { header: ['a', 'b'] }],
   ['names that the file has as well', 'a,b\n1,2\n', ['a|b', '1|2'], { header: ['a', 'b'] }],
   ['names instead of the header', 'x,y\n1,2\n', ['a|b', '1|2'], { header: ['a', 'b'], skip: 1 }],
+  [
+    'padded thousands',
+    'k;v\nA;2,5\nB; 1.234 \nC;2,5 \n',
+    ['k|v', 'A|2.5', 'B|1234', 'C|2,5 '],
+    { decimal: ',' },
+  ],
   ['decimal commas', 'k;v\nA;1.234\nB;2,5\n', ['k|v', 'A|1234', 'B|2.5'], { decimal: ',' }],
   // Around the header
   ['a title', 'Sales;;\n\nid;v;w\n1;2;3\n4;5;6\n', ['id|v|w', '1|2|3', '4|5|6']],

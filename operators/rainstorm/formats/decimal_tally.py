@@ -26,7 +26,7 @@ _LEADING_ZERO = b'\xff'
 _TO_SHAPE = bytes.maketrans(b'023456789' + _LEADING_ZERO, b'1111111110')
 _LEADING_PADDING = re.compile(f'{SEPARATOR}[ \t]+')
 # A value that starts like a number, and has no letters.
-_NUMBER_LIKE = re.compile(rf'{SEPARATOR}[-+0-9][^{SEPARATOR}A-Za-z]*{SEPARATOR}')
+_NUMBER_LIKE = re.compile(rf'{SEPARATOR}[ \t]*[-+0-9][^{SEPARATOR}A-Za-z]*{SEPARATOR}')
 
 
 class Tally:
@@ -49,11 +49,11 @@ class Tally:
 
     def count(self, values: str) -> None:
         """Adds values that are joined by `SEPARATOR`. Like format detection, it ignores padding."""
+        if has_nothing_to_convert(values):
+            return
         text = f'{SEPARATOR}{values}{SEPARATOR}'
         if ' ' in text or '\t' in text:
             text = _LEADING_PADDING.sub(SEPARATOR, text)
-        if has_nothing_to_convert(text):
-            return
         data = text.encode(errors='replace')
         shapes = _shapes_of(data)
         for shape, count in Counter(shapes.split(_SEPARATOR)).items():

@@ -17,7 +17,10 @@ def is_comma_number(text: str) -> str:
 
 def with_decimal_point(text: str) -> str:
     """An expression that spells 1.234,56 as 1234.56, like `_decimals.with_point`. Any other text stays as it is."""
-    is_number = is_comma_number(text)
+    from ..._decimals import NUMBER_LENGTH, PADDED_THOUSANDS
+
+    is_padded = f'length({text}) <= {NUMBER_LENGTH} AND regexp_full_match({text}, {literal(PADDED_THOUSANDS.pattern)})'
+    is_number = f'({is_comma_number(text)}) OR ({is_padded})'
     rewritten = f"replace(regexp_replace({text}, '[^-+,0-9]', '', 'g'), ',', '.')"
     # The usual numbers avoid regexp_replace(), which is slow. None of them exceeds the limit on the length.
     is_usual = f'regexp_full_match({text}, {literal(_USUAL_NUMBER)})'
