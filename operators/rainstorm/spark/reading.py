@@ -51,6 +51,8 @@ class File:
 
 def head_of(start: bytes, form: Format) -> bytes | None:
     """The compressed head of a file that begins with `start`, or None if the file cannot be split at line feeds."""
+    if form.dialect is not None and form.dialect.decimal == ',':
+        return None  # one reader must see all rows to check its choice of columns
     last_line_feed = start.find(b'\n', HEAD_BYTES)
     head = start[: last_line_feed + 1]  # empty if there is no such line feed
     if not _has_plain_line_feeds(head, form):
