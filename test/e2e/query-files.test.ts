@@ -110,3 +110,16 @@ test.serial(
     t.regex(cities.stderr, /cannot detect the encoding/);
   },
 );
+
+test.serial('a query warns when strings reach a table as JSON @long', async (t) => {
+  const place = new Place(t);
+  place.write('log.jsonl', '{"v": "disk full"}\n{"v": {"code": 28}}\n');
+  const warns = async (...options: string[]): Promise<boolean> => {
+    const { code, stderr } = await place.run(['sql', "FROM 'log.jsonl'", ...options]);
+    t.is(code, 0, stderr);
+    return stderr.includes('v of log has strings beside objects');
+  };
+  t.true(await warns('--to', 'sqlite:a.db/t'));
+  t.false(await warns('--to', 'sqlite:b.db/t', '--types', 'v=JSON'));
+  t.false(await warns());
+});

@@ -20,6 +20,7 @@ from dataclasses import replace
 from ...formats.data_types import format_type, parse_type
 from ...graph.query import OPTIONS
 from ...sql.api import (
+    PATH_SEPARATOR,
     MixedUses,
     Narrowing,
     SqlError,
@@ -38,6 +39,7 @@ from ...sql.api import (
 from .declarations import guessed_columns
 from .later_queries import LaterQueries
 from .mixed_types import TextOrderError, check_order, check_sampled_type, is_united_with_text, prefers_text
+from .result_form import TYPED
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -134,8 +136,33 @@ class SampleNarrowing:
             schema.sampled_lines = ''
             if schema.plain and not schema.is_csv and self._node.result_readers:
                 schema.output_formats = self._node.result_readers.formats()
+                if plan is not None:
+                    plan.warnings += self._quote_warnings(side, plan)
         if plan is not None:
             plan.warnings += [self._warning(side, narrowing) for side, narrowing in chosen if narrowing.misfit]
+
+    def _quote_warnings(self, side: int, plan: Plan) -> list[str]:
+        """Warns of strings that a typed output gets as JSON. After the sample, an object would have left them text."""
+        table = self._node.tables[side]
+        schema = self._schemas[side]
+        written_types: list[str] = []
+        for output_format, output in zip(schema.output_formats, plan.each_output()):
+            if output_format == TYPED:
+                written_types += output.columns.values()
+        if not any('json' in kind for kind in written_types):
+            return []
+        warnings = []
+        for name in sorted(guessed_columns(self._node, table, schema).intersection(plan.used[table.name])):
+            column_type = parse_type((schema.columns or {})[name])
+            for path in paths_to(column_type, 'json', (name,)):
+                has_strings = schema.word_counts.get(PATH_SEPARATOR.join(path))
+                if has_strings and not self._uses[side].of(column_type, path).as_json:
+                    warnings.append(
+                        f'{".".join(path)} of {default_alias(table.name)} has strings beside objects or arrays, so it '
+                        'is read as JSON, in which strings keep their quotes. To choose between JSON and VARCHAR, '
+                        f'declare the type with {OPTIONS["types"]}'
+                    )
+        return warnings
 
     def _narrowings(self, side: int) -> list[Narrowing]:
         """The narrowings of a table. They are found on first use, because that is slow and seldom needed."""
