@@ -30,7 +30,7 @@ MILLIONS = re.compile(r'[+-]?\d{1,3}(?:\.\d{3}){2,}', re.ASCII)
 POINT = re.compile(r'[+-]?(?:\d+|\d{1,3}(?:,\d{3})+)\.\d+', re.ASCII)
 # Digits and what stands between them: a date, a time, a version, a list.
 BETWEEN = re.compile(r"[+-]?\d[\d.,:;/'\- \u00a0\u202f]*", re.ASCII)
-PADDED_THOUSANDS = re.compile(r' *[+-]?[1-9]\d{0,2}\.\d{3} *', re.ASCII)
+PADDED_THOUSANDS = re.compile(r'[ \t]*[+-]?[1-9]\d{0,2}\.\d{3}[ \t]*', re.ASCII)
 GROUPS = str.maketrans(',', '.', ". '\u00a0\u202f")
 
 
@@ -184,5 +184,5 @@ def is_ambiguous(text: str) -> bool:
 def with_point(text: str) -> str:
     """`1.234,56` as programs read it, `1234.56`; any other text as it is."""
     if len(text) <= NUMBER_LENGTH and (COMMA_NUMBER.fullmatch(text) or PADDED_THOUSANDS.fullmatch(text)):
-        return text.translate(GROUPS)
+        return text.strip().translate(GROUPS)
     return text

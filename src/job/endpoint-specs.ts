@@ -104,9 +104,9 @@ export interface SourceSpec {
   readonly decimal: 'auto' | '.' | ',' | readonly FieldRef[];
   /**
    * Set if `decimal` was `,`, so that later rows may contradict the list that replaced it
-   * (`connectors/text/decimal-check.ts`). `hasCommas`: a column of the sample had them for certain.
+   * (`connectors/text/decimal-check.ts`).
    */
-  readonly checksDecimals?: { readonly hasCommas: boolean } | undefined;
+  readonly checksDecimals?: SampledDecimals | undefined;
   /** The number of lines before the first record. */
   readonly skip: 'auto' | number;
   /** The CSV quote character, if it is not `"`. Empty if fields are never quoted (`records/requoter.ts`). */
@@ -246,4 +246,12 @@ export interface SinkHeader {
   readonly newFields: 'add' | 'ignore' | 'fail';
   /** The distinct headers of the input files, if there are several. */
   readonly inputHeaders?: readonly (readonly string[])[] | undefined;
+}
+
+/** What the first rows of a source with `decimal: ','` have shown. */
+export interface SampledDecimals {
+  /** Whether a column had decimal commas for certain. */
+  readonly hasCommas: boolean;
+  /** Each column that had no comma, but a number such as `1.234` that is read as a thousand. */
+  readonly thousands: readonly (readonly [column: string, example: string])[];
 }

@@ -59,6 +59,7 @@ export {
   NO_FIELD,
   type PartitionColumn,
   type PartitionField,
+  type SampledDecimals,
   type SinkAgain,
   type SinkFormat,
   type SinkHeader,

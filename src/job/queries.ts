@@ -89,13 +89,12 @@ export const compiledQuery = z.strictObject({
   callsFunctions: z.literal(true).optional(),
   /** By the name of each source whose rows only this query reads, the columns that it needs. */
   projections: z.record(z.string(), texts),
-  /** Its tables with `decimal := ','`. If one `isStream`, Python steps may read other columns too. */
+  /** Its tables with `decimal := ','`, and their `DecimalColumns`. */
   decimalColumns: z
     .array(
       z.strictObject({
         source: z.string(),
         uses: z.array(z.tuple([z.string(), z.enum(['any', 'number'])])),
-        isStream: z.boolean(),
       }),
     )
     .optional(),

@@ -29,13 +29,8 @@ export function sourceTableOf(spec: JobSpec, source: number): SourceTable | null
   return { ...tables[0], columns, isShared: tables.some(({ isShared }) => isShared) };
 }
 
-/** The columns of a source whose decimal separators matter. */
-export interface DecimalColumns {
-  /** How queries use each column, by its name in lower case. */
-  readonly uses: ReadonlyMap<string, 'any' | 'number'>;
-  /** Whether the other columns matter too, because user code may read them. */
-  readonly includesAll: boolean;
-}
+/** How a job uses the columns whose decimal separators matter, by name in lower case. `*` stands for all others. */
+export type DecimalColumns = ReadonlyMap<string, 'any' | 'number'>;
 
 export function decimalColumnsOf(spec: JobSpec, source: number): DecimalColumns {
   const tables = sourceReaders(spec.stages, source).flatMap((stage) => {
@@ -48,5 +43,6 @@ export function decimalColumnsOf(spec: JobSpec, source: number): DecimalColumns 
   for (const [name, use] of tables.flatMap((table) => table.uses)) {
     if (uses.get(name) !== 'number') uses.set(name, use);
   }
-  return { uses, includesAll: tables.length === 0 || tables.some(({ isStream }) => isStream) };
+  if (tables.length === 0) uses.set('*', 'any'); // user code may read any column
+  return uses;
 }

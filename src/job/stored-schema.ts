@@ -109,7 +109,12 @@ const storedJob = z.strictObject({
       quote: z.string().max(1).optional(),
       comment: z.string().length(1).optional(),
       escapes: z.boolean().optional(),
-      checksDecimals: z.strictObject({ hasCommas: z.boolean() }).optional(),
+      checksDecimals: z
+        .strictObject({
+          hasCommas: z.boolean(),
+          thousands: z.array(z.tuple([z.string(), z.string()])),
+        })
+        .optional(),
       skipsHeaders: z.boolean().optional(),
       headerRow: z.array(z.string()).optional(),
       declaredBy: name.optional(),

@@ -6,9 +6,11 @@ const MINUS = 45;
 const DOT = 46;
 const COMMA = 44;
 const ZERO = 48;
+const BACKSLASH = 92;
 /** More than any number that somebody writes with decimals. */
 const LENGTH_MAX = 64;
-const PADDED_THOUSANDS = /^ *[+-]?[1-9]\d{0,2}\.\d{3} *$/;
+/** In JSON, where a tab is an escape. */
+const PADDED_THOUSANDS = /^(?: |\\t)*[+-]?[1-9]\d{0,2}\.\d{3}(?: |\\t)*$/;
 
 /**
  * Writes the number with a decimal comma that `to` ends with, from `start` on, as programs read it:
@@ -33,8 +35,9 @@ export function pointDecimal(to: ByteSink, start: number): void {
  * misread, and stays as it is for the programs that convert it themselves.
  */
 function isPaddedThousands(bytes: Buffer, start: number, end: number): boolean {
-  const isPadded = bytes[start] === SPACE || bytes[end - 1] === SPACE;
-  return isPadded && PADDED_THOUSANDS.test(bytes.toString('latin1', start, end));
+  const hasSpace = bytes[start] === SPACE || bytes[end - 1] === SPACE;
+  const hasEscape = bytes[start] === BACKSLASH || bytes[end - 2] === BACKSLASH;
+  return (hasSpace || hasEscape) && PADDED_THOUSANDS.test(bytes.toString('latin1', start, end));
 }
 
 export function isCommaNumber(bytes: Buffer, start: number, end: number): boolean {

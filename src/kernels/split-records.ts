@@ -10,7 +10,7 @@ import {
   withNotice,
 } from '../tuples/index.ts';
 import type { RoutedBlock } from './block-writer.ts';
-import { type DecimalTally, tallyDecimals } from './decimal-tally.ts';
+import { type DecimalTally, type TallyLayout, tallyDecimals } from './decimal-tally.ts';
 import type { TupleRoutes } from './partitioner.ts';
 import { splitItems, splitJson } from './split-json.ts';
 import { splitRows } from './split-rows.ts';
@@ -42,8 +42,8 @@ type Cutting =
 export interface SplitRecordsArgs extends SplitSourceArgs {
   /** lines without one */
   readonly format?: RecordFormat;
-  /** asks for the decimal tallies of so many columns, in the records from this offset of the chunk on */
-  readonly tallied?: { readonly width: number; readonly from: number } | undefined;
+  /** asks for the decimal tallies of the records from this offset of the chunk on */
+  readonly tallied?: { readonly layout: TallyLayout; readonly from: number } | undefined;
 }
 
 export interface SplitRecordsResult extends SplitSourceResult {
@@ -79,10 +79,9 @@ export function splitRecords(args: SplitRecordsArgs): SplitRecordsResult {
   const chunk = asMeant(args, format);
   const records = split({ ...args, chunk });
   const result = { ...records, blocks: withLayout(records.blocks, format?.layout) };
-  const delimiter = format && 'delimiter' in format ? format.delimiter : null;
-  if (tallied === undefined || delimiter === null) return result;
+  if (tallied === undefined) return result;
   const text = chunk.subarray(tallied.from, result.consumedBytes);
-  return { ...result, tallies: tallyDecimals(text, delimiter, tallied.width) };
+  return { ...result, tallies: tallyDecimals(text, tallied.layout) };
 }
 
 /** `blocks` must not be read afterwards. */

@@ -12,6 +12,7 @@
  * 5. Unless the delimiter is a semicolon, `2,4` may be a list. For a query, such columns stay text,
  *    unless the file has a number that cannot be a list, such as `2,05`.
  */
+import type { FieldRef, SampledDecimals } from '../job/index.ts';
 import type { SampleRow } from './sample-rows.ts';
 
 /** `1234`, `1.234` or `1 234`, optionally followed by a comma and decimals. */
@@ -155,6 +156,23 @@ export function commaColumns(
       text === undefined ? [] : [{ column, text, isWhole: !isRead }],
     ),
   };
+}
+
+/** @param converted the names of the columns that `commaColumns` has chosen */
+export function sampledDecimals(
+  rows: readonly SampleRow[],
+  names: readonly string[],
+  converted: readonly FieldRef[],
+): SampledDecimals {
+  const columns = names.map((_, column) => textsOf(rows, column));
+  const thousands: [string, string][] = [];
+  for (const [column, texts] of columns.entries()) {
+    const numbers = texts.filter((text) => NUMBER.test(text));
+    const example = numbers.find((text) => POINT.test(text));
+    const isAssumed = example !== undefined && !numbers.some((text) => text.includes(','));
+    if (isAssumed && converted.includes(names[column])) thousands.push([names[column], example]);
+  }
+  return { hasCommas: columns.map(kindOf).includes('sure'), thousands };
 }
 
 /** A number with a decimal point, where no number has a decimal comma for certain (4). */

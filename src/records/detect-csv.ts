@@ -9,7 +9,7 @@ import {
   isOtherHeader,
   isSameRow,
 } from './columns.ts';
-import { commaColumns, decimalsOf, type LeftColumn } from './decimals.ts';
+import { commaColumns, decimalsOf, type LeftColumn, sampledDecimals } from './decimals.ts';
 import { delimiterOf } from './delimiter.ts';
 import { dataValueIn, isNumeric } from './header.ts';
 import { LeadingLines } from './leading-lines.ts';
@@ -99,7 +99,7 @@ export function detectCsv(
     header: names,
     decimal: decimals.columns.length === 0 ? '.' : decimals.columns,
     ...(source.decimal === ',' && {
-      checksDecimals: { hasCommas: decimalsOf(records, names.length, delimiter).sure.length > 0 },
+      checksDecimals: sampledDecimals(records, names, decimals.columns),
     }),
     skip: given + columns.skip,
     ...(escapes !== undefined && { escapes }),

@@ -1,5 +1,5 @@
 /** With `decimal: ','`, a number means the same wherever it stands, or the source fails. */
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, writeFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import test, { type ExecutionContext } from 'ava';
 import fc from 'fast-check';
@@ -84,7 +84,7 @@ test('a resumed source counts the rows that it has read before', async (t) => {
   }
 });
 
-test('rows that are taken one by one are judged with the whole sample, and counted once', async (t) => {
+test('rows that are taken one by one are judged with the whole file, and counted once', async (t) => {
   const { open } = await accept(t, 'p;v\n7;1.234\n7;1.5\n7;2.5\n7;2,5\n7;3,5');
   const values = (await rowsOf(await open(), 10, 1)).map(({ v }) => v);
   t.deepEqual(values, ['1234', '1.5', '2.5', '2.5', '3.5']);
@@ -96,6 +96,32 @@ test('a followed file fails before it passes on a contradicting row', async (t) 
   await t.throwsAsync((await open()).take(0, 10), UNCLEAR);
 });
 
+test('a later file of a log contradicts the thousands of the first one', async (t) => {
+  const { path, open } = await accept(t, 'p;v\n7;1.799\n', true);
+  writeFileSync(path, 'p;v\n7;7\n7;none\n');
+  t.is((await rowsOf(await open())).length, 2);
+  appendFileSync(path, '7;1.75\n');
+  await t.throwsAsync(rowsOf(await open()), { ...UNCLEAR, message: /'1\.799'/ });
+});
+
+test('the commas of concatenated exports do not hide one with points', async (t) => {
+  const { open } = await accept(
+    t,
+    `p;v\n${'7;2,5\n'.repeat(MANY)}${'7;1.799\n'.repeat(100)}7;1.75\n`,
+  );
+  await t.throwsAsync(rowsOf(await open()), UNCLEAR);
+});
+
+test('neither a repeated header nor a comma among words counts', async (t) => {
+  for (const [content, last] of [
+    ['p;1.5\n7;1.200\n'.repeat(3), { '1.5': '1200' }],
+    ['p,v,size\n3.50,1.250,M\n3.50,1.250,L\n3.50,1.250,"8,10"\n', { v: '1.250' }],
+  ] as const) {
+    const { open } = await accept(t, content);
+    t.like((await rowsOf(await open())).at(-1), last);
+  }
+});
+
 test('the engine and the package count the same kinds', (t) => {
   const part = fc.constantFrom(...'0017..,, -+:\'\t"x\n\u00a0', '250', '.250', ',250');
   const value = fc.array(part, { maxLength: 5 }).map((parts) => parts.join(''));
@@ -104,11 +130,12 @@ test('the engine and the package count the same kinds', (t) => {
   const kinds = new Set<string>();
   for (const [index, values] of columns.entries()) {
     const text = values.map((each) => `a;"${each.replaceAll('"', '""')}";1.5\r\n`).join('');
-    const [, tally] = tallyDecimals(Buffer.from(text), ';', 2);
-    t.deepEqual<unknown, unknown>(tally, expected[index], JSON.stringify(values));
+    const [, tally] = tallyDecimals(Buffer.from(text), { delimiter: ';', width: 2 });
+    const counts = Object.entries(tally).map(([kind, { count }]) => [kind, count]);
+    t.deepEqual(Object.fromEntries(counts), expected[index], JSON.stringify(values));
     for (const kind of Object.keys(tally)) kinds.add(kind);
   }
-  t.is(kinds.size, 9);
+  t.is(kinds.size, 11);
 });
 
 test('no order of rows gives a number a second meaning, in either reader @long', async (t) => {

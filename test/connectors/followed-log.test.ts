@@ -101,7 +101,7 @@ class Log extends RotatedLog {
     const records = {
       source: this.#source,
       formatOf: recordFormatOf,
-      decimalColumns: { uses: new Map(), includesAll: true },
+      decimalColumns: new Map(),
       sourceIndex: 0,
       kernels: this.#kernels,
       routes,

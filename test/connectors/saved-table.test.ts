@@ -51,7 +51,7 @@ async function outcome(
   const records = {
     source,
     formatOf: recordFormatOf,
-    decimalColumns: { uses: new Map(), includesAll: true },
+    decimalColumns: new Map(),
     sourceIndex: 0,
     kernels,
     routes,

@@ -41,7 +41,7 @@ test.serial('values that different processes get still contradict each other @lo
 
 test.serial('a query does not take padded thousands for fractions @long', async (t) => {
   const place = new Place(t);
-  place.write('b.csv', 'id;v\na;2,5\nb;1.234 \nc;  2.500\n');
+  place.write('b.csv', 'id;v\na;2,5\nb;1.234 \nc;\t 2.500\n');
   for (const table of ["'b.csv'", "csv('b.csv', decimal := ',')"]) {
     t.is((await place.run(['sql', `SELECT sum(v) AS n FROM ${table}`])).stdout, '{"n":3736.5}\n');
   }

@@ -87,8 +87,8 @@ const cases: readonly Case[] = [
   ['names instead of the header', 'x,y\n1,2\n', ['a|b', '1|2'], { header: ['a', 'b'], skip: 1 }],
   [
     'padded thousands',
-    'k;v\nA;2,5\nB; 1.234 \nC;2,5 \n',
-    ['k|v', 'A|2.5', 'B|1234', 'C|2,5 '],
+    'k;v\nA;2,5\nB; 1.234 \nC;2,5 \nD;1.000\t\n',
+    ['k|v', 'A|2.5', 'B|1234', 'C|2,5 ', 'D|1000'],
     { decimal: ',' },
   ],
   ['decimal commas', 'k;v\nA;1.234\nB;2,5\n', ['k|v', 'A|1234', 'B|2.5'], { decimal: ',' }],

@@ -21,7 +21,7 @@ def answer(case: dict[str, Any]) -> Any:
     if 'tallied' in case:
         tally = Tally()
         tally.count(SEPARATOR.join(case['tallied']))
-        return {kind: {'count': count, 'example': tally.examples[kind]} for kind, count in tally.counts.items()}
+        return +tally.counts
     if 'array' in case:
         pieces = values_in(iter(case['array']), 1, 'the array', has_values=True)
         return [record for piece in pieces for record in piece.records]

@@ -27,11 +27,13 @@ _TO_SHAPE = bytes.maketrans(b'023456789' + _LEADING_ZERO, b'1111111110')
 _LEADING_PADDING = re.compile(f'{SEPARATOR}[ \t]+')
 # A value that starts like a number, and has no letters.
 _NUMBER_LIKE = re.compile(rf'{SEPARATOR}[ \t]*[-+0-9][^{SEPARATOR}A-Za-z]*{SEPARATOR}')
+_STRETCH_MIN = 100
 
 
 class Tally:
-    """The kinds of values in a column. A value may be of several kinds, and a plain integer is of none.
+    """The kinds of values in a column. A value may be of several kinds.
 
+    integer      plain digits                        7
     rewritable   a number that conversion changes    1.234   1,200   2,50
     ambiguous    one that is a number either way     1.234
     millions     one with several points             1.234.567
@@ -41,6 +43,10 @@ class Tally:
     figure       any other digits with separators    1.5     1-2     31.12.2026
     point        a figure with a decimal point       1.5
     list         a figure with several commas        1,2,3
+    word         anything else that is not blank     n/a     7 kg
+
+    `unconfirmed` marks a long stretch of ambiguous numbers without a comma. In concatenated exports, that may be a
+    file with decimal points, whatever the others have.
     """
 
     def __init__(self) -> None:
@@ -49,11 +55,14 @@ class Tally:
 
     def count(self, values: str) -> None:
         """Adds values that are joined by `SEPARATOR`. Like format detection, it ignores padding."""
-        if has_nothing_to_convert(values):
-            return
         text = f'{SEPARATOR}{values}{SEPARATOR}'
         if ' ' in text or '\t' in text:
             text = _LEADING_PADDING.sub(SEPARATOR, text)
+        if has_nothing_to_convert(values):  # these need neither shapes nor examples
+            fields = text.split(SEPARATOR)
+            kind = 'integer' if values.isascii() and values.replace(SEPARATOR, '').isdigit() else 'word'
+            self.counts[kind] += len(fields) - fields.count('')
+            return
         data = text.encode(errors='replace')
         shapes = _shapes_of(data)
         for shape, count in Counter(shapes.split(_SEPARATOR)).items():
@@ -62,6 +71,8 @@ class Tally:
                 if kind not in self.examples:
                     start = shapes.index(_SEPARATOR + shape + _SEPARATOR) + 1
                     self.examples[kind] = data[start : start + len(shape)].decode().rstrip(' \t')[:SHOWN]
+        if self.counts['ambiguous'] >= _STRETCH_MIN and _has_unconfirmed_numbers(shapes):
+            self.counts['unconfirmed'] += 1
 
 
 def joined_column(rows: Sequence[Sequence[str]], place: int) -> str:
@@ -97,9 +108,19 @@ def _shapes_of(data: bytes) -> bytes:
     return data.translate(_TO_SHAPE)
 
 
+def _has_unconfirmed_numbers(shapes: bytes) -> bool:
+    for stretch in set(shapes.split(b',')):
+        counts = Counter(stretch.split(_SEPARATOR)[1:-1])  # both ends belong to values with a comma
+        if sum(count for shape, count in counts.items() if is_ambiguous(shape.decode())) >= _STRETCH_MIN:
+            return True
+    return False
+
+
 def _kinds_of(shape: str) -> list[str]:
-    if not BETWEEN.fullmatch(shape) or shape.lstrip('+-').isdigit():
-        return []
+    if not BETWEEN.fullmatch(shape):
+        return ['word'] if shape else []
+    if shape.lstrip('+-').isdigit():
+        return ['integer']
     if is_point(shape):
         return ['figure', 'point']
     if shape.count(',') > 1:

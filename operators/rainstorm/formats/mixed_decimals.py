@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from .._encoding import Unreadable
 from .._warnings import warn
-from .decimal_tally import Tally, joined_column
+from .decimal_tally import Tally, has_nothing_to_convert, joined_column
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -39,7 +39,10 @@ class MixedDecimals:
         if not self._totals:
             self._totals = [Tally() for _ in names]
         for place, tally in enumerate(self._totals):
-            tally.count(joined_column(rows, place))
+            values = joined_column(rows, place)
+            # Words and integers count only for `_convention`, and skipping them is much faster.
+            if (delimiter[0] == ',' and not self.only_warns) or not has_nothing_to_convert(values):
+                tally.count(values)
         convention = _convention(self._totals, delimiter)
         for place, (name, tally) in enumerate(zip(names, self._totals)):
             if not self.only_warns:
@@ -70,7 +73,10 @@ def _convention(tallies: Sequence[Tally], delimiter: str) -> Convention:
 
 def _proves_commas(tally: Tally) -> bool:
     counts = tally.counts
-    return counts['sure'] > 0 and not counts['list'] and counts['comma'] >= counts['figure']
+    if not counts['sure'] or counts['list']:
+        return False
+    is_mostly_numbers = counts['integer'] + counts['rewritable'] >= counts['word']
+    return is_mostly_numbers and counts['comma'] >= counts['figure']
 
 
 def _suggests_commas(tally: Tally, convention: Convention) -> bool:
@@ -84,6 +90,8 @@ def _suggests_commas(tally: Tally, convention: Convention) -> bool:
 
 def _misread(tally: Tally, is_chosen: bool, convention: Convention) -> str | None:
     """A value with two meanings, if the column has one and the file contradicts the choice."""
+    if is_chosen and tally.counts['point'] and tally.counts['unconfirmed']:
+        return tally.examples['ambiguous']
     if is_chosen == _suggests_commas(tally, convention):
         return None
     if tally.counts['ambiguous']:

@@ -152,11 +152,12 @@ def _decimal_columns(graph: Graph, node: Query, binding: Binding) -> list[Head]:
     found = []
     for side, table in enumerate(node.tables):
         dialect = comma_dialect(table)
-        if dialect is not None and binding.schemas[side].columns is not None:
-            uses = list(decimal_uses(node, binding, side).items())
-            found.append(
-                {'source': graph.names[table.origin], 'uses': uses, 'isStream': dialect.refuses_mixed_decimals}
-            )
+        if dialect is None:
+            continue
+        uses = decimal_uses(node, binding, side)
+        if dialect.refuses_mixed_decimals:  # Python steps may read any column of this stream
+            uses['*'] = 'any'
+        found.append({'source': graph.names[table.origin], 'uses': list(uses.items())})
     return found
 
 

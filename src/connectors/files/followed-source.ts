@@ -34,7 +34,7 @@ export interface LogOfMany {
   readonly number: number;
   readonly neighbours: LogNeighbours;
   readonly writers: Writers;
-  readonly pausedChecks: LogRecords['pausedChecks'];
+  readonly closedChecks: LogRecords['closedChecks'];
   /** bytes per read, if fewer than the default */
   readonly readBytes?: number | undefined;
 }
@@ -257,7 +257,7 @@ export function recordsOf(
   return {
     source: sources[index],
     formatOf,
-    pausedChecks: ofMany?.pausedChecks,
+    closedChecks: ofMany?.closedChecks,
     decimalColumns: decimalColumnsOf(plan.spec, index),
     sourceIndex: index,
     fileNumber,

@@ -19,7 +19,7 @@ import {
 } from '../text/file-spec.ts';
 import { type CutRecords, RecordCutter } from '../text/record-cutter.ts';
 import { SourceText, type TextExtent } from '../text/source-text.ts';
-import { crcOfText, type TextPosition } from '../text/text-identity.ts';
+import { crcOfText, type TextPlace, type TextPosition } from '../text/text-identity.ts';
 import { GrowingFile } from './growing-file.ts';
 import { type QuoteState, restOfRecord, stateAfter } from './record-rest.ts';
 import { firstLinesOf } from './saved-table.ts';
@@ -42,14 +42,19 @@ export interface GenerationPlace extends TextPosition {
   readonly inRecord?: QuoteState;
 }
 
+/** The check of decimal commas in a file that was closed at this place. */
+export interface ClosedCheck extends TextPlace {
+  readonly check: DecimalCheck;
+}
+
 /** What all files of a log have in common. */
 export interface LogRecords {
   readonly source: SourceSpec;
   /** the record format of a file with these settings */
   readonly formatOf: (source: SourceSpec) => RecordFormat;
   readonly decimalColumns: DecimalColumns;
-  /** The checks of files that were closed halfway, so that their next turn need not count again. */
-  readonly pausedChecks?: Map<string, DecimalCheck> | undefined;
+  /** By log, so that a file that is opened again need not count its rows again. */
+  readonly closedChecks?: Map<string, ClosedCheck> | undefined;
   readonly sourceIndex: number;
   /** its number, where the source has several logs */
   readonly fileNumber?: number | undefined;
@@ -70,6 +75,8 @@ export interface GenerationOptions {
 
 /** The size of each read while the rest of a line is skipped. */
 const SKIP_BYTES = 4096;
+/** Counting so little text again is cheaper than keeping its `ClosedCheck`. */
+const RECOUNTED_BYTES_MAX = 64 * 1024;
 
 interface Reader {
   readonly source: SourceSpec;
@@ -92,8 +99,8 @@ export class LogGeneration {
     this.#options = options;
     this.#file = file;
     this.#place = place;
-    this.#decimals = options.records.pausedChecks?.get(this.#pauseKey);
-    options.records.pausedChecks?.delete(this.#pauseKey);
+    const closed = options.records.closedChecks?.get(options.records.source.file);
+    if (closed?.offset === place.offset && closed.crc === place.crc) this.#decimals = closed.check;
   }
 
   /** Opens a file at its beginning. */
@@ -265,15 +272,11 @@ export class LogGeneration {
     return this.#place.offset === start ? reader : this.#readerOf(source, text);
   }
 
-  /** Identifies the text that has been read. */
-  get #pauseKey(): string {
-    return `${this.#place.offset} ${this.#place.crc} ${this.#options.path}`;
-  }
-
   async close(): Promise<void> {
-    const isHalfway = this.#place.offset > 0 && !this.isReadToEnd;
-    if (this.#decimals && isHalfway)
-      this.#options.records.pausedChecks?.set(this.#pauseKey, this.#decimals);
+    const { closedChecks, source } = this.#options.records;
+    const { offset, crc } = this.#place;
+    if (this.#decimals && offset > RECOUNTED_BYTES_MAX)
+      closedChecks?.set(source.file, { offset, crc, check: this.#decimals });
     this.#reader?.text.close();
     await this.#file.close();
   }

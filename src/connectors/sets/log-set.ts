@@ -17,6 +17,7 @@ import { FolderIndex } from '../files/folder-index.ts';
 import { CountedWarnings, FollowedSource, isPast } from '../files/followed-source.ts';
 import { Writers } from '../files/last-line.ts';
 import { type LogFile, logFileAt } from '../files/log-folder.ts';
+import type { ClosedCheck } from '../files/log-generation.ts';
 import { fileLocation } from '../locations.ts';
 import { withPartitionFields } from '../paths/partitions.ts';
 import {
@@ -29,7 +30,6 @@ import {
 } from '../source.ts';
 import { NO_FILE } from '../source-input.ts';
 import { Splits } from '../splits.ts';
-import type { DecimalCheck } from '../text/decimal-check.ts';
 import { tableFiles } from './list-files.ts';
 import {
   type FileLook,
@@ -75,7 +75,7 @@ export class LogSet implements Source {
   readonly #writers: Writers;
   readonly #tables = new TableLogs();
   /** Least recently used first. */
-  readonly #pausedChecks = new Map<string, DecimalCheck>();
+  readonly #closedChecks = new Map<string, ClosedCheck>();
   readonly #open = new Map<number, OpenLog>();
   /**
    * The state of each log's file at the last look. Like the sets below, it is keyed by log number.
@@ -297,7 +297,7 @@ export class LogSet implements Source {
     const shared = {
       neighbours: this.#neighbours,
       writers: this.#writers,
-      pausedChecks: this.#pausedChecks,
+      closedChecks: this.#closedChecks,
     };
     // with more splits than open logs, each is opened for one small piece
     const readBytes = this.splits && this.#ready.size > OPEN_MAX ? STEP_BYTES / 2 : undefined;

@@ -16,6 +16,7 @@ import {
   addTally,
   type DecimalTally,
   recordFormatOf,
+  type TallyLayout,
   type ValueKind,
 } from '../../kernels/index.ts';
 
@@ -32,11 +33,15 @@ type Convention = 'points' | 'commas' | null;
 export class DecimalCheck {
   /** The offset up to which the text has been counted. */
   countedTo = 0;
+  readonly layout: TallyLayout;
   readonly #file: CheckedFile;
   readonly #names: readonly string[];
   readonly #chosen: ReadonlySet<number>;
   readonly #totals: readonly DecimalTally[];
-  /** All files of a followed log or folder take the choice that was made for the first one. */
+  /**
+   * All files of a followed log or folder take the choice that was made for the first one, so their
+   * values can contradict its thousands too.
+   */
   readonly #isInherited: boolean;
 
   private constructor(file: CheckedFile) {
@@ -45,8 +50,17 @@ export class DecimalCheck {
     this.#file = file;
     this.#names = format.names;
     this.#chosen = new Set(format.decimals);
-    this.#totals = format.names.map(() => ({}));
     this.#isInherited = file.source.follow && file.source.said === undefined;
+    const thousands = new Map(this.#isInherited ? file.source.checksDecimals?.thousands : []);
+    this.#totals = format.names.map((name) => {
+      const example = thousands.get(name);
+      return example === undefined ? {} : { ambiguous: { count: 0, example } };
+    });
+    this.layout = {
+      delimiter: format.delimiter,
+      width: format.names.length,
+      header: format.repeated,
+    };
   }
 
   /** Undefined if the file needs no check. */
@@ -54,10 +68,6 @@ export class DecimalCheck {
     const { checksDecimals, format } = file.source;
     const isTable = format === 'csv' || format === 'tsv';
     return checksDecimals && isTable ? new DecimalCheck(file) : undefined;
-  }
-
-  get width(): number {
-    return this.#names.length;
   }
 
   /** Adds the tallies of the text between `countedTo` and `end`. */
@@ -76,8 +86,8 @@ export class DecimalCheck {
     const { name: source, columns } = this.#file;
     const convention = this.#convention();
     for (const [place, column] of this.#names.entries()) {
-      const use = columns.uses.get(column.toLowerCase());
-      if (use === undefined && !columns.includesAll) continue;
+      const use = columns.get(column.toLowerCase()) ?? columns.get('*');
+      if (use === undefined) continue;
       const tally = this.#totals[place];
       const isChosen = this.#chosen.has(place);
       let number = isChosen ? wronglyConverted(tally, convention) : this.#missed(tally, convention);
@@ -110,7 +120,9 @@ function count(tally: DecimalTally, kind: ValueKind): number {
 
 function provesCommas(tally: DecimalTally): boolean {
   if (tally.sure === undefined || tally.list !== undefined) return false;
-  return count(tally, 'comma') >= count(tally, 'figure');
+  const isMostlyNumbers =
+    count(tally, 'integer') + count(tally, 'rewritable') >= count(tally, 'word');
+  return isMostlyNumbers && count(tally, 'comma') >= count(tally, 'figure');
 }
 
 function suggestsCommas(tally: DecimalTally, convention: Convention): boolean {
@@ -126,7 +138,9 @@ function withTwoMeanings(tally: DecimalTally, convention: Convention): string | 
 
 /** A value of a column that is chosen, but should not be. */
 function wronglyConverted(tally: DecimalTally, convention: Convention): string | undefined {
-  if (suggestsCommas(tally, convention)) return undefined;
+  if (tally.point && tally.unconfirmed) return tally.unconfirmed.example;
+  const hasNoEvidence = !(tally.rewritable || tally.point) && convention !== 'points';
+  if (hasNoEvidence || suggestsCommas(tally, convention)) return undefined;
   return withTwoMeanings(tally, convention) ?? falseNumber(tally);
 }
 

@@ -14,8 +14,6 @@ import { TextBuffer } from './text-buffer.ts';
 
 /** Length of a record before any has been seen. */
 const RECORD_BYTES_GUESS = 256;
-/** The columns with decimal commas were chosen from at most so much of a file. */
-const SAMPLE_BYTES_MAX = 256 * 1024;
 
 export interface RecordCutterOptions {
   readonly routes: TupleRoutes;
@@ -91,26 +89,26 @@ export class RecordCutter {
   ): Promise<CutRecords | null> {
     // The tallies are not stored, so a resumed source counts its earlier rows again.
     const { start } = this.#buffer;
-    await this.#countUpTo(decimals, start, start);
+    if (decimals.countedTo < start) await this.#countUpTo(decimals, start);
     const cut = await this.#take(first, most);
     if (cut === null || decimals.problem() === null) return cut;
-    // The rest of the sample may still justify the choice that was made from it.
-    await this.#countUpTo(decimals, SAMPLE_BYTES_MAX, this.limit);
+    // The rest of the file may still justify the choice.
+    await this.#countUpTo(decimals, null);
     const problem = decimals.problem();
     if (problem !== null) throw problem;
     return cut;
   }
 
-  /** Adds the records before `offset` to the tallies, as far as they exist, without taking them. */
-  async #countUpTo(decimals: DecimalCheck, offset: number, limit: number | null): Promise<void> {
-    if (decimals.countedTo >= offset) return;
+  /** Adds the records before `limit` to the tallies, or all that exist, without taking them. */
+  async #countUpTo(decimals: DecimalCheck, limit: number | null): Promise<void> {
+    const { text } = this.#options;
     const cutter = new RecordCutter({ ...this.#options, offset: decimals.countedTo });
     cutter.limit = limit;
-    for (let first = 0; decimals.countedTo < offset; ) {
+    for (let first = 0; ; ) {
       const cut = await cutter.#take(first, Number.MAX_SAFE_INTEGER);
       if (cut !== null) first += cut.count;
-      else if (cutter.limit !== null || this.#options.text.end === null) return;
-      else cutter.limit = this.#options.text.end; // the last record may have no line end
+      else if (cutter.limit !== null || text.end === null) return;
+      else cutter.limit = text.end; // the last record may have no line end
     }
   }
 
@@ -130,7 +128,7 @@ export class RecordCutter {
     const buffer = this.#buffer;
     const { decimals } = this.#options;
     const tallied = decimals && {
-      width: decimals.width,
+      layout: decimals.layout,
       from: Math.max(0, decimals.countedTo - buffer.start),
     };
     const full = format.kind === 'text' ? TEXT_TUPLES : scale * BLOCK_TUPLES;

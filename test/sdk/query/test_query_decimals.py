@@ -14,6 +14,7 @@ from rainstorm._decimals import with_point
 from rainstorm._errors import UnsupportedError
 from rainstorm._table import with_points
 from rainstorm.formats import decimal_tally, mixed_decimals
+from rainstorm.runtime.query.chosen_decimals import decimal_uses
 
 SUM = 'SELECT round(sum(TRY_CAST(v AS DOUBLE)), 3) AS total'
 REMEDY = r"in column 'v' .*`decimal` .*\['v'\].*'\.'"
@@ -76,6 +77,10 @@ class Decimals(unittest.TestCase):
         for late in (['1,2', '1,2,3'], ['192.168.100.200', '10.0.0.1']):
             self.assertRaisesRegex(UnsupportedError, REMEDY, total_of, ['none'] * 2_100 + late, select='SELECT min(v)')
 
+    @long
+    def test_the_commas_of_other_exports_do_not_hide_one_with_points(self) -> None:
+        self.assertRaisesRegex(UnsupportedError, REMEDY, total_of, ['2,50'] * 2_100 + ['1.799'] * 500 + ['1.75'])
+
     def test_a_late_point_in_an_unread_column_counts_in_a_comma_separated_file(self) -> None:
         query = f"{SUM} FROM csv(FILE, decimal := ',')"
         rest = f'{"x" * 40},7,1.234\n' * 2_100
@@ -92,6 +97,12 @@ class Decimals(unittest.TestCase):
         rows, _ = run("SELECT v FROM csv(FILE, decimal := ',')", 'id,v\na,"1,200"\nb,3.50\nc,1.234\n')
         self.assertEqual(rows, [('1,200',), ('3.50',), ('1.234',)])
 
+    def test_a_table_without_rows_is_checked_in_the_columns_that_the_query_names(self) -> None:
+        binding = mock.Mock(plan=None, schemas=[mock.Mock(columns=None, ordered={}, wider={})])
+        for select, uses in (('SELECT max(A), sum(b::DOUBLE)', {'a': 'any', 'b': 'number'}), ('', {'*': 'any'})):
+            node = mock.Mock(text=f'{select} FROM t', tables=[mock.Mock()])
+            self.assertEqual(decimal_uses(node, binding, 0), uses)
+
     def test_a_shape_is_counted_and_converted_like_its_value(self) -> None:
         wholes = ('0', '07', '90', '2030', '2.030', '2\u00a0030', "2'030", '2 030', 'é')
         for parts in product(('', '-', '+'), wholes, ('', '.', ','), ('', '05', '250', '250 ')):
@@ -99,7 +110,8 @@ class Decimals(unittest.TestCase):
             tally = decimal_tally.Tally()
             tally.count(decimal_tally.SEPARATOR.join(['ü', value, '7']))
             trimmed = value.strip()
-            self.assertEqual(tally.examples, dict.fromkeys(decimal_tally._kinds_of(trimmed), trimmed))
+            expected = dict.fromkeys(decimal_tally._kinds_of(trimmed), trimmed)
+            self.assertEqual(tally.examples, {'integer': '7', **expected, 'word': 'ü'})
             self.assertEqual('rewritable' in tally.examples, with_point(trimmed) != trimmed)
             rows = [[value], ['1.000,5'], ['']]
             with_points(rows, 0)

@@ -10,7 +10,7 @@ reader leaves its findings in the dialect (`formats/mixed_decimals.py`).
 from __future__ import annotations
 
 from ...graph.nodes import Source
-from ...sql.api import cast_columns
+from ...sql.api import cast_columns, outline_of
 from ..context import UnsupportedError
 from .schema import NUMBER_TYPES
 
@@ -28,20 +28,18 @@ def comma_dialect(table: TableInput) -> Dialect | None:
 
 
 def decimal_uses(node: Query, binding: Binding, side: int) -> dict[str, str]:
-    """The use of each column that matters in a table, by its name in lower case."""
+    """The use of each column that matters in a table, by its name in lower case. `*` stands for all."""
     table = node.tables[side]
     schema = binding.schemas[side]
     types = dict(schema.columns or {})
     for spec in binding.plan.inputs if binding.plan else ():
         if spec.name == table.name:
             types.update(spec.columns)
-    used = binding.plan.used.get(table.name, ()) if binding.plan else types
-    cast = cast_columns(node.text, tuple(used))
-    uses = {}
-    for name in used:
-        has_numbers = NUMBER_TYPES.fullmatch(types.get(name, '')) or name in schema.ordered or name in schema.wider
-        uses[name.lower()] = 'number' if has_numbers or name in cast else 'any'
-    return uses
+    used = binding.plan.used.get(table.name, ()) if binding.plan else outline_of(node.text).column_names
+    numbers = [name for name, kind in types.items() if NUMBER_TYPES.fullmatch(kind)]
+    numbers += [*schema.ordered, *schema.wider, *cast_columns(node.text, tuple(used))]
+    lowered = set(map(str.lower, numbers))
+    return {name: 'number' if name in lowered else 'any' for name in map(str.lower, used)}
 
 
 def check_decimals(node: Query, binding: Binding, side: int) -> None:
