@@ -250,6 +250,8 @@ export interface SinkHeader {
 
 /** What the first rows of a source with `decimal: ','` have shown. */
 export interface SampledDecimals {
+  /** Without any space after it. */
+  readonly delimiter: string;
   /** Whether a column had decimal commas for certain. */
   readonly hasCommas: boolean;
   /** Each column that had no comma, but a number such as `1.234` that is read as a thousand. */

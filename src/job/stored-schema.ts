@@ -111,6 +111,7 @@ const storedJob = z.strictObject({
       escapes: z.boolean().optional(),
       checksDecimals: z
         .strictObject({
+          delimiter: z.string(),
           hasCommas: z.boolean(),
           thousands: z.array(z.tuple([z.string(), z.string()])),
         })

@@ -163,6 +163,7 @@ export function sampledDecimals(
   rows: readonly SampleRow[],
   names: readonly string[],
   converted: readonly FieldRef[],
+  delimiter: string,
 ): SampledDecimals {
   const columns = names.map((_, column) => textsOf(rows, column));
   const thousands: [string, string][] = [];
@@ -172,7 +173,7 @@ export function sampledDecimals(
     const isAssumed = example !== undefined && !numbers.some((text) => text.includes(','));
     if (isAssumed && converted.includes(names[column])) thousands.push([names[column], example]);
   }
-  return { hasCommas: columns.map(kindOf).includes('sure'), thousands };
+  return { delimiter: delimiter[0], hasCommas: columns.map(kindOf).includes('sure'), thousands };
 }
 
 /** A number with a decimal point, where no number has a decimal comma for certain (4). */

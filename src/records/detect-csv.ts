@@ -99,7 +99,7 @@ export function detectCsv(
     header: names,
     decimal: decimals.columns.length === 0 ? '.' : decimals.columns,
     ...(source.decimal === ',' && {
-      checksDecimals: sampledDecimals(records, names, decimals.columns),
+      checksDecimals: sampledDecimals(records, names, decimals.columns, delimiter),
     }),
     skip: given + columns.skip,
     ...(escapes !== undefined && { escapes }),

@@ -15,7 +15,7 @@ import { tuplesOf } from '../kernels/tuples.ts';
 import { answersOfPython, readWithPython } from '../records/both-readers.ts';
 import { jobOver } from '../records/read-source.ts';
 
-const UNCLEAR = { code: 'SOURCE_DECIMALS_UNCLEAR' };
+const UNCLEAR = { message: /^cannot tell what/ };
 /** More rows than the sample has. */
 const MANY = 2100;
 
@@ -60,7 +60,7 @@ test('a late point contradicts the thousands in another column', async (t) => {
   const first = await accept(t, `p,v\n3.50,1.234\n${rest}`);
   t.like((await rowsOf(await first.open())).at(-1), { v: '1.234' });
   const last = await accept(t, `p,v\n${rest}3.50,1.234\n`);
-  await t.throwsAsync(rowsOf(await last.open()), { ...UNCLEAR, message: /'1.234' in column 'v'/ });
+  await t.throwsAsync(rowsOf(await last.open()), { message: /'1.234' in column 'v'/ });
   const ofEarlierRelease = await last.open(null, { checksDecimals: undefined });
   t.like((await rowsOf(ofEarlierRelease)).at(-1), { v: '1234' });
 });
@@ -101,7 +101,35 @@ test('a later file of a log contradicts the thousands of the first one', async (
   writeFileSync(path, 'p;v\n7;7\n7;none\n');
   t.is((await rowsOf(await open())).length, 2);
   appendFileSync(path, '7;1.75\n');
-  await t.throwsAsync(rowsOf(await open()), { ...UNCLEAR, message: /'1\.799'/ });
+  await t.throwsAsync(rowsOf(await open()), {
+    code: 'FOLLOWED_DECIMALS_UNCLEAR',
+    message: /'1\.799'/,
+  });
+});
+
+test('a later file of a log is refused only if it is another kind of export', async (t) => {
+  const read = async (first: string, later: string) => {
+    const header = (row: string) => (row.includes(';') ? 'x;y;lat' : 'x,y,lat');
+    const { path, open } = await accept(t, `${header(first)}\n${first}\n`, true);
+    writeFileSync(path, `${header(later)}\n${later}\n`);
+    return rowsOf(await open(null, { delimiter: header(later)[1] }));
+  };
+  const [semicolons, quoted, points] = [
+    '1,799;2,50;52.5',
+    '"1,799","2,50",52.5',
+    '3.459,3.50,52.5',
+  ];
+  for (const [first, later] of [
+    [semicolons, '3.459,3,52.5'],
+    [quoted, points],
+    [points, '1.234;2;'],
+    [points, '1.234,"2,50",'],
+  ]) {
+    await t.throwsAsync(read(first, later), UNCLEAR, `${first} before ${later}`);
+  }
+  t.like(await read(semicolons, '1.234;2,50;52.123'), [{ x: '1234', lat: '52.123' }]);
+  t.like(await read(quoted, '1.234,3,52.5'), [{ x: '1234' }]);
+  t.like(await read(points, '3.459,3,52.123'), [{ x: '3.459' }]);
 });
 
 test('the commas of concatenated exports do not hide one with points', async (t) => {

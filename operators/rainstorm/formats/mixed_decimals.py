@@ -60,8 +60,7 @@ class MixedDecimals:
     def _problem(self, name: str, number: str) -> str:
         return (
             f'cannot tell what {number!r} in column {name!r} of {self._source} means, because the values of that file '
-            f"disagree; set `decimal` to a list of the columns with decimal commas, such as [{name!r}], or to '.' if "
-            'there are none'
+            "disagree; set `decimal` to a list of all columns that have decimal commas, or to '.' if none has"
         )
 
 

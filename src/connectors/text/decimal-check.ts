@@ -84,33 +84,54 @@ export class DecimalCheck {
   /** The error for the rows so far; null if they agree with the choice. */
   problem(): Fault | null {
     const { name: source, columns } = this.#file;
-    const convention = this.#convention();
+    const resemblesFirst = this.#resemblesFirstFile();
+    const convention = this.#convention(resemblesFirst);
     for (const [place, column] of this.#names.entries()) {
       const use = columns.get(column.toLowerCase()) ?? columns.get('*');
       if (use === undefined) continue;
       const tally = this.#totals[place];
       const isChosen = this.#chosen.has(place);
-      let number = isChosen ? wronglyConverted(tally, convention) : this.#missed(tally, convention);
+      let number = isChosen
+        ? wronglyConverted(tally, convention)
+        : this.#missed(tally, convention, resemblesFirst);
       if (!isChosen && use === 'number') number ??= commaAmongPoints(tally);
-      if (number !== undefined) return fault('SOURCE_DECIMALS_UNCLEAR', { source, column, number });
+      if (number === undefined) continue;
+      const code = this.#isInherited ? 'FOLLOWED_DECIMALS_UNCLEAR' : 'SOURCE_DECIMALS_UNCLEAR';
+      return fault(code, { source, column, number });
     }
     return null;
   }
 
-  #convention(): Convention {
-    const { delimiter, checksDecimals } = this.#file.source;
+  /**
+   * Whether this file may rely on what the first one has shown, because nothing marks it as another
+   * kind of export. A log's new file may have only `52.123` so far, or no comma yet.
+   */
+  #resemblesFirstFile(): boolean {
+    const { delimiter, checksDecimals: first } = this.#file.source;
+    if (!this.#isInherited || first?.delimiter !== delimiter[0]) return false;
+    if (delimiter[0] === ',' && !first.hasCommas && this.#totals.some(provesCommas)) return false;
+    return !this.#totals.some((tally, place) =>
+      this.#chosen.has(place) ? tally.point && !tally.comma : provesCommas(tally),
+    );
+  }
+
+  #convention(resemblesFirst: boolean): Convention {
+    const { delimiter, checksDecimals: first } = this.#file.source;
     if (delimiter[0] !== ',' || !this.#totals.some(({ point }) => point)) return null;
-    if (this.#isInherited && checksDecimals?.hasCommas) return null;
+    if (resemblesFirst && first?.hasCommas) return null;
     return this.#totals.some(provesCommas) ? 'commas' : 'points';
   }
 
   /** A number of a column that is not chosen, but should be. */
-  #missed(tally: DecimalTally, convention: Convention): string | undefined {
+  #missed(
+    tally: DecimalTally,
+    convention: Convention,
+    resemblesFirst: boolean,
+  ): string | undefined {
     if (!suggestsCommas(tally, convention)) return undefined;
-    // Another file may have had the decimal points, so `52.123` alone proves nothing.
     const comma = this.#file.source.delimiter[0] === ',' ? tally.sure : tally.comma;
-    const hasOtherReason = comma !== undefined || tally.figure !== undefined || convention !== null;
-    return hasOtherReason || !this.#isInherited ? withTwoMeanings(tally, convention) : undefined;
+    const hasOwnReason = comma !== undefined || tally.figure !== undefined;
+    return hasOwnReason || !resemblesFirst ? withTwoMeanings(tally, convention) : undefined;
   }
 }
 

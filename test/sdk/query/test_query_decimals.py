@@ -17,7 +17,7 @@ from rainstorm.formats import decimal_tally, mixed_decimals
 from rainstorm.runtime.query.chosen_decimals import decimal_uses
 
 SUM = 'SELECT round(sum(TRY_CAST(v AS DOUBLE)), 3) AS total'
-REMEDY = r"in column 'v' .*`decimal` .*\['v'\].*'\.'"
+REMEDY = r"in column 'v' .*`decimal` to a list .*'\.'"
 
 
 def total_of(values: list[str], decimal: str = "','", select: str = SUM) -> Any:

@@ -186,7 +186,7 @@ class PythonReaders(unittest.TestCase):
                 with mock.patch.object(mixed_decimals, 'warn'):
                     found = rainstorm.csv(decimal=decimal).test('id;v', *(f'{"x" * 40};{value}' for value in values))
             except Unreadable as error:
-                self.assertRegex(str(error), r"'1.234' in column 'v'.*`decimal` .*\['v'\].*'\.'")
+                self.assertRegex(str(error), r"'1.234' in column 'v'.*`decimal` to a list .*'\.'")
                 return 'refused'
             return found[values.index('1.234')]['v']
 
