@@ -159,8 +159,8 @@ export class Place {
 
   /** Runs a job that must be done; returns what it said. */
   async done(t: ExecutionContext, words: readonly string[]): Promise<string> {
-    const { code, stderr } = await this.run(words);
-    t.is(code, 0, stderr);
+    const { code, stdout, stderr } = await this.run(words);
+    t.is(code, 0, stderr + stdout);
     return stderr;
   }
 
