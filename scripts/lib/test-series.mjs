@@ -19,7 +19,7 @@ const NAMES = {
   'connectors/postgres': `converted-columns copy-text json-nulls postgres-advice postgres-commits
     postgres-jobs postgres-locks postgres-lookups postgres-migrations
     postgres-mirror postgres-rebuild postgres-restores postgres-result-tables
-    postgres-switch postgres-time postgres-versions postgres-views`,
+    postgres-stops postgres-switch postgres-time postgres-versions postgres-views`,
   'connectors/s3': 's3-jobs',
   'connectors/sqlite': 'sqlite-sink',
   crash: `csv-kills daily-kills failpoints faults folder-kills followed-folder own-state-kills

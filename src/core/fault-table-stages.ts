@@ -68,7 +68,7 @@ export const stageFaults = {
   VERSION_HALF_SWITCHED: {
     domain: 'user',
     exit: 1,
-    says: "the new version of {name} {how} during its switch{why}; {tables}; fix that and run the job's command again, or restore the old text and run it",
+    says: "the new version of {name} {how} during its switch{why}; {tables}; fix any error and run the job's command again, or restore the old text and run it",
   },
   VERSION_REFUSED: {
     domain: 'user',

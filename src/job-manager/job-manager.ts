@@ -59,6 +59,7 @@ import { takeSavepoint } from './savepoints/take-savepoint.ts';
 import { verifySource } from './savepoints/verify-source.ts';
 import { JobDisk, readablePlan } from './stored/job-disk.ts';
 import type { NodeTasks } from './stored/node-tasks.ts';
+import { switchingVersion } from './versions/switch-progress.ts';
 import { VersionKeeper, type Widening } from './versions/version-keeper.ts';
 
 /** Wraps a submission in further work of the caller's. No other submission runs in between (B1). */
@@ -125,7 +126,9 @@ export class JobManager implements JobService {
     return this.#inTurn(async () => {
       await confirmLeadership(this.#options);
       await this.#versions.settle();
-      return takeSavepoint(this.#parts, job, isFinal);
+      const isSwitching = async (id: string): Promise<boolean> =>
+        (await switchingVersion(this.#options.fs, this.#known, id)) !== null;
+      return takeSavepoint({ ...this.#parts, isSwitching }, job, isFinal);
     });
   }
 
@@ -162,18 +165,22 @@ export class JobManager implements JobService {
   }
 
   async stop(job: string, asked: StopMode): Promise<JobView> {
-    const { view, mode } = await this.#versions.beforeStop(job, asked);
+    const { view, mode, warnings: ofVersions } = await this.#versions.beforeStop(job, asked);
     if (endedAtSavepoint(view)) return view; // its sources belong to the restored job
     const id = view.job;
     if (mode === 'drain') await this.#letters.drain(id);
     else await this.#options.leader.stop(id, mode);
-
-    // A cancelled job cannot resume, so what it holds at its sources, such as a replication slot, is released.
-    const plan = mode === 'now' ? readablePlan(this.#known.record(id)) : null;
-    if (!plan?.spec.sources.some(({ connector }) => connector)) return this.#known.find(id);
-    await this.#options.leader.whenEnded(id);
-    const warnings = await releaseJob(plan, 'sources', connectorHost(this.#options, id));
+    const unreleased = mode === 'now' ? await this.#releaseCancelled(id) : [];
+    const warnings = [...ofVersions, ...unreleased];
     return { ...this.#known.find(id), ...(warnings.length > 0 && { warnings }) };
+  }
+
+  /** Releases what a cancelled job holds at its sources, such as a replication slot. Returns warnings. */
+  async #releaseCancelled(id: string): Promise<readonly string[]> {
+    const plan = readablePlan(this.#known.record(id));
+    if (!plan?.spec.sources.some(({ connector }) => connector)) return [];
+    await this.#options.leader.whenEnded(id);
+    return releaseJob(plan, 'sources', connectorHost(this.#options, id));
   }
 
   async scale(job: string, stage: string, tasks: number): Promise<JobView> {

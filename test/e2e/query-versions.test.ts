@@ -260,6 +260,23 @@ for (const failpoint of placesOfVersions) {
   });
 }
 
+for (const failpoint of ['delivery.before-append', 'delivery.appended-not-logged']) {
+  test.serial(`a stop completes a switch that was killed at ${failpoint}`, async (t) => {
+    const job = new EditedQuery(t, REVENUE);
+    job.start();
+    await job.shows('DE|25 FR|35');
+    await job.suspend();
+    job.place.write('q.sql', COUNTS);
+    const env = { RAINSTORM_FAILPOINT: failpoint };
+    const killed = startRainstorm(t, [...RUN, '--quiet'], { cwd: job.place.dir, env });
+    t.is((await killed.ended).signal, 'SIGKILL');
+    const { code, stdout, stderr } = await job.place.run(['stop', 'q']);
+    t.is(code, 0, stderr);
+    t.regex(stdout, /is stopped/);
+    t.is(job.rows(), 'DE|1|1 DE|2|1 FR|1|1');
+  });
+}
+
 test.serial('a refused edit names each table that does not fit', async (t) => {
   const both = (name: string): string =>
     totals(`country, count(*) AS ${name}`) + totals(`channel, count(*) AS ${name}`, 'u');

@@ -1,6 +1,7 @@
 /** `rainstorm stop`: drains or cancels a job, waits for its end, and prints its final counts. */
 
 import type { Service } from '../../api/index.ts';
+import { sleep } from '../../core/index.ts';
 import { planJob, readWarnings } from '../../job/index.ts';
 import { withObstacle } from '../../job-manager/index.ts';
 import {
@@ -20,12 +21,19 @@ import { type Io, write } from '../io.ts';
 import { printResult } from './print.ts';
 import { ask, REACH_FLAGS } from './reach.ts';
 
+/** After this long without an answer, the command says what it is waiting for. */
+const NOTICE_MS = 1000;
+
 async function stop(line: CommandLine, io: Io): Promise<ExitCode> {
   const mode = line.flags.now ? 'now' : 'drain';
-  const view = await ask(line, io, (service) => stopAndWait(service, line.words[1], mode, io), {
-    runs: true,
-    waits: true,
-  });
+  let [, job] = line.words;
+  const request = async (service: Service): Promise<JobView> => {
+    const stopping = await requestStop(service, job, mode, io);
+    // `ask` repeats the request if the job's process exits, and a new version may have replaced this id.
+    if (job !== stopping.name) job = stopping.job;
+    return awaitEnd(service, stopping, mode, io);
+  };
+  const view = await ask(line, io, request, { runs: true, waits: true });
   const { name, state, reason, stages } = view;
   const read = stages.at(0)?.counts.in;
   const written = resultCount(stages);
@@ -38,13 +46,36 @@ async function stop(line: CommandLine, io: Io): Promise<ExitCode> {
   return state === 'failed' ? 1 : 0;
 }
 
-async function stopAndWait(
+/** Asks the leader to stop `job`, and explains the delay if a new version must finish its switch first. */
+async function requestStop(
   service: Service,
   job: string,
   mode: StopMode,
   io: Io,
 ): Promise<JobView> {
-  let view = await service.stop(job, mode);
+  if (mode === 'now') return service.stop(job, mode);
+  const answered = new AbortController();
+  const explainDelay = async (): Promise<void> => {
+    await sleep(io.clock, NOTICE_MS, answered.signal);
+    if (answered.signal.aborted) return;
+    const { job: id, name } = await service.job(job);
+    const versions = (await service.jobs()).filter(({ replaces }) => replaces === id);
+    if (versions.every(({ state }) => isResting(state))) return;
+    const text = `Waiting for the new version of ${name}; \`rainstorm stop --now\` does not wait\n`;
+    await write(io.stderr, text);
+  };
+  const stopping = service.stop(job, mode).finally(() => answered.abort());
+  const [view] = await Promise.all([stopping, explainDelay()]);
+  return view;
+}
+
+async function awaitEnd(
+  service: Service,
+  stopping: JobView,
+  mode: StopMode,
+  io: Io,
+): Promise<JobView> {
+  let view = stopping;
   for (const warning of view.warnings ?? [])
     await write(io.stderr, `warning: ${visible(warning)}\n`);
   if (!isResting(view.state) && mode === 'drain') {

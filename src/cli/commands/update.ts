@@ -185,7 +185,7 @@ async function notSwitchedError(
 ): Promise<Error> {
   const how = state === 'failed' ? state : `was ${state}`;
   const why = reason === null ? '' : `: ${reason.replace(RUN_AGAIN, '')}`;
-  if (state !== 'cancelled' && (yes || maybe)) {
+  if (yes || maybe) {
     const lists = { switched: yes, 'possibly switched': maybe, 'not switched': no };
     const tables = Object.entries(lists)
       .flatMap(([title, urls]) => (urls ? `${title}: ${urls.join(', ')}` : []))

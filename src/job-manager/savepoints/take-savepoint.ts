@@ -73,9 +73,14 @@ export interface SavepointOptions {
   readonly random: Random;
 }
 
+interface WriterOptions extends SavepointOptions {
+  /** Whether a new version has begun to take over the tables of `job`. */
+  readonly isSwitching: (job: string) => Promise<boolean>;
+}
+
 /** @throws SAVEPOINT_REFUSED, CLUSTER_NOT_UPGRADED */
 export function takeSavepoint(
-  options: SavepointOptions,
+  options: WriterOptions,
   job: string,
   isFinal: boolean,
 ): Promise<TakenSavepoint> {
@@ -83,7 +88,7 @@ export function takeSavepoint(
 }
 
 class SavepointWriter {
-  readonly #options: SavepointOptions;
+  readonly #options: WriterOptions;
   readonly #plan: JobPlan;
   readonly #isFinal: boolean;
   readonly #id: string;
@@ -92,7 +97,7 @@ class SavepointWriter {
   #hasResumed = false;
   #hasRestarted = false;
 
-  constructor(options: SavepointOptions, plan: JobPlan, isFinal: boolean) {
+  constructor(options: WriterOptions, plan: JobPlan, isFinal: boolean) {
     this.#options = options;
     this.#plan = plan;
     this.#isFinal = isFinal;
@@ -111,6 +116,7 @@ class SavepointWriter {
     if (this.#plan.spec.names === 'hydfs') leader.requireFeature('savepoints', 'take a savepoint');
     if (this.#options.known.find(id).isPending || (await isRereading(fs, this.#plan)))
       throw this.#refused('its query is being rebuilt; let it run until it has caught up');
+    await this.#checkNotSwitching();
     await this.#removeAbandoned();
     const wasResting = isResting(this.#record.state);
     const suspendAgain = async (): Promise<void> => {
@@ -139,6 +145,12 @@ class SavepointWriter {
     if (problem !== null) throw this.#refused(problem);
   }
 
+  /** A final savepoint could not continue tables that a new version has replaced. */
+  async #checkNotSwitching(): Promise<void> {
+    if (!this.#isFinal || !(await this.#options.isSwitching(this.#plan.id))) return;
+    throw this.#refused('a new version is taking over its tables; let that finish, and try again');
+  }
+
   async #save(wasResting: boolean, checkHeld: () => void): Promise<void> {
     // A retry that began earlier is part of the cut (5).
     this.#hasResumed = wasResting && (await this.#options.letters.complete(this.#plan.id));
@@ -157,7 +169,8 @@ class SavepointWriter {
   async #stopIf(isCurrent: () => Promise<boolean>): Promise<boolean> {
     const { leader } = this.#options;
     const { id } = this.#plan;
-    const mayStop = (): Promise<boolean> => {
+    const mayStop = async (): Promise<boolean> => {
+      await this.#checkNotSwitching();
       if (this.#record.state !== 'failed') return isCurrent();
       throw this.#refused(
         'it has failed, so it cannot be stopped; leave out --stop, or run it again first',

@@ -2,10 +2,13 @@
  * Reads from its delivery logs how far a new *version* of an edited job has *switched*: its first
  * transaction in each output table takes that table from the old job, and replaces the rows.
  */
+import { isLive } from '../../control/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { type JobPlan, sinksOf } from '../../job/index.ts';
+import type { JobView } from '../../leader/index.ts';
 import { readDelivery, readDeliveryAsClient } from '../../worker/index.ts';
 import { outputLength } from '../results/markers.ts';
+import type { KnownJobs } from '../runs/known-jobs.ts';
 
 /**
  * How far a new version has replaced the results of its job.
@@ -38,6 +41,20 @@ export async function isHalfSwitched(fs: FileSystem, plan: JobPlan): Promise<boo
   const tables = sinksOf(plan).filter(({ sink }) => sink.connector);
   const states = await Promise.all(tables.map((output) => readDelivery(fs, output)));
   return states.some(({ delivered }) => delivered === 0);
+}
+
+/** The version of `job` that has begun its switch and can still complete it; null if there is none. */
+export async function switchingVersion(
+  fs: FileSystem,
+  known: KnownJobs,
+  job: string,
+): Promise<JobView | null> {
+  const version = known.pending(job).at(-1);
+  if (version === undefined) return null;
+  const progress = await switchProgress(fs, known.planOf(version.job));
+  // The version may have ended while its logs were read.
+  const { state } = known.record(version.job);
+  return progress !== 'none' && isLive(state) && state !== 'cancelling' ? version : null;
 }
 
 export async function switchProgress(fs: FileSystem, plan: JobPlan): Promise<SwitchProgress> {

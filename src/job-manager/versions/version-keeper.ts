@@ -11,6 +11,8 @@
  * 4. The replication slot of a replaced job or an abandoned version is dropped at once. Its record stays until the
  *    next edit or run.
  * 5. In a cluster, a followed query that needs wider types gets a new version of the same code.
+ * 6. Cancelling cannot undo a transaction that has been sent. So `stop` waits until such a version has switched or
+ *    failed, and then stops the job that has the tables. `stop --now` only warns.
  */
 
 import type { PackageManifest } from '../../api/index.ts';
@@ -37,7 +39,7 @@ import { hasUnusedOverwrite } from '../runs/rebuild.ts';
 import { readablePlan } from '../stored/job-disk.ts';
 import type { CodeUpdateOptions } from '../update/code-update.ts';
 import { readWritten } from '../update/written-job.ts';
-import { switchProgress } from './switch-progress.ts';
+import { switchedTables, switchingVersion, switchProgress } from './switch-progress.ts';
 
 /** How often a pending version is checked. */
 const POLL_MS = 100;
@@ -59,6 +61,13 @@ export interface Widening {
   readonly manifest: PackageManifest;
   readonly filesOf: string;
   readonly inheritsReplacing: boolean;
+}
+
+/** The job that a `stop` applies to, once the versions are dealt with. */
+interface StopTarget {
+  readonly view: JobView;
+  readonly mode: StopMode;
+  readonly warnings: readonly string[];
 }
 
 export class VersionKeeper {
@@ -157,20 +166,57 @@ export class VersionKeeper {
     return warnings;
   }
 
-  /** Discards the version that `job` is building, and says what is left to stop. It takes its own turn. */
-  async beforeStop(job: string, mode: StopMode): Promise<{ view: JobView; mode: StopMode }> {
-    const { known } = this.#options;
+  /** Awaits or discards the version that `job` is building, and says what is left to stop. It takes its own turns. */
+  async beforeStop(job: string, mode: StopMode): Promise<StopTarget> {
+    const { fs, known, leader } = this.#options;
     const found = known.find(job);
-    if (!found.isPending && known.pending(found.job).length === 0) return { view: found, mode };
-    return this.#inTurn(async () => {
-      await this.settle();
-      const view = known.find(job);
-      const isBuilding = known.pending(view.job).some(({ state }) => isLive(state));
-      await this.discard(view.job, discarded('its job was stopped'));
-      // Draining would switch to a version, and would run the edited scripts of a job that rests.
-      const cannotDrain = view.isPending || (isBuilding && isResting(view.state));
-      return { view, mode: cannotDrain ? 'now' : mode };
-    });
+    const hasVersion = found.isPending || known.pending(found.job).length > 0;
+    if (!hasVersion) return { view: found, mode, warnings: [] };
+
+    let awaited: JobView | null = null;
+    for (;;) {
+      const next = await this.#inTurn(async (): Promise<StopTarget | JobView> => {
+        await this.settle();
+        // The id of a job that is replaced during this call stands for its successor.
+        const view = known.find(wasReplaced(known.find(job)) ? found.name : job);
+        const switching = mode === 'drain' ? await switchingVersion(fs, known, view.job) : null;
+        if (switching === null) return this.#discardForStop(view, mode, awaited);
+        await leader.resume(switching.job); // a crash may have left it suspended
+        return switching;
+      });
+      if ('mode' in next) return next;
+      // The wait holds no turn, because the switch needs one, and so does `stop --now` (6).
+      awaited = next;
+      for await (const { isPending } of leader.watch(awaited.job)) if (!isPending) break;
+    }
+  }
+
+  /** @param awaited the version whose switch the stop has waited for, which may have failed */
+  async #discardForStop(
+    view: JobView,
+    mode: StopMode,
+    awaited: JobView | null,
+  ): Promise<StopTarget> {
+    const versions = this.#options.known.pending(view.job);
+    const wasBuilding = versions.some(({ job, state }) => isLive(state) || job === awaited?.job);
+    await this.discard(view.job, discarded('its job was stopped'));
+    // Draining would switch to a version, and would run the edited scripts of a job that rests.
+    const cannotDrain = view.isPending || (wasBuilding && isResting(view.state));
+    return { view, mode: cannotDrain ? 'now' : mode, warnings: await this.#lostTables(view) };
+  }
+
+  /** Warns of each table to which a discarded version of `old` has sent its first transaction. */
+  async #lostTables(old: JobView): Promise<string[]> {
+    const { fs, known } = this.#options;
+    const urls = new Set<string>();
+    for (const { job } of known.pending(old.job)) {
+      const { yes = [], maybe = [] } = await switchedTables(fs, known.planOf(job));
+      for (const url of [...yes, ...maybe]) urls.add(url);
+    }
+    return [...urls].map(
+      (url) =>
+        `${url} may hold the results of a new version that ended during its switch; run the job again to recompute them`,
+    );
   }
 
   /** Suspends a job together with its new version. It needs no turn. */
