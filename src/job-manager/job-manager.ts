@@ -59,7 +59,7 @@ import { takeSavepoint } from './savepoints/take-savepoint.ts';
 import { verifySource } from './savepoints/verify-source.ts';
 import { JobDisk, readablePlan } from './stored/job-disk.ts';
 import type { NodeTasks } from './stored/node-tasks.ts';
-import { switchingVersion } from './versions/switch-progress.ts';
+import { isHalfSwitched, switchingVersion } from './versions/switch-progress.ts';
 import { VersionKeeper, type Widening } from './versions/version-keeper.ts';
 
 /** Wraps a submission in further work of the caller's. No other submission runs in between (B1). */
@@ -170,17 +170,26 @@ export class JobManager implements JobService {
     const id = view.job;
     if (mode === 'drain') await this.#letters.drain(id);
     else await this.#options.leader.stop(id, mode);
-    const unreleased = mode === 'now' ? await this.#releaseCancelled(id) : [];
-    const warnings = [...ofVersions, ...unreleased];
+    const ofCancel = mode === 'now' ? await this.#afterCancel(id) : [];
+    const warnings = [...ofVersions, ...ofCancel];
     return { ...this.#known.find(id), ...(warnings.length > 0 && { warnings }) };
   }
 
-  /** Releases what a cancelled job holds at its sources, such as a replication slot. Returns warnings. */
-  async #releaseCancelled(id: string): Promise<readonly string[]> {
+  /** Releases what a cancelled job holds at its sources, such as a replication slot. Warns of what it leaves behind. */
+  async #afterCancel(id: string): Promise<readonly string[]> {
     const plan = readablePlan(this.#known.record(id));
-    if (!plan?.spec.sources.some(({ connector }) => connector)) return [];
-    await this.#options.leader.whenEnded(id);
-    return releaseJob(plan, 'sources', connectorHost(this.#options, id));
+    if (plan === null) return [];
+    const warnings: string[] = [];
+    if (!this.#known.find(id).isPending && (await isHalfSwitched(this.#options.fs, plan))) {
+      warnings.push(
+        'only some outputs may have switched to the new version; run the job again to recompute them',
+      );
+    }
+    if (plan.spec.sources.some(({ connector }) => connector)) {
+      await this.#options.leader.whenEnded(id);
+      warnings.push(...(await releaseJob(plan, 'sources', connectorHost(this.#options, id))));
+    }
+    return warnings;
   }
 
   async scale(job: string, stage: string, tasks: number): Promise<JobView> {
