@@ -37,16 +37,13 @@ export async function inspectInput(
   }
   const inherited = await inheritanceOf(fs, plan, isFollowed(plan) || !needsTypes);
   const discarded = known.pending(plan.id).map(({ job }) => known.planOf(job));
-  const rebuiltByVersion = inheritedByVersion(inherited.rebuilt, plan, discarded);
-  return { ...inherited, rebuiltByVersion, lost, written: await writtenSinks(fs, plan) };
+  const rebuilt = withVersionsAsOwners(inherited.rebuilt, discarded);
+  const rebuiltByVersion = inheritedByVersion(rebuilt, plan);
+  return { ...inherited, rebuilt, rebuiltByVersion, lost, written: await writtenSinks(fs, plan) };
 }
 
-/** What a new version of `old` inherits. A discarded version may have taken a table just before, so it counts as an owner. */
-function inheritedByVersion(
-  rebuilt: RebuiltJob,
-  old: JobPlan,
-  discarded: readonly JobPlan[],
-): RebuiltJob {
+/** A discarded version may have taken a table just before, so it counts as an owner. */
+function withVersionsAsOwners(rebuilt: RebuiltJob, discarded: readonly JobPlan[]): RebuiltJob {
   const sinks = rebuilt.sinks.map(({ owners, ...sink }) => {
     const later = discarded.flatMap(({ id, spec }) => [
       ...(sinkSpecs(spec).find(({ file }) => file === sink.file)?.previousOwners ?? []),
@@ -54,7 +51,12 @@ function inheritedByVersion(
     ]);
     return owners === undefined ? sink : { ...sink, owners: [...new Set([...owners, ...later])] };
   });
+  return { ...rebuilt, sinks };
+}
+
+/** What a new version of `old` inherits. */
+function inheritedByVersion(rebuilt: RebuiltJob, old: JobPlan): RebuiltJob {
   // A change of a table's owner would not stop the sinks that only add rows to it.
   const adding = sinksOf(old).filter(({ sink }) => namesTable(sink.file) && !ownsRows(sink));
-  return { ...rebuilt, sinks, writers: adding.flatMap((output) => boundSink(output)?.id ?? []) };
+  return { ...rebuilt, writers: adding.flatMap((output) => boundSink(output)?.id ?? []) };
 }

@@ -57,7 +57,7 @@ async function startJob(t, name, reach = []) {
   };
   const slots = () =>
     server.sql(`SELECT slot_name FROM pg_replication_slots WHERE slot_name LIKE '%_${name}_%'`);
-  return { place, running, rows, slots, update, stopDuringCommit };
+  return { place, running, rows, slots, write, update, stopDuringCommit };
 }
 
 function whenCommitWaits() {
@@ -122,4 +122,21 @@ serialTest('during a switch, savepoint --stop is refused and stop --now warns', 
   );
   t.regex(outcome(await update.ended), /^1 .*during its switch.*possibly switched: \S+cancelled/);
   t.deepEqual(await job.slots(), []);
+});
+
+serialTest('a rebuild takes its table from a version that ended during its switch', async (t) => {
+  const job = await startJob(t, 'retaken');
+  const update = job.update('sum(n)');
+  await whenCommitWaits();
+  const [, version] = await job.place.list<JobView[]>('jobs');
+  t.regex(outcome(await job.stopDuringCommit(version.job)), /^0 .*is cancelled/);
+  await update.ended;
+  job.write('max(n)');
+  await server.sql(
+    'ALTER TABLE retaken_in ALTER n TYPE bigint; UPDATE retaken_in SET n = 10000000000',
+  );
+  const isOver = async () =>
+    (await job.rows()) === '10000000000' || job.running.stderr().includes('rainstorm: ');
+  await until(isOver, { what: 'the rebuild' });
+  t.is(await job.rows(), '10000000000');
 });
