@@ -63,7 +63,7 @@ export interface Widening {
   readonly inheritsReplacing: boolean;
 }
 
-/** The job that a `stop` applies to, once the versions are dealt with. */
+/** The job that a `stop` applies to, after its new version has switched or ended. */
 interface StopTarget {
   readonly view: JobView;
   readonly mode: StopMode;
