@@ -4,7 +4,8 @@
  *
  * `npm test -- <patterns>` runs both halves of the ava files whose path holds one of the patterns (or
  * matches it as a glob); arguments that begin with `-` (as `--name=value`) go to ava. With `--short`
- * or `--series` as the first argument, only the short or the long half runs, and globs are not allowed.
+ * or `--long` as the first argument, only that half runs, and globs are not allowed. `--series` is
+ * `--long` with all its repetition.
  *
  * 1. The numbers are ava's tests plus the gates. Ava's own events are counted, not its output; when
  *    they end before ava said `end`, ava itself counts as failed, and so does a run of no tests.
@@ -28,13 +29,14 @@ import { Complaint, environment, root, setUp, withComplaints } from './lib/setup
 import { selectTests, testFilesUnder } from './lib/test-files.mjs';
 import { groupsOf } from './lib/test-groups.mjs';
 import { makePython } from './lib/test-python.mjs';
-import { hasHalf } from './lib/test-series.mjs';
+import { hasHalf, SOAK_ONLY } from './lib/test-series.mjs';
 import { installTestServers } from './lib/test-servers.mjs';
 
 /** Test files at a time, of which many wait: two more than processors, up to this. */
 const CONCURRENCY_MAX = 4;
 const HALVES = new Map([
   ['--short', 'short'],
+  ['--long', 'long'],
   ['--series', 'long'],
 ]);
 const NODE_MAJOR = 24;
@@ -56,16 +58,19 @@ await withComplaints(async () => {
   return code;
 });
 
-/** `{ half, patterns, flags }`. Without a half both run; with one, the patterns are paths. */
+/** `{ half, omitsSoak, patterns, flags }`. Without a half both run; with one, the patterns are paths. */
 function select(args) {
   const folder = join(root, 'test');
   const half = args.length === 0 ? 'short' : HALVES.get(args[0]);
   const { patterns, flags } = selectTests(folder, half === undefined ? args : args.slice(1));
   if (half === undefined) return { half, patterns, flags };
   const files = patterns.length === 0 ? testFilesUnder(folder) : patterns;
-  const ofHalf = files.filter((file) => hasHalf(half, file));
+  const omitsSoak = args[0] === '--long';
+  const omitted = omitsSoak ? files.filter((file) => SOAK_ONLY.includes(file)) : [];
+  for (const file of omitted) console.log(`left to npm run soak:series: ${file}`);
+  const ofHalf = files.filter((file) => hasHalf(half, file) && !omitted.includes(file));
   if (ofHalf.length === 0) throw new Complaint(`none of these files has a ${half} test`);
-  return { half, patterns: ofHalf, flags };
+  return { half, omitsSoak, patterns: ofHalf, flags };
 }
 
 /** Starts all gates. */
@@ -89,7 +94,7 @@ async function gate(name, command, args, env = SELDOM) {
 }
 
 /** Runs the selected tests. `runningGates` end first, because tests write files that a gate would check. */
-async function ava({ half, patterns, flags }, runningGates) {
+async function ava({ half, omitsSoak = false, patterns, flags }, runningGates) {
   const started = process.hrtime.bigint();
   const folder = mkdtempSync(join(tmpdir(), 'rainstorm-test-'));
   const remove = () => rmSync(folder, { recursive: true, force: true });
@@ -113,6 +118,7 @@ async function ava({ half, patterns, flags }, runningGates) {
         // Most tests wait for the result of each change. Those of freshness and of earlier releases remove this.
         RAINSTORM_FRESHNESS: process.env.RAINSTORM_FRESHNESS ?? '0',
         RAINSTORM_TEST_EVENTS: events,
+        RAINSTORM_TEST_FEW_SEEDS: omitsSoak ? '1' : '0',
         RAINSTORM_TEST_PROGRAM: program,
         ...sources,
         // Each test file is a process that reads the same modules.

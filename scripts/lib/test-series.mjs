@@ -1,8 +1,10 @@
 /**
  * The tests have two halves, and CI runs both. `npm test` runs the short one, with a case of every
- * guarantee. `npm run soak:series` runs the long one, which repeats kills, partitions and whole jobs.
+ * guarantee. `npm run test:long` runs the long one, which has further kills, partitions and whole jobs.
+ * `npm run soak:series` runs the long one with the repetition that CI has no time for: the files of
+ * `SOAK_ONLY`, and all seeds of the Python tests.
  *
- * A test is short, unless its title ends with `@long`. In the files listed here it is the other way
+ * A test is short, unless its title ends with `@long`. In the files of `SERIES` it is the other way
  * round: a test is long, unless its title ends with `@short`. Python tests use test/sdk/halves.py.
  */
 import { readFileSync } from 'node:fs';
@@ -45,6 +47,20 @@ const NAMES = {
 export const SERIES = Object.entries(NAMES).flatMap(([folder, names]) =>
   names.split(/\s+/).map((name) => `test/${folder}/${name}.test.ts`),
 );
+
+/** The files whose long tests only `npm run soak:series` runs. */
+export const SOAK_ONLY = [
+  // These repeat other tests with a planted change.
+  'test/crash/planted.test.ts',
+  'test/old-formats/planted.test.ts',
+  'test/outcomes/reworded.test.ts',
+  'test/sim/worker.test.ts',
+  // These take further samples of what their short tests check.
+  'test/connectors/decimal-check.test.ts',
+  'test/connectors/parquet/write-routes.test.ts',
+  'test/connectors/postgres/views/translation.test.ts',
+  'test/outcomes/outcomes.test.ts',
+];
 
 /** test/helpers/skip.ts appends its reason to a title. */
 const TAG = / @(short|long)(?: \(skipped: .*)?$/s;

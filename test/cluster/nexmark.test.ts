@@ -1,7 +1,7 @@
 /**
  * The queries of operators/examples/nexmark give the rows that DuckDB computes.
  *
- * `npm run soak:series` runs a few of them on little data. With RAINSTORM_SOAK_EVENTS, which
+ * `npm run test:long` runs a few of them on little data. With RAINSTORM_SOAK_EVENTS, which
  * `npm run soak:nexmark` sets, every query runs in every mode.
  */
 import { execFile } from 'node:child_process';

@@ -76,7 +76,7 @@ const GUARDS: readonly Guard[] = [
   },
 ];
 
-test('every adapter has a planted bug, whose test is not in the series', (t) => {
+test('every adapter has a planted bug, whose test is not in the series @short', (t) => {
   const adapters = [ENGINE, PACKAGE].flatMap((folder) =>
     readdirSync(join(projectRoot, folder), { recursive: true, encoding: 'utf8' })
       .map((name) => `${folder}/${name}`)

@@ -5,7 +5,7 @@ import { slowestOf, tallyOf, verdictOf } from '../../scripts/lib/ava-tally.mjs';
 import { tagTitle, withOwnFiles } from '../../scripts/lib/grouped-titles.mjs';
 import { selectTests } from '../../scripts/lib/test-files.mjs';
 import { groupsOf } from '../../scripts/lib/test-groups.mjs';
-import { isInHalf, SERIES } from '../../scripts/lib/test-series.mjs';
+import { isInHalf, SERIES, SOAK_ONLY } from '../../scripts/lib/test-series.mjs';
 import { projectRoot } from '../helpers/processes.ts';
 
 const testFile = join(projectRoot, 'test', 'wire', 'a.test.ts');
@@ -70,7 +70,7 @@ test('a test belongs to the half of its tag, or else to that of its file', (t) =
 
 test('every file that is listed as long exists', (t) => {
   t.deepEqual(
-    SERIES.filter((file) => !existsSync(join(projectRoot, file))),
+    [...SERIES, ...SOAK_ONLY].filter((file) => !existsSync(join(projectRoot, file))),
     [],
   );
 });

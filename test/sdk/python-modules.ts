@@ -16,7 +16,17 @@ export const PYTHONPATH = [operators, folder].join(delimiter);
 /** Only ends a module that hangs; on a busy machine, the longest takes minutes. */
 const RUN_MS = 1_500_000;
 
-/** A module with two halves is two tests: the short half, and with the tag `longTag` the whole module. */
+/** A module with two halves is two tests. The second has `longTag`, and in a soak runs the whole module. */
+function runsOf(name: string, longTag: string) {
+  const short = { name, half: 'short', title: name };
+  const whole = { name, half: 'both', title: `${name} ${longTag}` };
+  if (LONG_MODULES.includes(name)) return [whole];
+  const text = readFileSync(join(folder, name), 'utf8');
+  if (!/^from halves import /m.test(text)) return [short];
+  if (process.env.RAINSTORM_TEST_FEW_SEEDS !== '1') return [short, whole];
+  return /^\s*@long\b/m.test(text) ? [short, { ...whole, half: 'long' }] : [short];
+}
+
 export function testPythonModules(modules: readonly string[], longTag: string): void {
   const isOld =
     spawnSync('python3', ['-c', 'import sys; sys.exit(sys.version_info < (3, 9))']).status !== 0;
@@ -27,14 +37,7 @@ export function testPythonModules(modules: readonly string[], longTag: string): 
   // Otherwise each of a hundred processes compiles the package.
   if (!isOld) execFileSync('python3', ['-m', 'compileall', '-q', join(operators, 'rainstorm')]);
 
-  const runs = modules.flatMap((name) => {
-    const short = { name, half: 'short', title: name };
-    const long = { name, half: 'long', title: `${name} ${longTag}` };
-    if (LONG_MODULES.includes(name)) return [long];
-    const hasHalves = /^from halves import /m.test(readFileSync(join(folder, name), 'utf8'));
-    return hasHalves ? [short, long] : [short];
-  });
-  for (const { name, half, title } of runs) {
+  for (const { name, half, title } of modules.flatMap((name) => runsOf(name, longTag))) {
     testUnless(missing, `python3 -m unittest ${title}`, async (t) => {
       await turns.take(t);
       const { stderr } = await promisify(execFile)(

@@ -46,7 +46,7 @@ class RandomQueries(unittest.TestCase):
 
     @long
     def test_results_of_several_tasks_equal_the_batch_answer(self):
-        for seed in seeds('0:0', '0:2'):
+        for seed in seeds('0:1', '0:2'):
             rng, trial = random.Random(seed), None
             while trial is None or trial.plan.partitioning is None:
                 sql = random_ranked_query(rng)
@@ -56,7 +56,7 @@ class RandomQueries(unittest.TestCase):
 
     @long
     def test_compaction_changes_no_result(self):
-        for seed in seeds('0:0', '0:3'):
+        for seed in seeds('0:1', '0:3'):
             sql = random_ranked_query(random.Random(seed))
             with self.subTest(seed=seed, sql=sql), mock.patch.object(CompactedTrial, 'flush', Trial.flush):
                 CompactedTrial(sql, ['changing'], seed, rows_max=30).run()

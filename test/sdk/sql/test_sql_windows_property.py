@@ -85,7 +85,7 @@ class RandomWindows(unittest.TestCase):
 
     @long
     def test_tables_without_a_watermark_give_the_batch_answer(self) -> None:
-        for seed in seeds('', '0:9'):
+        for seed in seeds('0:3', '0:9'):
             mode = ('changing', 'appending', 'bounded')[seed // 3 % 3]
             trial = WindowTrial(random_window_query(seed), mode, seed)
             with self.subTest(seed=seed, mode=mode, sql=trial.sql):
@@ -97,7 +97,7 @@ class RandomWindows(unittest.TestCase):
         queries = [WindowQuery(QUERIES[n], Session(2, ('k',))) for n in (0, 5)]
         queries.append(by_session(*WITH_PARTIAL_RESULTS[1], Session(2, ('k',))))
         queries.append(WindowQuery(BY_START, Sliding(2, 5, 1)))
-        for seed in seeds('', '0:4'):
+        for seed in seeds('0:1', '0:4'):
             trial = WindowTasksTrial(queries[seed % len(queries)], 'timed', seed)
             with self.subTest(seed=seed, sql=trial.sql):
                 self.assertIsNotNone(trial.plan.partitioning, trial.plan.obstacle)
