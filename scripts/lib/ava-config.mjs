@@ -15,7 +15,12 @@ const LONG = ['cluster', 'provision', 'sim', 'e2e', 'crash'];
 /** How far into the run the last file of those folders starts, so that short files fill its end. */
 const LONG_UNTIL = 0.8;
 /** Each of these takes a large part of the run. */
-const FIRST = ['sdk/python.test.ts', 'connectors/kafka/kafka.test.ts', 'sim/worker.test.ts'];
+const FIRST = [
+  'sdk/python.test.ts',
+  'connectors/kafka/kafka.test.ts',
+  'manual/examples.test.ts',
+  'sim/worker.test.ts',
+];
 
 /** The unit of /proc/PID/stat: 100 on each Linux that Node runs on. */
 const TICKS_A_SECOND = 100;

@@ -1,8 +1,8 @@
 /**
- * The tests have two halves, and CI runs both. `npm test` runs the short one, with a case of every
+ * The tests have two halves. `npm test` runs the short one, with a case of every
  * guarantee. `npm run test:long` runs the long one, which has further kills, partitions and whole jobs.
  * `npm run soak:series` runs the long one with the repetition that CI has no time for: the files of
- * `SOAK_ONLY`, and all seeds of the Python tests.
+ * `SOAK_ONLY`, and all seeds of the Python tests. `.ci/run` says which long tests a slow machine omits.
  *
  * A test is short, unless its title ends with `@long`. In the files of `SERIES` it is the other way
  * round: a test is long, unless its title ends with `@short`. Python tests use test/sdk/halves.py.
