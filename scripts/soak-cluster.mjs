@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { run } from './lib/children.mjs';
 import { environment, root, setUp, withComplaints } from './lib/setup.mjs';
 
-const FILES = ['jobs-killed.test.ts', 'jobs-cut.test.ts'];
+const FILES = ['jobs-killed.system.ts', 'jobs-cut.system.ts'];
 
 await withComplaints(async () => {
   await setUp();

@@ -26,15 +26,15 @@ const DEFAULTS = {
   RAINSTORM_SOAK_LINES: '1000000',
 };
 const ONCE = [
-  '../connectors/followed-log.test.ts',
-  'planted.test.ts',
-  'table-kills.test.ts',
-  'rotation.test.ts',
-  'followed-folder.test.ts',
-  'folder-kills.test.ts',
-  'daily-kills.test.ts',
+  '../connectors/followed-log.job.ts',
+  'planted.system.ts',
+  'table-kills.system.ts',
+  'rotation.system.ts',
+  'followed-folder.system.ts',
+  'folder-kills.system.ts',
+  'daily-kills.system.ts',
 ];
-const EACH_SEED = ['failpoints.test.ts', 'results.test.ts', 'random-kills.test.ts'];
+const EACH_SEED = ['failpoints.system.ts', 'results.system.ts', 'random-kills.system.ts'];
 
 await withComplaints(async () => {
   await setUp();

@@ -10,7 +10,7 @@ await withComplaints(async () => {
   await setUp();
   const [runs = '30', first = '1'] = process.argv.slice(2);
   const settings = { RAINSTORM_SOAK_RUNS: runs, RAINSTORM_SOAK_SEED: first };
-  const file = join('test', 'crash', 'join-kills.test.ts');
+  const file = join('test', 'crash', 'join-kills.system.ts');
   const { code } = await run('ava', ['--timeout=900s', file], {
     cwd: root,
     env: environment(settings),

@@ -9,7 +9,7 @@ import { environment, root, setUp, withComplaints } from './lib/setup.mjs';
 await withComplaints(async () => {
   await setUp();
   const [events = '50000', seed = '1'] = process.argv.slice(2);
-  const file = join('test', 'cluster', 'nexmark.test.ts');
+  const file = join('test', 'cluster', 'nexmark.system.ts');
   const { code } = await run('ava', ['--timeout=900s', file], {
     cwd: root,
     env: environment({ RAINSTORM_SOAK_EVENTS: events, RAINSTORM_SOAK_SEED: seed }),

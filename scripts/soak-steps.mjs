@@ -41,7 +41,7 @@ await withComplaints(async () => {
     return (await run(command, args, { cwd: root, env, onText })).code === 0;
   };
   const inProcess = await passes(seeds, PYTHON, ['-m', 'random_graphs', 'soak', seeds, first]);
-  const file = join('test', 'e2e', 'random-graphs.test.ts');
+  const file = join('test', 'e2e', 'random-graphs.job.ts');
   const onEngine = await passes(engineSeeds, 'ava', ['--timeout=900s', file]);
   if (!onEngine)
     console.log('to repeat a seed: npm run soak:steps -- --seeds 0 --engine-seeds 1 --first SEED');

@@ -1,45 +1,32 @@
 /**
- * `npm test`: sets up, runs the gates side by side and then the short half of the tests
- * (lib/test-series.mjs), and prints one line `N passed, N failed, N skipped`.
+ * `npm test`: sets up, runs the selected gates and tests, and prints one line `N passed, N failed, N skipped`.
+ * test/README.md describes the arguments.
  *
- * `npm test -- <patterns>` runs both halves of the ava files whose path holds one of the patterns (or
- * matches it as a glob); arguments that begin with `-` (as `--name=value`) go to ava. With `--short`
- * or `--long` as the first argument, only that half runs, and globs are not allowed. `--series` is
- * `--long` with all its repetition.
- *
- * 1. The numbers are ava's tests plus the gates. Ava's own events are counted, not its output; when
- *    they end before ava said `end`, ava itself counts as failed, and so does a run of no tests.
- * 2. A process that a gate leaves running counts as a failure and is killed.
+ * 1. The numbers are ava's tests plus the gates. They come from ava's events, not from its output. A run that ends
+ *    early fails, and so does a selected file that runs no test.
+ * 2. A process that a gate or a test leaves running counts as a failure and is killed.
  * 3. Ctrl-C ends everything that was started.
- * 4. The ten test files that took longest are listed before the numbers, and what all took of the processors.
- * 5. A run of one half reads `src` as one script, which starts sooner, and whose lines a stack trace
- *    then has, and tests may keep their files in memory (lib/memory-folder.mjs). In the short half, test
- *    files of a folder share processes (lib/test-groups.mjs). A run of both halves does none of this.
- * 6. Skipped tests are listed with their reasons. With RAINSTORM_TEST_NO_SKIPS=1, which .ci/run sets,
- *    each of them counts as failed.
+ * 4. Skipped tests are listed with their reasons. They count as failed in a run of the default tiers, and with
+ *    RAINSTORM_TEST_NO_SKIPS=1, which .ci/run sets.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { readTally, verdictOf } from './lib/ava-tally.mjs';
+import { readEvents, tallyOf, verdictOf } from './lib/ava-tally.mjs';
 import { leftovers, run } from './lib/children.mjs';
 import { withOwnFiles } from './lib/grouped-titles.mjs';
 import { filesToCheck, pythonChecks } from './lib/python-checks.mjs';
-import { Complaint, environment, root, setUp, withComplaints } from './lib/setup.mjs';
-import { selectTests, testFilesUnder } from './lib/test-files.mjs';
+import { environment, root, setUp, withComplaints } from './lib/setup.mjs';
+import { buildForTests } from './lib/test-build.mjs';
+import { reportCosts } from './lib/test-costs.mjs';
+import { selectTests } from './lib/test-files.mjs';
 import { groupsOf } from './lib/test-groups.mjs';
 import { makePython } from './lib/test-python.mjs';
-import { hasHalf, SOAK_ONLY } from './lib/test-series.mjs';
 import { installTestServers } from './lib/test-servers.mjs';
+import { DEFAULT_TIERS, tierOf } from './lib/test-tiers.mjs';
 
 /** Test files at a time, of which many wait: two more than processors, up to this. */
 const CONCURRENCY_MAX = 4;
-const HALVES = new Map([
-  ['--short', 'short'],
-  ['--long', 'long'],
-  ['--series', 'long'],
-]);
-const NODE_MAJOR = 24;
 /** The compiler and the bundler are written in Go, and live shortly: a quarter of their time was for garbage. */
 const SELDOM = { GOGC: '400' };
 const AVA_NOTICES =
@@ -48,30 +35,21 @@ const AVA_NOTICES =
 const total = { passed: 0, failures: [], skips: [] };
 
 await withComplaints(async () => {
+  const selection = selectTests(process.argv.slice(2));
+  const tiers = [...new Set(selection.files.map(tierOf))];
   await setUp();
-  const args = process.argv.slice(2);
-  const selection = select(args);
-  if (selection.half !== undefined) await installTestServers();
-  await ava(selection, args.length === 0 ? gates() : []);
-  const { lines, code } = verdictOf(total, process.env.RAINSTORM_TEST_NO_SKIPS === '1');
+  await installTestServers(tiers);
+  // The gates end before the tests start, because tests write files that a gate would check.
+  const linting = Promise.all(selection.runsLint ? gates() : []);
+  const runsAva = selection.files.length > 0;
+  const [built] = await Promise.all([runsAva && buildForTests(), linting]);
+  if (runsAva) await ava(selection, built);
+  const needsNoTools = tiers.every((tier) => DEFAULT_TIERS.includes(tier));
+  const skipsFail = needsNoTools || process.env.RAINSTORM_TEST_NO_SKIPS === '1';
+  const { lines, code } = verdictOf(total, skipsFail);
   console.log(lines.join('\n'));
   return code;
 });
-
-/** `{ half, omitsSoak, patterns, flags }`. Without a half both run; with one, the patterns are paths. */
-function select(args) {
-  const folder = join(root, 'test');
-  const half = args.length === 0 ? 'short' : HALVES.get(args[0]);
-  const { patterns, flags } = selectTests(folder, half === undefined ? args : args.slice(1));
-  if (half === undefined) return { half, patterns, flags };
-  const files = patterns.length === 0 ? testFilesUnder(folder) : patterns;
-  const omitsSoak = args[0] === '--long';
-  const omitted = omitsSoak ? files.filter((file) => SOAK_ONLY.includes(file)) : [];
-  for (const file of omitted) console.log(`left to npm run soak:series: ${file}`);
-  const ofHalf = files.filter((file) => hasHalf(half, file) && !omitted.includes(file));
-  if (ofHalf.length === 0) throw new Complaint(`none of these files has a ${half} test`);
-  return { half, omitsSoak, patterns: ofHalf, flags };
-}
 
 /** Starts all gates. */
 function gates() {
@@ -93,68 +71,37 @@ async function gate(name, command, args, env = SELDOM) {
   await reportLeftovers(name, ended.session);
 }
 
-/** Runs the selected tests. `runningGates` end first, because tests write files that a gate would check. */
-async function ava({ half, omitsSoak = false, patterns, flags }, runningGates) {
+/** Runs the selected files. `built` has the environment variables of `buildForTests`. */
+async function ava({ files, isIsolated, avaFlags }, built) {
   const started = process.hrtime.bigint();
   const folder = mkdtempSync(join(tmpdir(), 'rainstorm-test-'));
-  const remove = () => rmSync(folder, { recursive: true, force: true });
-  process.once('exit', remove);
-  try {
-    const events = join(folder, 'events.jsonl');
-    const program = join(folder, 'rainstorm.cjs');
-    // it needs what `setUp` has installed
-    const { writeLoadedProgram } = await import('./packaging/test-program.mjs');
-    await writeLoadedProgram(program, NODE_MAJOR);
-    const groups = half === 'short' ? groupsOf(patterns) : {};
-    const sources = half === undefined ? {} : await prepareHalf(half, groups, folder);
-    const loadedByOthers = Object.values(groups).flat();
-    const files = patterns.filter((file) => !loadedByOthers.includes(join(root, file)));
-    await Promise.all(runningGates);
-    const output = avaOutput();
-    const ended = await run('ava', avaArguments(files, flags), {
-      cwd: root,
-      env: withPython(join(folder, 'python'), {
-        ...SELDOM,
-        // Most tests wait for the result of each change. Those of freshness and of earlier releases remove this.
-        RAINSTORM_FRESHNESS: process.env.RAINSTORM_FRESHNESS ?? '0',
-        RAINSTORM_TEST_EVENTS: events,
-        RAINSTORM_TEST_FEW_SEEDS: omitsSoak ? '1' : '0',
-        RAINSTORM_TEST_PROGRAM: program,
-        ...sources,
-        // Each test file is a process that reads the same modules.
-        NODE_COMPILE_CACHE: join(folder, 'compiled'),
-        ...(process.stdout.isTTY ? { FORCE_COLOR: '1' } : {}),
-      }),
-      onText: output.write,
-    });
-    output.end();
-    const tally = readTally(events, ended, half === undefined ? [] : patterns);
-    total.passed += tally.passed;
-    total.failures.push(...tally.failures);
-    total.skips.push(...tally.skips);
-    for (const { file, seconds, processorSeconds } of tally.slowest) {
-      const busy = processorSeconds.toFixed(1).padStart(6);
-      console.log(`${seconds.toFixed(1).padStart(7)} s, ${busy} s CPU: ${file}`);
-    }
-    console.log(`${tally.processorSeconds.toFixed(0).padStart(5)} s CPU in total`);
-    show(`tests (${tally.summary})`, tally.failed === 0, seconds(started));
-    await reportLeftovers('tests', ended.session);
-  } finally {
-    remove();
-  }
-}
-
-/** Writes what lib/source-hooks.mjs reads into `folder`, and returns the variables that name it. */
-async function prepareHalf(half, groups, folder) {
-  const env = {
-    RAINSTORM_TEST_HALF: half,
-    RAINSTORM_TEST_SOURCES: join(folder, 'sources.cjs'),
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
+  // A group changes the titles of its tests, and they wait for each other, so ava must not filter or reorder them.
+  const groups = isIsolated || avaFlags.length > 0 ? {} : groupsOf(files);
+  const loadedByOthers = Object.values(groups).flat();
+  const entryFiles = files.filter((file) => !loadedByOthers.includes(join(root, file)));
+  const env = withPython(join(folder, 'python'), {
+    ...SELDOM,
+    ...built,
+    RAINSTORM_TEST_EVENTS: join(folder, 'events.jsonl'),
     RAINSTORM_TEST_GROUPS: join(folder, 'groups.json'),
-  };
-  const { writeSources } = await import('./packaging/test-sources.mjs');
-  await writeSources(env.RAINSTORM_TEST_SOURCES, NODE_MAJOR);
+    ...(process.stdout.isTTY ? { FORCE_COLOR: '1' } : {}),
+  });
   writeFileSync(env.RAINSTORM_TEST_GROUPS, JSON.stringify(groups));
-  return env;
+  const output = avaOutput();
+  const options = { cwd: root, env, onText: output.write };
+  const ended = await run('ava', avaArguments(entryFiles, avaFlags), options);
+  output.end();
+
+  const events = readEvents(env.RAINSTORM_TEST_EVENTS);
+  const isFiltered = avaFlags.some((flag) => /^(--match|-m)=/.test(flag));
+  const tally = tallyOf(events, ended, isFiltered ? [] : files);
+  total.passed += tally.passed;
+  total.failures.push(...tally.failures);
+  total.skips.push(...tally.skips);
+  reportCosts(events);
+  show(`tests (${tally.summary})`, tally.failed === 0, seconds(started));
+  await reportLeftovers('tests', ended.session);
 }
 
 /** Prints ava's output, in whole lines because they are rewritten. */

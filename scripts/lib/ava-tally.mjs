@@ -28,33 +28,11 @@ const troubles = {
 /** How test/helpers/skip.ts puts the reason into the title. */
 const SKIPPED = /^(.*?) \(skipped: (.*)\)$/s;
 
-/** Reads the events file of a run that ended as `{ code, signal }`: its tally, its slowest files and its work. */
-export function readTally(path, ended, expected) {
+/** The events that a run has written to the file `path`. */
+export function readEvents(path) {
   const text = existsSync(path) ? readFileSync(path, 'utf8') : '';
   const lines = text.split('\n').filter(isWhole);
-  const events = lines.map((line) => JSON.parse(line));
-  const processorSeconds = events.reduce((sum, event) => sum + (event.processorSeconds ?? 0), 0);
-  return { ...tallyOf(events, ended, expected), slowest: slowestOf(events), processorSeconds };
-}
-
-/** The test files that took longest: `{ file, seconds, processorSeconds }`, without their imports. */
-export function slowestOf(events, count = 10) {
-  const files = new Map();
-  for (const { testFile, at, processorSeconds = 0 } of events) {
-    if (testFile === undefined) continue;
-    const { begun = at, busy = 0 } = files.get(testFile) ?? {};
-    files.set(testFile, { begun, busy: busy + processorSeconds, ended: at });
-  }
-  return [...files]
-    .map(([testFile, { begun, ended, busy }]) => {
-      return {
-        file: processOf({ testFile }, events),
-        seconds: ended - begun,
-        processorSeconds: busy,
-      };
-    })
-    .sort((a, b) => b.seconds - a.seconds)
-    .slice(0, count);
+  return lines.map((line) => JSON.parse(line));
 }
 
 /** The last line may have been cut off by a kill. */
@@ -112,7 +90,7 @@ function skipOf(text) {
 }
 
 /** The files whose tests ran in the process of an event. */
-function processOf({ testFile }, events) {
+export function processOf({ testFile }, events) {
   const own = events.filter((event) => event.testFile === testFile);
   const files = own.flatMap(({ title = '' }) => untagTitle(title).file ?? []);
   return [...new Set([fileOf({ testFile }), ...files])].join(' + ');

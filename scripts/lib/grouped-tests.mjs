@@ -11,7 +11,6 @@ import { fileURLToPath } from 'node:url';
 import { getCallSites } from 'node:util';
 import test from 'ava';
 import { tagTitle } from './grouped-titles.mjs';
-import { halved } from './halved-tests.mjs';
 import { root } from './setup.mjs';
 
 /** Enough to reach the test file through the helpers that declare a test. */
@@ -68,10 +67,8 @@ function declare(isSerial) {
   return (title, body, ...args) => test(tagged(title), file.add(body, isSerial), ...args);
 }
 
-const grouped = Object.assign(declare(false), {
+export default Object.assign(declare(false), {
   after: test.after,
   serial: declare(true),
   skip: (title, body) => test.skip(tagged(title), body),
 });
-
-export default halved(grouped, currentFile);

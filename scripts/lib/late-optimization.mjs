@@ -1,5 +1,5 @@
 /**
- * Imported last by each test file of a whole `npm test` (source-hooks.mjs). Once a flag has changed, V8 refuses the
+ * Imported last by each test file (source-hooks.mjs). Once a flag has changed, V8 refuses the
  * compiled code of the modules that are loaded afterwards, including those of Node.js.
  */
 import { setFlagsFromString } from 'node:v8';

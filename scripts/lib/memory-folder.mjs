@@ -1,5 +1,5 @@
 /**
- * In a whole `npm test`, tests of jobs and commands keep their temporary files in memory: creating, syncing and
+ * Tests of jobs and commands keep their temporary files in memory: creating, syncing and
  * removing them on a disk takes a tenth of their processor time. Tests of storage, crashes, clusters and connectors
  * stay on the disk, and so does every test that depends on how a file system behaves.
  */

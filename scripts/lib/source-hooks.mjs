@@ -1,9 +1,8 @@
 /**
- * Loaded by each test process of a whole `npm test`: what test files import of `src` comes from the one
+ * Loaded by each test process: what test files import of `src` comes from the one
  * script that RAINSTORM_TEST_SOURCES names (packaging/test-sources.mjs). Modules that it lacks are read
  * from the tree. The first test file of a group loads the others (test-groups.mjs), and their tests take turns
- * (grouped-tests.mjs). Only the tests of one half are declared (halved-tests.mjs).
- * The modules of `test` are read from copies without types.
+ * (grouped-tests.mjs). The modules of `test` are read from copies without types.
  */
 import { readFileSync } from 'node:fs';
 import { createRequire, registerHooks } from 'node:module';
@@ -11,6 +10,8 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
 import { mayUseMemory, memoryFolder } from './memory-folder.mjs';
+import { countProcessStarts } from './process-starts.mjs';
+import { isTestFile, tierOf } from './test-tiers.mjs';
 
 const root = dirname(dirname(import.meta.dirname));
 const [src, test] = ['src', 'test'].map((name) => `${pathToFileURL(join(root, name)).href}/`);
@@ -19,7 +20,6 @@ const { compile } = load('../packaging/launcher.cjs');
 const { RAINSTORM_TEST_GROUPS: file, RAINSTORM_TEST_SOURCES: sources } = process.env;
 const groups = file === undefined ? {} : JSON.parse(readFileSync(file));
 const turns = new URL('grouped-tests.mjs', import.meta.url).href;
-const halved = new URL('halved-tests.mjs', import.meta.url).href;
 const late = new URL('late-optimization.mjs', import.meta.url).href;
 let isGroup = false;
 /** What the script exports, once it was run. */
@@ -33,8 +33,8 @@ globalThis[Symbol.for(PLACE)] = exported;
 
 registerHooks({
   resolve(specifier, context, next) {
-    if (specifier === 'ava' && context.parentURL?.startsWith(test))
-      return { url: isGroup ? turns : halved, format: 'module', shortCircuit: true };
+    if (specifier === 'ava' && isGroup && context.parentURL?.startsWith(test))
+      return { url: turns, format: 'module', shortCircuit: true };
     if (specifier.startsWith('.') && context.parentURL?.startsWith(test)) {
       const { href } = new URL(specifier, context.parentURL);
       if (href.startsWith(src) && href.slice(src.length) in loaders())
@@ -52,14 +52,20 @@ registerHooks({
 });
 
 function testModule(url) {
-  if (url.endsWith('.test.ts') && !isGroup) chooseTemporaryFolder(fileURLToPath(url));
-  const stripped = readFileSync(`${sources}.test/${url.slice(test.length)}`, 'utf8');
-  const added = url.endsWith('.test.ts') ? [importOf(late), ...others(fileURLToPath(url))] : [];
+  if (isTestFile(url) && !isGroup) prepareProcess(fileURLToPath(url));
+  const stripped = readFileSync(
+    `${process.env.RAINSTORM_TEST_STRIPPED}/${url.slice(test.length)}`,
+    'utf8',
+  );
+  const added = isTestFile(url) ? [importOf(late), ...others(fileURLToPath(url))] : [];
   return { format: 'module', source: [stripped, ...added].join('\n'), shortCircuit: true };
 }
 
 /** For the process whose first test file is `path`. */
-function chooseTemporaryFolder(path) {
+function prepareProcess(path) {
+  countProcessStarts(path);
+  // Most tests wait for the result of each change. Smoke tests and release tests keep the shipped default.
+  if (!['smoke', 'release'].includes(tierOf(path))) process.env.RAINSTORM_FRESHNESS ??= '0';
   const files = [path, ...(groups[path] ?? [])];
   const folder = files.every((file) => mayUseMemory(join(root, 'test'), file)) && memoryFolder();
   if (folder) process.env.TMPDIR = folder;

@@ -1,34 +1,59 @@
-/** Which test files `npm test -- <arguments>` means. */
+/** Turns the arguments of `npm test` into a list of test files. */
 import { readdirSync } from 'node:fs';
-import { join, relative } from 'node:path';
-import { Complaint } from './setup.mjs';
+import { join } from 'node:path';
+import { Complaint, root } from './setup.mjs';
+import { DEFAULT_TIERS, isTestFile, TIERS, tierOf } from './test-tiers.mjs';
 
-/**
- * Splits the arguments into file patterns and flags for ava. A word without glob characters means
- * every test file whose path holds it.
- * @throws Complaint when no test file matches a pattern
- */
-export function selectTests(folder, args) {
-  const files = testFilesUnder(folder);
-  const flags = args.filter((arg) => arg.startsWith('-'));
-  const words = args.filter((arg) => !arg.startsWith('-'));
-  const patterns = words.flatMap((word) => expand(word, files));
-  return { patterns: [...new Set(patterns)], flags };
+const SHARD = '--shard=';
+const ISOLATE = '--isolate';
+
+/** Every test file, relative to the project. */
+export function allTestFiles() {
+  const names = readdirSync(join(root, 'test'), { recursive: true });
+  return names
+    .filter(isTestFile)
+    .map((name) => `test/${name}`)
+    .sort();
 }
 
-function expand(word, files) {
-  if (/[*?{}[\]!]/.test(word)) return [word];
+/**
+ * Returns `{ files, runsLint, isIsolated, avaFlags }`. A word is `all`, `lint`, a tier or part of a path.
+ * @throws Complaint when a word matches no file, or the shard is invalid
+ */
+export function selectTests(args, allFiles = allTestFiles()) {
+  const flags = args.filter((arg) => arg.startsWith('-'));
+  const givenWords = args.filter((arg) => !arg.startsWith('-'));
+  const words = givenWords.length > 0 ? givenWords : ['lint', ...DEFAULT_TIERS];
+  const matching = new Set(words.flatMap((word) => filesOf(word, allFiles)));
+  const shard = parseShard(flags.findLast((flag) => flag.startsWith(SHARD)) ?? `${SHARD}1/1`);
+  return {
+    files: filesOfShard([...matching].sort(), shard),
+    runsLint: shard.index === 1 && (words.includes('lint') || words.includes('all')),
+    isIsolated: flags.includes(ISOLATE),
+    avaFlags: flags.filter((flag) => flag !== ISOLATE && !flag.startsWith(SHARD)),
+  };
+}
+
+function filesOf(word, files) {
+  if (word === 'lint') return [];
+  if (word === 'all') return files;
+  if (Object.hasOwn(TIERS, word)) return files.filter((file) => tierOf(file) === word);
   const matching = files.filter((file) => file.includes(word.replace(/^\.\//, '')));
   if (matching.length > 0) return matching;
+  const names = ['all', 'lint', ...Object.keys(TIERS)].join(', ');
   throw new Complaint(
-    `no test file has ${JSON.stringify(word)} in its path; pass part of a path under test/, such as test/core`,
+    `no test file has ${JSON.stringify(word)} in its path; pass part of a path, such as test/core, or one of ${names}`,
   );
 }
 
-/** The paths are relative to the project. */
-export function testFilesUnder(folder) {
-  return readdirSync(folder, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile() && entry.name.endsWith('.test.ts'))
-    .map((entry) => relative(join(folder, '..'), join(entry.parentPath ?? entry.path, entry.name)))
-    .sort();
+function parseShard(flag) {
+  const [, index, count] = (/=(\d+)\/(\d+)$/.exec(flag) ?? []).map(Number);
+  if (index >= 1 && index <= count) return { index, count };
+  throw new Complaint(`${flag} is not a shard; the second of three machines passes ${SHARD}2/3`);
+}
+
+/** Round-robin within each tier, so that every shard gets a similar share of the costly tiers. */
+function filesOfShard(files, { index, count }) {
+  const byTier = Object.keys(TIERS).flatMap((tier) => filesOf(tier, files));
+  return byTier.filter((_, position) => position % count === index - 1);
 }

@@ -1,5 +1,5 @@
 /**
- * Test files that share a process in a whole `npm test`. One of their own takes half a second of processor time more:
+ * Unit test files that share a process. One of their own takes half a second of processor time more:
  * to start, to load `src` and to run all of it slowly at first.
  *
  * Only files that leave the process as it was. Those of a folder are loaded by the first of them, and
@@ -8,17 +8,15 @@
 import { readFileSync } from 'node:fs';
 import { join, relative, sep } from 'node:path';
 import { root } from './setup.mjs';
+import { tierOf } from './test-tiers.mjs';
 
 /** What a file has that reaches beyond its own tests, or imports tests from other files. */
 const NEEDS_A_PROCESS =
   /\b(?:setFlagsFromString|memoryUsage|collectGarbage|Workshop|whyNoMemoryGroup)\b|\btest\.before|process\.(?:env|chdir|on|once)\b|-cases\.ts'/;
-/** Processes of clusters, simulations and Python take long: side by side they end sooner. */
-const ALONE = ['cluster', 'crash', 'sdk', 'sim'];
+/** Simulations and Python take long: side by side they end sooner. */
+const ALONE = ['sdk', 'sim'];
 /** Of one group, since no other process can help with it. */
 const FILES_MAX = 8;
-/** The same where tests run whole jobs or commands. */
-const LONG = ['cli', 'e2e', 'page', 'provision'];
-const LONG_FILES_MAX = 3;
 
 /** By the path of the first file of each group: the paths of the others. `files` are relative to the project. */
 export function groupsOf(files) {
@@ -26,11 +24,11 @@ export function groupsOf(files) {
   const groups = new Map();
   for (const name of files.map((file) => relative('test', file)).sort()) {
     const [top] = name.split(sep);
-    if (ALONE.includes(top)) continue;
+    if (tierOf(name) !== 'unit' || ALONE.includes(top)) continue;
     if (NEEDS_A_PROCESS.test(readFileSync(join(folder, name), 'utf8'))) continue;
     const made = groups.get(top) ?? [];
     const last = made.at(-1);
-    const isFull = last?.length === (LONG.includes(top) ? LONG_FILES_MAX : FILES_MAX);
+    const isFull = last?.length === FILES_MAX;
     if (last === undefined || isFull) groups.set(top, [...made, [join(folder, name)]]);
     else last.push(join(folder, name));
   }

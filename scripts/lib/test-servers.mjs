@@ -12,7 +12,8 @@ const INSTALLERS = {
 };
 
 /** A failure is printed and ends nothing: the tests that need the tool are then listed as skipped. */
-export async function installTestServers() {
+export async function installTestServers(tiers) {
+  if (!tiers.some((tier) => ['services', 'system', 'release'].includes(tier))) return;
   const options = { cwd: root, env: environment() };
   const installs = Object.entries(INSTALLERS).map(async ([name, what]) => {
     const script = join(root, 'test/servers', name);

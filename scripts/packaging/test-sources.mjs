@@ -3,7 +3,6 @@
  * half a second of processor time on finding files, and most test files need no more for their tests.
  * Its compiled code is made by a job and a node: a test that runs either has no function to compile.
  */
-import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -13,7 +12,6 @@ import { warmUp } from './compiled-code.mjs';
 
 const src = join(root, 'src');
 const piscina = fileURLToPath(import.meta.resolve('piscina'));
-const STRIP_TYPES = join(root, 'scripts', 'packaging', 'strip-types.mjs');
 const IMPORTED = /\bfrom '(\.[^']*\/src\/[^']*\.ts)'/g;
 
 /** Set while the script runs as the program. */
@@ -22,7 +20,6 @@ const RUNS = 'RAINSTORM_TEST_SOURCES_RUN';
 /**
  * Writes to the file `path` a script that exports, for each of those modules by its path under `src`, a
  * function that loads it, and what was compiled of it to `path`.bin. It is run as launcher.cjs does it.
- * The folder `path`.test gets the modules of `test` without their types.
  */
 export async function writeSources(path, nodeMajor) {
   const loaders = importedByTests().map((file) => {
@@ -35,10 +32,9 @@ export async function writeSources(path, nodeMajor) {
   process.env[RUNS] = '1';
   await warmUp([node24], path, `${path}.bin`);
   delete process.env[RUNS];
-  execFileSync(node24, ['--no-warnings', STRIP_TYPES, join(root, 'test'), `${path}.test`]);
 }
 
-function importedByTests() {
+export function importedByTests() {
   const folder = join(root, 'test');
   const names = readdirSync(folder, { recursive: true }).filter((name) => name.endsWith('.ts'));
   const files = names.flatMap((name) => {

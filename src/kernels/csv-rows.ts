@@ -11,7 +11,7 @@
  *    columns stay together and in the order of the files, whichever file is read first.
  *
  * The lines are valid JSON; the sink kernel has checked them. Plain Python follows the same rules
- * (`operators/rainstorm/formats/csv_rows.py`); `test/records/writers-differential.test.ts` compares the two.
+ * (`operators/rainstorm/formats/csv_rows.py`); `test/records/writers-differential.job.ts` compares the two.
  */
 import { assert, fault } from '../core/index.ts';
 import { TextCells } from './csv-cell.ts';

@@ -1,6 +1,6 @@
 /**
  * One text for the keys of an upsert sink that have the same value. Plain Python follows the same rules
- * (`operators/rainstorm/hosts/latest.py`); `test/records/writers-differential.test.ts` compares the two.
+ * (`operators/rainstorm/hosts/latest.py`); `test/records/writers-differential.job.ts` compares the two.
  */
 
 const NUMBER = /^(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d{1,3}))?$/;

@@ -91,34 +91,34 @@ export const failpointsAlone: readonly string[] = [
   'publish.before-append',
   'publish.removed',
   'table.before-rename',
-  // of a log that is followed, a local file: test/crash/rotation.test.ts
+  // of a log that is followed, a local file: test/crash/rotation.system.ts
   'source.before-log',
   'source.logged-not-sent',
-  // of external sinks: test/connectors/http/webhook.test.ts
+  // of external sinks: test/connectors/http/webhook.job.ts
   'delivery.before-append',
   'delivery.appended-not-logged',
   'delivery.rejected-not-written',
-  // of sinks that write parts: test/crash/part-kills.test.ts
+  // of sinks that write parts: test/crash/part-kills.system.ts
   'part.drafted',
   'part.stored',
-  // of inputs that are taken in again: test/crash/retry-kills.test.ts
+  // of inputs that are taken in again: test/crash/retry-kills.system.ts
   'retry.decided',
   'retry.entry-written',
-  // of updates: test/e2e/update.test.ts
+  // of updates: test/e2e/update.job.ts
   'update.checked',
   'update.decided',
-  // of new versions: test/e2e/query-versions.test.ts
+  // of new versions: test/e2e/query-versions.job.ts
   'version.checked',
   'version.submitted',
   'version.rehearsed',
   'version.switched',
   'version.before-release',
-  // of operators that tell their state: test/crash/stream-kills.test.ts
+  // of operators that tell their state: test/crash/stream-kills.system.ts
   'task.snapshot-part',
   'task.snapshot-logged',
-  // of state in a stream's own variables: test/crash/own-state-kills.test.ts
+  // of state in a stream's own variables: test/crash/own-state-kills.system.ts
   'task.input-logged',
-  // of states that go to other tasks: test/crash/move-kills.test.ts
+  // of states that go to other tasks: test/crash/move-kills.system.ts
   'task.states-given',
   'task.states-gone',
   'task.states-taken',

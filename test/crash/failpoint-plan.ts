@@ -81,7 +81,7 @@ export const places: Readonly<Record<string, Place>> = {
 };
 
 /**
- * Those that only stores of a cluster pass: test/cluster/jobs-killed.test.ts goes through them,
+ * Those that only stores of a cluster pass: test/cluster/jobs-killed.system.ts goes through them,
  * and the simulator of replicated files ends stores between any two of their steps.
  */
 export const placesOfReplication: readonly string[] = [
@@ -90,10 +90,10 @@ export const placesOfReplication: readonly string[] = [
   'hydfs.file-fetched',
 ];
 
-/** Those that only followed logs pass: `rotation.test.ts`. */
+/** Those that only followed logs pass: `rotation.system.ts`. */
 export const placesOfLogs: readonly string[] = ['source.before-log', 'source.logged-not-sent'];
 
-/** Those that only tables and other results that are put in place at the end pass: `results.test.ts`, `csv-kills.test.ts`. */
+/** Those that only tables and other results that are put in place at the end pass: `results.system.ts`, `csv-kills.system.ts`. */
 export const placesOfResults: readonly string[] = [
   'publish.before-append',
   'publish.removed',
@@ -102,30 +102,30 @@ export const placesOfResults: readonly string[] = [
   'export.before-widen',
 ];
 
-/** Those that only operators pass which tell their state: `stream-kills.test.ts`. */
+/** Those that only operators pass which tell their state: `stream-kills.system.ts`. */
 export const placesOfStates: readonly string[] = [
   'task.snapshot-part',
   'task.snapshot-logged',
   'task.input-logged',
 ];
 
-/** Those that only states pass that go to other tasks: `move-kills.test.ts`. */
+/** Those that only states pass that go to other tasks: `move-kills.system.ts`. */
 export const placesOfMoves: readonly string[] = [
   'task.states-given',
   'task.states-gone',
   'task.states-taken',
 ];
 
-/** Those that only dead letters pass that are taken in again: `retry-kills.test.ts`. */
+/** Those that only dead letters pass that are taken in again: `retry-kills.system.ts`. */
 export const placesOfRetries: readonly string[] = ['retry.entry-written', 'retry.decided'];
 
-/** Those that only a folder of parts passes: `part-kills.test.ts`. */
+/** Those that only a folder of parts passes: `part-kills.system.ts`. */
 export const placesOfParts: readonly string[] = ['part.drafted', 'part.stored'];
 
-/** Those that only an update of the code passes: `test/e2e/update.test.ts`. */
+/** Those that only an update of the code passes: `test/e2e/update.job.ts`. */
 export const placesOfUpdates: readonly string[] = ['update.checked', 'update.decided'];
 
-/** Those that only a new version of a query passes: `test/e2e/query-versions.test.ts`. */
+/** Those that only a new version of a query passes: `test/e2e/query-versions.job.ts`. */
 export const placesOfVersions: readonly string[] = [
   'version.checked',
   'version.submitted',
@@ -134,7 +134,7 @@ export const placesOfVersions: readonly string[] = [
   'version.before-release',
 ];
 
-/** Those that only the delivery to an external sink passes: `test/connectors/http/webhook.test.ts`. */
+/** Those that only the delivery to an external sink passes: `test/connectors/http/webhook.job.ts`. */
 export const placesOfDelivery: readonly string[] = [
   'delivery.before-append',
   'delivery.appended-not-logged',

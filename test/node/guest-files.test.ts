@@ -44,7 +44,7 @@ async function forgetfulOwners(t: ExecutionContext): Promise<FileSystem> {
   return guestFiles({ current: async () => owner });
 }
 
-test('an operation whose answer is lost with its owner takes effect once @short', async (t) => {
+test('an operation whose answer is lost with its owner takes effect once', async (t) => {
   const fs = await forgetfulOwners(t);
   const lines = Array.from({ length: 20 }, (_, i) => `${i}\n`);
   for (const name of ['a', 'b', 'numbered', 'plain']) await fs.create(name);

@@ -1,4 +1,4 @@
-"""The job of `writers-differential.test.ts`: generated results with extreme values, and a sink of each kind for them.
+"""The job of `writers-differential.job.ts`: generated results with extreme values, and a sink of each kind for them.
 
 It reads `seeds.txt`, whose lines each give a list of results, and the CSV files in `tables`.
 """

@@ -1,11 +1,9 @@
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { slowestOf, tallyOf, verdictOf } from '../../scripts/lib/ava-tally.mjs';
+import { tallyOf, verdictOf } from '../../scripts/lib/ava-tally.mjs';
 import { tagTitle, withOwnFiles } from '../../scripts/lib/grouped-titles.mjs';
-import { selectTests } from '../../scripts/lib/test-files.mjs';
+import { costsOf } from '../../scripts/lib/test-costs.mjs';
 import { groupsOf } from '../../scripts/lib/test-groups.mjs';
-import { isInHalf, SERIES, SOAK_ONLY } from '../../scripts/lib/test-series.mjs';
 import { projectRoot } from '../helpers/processes.ts';
 
 const testFile = join(projectRoot, 'test', 'wire', 'a.test.ts');
@@ -56,25 +54,6 @@ test('a group has only files that were selected', (t) => {
   t.deepEqual(groupsOf(files), { [first]: [second] });
 });
 
-test('a test belongs to the half of its tag, or else to that of its file', (t) => {
-  const halvesOf = (file: string, title: string) =>
-    ['short', 'long'].filter((half) => isInHalf(half, file, title));
-  const [usual, listed] = ['test/sdk/python.test.ts', 'test/connectors/kafka/kafka.test.ts'];
-  const tagged = (half: string) => `a @${half}`;
-  t.deepEqual(halvesOf(usual, 'a'), ['short']);
-  t.deepEqual(halvesOf(usual, tagged('long')), ['long']);
-  t.deepEqual(halvesOf(listed, 'a'), ['long']);
-  t.deepEqual(halvesOf(listed, `${tagged('short')} (skipped: no Java)`), ['short']);
-  t.throws(() => halvesOf('test/core/crc32.test.ts', tagged('long')), { message: /never run/ });
-});
-
-test('every file that is listed as long exists', (t) => {
-  t.deepEqual(
-    [...SERIES, ...SOAK_ONLY].filter((file) => !existsSync(join(projectRoot, file))),
-    [],
-  );
-});
-
 test('a run of no tests is a failure', (t) => {
   t.deepEqual(tallyOf([end], fine).failures, ['no test was run']);
   t.is(tallyOf([], fine).failed, 1);
@@ -115,28 +94,18 @@ test('an uncaught exception and a call of process.exit are failures', (t) => {
   t.is(tallyOf([...events, { type: 'process-exit', testFile }, end], bad).failed, 2);
 });
 
-test('the test files that took longest come first, with the processor time of their processes', (t) => {
+test('the costs list the wall time, processor time and process starts of each file', (t) => {
   const [a, b] = ['a', 'b'].map((name) => join(projectRoot, 'test', `${name}.test.ts`));
   const events = [
     { type: 'declared-test', testFile: a, at: 1 },
     { type: 'declared-test', testFile: b, at: 2 },
+    { type: 'process-starts', testFile: a, starts: 3 },
     { type: 'worker-finished', testFile: a, at: 3, processorSeconds: 5 },
     { type: 'worker-finished', testFile: b, at: 9, processorSeconds: 0.5 },
     { type: 'end', at: 9 },
   ];
-  const slowest = [
-    { file: 'test/b.test.ts', seconds: 7, processorSeconds: 0.5 },
-    { file: 'test/a.test.ts', seconds: 2, processorSeconds: 5 },
-  ];
-  t.deepEqual(slowestOf(events), slowest);
-  t.deepEqual(slowestOf(events, 1), slowest.slice(0, 1));
-});
-
-test('a word selects the test files whose path holds it, and one that selects none is refused', (t) => {
-  const folder = join(projectRoot, 'test');
-  const { patterns, flags } = selectTests(folder, ['scripts/ava', '--match=x']);
-  t.deepEqual(patterns, ['test/scripts/ava-tally.test.ts']);
-  t.deepEqual(flags, ['--match=x']);
-  t.deepEqual(selectTests(folder, ['test/**/w*.ts']).patterns, ['test/**/w*.ts']);
-  t.throws(() => selectTests(folder, ['no-such-thing']), { message: /no test file has "no-such/ });
+  t.deepEqual(costsOf(events), [
+    { file: 'test/a.test.ts', seconds: 2, processorSeconds: 5, starts: 3 },
+    { file: 'test/b.test.ts', seconds: 7, processorSeconds: 0.5, starts: 0 },
+  ]);
 });

@@ -46,7 +46,7 @@ async function problemOf(seed: number, options: ChaosOptions): Promise<unknown> 
 }
 
 for (const [name, bug] of Object.entries<Bug>(bugs)) {
-  test.serial(`the simulator of files notices when ${name} @long`, async (t) => {
+  test.serial(`the simulator of files notices when ${name}`, async (t) => {
     t.timeout(TEST_MS);
     const { from = 1, plant } = bug;
     for (let seed = from; seed < from + SEEDS_PER_BUG; seed++) {

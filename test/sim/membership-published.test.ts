@@ -53,7 +53,7 @@ test('Lifeguard detects a crash as soon as SWIM does without it', (t) => {
   t.true(lifeguard < swim * 1.1);
 });
 
-test('at default settings a kill is listed by one within 3 s and by all within 6 s @short', (t) => {
+test('at default settings a kill is listed by one within 3 s and by all within 6 s', (t) => {
   const network = { loss: 0.05, duplication: 0, delayMs: [0.2, 20] } as const;
   for (const protocol of ['ping', 'gossip'] as const)
     for (const victims of [1, 3]) {

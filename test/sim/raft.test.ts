@@ -38,7 +38,7 @@ test('the same seed gives the same life of the voters', async (t) => {
 });
 
 for (const [name, bug] of Object.entries<Bug>(bugs)) {
-  test(`the simulator notices when ${name} @long`, async (t) => {
+  test(`the simulator notices when ${name}`, async (t) => {
     const { from = 1 } = bug;
     for (let seed = from; seed < from + SEEDS_PER_BUG; seed++) {
       const broken = await chaos(seed, bug).then(

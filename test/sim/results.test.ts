@@ -63,7 +63,7 @@ test.serial(
 );
 
 for (const [name, plant] of Object.entries(bugs)) {
-  test.serial(`the simulator of results notices when ${name} @long`, async (t) => {
+  test.serial(`the simulator of results notices when ${name}`, async (t) => {
     const remove = plant();
     t.teardown(remove);
     for (let seed = 1; seed <= SEEDS_PER_BUG; seed++) {

@@ -167,7 +167,7 @@ async function problemOf(seed: number, options: ChaosOptions): Promise<string | 
 
 const planted = { ...bugs, ...slotBugs, ...stateBugs, ...moveBugs, ...retryBugs, ...graphBugs };
 for (const [name, bug] of Object.entries<Bug>(planted)) {
-  test.serial(`the simulator of jobs notices when ${name} @long`, async (t) => {
+  test.serial(`the simulator of jobs notices when ${name}`, async (t) => {
     t.timeout(TEST_MS);
     const { patch, from = 1, ...options } = bug;
     const mend = patch?.();

@@ -1,6 +1,6 @@
 """Turns results into the rows of a CSV file, under plain Python and on Spark.
 
-`src/kernels/csv-rows.ts` states the rules, and `test/records/writers-differential.test.ts` compares the bytes.
+`src/kernels/csv-rows.ts` states the rules, and `test/records/writers-differential.job.ts` compares the bytes.
 """
 
 from __future__ import annotations

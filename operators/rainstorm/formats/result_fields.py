@@ -1,6 +1,6 @@
 """Reads the fields of results that are lines of JSON, without converting their numbers.
 
-The engine does the same in `src/kernels/fields.ts`; `test/records/writers-differential.test.ts` compares the two.
+The engine does the same in `src/kernels/fields.ts`; `test/records/writers-differential.job.ts` compares the two.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The table of a sink with `keep='last'` under plain Python.
 
 Keys and order are those of `src/kernels/key-fields.ts` and `key-values.ts`;
-`test/records/writers-differential.test.ts` compares the files.
+`test/records/writers-differential.job.ts` compares the files.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Writes the files of sinks under plain Python. A file is replaced only when the run has succeeded.
 
 Formats and headers are chosen as in `src/job-manager/streams/declared-files.ts` and `resolve/resolve-sink.ts`;
-`test/records/writers-differential.test.ts` compares the files.
+`test/records/writers-differential.job.ts` compares the files.
 """
 
 from __future__ import annotations

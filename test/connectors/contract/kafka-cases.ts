@@ -1,4 +1,4 @@
-/** How each failure of the contract is provoked in Kafka, by a proxy for the broker of `kafka.test.ts`. */
+/** How each failure of the contract is provoked in Kafka, by a proxy for the broker of `kafka.service.ts`. */
 import { same } from '../../e2e/helpers/place.ts';
 import { type Handler, startProxy } from '../kafka/proxy.ts';
 import { type Kafka, kafkaTest } from '../kafka/shared-broker.ts';

@@ -176,7 +176,7 @@ kafkaTest(
 );
 
 kafkaTest(
-  'rows that become Avro together keep their values around a rejected one @long',
+  'rows that become Avro together keep their values around a rejected one',
   async (t, { client, url, place }) => {
     const { registry } = await startRegistry(t);
     await client.create('avro-rows', 1);
@@ -197,7 +197,7 @@ kafkaTest(
 );
 
 kafkaTest(
-  "a query reads Debezium's changes with the newest schema, and fails if a column is removed @long",
+  "a query reads Debezium's changes with the newest schema, and fails if a column is removed",
   async (t, { client, url, place }) => {
     const numeric = {
       ...{ type: 'record', name: 'io.debezium.data.VariableScaleDecimal' },

@@ -7,7 +7,7 @@ import { kafkaTest } from './shared-broker.ts';
 import { append, SMALL_TOPIC, submit, TOO_LARGE } from './writers.ts';
 
 kafkaTest(
-  'a Kafka writer fences its predecessor and continues at its progress @short',
+  'a Kafka writer fences its predecessor and continues at its progress',
   async (t, { client, url }) => {
     await client.create('fence', 1);
     const open = await submit(t, url('fence'));
@@ -27,7 +27,7 @@ kafkaTest(
 );
 
 kafkaTest(
-  'a Kafka transaction that a dead writer left open is aborted @short',
+  'a Kafka transaction that a dead writer left open is aborted',
   async (t, { client, url }) => {
     await client.create('left-open', 1, SMALL_TOPIC);
     const open = await submit(t, url('left-open'));

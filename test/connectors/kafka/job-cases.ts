@@ -52,7 +52,7 @@ messages.run()
 );
 
 kafkaTest(
-  'a job from topic to topic that is killed at random moments writes each message once @short',
+  'a job from topic to topic that is killed at random moments writes each message once',
   async (t, { client, url, place }) => {
     const pipeline = {
       name: 'killed',
@@ -209,21 +209,18 @@ kafkaTest(
   },
 );
 
-kafkaTest(
-  'a query drops a row whose new value is no JSON @long',
-  async (t, { client, url, place }) => {
-    await client.create('spoiled', 1);
-    await client.produce('spoiled', [
-      { key: '1', value: '{"id":1}' },
-      { key: '2', value: '{"id":2}' },
-      { key: '1', value: '{"id":' },
-    ]);
-    const topic = url('spoiled');
-    const { stdout, stderr } = await place.run(['sql', `FROM '${topic}'`, '--key', `${topic}=id`]);
-    t.is(stdout, '{"id":2}\n', stderr);
-    t.regex(stderr, /\b1 record\b/);
-  },
-);
+kafkaTest('a query drops a row whose new value is no JSON', async (t, { client, url, place }) => {
+  await client.create('spoiled', 1);
+  await client.produce('spoiled', [
+    { key: '1', value: '{"id":1}' },
+    { key: '2', value: '{"id":2}' },
+    { key: '1', value: '{"id":' },
+  ]);
+  const topic = url('spoiled');
+  const { stdout, stderr } = await place.run(['sql', `FROM '${topic}'`, '--key', `${topic}=id`]);
+  t.is(stdout, '{"id":2}\n', stderr);
+  t.regex(stderr, /\b1 record\b/);
+});
 
 kafkaTest('a query applies a truncate event only in order', async (t, { client, url, place }) => {
   const changes = ['{"op":"c","after":{"id":1}}', '{"op":"t"}', '{"op":"c","after":{"id":2}}'];
@@ -245,7 +242,7 @@ kafkaTest('a query applies a truncate event only in order', async (t, { client, 
 });
 
 kafkaTest(
-  'a table gets no partial total while a query catches up with a topic @long',
+  'a table gets no partial total while a query catches up with a topic',
   async (t, { client, url, place }) => {
     await client.create('replaced', 3);
     const value = JSON.stringify({ k: 1, filler: 'x'.repeat(1000) });
@@ -259,36 +256,30 @@ kafkaTest(
   },
 );
 
-kafkaTest(
-  'a query is edited only while its topic has all messages @long',
-  async (t, { client, url }) => {
-    const messages = [1, 2, 3].map((n) => ({ key: 'a', value: JSON.stringify({ k: n % 2, n }) }));
-    const edit = (topic: string, columns: string) => totals(columns, 't', url(topic));
-    const follow = async (topic: string, config = {}): Promise<EditedQuery> => {
-      await client.create(topic, 1, config);
-      await client.produce(topic, messages);
-      const job = new EditedQuery(t, edit(topic, 'k, count(*) AS n'));
-      job.start();
-      await job.shows('0|1 1|2');
-      return job;
-    };
-    const job = await follow('edited');
-    t.regex(await job.update(edit('edited', 'k, sum(n) AS total')), /^0 /);
-    t.is(job.rows(), '0|2 1|4');
-    await client.call('truncate', 'edited', 0, 2);
-    const refused = await job.update(edit('edited', 'k, max(n) AS most'));
-    t.regex(refused, /^2 .*partition 0 of edited has lost its messages before offset 2/);
-    await client.produce('edited', messages);
-    await job.shows('0|4 1|8');
-    await job.suspend();
+kafkaTest('a query is edited only while its topic has all messages', async (t, { client, url }) => {
+  const messages = [1, 2, 3].map((n) => ({ key: 'a', value: JSON.stringify({ k: n % 2, n }) }));
+  const edit = (topic: string, columns: string) => totals(columns, 't', url(topic));
+  const follow = async (topic: string, config = {}): Promise<EditedQuery> => {
+    await client.create(topic, 1, config);
+    await client.produce(topic, messages);
+    const job = new EditedQuery(t, edit(topic, 'k, count(*) AS n'));
+    job.start();
+    await job.shows('0|1 1|2');
+    return job;
+  };
+  const job = await follow('edited');
+  t.regex(await job.update(edit('edited', 'k, sum(n) AS total')), /^0 /);
+  t.is(job.rows(), '0|2 1|4');
+  await client.call('truncate', 'edited', 0, 2);
+  const refused = await job.update(edit('edited', 'k, max(n) AS most'));
+  t.regex(refused, /^2 .*partition 0 of edited has lost its messages before offset 2/);
+  await client.produce('edited', messages);
+  await job.shows('0|4 1|8');
+  await job.suspend();
 
-    const compacted = await follow('edited-compacted', { 'cleanup.policy': 'compact' });
-    t.regex(
-      await compacted.update(edit('edited-compacted', 'k, sum(n) AS n')),
-      /^2 .*is compacted/,
-    );
-  },
-);
+  const compacted = await follow('edited-compacted', { 'cleanup.policy': 'compact' });
+  t.regex(await compacted.update(edit('edited-compacted', 'k, sum(n) AS n')), /^2 .*is compacted/);
+});
 
 kafkaTest(
   'a query that failed on an empty topic reads the messages that arrived since',

@@ -1,4 +1,4 @@
-/** The one broker of `kafka.test.ts`. Its tests take turns, because some stop it. */
+/** The one broker of `kafka.service.ts`. Its tests take turns, because some stop it. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -32,7 +32,7 @@ kafkaTest('every codec is read, and each partition in order', async (t, { client
 });
 
 kafkaTest(
-  'a bounded read sees only committed messages, and ends behind markers @short',
+  'a bounded read sees only committed messages, and ends behind markers',
   async (t, { client, url, place }) => {
     await client.create('transactions', 3);
     const write = (name: string, value: string, partition = 0): Promise<void> =>

@@ -184,7 +184,7 @@ test('the kernel converts the usual values of each type, to the bytes of the lib
   }
 });
 
-test('an odd value after the first rows gives the file that it gives row by row @long', async (t) => {
+test('an odd value after the first rows gives the file that it gives row by row', async (t) => {
   for (const [type, [usual, odd]] of Object.entries(ALL)) {
     for (const value of odd) {
       const lines = [...cycle(usual, FIRST_ROWS), `{"v":${value}}`];
@@ -238,7 +238,7 @@ function randomRuns(fillerShare: number): fc.Arbitrary<Run[]> {
   );
 }
 
-test('columns whose types and values change give the same file by either route @long', async (t) => {
+test('columns whose types and values change give the same file by either route', async (t) => {
   for (const [fillerShare, numRuns] of [
     [0, 30],
     [0.6, 3],
@@ -250,7 +250,7 @@ test('columns whose types and values change give the same file by either route @
   }
 });
 
-test('values that an earlier row group did not show count when the type changes @long', async (t) => {
+test('values that an earlier row group did not show count when the type changes', async (t) => {
   const first = [
     ...cycle(['1'], FIRST_ROWS),
     ...cycle(['9007199254740993', '9007199254740996', '1'], 3),
@@ -268,7 +268,7 @@ test('values that an earlier row group did not show count when the type changes 
   t.is(schema?.columns[0].type, 'decimal(38,1)');
 });
 
-test('one of several files gets the columns and rejections that it gets row by row @long', async (t) => {
+test('one of several files gets the columns and rejections that it gets row by row', async (t) => {
   const property = fc.asyncProperty(randomRuns(0), fc.boolean(), async (runs, widensToText) => {
     const sink = { ...SINK, widensToText };
     let earlier: OutputColumn[] = [];
@@ -300,7 +300,7 @@ test('a large integer after the first rows keeps later files from widening', asy
   t.deepEqual(schema?.columns, [{ name: 'v', type: 'int64', isInferred: true }]);
 });
 
-test('row groups, pages and dictionaries end where the library ends them, also in the pool @long', async (t) => {
+test('row groups, pages and dictionaries end where the library ends them, also in the pool', async (t) => {
   const kernels = new KernelPool({ threads: 1, log: silentLog });
   t.teardown(() => kernels.close());
   await kernels.warm();

@@ -135,7 +135,7 @@ test.serial(
   },
 );
 
-test.serial('the kernel writes arrays as the route of single rows does @long', async (t) => {
+test.serial('the kernel writes arrays as the route of single rows does', async (t) => {
   const columns = COLUMNS.map(([name, sql, type]) => [`_${name}`, `${sql}[]`, `list<${type}>`]);
   const types = [...TYPES.map((type) => type && `list<${type}>`), 'json', 'string'];
   const values = [...VALUES.map((one) => `[${one},null, ${one}]`), '[]', '"{1}"', '1', 'null'];

@@ -71,7 +71,10 @@ function opening(code: string, closing: number, left: string, right: string): nu
 }
 
 const NAMES: readonly (readonly [RegExp, RegExp])[] = [
-  [/\.(ts|mjs|js)$/, /^[a-z0-9]+(-[a-z0-9]+)*(\.test|\.d)?\.(ts|mjs|js)$/],
+  [
+    /\.(ts|mjs|js)$/,
+    /^[a-z0-9]+(-[a-z0-9]+)*(\.(test|smoke|job|service|system|release|d))?\.(ts|mjs|js)$/,
+  ],
   [/\.py$/, /^_{0,2}[a-z0-9]+(_[a-z0-9]+)*_{0,2}\.py$/],
 ];
 

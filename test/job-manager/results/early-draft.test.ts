@@ -46,7 +46,7 @@ async function drafted(t: ExecutionContext) {
 
 for (const [what, last] of [
   ['is completed with the last results', '{"n":2,"text":""}\n'],
-  ['starts again if a late result changes the schema @long', '{"n":0.5,"late":true}\n'],
+  ['starts again if a late result changes the schema', '{"n":0.5,"late":true}\n'],
 ]) {
   test(`a draft ${what}`, async (t) => {
     const { dir, path, append, destination, expected } = await drafted(t);
@@ -57,7 +57,7 @@ for (const [what, last] of [
   });
 }
 
-test('a run that does not complete its job removes the draft, and keeps the output @long', async (t) => {
+test('a run that does not complete its job removes the draft, and keeps the output', async (t) => {
   const { dir, path, destination } = await drafted(t);
   await destination.finish(false);
   t.is(readFileSync(path, 'utf8'), 'earlier');

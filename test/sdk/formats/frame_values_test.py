@@ -1,6 +1,6 @@
 """Random tables give the same values in each library, on each path into a frame, and wherever batches end.
 
-`../libraries.test.ts` runs this file. SEEDS sets the number of tables.
+`../libraries.service.ts` runs this file. SEEDS sets the number of tables.
 """
 
 import csv

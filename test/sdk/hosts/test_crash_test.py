@@ -1,4 +1,4 @@
-"""Finding the steps that read the clock or random numbers. test/cli/crash-test.test.ts runs the whole command."""
+"""Finding the steps that read the clock or random numbers. test/cli/crash-test.job.ts runs the whole command."""
 
 import io
 import json

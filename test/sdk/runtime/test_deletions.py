@@ -1,4 +1,4 @@
-"""`rainstorm.Delete`, and the control lines that a sink writes. test/e2e/deletions.test.ts runs whole jobs."""
+"""`rainstorm.Delete`, and the control lines that a sink writes. test/e2e/deletions.job.ts runs whole jobs."""
 
 import unittest
 from collections import namedtuple

@@ -1,4 +1,4 @@
-"""What a query does with PostgreSQL's values where PostgreSQL is no oracle; see also postgres-values.test.ts."""
+"""What a query does with PostgreSQL's values where PostgreSQL is no oracle; see also postgres-values.service.ts."""
 
 import json
 import unittest

@@ -1,0 +1,61 @@
+/** Nodes that cannot be of one cluster with others: each says why, in one sentence, where it is started. */
+import { join } from 'node:path';
+import test from 'ava';
+import { Cluster, type ClusterProcess } from './cluster.ts';
+
+const clusters: Cluster[] = [];
+test.after.always(() => Promise.all(clusters.map((cluster) => cluster.close())));
+
+async function made(...how: Parameters<typeof Cluster.make>): Promise<Cluster> {
+  const cluster = await Cluster.make(...how);
+  clusters.push(cluster);
+  return cluster;
+}
+
+let cluster: Cluster;
+let seed: ClusterProcess;
+let key: readonly string[];
+test.before(async () => {
+  cluster = await made();
+  const file = join(cluster.dir, 'cluster.key');
+  await cluster.run(['keygen', file]);
+  key = ['--key-file', file];
+  seed = cluster.start({ flags: key });
+  await seed.listening();
+});
+
+test.serial('a node without a key is told that one is asked for', async (t) => {
+  const plain = cluster.start({ join: [seed.address] });
+  await plain.says(/not in the cluster yet: .* requires --key-file/);
+  t.is((await seed.members()).length, 1);
+  await plain.kill();
+});
+
+test.serial('a node whose clock is wrong is told so, and by how much', async (t) => {
+  const patch = { file: 'core/clock.ts', from: 'Date.now()', to: 'Date.now() + 3_600_000' };
+  const late = await made([], null, { patches: [patch] });
+  const node = late.start({ join: [seed.address], flags: key });
+  await node.says(/not in the cluster yet: the clock of \S+ differs from this node's by 3\d\d\d s/);
+  await seed.says(/the clock of \S+ differs from this node's by 3\d\d\d s/);
+  t.is((await seed.members()).length, 1);
+  await node.kill();
+});
+
+test.serial('a node of another release is told which versions there are', async (t) => {
+  const versions = {
+    file: 'wire/limits.ts',
+    from: 'readonly [number, number] = [1, 4]',
+    to: 'readonly [number, number] = [5, 5]',
+  };
+  const release = { file: 'core/release.ts', from: 'return name;', to: "return '9.9.9+abc';" };
+  const newer = await made([], null, { patches: [versions, release] });
+  const node = newer.start({ join: [seed.address], flags: key });
+  await node.says(
+    /not in the cluster yet: incompatible protocol versions: \S+ supports 5 and \S+ supports 1 to 4; run the same RainStorm release on both: \S+ runs \d+\.\d+\.\d+\S*, the other side 9\.9\.9\+abc/,
+  );
+  await seed.says(
+    /refused.*incompatible protocol versions.*: \S+ runs 9\.9\.9\+abc, the other side \d/,
+  );
+  t.pass();
+  await node.kill();
+});

@@ -1,0 +1,212 @@
+/** With `decimal: ','`, a number means the same wherever it stands, or the source fails. */
+import { appendFileSync, writeFileSync } from 'node:fs';
+import { gzipSync } from 'node:zlib';
+import test, { type ExecutionContext } from 'ava';
+import fc from 'fast-check';
+import { openSource, type Source, type SourcePosition } from '../../src/connectors/index.ts';
+import { isFault, silentLog } from '../../src/core/index.ts';
+import { planJob, type SourceSpec } from '../../src/job/index.ts';
+import { resolveSource } from '../../src/job-manager/resolve/resolve-source.ts';
+import { tallyDecimals } from '../../src/kernels/decimal-tally.ts';
+import { KernelPool } from '../../src/kernels/index.ts';
+import { decodeBlock } from '../../src/tuples/index.ts';
+import { stillClock } from '../hydfs/helpers.ts';
+import { tuplesOf } from '../kernels/tuples.ts';
+import { answersOfPython, readWithPython } from '../records/both-readers.ts';
+import { jobOver } from '../records/read-source.ts';
+
+const UNCLEAR = { message: /^cannot tell what/ };
+/** More rows than the sample has. */
+const MANY = 2100;
+
+type Row = Readonly<Record<string, string | null>>;
+
+async function accept(t: ExecutionContext, content: string | Buffer, follow = false) {
+  const fields = `format: csv, header: true, decimal: ',', follow: ${follow}`;
+  const { path, options } = jobOver(t, content, fields, 'in.csv');
+  const { source } = await resolveSource(options, 0);
+  const open = async (from: SourcePosition | null = null, changes: Partial<SourceSpec> = {}) => {
+    const opened = await openSource({
+      plan: planJob('j', { ...options.spec, sources: [{ ...source, ...changes }] }),
+      index: 0,
+      fs: options.fs,
+      kernels: new KernelPool({ threads: 0, log: silentLog }),
+      clock: stillClock,
+      log: silentLog,
+      routes: { consumers: 1, slots: new Uint16Array(1024), keyBy: [] },
+      from,
+      until: null,
+      arrived: () => {},
+    });
+    t.teardown(() => opened.close());
+    return opened;
+  };
+  return { path, open };
+}
+
+async function rowsOf(source: Source, most = 100_000, atATime = most): Promise<Row[]> {
+  const rows: Row[] = [];
+  while (rows.length < most) {
+    const step = await source.take(rows.length, Math.min(atATime, most - rows.length));
+    if (step.kind !== 'records') break;
+    const tuples = step.blocks.flatMap(({ bytes }) => tuplesOf(decodeBlock(bytes)));
+    rows.push(...tuples.map(({ value }) => JSON.parse(value.toString())));
+  }
+  return rows;
+}
+
+test('a late point contradicts the thousands in another column', async (t) => {
+  const rest = '7,1.234\n'.repeat(MANY);
+  const first = await accept(t, `p,v\n3.50,1.234\n${rest}`);
+  t.like((await rowsOf(await first.open())).at(-1), { v: '1.234' });
+  const last = await accept(t, `p,v\n${rest}3.50,1.234\n`);
+  await t.throwsAsync(rowsOf(await last.open()), { message: /'1.234' in column 'v'/ });
+  const ofEarlierRelease = await last.open(null, { checksDecimals: undefined });
+  t.like((await rowsOf(ofEarlierRelease)).at(-1), { v: '1234' });
+});
+
+test('decimal commas may begin late beside a column of points', async (t) => {
+  const { open } = await accept(t, `lat,v\n${'52.5,0\n'.repeat(MANY)}52.123,"0,5"\n`);
+  t.deepEqual((await rowsOf(await open())).at(-1), { lat: '52.123', v: '0.5' });
+});
+
+test('a resumed source counts the rows that it has read before', async (t) => {
+  const content = `p;v\n7;1.234\n${'7;7\n'.repeat(MANY)}7;1.5\n`;
+  for (const [file, follow] of [
+    [content, false],
+    [gzipSync(content), false],
+    [content, true],
+  ] as const) {
+    const { open } = await accept(t, file, follow);
+    const source = await open();
+    t.is((await rowsOf(source, 10)).length, 10);
+    await t.throwsAsync(rowsOf(await open(source.position)), UNCLEAR);
+  }
+});
+
+test('rows that are taken one by one are judged with the whole file, and counted once', async (t) => {
+  const { open } = await accept(t, 'p;v\n7;1.234\n7;1.5\n7;2.5\n7;2,5\n7;3,5');
+  const values = (await rowsOf(await open(), 10, 1)).map(({ v }) => v);
+  t.deepEqual(values, ['1234', '1.5', '2.5', '2.5', '3.5']);
+});
+
+test('a followed file fails before it passes on a contradicting row', async (t) => {
+  const { path, open } = await accept(t, 'p,v\n3.50,7\n', true);
+  appendFileSync(path, '3.50,"1,200"\n');
+  await t.throwsAsync((await open()).take(0, 10), UNCLEAR);
+});
+
+test('a later file of a log contradicts the thousands of the first one', async (t) => {
+  const { path, open } = await accept(t, 'p;v\n7;1.799\n', true);
+  writeFileSync(path, 'p;v\n7;7\n7;none\n');
+  t.is((await rowsOf(await open())).length, 2);
+  appendFileSync(path, '7;1.75\n');
+  await t.throwsAsync(rowsOf(await open()), {
+    code: 'FOLLOWED_DECIMALS_UNCLEAR',
+    message: /'1\.799'/,
+  });
+});
+
+test('a later file of a log is refused only if it is another kind of export', async (t) => {
+  const read = async (first: string, later: string) => {
+    const header = (row: string) => (row.includes(';') ? 'x;y;lat' : 'x,y,lat');
+    const { path, open } = await accept(t, `${header(first)}\n${first}\n`, true);
+    writeFileSync(path, `${header(later)}\n${later}\n`);
+    return rowsOf(await open(null, { delimiter: header(later)[1] }));
+  };
+  const [semicolons, quoted, points] = [
+    '1,799;2,50;52.5',
+    '"1,799","2,50",52.5',
+    '3.459,3.50,52.5',
+  ];
+  for (const [first, later] of [
+    [semicolons, '3.459,3,52.5'],
+    [quoted, points],
+    [points, '1.234;2;'],
+    [points, '1.234,"2,50",'],
+  ]) {
+    await t.throwsAsync(read(first, later), UNCLEAR, `${first} before ${later}`);
+  }
+  t.like(await read(semicolons, '1.234;2,50;52.123'), [{ x: '1234', lat: '52.123' }]);
+  t.like(await read(quoted, '1.234,3,52.5'), [{ x: '1234' }]);
+  t.like(await read(points, '3.459,3,52.123'), [{ x: '3.459' }]);
+});
+
+test('the commas of concatenated exports do not hide one with points', async (t) => {
+  const { open } = await accept(
+    t,
+    `p;v\n${'7;2,5\n'.repeat(MANY)}${'7;1.799\n'.repeat(100)}7;1.75\n`,
+  );
+  await t.throwsAsync(rowsOf(await open()), UNCLEAR);
+});
+
+test('neither a repeated header nor a comma among words counts', async (t) => {
+  for (const [content, last] of [
+    ['p;1.5\n7;1.200\n'.repeat(3), { '1.5': '1200' }],
+    ['p,v,size\n3.50,1.250,M\n3.50,1.250,L\n3.50,1.250,"8,10"\n', { v: '1.250' }],
+  ] as const) {
+    const { open } = await accept(t, content);
+    t.like((await rowsOf(await open())).at(-1), last);
+  }
+});
+
+test('the engine and the package count the same kinds', (t) => {
+  const part = fc.constantFrom(...'0017..,, -+:\'\t"x\n\u00a0', '250', '.250', ',250');
+  const value = fc.array(part, { maxLength: 5 }).map((parts) => parts.join(''));
+  const columns = fc.sample(fc.array(value, { minLength: 20 }), { numRuns: 1000, seed: 1 });
+  const expected = answersOfPython(columns.map((tallied) => ({ tallied })));
+  const kinds = new Set<string>();
+  for (const [index, values] of columns.entries()) {
+    const text = values.map((each) => `a;"${each.replaceAll('"', '""')}";1.5\r\n`).join('');
+    const [, tally] = tallyDecimals(Buffer.from(text), { delimiter: ';', width: 2 });
+    const counts = Object.entries(tally).map(([kind, { count }]) => [kind, count]);
+    t.deepEqual(Object.fromEntries(counts), expected[index], JSON.stringify(values));
+    for (const kind of Object.keys(tally)) kinds.add(kind);
+  }
+  t.is(kinds.size, 11);
+});
+
+test('no order of rows gives a number a second meaning, in either reader', async (t) => {
+  const value = fc.constantFrom(
+    '7',
+    '7',
+    '',
+    'off',
+    '1.234',
+    '1,200',
+    '2,5',
+    '1.5',
+    '1.2.3',
+    '1,2,3',
+  );
+  const row = fc.tuple(value, value);
+  const tables = fc.tuple(fc.constantFrom(',', ',', ';'), row, row, row);
+  const numRuns = Number(process.env.RAINSTORM_FUZZ_CASES ?? 25);
+  const all = new Set<string>();
+  for (const table of fc.sample(tables, { numRuns, seed: 1 })) {
+    const [delimiter, usual, ...others] = table;
+    const line = (id: string, [p, v]: readonly string[]) =>
+      `${[id, `"${p}"`, `"${v}"`].join(delimiter)}\n`;
+    const moved = [line('probe', ['7', '1.234']), ...others.map((each) => line('odd', each))];
+    // Each bit of `order` says whether a row is in the sample.
+    const files = Array.from({ length: 2 ** moved.length }, (_, order) => {
+      const early = moved.filter((_, place) => order & (1 << place)).join('');
+      const late = moved.filter((_, place) => !(order & (1 << place))).join('');
+      return line('id', ['p', 'v']) + early + line('x', usual).repeat(MANY) + late;
+    });
+    const options = { header: true, decimal: ',' } as const;
+    const outcomes = readWithPython(files.map((content) => ({ content, options })));
+    const readings = outcomes.flatMap((outcome) => ('records' in outcome ? [outcome.records] : []));
+    for (const content of files) {
+      try {
+        readings.push(await rowsOf(await (await accept(t, content)).open()));
+      } catch (error) {
+        if (!isFault(error, 'SOURCE_DECIMALS_UNCLEAR')) throw error;
+      }
+    }
+    const meanings = new Set(readings.map((rows) => rows.find(({ id }) => id === 'probe')?.v));
+    t.true(meanings.size <= 1, JSON.stringify(table));
+    if (readings.length === 2 * files.length) all.add([...meanings].join());
+  }
+  t.deepEqual([...all].sort(), ['1.234', '1234'], 'some tables are accepted in every order');
+});

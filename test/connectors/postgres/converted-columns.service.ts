@@ -1,0 +1,83 @@
+/** The columns of a user's table may have other types than those of the source. */
+import test, { type ExecutionContext } from 'ava';
+import { Place } from '../../e2e/helpers/place.ts';
+import { testUnless } from '../../helpers/skip.ts';
+import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
+
+const server = new PostgresServer();
+
+test.before(() => (postgresMissing === null ? server.start() : undefined));
+test.after.always(() => server.remove());
+
+/** In the Python statements, `url(name)` names a table. */
+function run(t: ExecutionContext, statements: string) {
+  const place = new Place(t);
+  const url = `${server.url('')}{name}?password.file=${place.write('password', PASSWORD)}`;
+  place.write(
+    'job.py',
+    `import rainstorm\ndef url(name): return f'${url}'\n${statements}\nrainstorm.run()`,
+  );
+  return place.run(['run', 'job.py']);
+}
+
+// A large table travels in the text of COPY, and a small one as JSON.
+for (const count of [6, 3000]) {
+  testUnless(
+    postgresMissing,
+    `JSON columns parse the text of ${count} rows only after a cast, and warn otherwise`,
+    async (t) => {
+      const source = `texts_${count}`;
+      await server.sql(String.raw`CREATE TABLE ${source} (id int PRIMARY KEY, v text, n numeric(4,2), f float8);
+      INSERT INTO ${source} SELECT i, (ARRAY[E'{"a":\n1.10}', '12', 'null', '"x"', '[1]', NULL])[i % 6 + 1],
+        1.25, CASE i WHEN ${count} THEN 1.5e15 ELSE 2 END FROM generate_series(1, ${count}) i`);
+      const expected = {
+        mirror: 'to_jsonb(v)',
+        copy: 'to_jsonb(v)',
+        query: 'to_jsonb(v)',
+        parsed: 'v::jsonb',
+        step: 'to_jsonb(v)',
+      };
+      for (const name of Object.keys(expected))
+        await server.sql(
+          `CREATE TABLE ${name}_${count} (id int PRIMARY KEY, v jsonb, n numeric, f bigint)`,
+        );
+      const { code, stderr } = await run(
+        t,
+        `source = url('${source}')
+rainstorm.changes(source).to(url('mirror_${count}'), apply=True)
+rainstorm.jsonl(source).to(url('copy_${count}'))
+rainstorm.sql('FROM t', t=rainstorm.jsonl(source)).to(url('query_${count}'))
+rainstorm.sql('SELECT id, v::JSON AS v, n, f FROM t', t=rainstorm.jsonl(source)).to(url('parsed_${count}'))
+rows = rainstorm.jsonl(source)
+rows.transform(lambda row: {**row, 'n': 1.25})
+rows.to(url('step_${count}'))`,
+      );
+      t.is(code, 0, stderr);
+      for (const [name, value] of Object.entries(expected)) {
+        const different =
+          await server.sql(`SELECT id, (${value})::text, n::text, f::bigint FROM ${source}
+        EXCEPT SELECT id, v::text, n::text, f FROM ${name}_${count} LIMIT 6`);
+        t.deepEqual(different, [], name);
+        const hasWarned = stderr.includes(`/${name}_${count} gets text that looks like JSON`);
+        t.is(hasWarned, name !== 'parsed', `${name}: ${stderr}`);
+      }
+    },
+  );
+}
+
+testUnless(
+  postgresMissing,
+  "a rejected change is not blamed on another table's task",
+  async (t) => {
+    await server.sql(`CREATE TABLE items (id int PRIMARY KEY); CREATE TABLE prices (id int PRIMARY KEY, v money);
+    INSERT INTO prices VALUES (1, 1234.5); CREATE TABLE amounts (id int PRIMARY KEY, v numeric)`);
+    const { code, stderr } = await run(
+      t,
+      `rainstorm.changes(url('items'), follow=True).to(url('healthy'), apply=True)
+rainstorm.changes(url('prices'), follow=True).to(url('amounts'), apply=True)`,
+    );
+    t.is(code, 1, stderr);
+    t.regex(stderr, /cannot use \S+amounts.*invalid input syntax for type numeric/);
+    t.notRegex(stderr, /\[0\]: cannot use/);
+  },
+);

@@ -1,0 +1,127 @@
+/** Source and sink functions of a Python file, with the example of the manual under kills. */
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import test from 'ava';
+import { Place, range } from '../../e2e/helpers/place.ts';
+import { projectRoot, rainstorm } from '../../helpers/processes.ts';
+import { problemsOf, stepsOf } from '../../manual/examples.ts';
+
+const COUNT = 3000;
+const run = ['run', 'job.py', '--quiet'];
+
+/** Each marker file makes one process kill itself, or the engine, once. */
+const SCRIPT = `import os, signal, sqlite3, rainstorm
+
+def die_once(marker, pid):
+    if not os.path.exists(marker):
+        open(marker, 'w').close()
+        os.kill(pid, signal.SIGKILL)
+
+def numbers(position=0):
+    for n in range(position, ${COUNT}):
+        if n % 500 == 499:
+            yield None
+        if n == 1200:
+            die_once('source', os.getpid())
+        if n == 2200 and not os.path.exists('outage'):
+            open('outage', 'w').close()
+            raise ConnectionResetError('gone')
+        yield {'n': n}, n + 1
+
+db = sqlite3.connect('out.db', timeout=60)
+
+def store(records, number):
+    with db:
+        db.execute('create table if not exists batches (number integer primary key)')
+        db.execute('create table if not exists squares (n, square)')
+        if db.execute('insert or ignore into batches values (?)', [number]).rowcount:
+            db.executemany('insert into squares values (:n, :square)', records)
+    die_once('sink', os.getpid())
+    if records[-1].n > 1500:
+        die_once('engine', os.getppid())
+
+stream = rainstorm.source(numbers, bounded=True)
+stream.transform(lambda record: {**record, 'square': record['n'] ** 2})
+stream.to(store)
+rainstorm.run()
+`;
+
+function stored(place: Place): number[][] {
+  const script = `import json, sqlite3
+print(json.dumps(sqlite3.connect('out.db').execute('select * from squares').fetchall()))`;
+  return JSON.parse(execFileSync('python3', ['-c', script], { cwd: place.dir }).toString());
+}
+
+test('every record is stored once although the generator, the sink and the engine are killed', async (t) => {
+  const place = new Place(t);
+  place.write('job.py', SCRIPT);
+  const killed = await rainstorm(t, run, { cwd: place.dir });
+  t.not(killed.code, 0, killed.stderr);
+  const resumed = await rainstorm(t, run, { cwd: place.dir });
+  t.is(resumed.code, 0, resumed.stderr);
+  for (const marker of ['source', 'outage', 'sink', 'engine']) t.deepEqual(place.lines(marker), []);
+  t.deepEqual(
+    stored(place),
+    range(0, COUNT).map((n) => [n, n * n]),
+  );
+});
+
+test('an exception in a sink function fails the job, which resumes with the same batch', async (t) => {
+  const place = new Place(t);
+  const script = (last: string): string => `import rainstorm
+def show(records, number):
+    print(records, number, file=open('calls.txt', 'a'))
+    ${last}
+rainstorm.jsonl('in.jsonl').to(show)
+rainstorm.run()
+`;
+  place.write('in.jsonl', '{"a": 1}\n');
+  place.write('job.py', script('1 / 0'));
+  const failed = await place.run(run);
+  t.is(failed.code, 1);
+  t.regex(failed.stderr, /python:\/\/show: it raised ZeroDivisionError.*job\.py", line 4/s);
+  place.write('job.py', script('pass'));
+  const resumed = await place.run(run);
+  t.is(resumed.code, 0, resumed.stderr);
+  const [first, ...others] = place.lines('calls.txt');
+  t.regex(first, /^\[\{'a': 1\}\] \d+$/);
+  t.deepEqual(others, [first]);
+});
+
+const TYPED = `import rainstorm
+def show(records, number):
+    for record in records:
+        print(dict(record), file=open('typed.txt', 'a'))
+def plain(records, number):
+    for record in records:
+        print(dict(record), file=open('plain.txt', 'a'))
+rows = rainstorm.sql(
+    "SELECT price, [price] AS prices, ts FROM 'in.csv'", types={'price': 'DECIMAL(20,2)', 'ts': 'TIMESTAMP_NS'}
+)
+rows.to(show, typed=True, every='1h')
+rows.to(plain)
+rainstorm.run()
+`;
+const TYPED_INPUT = 'price,ts\n123456789012345678.90,2026-03-01 10:00:00\n';
+const EXACT = "Decimal('123456789012345678.90')";
+const TYPED_ROW = `{'price': ${EXACT}, 'prices': [${EXACT}], 'ts': datetime.datetime(2026, 3, 1, 10, 0)}`;
+
+test('a typed function gets exact values, and one that Python cannot hold is a dead letter', async (t) => {
+  const place = new Place(t);
+  place.write('job.py', TYPED);
+  place.write('in.csv', `${TYPED_INPUT}1,2026-03-01 10:00:00.000000001\n`);
+  const { code, stderr } = await place.run(run);
+  t.is(code, 0, stderr);
+  t.deepEqual(place.lines('typed.txt'), [TYPED_ROW]);
+  t.regex(place.lines('plain.txt')[1], /'ts': '2026-03-01.10:00:00\.000000001'/);
+  t.regex((await place.run(['dlq', 'ls', 'job'])).stdout, /Python cannot represent/);
+});
+
+test('a typed function gets the same values under plain Python', async (t) => {
+  const place = new Place(t);
+  place.write('job.py', TYPED);
+  place.write('in.csv', TYPED_INPUT);
+  const steps = stepsOf(`\`\`\`console\n$ cd '${place.dir}'; python3 job.py\n\`\`\`\n`);
+  t.deepEqual(await problemsOf(t, steps, { PYTHONPATH: join(projectRoot, 'operators') }), []);
+  t.deepEqual(place.lines('typed.txt'), [TYPED_ROW]);
+});

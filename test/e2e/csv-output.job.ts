@@ -1,0 +1,208 @@
+/** CSV output of Python streams: columns, cells, warnings, and appending to earlier runs. */
+import { execFileSync } from 'node:child_process';
+import { appendFileSync } from 'node:fs';
+import test, { type ExecutionContext } from 'ava';
+import { until } from '../helpers/poll.ts';
+import { Place, same } from './helpers/place.ts';
+
+const stages = [{ name: 'shape', type: 'transform', run: 'shape.py' }];
+const csv = ['run', 'shape.py', 'in.csv', '--format', 'csv'];
+/** Adds the field that a row's `extra` names. */
+const WITH_EXTRA = "{'id': row.id, **({row.extra: 'x'} if row.extra else {})}";
+
+function placeWith(t: ExecutionContext, result: string, input: string, step = 'transform'): Place {
+  const place = new Place(t);
+  place.write(
+    'shape.py',
+    `import rainstorm\nrows = rainstorm.csv(header=True)\n@rows.${step}\ndef shape(row): return ${result}\nrows.run()\n`,
+  );
+  place.write('in.csv', input);
+  return place;
+}
+
+test.serial('a field of the last result becomes a column, in a file and on stdout', async (t) => {
+  const ids = Array.from({ length: 50_000 }, (_, i) => i);
+  const place = placeWith(t, WITH_EXTRA, `id,extra\n${ids.map((i) => `${i},\n`).join('')}z,late\n`);
+  const expected = `id,late\n${ids.map((i) => `${i},\n`).join('')}z,x\n`;
+  t.true((await place.run(csv)).stdout === expected);
+  await place.done(t, [...csv, '--to', 'out.csv']);
+  t.true(place.text('out.csv') === expected);
+  t.regex((await place.run(['verify', 'shape'])).stdout, /PROVED/);
+  place.write('out.csv', expected.replace('late', 'LATE'));
+  t.regex((await place.run(['verify', 'shape'])).stdout, /differs .* at byte 3/);
+});
+
+test.serial('the extra cell of a long row is kept', async (t) => {
+  const place = placeWith(t, 'True', 'a,b\n1,2\n3\n4,5,6\n', 'filter');
+  t.is((await place.run(csv)).stdout, 'a,b,2\n1,2,\n3,,\n4,5,6\n');
+});
+
+test.serial('without results, only known columns make a header', async (t) => {
+  const place = placeWith(t, 'None', 'a,b\n1,2\n');
+  const unknown = await place.run(csv);
+  t.like(unknown, { code: 0, stdout: '' });
+  t.regex(unknown.stderr, /warning: the CSV output is empty and has no header.*--columns/);
+  const listed = await place.run([...csv, '--columns', 'x,y']);
+  t.is(listed.stdout, 'x,y\n');
+  t.notRegex(listed.stderr, /warning/);
+});
+
+test.serial('a selected column that no result has is reported', async (t) => {
+  const place = placeWith(t, "{**row, 'city': 'Ulm'}", 'id\n1\n');
+  const ran = await place.run([...csv, '--columns', 'id,City']);
+  t.like(ran, { code: 0, stdout: 'id,City\n1,\n' });
+  t.regex(ran.stderr, /warning: the column 'City' is empty.*did you mean 'city'\?/);
+  const filter = placeWith(t, 'True', 'id,city\n1,Ulm\n', 'filter');
+  const refused = await filter.run([...csv, '--columns', 'id,City']);
+  t.like(refused, { code: 2, stdout: '' });
+  t.regex(refused.stderr, /no column 'City'; choose from id, city; did you mean 'city'\?/);
+});
+
+test.serial("Python's csv module reads back every cell, also with keep: last", async (t) => {
+  const values = ['a\nb', 'a\r\nb', 'a\rb', '"q"', '"x\\n"', 'C:\\', '  lead', '', ',', 'é\t😀'];
+  const place = placeWith(
+    t,
+    `{'id': row.id, 'a\\n"b"': ${JSON.stringify(values)}[int(row.id)]}`,
+    `id\n${values.map((_, i) => `${i}\n`).join('')}`,
+  );
+  const reader =
+    "import csv, json, sys; print(json.dumps(list(csv.reader(open(sys.argv[1], newline='', encoding='utf-8')))))";
+  for (const more of [{}, { keep: 'last', keyBy: 'id' }]) {
+    const sink = { file: 'out.csv', format: 'csv', again: 'replace', ...more };
+    await place.done(t, place.job({ sources: ['in.csv'], stages, sink }));
+    const read = JSON.parse(
+      execFileSync('python3', ['-c', reader, place.path('out.csv')]).toString(),
+    );
+    t.deepEqual(read, [['id', 'a\n"b"'], ...values.map((value, i) => [String(i), value])]);
+    t.regex((await place.run(['verify', 'job'])).stdout, /PROVED/);
+  }
+});
+
+test.serial('formulas get one warning, or an apostrophe with --spreadsheet', async (t) => {
+  const place = placeWith(t, 'True', 'id,note\n1,=1+1\n2,-12.5\n3,@A1\n', 'filter');
+  const lossless = await place.run(csv);
+  t.is(lossless.stdout, place.text('in.csv'));
+  t.is(lossless.stderr.match(/warning: .*formulas, such as "=1\+1".*--spreadsheet/g)?.length, 1);
+  const escaped = await place.run([...csv, '--spreadsheet']);
+  t.is(escaped.stdout, "id,note\n1,'=1+1\n2,-12.5\n3,'@A1\n");
+  t.notRegex(escaped.stderr, /warning/);
+});
+
+test.serial('formulas are also found behind a line-protocol operator', async (t) => {
+  const place = new Place(t);
+  place.write('in.txt', '=F(1,2)\n-3\n');
+  const job = (sink: object) =>
+    place.job({ sources: ['in.txt'], stages: [same], sink: { format: 'csv', ...sink } });
+  t.regex(await place.done(t, job({ file: 'out.csv' })), /warning: .*formulas/);
+  t.regex(place.text('out.csv'), /^[^,]+,"=F\(1,2\)"\n[^,]+,-3\n$/);
+  await place.done(t, job({ file: 'hydfs:out', spreadsheet: true }));
+  t.regex((await place.run(['fs', 'cat', 'out'])).stdout, /^[^,]+,"'=F\(1,2\)"\n[^,]+,-3\n$/);
+  const wrong = await place.run(job({ file: 'out.txt', format: 'kv', spreadsheet: true }));
+  t.regex(wrong.stderr, /sink\.spreadsheet applies only to CSV/);
+});
+
+test.serial('a job file must name a format to write text to out.orc', async (t) => {
+  const place = new Place(t);
+  place.write('in.txt', 'a\n');
+  const job = (sink: object) =>
+    place.job({ sources: ['in.txt'], stages: [same], sink: { file: 'out.orc', ...sink } });
+  const refused = await place.run(job({}));
+  t.is(refused.code, 2);
+  t.regex(refused.stderr, /the name suggests an ORC file.*set `format:` in the sink/);
+  t.false(place.files().includes('out.orc'));
+  await place.done(t, job({ format: 'value' }));
+  t.is(place.text('out.orc'), 'a\n');
+});
+
+for (const more of [{}, { keep: 'last', keyBy: 'id' }]) {
+  test.serial(
+    `a later run adds a column to the earlier rows: ${JSON.stringify(more)}`,
+    async (t) => {
+      const place = placeWith(t, WITH_EXTRA, 'id,extra\n"1\n1",a\n2,\n');
+      const sink = { file: 'out.csv', format: 'csv', again: 'append', ...more };
+      const job = place.job({ sources: ['in.csv'], stages, sink });
+      await place.done(t, job);
+      for (const row of ['3,b', '4,']) {
+        place.write('in.csv', `id,extra\n${row}\n`);
+        await place.done(t, job);
+        t.regex((await place.run(['verify', 'job'])).stdout, /PROVED/);
+      }
+      t.is(place.text('out.csv'), 'id,a,b\n"1\n1",x,\n2,,\n3,,x\n4,,\n');
+    },
+  );
+}
+
+test.serial('results are not appended to a file with unrelated columns', async (t) => {
+  const place = placeWith(t, WITH_EXTRA, 'id,extra\n1,\n');
+  place.write('out.csv', 'name,age\nAda,36\n');
+  for (const more of [{ columns: ['id'] }, {}]) {
+    const sink = { file: 'out.csv', format: 'csv', again: 'append', ...more };
+    const ran = await place.run(place.job({ sources: ['in.csv'], stages, sink }));
+    t.is(ran.code, 2);
+    t.regex(
+      ran.stderr,
+      /cannot append to out\.csv: its header is name,age, but the results need id;/,
+    );
+    t.is(place.text('out.csv'), 'name,age\nAda,36\n');
+  }
+});
+
+test.serial('a new field is an error when appending to a HyDFS file', async (t) => {
+  const place = placeWith(t, WITH_EXTRA, 'id,extra\n=1,\n2,a\n');
+  const sink = { file: 'hydfs:out', format: 'csv', again: 'append' };
+  const job = place.job({ sources: ['in.csv'], stages, sink });
+  t.regex(await place.done(t, job), /warning: .*formulas/);
+  place.write('in.csv', 'id,extra\n3,\n');
+  await place.done(t, job);
+  place.write('in.csv', 'id,extra\n4,b\n');
+  const ran = await place.run(job);
+  t.is(ran.code, 1);
+  t.regex(ran.stderr, /has the field 'b'.*`columns: \[id,a\]`/);
+  t.is((await place.run(['fs', 'cat', 'out'])).stdout, 'id,a\n=1,\n2,x\n3,\n');
+});
+
+test.serial('a followed job adds a column to its file while it runs', async (t) => {
+  const place = placeWith(t, WITH_EXTRA, 'id,extra\n1,\n');
+  const sources = [{ file: 'in.csv', follow: true }];
+  const running = place.start(
+    place.job({ sources, stages, sink: { file: 'out.csv', format: 'csv' } }),
+  );
+  await place.untilLines(2, 'out.csv');
+  t.is(place.text('out.csv'), 'id\n1\n');
+  appendFileSync(place.path('in.csv'), '=2,a\n');
+  await until(() => /warning: .*formulas/.test(running.stderr()), { what: 'the warning' });
+  running.interrupt();
+  t.is((await running.ended).code, 0);
+  t.is(place.text('out.csv'), 'id,a\n1,\n=2,x\n');
+});
+
+test.serial('a followed job fails on a new field once it has printed its header', async (t) => {
+  const place = placeWith(t, WITH_EXTRA, 'id,extra\n1,\n');
+  const sources = [{ file: 'in.csv', follow: true }];
+  const running = place.start(place.job({ sources, stages, sink: { file: '-', format: 'csv' } }));
+  await until(() => running.stdout() === 'id\n1\n', { what: 'the first row' });
+  appendFileSync(place.path('in.csv'), '2,a\n');
+  const ended = await running.ended;
+  t.like(ended, { code: 1, stdout: 'id\n1\n' });
+  t.regex(ended.stderr, /cannot add the column 'a'.*--columns id,a /);
+});
+
+test.serial('a line break that the line protocol has escaped is reported', async (t) => {
+  const place = new Place(t);
+  place.write('in.csv', 'id,address\n1,"a\nb"\n');
+  const sources = [{ file: 'in.csv', format: 'csv', header: true }];
+  const count = { name: 'count', type: 'aggregate', run: 'count_by_key', keyBy: 'address' };
+  const job = place.job({ sources, stages: [count], sink: { file: 'out.csv', format: 'csv' } });
+  t.regex(await place.done(t, job), /warning: .*multi-line text written as a JSON string/);
+  t.is(place.text('out.csv'), '"""a\\nb""",1\n');
+});
+
+test.serial('a retried dead letter adds its column to the finished file', async (t) => {
+  const place = placeWith(t, "{'id': 1 // int(row.id)}", 'id\n1\n0\n');
+  await place.run([...csv, '--to', 'out.csv']);
+  t.is(place.text('out.csv'), 'id\n1\n');
+  place.write('shape.py', place.text('shape.py').replace('1 // int(row.id)', "0, 'fixed': True"));
+  await place.done(t, ['dlq', 'retry', 'shape']);
+  t.is(place.text('out.csv'), 'id,fixed\n1,\n0,true\n');
+  t.regex((await place.run(['verify', 'shape'])).stdout, /PROVED/);
+});

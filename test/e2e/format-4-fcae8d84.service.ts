@@ -1,0 +1,107 @@
+/** Jobs that the release fcae8d84 left unfinished take more input, and give their exact results. */
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { command } from '../cli/helpers.ts';
+import type { Ask } from '../fixtures/format-2/checks.ts';
+import { ORDERS } from '../fixtures/format-2/oracle.ts';
+import { asking, sorted, untilRecords } from '../fixtures/format-4/checks.ts';
+import { whyNoDatabase } from '../fixtures/format-4/servers.ts';
+import {
+  ARCHIVES,
+  EDITED,
+  isFollowed,
+  JOBS,
+  readTable,
+  runArguments,
+} from '../fixtures/format-4-fcae8d84/contents.ts';
+import {
+  DATABASE_JOBS,
+  Database,
+  databaseArguments,
+} from '../fixtures/format-4-fcae8d84/database.ts';
+import { LATER, totalsByDigit } from '../fixtures/format-4-fcae8d84/oracle.ts';
+import { startRainstorm } from '../helpers/processes.ts';
+import { testUnless } from '../helpers/skip.ts';
+import { Place } from './helpers/place.ts';
+
+const ENDED = ['finished', 'stopped', 'cancelled'];
+
+/** The id of the newest job, and the ids of all that have not ended. */
+async function newestJob(ask: Ask): Promise<{ id: string; unfinished: string[] }> {
+  const rows: { job: string; state: string }[] = JSON.parse(await ask('jobs', '--json'));
+  const unfinished = rows.filter(({ state }) => !ENDED.includes(state));
+  return { id: rows[rows.length - 1].job, unfinished: unfinished.map(({ job }) => job) };
+}
+
+/** Extracts a job, adds the later orders, and runs its command until it has the expected results. */
+async function resume(t: ExecutionContext, name: string) {
+  const job = JOBS[name];
+  const { dir, id } = await ARCHIVES.local.extractJob(t, name);
+  const place = new Place(t, dir);
+  if (isFollowed(job)) job.feed(dir, LATER);
+  const running = place.start([...runArguments(job), ...(job.resumeFlags ?? [])]);
+  t.teardown(async () => {
+    running.interrupt();
+    await running.ended;
+  });
+  if (isFollowed(job)) await untilRecords(() => job.read(dir), job.expected, running.ended);
+  return { place, id, running, ask: asking(t, (words) => command(dir, words)) };
+}
+
+for (const [name, job] of Object.entries(JOBS)) {
+  test.serial(`the stored job ${name} continues to its exact result`, async (t) => {
+    const { place, id, running, ask } = await resume(t, name);
+    if (isFollowed(job)) await ask('stop', 'q');
+    const { code, stderr } = await running.ended;
+    t.is(code, 0, stderr);
+    t.deepEqual(sorted(job.read(place.dir)), sorted(job.expected));
+    const newest = await newestJob(ask);
+    t.is(newest.id === id, !job.isReplaced, 'whether the stored job was resumed');
+    t.deepEqual(newest.unfinished, []);
+    t.deepEqual(JSON.parse(await ask('dlq', 'show', 'q', '--json')), []);
+  });
+}
+
+test.serial('stored jobs that have only a reason get their causes', async (t) => {
+  const causes = { narrow: 'task-failed', 'functions-savepoint': 'savepoint' };
+  for (const [name, kind] of Object.entries(causes)) {
+    const { dir } = await ARCHIVES.local.extractJob(t, name);
+    const ask = asking(t, (words) => command(dir, words));
+    t.like(JSON.parse(await ask('jobs', '--json')), [{ cause: { kind } }], name);
+  }
+});
+
+test.serial('a stored job still owns its table, and an edit gives it another key', async (t) => {
+  const { place, ask } = await resume(t, 'owned');
+  place.write('rival.sql', EDITED);
+  const rival = await place.run(['run', 'rival.sql', '--follow']);
+  t.is(rival.code, 2, rival.stderr);
+  t.deepEqual(sorted(readTable(place.dir)), sorted(JOBS.owned.expected));
+  place.write('q.sql', EDITED);
+  await ask('update', 'q');
+  t.deepEqual(sorted(readTable(place.dir)), sorted(totalsByDigit(ORDERS)));
+});
+
+testUnless(whyNoDatabase(), 'stored jobs continue on PostgreSQL', async (t) => {
+  t.timeout(400_000);
+  t.teardown(await ARCHIVES.database.reserve());
+  const ids = ARCHIVES.database.extract();
+  const database = new Database();
+  const { server } = database;
+  t.teardown(() => server.stop());
+  await database.start();
+  await database.change(LATER);
+  const { env } = database;
+  for (const [name, job] of Object.entries(DATABASE_JOBS)) {
+    const cwd = join(ARCHIVES.database.folder, name);
+    const expected = await server.sql(job.oracle);
+    const { ended } = startRainstorm(t, databaseArguments(job), { cwd, env });
+    await untilRecords(() => database.results(job), expected, ended);
+    const ask = asking(t, (words) => command(cwd, words, { env }));
+    await ask('stop', 'q');
+    t.is((await ended).code, 0, name);
+    t.deepEqual(sorted(await database.results(job)), sorted(expected), name);
+    t.deepEqual(await newestJob(ask), { id: ids[name], unfinished: [] }, name);
+  }
+  t.deepEqual(await server.sql('SELECT slot_name FROM pg_replication_slots'), []);
+});

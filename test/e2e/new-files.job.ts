@@ -1,0 +1,247 @@
+/** `again: new-files`: each run appends the results of what no run before it has read. */
+import { appendFileSync, copyFileSync, renameSync, rmSync, utimesSync } from 'node:fs';
+import { DatabaseSync } from 'node:sqlite';
+import { gzipSync } from 'node:zlib';
+import test from 'ava';
+import { holdSources } from './helpers/held-sources.ts';
+import { Place, range, same } from './helpers/place.ts';
+
+const sink = { file: 'out.txt', format: 'value', again: 'new-files' };
+
+test.serial(
+  'each run reads the files that are new, and the rest of those that have grown',
+  async (t) => {
+    const place = new Place(t);
+    const words = place.job({ sources: ['logs'], stages: [same], sink });
+    place.write('logs/app.log', 'a0\na1\n');
+    place.write('logs/other.log', 'b0\n');
+    t.regex(await place.done(t, words), /logs: 2 of 2 files are new/);
+    t.regex(await place.done(t, words), /logs: 0 of 2 files are new/);
+    t.deepEqual(place.lines(), ['a0', 'a1', 'b0']);
+    t.is((await place.run(['clean', 'job', '--yes'])).code, 0);
+    appendFileSync(place.path('logs/app.log'), 'a2\n');
+    place.write('logs/app.log.1.gz', gzipSync('a0\na1\na2\n'));
+    place.write('logs/app.log', 'a3\n');
+    renameSync(place.path('logs/other.log'), place.path('logs/renamed.log'));
+    place.write('logs/copy.log', 'b0\n');
+    place.write('logs/new.log', 'c0\n');
+    const said = await place.done(t, words);
+    t.regex(said, /logs: 2 of 5 files are new, and 1 have grown since they were read/);
+    t.notRegex(said, /has changed/);
+    t.deepEqual(place.lines().slice(3), ['a3', 'a2', 'c0']);
+    t.regex((await place.run(['verify', 'job'])).stdout, /\nPROVED: /);
+  },
+);
+
+test.serial('a line that was read before it was complete is told', async (t) => {
+  const place = new Place(t);
+  const words = place.job({ sources: ['in'], stages: [same], sink });
+  place.write('in/half.log', 'a0\na');
+  place.write('in/whole.log', 'b0\nb1');
+  const longAgo = new Date(0);
+  for (const name of ['half', 'whole']) utimesSync(place.path(`in/${name}.log`), longAgo, longAgo);
+  t.notRegex(await place.done(t, words), /complete/);
+  appendFileSync(place.path('in/half.log'), '1\na2\n');
+  appendFileSync(place.path('in/whole.log'), '\nb2\n');
+  const said = await place.done(t, words);
+  t.regex(
+    said,
+    /in\/half\.log: line 2 was read before it was complete, so the rest of it is skipped/,
+  );
+  t.notRegex(said, /whole\.log/);
+  t.deepEqual(place.lines(), ['a0', 'a', 'b0', 'b1', 'a2', 'b2']);
+});
+
+test.serial('one file that is another every day is read every day', async (t) => {
+  const place = new Place(t);
+  const source = { file: 'orders.csv', format: 'csv' };
+  const words = place.job({ sources: [source], stages: [same], sink });
+  for (const day of range(0, 3)) {
+    place.write('orders.csv', `day,price\n${day},1\n`);
+    await place.done(t, words);
+    await place.done(t, words);
+  }
+  appendFileSync(place.path('orders.csv'), '2,5\n');
+  await place.done(t, words);
+  const days = place.lines().map((line) => (JSON.parse(line) as { day: string }).day);
+  t.deepEqual(days, ['0', '1', '2', '2']);
+});
+
+test.serial(
+  'of a log that was rotated meanwhile, the rest and what came behind it is read',
+  async (t) => {
+    const place = new Place(t);
+    const words = place.job({ sources: ['app.log'], stages: [same], sink });
+    place.write('app.log.1', 'of last year\n');
+    place.write('app.log', 'a0\n');
+    await place.done(t, words);
+    appendFileSync(place.path('app.log'), 'a1\n');
+    renameSync(place.path('app.log.1'), place.path('app.log.3'));
+    renameSync(place.path('app.log'), place.path('app.log.2'));
+    place.write('app.log.1', 'b0\n');
+    place.write('app.log', 'c0\n');
+    const said = await place.done(t, words);
+    t.regex(said, /app\.log: 2 of 3 files are new, and 1 have grown since they were read/);
+    t.deepEqual(place.lines(), ['a0', 'a1', 'b0', 'c0']);
+    t.regex(await place.done(t, words), /app\.log: 0 of 3 files are new/);
+  },
+);
+
+test.serial('lines that a copy of a log has as well are read once', async (t) => {
+  const place = new Place(t);
+  const words = place.job({ sources: ['app.log'], stages: [same], sink });
+  place.write('app.log', 'a0\n');
+  await place.done(t, words);
+  appendFileSync(place.path('app.log'), 'a1\n');
+  copyFileSync(place.path('app.log'), place.path('app.log.1'));
+  appendFileSync(place.path('app.log'), 'a2\n');
+  await place.done(t, words);
+  t.deepEqual(place.lines(), ['a0', 'a1', 'a2']);
+});
+
+test.serial('an unfinished run is completed, and then what has come since is read', async (t) => {
+  const place = new Place(t);
+  const lines = range(0, 150).map(String);
+  const words = place.job({ sources: ['in'], stages: [same], sink, rate: 20 });
+  place.write('in/2.txt', `${lines.join('\n')}\n`);
+  const release = holdSources(t, 5);
+  const running = place.start(words);
+  await place.untilLines(5);
+  running.interrupt();
+  t.is((await running.ended).code, 130);
+  release();
+  place.write('in/1.txt', 'new\n');
+  await place.doneSoon(t, words);
+  t.deepEqual(place.lines(), [...lines, 'new']);
+});
+
+test.serial('a run that was stopped is gone on with by the next one', async (t) => {
+  const place = new Place(t);
+  const lines = range(0, 400).map(String);
+  place.write('in/1.txt', `${lines.slice(0, 10).join('\n')}\n`);
+  place.write('in/2.txt', `${lines.slice(10).join('\n')}\n`);
+  const slow = place.job({ sources: ['in'], stages: [same], sink, rate: 20 });
+  const release = holdSources(t, 15);
+  const running = place.start(slow);
+  await place.untilLines(15);
+  t.is((await place.run(['stop', 'job'])).code, 0);
+  t.is((await running.ended).code, 0);
+  release();
+  await place.done(t, place.job({ sources: ['in'], stages: [same], sink }));
+  t.deepEqual(place.lines(), lines);
+  appendFileSync(place.path('in/2.txt'), 'grown\n');
+  await place.done(t, place.job({ sources: ['in'], stages: [same], sink }));
+  t.deepEqual(place.lines(), [...lines, 'grown']);
+});
+
+test.serial(
+  'what a run read that was given up is new again, and --overwrite begins anew',
+  async (t) => {
+    const place = new Place(t);
+    const lines = range(0, 150).map(String);
+    place.write('in/1.txt', 'first\n');
+    const words = place.job({ sources: ['in'], stages: [same], sink, rate: 20 });
+    await place.done(t, words);
+    place.write('in/2.txt', `${lines.join('\n')}\n`);
+    const release = holdSources(t, 5);
+    const running = place.start(words);
+    await place.untilLines(5);
+    running.interrupt();
+    t.is((await running.ended).code, 130);
+    release();
+    await place.doneSoon(t, [...words, '--restart']);
+    t.deepEqual(place.lines(), ['first', ...lines]);
+    rmSync(place.path('in/2.txt'));
+    await place.done(t, [...words, '--overwrite']);
+    t.deepEqual(place.lines(), ['first']);
+  },
+);
+
+test.serial('a repaired file is refused if it would repeat its rows', async (t) => {
+  const place = new Place(t);
+  const words = [
+    'sql',
+    "FROM 'in'",
+    '--types=price=INT',
+    '--to',
+    'sqlite:out.db/t?again=new-files',
+  ];
+  const count = async (): Promise<number> => {
+    const { stdout } = await place.run(['sql', "SELECT count(*) AS n FROM 'sqlite:out.db/t'"]);
+    return JSON.parse(stdout).n;
+  };
+  const rows = range(0, 1003).map((id) => `${id},1`);
+  const write = (lines: string[], end = '\n'): void => {
+    place.write('in/export.csv', ['id,price', ...lines, ''].join(end));
+  };
+  const checkRefused = async (what: string): Promise<void> => {
+    const { code, stderr } = await place.run(words);
+    t.is(code, 2, what);
+    t.regex(stderr, /export\.csv has changed since it was loaded.*--replace-rows/, what);
+  };
+  write(rows.slice(0, 1000).with(0, '0,2'));
+  await place.done(t, words);
+  write(rows.slice(0, 1000));
+  t.regex(await place.done(t, words), /warning: some rows .* again/, 'a snapshot is appended');
+  write(rows.with(1001, '1001,two'));
+  await place.done(t, words);
+
+  write(rows.with(1001, '1001,2'));
+  await checkRefused('corrected in the part that has grown');
+  write(rows.slice(0, 300));
+  await checkRefused('shortened');
+  write(rows.toReversed(), '\r\n');
+  await checkRefused('sorted, and saved with other line ends');
+  t.is(await count(), 2002);
+
+  write(range(0, 1000).map((id) => `${2000 + id},1`));
+  t.notRegex(await place.done(t, words), /some rows/);
+  t.is(await count(), 3002);
+});
+
+test.serial('--require-unchanged lets a loaded file grow, and refuses any edit', async (t) => {
+  const place = new Place(t);
+  const words = [...place.job({ sources: ['in'], stages: [same], sink }), '--require-unchanged'];
+  for (const text of ['a\n', 'a\nb\n']) {
+    place.write('in/1.txt', text);
+    await place.done(t, words);
+  }
+  for (const text of ['a\nB\n', 'A\nB\n']) {
+    place.write('in/1.txt', text);
+    const { code, stderr } = await place.run(words);
+    t.is(code, 2, stderr);
+    t.regex(stderr, /1\.txt has changed since it was loaded.*--overwrite/);
+  }
+  t.deepEqual(place.lines(), ['a', 'b']);
+  await place.done(t, [...words, '--overwrite']);
+  t.deepEqual(place.lines(), ['A', 'B']);
+});
+
+test.serial('a repaired file is loaded only if a key rejects its repeated rows', async (t) => {
+  const place = new Place(t);
+  const database = new DatabaseSync(place.path('out.db'));
+  t.teardown(() => database.close());
+  const words = [
+    'sql',
+    "FROM 'in'",
+    '--types=price=INT',
+    '--to',
+    'sqlite:out.db/t?again=new-files',
+  ];
+  // None of these keys rejects the first row, whose tag is null.
+  database.exec(`CREATE TABLE t (serial INTEGER PRIMARY KEY, id INT, tag TEXT UNIQUE, price INT);
+    CREATE UNIQUE INDEX partial ON t (id) WHERE id > 1;
+    CREATE UNIQUE INDEX computed ON t (id, lower(tag))`);
+  place.write('in/1.csv', 'id,tag,price\n1,,5\n2,b,six\n');
+  await place.done(t, words);
+  place.write('in/1.csv', 'id,tag,price\n1,,5\n2,b,6\n');
+  t.regex((await place.run(words)).stderr, /1\.csv has changed since it was loaded/);
+
+  database.exec('CREATE UNIQUE INDEX whole ON t (id)');
+  t.regex(await place.done(t, words), /rejects the rows whose key \(id\)/);
+  const rows = database.prepare('SELECT price FROM t ORDER BY id').all();
+  t.deepEqual(
+    rows.map(({ price }) => price),
+    [5, 6],
+  );
+});

@@ -1,0 +1,122 @@
+/** The engine reads logs, JSON documents and CSV dialects for a query as plain Python does. */
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import test from 'ava';
+import { Place } from './helpers/place.ts';
+
+const ITEMS = Array.from({ length: 6000 }, (_, id) => ({ id, amount: 2 }));
+const DIALECT =
+  '# made by, a, tool\nday\tn\ttitle\n05/01/26\t1,200\t"Untitled\n#\n31/12/25\t3\t12"\n';
+const FILES = {
+  messages: '[Sun Dec 04 04:47:44 2005] first\n[Sun Dec 04 04:47:45 2005] second, too\n',
+  'export.json': JSON.stringify({ page: 1, data: ITEMS }, null, 4),
+  'parts/a.tsv': DIALECT,
+  'parts/b.tsv': DIALECT,
+  'umsatz.csv': '\u001b[2JArtikel;Umsatz;Menge\nSchraube;1.234,50;1.200\nZange;37,50;3\n',
+  'lists/a.csv': 'id,ids\n1,2\n2,"2,4"\n3,7\n',
+  'lists/b.csv': 'id,ids\n4,3\n5,"1,5"\n6,7\n',
+  'sheet.csv': 'id,price\n1,3\n2,"12,50"\n',
+  'arrays/a.json': '[1, 2]',
+  'arrays/b.json': '[\n  3\n]\n',
+  'by-id.json': JSON.stringify(Object.fromEntries(ITEMS.slice(0, 600).map((one) => [one.id, one]))),
+  'points.csv': 'item,kg\ntea,1.200\nrice,3\n',
+};
+const QUERY = `WITH parts AS (
+  FROM csv('parts', quote := '', comment := '#', thousands := ',', dateformat := '%d/%m/%y'))
+SELECT
+  (SELECT [count(*)::VARCHAR, min(line)[-5:]] FROM 'messages') AS log,
+  (SELECT count(*) FROM lines('parts/a.tsv')) AS lines,
+  (SELECT sum(item.amount) FROM (SELECT unnest(data) AS item FROM 'export.json')) AS document,
+  (SELECT [max(day)::VARCHAR, sum(n)::VARCHAR, min(title)] FROM parts) AS dialect,
+  (SELECT [sum(Umsatz)::VARCHAR, any_value(typeof(Menge))] FROM 'umsatz.csv') AS commas,
+  (SELECT string_agg(ids, ' ' ORDER BY id) FROM 'lists') AS lists,
+  (SELECT sum(price) FROM 'sheet.csv') AS sheet,
+  (SELECT sum(json) FROM 'arrays') AS items,
+  (SELECT json['599'].id FROM 'by-id.json') AS map,
+  (SELECT sum(kg) FROM 'points.csv') AS points`;
+const EXPECTED = {
+  log: ['2', 'first'],
+  lines: 5,
+  document: 12000,
+  dialect: ['2026-01-05', '2406', '"Untitled'],
+  commas: ['1272.0', 'VARCHAR'],
+  lists: '2 2,4 7 3 1,5 7',
+  sheet: 15.5,
+  items: 6,
+  map: 599,
+  points: 4.2,
+};
+
+test('a query reads the same rows in the engine and in plain Python', async (t) => {
+  const place = new Place(t);
+  for (const [name, text] of Object.entries(FILES)) place.write(name, text);
+  const { stdout, stderr } = await place.run(['sql', QUERY, '--strict']);
+  t.deepEqual(JSON.parse(stdout || '{}'), EXPECTED, stderr);
+  t.true(stderr.includes('\\u001b[2JArtikel') && !stderr.includes('\u001b'), stderr);
+  place.write('job.py', `import rainstorm\nrainstorm.sql(${JSON.stringify(QUERY)}).run()\n`);
+  const plain = execFileSync('python3', ['-B', 'job.py'], {
+    cwd: place.path('.'),
+    env: { ...process.env, PYTHONPATH: join(import.meta.dirname, '../../operators') },
+    stdio: 'pipe',
+  });
+  t.deepEqual(JSON.parse(plain.toString()), EXPECTED);
+});
+
+test('a query that failed on an empty file reads the rows that were added since', async (t) => {
+  const place = new Place(t);
+  place.write('names.csv', 'id,name\n1,tea\n');
+  place.write('orders.jsonl', '');
+  const command = ['sql', "SELECT name FROM 'names.csv' JOIN 'orders.jsonl' USING (id)"];
+  const { code, stderr } = await place.run(command);
+  t.is(code, 1);
+  t.regex(stderr, /no known columns.* types; fix that and run the same command again\n\nLINE 1/);
+  place.write('orders.jsonl', '{"id": 1}\n');
+  t.like(await place.run(command), { code: 0, stdout: '{"name":"tea"}\n' });
+});
+
+test('a log whose lines end with CR alone is refused', async (t) => {
+  const place = new Place(t);
+  place.write('app.log', '10:00:00 INFO first\r10:00:01 INFO second\r');
+  for (const table of ["'app.log'", "lines('app.log')"]) {
+    const { code, stderr } = await place.run(['sql', `SELECT count(*) FROM ${table}`]);
+    t.regex(stderr, /end with CR alone/);
+    t.is(code, 2);
+  }
+});
+
+test('a followed table that is saved again fails the job', async (t) => {
+  const place = new Place(t);
+  place.write('prices.csv', 'product,price\n1,10\n2,20\n');
+  const query = "SELECT sum(price) AS total FROM 'prices.csv'";
+  const running = place.start(['sql', query, '--follow', '--to', 'out.txt']);
+  t.teardown(() => running.interrupt());
+  await place.untilLines(1);
+  place.write('prices.csv', 'product,price\n1,11\n2,20\n');
+  const { code, stderr } = await running.ended;
+  t.regex(stderr, /prices\.csv was saved again/);
+  t.is(code, 1);
+});
+
+test.serial('an unknown code page matters only to a query that reads its accents', async (t) => {
+  const place = new Place(t);
+  place.write('dos.csv', Buffer.from('city,n\nM\x81nchen,1\nK\x94ln,2\nD\x81ren,3\n', 'latin1'));
+  const sum = await place.run(['sql', "SELECT sum(n) AS n FROM 'dos.csv'"]);
+  t.is(sum.stdout, '{"n":6}\n');
+  t.regex(sum.stderr, /warning: the encoding of dos.csv is unknown/);
+  const cities = await place.run(['sql', "SELECT city FROM 'dos.csv'"]);
+  t.is(cities.code, 2);
+  t.regex(cities.stderr, /cannot detect the encoding/);
+});
+
+test.serial('a query warns when strings reach a table as JSON', async (t) => {
+  const place = new Place(t);
+  place.write('log.jsonl', '{"v": "disk full"}\n{"v": {"code": 28}}\n');
+  const warns = async (...options: string[]): Promise<boolean> => {
+    const { code, stderr } = await place.run(['sql', "FROM 'log.jsonl'", ...options]);
+    t.is(code, 0, stderr);
+    return stderr.includes('v of log has strings beside objects');
+  };
+  t.true(await warns('--to', 'sqlite:a.db/t'));
+  t.false(await warns('--to', 'sqlite:b.db/t', '--types', 'v=JSON'));
+  t.false(await warns());
+});

@@ -1,0 +1,133 @@
+/** For a query, a folder is the union of its files. */
+import test from 'ava';
+import { withLaterColumns } from '../../src/job-manager/resolve/folder-schemas.ts';
+import { Place } from './helpers/place.ts';
+
+test.serial('the files of a CSV folder are united by name, with typed partitions', async (t) => {
+  const place = new Place(t);
+  place.write('sales/day=2026-01-31/a.csv', 'amount,note\n10,\n');
+  place.write('sales/day=2026-02-01/a.csv', 'note,Amount,coupon\n4,10.5,X\n');
+  const query = "SELECT * REPLACE (day + 1 AS day), filename FROM 'sales'";
+  const { stdout, stderr } = await place.run(['sql', query]);
+  t.deepEqual(stdout.trim().split('\n'), [
+    '{"amount":10.0,"note":null,"coupon":null,"day":"2026-02-01","filename":"sales/day=2026-01-31/a.csv"}',
+    '{"amount":10.5,"note":4,"coupon":"X","day":"2026-02-02","filename":"sales/day=2026-02-01/a.csv"}',
+  ]);
+  t.regex(stderr, /warning: sales\/day=2026-01-31\/a\.csv has no column coupon/);
+});
+
+test.serial('a partition with fractions is a number, unless that loses a digit', async (t) => {
+  const place = new Place(t);
+  place.write('fees/rate=9.5/month=06/version=1.10/a.csv', 'n\n1\n');
+  place.write('fees/rate=10/month=11/version=1.9/a.csv', 'n\n2\n');
+  const query = "SELECT max(rate) AS rate, min(month) AS month, min(version) AS v FROM 'fees'";
+  const { stdout, stderr } = await place.run(['sql', query]);
+  t.is(stdout, '{"rate":10.0,"month":"06","v":"1.10"}\n');
+  t.regex(stderr, /warning: version of fees is text, because of values such as "1\.10"/);
+});
+
+test.serial('a query can name a field that only late rows have', async (t) => {
+  const place = new Place(t);
+  const early = `{"o":{"note":"${'x'.repeat(1000)}"}}\n`.repeat(300);
+  place.write('in.jsonl', `${early}{"Coupon":5,"o":{"floor":2.5},"filename":"own"}\n`);
+  place.write('logs/a.jsonl', '{"n":1}\n');
+  place.write('logs/b.jsonl', '{"n":2,"m":3}\n');
+  const late = "SELECT sum(coupon) AS c, max(o.floor) AS f, max(filename) AS name FROM 'in.jsonl'";
+  const other = "SELECT sum(m) AS m FROM 'logs'";
+  const single = "SELECT filename FROM 'logs/a.jsonl'";
+  const { stdout, stderr } = await place.run(['sql', `FROM (${late}), (${other}), (${single})`]);
+  t.is(stdout, '{"c":5,"f":2.5,"name":"own","m":3,"filename":"logs/a.jsonl"}\n', stderr);
+  t.regex(stderr, /warning: logs\/a\.jsonl has no column m/);
+});
+
+test.serial('a Parquet folder has the columns and types of all its files', async (t) => {
+  const place = new Place(t);
+  place.write('orders/_SUCCESS', '');
+  const write = (name: string, query: string) =>
+    place.done(t, ['sql', query, '--to', `orders/${name}.parquet`]);
+  await write('a', "SELECT 1 AS id, {city: 'Ulm'} AS place, DATE '2026-01-01' AS seen WHERE false");
+  await write('b', "SELECT 2.5 AS ID, {floor: 3} AS place, 'X' AS coupon");
+  const { stdout } = await place.run(['sql', "SELECT *, typeof(seen) AS kind FROM 'orders'"]);
+  t.is(
+    stdout,
+    '{"id":2.5,"place":{"city":null,"floor":3},"seen":null,"coupon":"X","kind":"DATE"}\n',
+  );
+});
+
+test.serial('a Parquet folder neither rounds an integer nor encodes a string', async (t) => {
+  const place = new Place(t);
+  place.write('ids/_SUCCESS', '');
+  const write = (name: string, query: string) =>
+    place.done(t, ['sql', query, '--to', `ids/${name}.parquet`]);
+  await write('a', "SELECT 9007199254740993 AS id, 'one' AS name");
+  await write('b', "SELECT 0.5::DOUBLE AS id, 'two'::BLOB AS name");
+  const { stdout } = await place.run(['sql', "SELECT id, decode(name) AS name FROM 'ids'"]);
+  t.is(stdout, '{"id":9007199254740993.000000000,"name":"one"}\n{"id":0.500000000,"name":"two"}\n');
+});
+
+test.serial('a Delta table has the columns and partition types of its log', async (t) => {
+  const place = new Place(t);
+  const struct = (types: object): object => ({
+    type: 'struct',
+    fields: Object.entries(types).map(([name, type]) => ({ name, type })),
+  });
+  const partitions = { month: 'integer', rate: 'decimal(5,2)', paid: 'boolean', code: 'string' };
+  const added = { tags: { type: 'array', elementType: 'long' } };
+  const schema = struct({
+    place: struct({ city: 'string', floor: 'long' }),
+    ...added,
+    ...partitions,
+  });
+  const metaData = {
+    schemaString: JSON.stringify(schema),
+    partitionColumns: Object.keys(partitions),
+  };
+  const path = 'month=1/rate=1.5/paid=true/code=2026-01-01/a.json';
+  place.write(`d/${path}`, '{"place":{"city":"Ulm"}}\n');
+  place.write('d/_delta_log/0.json', `${JSON.stringify({ metaData })}\n{"add":{"path":"${path}"}}`);
+  const query = "SELECT *, typeof(tags) AS t, typeof(code) AS c FROM 'd'";
+  const { stdout, stderr } = await place.run(['sql', query]);
+  const row = { place: { city: 'Ulm', floor: null }, tags: null, month: 1, rate: 1.5, paid: true };
+  t.deepEqual(
+    JSON.parse(stdout),
+    { ...row, code: '2026-01-01', t: 'BIGINT[]', c: 'VARCHAR' },
+    stderr,
+  );
+});
+
+test('the durations of a folder are counted in the finest unit of any file', (t) => {
+  const first = { wait: 'duration(s)' };
+  const later = [
+    { wait: 'duration(us)', all: 'list<duration(ms)>' },
+    { all: 'list<duration(ns)>' },
+  ];
+  t.deepEqual(withLaterColumns(first, later, true), {
+    wait: 'duration(us)',
+    all: 'list<duration(ns)>',
+  });
+  t.is(withLaterColumns(first, later, false).wait, 'duration(s)');
+});
+
+test.serial('a partition stays text where the query compares it with part of a date', async (t) => {
+  const place = new Place(t);
+  for (const [day, amount] of Object.entries({ '2026-03-31': 5, '2026-04-02': 7 })) {
+    place.write(`sales/day=${day}/a.csv`, `amount\n${amount}\n`);
+  }
+  const query = "SELECT sum(amount) AS n FROM 'sales' WHERE day BETWEEN '2026-04' AND '2026-05'";
+  t.like(await place.run(['sql', query, '--quiet']), { code: 0, stdout: '{"n":7}\n' });
+});
+
+test.serial('a partition that is only copied keeps its text, with a warning', async (t) => {
+  const place = new Place(t);
+  place.write('fees/rate=9.5/day=2026-04-02/a.csv', 'n\n1\n');
+  const copy = "SELECT rate, day FROM 'fees' WHERE day >= '2026-04-02'";
+  const unsaid = await place.run(['sql', copy]);
+  t.is(unsaid.stdout, '{"rate":"9.5","day":"2026-04-02"}\n');
+  t.regex(unsaid.stderr, /rate of fees is read as VARCHAR, but could be DOUBLE/);
+  t.notRegex(unsaid.stderr, /day of fees/, 'JSON spells a date as text anyway');
+  const declared = await place.run(['sql', copy, '--types', 'rate=DOUBLE']);
+  t.is(declared.stdout, '{"rate":9.5,"day":"2026-04-02"}\n');
+  t.notRegex(declared.stderr, /warning/);
+  const midnight = "SELECT n FROM 'fees' WHERE day = '2026-04-02 00:00:00'";
+  t.is((await place.run(['sql', midnight])).stdout, '{"n":1}\n');
+});

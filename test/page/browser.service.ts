@@ -1,0 +1,146 @@
+/** The page as the program serves it, in a browser, while a cluster runs a job and loses a node. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ExecutionContext } from 'ava';
+import type { Page } from 'playwright-core';
+import { command } from '../cli/helpers.ts';
+import { Cluster } from '../cluster/cluster.ts';
+import { type Program, Workshop } from '../crash/program.ts';
+import { accessProblems, openBrowser, whyNoBrowser } from '../helpers/browser.ts';
+import { rainstormCommand, startProcess } from '../helpers/processes.ts';
+import { testUnless } from '../helpers/skip.ts';
+import { tmpDir } from '../helpers/tmp-dir.ts';
+
+/** Generous: other work may have the machine. */
+const timeout = 60_000;
+
+const CLEAN = `import sys
+for line in sys.stdin:
+    if line.startswith('key: '):
+        key = line
+    else:
+        reading = float(line.split()[1])
+        sys.stdout.write('forward\\n' + key + line)
+        sys.stdout.flush()
+`;
+/** No number, three times among the first lines; and nothing that a browser should run. */
+const BAD = '<img src=x onerror=alert(1)>';
+
+function writeJob(cwd: string, source: string, count: number): void {
+  const lines = Array.from({ length: count }, (_, i) => (i % 20 === 7 && i < 60 ? BAD : String(i)));
+  writeFileSync(join(cwd, 'in.txt'), `${lines.join('\n')}\n`);
+  writeFileSync(join(cwd, 'clean.py'), CLEAN);
+  writeFileSync(
+    join(cwd, 'job.yaml'),
+    `name: sensors
+sources: [{ file: in.txt${source} }]
+stages: [{ name: clean, type: transform, run: clean.py, tasks: 2 }]
+sink: { file: out.txt }
+`,
+  );
+}
+
+/** Opens the page of `ui` or a run, which prints its link; what the page loads or complains of is kept. */
+async function openPage(
+  t: ExecutionContext,
+  page: Page,
+  args: string[],
+  { cwd, command, env }: { cwd: string } & Program,
+) {
+  const program = startProcess(t, [...command, ...args], { cwd, env, deadlineMs: 5 * timeout });
+  t.teardown(() => program.kill('SIGTERM'));
+  await program.untilStderr(/Open http\S+\n/);
+  const [, link] = program.stderr().match(/Open (\S+)/) ?? [];
+  const strange: string[] = [];
+  page.on('request', (request) => {
+    if (!request.url().startsWith(new URL(link).origin)) strange.push(request.url());
+  });
+  page.on('console', (message) => {
+    // while a cluster chooses its leader, an answer may be that there is none
+    if (!message.text().startsWith('Failed to load resource')) strange.push(message.text());
+  });
+  page.on('pageerror', (error) => strange.push(error.message));
+  page.on('dialog', (dialog) => strange.push(dialog.message()));
+  await page.goto(link);
+  return { program, strange };
+}
+
+async function sees(page: Page, text: string | RegExp): Promise<void> {
+  await page.getByText(text).first().waitFor({ timeout });
+}
+
+testUnless(
+  whyNoBrowser(),
+  'the page of a cluster tells of dead letters and of a dead node, and can be used by everybody',
+  async (t) => {
+    t.timeout(600_000);
+    const cluster = await Cluster.make();
+    t.teardown(() => cluster.close());
+    const cwd = tmpDir(t);
+    const [first, second] = await cluster.grow(3);
+    writeJob(cwd, ', rate: 500', 100_000);
+    const at = ['--data', first.data];
+    await cluster.run(['fs', 'create', 'in.txt', join(cwd, 'in.txt'), ...at]);
+    const submitted = await cluster.run(['run', join(cwd, 'job.yaml'), '--detach', ...at]);
+    t.is(submitted.code, 0, submitted.stderr);
+
+    const browser = await openBrowser(t);
+    const page = await browser.newPage({ viewport: { width: 1440, height: 900 } });
+    const place = { cwd, command: rainstormCommand(), env: {} };
+    const args = ['ui', '--cluster', second.address];
+    const { program, strange } = await openPage(t, page, args, place);
+    await sees(page, 'Yes, on all 3 nodes');
+    await page.getByRole('button', { name: 'Samples' }).click({ timeout });
+    await sees(page, /^in\.txt:\d+: \d+$/);
+    await page.getByRole('button', { name: 'No, 3 failed' }).click({ timeout });
+    await sees(page, "ValueError: could not convert string to float: '<img'");
+    await sees(page, 'reading = float(line.split()[1])');
+    await sees(page, BAD);
+    const saved = page.waitForEvent('download', { timeout });
+    await page.getByRole('button', { name: 'Download 3 failed records' }).click();
+    t.is(readFileSync(await (await saved).path(), 'utf8'), `${BAD}\n`.repeat(3));
+
+    await page.keyboard.press('/');
+    await page.keyboard.type('in.txt:7');
+    await page.keyboard.press('Enter');
+    await sees(page, 'dead letter: its operator exited with 1');
+    t.regex(page.url(), /#[\w-]{22}\/\w{32}\/way\/in\.txt%3A7$/, 'the link leads here');
+
+    await second.kill();
+    await sees(page, 'Yes, on 2 of 3 nodes');
+    await sees(page, /^died \d+ s ago$/);
+    for (const colorScheme of ['light', 'dark'] as const) {
+      await page.emulateMedia({ colorScheme });
+      t.deepEqual(await accessProblems(page), [], colorScheme);
+    }
+    await page.setViewportSize({ width: 390, height: 800 });
+    t.deepEqual(await accessProblems(page), [], 'on a phone');
+    t.true(await page.evaluate('document.body.scrollWidth <= innerWidth'), 'nothing is cut off');
+    t.deepEqual(strange, []);
+
+    await program.kill('SIGKILL');
+    await sees(page, /^No response since /);
+  },
+);
+
+testUnless(whyNoBrowser(), 'the page of a run says how it has ended', async (t) => {
+  const cwd = tmpDir(t);
+  writeJob(cwd, ', follow: true', 10_000);
+  const workshop = new Workshop();
+  t.teardown(() => workshop.close());
+  // A busy machine may keep the browser from looking for longer than a run waits for it.
+  const patient = { from: 'POLL_GAP_MS_MAX = 3000', to: `POLL_GAP_MS_MAX = ${timeout}` };
+  const built = await workshop.build([{ file: 'page/viewer.ts', ...patient }]);
+  const browser = await openBrowser(t);
+  const page = await browser.newPage({ viewport: { width: 800, height: 900 } });
+  const args = ['run', 'job.yaml', '--ui', '--quiet'];
+  const { program, strange } = await openPage(t, page, args, { cwd, ...built });
+  await sees(page, 'Yes, on one disk');
+  await sees(page, '9,997 results');
+  t.is((await command(cwd, ['stop', 'sensors'])).code, 0);
+  await sees(page, /the run has ended$/);
+  t.is((await program.ended).code, 0);
+  await sees(page, '9,997 out');
+  t.deepEqual(await accessProblems(page), []);
+  t.deepEqual(strange, []);
+});
