@@ -5,6 +5,8 @@ OPTIONS is a JSON object with keyword arguments of `rainstorm.sql`.
 
 from __future__ import annotations
 
+import atexit
+import gc
 import json
 import os
 import sys
@@ -13,7 +15,7 @@ from rainstorm import Stream, run, sql  # noqa: F401 (first, because `sql` start
 from rainstorm._bytecode import kept_bytecode
 from rainstorm.graph.nodes import GraphError
 from rainstorm.graph.query import OPTIONS
-from rainstorm.sql.declaring import LibraryError, Place, SqlError
+from rainstorm.sql.declaring import LibraryError, Place, SqlError, outline_of
 
 with kept_bytecode():
     from rainstorm.api.script import declare_script
@@ -46,10 +48,15 @@ def _stream(words: list[str]) -> Stream | None:
         raise SqlError('the argument of a query must be a JSON object, such as {"follow": true}') from None
     names = os.environ.get(DECLARED_VARIABLES, '').split()
     variables = {name: os.environ[name] for name in names if name in os.environ}
-    if words[0] != '--file':
-        return declare_script(query, variables, options)
-    folder = os.path.dirname(os.path.abspath(words[1]))
-    return declare_script(query, variables, options, folder, QueryFile(words[1]))
+    if words[0] == '--file':
+        folder = os.path.dirname(os.path.abspath(words[1]))
+        stream = declare_script(query, variables, options, folder, QueryFile(words[1]))
+    else:
+        stream = declare_script(query, variables, options)
+    if not outline_of(query).loads:
+        # Without user code no object needs finalizing, so Python need not collect the whole package before it exits.
+        atexit.register(gc.freeze)
+    return stream
 
 
 if __name__ == '__main__':

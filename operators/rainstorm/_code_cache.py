@@ -10,10 +10,12 @@ import _imp
 import marshal
 import os
 import sys
-from _frozen_importlib_external import MAGIC_NUMBER, FileFinder, SourceFileLoader
+from _frozen_importlib import ModuleSpec
+from _frozen_importlib_external import MAGIC_NUMBER, SourceFileLoader
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Sequence
     from types import CodeType
 
 PACKAGE = os.path.dirname(__file__)
@@ -21,15 +23,21 @@ HASH_BYTES = 8
 HASH_KEY = int.from_bytes(MAGIC_NUMBER, 'little') + sys.flags.optimize
 
 
+def read_file(path: str) -> bytes:
+    with open(path, 'rb', buffering=0) as file:
+        return file.readall()
+
+
 class CachingLoader(SourceFileLoader):
-    folder = ''
+    def __init__(self, fullname: str, path: str, cache_path: str) -> None:
+        super().__init__(fullname, path)
+        self.cache_path = cache_path
 
     def get_code(self, fullname: str) -> CodeType:
-        source = self.get_data(self.path)
-        # With the length in the name, two installed releases rarely replace each other's files.
-        path = f'{self.folder}/{fullname}.{len(source)}.{sys.implementation.cache_tag}'
+        source = read_file(self.path)
+        path = self.cache_path
         try:
-            cached = self.get_data(path)
+            cached = read_file(path)
         except OSError:
             cached = b''
         body = cached[:-HASH_BYTES]
@@ -43,10 +51,31 @@ class CachingLoader(SourceFileLoader):
         return code
 
 
-def find_in_package(path: str) -> FileFinder:
-    if path != PACKAGE and not path.startswith(PACKAGE + os.sep):
-        raise ImportError(path)  # the next path hook handles it
-    return FileFinder(path, (CachingLoader, ['.py']))
+class PackageFinder:
+    """Goes straight to a module's file. Python's general search would cost more than running most modules."""
+
+    def __init__(self, cache_folder: str) -> None:
+        self.cache_folder = cache_folder
+
+    def find_spec(self, fullname: str, path: Sequence[str] | None, target: object = None) -> ModuleSpec | None:
+        package, _, rest = fullname.partition('.')
+        if package != __package__ or not rest:
+            return None
+        stem = f'{PACKAGE}/{rest.replace(".", "/")}'
+        # As in Python, a folder wins: an earlier release may have left a file of the same name.
+        is_package = os.access(f'{stem}/__init__.py', os.F_OK)
+        origin = f'{stem}/__init__.py' if is_package else f'{stem}.py'
+        try:
+            size = os.stat(origin).st_size
+        except OSError:
+            return None
+        # With the size in the name, two installed releases rarely replace each other's files.
+        cache_path = f'{self.cache_folder}/{fullname}.{size}.{sys.implementation.cache_tag}'
+        spec = ModuleSpec(fullname, CachingLoader(fullname, origin, cache_path), origin=origin)
+        spec.submodule_search_locations = [stem] if is_package else None
+        spec.has_location = True
+        spec.cached = cache_path
+        return spec
 
 
 def private_folder() -> str | None:
@@ -71,6 +100,4 @@ def install() -> None:
     """Load the rest of the package through the cache, if there can be one."""
     folder = private_folder()
     if folder is not None:
-        CachingLoader.folder = folder
-        sys.path_hooks.insert(0, find_in_package)
-        sys.path_importer_cache.pop(PACKAGE, None)
+        sys.meta_path.insert(0, PackageFinder(folder))

@@ -9,11 +9,11 @@ import inspect
 import os
 import sys
 import traceback
-from dataclasses import replace
 from importlib.util import module_from_spec, spec_from_file_location
 from types import FunctionType, ModuleType
 from typing import Any
 
+from .._dataclass import replace
 from ..graph.nodes import GraphError
 from ..sql.api import Load, Outline, PythonFunction, SqlError, at_place, check_function_names
 from ..variables.code_digest import setup_digest

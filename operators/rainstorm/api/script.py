@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 
+from .._patterns import lazy_pattern
 from ..graph.query import Query, QueryOutput
 from ..graph.query_files import QueryFile
 from ..graph.refusals import declaring, locating_in, mention_at
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
 
     from ..sql.declaring import Outline
 
-_VARIABLE = re.compile(r'\$\{([A-Za-z_]\w*)\}', re.ASCII)
+_VARIABLE = lazy_pattern(r'\$\{([A-Za-z_]\w*)\}', re.ASCII)
 _DATABASES = ('postgres', 'postgresql', 'sqlite')
 # Removing these from a table's URL leaves its name, without its schema or any unusual characters.
 _AROUND_TABLE_NAME = r'.*[/.]|[^\w-]'

@@ -10,11 +10,13 @@ from collections.abc import Mapping
 from json.encoder import encode_basestring as quoted
 from typing import Any
 
+from .._patterns import lazy_pattern
+
 # By the letter after a backslash.
 ESCAPES = dict(zip('btnvfr', '\b\t\n\v\f\r'))
 _NUMBERS = ('int16', 'int32', 'int64', 'float', 'double')
-_TIMESTAMP = re.compile(r'(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)(\.\d+)?(\+00)?')
-_ARRAY_TOKEN = re.compile(r'"(?:[^"\\]|\\.)*"|[^{},]+|[{}]', re.DOTALL)
+_TIMESTAMP = lazy_pattern(r'(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)(\.\d+)?(\+00)?')
+_ARRAY_TOKEN = lazy_pattern(r'"(?:[^"\\]|\\.)*"|[^{},]+|[{}]', re.DOTALL)
 _ARRAY_WORDS = {'{': '[', '}': ']', 'NULL': 'null'}
 
 

@@ -14,14 +14,16 @@ from __future__ import annotations
 import json
 import re
 
+from .._patterns import lazy_pattern
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
     DataType = tuple[Any, ...]
 
-_TOKEN = re.compile(r'\w+|"(?:[^"\\]|\\.)*"|\S', re.ASCII)
-_IDENTIFIER = re.compile(r'\w+', re.ASCII)
+_TOKEN = lazy_pattern(r'\w+|"(?:[^"\\]|\\.)*"|\S', re.ASCII)
+_IDENTIFIER = lazy_pattern(r'\w+', re.ASCII)
 _DEFAULTS: dict[str, list[Any]] = {'decimal': [None, None], 'duration': [None], 'binary': ['base64']}
 
 

@@ -6,17 +6,18 @@ The engine does the same in `src/kernels/fields.ts`; `test/records/writers-diffe
 from __future__ import annotations
 
 import json
-import re
 from json.encoder import encode_basestring
+
+from .._patterns import lazy_pattern
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
 ABSENT: Any = object()
-_NUMBER = re.compile(r'(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d{1,3}))?')
+_NUMBER = lazy_pattern(r'(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d{1,3}))?')
 # Surrogates that do not stand for a byte that was not UTF-8.
-_UNPAIRED = re.compile('([\ud800-\udc7f\udd00-\udfff])')
+_UNPAIRED = lazy_pattern('([\ud800-\udc7f\udd00-\udfff])')
 
 
 class Number(str):

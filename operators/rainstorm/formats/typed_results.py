@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import json
-import re
 from decimal import Decimal
 from itertools import repeat
 
+from .._patterns import lazy_pattern
 from .data_types import parse_type
 from .record import Record
 from .typed_values import MISFITS, converters
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 _decode_exactly = json.JSONDecoder(parse_float=Decimal).decode
 _EXACT_KINDS = ('decimal', 'duration')
-_HAS_EXACT_KIND = re.compile('|'.join(_EXACT_KINDS)).search
+_EXACT_KIND = lazy_pattern('|'.join(_EXACT_KINDS))
 
 
 class UnrepresentableError(ValueError):
@@ -35,7 +35,7 @@ class TypedResults:
 
     def __init__(self, types: Mapping[str, str]) -> None:
         self._converters = converters({'types': types})
-        exact = {name: parse_type(text) for name, text in types.items() if _HAS_EXACT_KIND(text)}
+        exact = {name: parse_type(text) for name, text in types.items() if _EXACT_KIND.search(text)}
         self._type: DataType = 'struct', exact
         self._needs_digits = bool(exact)
 

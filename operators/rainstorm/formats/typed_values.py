@@ -6,13 +6,13 @@ A value that Python cannot hold exactly fails its record. Nothing is rounded.
 from __future__ import annotations
 
 import json
-import re
 from binascii import a2b_base64
 from datetime import date, datetime, time, timedelta, timezone, tzinfo
 from decimal import Decimal, InvalidOperation
 from functools import cache, partial
 from struct import unpack
 
+from .._patterns import lazy_pattern
 from .._pieces import SourceValueError
 from .data_types import parse_type
 
@@ -28,9 +28,9 @@ if TYPE_CHECKING:
 # What a converter raises for a value that does not fit.
 MISFITS = (ValueError, TypeError, ArithmeticError, AttributeError, LookupError)
 _SHOWN_CHARS = 80
-_FRACTION = re.compile(r'\.([0-9]+)')
-_OFFSET = re.compile(r'([+-])(\d\d):?(\d\d)')
-_INTERVAL = re.compile(r'P(?:(-?\d+)Y)?(?:(-?\d+)M)?(?:(-?\d+)D)?(?:T(?:(-?\d+)H)?(?:(-?\d+)M)?(?:(-?[\d.]+)S)?)?')
+_FRACTION = lazy_pattern(r'\.([0-9]+)')
+_OFFSET = lazy_pattern(r'([+-])(\d\d):?(\d\d)')
+_INTERVAL = lazy_pattern(r'P(?:(-?\d+)Y)?(?:(-?\d+)M)?(?:(-?\d+)D)?(?:T(?:(-?\d+)H)?(?:(-?\d+)M)?(?:(-?[\d.]+)S)?)?')
 # With 0 or 6 decimals, and with or without an offset.
 _USUAL_LENGTHS = frozenset((19, 25, 26, 32))
 _AVRO_DURATION_CHARS = 16

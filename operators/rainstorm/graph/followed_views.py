@@ -12,8 +12,7 @@ the user's types, keys and event time for it must not change what a view returns
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
+from .._dataclass import dataclass
 from .._files import Format
 from ..sql.declaring import Place, SqlError, outline_of
 from .nodes import Source

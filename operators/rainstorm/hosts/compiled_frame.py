@@ -13,7 +13,6 @@ from ..runtime.query.binding import Binding
 from ..runtime.query.chosen_decimals import comma_dialect, decimal_uses
 from ..runtime.query.declarations import declared_types
 from ..runtime.query.plan_summary import summary_of
-from ..runtime.query.preview import preview_members
 from ..sql.api import (
     is_number,
     is_row_by_row,
@@ -80,6 +79,8 @@ def _described(graph: Graph, node: Query, binding: Binding, digest: str, head: H
     }
     members.update((name, value) for name, value in optional.items() if value)
     if head.get('isPreview'):
+        from ..runtime.query.preview import preview_members
+
         members.update(preview_members(node, binding, outputs))
     return members
 

@@ -11,8 +11,7 @@ query's *digest*, which changes with any edit. When the job runs again, `head` a
 
 from __future__ import annotations
 
-from dataclasses import replace
-
+from .._dataclass import replace
 from ..graph.nodes import Map
 from ..graph.query import Query
 from ..graph.refusals import locating

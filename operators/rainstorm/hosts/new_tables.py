@@ -8,13 +8,12 @@ from __future__ import annotations
 
 import io
 import json
-import re
 from contextlib import suppress
-from dataclasses import asdict
 
+from .._dataclass import asdict
 from .._encoding import Unreadable
 from .._files import Format, line_end_problem, pieces_of
-from .._json_values import is_spread, values_in
+from .._patterns import lazy_pattern
 from .._table import Dialect, TableReader
 from ..graph.nodes import Source
 from ..graph.query import CHANGES, OPTIONS, ROWS, Query
@@ -39,7 +38,7 @@ if TYPE_CHECKING:
     Head = dict[str, Any]
 
 # DuckDB's intervals have no nanoseconds, and its decimals at most 38 digits.
-_EXCEEDS_DUCKDB = re.compile(r'\bduration\(|\bdecimal\((39|[4-9]\d|\d{3,}),')
+_EXCEEDS_DUCKDB = lazy_pattern(r'\bduration\(|\bdecimal\((39|[4-9]\d|\d{3,}),')
 
 
 class NewTable:
@@ -222,6 +221,8 @@ def _records(facts: Head, sample: bytes, has_values: bool = False) -> list[Any]:
     text = sample.decode('utf-8', 'surrogateescape')
     if has_values and not facts.get('hasItems'):
         return text.split('\n')
+    from .._json_values import is_spread, values_in
+
     records: list[Any] = []
     try:
         if has_values or (not facts['isAll'] and is_spread(text, False)):

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
+from .._dataclass import replace
 from ..runtime.query.binding import Binding, Origin
 
 TYPE_CHECKING = False

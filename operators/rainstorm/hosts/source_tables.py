@@ -19,8 +19,9 @@ A *guessed* column is one whose type may widen while the job runs.
 from __future__ import annotations
 
 import re
-from dataclasses import replace
 
+from .._dataclass import replace
+from .._patterns import lazy_pattern
 from ..formats.data_types import format_type, parse_type
 from ..graph.nodes import Source
 from ..graph.query import CHANGES, MESSAGES, ROWS, Query, TableClock
@@ -46,11 +47,11 @@ if TYPE_CHECKING:
     PlainTypes = dict[tuple[int, str], str]
 
 # These also find a type nested in a list or struct. A word before a colon is the name of a field, and is skipped.
-_TIME = re.compile(r'\b(date|time\w*|duration|interval)\b(?!:)')
-_DURATION_WITHOUT_UNIT = re.compile(r'\bduration\b(?![:(])')
-_TIMESTAMPTZ = re.compile(r'\btimestamptz\b(?!:)')
+_TIME = lazy_pattern(r'\b(date|time\w*|duration|interval)\b(?!:)')
+_DURATION_WITHOUT_UNIT = lazy_pattern(r'\bduration\b(?![:(])')
+_TIMESTAMPTZ = lazy_pattern(r'\btimestamptz\b(?!:)')
 
-_NUMBER = re.compile(r'u?int\d+|integer|float|double|decimal.*')
+_NUMBER = lazy_pattern(r'u?int\d+|integer|float|double|decimal.*')
 
 
 def row_types(facts: Facts, member: str, form: str) -> dict[str, str]:

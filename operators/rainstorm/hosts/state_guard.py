@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from .._memory import NOTHING, changes_of
 from .._warnings import warn
 
 TYPE_CHECKING = False
@@ -16,6 +15,14 @@ if TYPE_CHECKING:
 LARGE_REFERENCES = 500_000
 
 
+def _unseen_change(steps: Sequence[Step], watch: Watch) -> str | None:
+    """A plain change of a library object, such as `next(reader)`, which the watch would miss."""
+    from .._memory import NOTHING, changes_of
+
+    changes = (change for step in steps for change in changes_of(step.fn, step.kind == 'aggregate'))
+    return next((name for name, value in changes if value is not NOTHING and not watch.sees(value)), None)
+
+
 class StateGuard:
     """Checks for state before each answer to the engine."""
 
@@ -23,9 +30,7 @@ class StateGuard:
         self._watch = watch
         self.is_needed = True  # False if the process will not be recovered
         self._state = next((f'the state of {step.name}' for step in steps if step.is_stateful), None)
-        changes = (change for step in steps for change in changes_of(step.fn, step.kind == 'aggregate'))
-        # A plain change of a library object, such as `next(reader)`, which the watch would miss.
-        self._unseen = next((name for name, value in changes if value is not NOTHING and not watch.sees(value)), None)
+        self._unseen = _unseen_change(steps, watch) if steps else None
         largest = watch.largest()
         if self._state is None and largest is not None and largest.initial.size > LARGE_REFERENCES:
             warn(

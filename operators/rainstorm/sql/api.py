@@ -11,6 +11,8 @@ for lines in view.results('upserts'):
 entry = view.checkpoint()  # View(plan).restore(entry) continues from here
 """
 
+from typing import TYPE_CHECKING
+
 from .compile.awaited import awaited_tables
 from .compile.column_uses import reads_only_members, text_uses
 from .compile.compiler import compile_query
@@ -24,18 +26,16 @@ from .compile.number_casts import cast_columns
 from .compile.outline import Outline, find_tables, is_row_by_row, outline_of
 from .compile.partitioning import SLOTS
 from .compile.references import Reference
-from .compile.views import ShownOperator, ShownStore, ShownView, describe_views, uncompiled_views
 from .duckdb.database import GROUP_FILES
 from .duckdb.errors import DataError, LibraryError, MalformedError, Place, SqlError, at_place, unknown_name
 from .duckdb.libc import contains
 from .duckdb.library import LIBRARY_VERSION
 from .duckdb.locate import LIBRARY_VARIABLE
-from .duckdb.python_calls import Declared, Probes, PythonFunction, check_function_names
+from .duckdb.python_functions import Declared, Probes, PythonFunction, check_function_names
 from .duckdb.text import default_alias
 from .duckdb.types import DECIMAL_DIGITS_MAX
 from .edit.handover import Handover
 from .edit.held_calls import holds_calls
-from .edit.transition import AT_POSITION, DROPPED, KEEP_STATE, UNDO, Edit, Obstacle, Transition, plan_transition
 from .meaning import LABELS_REQUEST, REQUEST, Meaning, json_meanings
 from .parts.part_plans import KEYED, MERGE, READ
 from .parts.part_view import PartView
@@ -76,6 +76,21 @@ from .run.mixed_columns import preferring_text
 from .run.view import View
 from .run.view_input import Absorbed
 from .script.loads import Load
+
+if TYPE_CHECKING:
+    from .compile.views import ShownOperator, ShownStore, ShownView, describe_views, uncompiled_views
+    from .edit.transition import AT_POSITION, DROPPED, KEEP_STATE, UNDO, Edit, Obstacle, Transition, plan_transition
+else:
+
+    def __getattr__(name: str) -> object:
+        """Only explaining or editing a query needs these modules, so they are imported on first use."""
+        if name not in __all__:
+            raise AttributeError(f'module {__name__!r} has no attribute {name!r}')
+        from .compile import views
+        from .edit import transition
+
+        return getattr(views if hasattr(views, name) else transition, name)
+
 
 __all__ = [
     'MixedPaths',

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
 from typing import Any
 
+from .._dataclass import dataclass, replace
 from ..formats.data_types import parse_type
 from .duckdb.types import DECIMAL_DIGITS_MAX, DataType, decimal_shape
 

@@ -13,9 +13,9 @@ import hashlib
 import json
 import re
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
+from .._dataclass import asdict, dataclass, field, replace
 from .meaning import Meaning
 from .plan_inputs import ComputedTime as ComputedTime
 from .plan_inputs import Input as Input

@@ -6,9 +6,9 @@ Other code imports them from `plan.py`, with the rest of a plan.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
 from typing import Any, TypedDict
 
+from .._dataclass import dataclass, field, replace
 from .meaning import Meaning
 
 

@@ -6,8 +6,7 @@ the query compiles with it. That depends on no row, so a recovery decides as the
 
 from __future__ import annotations
 
-from dataclasses import replace
-
+from ..._dataclass import replace
 from ...sql.api import (
     MixedPaths,
     SqlError,

@@ -11,8 +11,8 @@ from __future__ import annotations
 import json
 import zlib
 from base64 import b64decode, b64encode
-from dataclasses import dataclass, field, replace
 
+from ..._dataclass import dataclass, field, replace
 from ...graph.query import ROWS
 from ...sql.api import FIRST_EDITION, LATEST_EDITION, Handover, Narrowing, Plan
 from .result_form import has_final_rows

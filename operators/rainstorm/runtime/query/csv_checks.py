@@ -12,6 +12,7 @@ import re
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 
+from ..._patterns import lazy_pattern
 from ..._rows import Row, surplus_row
 from ..._warnings import warn
 from ...sql.api import SqlError
@@ -19,7 +20,7 @@ from ...sql.api import SqlError
 _REMEDY = """read the file with csv(..., quote := '') if it does not quote its fields, or else with quote := '"'."""
 # Two lines of an address may well have a comma each.
 _PROSE_LINES_MIN = 3
-_FENCE = re.compile(r'`{3,} ?\w* *')
+_FENCE = lazy_pattern(r'`{3,} ?\w* *')
 
 
 def is_fence(row: Row) -> bool:

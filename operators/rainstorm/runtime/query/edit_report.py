@@ -9,8 +9,7 @@ the user an action (`sql/edit/transition.py`) for each view and output. `src/job
 
 from __future__ import annotations
 
-from dataclasses import asdict
-
+from ..._dataclass import asdict
 from ...graph.fusion import FusedQuery
 from ...sql.api import AT_POSITION, KEEP_STATE, UNDO, Obstacle
 from .consumers import output_names, output_operators, queries_after

@@ -18,8 +18,7 @@ which *stores* (tables of state) carry over; `pending_edit.py` obtains it. A *fl
 
 from __future__ import annotations
 
-from dataclasses import replace
-
+from ..._dataclass import replace
 from ..._warnings import warn
 from ...sql.api import DROPPED, Handover, Obstacle
 from ..context import UnsupportedError

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import re
 
+from ..._patterns import lazy_pattern
 from ..._warnings import warn
 from ...formats.data_types import format_type, parse_type
 from ...sql.api import PATH_SEPARATOR, NarrowTypes, with_members, with_nulls
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
     Path = tuple[str, ...]
 
 # These give JSON for text and for JSON, so the types of the results do not show the difference.
-_BUILDS_JSON = re.compile(r'(to_json|json_object|json_array|json_group_\w+)\s*\(', re.IGNORECASE)
+_BUILDS_JSON = lazy_pattern(r'(to_json|json_object|json_array|json_group_\w+)\s*\(', re.IGNORECASE)
 
 
 class LateObjects(EmptyColumns):

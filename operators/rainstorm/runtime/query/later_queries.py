@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
+from ..._dataclass import replace
 from ...graph.query import Query
 from ...sql.api import MixedUses, SqlError
 from .binding import Binding

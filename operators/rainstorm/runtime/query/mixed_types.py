@@ -8,10 +8,10 @@ the query does not accept. A followed query therefore rejects the odd row, and a
 from __future__ import annotations
 
 import json
-import re
-from dataclasses import replace
 from itertools import compress
 
+from ..._dataclass import replace
+from ..._patterns import lazy_pattern
 from ...formats.data_types import parse_type
 from ...graph.query import OPTIONS
 from ...sql.api import (
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from .schema import Schema
 
 # 1,200.50 and $5 are no words, so it would be wrong to count them as larger than any number.
-_FORMATTED_NUMBER = re.compile(r'\d,\d|[$€£]\d')
+_FORMATTED_NUMBER = lazy_pattern(r'\d,\d|[$€£]\d')
 
 
 class TextOrderError(SqlError):

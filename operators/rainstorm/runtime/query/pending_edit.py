@@ -9,8 +9,7 @@ describes one view, output or table of the user's script, with the stores that b
 
 from __future__ import annotations
 
-from dataclasses import replace
-
+from ..._dataclass import replace
 from ...graph.query import Query
 from ...graph.refusals import locating
 from ...sql.api import Edit, Handover, Obstacle, describe_views, plan_transition

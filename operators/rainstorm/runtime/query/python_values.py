@@ -8,13 +8,13 @@ values as that type expects them, such as bytes in Base64.
 
 from __future__ import annotations
 
-import re
 from base64 import b64encode
 from datetime import timedelta
 from decimal import Decimal
 from functools import lru_cache
 from itertools import chain
 
+from ..._patterns import lazy_pattern
 from ..._results import lines_of
 from ...formats.connect import decode_exactly
 from ...formats.json_text import FLAT
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from ...formats.data_types import DataType
 
 # Control characters, and bytes that are not UTF-8.
-BINARY = re.compile('[\x00-\x08\udc80-\udcff]')
+BINARY = lazy_pattern('[\x00-\x08\udc80-\udcff]')
 # A Decimal with more places, such as a quotient, becomes a double, because it would leave no digits for arithmetic.
 # PostgreSQL's numeric has the same limit.
 PLACES_MAX = 20

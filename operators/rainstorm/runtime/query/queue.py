@@ -6,8 +6,9 @@ A queue is not stored. It is always emptied before the process answers the engin
 from __future__ import annotations
 
 from bisect import bisect_right
-from dataclasses import dataclass, field
 from itertools import accumulate
+
+from ..._dataclass import dataclass, field
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

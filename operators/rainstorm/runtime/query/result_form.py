@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import re
 
+from ..._patterns import lazy_pattern
 from ...graph.nodes import Sink, keeps_records
 from ...graph.query import CHANGES, OPTIONS, ROWS, Query, QueryOutput
 from ...sql.api import SqlError, outline_of
@@ -34,9 +35,9 @@ if TYPE_CHECKING:
 TYPED = 'typed'
 _UNKNOWN = 'unknown'
 _CHANGE_FIELDS = frozenset(('op', 'before', 'after'))
-_TABLE = re.compile(r'(postgres|postgresql|sqlite)[:+]', re.IGNORECASE)
-_GROUPS = re.compile(r'\bGROUP\s+BY\b', re.IGNORECASE)
-_WINDOW_CALL = re.compile(r'\b(FROM|JOIN)\s+(tumble|hop|session)\s*\(', re.IGNORECASE)
+_TABLE = lazy_pattern(r'(postgres|postgresql|sqlite)[:+]', re.IGNORECASE)
+_GROUPS = lazy_pattern(r'\bGROUP\s+BY\b', re.IGNORECASE)
+_WINDOW_CALL = lazy_pattern(r'\b(FROM|JOIN)\s+(tumble|hop|session)\s*\(', re.IGNORECASE)
 
 
 def has_final_rows(plan: Plan) -> bool:

@@ -6,6 +6,7 @@ import json
 import re
 from typing import NamedTuple
 
+from ..._patterns import lazy_pattern
 from ...formats.data_types import parse_type
 from ...sql.api import FEW_NUMBERS, PATH_SEPARATOR, ordered_values, paths_to, sampled_values
 
@@ -15,7 +16,7 @@ if TYPE_CHECKING:
 
     Path = tuple[str, ...]
 
-_MAY_PARSE_JSON = re.compile(r'->|json_|_json\b|(::|\bAS)\s*json', re.IGNORECASE)
+_MAY_PARSE_JSON = lazy_pattern(r'->|json_|_json\b|(::|\bAS)\s*json', re.IGNORECASE)
 
 
 def text_paths(columns: Mapping[str, str], empty: Collection[str]) -> list[str]:

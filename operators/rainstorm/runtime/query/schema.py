@@ -10,9 +10,10 @@ an example such as '$1,200.50', or '' if the path has had no value.
 from __future__ import annotations
 
 import re
-from dataclasses import asdict, dataclass, field, replace
 from typing import NamedTuple
 
+from ..._dataclass import asdict, dataclass, field, replace
+from ..._patterns import lazy_pattern
 from ...formats.data_types import format_type, parse_type
 from ...graph.nodes import Source
 from ...graph.query import CHANGES, ROWS
@@ -66,9 +67,9 @@ if TYPE_CHECKING:
 SAMPLE_BYTES = 256 * 1024
 # In `Schema.copied`: a number that is passed on as text, so that it keeps all its digits.
 DIGITS = 'digits'
-NUMBER_TYPES = re.compile(r'(list<)*(u?int\d+|float|double|decimal\(([12]?\d|3[0-8]),\d+\))>*')
-_PARSES_JSON = re.compile(r"'\$'|\bjson_type\b", re.IGNORECASE)
-_LISTS_KEYS = re.compile(r'\bjson_(keys|exists|structure|each|tree)\b', re.IGNORECASE)
+NUMBER_TYPES = lazy_pattern(r'(list<)*(u?int\d+|float|double|decimal\(([12]?\d|3[0-8]),\d+\))>*')
+_PARSES_JSON = lazy_pattern(r"'\$'|\bjson_type\b", re.IGNORECASE)
+_LISTS_KEYS = lazy_pattern(r'\bjson_(keys|exists|structure|each|tree)\b', re.IGNORECASE)
 
 
 class Choice(NamedTuple):

@@ -13,10 +13,10 @@ member, at the cost of rejecting the values that do not fit. This module tries n
 
 from __future__ import annotations
 
-import re
 from contextlib import suppress
-from dataclasses import replace
 
+from ..._dataclass import replace
+from ..._patterns import lazy_pattern
 from ...formats.data_types import format_type, parse_type
 from ...graph.query import OPTIONS
 from ...sql.api import (
@@ -54,7 +54,7 @@ if TYPE_CHECKING:
 
 # An invalid query is compiled with so many sets of narrower types at most.
 _ATTEMPTS_MAX = 200
-_USES_UNNAMED_COLUMNS = re.compile(r'columns|union|order\s+by\s+\d')
+_USES_UNNAMED_COLUMNS = lazy_pattern(r'columns|union|order\s+by\s+\d')
 
 
 class SampleNarrowing:

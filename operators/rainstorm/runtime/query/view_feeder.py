@@ -6,8 +6,7 @@ query's operator: `TypedTables` below it widens the column types, and `QueryTabl
 
 from __future__ import annotations
 
-from dataclasses import replace
-
+from ..._dataclass import replace
 from ...graph.nodes import Source
 from ...graph.query import MESSAGES, ROWS, Query
 from ...sql.api import (

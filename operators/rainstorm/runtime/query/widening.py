@@ -12,8 +12,7 @@ engine to read all input again. Where that is impossible too, the job fails with
 
 from __future__ import annotations
 
-from dataclasses import replace
-
+from ..._dataclass import replace
 from ..._errors import NarrowTypesError, UnsupportedError
 from ..._warnings import warn
 from ...graph.graph import reachable

@@ -13,10 +13,10 @@ returns a value of one row, such as arg_max. The *key* consists of the GROUP BY 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 from itertools import chain
 from typing import NamedTuple
 
+from ..._dataclass import replace
 from ..duckdb.syntax import Tree, function_name
 from ..duckdb.text import columns, parameter
 from .aggregate_totals import Totals

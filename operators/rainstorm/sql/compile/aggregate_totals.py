@@ -19,8 +19,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
+from ..._patterns import lazy_pattern
 from ..duckdb.text import as_columns, columns, commas
 from ..duckdb.types import variants_of
 from .builder import Builder
@@ -30,7 +31,7 @@ from .partials import Partials
 from .relation import Relation, Term
 
 # Sums of these types do not depend on the order, and equal values look the same, unlike 0.0 and -0.0.
-_EXACT = re.compile(r'U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|DECIMAL\(.*\)|BOOLEAN|VARCHAR|UUID|DATE|TIMESTAMP[A-Z_ ]*')
+_EXACT = lazy_pattern(r'U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|DECIMAL\(.*\)|BOOLEAN|VARCHAR|UUID|DATE|TIMESTAMP[A-Z_ ]*')
 # The argument of an aggregate over a partial result or the weight, as in sum(p0) and sum(w).
 _STORED_ARGUMENT = r'\((p\d+|w)\)'
 

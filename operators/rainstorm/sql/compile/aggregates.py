@@ -13,9 +13,9 @@ Generated SQL names columns by their position: `c0, c1, ...`.
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import NamedTuple
 
+from ..._dataclass import replace
 from ..duckdb.syntax import Syntax, Tree, column, columns_in, substituted
 from ..duckdb.text import columns, commas
 from ..plan import LEVEL_COST

@@ -10,9 +10,11 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Mapping
-from dataclasses import replace
 from itertools import chain
+from typing import TYPE_CHECKING
 
+from ..._dataclass import replace
+from ..._patterns import lazy_pattern
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
 from ..duckdb.errors import DuckError, SqlError, at_place
@@ -22,8 +24,6 @@ from ..duckdb.types import DataType, to_duck
 from ..plan import Table
 from ..read.new_fields import widened
 from ..script.window_calls import explained
-from ..translate.followed_views import HiddenViews
-from ..translate.translation import Translation, stored_table, translate
 from ..translate.trees import Trees
 from .aliases import place_of_duplicate
 from .doubts import TYPES_TO_TRY, doubts_in, explain_doubt, remedy_for
@@ -32,14 +32,16 @@ from .late_rows import late_name, late_table, obstacle_to_late_rows
 from .limits import check_width
 from .lists import as_text, numbers_of, with_numbers
 from .mixed_rewrites import with_mixed_values
-from .nanoseconds import with_microseconds
 from .outputs import output_columns
 from .references import Query, Reference, input_name
 from .suspects import is_about_text, with_owners, with_type
 from .timed_tables import check_passed_time, check_time_type, spell_view_times, with_time
 from .whole_uses import reads_whole_values
 
-_UNKNOWN_FUNCTION = re.compile(r'\w+ Function with name \S+ (does not exist|is not in the catalog)')
+if TYPE_CHECKING:
+    from ..translate.translation import Translation
+
+_UNKNOWN_FUNCTION = lazy_pattern(r'\w+ Function with name \S+ (does not exist|is not in the catalog)')
 
 
 def _types_of(table: Table) -> dict[str, DataType]:
@@ -77,6 +79,8 @@ class BoundQuery:
         self.translation = self._translate(views) if has_meanings else None
         column_types = chain.from_iterable(table.columns.values() for table in self.tables.values())
         if any('_ns' in kind for kind in column_types):
+            from .nanoseconds import with_microseconds
+
             self.query.node = with_microseconds(self.syntax, self.query.node, self._binding_failure)
 
         self.text = self.syntax.query(self.query.node)
@@ -104,6 +108,9 @@ class BoundQuery:
 
     def _translate(self, views: Mapping[str, Table]) -> Translation:
         """Gives the tables the types in which their columns are stored, and rewrites the query for those."""
+        from ..translate.followed_views import HiddenViews
+        from ..translate.translation import stored_table, translate
+
         written = self.query.node
         # A view that is followed in PostgreSQL is already translated, so an empty table stands in for it.
         hidden = HiddenViews(self.syntax, written, views)

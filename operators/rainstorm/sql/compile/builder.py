@@ -19,8 +19,8 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass, replace
 
+from ..._dataclass import dataclass, replace
 from ..duckdb.database import Database
 from ..duckdb.errors import UnreadablePlan
 from ..duckdb.syntax import Syntax, Tree, column_index, columns_in, comparisons, walk

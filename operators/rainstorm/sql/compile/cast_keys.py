@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import NamedTuple
 
+from ..._dataclass import replace
 from ..duckdb.types import INTEGERS
 from .relation import Relation, smallest_keys
 

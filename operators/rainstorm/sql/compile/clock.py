@@ -15,9 +15,9 @@ rows with a weight `w`, which is negative for a retraction. Columns are named by
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
 from typing import Any
 
+from ..._dataclass import dataclass, replace
 from ..duckdb.errors import SqlError
 from ..duckdb.syntax import Tree, arguments, column, conjuncts, replaced, walk
 from ..duckdb.text import as_columns, commas

@@ -11,9 +11,9 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Collection
-from dataclasses import astuple, dataclass
 from typing import Any
 
+from ..._dataclass import asdict, dataclass
 from ..duckdb.errors import SqlError
 from ..duckdb.functions import AGGREGATES
 from ..duckdb.syntax import (
@@ -238,7 +238,7 @@ class _Marking:
         test = ClockTest(operator, self._syntax.text(bound), margin)
         # A string takes the type of the other side.
         row = f'coalesce(c0, {_sample(test.bound)})' if is_constant(value) else 'c0'
-        call = self._syntax.expression(f'{MARKER}({row}, {literal(json.dumps(astuple(test)))})')
+        call = self._syntax.expression(f'{MARKER}({row}, {literal(json.dumps(list(asdict(test).values())))})')
         marker: Tree = substituted(call, lambda _: value)
         return marker
 

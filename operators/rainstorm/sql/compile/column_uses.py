@@ -7,12 +7,12 @@ that string. Only the syntax is read, so columns are matched by name, whatever t
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from contextlib import closing
 from itertools import compress
 from typing import NamedTuple
 
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
+from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, arguments, case_results, constant_of, function_name, member_name, walk
 from ..duckdb.text import commas, literal
 from ..duckdb.types import DataType, to_duck
@@ -63,7 +63,7 @@ def text_uses(sql: str, column: str, kind: str, known: Collection[str]) -> TextU
     """How a query uses a column that is either text or of the type `kind`. `known` are the columns of its table."""
     name = column.lower()
     others = {other.lower() for other in known}
-    with closing(Database()) as database:
+    with scratch_database() as database:
         query = read_script(Syntax(database), sql).node
         uses = list(uses_of(query, [name], others))
         dependent = set(map(id, uses))
@@ -113,7 +113,7 @@ def _keeps_type(node: Tree) -> bool:
 @deep_recursion()
 def reads_only_members(sql: str, column: str, kind: str) -> bool:
     """Whether the query takes nothing but named members from the maps in a column of the type `kind`."""
-    with closing(Database()) as database:
+    with scratch_database() as database:
         nodes = list(walk(read_script(Syntax(database), sql).node))
     holders = set(_map_holders(column, parse_type(kind)))
     extracted = {id(node['children'][0]) for node in nodes if node.get('type') in ('ARRAY_EXTRACT', 'STRUCT_EXTRACT')}

@@ -18,11 +18,11 @@ position of its commit in the server's log, and the flush joins each row with th
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import replace
 from typing import NamedTuple
 
+from ..._dataclass import replace
+from ..._patterns import lazy_pattern
 from ..duckdb.text import commas, hashed, parameter, union_all, with_keys_of
 from ..plan import COMMIT, Table
 from ..script.lookups import lookup_error
@@ -35,8 +35,8 @@ _WEIGHT = '1::BIGINT AS w FROM {}'
 _GROUPING_OPERATORS = ('aggregate', 'session')
 _VALIDITY = 'valid_from, valid_until, w'
 # How generated SQL names the batch of an input, and a store.
-_BATCH_NUMBER = re.compile(r'\0batch(\d+)\0')
-_STORE_NAME = re.compile(r'\bstore\d+\b')
+_BATCH_NUMBER = lazy_pattern(r'\0batch(\d+)\0')
+_STORE_NAME = lazy_pattern(r'\bstore\d+\b')
 
 
 class _CommitSource(NamedTuple):

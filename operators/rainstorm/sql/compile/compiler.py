@@ -10,17 +10,16 @@ if none of its tables is followed.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import closing
-from dataclasses import dataclass, replace
 from itertools import chain
 
+from ..._dataclass import dataclass, replace
 from ...formats.data_types import format_type
-from ..duckdb.database import UTC, Database
+from ..duckdb.database import UTC
 from ..duckdb.errors import DuckError, SqlError, UnreadablePlan
 from ..duckdb.library import LIBRARY_VERSION
 from ..duckdb.optimizers import FOR_PLANNING, allow_optimizers
-from ..duckdb.python_calls import PythonCalls, PythonFunction, check_names
-from ..duckdb.stubs import register_condition
+from ..duckdb.python_functions import PythonFunction, check_names, register_functions
+from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Tree, ctes_of, walk
 from ..duckdb.text import parameter, without_nul
 from ..duckdb.types import from_duck, parse_duck
@@ -29,7 +28,6 @@ from ..plan import LATEST_EDITION, LEVEL_COST, RESULT, Output, Plan, Table
 from ..read.new_fields import known_fields
 from ..script.copies import check_key
 from ..script.script import output_name, with_materialized_views
-from ..translate.dialect import dialect_warnings
 from ..translate.nullability import Nullability
 from ..translate.trees import Trees
 from .bound_query import BoundQuery
@@ -41,7 +39,6 @@ from .doubts import cast_warnings, text_order_warnings
 from .folded_columns import folded_columns
 from .inputs import inputs_of
 from .join_order import is_lateral
-from .lateral_unnests import cheaper_plan
 from .limits import deep_recursion
 from .lists import list_warnings
 from .lookups import ChangingStream, Lookups, refuse_recomputing
@@ -61,7 +58,6 @@ from .sessions import with_session_markers
 from .sorted_rows import Sorted
 from .sources import source
 from .unread_columns import readable_columns
-from .whole_query import recomputed_outputs
 
 
 @deep_recursion()
@@ -110,9 +106,9 @@ def _compile_query(
     edition: int,
 ) -> Plan:
     digests = {function.name: function.digest() for function in functions if function.name.lower() in sql.lower()}
-    with closing(Database(time_zone=time_zone)) as database:
+    with scratch_database(time_zone) as database:
         check_names(database, functions)
-        PythonCalls(database, functions)
+        register_functions(database, functions)
         compiler = _Compiler(database, sql, tables)
         compiler.like = like
         compiler.prefers_changes = prefers_changes
@@ -163,8 +159,8 @@ def compile_with_notes(
     sql: str, tables: Mapping[str, Table], functions: Sequence[PythonFunction], like: Plan, keeps_views: bool = False
 ) -> NotedPlan:
     """Compiles as `compile_query` does, for `views.py`. With `keeps_views`, no view is inlined."""
-    with closing(Database(time_zone=like.time_zone or UTC)) as database:
-        PythonCalls(database, functions)
+    with scratch_database(like.time_zone or UTC) as database:
+        register_functions(database, functions)
         compiler = trying_money_as_text(lambda typed: _Compiler(database, sql, typed), timed_like(sql, tables, like))
         query = compiler.query
         syntax = compiler.syntax
@@ -207,6 +203,8 @@ class _Compiler(BoundQuery):
             query.node = with_clock_time(self.syntax, query.node, calls)
             self.has_clock = True
             if self.is_followed:
+                from ..duckdb.stubs import register_condition
+
                 register_condition(self.database, MARKER)
                 query.node = with_pinned_markers(self.syntax, with_markers(self.syntax, query.node, query.error))
             self.text = self.syntax.query(query.node)
@@ -265,6 +263,8 @@ class _Compiler(BoundQuery):
             outputs = [queries[output_name(n)] for n in range(len(plan.outputs))]
         plan.never_null = [nullability.never_null(query, names) for query, names in zip(outputs, self.names)]
         if has_postgres:
+            from ..translate.dialect import dialect_warnings
+
             trees = Trees(self.database, self.syntax)
             followed = self.query.script.followed_views
             plan.warnings += dialect_warnings(trees, self.query.sql, self.written, inputs, followed, nullability)
@@ -306,6 +306,8 @@ class _Compiler(BoundQuery):
         joins = [node for node in walk(optimized) if node.get('type') == 'JOIN']
         if self.edition < LEVEL_COST or not any(map(is_lateral, joins)):
             return compiled(optimized)
+        from .lateral_unnests import cheaper_plan
+
         return cheaper_plan(
             joined=lambda: compiled(optimized),
             flat=lambda: compiled(self._optimized(self.text, [*FOR_PLANNING, 'unnest_rewriter'])),
@@ -361,6 +363,8 @@ class _Compiler(BoundQuery):
 
     def _as_a_whole(self, reason: str | None) -> Plan:
         """The whole query as one operator without a key. `reason` is what no rule covers."""
+        from .whole_query import recomputed_outputs
+
         tables = list(self.tables.values())
         static = [not table.followed for table in tables]
         builder, sources = self._sources([readable_columns(self.query.node, table) for table in tables], static)

@@ -7,13 +7,12 @@ does the order of 9 and 10 as text.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterator
-from contextlib import closing
 from typing import NamedTuple
 
+from ..._patterns import lazy_pattern
 from ...formats.data_types import parse_type
-from ..duckdb.database import Database
+from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, case_results, function_name, member_name
 from ..duckdb.types import DataType
 from ..plan import RESULT, Input, Plan
@@ -34,21 +33,21 @@ _OF_NUMBERS = _OF_ANY_TYPE | frozenset(
 # Functions whose result can depend on the type of an argument that is null, as in ifnull(x, 0).
 _WITH_DEFAULT = frozenset('if ifnull least greatest lag lead list_value array_value typeof'.split())
 # A cast of a string literal. One that is left in a plan fails, because DuckDB's planner has evaluated all others.
-_FAILING_CAST = re.compile(r"CAST\(CAST\('(?:[^']|'')*' AS VARCHAR\) AS ")
+_FAILING_CAST = lazy_pattern(r"CAST\(CAST\('(?:[^']|'')*' AS VARCHAR\) AS ")
 # The classes of nodes that only pass values on, and of those that treat equal numbers alike.
 _TRANSPARENT = ('COLUMN_REF', 'SUBQUERY', 'STAR')
 _NUMERIC_CLASSES = ('COMPARISON', 'BETWEEN', 'CONJUNCTION', 'CASE', 'OPERATOR')
-_CAST_TO_FRACTION = re.compile(r'AS "?(DOUBLE|DECIMAL)"?(\(\d+, ?\d+\))?\)$')
+_CAST_TO_FRACTION = lazy_pattern(r'AS "?(DOUBLE|DECIMAL)"?(\(\d+, ?\d+\))?\)$')
 _NUMBER_TYPE = r'DOUBLE|FLOAT|DECIMAL|NUMERIC|U?(?:TINY|SMALL|BIG|HUGE)INT|U?INTEGER'
 _SCALAR_TYPE = rf'(?:{_NUMBER_TYPE}|VARCHAR|JSON|BOOLEAN|DATE|TIME\w*(?: WITH TIME ZONE)?)(?:\(\d+, ?\d+\))?'
 # What a wider type may change in generated SQL.
-_CASTS = re.compile(
+_CASTS = lazy_pattern(
     rf'(?:::| AS )"?{_SCALAR_TYPE}"?(?!\w)'  # the target of a cast
     r'|\bCAST\b'
     r'|(?<=\d)\.0+\b'  # the fraction of 1.0
     r"|[()'\s]"
 )
-_STORE = re.compile(r'\bstore\d+\b')
+_STORE = lazy_pattern(r'\bstore\d+\b')
 
 
 def can_convert(sql: str, old: Plan, new: Plan, only_numbers: bool) -> bool:
@@ -67,7 +66,7 @@ def can_convert(sql: str, old: Plan, new: Plan, only_numbers: bool) -> bool:
     if widened is None:
         return False
     numbers, others = widened
-    with closing(Database()) as database:
+    with scratch_database() as database:
         syntax = Syntax(database)
         query = read_script(syntax, sql).node
         is_numeric = all(_is_numeric(use, syntax) for use in uses_of(query, numbers))
@@ -92,7 +91,7 @@ def _only_passes_on(sql: str, plan: Plan, names: Collection[str]) -> bool:
     """Whether no stored value is compared with a later one. The number 5 has been stored like the string "5"."""
     if has_tiers(plan) or any(table.changing and not _are_outside_key(table, names) for table in plan.inputs):
         return False
-    with closing(Database()) as database:
+    with scratch_database() as database:
         query = read_script(Syntax(database), sql).node
     return not any(ValueFlow(query, names, has_maps=False).readers())
 
@@ -150,7 +149,7 @@ def can_give_types(sql: str, old: Plan, new: Plan) -> bool:
     if _shape(old) != _shape(new):
         return False
     changed = _changed_types(old, new)
-    with closing(Database()) as database:
+    with scratch_database() as database:
         syntax = Syntax(database)
         uses = list(uses_of(read_script(syntax, sql).node, {change.name for change in changed}))
         dependent = set(map(id, uses))
@@ -174,7 +173,7 @@ def needs_text(sql: str, old: Plan, new: Plan, empty: Collection[str]) -> bool:
     texts: set[str] = set()
     for table in new.inputs:
         texts.update(name.lower() for name, kind in table.columns.items() if kind == 'string' and name not in empty)
-    with closing(Database()) as database:
+    with scratch_database() as database:
         query = read_script(Syntax(database), sql).node
     # A name in both sets belongs to two tables, whose columns a join may compare without naming both.
     if any(is_joined_by_name(query, name) for name in were_text & texts):

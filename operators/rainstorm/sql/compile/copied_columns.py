@@ -7,9 +7,8 @@ choose a type that preserves them, without changing which rows the query gives.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import closing
 
-from ..duckdb.database import Database
+from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, ctes_of, walk
 from .references import Query, input_name
 
@@ -22,7 +21,7 @@ def copied_columns(sql: str, columns: Collection[str]) -> dict[str, str]:
 
     `SELECT *, price * 2 FROM t WHERE id > 0` copies all but `price` and `id`.
     """
-    with closing(Database()) as database:
+    with scratch_database() as database:
         query = Query(Syntax(database), sql)
         if not query.is_row_by_row():
             return {}
@@ -34,7 +33,7 @@ def loaded_columns(sql: str, tables: Mapping[str, Sequence[str]], outputs: Colle
 
     A table is included only if each of its readers is a plain row-by-row SELECT, and is among the numbered `outputs`.
     """
-    with closing(Database()) as database:
+    with scratch_database() as database:
         query = Query(Syntax(database), sql)
     count = len(query.script.destinations)
     if count > 1:  # several outputs are the last CTEs

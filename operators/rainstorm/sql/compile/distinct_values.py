@@ -13,8 +13,8 @@ The store V counts the rows of each value, and is looked up by the value. All su
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.text import commas, consolidated
 from .builder import Builder
 from .extremes import side_by_side

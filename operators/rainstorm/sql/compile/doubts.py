@@ -10,10 +10,9 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing
-from dataclasses import replace
 
-from ..duckdb.database import Database
+from ..._dataclass import replace
+from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, arguments, member_name, order_keys, walk
 from ..duckdb.text import distinct_names
 from ..plan import Plan, Table
@@ -109,7 +108,7 @@ def text_order_warnings(query: Tree, tables: Mapping[str, Table], plan: Plan) ->
 
 def late_order_warnings(sql: str, name: str, table: Table, plan: Plan) -> list[str]:
     """`text_order_warnings` for a running query, once columns without values have got some and stayed text."""
-    with closing(Database()) as database:
+    with scratch_database() as database:
         return _order_warnings(read_script(Syntax(database), sql).node, {name: table}, plan)
 
 

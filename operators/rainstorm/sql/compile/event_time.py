@@ -18,8 +18,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
 
+from ..._dataclass import dataclass, field, replace
+from ..._patterns import lazy_pattern
 from ..duckdb.syntax import Syntax, Tree, arguments, column, column_index, columns_in, function_name
 from ..duckdb.text import parameter
 from ..duckdb.types import INTEGERS
@@ -36,7 +37,7 @@ _TIMES = ('DATE', 'TIMESTAMP', 'TIMESTAMP WITH TIME ZONE', 'TIMESTAMPTZ', 'TIMES
 _ROUND_DOWN = ('time_bucket', 'date_trunc', 'datetrunc')
 _RISING = ('epoch', 'epoch_ms', 'epoch_us', 'to_timestamp', 'make_timestamp', 'year', 'floor', 'ceil', 'trunc')
 # Formats whose text sorts as the time does: '%Y', '%Y-%m', and so on up to '%Y-%m-%d %H:%M:%S'.
-_SORTABLE_FORMAT = re.compile(r'%Y([-/]?%m([-/]?%d([ T]?%H(:?%M(:?%S|:00)?|:00(:00)?)?)?)?)?')
+_SORTABLE_FORMAT = lazy_pattern(r'%Y([-/]?%m([-/]?%d([ T]?%H(:?%M(:?%S|:00)?|:00(:00)?)?)?)?)?')
 
 
 @dataclass(frozen=True)

@@ -15,8 +15,8 @@ So a negative weight both announces that a session has closed, and frees its sta
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
 
+from ..._dataclass import dataclass, field
 from ..duckdb.text import as_columns, columns, commas, negated, parameter, with_keys_of
 from ..plan import TIME
 from ..script.window_bounds import END, START, in_order

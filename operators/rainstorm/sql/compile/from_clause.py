@@ -10,10 +10,10 @@ that no join stores them. In `SELECT t.v FROM t JOIN u ON t.k = u.k`, the scope 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 from itertools import count
 from typing import NamedTuple
 
+from ..._dataclass import replace
 from ..duckdb.errors import UnreadablePlan
 from ..duckdb.syntax import Tree, walk
 from ..duckdb.text import as_columns, columns, commas, identifier

@@ -18,8 +18,8 @@ A *flush* is one round of updating the results. A *store* is a table of changes 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 
+from ..._dataclass import dataclass
 from ..duckdb.text import (
     expanded,
     parameter,

@@ -16,8 +16,8 @@ dropped. The *floor* of a column is the lowest value that a later row can have i
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
 
+from ..._dataclass import dataclass, replace
 from ..duckdb.syntax import Tree, column, column_index, columns_in, substituted
 from ..duckdb.text import as_columns, columns, commas, hashed, with_keys_of
 from .builder import Builder, Merge, Store

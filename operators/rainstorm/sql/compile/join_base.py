@@ -14,8 +14,8 @@ row has a match, and SINGLE is a left join that allows at most one match.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
 
+from ..._dataclass import dataclass, replace
 from ..duckdb.errors import UnreadablePlan
 from ..duckdb.syntax import Tree, column, column_index, columns_in, conjuncts, substituted
 from ..duckdb.text import as_columns, cancelled, columns, commas, consolidated

@@ -19,8 +19,8 @@ inserts and deletes of equal rows cancel out. A side is *static* if all its rows
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.syntax import columns_in, conjuncts
 from ..duckdb.text import columns, commas, consolidated, hashed, union_all, with_keys_of
 from ..duckdb.types import parse_duck

@@ -11,10 +11,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
 from itertools import product
 from typing import NamedTuple
 
+from ..._dataclass import dataclass
 from ..duckdb.syntax import Tree, column, column_index, columns_in, comparisons, conjuncts, substituted
 from ..duckdb.types import INTEGERS
 from .builder import Builder

@@ -15,8 +15,8 @@ In the formulas, L and R are the stores of the two sides, T is that of the table
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.syntax import conjuncts
 from ..duckdb.text import commas, expanded, union_all, with_keys_of
 from ..plan import LEVEL_COST, TIME

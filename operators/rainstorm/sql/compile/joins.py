@@ -6,8 +6,7 @@ before the first flush. Right and full joins have no rule of their own, and are 
 
 from __future__ import annotations
 
-from dataclasses import replace
-
+from ..._dataclass import replace
 from ..duckdb.errors import UnreadablePlan
 from .builder import Builder
 from .join_base import Join

@@ -13,8 +13,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from copy import deepcopy
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.errors import SqlError
 from ..duckdb.syntax import Syntax, Tree
 from ..plan import Table

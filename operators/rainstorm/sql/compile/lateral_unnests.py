@@ -10,8 +10,8 @@ joined one. Only where it would also hand them out later, once the watermark has
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.errors import DuckError, SqlError, UnreadablePlan
 from ..duckdb.text import parameter
 from ..plan import Plan

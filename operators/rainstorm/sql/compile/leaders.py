@@ -17,8 +17,8 @@ The weight `w` is the number of copies that a change inserts, and is negative fo
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.text import columns, commas, expanded, hashed, with_keys_of
 from ..duckdb.types import variants_of
 from .builder import Builder, Store

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import re
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from itertools import accumulate
 from typing import Any
 
+from ..._patterns import lazy_pattern
 from ..duckdb.errors import SqlError
 from ..duckdb.syntax import Tree, is_constant
 
@@ -24,7 +24,7 @@ DEPTH_MAX = 400
 _FRAMES = 8 * 1000 + 2000
 # Far more open brackets would overflow the stack of DuckDB's parser. Strings and comments are skipped.
 _BRACKETS_MAX = 10_000
-_MARKS = re.compile(r"""'[^']*'|"[^"]*"|--.*|([][(){},])""")
+_MARKS = lazy_pattern(r"""'[^']*'|"[^"]*"|--.*|([][(){},])""")
 _TOO_DEEP = (
     f'the query is nested more than {DEPTH_MAX} levels deep. Each operator, function, join and subquery is a level; '
     'split it with WITH, or add many values with list_sum([a, b, ...]).'

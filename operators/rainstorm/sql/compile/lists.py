@@ -7,10 +7,10 @@ recognized here never compares numbers as text. `Table.spelling['commas']` lists
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping
-from dataclasses import replace
 
+from ..._dataclass import replace
+from ..._patterns import lazy_pattern
 from ..duckdb.syntax import Tree, arguments, case_results, constant_of, function_name, order_keys, walk
 from ..plan import Plan, Table
 from .dependent_nodes import is_joined_by_name, uses_of
@@ -18,7 +18,7 @@ from .number_casts import is_cast_to
 
 # The functions that only count values, pass them on or concatenate them.
 _COPYING = frozenset('count first last any_value lag lead list array_agg string_agg concat ||'.split())
-_NUMBER = re.compile(r'[-+.\d]*\d')
+_NUMBER = lazy_pattern(r'[-+.\d]*\d')
 _COPYING_TYPES = ('COLUMN_REF', 'STAR', 'OPERATOR_IS_NULL', 'OPERATOR_IS_NOT_NULL')
 
 

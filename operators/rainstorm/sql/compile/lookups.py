@@ -14,8 +14,7 @@ Comments refer to these points by number. A table is *followed* if it never ends
 
 from __future__ import annotations
 
-from dataclasses import replace
-
+from ..._dataclass import replace
 from ..duckdb.syntax import Tree
 from ..duckdb.text import commas, default_alias, expanded, with_keys_of
 from ..plan import FAIL, Plan, Table

@@ -13,9 +13,9 @@ changes, a table or topic held the current rows by their key, and a new run repl
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 from typing import NamedTuple
 
+from ..._dataclass import replace
 from ..duckdb.errors import SqlError, UnreadablePlan
 from ..plan import Plan
 from .builder import Builder

@@ -8,10 +8,10 @@ Names are matched without their types, so each replacement is valid for an opera
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 
+from ..._patterns import lazy_pattern
 from ...formats.data_types import parse_type
 from ..duckdb.syntax import Tree, arguments, constant_of, walk
 from ..plan import Table
@@ -36,7 +36,7 @@ _SORT_KEY = f"""CASE WHEN c0 IS NOT NULL THEN struct_pack(
 _PICKING_AGGREGATES = (*EXTREMES, 'mode', 'first', 'last', 'any_value', 'arbitrary')
 _LIKE_OPERATORS = ('~~', '~~*', '!~~', '!~~*')
 # A pattern such as '%error%', which is not written for the quotes and escapes of JSON.
-_SEARCH_PATTERN = re.compile(r'%[^"\\]*%')
+_SEARCH_PATTERN = lazy_pattern(r'%[^"\\]*%')
 
 # It gets a node as it was written, and a copy that it may change, in which the inner nodes have been rewritten.
 Rewrite = Callable[[Trees, Tree, Tree], Tree]

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from contextlib import closing
 from functools import cached_property
 
-from ..duckdb.database import Database
+from ..._patterns import lazy_pattern
+from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, walk
 from ..duckdb.types import DataType
 from ..read.conversion import Path
@@ -35,7 +35,7 @@ from .order_uses import order_uses, star_sort_positions
 from .value_flow import ValueFlow, called_name, united_columns
 
 # A query without any of these need not be parsed.
-_MAY_ORDER = re.compile(rf'[<>]|\b(order|between|{"|".join(ORDERING_FUNCTIONS)})\b', re.IGNORECASE)
+_MAY_ORDER = lazy_pattern(rf'[<>]|\b(order|between|{"|".join(ORDERING_FUNCTIONS)})\b', re.IGNORECASE)
 
 
 class MixedUses:
@@ -49,7 +49,7 @@ class MixedUses:
 
     @cached_property
     def _queries(self) -> list[Tree]:
-        with closing(Database()) as database:
+        with scratch_database() as database:
             return [read_script(Syntax(database), text).node for text in self._texts]
 
     def of(self, column_type: DataType, path: Path) -> Uses:

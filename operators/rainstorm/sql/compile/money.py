@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 from typing import TypeVar
 
+from ..._dataclass import replace
 from ..duckdb.errors import SqlError
 from ..meaning import Meaning
 from ..plan import Table

@@ -14,6 +14,7 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Any, Optional
 
+from ..._patterns import lazy_pattern
 from ..duckdb.syntax import Syntax, Tree, column, function_name, replaced, substituted, walk
 
 # The message and the position of the error with which a query fails to bind, or None.
@@ -30,7 +31,7 @@ _PERIODS = frozenset(
     """.split()
 )
 # DuckDB binds these casts of a TIMESTAMPTZ_NS, and then fails each row.
-_MISSING_CASTS = re.compile(r'CAST\(c0 AS "?(TIMESTAMP|DATETIME|TIME)"?\)', re.IGNORECASE)
+_MISSING_CASTS = lazy_pattern(r'CAST\(c0 AS "?(TIMESTAMP|DATETIME|TIME)"?\)', re.IGNORECASE)
 
 
 def with_microseconds(syntax: Syntax, query: Tree, bind: Bind) -> Tree:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Sequence
 
+from ..._patterns import lazy_pattern
 from ..duckdb.syntax import Tree, arguments, constant_of, is_constant
 from .value_flow import (
     EXTRACTIONS,
@@ -35,7 +35,7 @@ _NODES_FOR_EITHER = frozenset(
 # These accept both text and lists, with different meanings.
 _FOR_TEXT_OR_LISTS = (*LENGTH_FUNCTIONS, 'contains', 'array_extract', 'list_extract', 'array_slice', 'list_slice')
 # A constant with a quote, one that begins like an object or array, or a pattern such as '%word%'.
-_FITS_JSON_SPELLING = re.compile(r'"|^[{\[][%}\]]|^%[^\\\n\t]*%$')
+_FITS_JSON_SPELLING = lazy_pattern(r'"|^[{\[][%}\]]|^%[^\\\n\t]*%$')
 _TEXT_TYPES = ('varchar', 'text', 'string', 'char', 'bpchar', 'nvarchar', 'blob')
 
 

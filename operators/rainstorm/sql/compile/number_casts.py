@@ -5,10 +5,9 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
-from contextlib import closing
 from functools import lru_cache
 
-from ..duckdb.database import Database
+from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, arguments, case_results, walk
 from ..plan import Table
 from ..script.script import read_script
@@ -43,7 +42,7 @@ def cast_columns(sql: str, columns: tuple[str, ...]) -> tuple[str, ...]:
     """Like `cast_texts`, for a query that has not been parsed."""
     if '::' not in sql and 'cast' not in sql.lower():
         return ()
-    with closing(Database()) as database:
+    with scratch_database() as database:
         return tuple(cast_texts(read_script(Syntax(database), sql).node, Table(dict.fromkeys(columns, 'string'))))
 
 

@@ -5,9 +5,9 @@ Earlier releases did not find them, and topics, files and steps must get the sam
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import TypeVar
 
+from ..._dataclass import replace
 from ..plan import Output, Plan
 
 Results = TypeVar('Results', Plan, Output)

@@ -22,8 +22,8 @@ In the generated SQL, columns are called c0, c1, ... by position, and the weight
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.functions import ORDER_SENSITIVE
 from ..duckdb.syntax import Syntax, Tree, arguments, column_index, columns_in
 from ..duckdb.text import columns, commas

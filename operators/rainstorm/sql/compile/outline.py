@@ -9,12 +9,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from contextlib import closing
-from dataclasses import dataclass, field
 from functools import lru_cache
 
-from ..duckdb.database import Database
+from ..._dataclass import dataclass, field
+from ..._patterns import lazy_pattern
 from ..duckdb.functions import AGGREGATE_MACROS
+from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, function_name, walk
 from ..script.copies import Destination
 from ..script.loads import Load
@@ -28,7 +28,7 @@ from .select_kinds import depends_on_order
 
 # A process asks about each query of its job several times, and a long one takes a second to parse.
 _OUTLINES_MAX = 64
-_WINDOW_CALL = re.compile(r'\b(tumble|hop|session|time_bucket|date_trunc)\s*\(', re.IGNORECASE)
+_WINDOW_CALL = lazy_pattern(r'\b(tumble|hop|session|time_bucket|date_trunc)\s*\(', re.IGNORECASE)
 _PLAIN_AGGREGATES = frozenset({'count_star', 'count', 'sum', 'avg', 'min', 'max'})
 
 
@@ -80,7 +80,7 @@ class Outline:
 @deep_recursion()
 def outline_of(sql: str) -> Outline:
     """Raises SqlError if the text is invalid, or reads files by itself."""
-    with closing(Database()) as database, repeatable(outline_of):
+    with scratch_database() as database, repeatable(outline_of):
         query = Query(Syntax(database), sql)
     script = query.script
     tables = query.references.values()

@@ -9,8 +9,8 @@ Each output has columns of its own, which are null in the rows of the others. Th
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.database import Database
 from ..duckdb.syntax import Syntax, Tree
 from ..duckdb.text import as_columns, columns, commas, distinct_names, identifier, union_all

@@ -19,8 +19,7 @@ projections and joins (`steps`) that have been wrapped around it. The joined col
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
+from ..._dataclass import dataclass
 from ..duckdb.syntax import Syntax, Tree, arguments, column, columns_in, function_name, replaced, substituted, walk
 from ..duckdb.text import commas
 from .relation import Step, Term

@@ -21,8 +21,8 @@ A store that no keyed operator claims makes the query run in one task.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
 
+from ..._dataclass import dataclass, replace
 from ..duckdb.text import commas
 from ..plan import RESULT, START, Partitioning, StoreLayout
 from .relation import EVENT_TIME, Origin, Relation, Term, plain_column

@@ -13,8 +13,8 @@ and any dead letter could be retried. A query without `timed()` therefore only h
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.errors import SqlError
 from ..plan import Plan, Table
 from .outline import outline_of

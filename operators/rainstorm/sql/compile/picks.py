@@ -15,8 +15,8 @@ The key itself is not stored, because its bytes could not be cast to a wider typ
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
+from ..._dataclass import dataclass
 from ..duckdb.syntax import Syntax, Tree, arguments, function_name
 from ..duckdb.text import commas, literal
 from .frames import direction_of

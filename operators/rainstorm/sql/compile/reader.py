@@ -15,8 +15,8 @@ A *static* query, whose tables all end before it runs, is computed only once and
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.errors import UnreadablePlan
 from ..duckdb.syntax import Tree, walk
 from ..duckdb.text import columns

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
 
+from ..._dataclass import dataclass, replace
 from ..._time import duration
 from ..duckdb.errors import DuckError, SqlError, at_place
 from ..duckdb.functions import AGGREGATE_MACROS, AGGREGATES, CLOCK_KEYWORDS, TABLE_FUNCTIONS, VOLATILE

@@ -16,8 +16,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
 
+from ..._dataclass import dataclass, field, replace
+from ..._patterns import lazy_pattern
 from ..duckdb.syntax import Tree
 from ..duckdb.text import as_columns, columns, commas
 from .event_time import Floor
@@ -25,11 +26,11 @@ from .event_time import Floor
 # More alternatives would only slow the compilation of large joins.
 KEYS_MAX = 16
 EVENT_TIME = 'event_time'
-_COLUMN_NAME = re.compile(r'\bc(\d+)\b')
+_COLUMN_NAME = lazy_pattern(r'\bc(\d+)\b')
 # The constants that the rules add, which cannot fail: the 1 of count(*), an output's number, and typed nulls.
-_SAFE_CONSTANT = re.compile(r'\d{1,9}(::INTEGER)?|NULL::(\w+(\([\d, ]+\))?|TIMESTAMP WITH TIME ZONE)')
+_SAFE_CONSTANT = lazy_pattern(r'\d{1,9}(::INTEGER)?|NULL::(\w+(\([\d, ]+\))?|TIMESTAMP WITH TIME ZONE)')
 # DuckDB's plan spells out every cast, so this compares two integers.
-_SAFE_CONDITION = re.compile(r'\(c\d+ [<>=!]{1,2} CAST\(-?\d{1,9} AS (INTEGER|BIGINT)\)\)')
+_SAFE_CONDITION = lazy_pattern(r'\(c\d+ [<>=!]{1,2} CAST\(-?\d{1,9} AS (INTEGER|BIGINT)\)\)')
 
 
 @dataclass(frozen=True)

@@ -7,8 +7,8 @@ A *store* is a table of the query's state. The last one holds the results until 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.text import commas
 from ..plan import ARRIVAL, Output
 from .builder import Builder

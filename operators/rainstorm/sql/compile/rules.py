@@ -18,8 +18,8 @@ A *static* relation is complete before the first results are computed. An *appen
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.errors import UnreadablePlan
 from ..duckdb.text import commas, consolidated, union_all
 from ..plan import LEVEL_COST

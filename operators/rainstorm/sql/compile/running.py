@@ -14,8 +14,8 @@ window function over the rows of this flush.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 
+from ..._dataclass import dataclass
 from ..duckdb.syntax import Syntax, Tree, arguments
 from ..duckdb.text import commas
 from ..duckdb.types import INTEGERS

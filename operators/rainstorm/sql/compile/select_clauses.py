@@ -22,8 +22,8 @@ computed again. A *static* query is computed only once, and needs none.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.errors import UnreadablePlan
 from ..duckdb.syntax import Syntax, Tree, arguments, column, column_index, columns_in, replaced, walk
 from ..duckdb.text import columns
@@ -32,7 +32,6 @@ from .aggregates import aggregate
 from .builder import Builder
 from .clock import filtered, with_outcomes
 from .frames import direction_of
-from .ordered_windows import first_of_each_key, ordered_window
 from .scopes import Scope, name_of, resolved
 from .select_kinds import depends_on_order, has_window, is_aggregate, is_window
 from .sessions import gap_of, sessions, without_marker_casts
@@ -159,6 +158,8 @@ class SelectClauses:
         if any(map(gap_of, lifted.calls)):  # session() appears in the plan as window calls with a gap
             self._relation = sessions(builder, rows, lifted.calls, is_aggregated)
             return
+        from .ordered_windows import ordered_window
+
         condition = window_functions.window_condition(builder, rows, wanted, self._outputs, lifted.calls)
         if emitted_once := ordered_window(builder, rows, lifted.calls, tie_order, condition):
             self._relation = emitted_once
@@ -210,6 +211,8 @@ class SelectClauses:
             relation = rules.distinct(self._builder, rows.relation)
             relation = replace(relation, keys=(*relation.keys, frozenset(key)))
         else:
+            from .ordered_windows import first_of_each_key
+
             order_within_key = [term for term, text in zip(rows.order, texts[first_hidden:]) if text not in key_texts]
             final = first_of_each_key(self._builder, rows.relation, key, order_within_key, list(rows.tiebreakers))
             relation = final or rules.distinct_on(self._builder, rows.relation, key, order)

@@ -19,8 +19,8 @@ so the filter is applied last, when the aggregate reads `SELECT k, window_end, s
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
+from ..._dataclass import dataclass
 from ..duckdb.syntax import Syntax, Tree, arguments, column, columns_in, conjuncts, function_name, substituted
 from ..duckdb.text import columns, commas
 from ..plan import TIME

@@ -16,8 +16,8 @@ In the generated SQL, columns are called c0, c1, ... by position, and the weight
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.errors import UnreadablePlan
 from ..duckdb.syntax import Syntax, Tree, arguments, column, column_index, replaced, walk
 from ..duckdb.text import as_columns, columns, commas, expanded, negated, with_keys_of

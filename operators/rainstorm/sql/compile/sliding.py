@@ -20,9 +20,9 @@ A `Floor` also has *peaks*, the highest values so far. They are found in the sam
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from functools import reduce
 
+from ..._dataclass import replace
 from ..duckdb.syntax import Syntax, Tree, arguments, column, column_index, columns_in, function_name, replaced, walk
 from ..duckdb.text import literal
 from .event_time import Floor, floor_of

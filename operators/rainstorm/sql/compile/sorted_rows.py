@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
-
+from ..._dataclass import dataclass, replace
 from .relation import Relation
 
 

@@ -20,8 +20,7 @@ The pending changes at or after the cut are *waiting*.
 
 from __future__ import annotations
 
-from dataclasses import replace
-
+from ..._dataclass import replace
 from ...formats.data_types import format_type, parse_type
 from ..duckdb.text import columns, commas, consolidated, expanded, negated, parameter, union_all, with_keys_of
 from ..duckdb.types import from_duck, parse_duck, to_duck

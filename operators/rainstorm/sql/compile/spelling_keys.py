@@ -9,8 +9,8 @@ groups can share it. So it is a key too, and a sink can use it to replace rows.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.syntax import Syntax, Tree, arguments, column_index, columns_in, function_name, replaced, substituted
 from .relation import Relation, smallest_keys
 from .scopes import Scope, scope_of

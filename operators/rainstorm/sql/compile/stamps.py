@@ -16,8 +16,8 @@ be applied although it is late, but is never dropped although it is on time.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
 
+from ..._dataclass import dataclass, replace
 from ..duckdb.text import commas, consolidated, parameter
 from ..plan import TIME, Input
 from .event_time import BEFORE

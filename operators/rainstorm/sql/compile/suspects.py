@@ -6,8 +6,7 @@ such doubtful columns (`Table.doubts`), and tries other types for them. A *path*
 
 from __future__ import annotations
 
-from dataclasses import replace
-
+from ..._dataclass import replace
 from ...formats.data_types import format_type, parse_type
 from ..duckdb.syntax import Tree, walk
 from ..plan import Table

@@ -29,8 +29,8 @@ insert and -1 for a delete. Stores are append-only, so a row is removed by appen
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
 
+from ..._dataclass import dataclass, replace
 from ..duckdb.text import columns, commas, consolidated, negated, union_all, with_keys_of
 from ..plan import Plan
 from .builder import Builder, Store

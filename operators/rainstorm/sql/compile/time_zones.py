@@ -7,11 +7,9 @@ In Berlin, 00:59 UTC on 25 October 2026 is 02:59, and the next minute is 02:00. 
 
 from __future__ import annotations
 
-from contextlib import closing
-from difflib import get_close_matches
-
-from ..duckdb.database import UTC, Database
+from ..duckdb.database import UTC
 from ..duckdb.errors import SqlError
+from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, arguments, columns_in, function_name, substituted
 
 
@@ -19,10 +17,12 @@ def time_zone_named(name: str) -> str:
     """The name as DuckDB spells it. Raises SqlError."""
     if name.upper() == UTC:
         return UTC
-    with closing(Database()) as database:
+    with scratch_database() as database:
         known = {zone.lower(): zone for (zone,) in database.texts('SELECT name FROM pg_timezone_names()')}
     if name.lower() in known:
         return known[name.lower()]
+    from difflib import get_close_matches
+
     cities = [zone for zone in known if zone.endswith(f'/{name.lower()}')]
     near = cities or get_close_matches(name.lower(), known, n=1, cutoff=0.8)
     remedy = f'Did you mean {known[near[0]]}?' if near else 'Use a name such as Europe/Berlin or America/New_York.'

@@ -9,9 +9,9 @@ the times of a batch. `timed_views.py` has already wrapped the view in a CTE by 
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
+from ..._dataclass import replace
 from ..._time import duration
 from ...formats.data_types import parse_type
 from ..duckdb.database import UTC, Database

@@ -16,9 +16,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
 from typing import NamedTuple
 
+from ..._dataclass import dataclass
 from ..duckdb.errors import SqlError
 from ..duckdb.functions import AGGREGATE_MACROS, AGGREGATES, VOLATILE
 from ..duckdb.syntax import Syntax, Tree, function_name, walk

@@ -13,8 +13,8 @@ the lowest time that a later row of either side can have. If it is 10:00, and a 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 
+from ..._dataclass import dataclass
 from ..duckdb.text import commas, union_all
 from ..plan import TIME
 from .builder import Builder

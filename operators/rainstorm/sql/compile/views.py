@@ -16,11 +16,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import closing
-from dataclasses import dataclass, field
 
-from ..duckdb.database import Database
-from ..duckdb.python_calls import PythonFunction
+from ..._dataclass import dataclass, field
+from ..duckdb.python_functions import PythonFunction
+from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, walk
 from ..duckdb.text import commas, distinct_names
 from ..plan import RESULT, Operator, Plan, Table
@@ -117,7 +116,7 @@ def describe_views(
 @deep_recursion()
 def uncompiled_views(sql: str, outputs: Sequence[str], has_tables: bool = False) -> list[ShownView]:
     """Like `describe_views`, for a query that has no plan yet."""
-    with closing(Database()) as database:
+    with scratch_database() as database:
         layout = _Layout(Query(Syntax(database), sql), outputs, has_tables)
     return layout.explained(dict.fromkeys(layout.reads, 'the query is waiting for the first rows of its tables'))
 

@@ -10,8 +10,8 @@ Columns are called c0, c1, ... by position. The results of the calls follow the 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.syntax import Syntax, Tree, arguments, column, column_index, columns_in, comparisons, substituted
 from ..duckdb.text import as_columns, commas
 from ..plan import LEVEL_COST

@@ -38,6 +38,10 @@ UTC = 'UTC'
 _AMPLE_FACTOR = 6
 # The most Parquet row groups that one statement reads.
 GROUP_FILES = 24
+# DuckDB cannot detach the catalog that is in use, and ATTACH OR REPLACE would keep its tables.
+_REPLACE_CATALOG = (
+    "ATTACH ':memory:' AS spare; USE spare; DETACH memory; ATTACH ':memory:' AS memory; USE memory; DETACH spare"
+)
 
 
 class MemoryFile:
@@ -86,7 +90,6 @@ class Database:
         time_zone: str = UTC,
     ) -> None:
         self.time_zone = time_zone
-        self._calendar = f"SET TimeZone = {literal(time_zone)}; SET Calendar = 'gregorian'"
         self._database = take_instance()
         self._connection = c_void_p()
         self._library = load_library()
@@ -129,9 +132,14 @@ class Database:
         if memory_limit is not None:
             self.run(f"SET memory_limit = '{memory_limit}B'")
 
-    def connect(self) -> Database:
-        """A further connection to the same tables, for another thread. End it with `disconnect`."""
+    @property
+    def _calendar(self) -> str:
+        return f"SET TimeZone = {literal(self.time_zone)}; SET Calendar = 'gregorian'"
+
+    def connect(self, time_zone: str | None = None) -> Database:
+        """A further connection to the same tables, which another thread may use. End it with `disconnect`."""
         other = copy.copy(self)
+        other.time_zone = self.time_zone if time_zone is None else time_zone
         other._connection = c_void_p()
         other.memory_limit = None
         other._keeps_plans = False
@@ -166,6 +174,18 @@ class Database:
             return False
         used = 'SELECT sum(memory_usage_bytes + temporary_storage_bytes)::BIGINT FROM duckdb_memory()'
         return self.memory_limit is None or _AMPLE_FACTOR * (self.value(used) + further_bytes) < self.memory_limit
+
+    def clear(self) -> bool:
+        """Undoes what other connections have left behind. False if that is impossible."""
+        if self._callbacks:  # DuckDB cannot unregister a function
+            return False
+        try:
+            self.run(f'{_REPLACE_CATALOG}; RESET disabled_optimizers')
+        except DuckError:  # an internal error has invalidated the instance
+            return False
+        for file in self._files:
+            file.write()
+        return True
 
     def close(self) -> None:
         self.disconnect()

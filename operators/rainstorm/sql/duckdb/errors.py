@@ -10,19 +10,23 @@ import re
 from collections.abc import Callable
 from typing import NamedTuple
 
+from ..._patterns import lazy_pattern
+
 # These three match `src/job/location.ts`. The engine masks passwords too, but would miss a URL that an excerpt has cut.
 # A URL that ends with its SQL string, or else at white space.
-_URL = re.compile(r"'\w+://(?:[^'\n]|'')*|\w://\S*")
+_URL = lazy_pattern(r"'\w+://(?:[^'\n]|'')*|\w://\S*")
 # `scheme://user:password@`. The password may contain a slash, unless it then looks like a port.
-_USER_AND_PASSWORD = re.compile(r'^([^/]*//[^/:?[]*:)(?:[^/]*|(?!\d+[,/?])[^@]*)@')
+_USER_AND_PASSWORD = lazy_pattern(r'^([^/]*//[^/:?[]*:)(?:[^/]*|(?!\d+[,/?])[^@]*)@')
 # `?token=value` and the like.
-_SECRET_PARAMETER = re.compile(r'(?i)([?&][\w.-]*(?:password|passwd|secret|token|api[_-]?key|signature)=)[^&]+')
+_SECRET_PARAMETER = lazy_pattern(r'(?i)([?&][\w.-]*(?:password|passwd|secret|token|api[_-]?key|signature)=)[^&]+')
 
 # The most characters that an excerpt shows of its line, and the most that precede the caret.
 _EXCERPT_WIDTH = 100
 _BEFORE_CARET_MAX = 60
 # DuckDB's messages about a missing column or field.
-_UNKNOWN_NAME = re.compile(r'invalid query: (?:Referenced column|Column|Could not find key|.* a column named) "(.+?)"')
+_UNKNOWN_NAME = lazy_pattern(
+    r'invalid query: (?:Referenced column|Column|Could not find key|.* a column named) "(.+?)"'
+)
 
 
 def unknown_name(error: Exception) -> str:

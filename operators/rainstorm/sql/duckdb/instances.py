@@ -14,8 +14,8 @@ from ctypes import byref, c_char_p, c_void_p
 from .errors import DuckError, SqlError
 from .library import load_library
 
-# To find the tables, to infer their columns, to compile the query and to run it.
-_INSTANCES_PER_QUERY = 4
+# One compiles the query (`scratch.py`), and one runs it.
+_INSTANCES_PER_QUERY = 2
 _SETTINGS = {
     b'threads': b'1',
     b'async_threads': b'0',  # all files are in memory, so reading ahead gains nothing

@@ -22,11 +22,11 @@ the plan. It does not do so for one that was prepared under EXPLAIN ANALYZE.
 from __future__ import annotations
 
 import json
-import re
 from ctypes import byref, c_void_p
-from dataclasses import dataclass, field
 from time import thread_time
 
+from ..._dataclass import dataclass, field
+from ..._patterns import lazy_pattern
 from .library import Result, load_library
 from .result_rows import fetch_rows
 from .text import commas, split_variables
@@ -44,8 +44,8 @@ _SEQUENCES = (*_BOUND_SEQUENCES, _STEP_SEQUENCE)
 CREATE_SEQUENCES = ';'.join(f'CREATE SEQUENCE IF NOT EXISTS {name} MINVALUE -1' for name in _SEQUENCES)
 _SET_SEQUENCES = 'SELECT ' + commas(f"setval('{name}', ?::BIGINT)" for name in _SEQUENCES)
 # The text before a variable shows its role. Any other variable is a constant of the plan.
-_BOUND = re.compile(r'(?<=[ (])step (>|<=) \($')
-_INSERTED_STEP = re.compile(r'INSERT INTO \w+ SELECT \*, \(')
+_BOUND = lazy_pattern(r'(?<=[ (])step (>|<=) \($')
+_INSERTED_STEP = lazy_pattern(r'INSERT INTO \w+ SELECT \*, \(')
 _AFTER_VARIABLE = ')::BIGINT'
 REUSABLE_OPERATORS = frozenset(
     {

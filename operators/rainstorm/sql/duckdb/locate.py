@@ -20,10 +20,11 @@ def find_library(version: str) -> str | None:
     if _EXTRACT_VARIABLE in os.environ:
         engine = json.loads(os.environ[_EXTRACT_VARIABLE])
         return _complete(engine.get('extracted')) or _extract(engine['command'], engine.get('cache'))
+    if found := _in_checkout() or _from_program(wheel_program()) or _in_module(version):
+        return found
     import shutil
 
-    found = _in_checkout() or _from_program(wheel_program()) or _in_module(version)
-    return found or _from_program(shutil.which('rainstorm'))
+    return _from_program(shutil.which('rainstorm'))
 
 
 def _complete(extracted: tuple[str, int] | None) -> str | None:

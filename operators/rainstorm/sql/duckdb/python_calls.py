@@ -16,22 +16,20 @@ from __future__ import annotations
 import ctypes
 import os
 import pickle
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import closing
+from collections.abc import Mapping, Sequence
 from ctypes import byref, c_void_p
-from dataclasses import dataclass
 from functools import partial
 from time import monotonic
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .database import Database
-from .errors import DuckError, SqlError
+from .errors import SqlError
 from .home_thread import HomeThread
 from .library import load_library
-from .syntax import Syntax, function_name
-from .text import identifier
-from .types import DataType
 from .vectors import cell_maker, lacks_numbers, logical_type, read_vector, write_vector
+
+if TYPE_CHECKING:
+    from .python_functions import Probes, PythonFunction
 
 # The limits of the checks for determinism, for each function (2).
 REPEATED_CALLS = 100
@@ -42,30 +40,6 @@ _SHOWN_CHARACTERS = 100
 _CALL = ctypes.CFUNCTYPE(None, c_void_p, c_void_p, c_void_p)
 _BIND = ctypes.CFUNCTYPE(None, c_void_p)
 
-# By function: the pickled arguments of some calls, and their outcomes.
-Probes = Mapping[str, Mapping[bytes, str]]
-
-
-@dataclass(frozen=True)
-class Declared:
-    """The type of a parameter or a result."""
-
-    kind: DataType
-    is_optional: bool
-
-
-@dataclass(frozen=True)
-class PythonFunction:
-    """`digest` returns what identifies its code. A null for a parameter that is not optional gives null."""
-
-    name: str
-    call: Callable[..., Any]
-    parameters: tuple[Declared, ...]
-    result: Declared
-    digest: Callable[[], str]
-    # The packages whose upgrades do not change its results.
-    unpinned: tuple[str, ...] = ()
-
 
 class _RowError(Exception):
     """A call has failed for one row. When it is repeated, `kind` must be the same, but the message may differ."""
@@ -75,44 +49,13 @@ class _RowError(Exception):
         self.kind = kind
 
 
-def check_names(database: Database, functions: Sequence[PythonFunction]) -> None:
-    """Raises SqlError if a function would replace one of DuckDB's, on which the generated statements rely."""
-    for function in functions:
-        if not _is_free(database, function.name):
-            raise SqlError(f'SQL already has a function or keyword named {function.name}. Rename the Python function.')
-
-
-def check_function_names(functions: Sequence[PythonFunction]) -> None:
-    """`check_names`, for a caller that has no database."""
-    with closing(Database()) as database:
-        check_names(database, functions)
-
-
-def _is_free(database: Database, name: str) -> bool:
-    """Whether `name(1)` is parsed as a call of that function, which DuckDB's catalog lacks."""
-    try:
-        call = Syntax(database).expression(f'{name}(1)')
-    except SqlError:
-        return False
-    if function_name(call) != name.lower():
-        return False
-    try:
-        database.describe(f'SELECT {identifier(name)}(1)')
-    except SqlError:
-        return False
-    except DuckError as error:
-        return str(error).startswith('Catalog Error')
-    return False
-
-
 class PythonCalls:
     """Registers functions with a database."""
 
     def __init__(self, database: Database, functions: Sequence[PythonFunction]) -> None:
         self._database = database
         self._home = HomeThread(self._abort)
-        if functions:
-            database.home_thread = self._home
+        database.home_thread = self._home
         self._callers = {function.name: _Caller(function) for function in functions}
         for caller in self._callers.values():
             self._register(caller)

@@ -10,10 +10,10 @@ The compiler calls the columns of a relation `c0, c1, ...`, so several functions
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from ..._patterns import lazy_pattern
 from .database import Database
 from .errors import UnreadablePlan, at_place
 from .text import literal
@@ -21,7 +21,7 @@ from .text import literal
 Tree = dict[str, Any]
 # The place of a node that the parser has added.
 _NOWHERE = (1 << 64) - 1
-_OFFSET_ARGUMENT = re.compile(rb'(?i)offset\s*(:=|=>)')
+_OFFSET_ARGUMENT = lazy_pattern(rb'(?i)offset\s*(:=|=>)')
 
 
 def walk(tree: Any) -> Iterator[Tree]:

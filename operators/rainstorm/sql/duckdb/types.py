@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable
 from typing import Any
 
+from ..._patterns import lazy_pattern
 from .text import commas, identifier
 
 # RainStorm's types are tuples such as ('list', ('date',)).
@@ -55,7 +56,7 @@ INTEGERS = frozenset(duck for duck, kind in _FROM_DUCK.items() if re.fullmatch(r
 # Parquet would round these: it stores a HUGEINT as a double, and an interval in milliseconds.
 _INEXACT_IN_PARQUET = ('HUGEINT', 'UHUGEINT', 'BIGNUM', 'INTERVAL', 'BIT', 'TIME WITH TIME ZONE', 'TIMESTAMPTZ_NS')
 # A quoted name, a string, the brackets of a list, a word or a punctuation mark.
-_TOKEN = re.compile(r""""(?:[^"]|"")*"|'(?:[^']|'')*'|\[\d*\]|\w+|\S""")
+_TOKEN = lazy_pattern(r""""(?:[^"]|"")*"|'(?:[^']|'')*'|\[\d*\]|\w+|\S""")
 
 
 def to_duck(data_type: DataType) -> str:

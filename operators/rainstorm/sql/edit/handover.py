@@ -14,9 +14,9 @@ that fill them) that are still needed. `Handover.combined` merges both into the 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
+from ..._dataclass import asdict, dataclass, field, replace
 from ..duckdb.errors import SqlError
 from ..duckdb.text import as_columns, columns, commas, parameter
 from ..meaning import Meaning

@@ -13,8 +13,8 @@ if both versions find the same ones.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import asdict, replace
 
+from ..._dataclass import asdict, replace
 from ..._time import iso
 from ..duckdb.syntax import Syntax
 from ..plan import Closing, Plan

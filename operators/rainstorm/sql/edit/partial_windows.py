@@ -10,9 +10,9 @@ If the newest row is from 10:03:10, a new hop() of four minutes skips the window
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 from functools import cached_property
 
+from ..._dataclass import replace
 from ..._time import iso
 from ..plan import Plan
 from .handover import Handover, Skip, Span

@@ -18,9 +18,9 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
+from ..._dataclass import dataclass, replace
 from ..duckdb.functions import AGGREGATES
 from ..duckdb.syntax import Syntax, Tree, conjuncts, function_name, walk
 from ..duckdb.text import columns, identifier, with_retractions

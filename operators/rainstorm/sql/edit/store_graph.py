@@ -8,21 +8,22 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
 
+from ..._dataclass import dataclass, field, replace
+from ..._patterns import lazy_pattern
 from ..compile.event_time import BEFORE, NOW, WATERMARK
 from ..duckdb.text import parameter
 from ..plan import CLOCK, RESULT, START, TIME, Plan, StoreLayout
 
 # Quoted text comes first, so that a user's string is never taken for the name of a store.
-_READ = re.compile(r"""'[^']*'|"[^"]*"|(?<=FROM )((?:store|earlier)\d+)\b""")
+_READ = lazy_pattern(r"""'[^']*'|"[^"]*"|(?<=FROM )((?:store|earlier)\d+)\b""")
 # The BOUND of each `coalesce(c0 < BOUND, false)` that `Floor.exceeds` writes. It ends before the next test, or the end.
-_BOUND = re.compile(r'coalesce\(c\d+ < (.*?), false\)\)(?= AND \(\0|\) OR \(\(\0|\)\)$)', re.DOTALL)
-_ANY_WATERMARK = re.compile(parameter(rf'{BEFORE}\.watermark\d+'))
-_ANY_END = re.compile(parameter(rf'{BEFORE}\.ended\d+'))
+_BOUND = lazy_pattern(r'coalesce\(c\d+ < (.*?), false\)\)(?= AND \(\0|\) OR \(\(\0|\)\)$)', re.DOTALL)
+_ANY_WATERMARK = lazy_pattern(parameter(rf'{BEFORE}\.watermark\d+'))
+_ANY_END = lazy_pattern(parameter(rf'{BEFORE}\.ended\d+'))
 # The gap and the time column of a session, as `compile/extents.py` writes them.
-_GAP = re.compile(r'to_microseconds\((\d+)\) <= c\d+, true\) AS opens')
-_SESSION_TIME = re.compile(r'min\((c\d+)\), max\(')
+_GAP = lazy_pattern(r'to_microseconds\((\d+)\) <= c\d+, true\) AS opens')
+_SESSION_TIME = lazy_pattern(r'min\((c\d+)\), max\(')
 
 
 def output_store(number: int) -> str:

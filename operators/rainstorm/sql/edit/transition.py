@@ -14,13 +14,13 @@ Whatever forbids the edit is collected as an `Obstacle`, so that the user sees a
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from contextlib import closing
-from dataclasses import dataclass, field, replace
 
+from ..._dataclass import dataclass, field, replace
 from ..._time import iso
 from ...formats.data_types import parse_type
 from ..compile.limits import deep_recursion
-from ..duckdb.database import UTC, Database
+from ..duckdb.database import UTC
+from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax
 from ..plan import TIME, Plan
 from ..read.wider_types import common_type, is_number
@@ -114,7 +114,7 @@ class Transition:
 def plan_transition(edit: Edit) -> Transition:
     if obstacles := _obstacles_in_shape(edit.running.plan, edit.plan):
         return Transition(edit.running, obstacles=obstacles)
-    with closing(Database(time_zone=edit.plan.time_zone or UTC)) as database:
+    with scratch_database(edit.plan.time_zone or UTC) as database:
         return _Decision(Syntax(database), edit).transition()
 
 

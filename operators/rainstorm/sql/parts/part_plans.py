@@ -10,8 +10,7 @@ slots. A *store* is a table of the query's state, and a *round* is one flush of 
 
 from __future__ import annotations
 
-from dataclasses import replace
-
+from ..._dataclass import replace
 from ..compile.event_time import BEFORE, NOW
 from ..duckdb.text import columns, commas, parameter
 from ..plan import RESULT, TIME, Input, Plan, Statement, StoreLayout

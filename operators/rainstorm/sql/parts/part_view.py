@@ -17,9 +17,9 @@ When the tasks change, `leaving` exports the rows of some slots, and `adopt` add
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict, dataclass
 from typing import Any
 
+from ..._dataclass import asdict, dataclass
 from ..compile.partitioning import SLOTS
 from ..duckdb.text import bind, commas, literal, parameter
 from ..duckdb.types import parquet_safe, parse_duck

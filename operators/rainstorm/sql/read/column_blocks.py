@@ -8,8 +8,8 @@ the database's input file. A positional join puts the two side by side.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 
+from ..._dataclass import dataclass
 from ...formats.data_types import parse_type
 from ...formats.row_columns import stored_columns
 from ..duckdb.database import Database

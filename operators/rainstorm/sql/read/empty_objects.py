@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing, suppress
+from contextlib import suppress
 from functools import lru_cache
 from itertools import chain, product
 from typing import Any
 
 from ...formats.data_types import parse_type
-from ..duckdb.database import Database
+from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, arguments, function_name, member_name, walk
 from ..duckdb.types import DataType
 from ..script.script import read_script
@@ -39,7 +39,7 @@ def named_objects(sample: bytes, columns: Mapping[str, str], empty: Sequence[str
     paths = [path for path in paths if path[-1].lower() in lowered]
     if not paths:
         return {}
-    with closing(Database()) as database:
+    with scratch_database() as database:
         names = _Names(read_script(Syntax(database), sql).node, columns)
     paths = [path for path in paths if path[-1].lower() in names.members]
     rows = _rows(sample) if paths else []

@@ -5,9 +5,9 @@ That query groups twice and sorts, which takes DuckDB two milliseconds even for 
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
+from ..._patterns import lazy_pattern
 from ..duckdb.database import Database
 from ..plan import Plan
 from .results import DELETED, PIECE_BYTES, Lines, json_object, key_fields, pieces_of, written_fields
@@ -15,7 +15,7 @@ from .results import DELETED, PIECE_BYTES, Lines, json_object, key_fields, piece
 # For more rows in the result's store, DuckDB is faster.
 ROWS_MAX = 1000
 # Values of these types are equal exactly if their JSON is. That does not hold for 0.0 and -0.0, or for intervals.
-_EXACT_TYPE = re.compile(r'U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|BOOLEAN|VARCHAR|UUID|DATE|TIMESTAMP|DECIMAL\([\d, ]+\)')
+_EXACT_TYPE = lazy_pattern(r'U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|BOOLEAN|VARCHAR|UUID|DATE|TIMESTAMP|DECIMAL\([\d, ]+\)')
 
 
 def are_few(plan: Plan, form: str, rows: int) -> bool:

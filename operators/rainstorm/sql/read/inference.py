@@ -12,13 +12,14 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Sequence
-from contextlib import closing, suppress
+from contextlib import suppress
 from itertools import compress
 from typing import Any
 
 from ...formats.data_types import format_type, parse_type
 from ..duckdb.database import Database
 from ..duckdb.errors import DuckError, SqlError
+from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax
 from ..duckdb.text import as_columns, commas, literal
 from ..duckdb.types import DataType, from_duck, parse_duck, to_duck
@@ -47,7 +48,7 @@ def parse_sql_type(text: str) -> str:
     Raises:
         SqlError: The text is not a type.
     """
-    with closing(Database()) as database:
+    with scratch_database() as database:
         try:
             syntax = Syntax(database)
             cast = syntax.parse(f'SELECT NULL::{text}')['select_list']
@@ -85,7 +86,7 @@ def infer_columns(
 def _infer_skipping_malformed(
     data: bytes, format: JsonLines, spelling: Spelling, struct_keys: int
 ) -> tuple[dict[str, str], dict[str, str]]:
-    with closing(Database()) as database:
+    with scratch_database() as database:
         lines = [line for line in data.split(b'\n') if line.strip()]
         with suppress(ValueError, RecursionError, DuckError):  # looking for malformed rows is slow
             return _infer(database, lines, format, spelling, struct_keys)

@@ -14,10 +14,10 @@ import json
 import os
 from codecs import BOM_UTF8
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, ClassVar, Union
 
+from ..._dataclass import dataclass
 from ...formats.copy_text import ESCAPES
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database

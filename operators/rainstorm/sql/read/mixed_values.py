@@ -12,14 +12,15 @@ A value is *plain* in a type if it has a spelling from which that type is inferr
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import closing, suppress
+from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple, Optional
 
+from ..._patterns import lazy_pattern
 from ...formats.data_types import format_type, parse_type
 from ..duckdb.database import Database
+from ..duckdb.scratch import scratch_database
 from ..duckdb.text import commas, literal
 from ..duckdb.types import DataType, to_duck
 from ..plan import Spelling
@@ -38,9 +39,9 @@ _TEXT: DataType = ('string',)
 _JSON: DataType = ('json',)
 _SHAPES = {'struct': dict, 'map': dict, 'list': list}
 # The start of a number, after white space that may be escaped as in JSON.
-_LIKE_NUMBER = re.compile(r'(?i)(\s|\\[tnr])*[+-]?([\d.]|nan|inf)')
+_LIKE_NUMBER = lazy_pattern(r'(?i)(\s|\\[tnr])*[+-]?([\d.]|nan|inf)')
 # Digits around a separator, as in 2026-03 or 9:30.
-_LIKE_TIME = re.compile(r'\d[-/: ]\d')
+_LIKE_TIME = lazy_pattern(r'\d[-/: ]\d')
 _EXAMPLE_CHARS_MAX = 40
 # A time of day with nanoseconds is text, unless the query needs a time.
 _TIMES = {**TIME_PATTERNS, 'time_ns': TIME_PATTERNS['time']}
@@ -94,7 +95,7 @@ def narrowings(sample: str, columns: Mapping[str, str], is_csv: bool, spelling: 
             if isinstance(row := json.loads(line), dict):
                 rows.append(row)
     found: list[Narrowing] = []
-    with closing(Database()) as database:
+    with scratch_database() as database:
         for name, kind in columns.items():
             values = [row[name] for row in rows if row.get(name) not in (None, '', *MISSING)]
             found += _SampledColumn(database, name, is_csv, spelling).narrowings((), parse_type(kind), values)

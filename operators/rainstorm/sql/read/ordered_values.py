@@ -13,6 +13,7 @@ import re
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
+from ..._patterns import lazy_pattern
 from ..duckdb.types import DataType
 from .conversion import MISSING
 from .plain_values import TIME_PATTERNS, is_plain_text
@@ -25,9 +26,9 @@ NUMBER_KINDS = (NUMBERS, FEW_NUMBERS, SQLITE_NUMBERS)
 ISO_TIMES = 'ISO times'  # 2026-03-01 and 2026-03-01T10:00:00Z, which sort well as text
 SPACED_TIMES = 'spaced times'  # 2026-03-01 10:00:00, likewise
 UNSORTED_TIMES = 'times'  # those with UTC offsets, or of unknown spelling
-_OFFSET = re.compile(r':\d\d(\.\d+)? ?[+-](?!00)\d\d')
+_OFFSET = lazy_pattern(r':\d\d(\.\d+)? ?[+-](?!00)\d\d')
 # A zero before another digit, as in the code 038.9.
-_LEADING_ZERO = re.compile(r'0\d')
+_LEADING_ZERO = lazy_pattern(r'0\d')
 
 
 class OrderUses(NamedTuple):

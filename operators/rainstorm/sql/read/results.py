@@ -10,10 +10,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
 from itertools import chain
 from typing import NamedTuple
 
+from ..._dataclass import dataclass, replace
 from ..duckdb.database import Database
 from ..duckdb.errors import SqlError
 from ..duckdb.text import commas, consolidated, expanded, literal

@@ -8,8 +8,8 @@ give. A value is thus converted in the same way on both routes.
 from __future__ import annotations
 
 import json
-from dataclasses import dataclass
 
+from ..._dataclass import dataclass
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
 from ..duckdb.text import commas, literal

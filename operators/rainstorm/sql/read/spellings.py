@@ -11,6 +11,7 @@ import json
 import re
 from collections.abc import Collection
 
+from ..._patterns import lazy_pattern
 from ..duckdb.text import commas, literal
 from ..duckdb.types import INTEGERS, DataType, to_duck
 from ..plan import Spelling
@@ -21,7 +22,7 @@ from .number_texts import with_decimal_point
 AMBIGUOUS = r' *[+-]?[1-9]\d{0,2}\.\d{3} *'
 _FRACTION = r' *[+-]?\d*\.\d+ *'
 # The directives of strptime() that read a part of the time.
-_TIME_OF_DAY = re.compile(r'%-?[HIMScXTfgn]')
+_TIME_OF_DAY = lazy_pattern(r'%-?[HIMScXTfgn]')
 # A spreadsheet writes one of these where the user sees a space or an apostrophe.
 _LOOK_ALIKES = {' ': ' \u00a0\u202f', "'": "'’"}
 

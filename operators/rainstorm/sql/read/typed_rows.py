@@ -16,9 +16,9 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
+from ..._dataclass import dataclass, field, replace
 from ..duckdb.database import Database
 from ..duckdb.optimizers import keeping_order
 from ..duckdb.text import columns, commas, literal

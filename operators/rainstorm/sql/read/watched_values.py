@@ -6,8 +6,8 @@ State can be converted to that reading only if there has been none: the key 7 is
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import dataclass
 
+from ..._dataclass import dataclass
 from ...formats.data_types import parse_type
 from ..duckdb.text import literal
 from ..duckdb.types import INTEGERS, to_duck

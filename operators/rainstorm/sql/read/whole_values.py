@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import json
-from contextlib import closing
 
-from ..duckdb.database import Database
+from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, walk
 from ..script.script import read_script
 from .maps import is_large_map, keys_of
@@ -24,7 +23,7 @@ def are_maps(sample: bytes, sql: str) -> bool:
         return False  # the lines fail when the job reads them
     if not all(isinstance(value, dict) for value in objects) or not is_large_map(objects):
         return False
-    with closing(Database()) as database:
+    with scratch_database() as database:
         nodes = list(walk(read_script(Syntax(database), sql).node))
     named: set[str] = set()
     for node in nodes:

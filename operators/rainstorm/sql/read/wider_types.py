@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 
+from ..._patterns import lazy_pattern
 from ..duckdb.types import DECIMAL_DIGITS_MAX, DEFAULT_SCALE, DataType, decimal_shape
 
 _TEXT: DataType = ('string',)
@@ -31,7 +32,7 @@ EXACT_FRACTIONS: tuple[DataType, ...] = (
 # Microseconds cover more years than nanoseconds do.
 _MORE_YEARS: dict[str, list[DataType]] = {'timestamp_ns': [('timestamp',)], 'timestamptz_ns': [('timestamptz',)]}
 # Finds an offset or the name of a zone after a time.
-_ZONED = re.compile(r':\d\d(\.\d*)? ?[-+A-Za-z]')
+_ZONED = lazy_pattern(r':\d\d(\.\d*)? ?[-+A-Za-z]')
 _DOUBLE_DIGITS = 17
 
 

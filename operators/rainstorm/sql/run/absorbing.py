@@ -12,6 +12,7 @@ from __future__ import annotations
 import re
 from functools import cached_property
 
+from ..._patterns import lazy_pattern
 from ..duckdb.database import Database
 from ..duckdb.errors import DuckError, SqlError
 from ..duckdb.text import bind
@@ -25,7 +26,7 @@ from .state import State
 # Finding out why a row fails takes a statement, so further rows of a batch get a general message.
 EXPLAINED_ROWS_MAX = 100
 # DuckDB's errors for a number that exceeds its largest decimal type.
-_OVERFLOW = re.compile(r'(Overflow in \w+ of|Could not cast value .* to|Casting value .* to type) DECIMAL\(38\b')
+_OVERFLOW = lazy_pattern(r'(Overflow in \w+ of|Could not cast value .* to|Casting value .* to type) DECIMAL\(38\b')
 
 
 class Insertion:

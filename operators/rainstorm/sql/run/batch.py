@@ -11,8 +11,8 @@ from __future__ import annotations
 
 from contextlib import nullcontext
 from copy import copy
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
 from ..duckdb.errors import DuckError, MalformedError, SqlError

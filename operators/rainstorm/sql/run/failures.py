@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from ..._patterns import lazy_pattern
 from ..duckdb.errors import DataError, DuckError, SqlError
 
-_SUM_OVERFLOW = re.compile('Overflow in (HUGEINT addition|SUM of DECIMAL)')
+_SUM_OVERFLOW = lazy_pattern('Overflow in (HUGEINT addition|SUM of DECIMAL)')
 _USE_TRY = (
     ' After a join or an aggregate, a row cannot become a dead letter. Wrap the expression in try(...) to get null '
     'instead. A followed job can take that edit with `rainstorm update JOB --from-now`; if its open windows use the '

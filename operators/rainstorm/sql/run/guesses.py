@@ -8,8 +8,8 @@ with a `Guesses`. If it shows a guess to be wrong, as 2.5 does in a column of in
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
-from dataclasses import dataclass, field
 
+from ..._dataclass import dataclass, field
 from ..duckdb.types import DataType
 from ..read.conversion import Path
 from ..read.given_types import NOT_GIVEN

@@ -19,12 +19,12 @@ Neither the index nor that rewriting changes a result, so they are no part of a 
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
 from functools import lru_cache
 
+from ..._dataclass import dataclass
+from ..._patterns import lazy_pattern
 from ..duckdb.database import Database
 from ..plan import Statement
 from .stores import StoredRows
@@ -41,17 +41,17 @@ _INDEXED_KEYS_MAX = 4096
 SCANNED_ROWS_PER_KEY = 1000
 _INDEX_BYTES_PER_ROW = 50
 
-_QUOTED = re.compile(r"""'[^']*'|"[^"]*\"""")
-_PARENTHESIS = re.compile(r'[()]')
+_QUOTED = lazy_pattern(r"""'[^']*'|"[^"]*\"""")
+_PARENTHESIS = lazy_pattern(r'[()]')
 # Matches `FROM (FROM store3 WHERE step <= $flushed) SEMI JOIN (`, and the compiler's other ways to join all or the old
 # rows of a store on `h`. A parameter's name stands between NUL characters.
-_JOINED_ROWS = re.compile(
+_JOINED_ROWS = lazy_pattern(
     r'FROM \((?:SELECT \* EXCLUDE \(step\) |SELECT \*, step <= \0flushed\0 AS is_old )?'
     r'FROM (?P<store>(?:store|earlier)\d+)(?: WHERE step <= \0flushed\0)?\)'
     r'(?P<join> SEMI JOIN| AS [lr]\([\w, ]+\) JOIN) (?=\()'
 )
-_USING_HASH = re.compile(r' USING \(h\)')
-_ON_HASH = re.compile(r' AS [lr]\([\w, ]+\) ON left_h = right_h AND ')
+_USING_HASH = lazy_pattern(r' USING \(h\)')
+_ON_HASH = lazy_pattern(r' AS [lr]\([\w, ]+\) ON left_h = right_h AND ')
 
 
 @dataclass(frozen=True)

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import re
 
+from ..._patterns import lazy_pattern
 from ..._warnings import warn
 from ...formats.data_types import parse_type
 from ..duckdb.errors import SqlError
@@ -29,7 +30,7 @@ from .mixed_columns import is_searchable
 from .raw_batch import RawBatch
 
 _FEW_WORDS_MAX = 20
-_NUMBER = re.compile(r'[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?')
+_NUMBER = lazy_pattern(r'[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?')
 
 
 def check_late_numbers(batch: RawBatch) -> None:

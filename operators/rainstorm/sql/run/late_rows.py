@@ -9,9 +9,9 @@ Times are in microseconds since 1970. In all queries, `n` is the number of a row
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Protocol
 
+from ..._dataclass import dataclass
 from ..compile.sources import microseconds_of
 from ..duckdb.database import Database
 from ..duckdb.text import bind, commas, variable

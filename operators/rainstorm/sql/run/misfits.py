@@ -11,9 +11,9 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import replace
 from itertools import compress
 
+from ..._dataclass import replace
 from ...formats.data_types import format_type, parse_type
 from ..duckdb.errors import SqlError
 from ..duckdb.text import commas

@@ -15,6 +15,7 @@ from collections.abc import Iterator, Mapping
 from functools import partial
 from itertools import compress
 
+from ..._patterns import lazy_pattern
 from ..._warnings import warn
 from ...formats.data_types import format_type, parse_type
 from ..duckdb.database import Database
@@ -30,7 +31,7 @@ from ..read.members import Uses, any_member, collections_around, paths_to, type_
 from .guesses import Guesses, NarrowTypes, ObjectsInText
 
 # No writer escapes a character in such a key, so it can be found in the bytes of a batch.
-_SIMPLE_KEY = re.compile(r'[\w @.-]+', re.ASCII)
+_SIMPLE_KEY = lazy_pattern(r'[\w @.-]+', re.ASCII)
 
 
 class MixedColumns:

@@ -7,9 +7,9 @@ The plan's statements get these numbers, and the watermarks, as parameters.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
 from typing import Any
 
+from ..._dataclass import dataclass, field, replace
 from ..compile.event_time import BEFORE, NOW
 from ..duckdb.text import variable
 from ..plan import START

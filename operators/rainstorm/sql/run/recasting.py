@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import re
 
+from ..._patterns import lazy_pattern
 from ..duckdb.database import Database
 from ..duckdb.text import commas
 from ..plan import Plan
 from .state import State
 
 _ROWS_AT_ONCE = 1 << 16
-_HASH = re.compile(r'SELECT (hash\(.*?\)) AS h, ', re.DOTALL)
+_HASH = lazy_pattern(r'SELECT (hash\(.*?\)) AS h, ', re.DOTALL)
 
 
 def is_lossless(database: Database, old: Plan, new: Plan) -> bool:

@@ -10,9 +10,9 @@ it. But a query over changing tables stores their current rows, so `recompute` c
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import NamedTuple
 
+from ..._dataclass import replace
 from ..duckdb.database import Database
 from ..duckdb.text import bind, columns, commas, consolidated
 from ..plan import RESULT, START, Plan

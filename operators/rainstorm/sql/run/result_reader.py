@@ -13,8 +13,8 @@ counts the results that have left, so that a restored view resumes with the next
 from __future__ import annotations
 
 from collections.abc import Generator, Iterable, Iterator, Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.database import Database
 from ..duckdb.text import variable
 from ..plan import RESULT, Plan

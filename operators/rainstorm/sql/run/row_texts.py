@@ -6,16 +6,16 @@ Here a row is a line with a JSON array of strings, so one statement restores the
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 
+from ..._patterns import lazy_pattern
 from ..duckdb.text import columns, commas, literal
 
 # For more rows or bytes, Parquet is smaller and faster.
 ROWS_MAX = 200
 BYTES_MAX = 64 << 10
 # Each value of these types is restored exactly from its cast to text.
-_CAST_EXACTLY = re.compile(
+_CAST_EXACTLY = lazy_pattern(
     r'U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|BOOLEAN|DOUBLE|FLOAT|DECIMAL\([\d, ]+\)|VARCHAR|UUID|DATE|TIME|TIMESTAMP'
 )
 # The text of these would depend on the history of a time zone, so they are written as microseconds.

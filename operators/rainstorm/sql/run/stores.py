@@ -13,10 +13,10 @@ Only the merge of hot keys deletes rows in place. Their ids stay unused, and `co
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
+from ..._patterns import lazy_pattern
 from ..duckdb.background import BackgroundStatement
 from ..duckdb.database import Database
 from ..duckdb.text import bind, columns, commas, literal, parameter, union_all, variable, with_keys_of
@@ -42,7 +42,7 @@ _LOADING_SLACK = 16
 # A smaller store is compacted so often that no key collects many rows.
 HOT_KEYS_ROWS_MIN = 2000
 # Numbers, booleans and times, but not lists of them, such as INTEGER[].
-_FIXED_SIZE = re.compile(r'(U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|BOOLEAN|DOUBLE|FLOAT|DECIMAL|DATE|TIME)[^[]*')
+_FIXED_SIZE = lazy_pattern(r'(U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|BOOLEAN|DOUBLE|FLOAT|DECIMAL|DATE|TIME)[^[]*')
 
 
 class _Compaction(NamedTuple):

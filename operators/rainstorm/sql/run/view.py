@@ -12,13 +12,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import nullcontext
-from dataclasses import replace
+from typing import TYPE_CHECKING
 
+from ..._dataclass import replace
 from ..duckdb.database import UTC, Database
 from ..duckdb.errors import SqlError
 from ..duckdb.library import LIBRARY_VERSION
 from ..duckdb.optimizers import FOR_CHANGES, allow_optimizers
-from ..duckdb.python_calls import Probes, PythonCalls, PythonFunction
+from ..duckdb.python_functions import Probes, PythonFunction, register_functions
 from ..duckdb.text import bind
 from ..plan import RESULT, START, Plan, Statement
 from ..read.parquet_results import PARQUET
@@ -26,14 +27,15 @@ from ..read.results import Lines, ResultForm, check_form
 from .failures import reported
 from .first_rows import first_query
 from .growth import GrowthLimit
-from .inspection import Inspector
 from .large_flushes import added_rows, divided
 from .progress import LargeFlush, Progress
 from .recasting import copy_state, is_lossless
-from .recomputing import can_recompute, computes_alike, needs_recomputing, recompute
 from .result_reader import ResultReader
 from .state import State
 from .view_input import ViewInput
+
+if TYPE_CHECKING:
+    from .inspection import Inspector
 
 # A store is compacted when it has this many rows more than twice what the last compaction kept.
 SLACK_ROWS = 20_000
@@ -79,7 +81,7 @@ class View(ViewInput):
         with reported():
             database = Database(threads, memory_limit, spill_directory, plan.time_zone or UTC)
             called = [function for function in functions if function.name in plan.functions]
-            self._calls = PythonCalls(database, called)
+            self._calls = register_functions(database, called)
             state = State(database, plan, SLACK_ROWS if slack is None else slack, writes_lines)
             allow_optimizers(database, FOR_CHANGES)
             # A statement that compiled within DuckDB's 1,000 levels gets deeper once it reads a batch.
@@ -304,6 +306,8 @@ class View(ViewInput):
 
     def can_compute_as(self, plan: Plan) -> bool:
         """Whether `can_become` may be asked about a plan with another arithmetic for `numeric`."""
+        from .recomputing import computes_alike, needs_recomputing
+
         if needs_recomputing(self._plan, plan) or computes_alike(self._plan, plan):
             return True
         ours = [(store.name, len(store.types)) for store in self._plan.stores]
@@ -313,6 +317,8 @@ class View(ViewInput):
 
     def can_become(self, plan: Plan) -> bool:
         """Whether the stored values can be cast for a plan of which `can_convert` approves."""
+        from .recomputing import can_recompute, needs_recomputing
+
         with reported():
             if needs_recomputing(self._plan, plan):
                 return not self.has_parts and can_recompute(self._database, self._state, self._plan, plan)
@@ -320,6 +326,8 @@ class View(ViewInput):
 
     def take_over(self, other: View) -> None:
         """Continues from the checkpoint that was just taken of a view with narrower types. This one must be new."""
+        from .recomputing import needs_recomputing, recompute
+
         with reported():
             if needs_recomputing(other._plan, self._plan):
                 recompute(other._state, other._plan, self._state, self._plan, self._database)
@@ -328,7 +336,7 @@ class View(ViewInput):
 
     def repeat_probes(self, stored: Probes) -> Probes:
         """Checks that the Python functions still give the results of some earlier calls. Returns what to store."""
-        return self._calls.repeat(stored)
+        return self._calls.repeat(stored) if self._calls else {}
 
     def take_seconds(self) -> float:
         """The time that DuckDB has taken since the last call."""
@@ -345,6 +353,8 @@ class View(ViewInput):
         return held
 
     def inspector(self) -> Inspector:
+        from .inspection import Inspector
+
         return Inspector(self._database, self._plan, self._state.stores, self._state.progress.parameters())
 
     @property

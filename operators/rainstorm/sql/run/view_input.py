@@ -8,8 +8,8 @@ the flush knows which statements to run.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
 
+from ..._dataclass import dataclass, replace
 from ..compile.sources import truncation
 from ..duckdb.database import Database
 from ..duckdb.libc import contains

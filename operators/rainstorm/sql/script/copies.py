@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
 from typing import Any
 
+from ..._dataclass import dataclass, field
 from ..duckdb.errors import at_place
 from ..duckdb.syntax import Syntax, Tree, arguments, constant_of, function_name
 from .statements import NAME, Span

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import os
 import re
-from dataclasses import dataclass
 
+from ..._dataclass import dataclass
+from ..._patterns import lazy_pattern
 from .statements import Span
 
 # The engine finds the files to upload and to watch by the same pattern (src/operator/command/loaded-files.ts).
-_STATEMENT = re.compile(r"(?i:LOAD)\s*'([^'\n]+\.py)'", re.ASCII)
+_STATEMENT = lazy_pattern(r"(?i:LOAD)\s*'([^'\n]+\.py)'", re.ASCII)
 
 
 @dataclass(frozen=True)

@@ -9,10 +9,10 @@ A body must mean the same wherever it is put. So it may name only its parameters
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
 from itertools import count
 from typing import Any
 
+from ..._dataclass import dataclass
 from ..duckdb.errors import at_place
 from ..duckdb.functions import CLOCK_KEYWORDS
 from ..duckdb.syntax import Syntax, Tree, function_name, replaced, walk

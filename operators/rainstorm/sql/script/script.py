@@ -14,9 +14,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass
 from typing import Any
 
+from ..._dataclass import dataclass
 from ..duckdb.errors import SqlError, at_place
 from ..duckdb.syntax import Syntax, Tree, function_name, walk
 from ..duckdb.text import commas, identifier

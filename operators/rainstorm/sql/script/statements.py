@@ -11,15 +11,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
 
+from ..._dataclass import dataclass, replace
+from ..._patterns import lazy_pattern
 from ..duckdb.errors import SqlError, at_place
 from ..duckdb.syntax import Syntax, Tree
 
 # A name, as a pattern for `Span.take`.
 NAME = r'(?:"_*"|[^\W\d][\w$]*)'
 # What the mask hides.
-_OPAQUE = re.compile(
+_OPAQUE = lazy_pattern(
     r'(?P<comment>--[^\r\n]*|/\*|\ufeff)'  # a line comment, the start of a block comment, or a byte order mark
     r'|(?P<name>(?:"[^"]*")+)'  # "a quoted name"
     r"|(?<![\w$])[eE]'(?:[^'\\]|\\.|'')*'"  # E'a string with escapes'
@@ -27,8 +28,8 @@ _OPAQUE = re.compile(
     r'|(?<![\w$])(?P<tag>\$(?:[^\W\d]\w*)?\$).*?(?P=tag)',  # $tag$a string$tag$
     re.DOTALL,
 )
-_COMMENT_MARKS = re.compile(r'/\*|\*/')
-_PUNCTUATION = re.compile(r'[][(){},]')
+_COMMENT_MARKS = lazy_pattern(r'/\*|\*/')
+_PUNCTUATION = lazy_pattern(r'[][(){},]')
 
 
 @dataclass(frozen=True)

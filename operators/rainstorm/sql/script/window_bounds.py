@@ -15,10 +15,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from dataclasses import dataclass
 from datetime import datetime, timedelta
 from functools import partial
 
+from ..._dataclass import dataclass
 from ..duckdb.text import commas
 
 ROWS = '__rows'

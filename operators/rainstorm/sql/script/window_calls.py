@@ -7,8 +7,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
 
+from ..._dataclass import dataclass
+from ..._patterns import lazy_pattern
 from ..duckdb.errors import at_place
 from ..duckdb.syntax import Tree, function_name
 from .statements import Span
@@ -22,10 +23,10 @@ _EXAMPLES = {
 }
 _NAMES = '|'.join(_PARAMETERS)
 # TABLE(TUMBLE(...)), TUMBLE(TABLE t, ...) and TUMBLE(DATA => TABLE t, ...).
-_WITH_TABLE = re.compile(rf'(?i)\bTABLE\s*\(\s*({_NAMES})\s*\(|\b({_NAMES})\s*\(\s*(?:DATA\s*=>\s*)?TABLE\b')
+_WITH_TABLE = lazy_pattern(rf'(?i)\bTABLE\s*\(\s*({_NAMES})\s*\(|\b({_NAMES})\s*\(\s*(?:DATA\s*=>\s*)?TABLE\b')
 # DuckDB's errors for a call outside the FROM clause, and for a time that is no timestamp.
-_AS_SCALAR = re.compile(rf'(?i)Scalar Function with name ({_NAMES})(?:_start|_end|_rowtime)? does not exist')
-_NO_TIME = re.compile(r"'time_bucket\(INTERVAL, (.*), TIMESTAMP\)'")
+_AS_SCALAR = lazy_pattern(rf'(?i)Scalar Function with name ({_NAMES})(?:_start|_end|_rowtime)? does not exist')
+_NO_TIME = lazy_pattern(r"'time_bucket\(INTERVAL, (.*), TIMESTAMP\)'")
 
 
 @dataclass(frozen=True)

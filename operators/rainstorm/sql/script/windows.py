@@ -13,6 +13,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+from ..._patterns import lazy_pattern
 from ..duckdb.database import UTC
 from ..duckdb.errors import DuckError, SqlError, at_place
 from ..duckdb.functions import CLOCK_KEYWORDS, VOLATILE
@@ -27,7 +28,7 @@ WINDOWS_OF_ROW_MAX = 1_000_000
 YEARS_MAX = 100
 # Marks a UNION ALL whose parts have the same names for their columns. DuckDB ignores this member.
 HAS_SAME_NAMES = 'has_same_names'
-_WEEKS = re.compile(r'to_weeks|\d ?w(eeks?)?\b', re.IGNORECASE)
+_WEEKS = lazy_pattern(r'to_weeks|\d ?w(eeks?)?\b', re.IGNORECASE)
 _PLACE = 'query_location'
 # The months, days and microseconds of an interval.
 _PARTS = (

@@ -8,8 +8,8 @@ known to ignore the bounds counts as needing them.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.syntax import Tree, arguments, function_name, order_keys, walk
 from ..meaning import Meaning
 from .trees import GROUP_BY_ALL, literal_of

@@ -13,10 +13,10 @@ such as `expression('c0 = c1', left, right)`, c0 and c1 stand for the trees that
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
+from ..._patterns import lazy_pattern
 from ..duckdb.syntax import Tree
 from ..meaning import Meaning
 from .comparisons import Comparisons
@@ -26,7 +26,7 @@ from .values import Value, origins_of
 
 _EXTREMES = frozenset('min max least greatest'.split())
 # These return their first argument, and compare the second.
-_BY_ORDER = re.compile(r'arg_?(min|max)\w*|(min|max)_by')
+_BY_ORDER = lazy_pattern(r'arg_?(min|max)\w*|(min|max)_by')
 # These return their first argument. The number is the change in depth: list() adds a list, and unnest() removes one.
 _PASSING = {
     **dict.fromkeys('first last any_value arbitrary first_value last_value nth_value'.split(), 0),
@@ -37,7 +37,7 @@ _PASSING = {
 _CHOOSING = {'ifnull': (0, 1), 'if': (1, 2), 'lag': (0, 2), 'lead': (0, 2)}
 _COUNTING = frozenset('len array_length cardinality'.split())
 _SEARCHING = frozenset('list_contains array_contains list_has array_has list_position array_position'.split())
-_SORTING = re.compile(r'median|mode|\w*quantile\w*|histogram|min|max|(list|array)_(\w*sort|min|max|grade_up)')
+_SORTING = lazy_pattern(r'median|mode|\w*quantile\w*|histogram|min|max|(list|array)_(\w*sort|min|max|grade_up)')
 # These take a number as text.
 _JOINING = frozenset('|| concat concat_ws string_agg'.split())
 _NESTING = frozenset('row struct_pack array_value'.split())
@@ -45,7 +45,7 @@ _NESTING = frozenset('row struct_pack array_value'.split())
 _WITHOUT_CASE = {'~~': '~~*', '!~~': '!~~*', 'like_escape': 'ilike_escape', 'not_like_escape': 'not_ilike_escape'}
 _PATTERNS = frozenset((*_WITHOUT_CASE, *_WITHOUT_CASE.values(), 'regexp_matches', 'regexp_full_match'))
 # The functions of text that ignore case for `citext`.
-_MATCHING = re.compile(r'regexp_\w+|replace|split_part|strpos|translate')
+_MATCHING = lazy_pattern(r'regexp_\w+|replace|split_part|strpos|translate')
 
 
 class Calls:

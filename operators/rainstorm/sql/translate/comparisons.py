@@ -15,8 +15,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.errors import SqlError
 from ..duckdb.syntax import Tree
 from ..duckdb.text import commas, literal

@@ -9,8 +9,8 @@ becomes `lower(mail) = lower('A')`. This file has a method for each class of nod
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.functions import AGGREGATE_MACROS, AGGREGATES
 from ..duckdb.syntax import Tree, arguments, function_name, replaced, walk
 from .calls import Calls

@@ -10,8 +10,8 @@ warning about the order of nulls. So a table's NOT NULL may be dropped while the
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
 
+from ..._dataclass import dataclass, replace
 from ..duckdb.syntax import Tree, arguments, case_results, conjuncts, constant_of, ctes_of, function_name, walk
 from ..duckdb.text import distinct_names
 from ..plan import Table

@@ -11,10 +11,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import replace
 from decimal import Decimal
 from typing import NamedTuple
 
+from ..._dataclass import replace
+from ..._patterns import lazy_pattern
 from ...formats.data_types import parse_type
 from ..duckdb.errors import SqlError
 from ..duckdb.syntax import Tree
@@ -25,8 +26,8 @@ from ..read.postgres_values import as_numeric, sort_key
 from .trees import Trees, literal_of
 from .values import Findings, Value, meanings_of, origins_of, trees_of
 
-_NUMBER = re.compile(r'[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d{1,4})?', re.IGNORECASE)
-_AMOUNT = re.compile(r'-?\$?(\d+|\d{1,3}(,\d{3})+)(\.\d+)?')
+_NUMBER = lazy_pattern(r'[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d{1,4})?', re.IGNORECASE)
+_AMOUNT = lazy_pattern(r'-?\$?(\d+|\d{1,3}(,\d{3})+)(\.\d+)?')
 _NOT_FINITE = {'nan': 'NaN', 'inf': 'Infinity', 'infinity': 'Infinity', '-inf': '-Infinity', '-infinity': '-Infinity'}
 _FLOATS = ('DOUBLE', 'FLOAT')
 _WIDE = f'DECIMAL({DECIMAL_DIGITS_MAX},{SCALE_MAX})'

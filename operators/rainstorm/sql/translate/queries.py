@@ -8,8 +8,8 @@ UNION combines a `numeric`, which is held as text, with an integer, one of its p
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.syntax import Tree
 from ..duckdb.text import columns as numbered
 from ..duckdb.text import commas

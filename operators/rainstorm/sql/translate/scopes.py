@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
 
+from ..._dataclass import dataclass, field, replace
 from ..duckdb.syntax import Tree
 from .trees import Untranslatable
 from .values import Value

@@ -7,8 +7,8 @@ example (`selects.py`). This file expands stars, resolves such references as Duc
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
 
+from ..._dataclass import dataclass, replace
 from ..duckdb.syntax import Syntax, Tree
 from .scopes import Column, Scope
 from .trees import literal_of, reference

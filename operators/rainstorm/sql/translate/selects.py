@@ -12,8 +12,8 @@ becomes
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 
+from ..._dataclass import replace
 from ..duckdb.syntax import Tree, walk
 from .comparisons import Comparisons
 from .expressions import Expressions, Result, is_aggregate

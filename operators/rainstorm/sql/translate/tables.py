@@ -8,9 +8,9 @@ To *translate* is to rewrite a syntax tree so that DuckDB treats PostgreSQL's va
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
 from itertools import count
 
+from ..._dataclass import replace
 from ..duckdb.syntax import Tree, arguments, function_name
 from ..duckdb.text import columns as numbered
 from ..duckdb.text import distinct_names

@@ -11,8 +11,8 @@ adds a warning wherever a result may still differ from PostgreSQL's.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
 
+from ..._dataclass import dataclass, replace
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
 from ..duckdb.errors import DuckError, UnreadablePlan

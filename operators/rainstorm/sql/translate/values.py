@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass, field, replace
 
+from ..._dataclass import dataclass, field, replace
 from ..duckdb.syntax import Tree
 from ..meaning import Meaning
 from .trees import literal_of
