@@ -1,11 +1,12 @@
 /**
  * How long a whole run of ten lines takes, from the command to its end. The target is 250 ms.
  *
- *   RAINSTORM_BIN=bin/rainstorm [RAINSTORM_BASELINE=OTHER] node bench/short-run.ts [--small] [--rounds N]
+ *   RAINSTORM_BIN=bin/rainstorm [RAINSTORM_BASELINE=OTHER] node bench/short-run.ts [--small] [--main] [--rounds N]
  *
  * The simplest job runs three times a round: without the user's cache (once per machine), in a new folder, and again in
- * that folder. A windowed job with two tasks and a query follow, each in a new folder. A baseline executable takes
- * turns with this one, except for the query. `python3 -c pass` is shown for comparison. Not measured: a cold disk cache.
+ * that folder. A windowed job with two tasks and a query over two rows follow, each in a new folder. A baseline
+ * executable takes turns with this one, and the ratio is the median over those pairs. `--main` runs only the first run in
+ * a folder and the query. `python3 -c pass` is shown for comparison. Not measured: a cold disk cache.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -18,7 +19,7 @@ import { findPython } from '../src/operator/index.ts';
 import { machineLine, median, print, printTable } from './harness.ts';
 
 const { values } = parseArgs({
-  options: { small: { type: 'boolean' }, rounds: { type: 'string' } },
+  options: { small: { type: 'boolean' }, main: { type: 'boolean' }, rounds: { type: 'string' } },
 });
 const rounds = Number(values.rounds ?? (values.small ? 2 : 21));
 const { RAINSTORM_BIN: executable = '', RAINSTORM_BASELINE: baseline = '' } = process.env;
@@ -29,6 +30,7 @@ const LETTERS = [...'abcdefghij'];
 const FILES = {
   'ten.txt': `${LETTERS.join('\n')}\n`,
   'ten.csv': `letter,at\n${LETTERS.map((letter) => `${letter},1800000000\n`).join('')}`,
+  'two.csv': 'city,amount\nOslo,1\nRome,2\n',
   'upper.py': `import rainstorm
 lines = rainstorm.lines()
 
@@ -66,10 +68,16 @@ const upper = {
   words: ['run', 'upper.py', 'ten.txt'],
   expected: LETTERS.map((letter) => letter.toUpperCase()),
 };
-const QUERY = "SELECT count(DISTINCT letter) AS n FROM 'ten.csv'";
-const CASES: readonly Case[] = [
+const JOB: Case = { name: 'first run in a folder', ...upper, removed: ['.rainstorm'] };
+const QUERY: Case = {
+  name: 'query over two rows',
+  words: ['sql', "SELECT city, sum(amount) AS total FROM 'two.csv' GROUP BY city"],
+  expected: ['{"city":"Oslo","total":1}', '{"city":"Rome","total":2}'],
+  removed: ['.rainstorm'],
+};
+const ALL_CASES: readonly Case[] = [
   { name: 'first run on a machine', ...upper, removed: ['empty-cache', '.rainstorm'] },
-  { name: 'first run in a folder', ...upper, removed: ['.rainstorm'] },
+  JOB,
   { name: 'second run', ...upper, removed: [] },
   {
     name: 'windows, --tasks 2',
@@ -77,8 +85,9 @@ const CASES: readonly Case[] = [
     words: ['run', 'windows.py', 'ten.csv', '--tasks', '2'],
     removed: ['.rainstorm'],
   },
-  { name: 'query', words: ['sql', QUERY], expected: ['{"n":10}'], removed: ['.rainstorm'] },
+  QUERY,
 ];
+const CASES = values.main ? [JOB, QUERY] : ALL_CASES;
 
 /** The milliseconds of one run in the folder `cwd`. */
 function time(
@@ -115,8 +124,7 @@ try {
     python.push(time([interpreter], dir, { words: ['-c', 'pass'], removed: [], expected: [] }));
     for (const [i, one] of CASES.entries()) {
       times[i].own.push(time(engine, ours, one));
-      if (baseline !== '' && one.words[0] !== 'sql')
-        times[i].other.push(time([resolve(baseline)], theirs, one));
+      if (baseline !== '') times[i].other.push(time([resolve(baseline)], theirs, one));
     }
   }
   const rows = CASES.map(({ name }, i) => {
