@@ -6,9 +6,9 @@
  */
 
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, extname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { PROGRAM_FLAGS } from '../lib/node-flags.mjs';
 import { node24, root } from '../lib/setup.mjs';
@@ -37,9 +37,11 @@ export async function writeProgram(path, nodeMajor, plugins = [], flags = []) {
   const texts = await textsInside(nodeMajor);
   writeFileSync(`${path}.json`, JSON.stringify(texts));
   const { RAINSTORM_TEST_PROGRAM: made = '' } = process.env;
-  const files =
+  const libraries =
     made === '' ? await writeLibraries(`${path}.`, nodeMajor) : libraryFiles(`${made}.`);
-  const text = await bundle('src/main.ts', texts, nodeMajor, { files, plugins, isTight: true });
+  const { inline, assets } = writeAssets(`${path}.assets`, texts);
+  const files = { ...libraries, ...assets };
+  const text = await bundle('src/main.ts', inline, nodeMajor, { files, plugins, isTight: true });
   writeFileSync(`${path}.txt`, moduleText(text), 'latin1');
   await compileAll(`${path}.txt`, `${path}.bin`, flags);
   writeFileSync(
@@ -50,6 +52,25 @@ const [text, compiled] = ['.txt', '.bin'].map((end) => readFileSync(__filename +
 start(compile(text.toString('latin1'), compiled));
 `,
   );
+}
+
+/**
+ * Writes the texts of files into `folder`. As in the executable, they stay out of the heap that each start loads.
+ * Returns their paths as `assets`, and the other texts, such as the version, as `inline`.
+ */
+function writeAssets(folder, texts) {
+  const inline = {};
+  const assets = {};
+  for (const [name, text] of Object.entries(texts)) {
+    if (extname(name) === '') {
+      inline[name] = text;
+      continue;
+    }
+    assets[name] = join(folder, name);
+    mkdirSync(dirname(assets[name]), { recursive: true });
+    writeFileSync(assets[name], text);
+  }
+  return { inline, assets };
 }
 
 /** The texts that the program has inside. `npm test` has made them for all its tests. */
