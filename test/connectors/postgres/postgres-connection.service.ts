@@ -52,7 +52,7 @@ test.before(async () => {
   await server.sql('ALTER SYSTEM SET ssl = on');
   await server.sql("ALTER SYSTEM SET ssl_ca_file = 'ca.crt'");
   await server.sql('SELECT pg_reload_conf()');
-  await until(async () => (await server.sql(`SELECT ${USES_TLS}`))[0] === 't', { what: 'TLS' });
+  await until(async () => (await server.sql('SHOW ssl'))[0] === 'on', { what: 'TLS' });
 });
 test.after.always(() => server.remove());
 

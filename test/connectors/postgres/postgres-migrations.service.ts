@@ -77,7 +77,7 @@ testSource('a rewrite just after the slot has its snapshot repeats the copy', as
       { what: `a wait for ${lock}` },
     );
   // The job has transactions of its own.
-  const sessions = "pg_stat_activity WHERE application_name = 'psql'";
+  const sessions = "pg_stat_activity WHERE application_name = 'tests'";
   const xid = async () => (await own.sql(`SELECT max(backend_xid::text::int) FROM ${sessions}`))[0];
   // A slot waits for two generations of transactions, and not for one that starts after those.
   const commitFirst = await own.begin('SELECT txid_current()');
@@ -325,6 +325,7 @@ async function followInvalidByte(t: ExecutionContext, encoding: string) {
   t.teardown(() => own.remove());
   await own.start();
   await own.sql(`UPDATE pg_database SET encoding = pg_char_to_encoding('${encoding}')`);
+  own.renewSessions();
   await own.sql('CREATE TABLE towns (id int PRIMARY KEY, name text, tags json)');
   await own.sql('INSERT INTO towns VALUES (1)');
   const reader = await (await submitSource(t, own, 'towns')).open();

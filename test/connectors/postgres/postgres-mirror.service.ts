@@ -53,7 +53,7 @@ changes = rainstorm.changes(url('${table}'), follow=${follow ? 'True' : 'False'}
   }
 }
 
-/** Waits in the server until the SQL `condition` holds, because starting psql again and again costs more than the jobs. */
+/** Waits in the server until the SQL `condition` holds. */
 async function untilHolds(running: Running, condition: string): Promise<void> {
   const ended = running.ended.then(({ stderr }) => Promise.reject(new Error(stderr)));
   const waiting = server.sql(`DO $$ BEGIN

@@ -1,4 +1,4 @@
-/** The PostgreSQL sink against a real server, read back by psql. */
+/** The PostgreSQL sink against a real server. */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';

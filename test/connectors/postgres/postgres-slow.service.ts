@@ -297,7 +297,7 @@ for (const [name, { settings = [], rewrite }] of Object.entries<{
     async (t, task) => {
       const relay = await relayToPooler(t, ...settings);
       if (rewrite !== undefined) relay.rewrite = rewrite;
-      const user = 'member'; // psql's sessions have no tag either
+      const user = 'member'; // the test's own sessions have no tag either
       const connection = await task.connect(t, urlThrough(relay, 't', user));
       t.deepEqual(await task.outlast(connection.query('SELECT pass()')), [{ pass: 't' }]);
       await expectTimeout(t, task, relay, { user });

@@ -1,4 +1,4 @@
-/** The PostgreSQL source against a real server, which psql changes. */
+/** The PostgreSQL source against a real server. */
 import test, { type ExecutionContext } from 'ava';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';

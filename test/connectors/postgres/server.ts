@@ -1,15 +1,16 @@
 /**
- * A real PostgreSQL server on loopback, and psql as a client that shares no code with the connector.
- * With POSTGRES_POOLED=1, the connector reaches it through PgBouncer; psql always connects directly.
+ * A real PostgreSQL server on loopback. Each test file has its own, because a new replication slot waits for the
+ * transactions of the whole server, and decodes its whole log.
+ * With POSTGRES_POOLED=1, the connector reaches it through PgBouncer; `sql` always connects directly.
  */
-import { execFile, spawn, spawnSync } from 'node:child_process';
+import { execFile, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { untilText } from '../../helpers/poll.ts';
+import { Sessions, sqlOnce } from './sessions.ts';
 
 const SCRIPT = join(import.meta.dirname, '..', '..', 'servers', 'postgres.sh');
 const run = promisify(execFile);
@@ -41,6 +42,7 @@ export class PostgresServer {
   port = 0;
   #poolPort = 0;
   #pooling: Promise<unknown> | null = null;
+  #sessions: Sessions | null = null;
 
   async start(): Promise<void> {
     this.dir ||= mkdtempSync(join(tmpdir(), 'rainstorm-postgres-'));
@@ -70,6 +72,7 @@ export class PostgresServer {
   async stop(): Promise<void> {
     this.#pooling = null;
     await run(SCRIPT, ['stop', this.dir]);
+    this.renewSessions();
   }
 
   async remove(): Promise<void> {
@@ -92,39 +95,28 @@ export class PostgresServer {
   }
 
   /** The rows that the statements return, with `|` between the columns and `NULL` for null. */
-  async sql(text: string): Promise<string[]> {
-    const options = { env: this.#env, maxBuffer: 2 ** 30 };
-    const { stdout } = await run('psql', [...this.#psqlArguments, '-c', text], options);
-    return stdout.split('\n').slice(0, -1);
+  sql(text: string): Promise<string[]> {
+    return this.#direct().sql(text);
   }
 
   /** The same through PgBouncer. */
-  async pooledSql(text: string, user: string): Promise<string[]> {
-    const address = ['-p', String(this.#poolPort), '-U', user];
-    const { stdout } = await run('psql', [...this.#psqlArguments, ...address, '-c', text], {
-      env: this.#env,
-    });
-    return stdout.split('\n').slice(0, -1);
+  pooledSql(text: string, user: string): Promise<string[]> {
+    return sqlOnce({ port: this.#poolPort, user, password: PASSWORD }, text);
   }
 
   /** Starts a transaction with `text`, and returns the function that commits it. */
-  async begin(text: string): Promise<() => Promise<void>> {
-    const psql = spawn('psql', this.#psqlArguments, { env: this.#env });
-    const closed = once(psql, 'close');
-    psql.stdin.write(`BEGIN; ${text}; SELECT 'begun';\n`);
-    await untilText(psql.stdout, /begun/, { what: 'the transaction to begin' });
-    return async () => {
-      if (!psql.stdin.writableEnded) psql.stdin.end('COMMIT;\n');
-      await closed;
-    };
+  begin(text: string): Promise<() => Promise<void>> {
+    return this.#direct().begin(text);
   }
 
-  get #psqlArguments(): string[] {
-    const address = ['-h', '127.0.0.1', '-p', String(this.port), '-U', 'test', '-d', 'postgres'];
-    return ['-XqAt', '-P', 'null=NULL', '-v', 'ON_ERROR_STOP=1', ...address];
+  /** Later statements use new connections. Call it after changing what a session reads only at its start. */
+  renewSessions(): void {
+    this.#sessions = null;
   }
 
-  get #env(): NodeJS.ProcessEnv {
-    return { PATH: process.env.PATH, PGPASSWORD: PASSWORD, PGCLIENTENCODING: 'UTF8', PGTZ: 'UTC' };
+  #direct(): Sessions {
+    const options = '-c TimeZone=UTC';
+    this.#sessions ??= new Sessions({ port: this.port, user: 'test', password: PASSWORD, options });
+    return this.#sessions;
   }
 }

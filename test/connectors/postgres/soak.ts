@@ -1,4 +1,4 @@
-/** The PostgreSQL sink in `npm run soak:connectors -- postgres`, read back by psql. */
+/** The PostgreSQL sink in `npm run soak:connectors -- postgres`. */
 import type { OpenTarget } from '../soak/target.ts';
 import { PASSWORD, PostgresServer } from './server.ts';
 

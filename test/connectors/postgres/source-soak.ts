@@ -2,7 +2,7 @@
  * The soak of the PostgreSQL source; see `scripts/soak-postgres-source.mjs`.
  *
  * Each update adds 1 to a row's version. So replaying the changes finds any that is lost, repeated
- * or out of order, and must end with the rows that psql sees.
+ * or out of order, and must end with the rows of the table.
  */
 import { deepStrictEqual, strictEqual } from 'node:assert';
 import { spawn } from 'node:child_process';
