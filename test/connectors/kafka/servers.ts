@@ -1,12 +1,11 @@
 /** Real Kafka brokers (`test/servers/kafka.sh`), and the independent client that talks to them (`client.py`). */
-import { execFile, spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
+import { execFile, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { until } from '../../helpers/poll.ts';
+import { PythonProcess } from '../python-process.ts';
 
 const script = join(import.meta.dirname, '..', '..', 'servers', 'kafka.sh');
 const check = spawnSync(script, ['check'], { encoding: 'utf8' });
@@ -83,25 +82,10 @@ export class Broker {
   }
 }
 
-export class Client {
-  readonly #child;
-  readonly #answers: AsyncIterator<string>;
-
+/** `call` takes the name of a method of `client.py`, and its arguments. */
+export class Client extends PythonProcess {
   constructor(brokers: string) {
-    const words = [join(import.meta.dirname, 'client.py'), brokers];
-    this.#child = spawn(check.stdout.trim(), words, { stdio: ['pipe', 'pipe', 'inherit'] });
-    this.#answers = createInterface({ input: this.#child.stdout })[Symbol.asyncIterator]();
-  }
-
-  /** Calls a method of `client.py`. */
-  async call<T = void>(method: string, ...values: unknown[]): Promise<T> {
-    this.#child.stdin.write(`${JSON.stringify([method, ...values])}\n`);
-    const { value, done } = await this.#answers.next();
-    const { result, error } = done
-      ? { result: null, error: 'the client ended' }
-      : JSON.parse(value);
-    if (error !== undefined) throw new Error(error);
-    return result;
+    super(check.stdout.trim(), [join(import.meta.dirname, 'client.py'), brokers]);
   }
 
   create(topic: string, partitions: number, config: object = {}, replicas = 1): Promise<void> {
@@ -124,9 +108,5 @@ export class Client {
   async finalValues(topic: string): Promise<(string | null)[]> {
     await this.call('wait_for_markers', topic);
     return this.values(topic);
-  }
-
-  async close(): Promise<void> {
-    if (this.#child.kill('SIGKILL')) await once(this.#child, 'close');
   }
 }

@@ -1,13 +1,12 @@
 /** A real S3 server on loopback, and boto3 as a client that shares no code with the connector. */
-import { type ChildProcessByStdio, execFile, spawn, spawnSync } from 'node:child_process';
+import { execFile, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import type { Readable, Writable } from 'node:stream';
 import { promisify } from 'node:util';
 import { toolsMissing } from '../parquet/tools.ts';
+import { PythonProcess } from '../python-process.ts';
 
 const SERVERS = join(import.meta.dirname, '..', '..', 'servers');
 const SCRIPT = join(SERVERS, 's3.sh');
@@ -36,15 +35,10 @@ async function freePorts(): Promise<number> {
   }
 }
 
-interface Client {
-  readonly child: ChildProcessByStdio<Writable, Readable, null>;
-  readonly answers: AsyncIterator<string>;
-}
-
 export class S3Server {
   #dir = '';
   #port = 0;
-  #client: Client | null = null;
+  #client: PythonProcess | null = null;
 
   async start(): Promise<void> {
     this.#dir ||= mkdtempSync(join(tmpdir(), 'rainstorm-s3-'));
@@ -59,7 +53,7 @@ export class S3Server {
   }
 
   async remove(): Promise<void> {
-    this.#client?.child.kill();
+    await this.#client?.close();
     if (this.#dir === '') return;
     await this.stop();
     rmSync(this.#dir, { recursive: true, force: true });
@@ -101,17 +95,9 @@ export class S3Server {
     await this.#ask('delete', key);
   }
 
-  async #ask<T>(...request: readonly unknown[]): Promise<T> {
-    if (this.#client === null) {
-      const words = ['run', join(import.meta.dirname, 'client.py'), this.endpoint];
-      const child = spawn(join(SERVERS, 'lake-tools.sh'), words, {
-        stdio: ['pipe', 'pipe', 'inherit'],
-      });
-      this.#client = { child, answers: createInterface(child.stdout)[Symbol.asyncIterator]() };
-    }
-    this.#client.child.stdin.write(`${JSON.stringify(request)}\n`);
-    const { done, value } = await this.#client.answers.next();
-    if (done === true) throw new Error(`boto3 failed to ${request[0]}`);
-    return JSON.parse(value) as T;
+  #ask<T>(...request: readonly unknown[]): Promise<T> {
+    const words = ['run', join(import.meta.dirname, 'client.py'), this.endpoint];
+    this.#client ??= new PythonProcess(join(SERVERS, 'lake-tools.sh'), words);
+    return this.#client.ask(request);
   }
 }

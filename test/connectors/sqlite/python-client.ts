@@ -1,16 +1,9 @@
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
+import { join, resolve } from 'node:path';
+import { PythonProcess } from '../python-process.ts';
 
-const PROGRAM = `
-import sqlite3, sys
-database = sqlite3.connect(sys.argv[1], timeout=60)
-if not sys.argv[2].startswith(('SELECT', 'PRAGMA')):
-    database.executescript(sys.argv[2])
-else:
-    for row in database.execute(sys.argv[2]):
-        line = '|'.join('NULL' if value is None else str(value) for value in row)
-        sys.stdout.buffer.write(line.encode() + b'\\n')
-`;
+const CLIENT = join(import.meta.dirname, 'client.py');
+/** Concurrent calls get a process each, because one may wait for a lock. */
+const idle: PythonProcess[] = [];
 
 /**
  * Runs SQL with Python's own SQLite. Rows have `|` between the columns, and `NULL` for null.
@@ -19,7 +12,10 @@ else:
  * for the job's lock, so the job could never commit.
  */
 export async function sqlite(path: string, text: string): Promise<string[]> {
-  const options = { maxBuffer: 2 ** 30 };
-  const { stdout } = await promisify(execFile)('python3', ['-c', PROGRAM, path, text], options);
-  return stdout.split('\n').slice(0, -1);
+  const client = idle.pop() ?? new PythonProcess('python3', [CLIENT]);
+  try {
+    return await client.call(resolve(path), text);
+  } finally {
+    idle.push(client);
+  }
 }
