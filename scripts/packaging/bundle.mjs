@@ -11,8 +11,8 @@
  * 5. What the command line library would need to read a package.json (lists of licences, for the most
  *    part) is left out, and so are the translations of zod's messages. So is pino's search for its caller, which only its transports need and
  *    which makes V8 index the lines of the whole program.
- * 6. A tight text has no comments and few spaces: each start copies it. Functions keep their names, and lines are
- *    short enough to find the place of an error.
+ * 6. A tight text has no comments and few spaces: each start copies it. In the program, local variables also get
+ *    short names. Top-level functions and methods keep theirs, and lines are short enough to find the place of an error.
  * 7. zod generates a function for each schema of an object. That pays only for one that is used often, so it
  *    interprets the schema until then. This also keeps those functions out of the startup snapshot, which takes
  *    about 7 ms per MB to restore.
@@ -21,7 +21,7 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
-import { build } from 'esbuild';
+import { build, transform } from 'esbuild';
 import { root } from '../lib/setup.mjs';
 import { wrapped } from './launcher.cjs';
 
@@ -36,6 +36,7 @@ const stubs = [
 ];
 /** 7. Generating and warming up the function costs about as much as this many checks. */
 const INTERPRETED_USES = 200;
+const LINE_LIMIT = 400;
 const banner = [
   'const __import_meta = { url: require("node:url").pathToFileURL(__filename).href,',
   '  filename: __filename, dirname: __dirname };',
@@ -72,7 +73,16 @@ Object.groupBy ??= function (items, keyOf) {
  */
 export async function bundle(entry, embedded, nodeMajor, more) {
   const built = await build(optionsFor([entry], embedded, nodeMajor, more));
-  return built.outputFiles[0].text;
+  const { text } = built.outputFiles[0];
+  const isTightProgram = embedded !== null && more?.isTight === true;
+  return isTightProgram ? withShortLocals(text, nodeMajor) : text;
+}
+
+/** This needs a second pass, because esbuild keeps top-level names only in a script that it does not bundle (6). */
+async function withShortLocals(text, nodeMajor) {
+  const options = { minify: true, lineLimit: LINE_LIMIT, target: `node${nodeMajor}` };
+  const { code } = await transform(text, options);
+  return code;
 }
 
 /** The folders of the packages of which something is in the bundles of `entries`. */
@@ -102,7 +112,7 @@ function optionsFor(
     alias: { '@platformatic/wasm-utils': '@platformatic/wasm-utils/bundled' },
     legalComments: 'none',
     minifyWhitespace: isTight,
-    lineLimit: isTight ? 400 : 0,
+    lineLimit: isTight ? LINE_LIMIT : 0,
     logLevel: 'warning',
     write: false,
     define: { 'import.meta': '__import_meta' },

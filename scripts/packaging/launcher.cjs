@@ -9,6 +9,8 @@
  *    program (a startup snapshot), from which each start goes on. That saves half of the start.
  * L4 zod indexes the schema of an object or a union when it is first used. The snapshot has those indexes, from
  *    checking `{}`.
+ * L5 zod gives each schema a set with the names of its classes, and V8 rehashes every set at each start. In the
+ *    snapshot, schemas share equal sets. zod changes one only while it constructs the schema.
  */
 const { readFileSync } = require('node:fs');
 const { getRawAsset, isSea } = require('node:sea');
@@ -65,7 +67,18 @@ function indexSchemas() {
   startupSnapshot.addSerializeCallback(() => {
     delete config.postProcessor;
     for (const schema of schemas) check(schema._zod);
+    shareTraits(schemas);
   });
+}
+
+/** Replaces equal sets of class names by one (L5). */
+function shareTraits(schemas) {
+  const shared = new Map();
+  for (const { _zod: schema } of schemas) {
+    const names = [...schema.traits].join();
+    if (!shared.has(names)) shared.set(names, schema.traits);
+    schema.traits = shared.get(names);
+  }
 }
 
 function check(schema) {
