@@ -90,6 +90,7 @@ def __getattr__(name: str) -> Any:
 
                 _connection.switch_threads_often()
                 open_ahead()
+                from .sql.compile import compiler  # needed soon, and parsing the query has to wait for DuckDB
             from .api.query import sql
 
         globals()['sql'] = sql

@@ -24,8 +24,12 @@ HASH_KEY = int.from_bytes(MAGIC_NUMBER, 'little') + sys.flags.optimize
 
 
 def read_file(path: str) -> bytes:
-    with open(path, 'rb', buffering=0) as file:
-        return file.readall()
+    """Makes half as many system calls as a file object. A short read only causes a cache miss."""
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        return os.read(descriptor, os.fstat(descriptor).st_size)
+    finally:
+        os.close(descriptor)
 
 
 class CachingLoader(SourceFileLoader):
@@ -45,6 +49,7 @@ class CachingLoader(SourceFileLoader):
             code: CodeType = marshal.loads(body)
             _imp._fix_co_filename(code, self.path)  # type: ignore[attr-defined]
             return code
+        source = self.get_data(self.path)
         code = compile(source, self.path, 'exec', dont_inherit=True)
         body = marshal.dumps(code)
         self.set_data(path, body + _imp.source_hash(HASH_KEY, source + body))  # atomic, and ignores a full disk

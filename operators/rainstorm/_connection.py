@@ -166,6 +166,8 @@ def serve(graph: Graph, caller: FrameType) -> None:
         from .runtime.context import RetryUnsafeError, Rollback, UnsupportedError
         from .state.errors import SpillError, UnreadableStateError, UnserializableStateError
         from .state.store import IncompatibleJobError, IncompatibleStateError
+        if graph.user_steps():
+            from . import _memory  # `open` needs it, and the engine is busy until then
     switch_threads_often()
     for file in (sys.stdout, sys.stderr):
         if isinstance(file, io.TextIOWrapper):

@@ -11,6 +11,7 @@ for lines in view.results('upserts'):
 entry = view.checkpoint()  # View(plan).restore(entry) continues from here
 """
 
+from importlib import import_module
 from typing import TYPE_CHECKING
 
 from .compile.awaited import awaited_tables
@@ -37,10 +38,7 @@ from .duckdb.types import DECIMAL_DIGITS_MAX
 from .edit.handover import Handover
 from .edit.held_calls import holds_calls
 from .meaning import LABELS_REQUEST, REQUEST, Meaning, json_meanings
-from .parts.part_plans import KEYED, MERGE, READ
-from .parts.part_view import PartView
 from .plan import FIRST_EDITION, LATEST_EDITION, RESULT, SKIP, Input, Operator, Plan, Spelling, Table
-from .read.column_blocks import ColumnBlocks
 from .read.decimal_commas import COMMA_KINDS, COMMAS, COMMAS_IN_TEXT, COMMAS_OR_LISTS, with_points
 from .read.empty_columns import null_paths, with_nulls
 from .read.empty_objects import named_objects, sampled_values
@@ -64,33 +62,58 @@ from .read.ordered_values import (
 )
 from .read.postgres_values import ALL_PLACES, FEWER_PLACES
 from .read.results import Lines, ResultForm
-from .read.row_groups import RowGroups
 from .read.spellings import ambiguous_columns
 from .read.watched_values import watchable_columns
 from .read.whole_values import are_maps, as_column
 from .read.wider_types import common_type, is_number, with_text_for_null
-from .run.event_times import undeclared_times
-from .run.guesses import FirstValues, Guesses, MixedPaths, NarrowTypes, ObjectsInText
-from .run.late_rows import Horizon, Split
-from .run.mixed_columns import preferring_text
-from .run.view import View
-from .run.view_input import Absorbed
 from .script.loads import Load
 
 if TYPE_CHECKING:
     from .compile.views import ShownOperator, ShownStore, ShownView, describe_views, uncompiled_views
     from .edit.transition import AT_POSITION, DROPPED, KEEP_STATE, UNDO, Edit, Obstacle, Transition, plan_transition
+    from .parts.part_plans import KEYED, MERGE, READ
+    from .parts.part_view import PartView
+    from .read.column_blocks import ColumnBlocks
+    from .read.row_groups import RowGroups
+    from .run.event_times import undeclared_times
+    from .run.guesses import FirstValues, Guesses, MixedPaths, NarrowTypes, ObjectsInText
+    from .run.late_rows import Horizon, Split
+    from .run.mixed_columns import preferring_text
+    from .run.view import View
+    from .run.view_input import Absorbed
 else:
 
     def __getattr__(name: str) -> object:
-        """Only explaining or editing a query needs these modules, so they are imported on first use."""
-        if name not in __all__:
-            raise AttributeError(f'module {__name__!r} has no attribute {name!r}')
-        from .compile import views
-        from .edit import transition
+        for module, names in _IMPORTED_ON_USE.items():
+            if name in names:
+                return getattr(import_module(module, __package__), name)
+        raise AttributeError(f'module {__name__!r} has no attribute {name!r}')
 
-        return getattr(views if hasattr(views, name) else transition, name)
 
+# A new job waits for the compiler, which needs none of these. They explain, edit or run a plan.
+_IMPORTED_ON_USE = {
+    '.compile.views': ['ShownOperator', 'ShownStore', 'ShownView', 'describe_views', 'uncompiled_views'],
+    '.edit.transition': [
+        'AT_POSITION',
+        'DROPPED',
+        'KEEP_STATE',
+        'UNDO',
+        'Edit',
+        'Obstacle',
+        'Transition',
+        'plan_transition',
+    ],
+    '.parts.part_plans': ['KEYED', 'MERGE', 'READ'],
+    '.parts.part_view': ['PartView'],
+    '.read.column_blocks': ['ColumnBlocks'],
+    '.read.row_groups': ['RowGroups'],
+    '.run.event_times': ['undeclared_times'],
+    '.run.guesses': ['FirstValues', 'Guesses', 'MixedPaths', 'NarrowTypes', 'ObjectsInText'],
+    '.run.late_rows': ['Horizon', 'Split'],
+    '.run.mixed_columns': ['preferring_text'],
+    '.run.view': ['View'],
+    '.run.view_input': ['Absorbed'],
+}
 
 __all__ = [
     'MixedPaths',

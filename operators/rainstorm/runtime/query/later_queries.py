@@ -8,7 +8,6 @@ from ...sql.api import MixedUses, SqlError
 from .binding import Binding
 from .planning import compile_known
 from .schema import Schema
-from .state import ViewState
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -33,6 +32,8 @@ class LaterQueries:
 
     @staticmethod
     def running(context: Context, node: Query) -> LaterQueries:
+        from .state import ViewState
+
         def schemas_of(reader: Query) -> Sequence[Schema]:
             state = context.store.steps.get(context.graph.state_names.get(reader, ''))
             if isinstance(state, ViewState):
