@@ -1,11 +1,10 @@
 /** How the engine reads several files for event time, and which inputs it calls short. */
 import { spawnSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
-import { join } from 'node:path';
 import test from 'ava';
 import { Place } from './helpers/place.ts';
+import { rainstormCommand } from '../helpers/processes.ts';
 
-const MAIN = join(import.meta.dirname, '../../src/main.ts');
 
 const HOURLY = `import rainstorm
 from rainstorm import agg
@@ -72,7 +71,8 @@ test.serial('stdin that is redirected from a small file is a short input', (t) =
   place.write('hourly.py', HOURLY);
   const file = openSync(place.write('trips.jsonl', trips(7200, 0, 1)), 'r');
   t.teardown(() => closeSync(file));
-  const redirected = spawnSync(process.execPath, [MAIN, 'run', 'hourly.py'], {
+  const [program, ...args] = rainstormCommand();
+const redirected = spawnSync(program, [...args, 'run', 'hourly.py'], {
     ...{ cwd: place.dir, stdio: [file, 'pipe', 'pipe'], encoding: 'utf8' },
   });
   t.deepEqual(fields(redirected.stdout, 'n'), [2, 1], redirected.stderr);

@@ -5,6 +5,7 @@ import { gzipSync } from 'node:zlib';
 import test from 'ava';
 import { holdSources } from './helpers/held-sources.ts';
 import { Place, range, same } from './helpers/place.ts';
+import { tableRows } from './helpers/table-rows.ts';
 
 const sink = { file: 'out.txt', format: 'value', again: 'new-files' };
 
@@ -166,10 +167,7 @@ test.serial('a repaired file is refused if it would repeat its rows', async (t) 
     '--to',
     'sqlite:out.db/t?again=new-files',
   ];
-  const count = async (): Promise<number> => {
-    const { stdout } = await place.run(['sql', "SELECT count(*) AS n FROM 'sqlite:out.db/t'"]);
-    return JSON.parse(stdout).n;
-  };
+  const count = (): number => tableRows(place.path('out.db'), 't').length;
   const rows = range(0, 1003).map((id) => `${id},1`);
   const write = (lines: string[], end = '\n'): void => {
     place.write('in/export.csv', ['id,price', ...lines, ''].join(end));
@@ -192,11 +190,11 @@ test.serial('a repaired file is refused if it would repeat its rows', async (t) 
   await checkRefused('shortened');
   write(rows.toReversed(), '\r\n');
   await checkRefused('sorted, and saved with other line ends');
-  t.is(await count(), 2002);
+  t.is(count(), 2002);
 
   write(range(0, 1000).map((id) => `${2000 + id},1`));
   t.notRegex(await place.done(t, words), /some rows/);
-  t.is(await count(), 3002);
+  t.is(count(), 3002);
 });
 
 test.serial('--require-unchanged lets a loaded file grow, and refuses any edit', async (t) => {

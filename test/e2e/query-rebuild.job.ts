@@ -13,8 +13,12 @@ import test, { type ExecutionContext } from 'ava';
 import { sqlite } from '../connectors/sqlite/python-client.ts';
 import { until } from '../helpers/poll.ts';
 import { Place, type Running } from './helpers/place.ts';
+import { scaled } from '../helpers/soak.ts';
 
 const TO = ['--to', 'sqlite:r.db/t'];
+const BACKLOG_ROWS = scaled(120_000, 3_000_000);
+/** A key that is text, and then more than the 8 MiB that a source reads ahead. */
+const BACKLOG = `x,1,a\n${`1,1,${'a'.repeat(95)}\n`.repeat(BACKLOG_ROWS)}`;
 
 function totals(source: string): string[] {
   return ['sql', `SELECT k, sum(v) AS total FROM '${source}' GROUP BY 1`, '--follow', ...TO];
@@ -79,37 +83,36 @@ test.serial('a rotated log is rebuilt only while its files are intact', async (t
 
 test.serial('a table keeps its totals until all files of a folder are read again', async (t) => {
   const place = new Place(t);
-  const grown = place.write('in/a.csv', 'k,v\n1,1\n');
-  place.write('in/b.csv', 'k,v\n2,1\n');
+  const grown = place.write('in/a.csv', 'k,v,note\n1,1,a\n'); place.write('in/b.csv', 'k,v,note\n2,1,a\n');
   const first = start(t, place, totals('in'));
   await untilTotals(place, '1 1 2 1');
   await suspend(t, first);
   using database = new DatabaseSync(place.path('r.db'));
   database.exec(`CREATE TABLE seen (k, total);
     CREATE TRIGGER note AFTER INSERT ON t BEGIN INSERT INTO seen VALUES (new.k, new.total); END`);
-  appendFileSync(grown, `x,1\n${'1,1\n'.repeat(3_000_000)}`);
+  appendFileSync(grown, BACKLOG);
   const second = start(t, place, totals('in'));
-  await untilTotals(place, "'1' 3000001 '2' 1 'x' 1");
+  await untilTotals(place, `'1' ${BACKLOG_ROWS + 1} '2' 1 'x' 1`);
   await suspend(t, second);
-  t.is(select(place, "SELECT total FROM seen WHERE k = '1'"), '3000001');
+  t.is(select(place, "SELECT total FROM seen WHERE k = '1'"), `${BACKLOG_ROWS + 1}`);
 });
 
 test.serial('a table keeps its totals until a commit log is read again', async (t) => {
   const place = new Place(t);
   const commit = (batch: number, name: string, rows: string): void => {
-    const path = `file://${place.write(`in/${name}`, `k,v\n${rows}`)}`;
+    const path = `file://${place.write(`in/${name}`, `k,v,note\n${rows}`)}`;
     place.write(`in/_spark_metadata/${batch}`, `v1\n${JSON.stringify({ path, action: 'add' })}`);
   };
-  commit(0, 'b.csv', '1,1\n');
+  commit(0, 'b.csv', '1,1,a\n');
   const first = start(t, place, totals('in'));
   await untilTotals(place, '1 1');
   using database = new DatabaseSync(place.path('r.db'));
   database.exec(`PRAGMA busy_timeout = 30000; CREATE TABLE seen (k, total);
     CREATE TRIGGER note AFTER INSERT ON t BEGIN INSERT INTO seen VALUES (new.k, new.total); END`);
-  commit(1, 'a.csv', `x,1\n${'1,1\n'.repeat(3_000_000)}`);
-  await untilTotals(place, "'1' 3000001 'x' 1");
+  commit(1, 'a.csv', BACKLOG);
+  await untilTotals(place, `'1' ${BACKLOG_ROWS + 1} 'x' 1`);
   await suspend(t, first);
-  t.is(select(place, "SELECT total FROM seen WHERE k = '1'"), '3000001');
+  t.is(select(place, "SELECT total FROM seen WHERE k = '1'"), `${BACKLOG_ROWS + 1}`);
 });
 
 test.serial('a folder that has lost a file starts over as advised', async (t) => {
@@ -162,10 +165,10 @@ test.serial('the rows that were appended become text with their column', async (
 
 test.serial('a bounded query writes its new table again with wider types', async (t) => {
   const place = new Place(t);
-  place.write('in.csv', `v,note\n${`10,${'x'.repeat(100)}\n`.repeat(100_000)}2.50,\nfree,\n`);
+  place.write('in.csv', `v,note\n${`10,${'x'.repeat(1000)}\n`.repeat(10_000)}2.50,\nfree,\n`);
   await place.done(t, ['sql', "SELECT v FROM 'in.csv'", ...TO]);
   const counts = 'SELECT quote(v), count(*) FROM t GROUP BY v';
-  t.is(select(place, counts), "'10' 100000 '2.50' 1 'free' 1");
+  t.is(select(place, counts), "'10' 10000 '2.50' 1 'free' 1");
 });
 
 test.serial('a rebuild keeps the rows that were added after --replace-rows', async (t) => {

@@ -3,6 +3,7 @@ import { appendFileSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { dropFingerprints } from './helpers/earlier-savepoint.ts';
 import { EditedQuery, RUN, totals } from './helpers/edited-query.ts';
+import { scaled } from '../helpers/soak.ts';
 
 const COLUMNS = 'country, sum(price) AS revenue';
 const RESTORE = [...RUN, '--from', 'saved'];
@@ -59,12 +60,6 @@ test.serial('only the second restore of a final savepoint rebuilds its table', a
   await job.shows('DE|25 FR|35 IT|1');
 });
 
-test.serial('such a table is refused if the job cannot be rebuilt', async (t) => {
-  const job = await saved(t, [], PRICES);
-  await moveOn(job);
-  const said = await refusal(job, [...RESTORE, '--restart', '--overwrite']);
-  t.regex(said, /^2 .*has changed since the savepoint.*--keep-state/);
-});
 
 test.serial('a savepoint from before --restart is refused, and the job stays', async (t) => {
   const job = await saved(t);
@@ -165,11 +160,12 @@ for (const isEarlier of [false, true]) {
   });
 }
 
-test.serial('elsewhere, a table that has moved on is refused, but its backup is not', async (t) => {
+test.serial('without a rebuild, a changed table is refused, but its backup is not', async (t) => {
   const job = await saved(t, [], PRICES);
   await moveOn(job);
   const words = [...ELSEWHERE, '--overwrite'];
-  t.regex(await refusal(job, words), /^2 .*has changed since the savepoint.*--keep-state/);
+  for (const refused of [[...RESTORE, '--restart', '--overwrite'], words])
+t.regex(await refusal(job, refused), /^2 .*has changed since the savepoint.*--keep-state/);
   job.database.exec("UPDATE t SET revenue = 25 WHERE country = 'DE'");
   job.start(words);
   await job.shows('DE|25 FR|35 IT|1');
@@ -196,7 +192,9 @@ test.serial(
   },
 );
 
-for (const name of ['q', 'moved']) {
+const RESTART = [...RUN, '--restart'];
+
+for (const [name, command] of Object.entries({ q: RESTART, moved: RUN })) {
   test.serial(`a new run needs --overwrite for the table of its restore ${name}`, async (t) => {
     const job = await saved(t, ['--stop']);
     await job.suspend();
@@ -204,7 +202,7 @@ for (const name of ['q', 'moved']) {
     job.start([...RESTORE, '--name', name, '--data', 'other']);
     await job.shows('DE|30 FR|35');
     await job.suspend();
-    for (const words of [RUN, [...RUN, '--restart']])
+    for (const words of scaled([command], [RUN, RESTART]))
       t.regex(await refusal(job, words), new RegExp(`^2 .*--overwrite.*job ${name} .*taken over`));
     add(job, 'DE,1,5');
     job.start([...RUN, '--overwrite']);

@@ -3,6 +3,7 @@ import { appendFileSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { until } from '../helpers/poll.ts';
 import { EditedQuery } from './helpers/edited-query.ts';
+import { scaled } from '../helpers/soak.ts';
 
 const RUN = ['run', 'q.py'];
 const QUERY = `totals = rainstorm.sql("SELECT country, count(*) AS n FROM 'in.csv' GROUP BY 1", follow=True)`;
@@ -136,20 +137,28 @@ const ROUTES: Record<
   },
 };
 
-for (const [route, take] of Object.entries(ROUTES)) {
+/** The tests of output files and of imported modules rebuild a query by the other routes. */
+const REBUILDING = ['dlq retry', 'update of a suspended job', 'dlq retry of a suspended job'];
+/** One route for each command that takes --keep-state. */
+const KEEPING = ['a run that resumes', 'dlq retry', 'update of a suspended job', 'run --from'];
+
+for (const route of scaled(REBUILDING, Object.keys(ROUTES))) {
   test.serial(`${route} rebuilds a query after an edit of the steps before it`, async (t) => {
     const job = await started(t);
     await hasLetter(job);
     job.place.write('q.py', before(10));
-    await take(t, job, []);
+    await ROUTES[route](t, job, []);
     await t.notThrowsAsync(job.shows('DE|20 FR|10 XX|10'));
   });
 
-  test.serial(`${route} keeps the old rows with --keep-state`, async (t) => {
+  }
+
+for (const route of scaled(KEEPING, Object.keys(ROUTES))) {
+test.serial(`${route} keeps the old rows with --keep-state`, async (t) => {
     const job = await started(t);
     await hasLetter(job);
     job.place.write('q.py', before(10));
-    await take(t, job, ['--keep-state']);
+    await ROUTES[route](t, job, ['--keep-state']);
     const others = route.startsWith('dlq') ? 'FR|1 XX|10' : 'FR|1';
     add(job, 'DE');
     await job.shows(`DE|12 ${others}`);

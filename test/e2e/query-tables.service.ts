@@ -166,3 +166,26 @@ test.serial('a query that is added at a savepoint warns that it starts empty', a
   t.regex(printed, /warning: the query added is new and starts empty/);
   t.notRegex(printed, /the query old/);
 });
+
+testUnless(postgresMissing, 'a maintained table is no other output or source', async (t) => {
+  const server = new PostgresServer();
+  await server.start();
+  t.teardown(() => server.remove());
+  await server.sql('CREATE TABLE t (id int PRIMARY KEY, n int)');
+  const place = new Place(t);
+  const password = place.write('password', PASSWORD);
+  const url = (table: string): string => `'${server.directUrl(table)}?password.file=${password}'`;
+  const copy = `COPY (SELECT id, n + 1 AS n FROM ${url('t')}) TO`;
+  for (const [script, problem] of [
+    [
+      `${copy} ${url('u')}; ${copy} ${url('public.u').replace('127.0.0.1', 'localhost')}`,
+      /are the same sink/,
+    ],
+    [`${copy} ${url('public.t')}`, /would read its own results/],
+  ] as const) {
+    place.write('j.sql', script);
+    const { code, stderr } = await place.run(['run', 'j.sql', '--follow']);
+    t.is(code, 2);
+    t.regex(stderr, problem);
+  }
+});

@@ -5,6 +5,7 @@ import test from 'ava';
 import { sqlite } from '../connectors/sqlite/python-client.ts';
 import { until } from '../helpers/poll.ts';
 import { Place } from './helpers/place.ts';
+import { scaled } from '../helpers/soak.ts';
 
 /** More than the sample. */
 const PADDING = 'x'.repeat(1000);
@@ -105,11 +106,13 @@ test.serial('a table keeps its results while a followed query is rebuilt', async
   database.exec(`PRAGMA journal_mode = WAL; PRAGMA busy_timeout = 30000;
     CREATE TABLE totals (id INTEGER PRIMARY KEY, n, top); CREATE TABLE seen (n)`);
   const current = (): unknown => database.prepare('SELECT n FROM totals').get()?.n;
-  const input = place.write('in.csv', `id,code\n${'1,9\n'.repeat(1_500_000)}`);
+  const rows = scaled(100_000, 1_500_000);
+const row = `1,9,${'x'.repeat(95)}\n`;
+const input = place.write('in.csv', `id,code,note\n${row.repeat(rows)}`);
   const query = "SELECT id, count(*) AS n, max(code) AS top FROM 'in.csv' GROUP BY 1";
   const running = place.start(['sql', query, '--follow', '--to', 'sqlite:shop.db/totals']);
   t.teardown(() => running.interrupt());
-  await until(() => current() === 1_500_000, { what: 'the first total' });
+  await until(() => current() === rows, { what: 'the first total' });
   for (const event of ['INSERT', 'UPDATE']) {
     const note = 'BEGIN INSERT INTO seen VALUES (new.n); END';
     await sqlite(
@@ -117,10 +120,10 @@ test.serial('a table keeps its results while a followed query is rebuilt', async
       `CREATE TRIGGER on_${event} AFTER ${event} ON totals ${note}`,
     );
   }
-  appendFileSync(input, '1,a\n');
-  await until(() => current() === 1_500_001, { what: 'the rebuilt total' });
+  appendFileSync(input, '1,a,x\n');
+  await until(() => current() === rows + 1, { what: 'the rebuilt total' });
   const seen = database.prepare('SELECT DISTINCT seen.n, top FROM seen, totals').all();
-  t.deepEqual(seen.map(Object.values), [[1_500_001, 'a']]);
+  t.deepEqual(seen.map(Object.values), [[rows + 1, 'a']]);
   running.interrupt();
   t.is((await running.ended).code, 0);
 });

@@ -1,13 +1,10 @@
 /** A large local file with `--tasks`, whose processes take turns with the state. Results are those of one process. */
-import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { constants } from 'node:os';
-import { join } from 'node:path';
-import { promisify } from 'node:util';
 import test from 'ava';
 import { findSetpriv } from '../../src/operator/launch.ts';
 import { until } from '../helpers/poll.ts';
-import { projectRoot } from '../helpers/processes.ts';
+import { rainstorm } from '../helpers/processes.ts';
 import { Place, range } from './helpers/place.ts';
 
 const RECORDS = 9000;
@@ -152,8 +149,10 @@ lines.run()
 `;
   place.write('j.py', job);
   place.write('in.log', input(RECORDS));
-  const words = [join(projectRoot, 'src/main.ts'), 'crash-test', 'j.py', 'in.log', '--tasks', '2'];
+  const words = [ 'crash-test', 'j.py', 'in.log', '--tasks', '2'];
   t.timeout(600_000);
-  const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: place.dir });
+  const options = { cwd: place.dir, deadlineMs: 600_000 };
+const { code, stdout, stderr } = await rainstorm(t, words, options);
+t.is(code, 0, stderr);
   t.regex(stdout, /^2 tasks.* kills .* same$/m);
 });

@@ -2,6 +2,7 @@
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import { Place } from './helpers/place.ts';
+import { scaled } from '../helpers/soak.ts';
 
 const TO = 'sqlite:shop.db/t';
 const UPSERT = `${TO}?keep=last&keyBy=day`;
@@ -40,7 +41,8 @@ class Shop {
 const LOAD = "FROM 'export.csv'";
 const TOTALS = "SELECT day, sum(n) AS n FROM 'export.csv' GROUP BY 1";
 
-for (const kind of ['sql', 'py']) {
+// The rules do not depend on the kind of file, so only a soak runs each of them with both.
+for (const kind of scaled(['py'], ['sql', 'py'])) {
   test.serial(`${kind}: a nightly upsert with --overwrite keeps the earlier days`, async (t) => {
     const shop = new Shop(t, kind);
     shop.database.exec(
@@ -68,7 +70,10 @@ for (const kind of ['sql', 'py']) {
     t.is(shop.days(), 'b c');
   });
 
-  test.serial(`${kind}: a replaced file is a new load, and an unchanged one is not`, async (t) => {
+  }
+
+for (const kind of scaled(['sql'], ['sql', 'py'])) {
+test.serial(`${kind}: a replaced file is a new load, and an unchanged one is not`, async (t) => {
     const shop = new Shop(t, kind);
     const load = (name: string, ...words: string[]) =>
       shop.run('q', LOAD, ...words, '--name', name);

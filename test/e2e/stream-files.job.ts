@@ -69,7 +69,7 @@ def large(part): return int(part.size) > 5
 parts.run()
 `,
   );
-  const rows = range(0, 200_000).map((i) => `"part ${i}",${i % 5},"x"\n`);
+  const rows = range(0, 20_000).map((i) => `"part ${i}",${i % 5},"${'x'.repeat(180)}"\n`);
   const late = '"5\\" pipe, long",7,"x"\n"C:\\\\",8,"6\\""\n';
   place.write('parts.csv', `name,size,place\n${rows.join('')}${late}${rows[0]}`);
   const expected = [

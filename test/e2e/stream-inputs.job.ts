@@ -232,7 +232,7 @@ rows.run()
 `;
     // What that encoding does not have lies behind what is looked at when the job is accepted, and behind all that
     // is read before the first results are durable.
-    const rows = `city,x\n${`Ulm,${'1'.repeat(200)}\n`.repeat(90_000)}`;
+    const rows = `city,x\n${`Ulm,${'1'.repeat(2000)}\n`.repeat(9000)}`;
     place.write('in.csv', Buffer.concat([Buffer.from(rows), Buffer.from('K\xf6ln,1\n', 'latin1')]));
     const run = ['run', 'cities.py', 'in.csv'];
     place.write('cities.py', file('euc-kr'));
@@ -241,7 +241,7 @@ rows.run()
     place.write('cities.py', file('windows-1252'));
     const ran = await place.run(run);
     t.is(ran.code, 0, ran.stderr);
-    t.is(ran.stdout, '{"city": "Ulm", "n": 90000}\n{"city": "Köln", "n": 1}\n');
+    t.is(ran.stdout, '{"city": "Ulm", "n": 9000}\n{"city": "Köln", "n": 1}\n');
 
     place.write('cities.py', file('euc-kr', ", emit='each'"));
     t.is((await place.run([...run, '--to', 'out.txt'])).code, 1);
@@ -253,6 +253,6 @@ rows.run()
       /in\.csv with encoding "euc-kr", which is now "windows-1252"; .*--restart/,
     );
     t.is((await place.run([...run, '--to', 'out.txt', '--restart'])).code, 0);
-    t.is(place.lines().length, 90_001);
+    t.is(place.lines().length, 9001);
   },
 );

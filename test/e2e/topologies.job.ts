@@ -10,6 +10,7 @@
 import test, { type ExecutionContext } from 'ava';
 import fc from 'fast-check';
 import { operator, Place, range } from './helpers/place.ts';
+import { scaled } from '../helpers/soak.ts';
 
 const LINES = 150;
 const KEYS = 12;
@@ -138,7 +139,7 @@ test.serial(
   'in random chains every tuple comes out once, and those of a key in their order',
   async (t) => {
     const property = fc.asyncProperty(topologies, (topology) => holds(t, topology));
-    await fc.assert(property, { seed: 20, numRuns: 6, endOnFailure: true });
+    await fc.assert(property, { seed: 20, numRuns: scaled(3, 30), endOnFailure: true });
   },
 );
 

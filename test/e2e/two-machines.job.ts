@@ -5,7 +5,7 @@
 import { appendFileSync, readdirSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { type Patch, Workshop } from '../crash/program.ts';
+import { type Patch, type Program, Workshop } from '../crash/program.ts';
 import { until } from '../helpers/poll.ts';
 import { startProcess } from '../helpers/processes.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
@@ -22,12 +22,16 @@ const farApart: readonly Patch[] = [
 ];
 
 const workshop = new Workshop();
+let program: Program;
+test.before(async () => {
+program = await workshop.build(farApart);
+});
 test.after.always(() => workshop.close());
 
 test.serial(
   'a paused run that lost its directory to another machine writes nothing more',
   async (t) => {
-    const { command, env } = await workshop.build(farApart);
+    const { command, env } = program;
     const cwd = tmpDir(t);
     const lines = Array.from({ length: LINES }, (_, i) => `${i}\n`);
     writeFileSync(join(cwd, 'in.txt'), lines.slice(0, LINES / 2).join(''));
@@ -66,7 +70,7 @@ test.serial(
 test.serial(
   'an owner of format 1 that may be on another machine is left to a person, who is told what to delete',
   async (t) => {
-    const { command, env } = await workshop.build(farApart);
+    const { command, env } = program;
     const dir = tmpDir(t);
     await lockOfAnotherMachine(dir);
     rewriteLock(dir, { beat: undefined, socket: undefined });

@@ -5,19 +5,27 @@ import { until } from '../helpers/poll.ts';
 import { rainstorm } from '../helpers/processes.ts';
 import { Place } from './helpers/place.ts';
 import { checkNoFalseAlert, linesOf } from './helpers/unpaid-orders.ts';
+import { scaled } from '../helpers/soak.ts';
+import { tableRows } from './helpers/table-rows.ts';
 
-const BACKLOG = Array.from({ length: 400_000 }, () => 0);
+
 const OLD = '{"id":1,"ts":"2020-01-01T23:30:00Z"}\n';
 
 function text(ids: readonly number[], ts: string): string {
   return `${linesOf(ids, ts).join('\n')}\n`;
 }
 
+/** Payments for no order. They exceed the 8 MiB that a source reads ahead. */
+function backlog(ts: string): string {
+  const line = JSON.stringify({ id: 0, ts, note: 'x'.repeat(250) });
+  return `${line}\n`.repeat(scaled(40_000, 400_000));
+}
+
 test.serial('a backlog in a file raises no false alert, even after a kill', (t) => {
   const place = new Place(t);
   const add = (name: string, ids: readonly number[], ts: string): void =>
     appendFileSync(place.path(`${name}.jsonl`), text(ids, ts));
-  const addBacklog = (ts: string): void => add('payments', BACKLOG, ts);
+  const addBacklog = (ts: string): void => appendFileSync(place.path('payments.jsonl'), backlog(ts));
   const shop = { orders: 'orders.jsonl', payments: 'payments.jsonl', add, addBacklog };
   return checkNoFalseAlert(t, place, shop);
 });
@@ -27,7 +35,7 @@ test.serial('new files in a folder raise no false alert, even after a kill', (t)
   let files = 0;
   const add = (name: string, ids: readonly number[], ts: string): void =>
     void place.write(`${name}/part-${files++}.jsonl`, text(ids, ts));
-  const addBacklog = (ts: string): void => add('payments', BACKLOG, ts);
+  const addBacklog = (ts: string): void => void place.write(`payments/part-${files++}.jsonl`, backlog(ts));
   return checkNoFalseAlert(t, place, { orders: 'orders/', payments: 'payments/', add, addBacklog });
 });
 
@@ -66,12 +74,12 @@ test.serial('a query with now() is rebuilt for a wider type', async (t) => {
     running.interrupt();
     await running.ended;
   });
-  const read = async () =>
-    (await place.run(['sql', "FROM 'sqlite:out.db/counts' ORDER BY id"])).stdout;
-  await until(async () => (await read()) === '{"id":1,"n":1}\n', { what: 'the first result' });
+  const read = () => tableRows(place.path('out.db'), 'counts');
+  await until(() => read().length > 0, { what: 'the first result' });
+t.deepEqual(read(), [{ id: 1, n: 1 }]);
   appendFileSync(place.path('in.jsonl'), recent('x'));
-  await until(async () => (await read()).includes('"x"'), { what: 'the rebuilt result' });
-  t.is(await read(), '{"id":"1","n":1}\n{"id":"x","n":1}\n');
+  await until(() => read().some(({ id }) => id === 'x'), { what: 'the rebuilt result' });
+  t.deepEqual(read(), [{ id: '1', n: 1 }, { id: 'x', n: 1 }]);
 });
 
 test.serial('the time zone decides the date of a timestamp', async (t) => {

@@ -1,12 +1,12 @@
 /** A script with several outputs is one job. */
 import { appendFileSync, existsSync, writeFileSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
-import test from 'ava';
-import { PASSWORD, PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
+import test, { type ExecutionContext } from 'ava';
 import { until } from '../helpers/poll.ts';
 import { rainstorm, startRainstorm } from '../helpers/processes.ts';
-import { testUnless } from '../helpers/skip.ts';
 import { Place } from './helpers/place.ts';
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
 
 const SCRIPT = `CREATE VIEW sales AS
   FROM source('items.csv', follow := true) JOIN 'shops.csv' USING (shop);
@@ -25,6 +25,14 @@ function tables(place: Place): string {
     .flatMap(({ name }) => database.prepare(`SELECT * FROM ${name} ORDER BY 1`).all())
     .flatMap(Object.values)
     .join(' ');
+}
+
+/** The address for a URL that must be refused. If it is not, the job reaches no real database. */
+async function decoyAddress(t: ExecutionContext): Promise<string> {
+  const server = createServer((socket) => socket.destroy());
+  t.teardown(() => void server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
 test.serial('all outputs survive a kill, a wider type and a savepoint', async (t) => {
@@ -113,9 +121,10 @@ test.serial('a refused option or output has its position, also in Python', async
   place.write('a.csv', 'k\n1\n');
   place.write('old.csv', 'k\n');
   place.write('older.csv', 'k\n');
-  const refusalOf = async (file: string, text: string): Promise<string> => {
+  const address = await decoyAddress(t);
+const refusalOf = async (file: string, text: string): Promise<string> => {
     place.write(file, text);
-    const { code, stderr } = await rainstorm(t, ['run', file], { cwd: place.dir });
+    const { code, stderr } = await place.run(['run', file]);
     t.is(code, 2, stderr);
     return stderr;
   };
@@ -126,8 +135,8 @@ test.serial('a refused option or output has its position, also in Python', async
     ["'x.csv' (columns (z))", /no column 'z'.*\(app\.sql:2:11\)/],
     ["'x.parquet' (types {k: 'foo'})", /cannot be written as 'foo'.*\(app\.sql:2:11\)/],
     ["'parts/?foo=1'", /not a known option.*\(app\.sql:2:11\)/],
-    ["'postgres://u:hidden@127.0.0.1/d/t'", /u:\*{3}@.*contains a password.*\(app\.sql:2:11\)/],
-    ["'postgres://u@127.0.0.1:21100/d/t?password.file=none'", /read the secret.*\(app\.sql:2:11\)/],
+    [`'postgres://u:hidden@${address}/d/t'`, /u:\*{3}@.*contains a password.*\(app\.sql:2:11\)/],
+    [`'postgres://u@${address}/d/t?password.file=none'`, /read the secret.*\(app\.sql:2:11\)/],
     ["'sqlite:x.db/t?foo=1'", /not a known option.*\(app\.sql:2:11\)/],
   ] as const) {
     const script = `CREATE VIEW a AS FROM 'a.csv';\nCOPY a TO ${output}`;
@@ -155,7 +164,7 @@ test.serial('a refusal points at a wrong byte or source, or names its option', a
     ["FROM 'a.csv'", ['--types', 'z=int'], 2, /no table has that column.*\(--types\)/],
   ] as const) {
     writeFileSync(place.path('app.sql'), `-- report\r\n${query}`, 'latin1');
-    const { code, stderr } = await rainstorm(t, ['run', 'app.sql', ...flags], { cwd: place.dir });
+    const { code, stderr } = await place.run(['run', 'app.sql', ...flags]);
     t.is(code, exitCode, stderr);
     t.regex(stderr, expected);
   }
@@ -166,7 +175,7 @@ test.serial('a declared column that only * reads gets a warning', async (t) => {
   place.write('a.csv', 'k\n1\n');
   const types = "{K: 'INT', zz: 'INT', later: 'INT'}";
   place.write('app.sql', `FROM source('a.csv', types :=\n${types}) WHERE later IS NULL`);
-  const { stdout, stderr } = await rainstorm(t, ['run', 'app.sql'], { cwd: place.dir });
+  const { stdout, stderr } = await place.run(['run', 'app.sql']);
   t.deepEqual(JSON.parse(stdout), { k: 1, zz: null, later: null });
   t.deepEqual(stderr.match(/declared for [^,]*/g), ['declared for zz at app.sql:2:12']);
 });
@@ -196,8 +205,9 @@ test.serial('a keyed task fails if wrong clocks have made its changes late', asy
 
 test.serial('an error about an option shows no password', async (t) => {
   const place = new Place(t);
-  place.write('j.sql', "FROM 'postgres://app:hidden@127.0.0.1/shop/t'");
-  const { stderr } = await rainstorm(t, ['run', 'j.sql', '--key', 'other=id'], { cwd: place.dir });
+  const address = await decoyAddress(t);
+place.write('j.sql', `FROM 'postgres://app:hidden@${address}/shop/t'`);
+  const { stderr } = await place.run(['run', 'j.sql', '--key', 'other=id']);
   t.regex(stderr, /choose from: postgres:..app:\*\*\*@/);
 });
 
@@ -206,33 +216,11 @@ test.serial('two outputs cannot maintain one SQLite table', async (t) => {
   place.write('in.csv', 'k\n1\n');
   const copy = "COPY (SELECT k, count(*) AS n FROM 'in.csv' GROUP BY 1) TO";
   place.write('j.sql', `${copy} 'sqlite:r.db/t'; ${copy} 'sqlite:./r.db/T'`);
-  const { code, stderr } = await rainstorm(t, ['run', 'j.sql', '--follow'], { cwd: place.dir });
+  const { code, stderr } = await place.run(['run', 'j.sql', '--follow']);
   t.is(code, 2);
   t.regex(stderr, /are the same sink/);
 });
 
-testUnless(postgresMissing, 'a maintained table is no other output or source', async (t) => {
-  const server = new PostgresServer();
-  await server.start();
-  t.teardown(() => server.remove());
-  await server.sql('CREATE TABLE t (id int PRIMARY KEY, n int)');
-  const place = new Place(t);
-  const password = place.write('password', PASSWORD);
-  const url = (table: string): string => `'${server.directUrl(table)}?password.file=${password}'`;
-  const copy = `COPY (SELECT id, n + 1 AS n FROM ${url('t')}) TO`;
-  for (const [script, problem] of [
-    [
-      `${copy} ${url('u')}; ${copy} ${url('public.u').replace('127.0.0.1', 'localhost')}`,
-      /are the same sink/,
-    ],
-    [`${copy} ${url('public.t')}`, /would read its own results/],
-  ] as const) {
-    place.write('j.sql', script);
-    const { code, stderr } = await rainstorm(t, ['run', 'j.sql', '--follow'], { cwd: place.dir });
-    t.is(code, 2);
-    t.regex(stderr, problem);
-  }
-});
 
 test.serial('plan shows a declared key, and which state grows only with keys', async (t) => {
   const place = new Place(t);
@@ -240,7 +228,7 @@ test.serial('plan shows a declared key, and which state grows only with keys', a
   const planOf = async (call: string): Promise<string> => {
     const query = `SELECT id, ${call} OVER (PARTITION BY k ORDER BY ts) AS n FROM timed('in.csv', 'ts')`;
     place.write('j.sql', `COPY (${query}) TO 'sqlite:r.db/t' (keep 'last', key (id))`);
-    return (await rainstorm(t, ['plan', 'j.sql', '--follow'], { cwd: place.dir })).stdout;
+    return (await place.run(['plan', 'j.sql', '--follow'])).stdout;
   };
   t.regex(await planOf('sum(id)'), /but only with new keys\n.*\nsink.*\n {2}key +id\n/s);
   t.regex(await planOf('count(DISTINCT id)'), /grows without bound\n/);
