@@ -5,7 +5,7 @@ import { TIERS, tierOf } from './test-tiers.mjs';
 const FIRST = [
   'test/sdk/python.test.ts',
   'test/connectors/kafka/kafka.service.ts',
-  'test/manual/examples.service.ts',
+  'test/manual/examples.job.ts',
   'test/sim/worker.test.ts',
 ];
 

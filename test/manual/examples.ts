@@ -6,7 +6,7 @@
  *    part of a line. A command continues after a trailing backslash. Each must exit with 0. One that ends with
  *    `# live` reads the results of a running job, and is repeated until it prints exactly what is shown.
  * 3. An `sh` block is not run, because it needs other machines, changes this one or does not end.
- *    `shell-blocks.service.ts` checks its commands instead.
+ *    `shell-blocks.test.ts` checks its commands instead.
  * 4. `text` blocks are diagrams and fragments. Any other block is an error: examples are complete.
  * 5. A page that exports the URL of a database, broker, schema registry or object store gets its own (`servers.ts`).
  */

@@ -10,7 +10,7 @@ export const POSTGRES_STEP = /^## Follow PostgreSQL\n[\s\S]*?(?=^## )/m;
 /** This recipe needs other libraries, and has its own tests. */
 export const LAKE_RECIPE = /^## Appending to Delta and Iceberg\n[\s\S]*?(?=^## )/m;
 
-/** These recipes need Kafka. They are the files that `npm run soak:time` and its long test run. */
+/** These recipes need Kafka. They are the files that `npm run soak:time` and its test run. */
 export const TIME_RECIPES = /^## Time in SQL\n[\s\S]*/m;
 
 export const pages = topics.map((topic) => readSource(projectRoot, `src/manual/${topic}.md`));
@@ -28,4 +28,19 @@ export const CONNECTOR_PAGES: Record<string, HelpName[]> = {
 export function codeSpans(markdown: string): string[] {
   const prose = markdown.replace(/^```[\s\S]*?^```/gm, '');
   return [...prose.matchAll(/`([^`]+)`/g)].map(([, span]) => span.replace(/\s+/g, ' '));
+}
+
+// A page asks for a server with one of these commands.
+export const DATABASE = '$ export DB=postgres://app@localhost/shop\n';
+export const BROKER = '$ export KAFKA=kafka://localhost:9092\n';
+export const REGISTRY = '$ export REGISTRY=http://localhost:8081\n';
+export const OBJECT_STORE = '$ export AWS_ENDPOINT_URL_S3=http://localhost:9000\n';
+export const LOCAL_SPARK = /^\$ .* --spark 'local/m;
+/** The page asks its reader to create the topics with Kafka's own tool. */
+export const CREATED_TOPIC =
+  /^kafka-topics\.sh --bootstrap-server localhost:9092 --create --topic (\S+)(?: --config (\S+)=(\S+))?$/gm;
+
+export function needsServer(markdown: string): boolean {
+  const commands = [DATABASE, BROKER, REGISTRY, OBJECT_STORE];
+  return commands.some((command) => markdown.includes(command)) || LOCAL_SPARK.test(markdown);
 }

@@ -9,13 +9,9 @@ import { readPage } from '../../src/manual/index.ts';
 import { Broker, Client, freePorts, whyNoKafka } from '../connectors/kafka/servers.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
 import { S3Server, s3Missing } from '../connectors/s3/server.ts';
+import { BROKER, CREATED_TOPIC, DATABASE, LOCAL_SPARK, OBJECT_STORE, REGISTRY } from './pages.ts';
 import { startRegistry } from './schema-registry.ts';
 
-const DATABASE = '$ export DB=postgres://app@localhost/shop\n';
-const BROKER = '$ export KAFKA=kafka://localhost:9092\n';
-const REGISTRY = '$ export REGISTRY=http://localhost:8081\n';
-const OBJECT_STORE = '$ export AWS_ENDPOINT_URL_S3=http://localhost:9000\n';
-const LOCAL_SPARK = /^\$ .* --spark 'local/m;
 const SPARK_SCRIPT = join(import.meta.dirname, '..', 'servers', 'spark.sh');
 /** The developer's own settings must not send an example to AWS, or change its credentials. */
 const NO_AWS_SETTINGS = {
@@ -25,11 +21,11 @@ const NO_AWS_SETTINGS = {
   AWS_PROFILE: '',
   AWS_SESSION_TOKEN: '',
 };
-/** The page asks its reader to create the topics with Kafka's own tool. */
-export const CREATED_TOPIC =
-  /^kafka-topics\.sh --bootstrap-server localhost:9092 --create --topic (\S+)(?: --config (\S+)=(\S+))?$/gm;
 /** The statements with which an administrator prepares the job's user, up to the end of their code block. */
 const GRANTS = /^ALTER ROLE app [^`]+/m;
+
+/** Kafka is slow to start, so the pages use one broker. They must take turns, because their topics overlap. */
+let broker: Broker | null = null;
 
 /** Why the examples of a page cannot run here, or null. */
 export function missingServer(markdown: string): string | null {
@@ -45,7 +41,7 @@ function whyNoSpark(): string | null {
   return isInstalled ? null : 'PySpark is not installed; run test/servers/spark.sh install';
 }
 
-/** The page with the addresses of new servers, which end with the test, and the variables that its commands need. */
+/** The page with the addresses of empty servers, and the variables that its commands need. */
 export async function withServers(
   t: ExecutionContext,
   markdown: string,
@@ -57,7 +53,7 @@ export async function withServers(
     variables.PGPASSWORD = PASSWORD;
   }
   if (text.includes(BROKER)) {
-    text = text.replace(BROKER, `$ export KAFKA=${await startBroker(t, text)}\n`);
+    text = text.replace(BROKER, `$ export KAFKA=${await createTopics(t, text)}\n`);
   }
   if (text.includes(REGISTRY)) {
     text = text.replace(REGISTRY, `$ export REGISTRY=${await startRegistry(t)}\n`);
@@ -100,21 +96,29 @@ async function startDatabase(t: ExecutionContext): Promise<string> {
   return server.directUrl('', 'app').replace(/\/$/, '');
 }
 
-async function startBroker(t: ExecutionContext, markdown: string): Promise<string> {
-  const [port] = await freePorts(1);
-  const broker = new Broker(mkdtempSync(join(tmpdir(), 'rainstorm-kafka-')), port);
-  t.teardown(async () => {
-    await broker.kill();
-    rmSync(broker.dir, { recursive: true, force: true });
-  });
-  await broker.start();
-  const client = new Client(broker.address);
-  try {
-    for (const [, topic, setting, value] of markdown.matchAll(CREATED_TOPIC)) {
-      await client.create(topic, 1, setting === undefined ? {} : { [setting]: value });
-    }
-  } finally {
-    await client.close();
+async function sharedBroker(): Promise<Broker> {
+  if (broker === null) {
+    const [port] = await freePorts(1);
+    broker = new Broker(mkdtempSync(join(tmpdir(), 'rainstorm-kafka-')), port);
+    await broker.start();
   }
-  return `kafka://${broker.address}`;
+  return broker;
+}
+
+export async function removeBroker(): Promise<void> {
+  if (broker === null) return;
+  await broker.kill();
+  rmSync(broker.dir, { recursive: true, force: true });
+}
+
+/** Creates the topics of a page for the duration of the test, and returns the URL of the broker. */
+async function createTopics(t: ExecutionContext, markdown: string): Promise<string> {
+  const { address } = await sharedBroker();
+  const client = new Client(address);
+  t.teardown(() => client.close());
+  for (const [, topic, setting, value] of markdown.matchAll(CREATED_TOPIC)) {
+    await client.create(topic, 1, setting === undefined ? {} : { [setting]: value });
+    t.teardown(() => client.call('delete', topic));
+  }
+  return `kafka://${address}`;
 }

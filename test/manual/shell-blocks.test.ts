@@ -9,8 +9,7 @@ import { proxyFor } from '../../src/connectors/external/proxy-settings.ts';
 import { parseBlocks, readPage } from '../../src/manual/index.ts';
 import { projectRoot } from '../helpers/processes.ts';
 import { readSource } from '../helpers/tidy/source.ts';
-import { pages, readme } from './pages.ts';
-import { CREATED_TOPIC } from './servers.ts';
+import { CREATED_TOPIC, pages, readme } from './pages.ts';
 
 const manifest = JSON.parse(readSource(projectRoot, 'package.json').text);
 const ASSIGNMENT = /^[A-Z_]+=/;
