@@ -1,4 +1,6 @@
 /** Python projects, their arguments and variables, locally and on a cluster of one node. */
+
+import { execFileSync } from 'node:child_process';
 import {
   appendFileSync,
   mkdirSync,
@@ -15,19 +17,27 @@ import { silentLog } from '../../src/core/index.ts';
 import { ClusterNode } from '../../src/node/index.ts';
 import { Place } from '../e2e/helpers/place.ts';
 import { until } from '../helpers/poll.ts';
-import { projectRoot, startProcess } from '../helpers/processes.ts';
+import { projectRoot, rainstorm, startProcess } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { whyNoVenv, writeWheel } from '../helpers/wheel.ts';
 import { command } from './helpers.ts';
 
 const SECRET = 'known-only-to-the-node';
+const noVenv = whyNoVenv();
 let node: ClusterNode;
+let scratch: string;
 let data: string;
 
 test.before(async () => {
   process.env.DEPOT_TOKEN = SECRET;
-  data = await mkdtemp(join(tmpdir(), 'rainstorm-projects-'));
+  scratch = await mkdtemp(join(tmpdir(), 'rainstorm-projects-'));
+  data = join(scratch, 'data');
+  if (noVenv === null) {
+    // The Python of the tests has no pip, so each environment of a project would first install its own.
+    execFileSync('python3', ['-m', 'venv', join(scratch, 'python')]);
+    process.env.PYTHON = join(scratch, 'python', 'bin', 'python3');
+  }
   node = await ClusterNode.open({
     data,
     bind: '127.0.0.1',
@@ -44,7 +54,7 @@ test.before(async () => {
 
 test.after.always(async () => {
   await node.close();
-  await rm(data, { recursive: true });
+  await rm(scratch, { recursive: true });
 });
 
 function folderWith(t: ExecutionContext, files: Readonly<Record<string, string>>): string {
@@ -78,7 +88,7 @@ function resultOf(t: ExecutionContext, ended: Awaited<ReturnType<typeof command>
 }
 
 testUnless(
-  whyNoVenv(),
+  noVenv,
   'a project with a src layout and a dependency gives the same result locally and on a cluster',
   async (t) => {
     const root = folderWith(t, {
@@ -105,13 +115,14 @@ UNIT = files(__package__).joinpath('unit.txt').read_text()`,
     writeWheel(join(root, 'wheels'), 'tariffs', 'import csv\nFEE = 2');
     const words = ['run', '../src/depot/weigh.py', 'in.txt', "--args=--to 'a b'"];
     const expected = [21, 'kg', 2, 'north', ['--to', 'a b']];
-    t.deepEqual(resultOf(t, await command(join(root, 'work'), words)), expected);
+    const withoutPip = { cwd: join(root, 'work'), env: { PYTHON: 'python3' } };
+    t.deepEqual(resultOf(t, await rainstorm(t, words, withoutPip)), expected);
     t.deepEqual(resultOf(t, await onCluster(join(root, 'work'), words)), expected);
   },
 );
 
 testUnless(
-  whyNoVenv(),
+  noVenv,
   'a failed installation fails only a job that lacks a module or declares its project',
   async (t) => {
     const settings = '[project]\ndependencies = ["absent"]\n[tool.uv]\nno-index = true\n';

@@ -2,9 +2,8 @@
 import { spawnSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import test from 'ava';
-import { Place } from './helpers/place.ts';
 import { rainstormCommand } from '../helpers/processes.ts';
-
+import { Place } from './helpers/place.ts';
 
 const HOURLY = `import rainstorm
 from rainstorm import agg
@@ -72,7 +71,7 @@ test.serial('stdin that is redirected from a small file is a short input', (t) =
   const file = openSync(place.write('trips.jsonl', trips(7200, 0, 1)), 'r');
   t.teardown(() => closeSync(file));
   const [program, ...args] = rainstormCommand();
-const redirected = spawnSync(program, [...args, 'run', 'hourly.py'], {
+  const redirected = spawnSync(program, [...args, 'run', 'hourly.py'], {
     ...{ cwd: place.dir, stdio: [file, 'pipe', 'pipe'], encoding: 'utf8' },
   });
   t.deepEqual(fields(redirected.stdout, 'n'), [2, 1], redirected.stderr);

@@ -1,9 +1,9 @@
 /** A query that replaces a table shows no partial total, whatever stands between it and its source or its table. */
 import { appendFileSync } from 'node:fs';
 import test from 'ava';
+import { scaled } from '../helpers/soak.ts';
 import { Place } from './helpers/place.ts';
 import { replaceTotals } from './helpers/replaced-totals.ts';
-import { scaled } from '../helpers/soak.ts';
 
 /** Wide, so that few rows fill several blocks. */
 const ROW = `{"k":1,"note":"${'x'.repeat(300)}"}\n`;

@@ -9,6 +9,7 @@ import { type Clock, systemClock, type Timer } from '../../src/core/index.ts';
 import { parseJobFile } from '../../src/job/index.ts';
 import { Node } from '../../src/node/index.ts';
 import { until } from '../helpers/poll.ts';
+import { scaled } from '../helpers/soak.ts';
 import { Place, range, same } from './helpers/place.ts';
 
 const TUPLES = 20;
@@ -54,7 +55,7 @@ class FreezableClock implements Clock {
 }
 
 for (const transport of ['in-process', 'tcp'] as const) {
-  for (const exactlyOnce of [true, false]) {
+  for (const exactlyOnce of scaled([transport === 'in-process'], [true, false])) {
     const mode = `${transport}, exactlyOnce ${exactlyOnce}`;
     test.serial(`a single tuple passes three idle stages without any timer: ${mode}`, async (t) => {
       const place = new Place(t);

@@ -3,11 +3,10 @@ import { appendFileSync } from 'node:fs';
 import test from 'ava';
 import { until } from '../helpers/poll.ts';
 import { rainstorm } from '../helpers/processes.ts';
-import { Place } from './helpers/place.ts';
-import { checkNoFalseAlert, linesOf } from './helpers/unpaid-orders.ts';
 import { scaled } from '../helpers/soak.ts';
+import { Place } from './helpers/place.ts';
 import { tableRows } from './helpers/table-rows.ts';
-
+import { checkNoFalseAlert, linesOf } from './helpers/unpaid-orders.ts';
 
 const OLD = '{"id":1,"ts":"2020-01-01T23:30:00Z"}\n';
 
@@ -25,7 +24,8 @@ test.serial('a backlog in a file raises no false alert, even after a kill', (t) 
   const place = new Place(t);
   const add = (name: string, ids: readonly number[], ts: string): void =>
     appendFileSync(place.path(`${name}.jsonl`), text(ids, ts));
-  const addBacklog = (ts: string): void => appendFileSync(place.path('payments.jsonl'), backlog(ts));
+  const addBacklog = (ts: string): void =>
+    appendFileSync(place.path('payments.jsonl'), backlog(ts));
   const shop = { orders: 'orders.jsonl', payments: 'payments.jsonl', add, addBacklog };
   return checkNoFalseAlert(t, place, shop);
 });
@@ -35,7 +35,8 @@ test.serial('new files in a folder raise no false alert, even after a kill', (t)
   let files = 0;
   const add = (name: string, ids: readonly number[], ts: string): void =>
     void place.write(`${name}/part-${files++}.jsonl`, text(ids, ts));
-  const addBacklog = (ts: string): void => void place.write(`payments/part-${files++}.jsonl`, backlog(ts));
+  const addBacklog = (ts: string): void =>
+    void place.write(`payments/part-${files++}.jsonl`, backlog(ts));
   return checkNoFalseAlert(t, place, { orders: 'orders/', payments: 'payments/', add, addBacklog });
 });
 
@@ -76,10 +77,13 @@ test.serial('a query with now() is rebuilt for a wider type', async (t) => {
   });
   const read = () => tableRows(place.path('out.db'), 'counts');
   await until(() => read().length > 0, { what: 'the first result' });
-t.deepEqual(read(), [{ id: 1, n: 1 }]);
+  t.deepEqual(read(), [{ id: 1, n: 1 }]);
   appendFileSync(place.path('in.jsonl'), recent('x'));
   await until(() => read().some(({ id }) => id === 'x'), { what: 'the rebuilt result' });
-  t.deepEqual(read(), [{ id: '1', n: 1 }, { id: 'x', n: 1 }]);
+  t.deepEqual(read(), [
+    { id: '1', n: 1 },
+    { id: 'x', n: 1 },
+  ]);
 });
 
 test.serial('the time zone decides the date of a timestamp', async (t) => {

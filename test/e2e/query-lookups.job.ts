@@ -2,10 +2,10 @@
 import { appendFileSync, closeSync, existsSync, openSync, writeSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { until } from '../helpers/poll.ts';
-import { Place, type Running, range } from './helpers/place.ts';
-import { tableRows } from './helpers/table-rows.ts';
 import { scaled } from '../helpers/soak.ts';
 import { holdSources } from './helpers/held-sources.ts';
+import { Place, type Running, range } from './helpers/place.ts';
+import { tableRows } from './helpers/table-rows.ts';
 
 class Shop {
   readonly place: Place;
@@ -126,7 +126,10 @@ test('after an outage, the stream waits for the backlog of its table', async (t)
   t.is(await shop.priceOf(0), 3);
   first.interrupt();
   await first.ended;
-  appendFileSync(shop.place.path('prices.jsonl'), line(4).repeat(scaled(150_000, 400_000)) + line(5));
+  appendFileSync(
+    shop.place.path('prices.jsonl'),
+    line(4).repeat(scaled(150_000, 400_000)) + line(5),
+  );
   const sold = shop.sell('tea');
   shop.run();
   t.is(await sold, 5);
@@ -151,8 +154,11 @@ test.serial('a stop waits for the backlog of a table too', async (t) => {
   await shop.priceOf(0);
   first.interrupt();
   await first.ended;
-  appendFileSync(shop.place.path('prices.jsonl'), line(4).repeat(scaled(150_000, 3_000_000)) + line(5));
-const release = holdSources(t, 10);
+  appendFileSync(
+    shop.place.path('prices.jsonl'),
+    line(4).repeat(scaled(150_000, 3_000_000)) + line(5),
+  );
+  const release = holdSources(t, 10);
   const sold = shop.sell('tea');
   shop.run();
   const hasReadSale = async () => {
@@ -161,10 +167,10 @@ const release = holdSources(t, 10);
   };
   await until(hasReadSale, { what: 'the sale' });
   const stopped = shop.place.run(['stop', 'priced']);
-const isStopping = async () => (await shop.place.list('jobs'))[0].state.startsWith('stop');
-await until(isStopping, { what: 'the stop' });
-release();
-t.is((await stopped).code, 0);
+  const isStopping = async () => (await shop.place.list('jobs'))[0].state.startsWith('stop');
+  await until(isStopping, { what: 'the stop' });
+  release();
+  t.is((await stopped).code, 0);
   t.is(await sold, 5);
 });
 
@@ -189,7 +195,7 @@ test('a wider type does not rebuild the query', async (t) => {
   );
   const job = shop.place.start(['run', 'priced.sql', '--follow', '--to', 'sqlite:out.db/prices']);
   const read = () => tableRows(shop.place.path('out.db'), 'prices');
-await until(() => read().some(({ item }) => item === 'tea'), { what: 'the first result' });
+  await until(() => read().some(({ item }) => item === 'tea'), { what: 'the first result' });
   shop.place.write('prices.csv', 'item,price\ntea,free\n');
   const { code, stderr } = await job.ended;
   t.is(code, 1);

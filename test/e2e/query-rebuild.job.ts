@@ -12,8 +12,8 @@ import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import { sqlite } from '../connectors/sqlite/python-client.ts';
 import { until } from '../helpers/poll.ts';
-import { Place, type Running } from './helpers/place.ts';
 import { scaled } from '../helpers/soak.ts';
+import { Place, type Running } from './helpers/place.ts';
 
 const TO = ['--to', 'sqlite:r.db/t'];
 const BACKLOG_ROWS = scaled(120_000, 3_000_000);
@@ -83,7 +83,8 @@ test.serial('a rotated log is rebuilt only while its files are intact', async (t
 
 test.serial('a table keeps its totals until all files of a folder are read again', async (t) => {
   const place = new Place(t);
-  const grown = place.write('in/a.csv', 'k,v,note\n1,1,a\n'); place.write('in/b.csv', 'k,v,note\n2,1,a\n');
+  const grown = place.write('in/a.csv', 'k,v,note\n1,1,a\n');
+  place.write('in/b.csv', 'k,v,note\n2,1,a\n');
   const first = start(t, place, totals('in'));
   await untilTotals(place, '1 1 2 1');
   await suspend(t, first);

@@ -1,9 +1,9 @@
 /** Restoring a changing query onto a table that does not have the rows of the savepoint. */
 import { appendFileSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
+import { scaled } from '../helpers/soak.ts';
 import { dropFingerprints } from './helpers/earlier-savepoint.ts';
 import { EditedQuery, RUN, totals } from './helpers/edited-query.ts';
-import { scaled } from '../helpers/soak.ts';
 
 const COLUMNS = 'country, sum(price) AS revenue';
 const RESTORE = [...RUN, '--from', 'saved'];
@@ -59,7 +59,6 @@ test.serial('only the second restore of a final savepoint rebuilds its table', a
   job.start([...RESTORE, '--data', 'elsewhere']);
   await job.shows('DE|25 FR|35 IT|1');
 });
-
 
 test.serial('a savepoint from before --restart is refused, and the job stays', async (t) => {
   const job = await saved(t);
@@ -165,7 +164,7 @@ test.serial('without a rebuild, a changed table is refused, but its backup is no
   await moveOn(job);
   const words = [...ELSEWHERE, '--overwrite'];
   for (const refused of [[...RESTORE, '--restart', '--overwrite'], words])
-t.regex(await refusal(job, refused), /^2 .*has changed since the savepoint.*--keep-state/);
+    t.regex(await refusal(job, refused), /^2 .*has changed since the savepoint.*--keep-state/);
   job.database.exec("UPDATE t SET revenue = 25 WHERE country = 'DE'");
   job.start(words);
   await job.shows('DE|25 FR|35 IT|1');

@@ -1,12 +1,13 @@
 /** A script with several outputs is one job. */
+
+import { once } from 'node:events';
 import { appendFileSync, existsSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import { until } from '../helpers/poll.ts';
 import { rainstorm, startRainstorm } from '../helpers/processes.ts';
 import { Place } from './helpers/place.ts';
-import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
 
 const SCRIPT = `CREATE VIEW sales AS
   FROM source('items.csv', follow := true) JOIN 'shops.csv' USING (shop);
@@ -122,7 +123,7 @@ test.serial('a refused option or output has its position, also in Python', async
   place.write('old.csv', 'k\n');
   place.write('older.csv', 'k\n');
   const address = await decoyAddress(t);
-const refusalOf = async (file: string, text: string): Promise<string> => {
+  const refusalOf = async (file: string, text: string): Promise<string> => {
     place.write(file, text);
     const { code, stderr } = await place.run(['run', file]);
     t.is(code, 2, stderr);
@@ -206,7 +207,7 @@ test.serial('a keyed task fails if wrong clocks have made its changes late', asy
 test.serial('an error about an option shows no password', async (t) => {
   const place = new Place(t);
   const address = await decoyAddress(t);
-place.write('j.sql', `FROM 'postgres://app:hidden@${address}/shop/t'`);
+  place.write('j.sql', `FROM 'postgres://app:hidden@${address}/shop/t'`);
   const { stderr } = await place.run(['run', 'j.sql', '--key', 'other=id']);
   t.regex(stderr, /choose from: postgres:..app:\*\*\*@/);
 });
@@ -220,7 +221,6 @@ test.serial('two outputs cannot maintain one SQLite table', async (t) => {
   t.is(code, 2);
   t.regex(stderr, /are the same sink/);
 });
-
 
 test.serial('plan shows a declared key, and which state grows only with keys', async (t) => {
   const place = new Place(t);

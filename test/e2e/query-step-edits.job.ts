@@ -2,8 +2,8 @@
 import { appendFileSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { until } from '../helpers/poll.ts';
-import { EditedQuery } from './helpers/edited-query.ts';
 import { scaled } from '../helpers/soak.ts';
+import { EditedQuery } from './helpers/edited-query.ts';
 
 const RUN = ['run', 'q.py'];
 const QUERY = `totals = rainstorm.sql("SELECT country, count(*) AS n FROM 'in.csv' GROUP BY 1", follow=True)`;
@@ -150,11 +150,10 @@ for (const route of scaled(REBUILDING, Object.keys(ROUTES))) {
     await ROUTES[route](t, job, []);
     await t.notThrowsAsync(job.shows('DE|20 FR|10 XX|10'));
   });
-
-  }
+}
 
 for (const route of scaled(KEEPING, Object.keys(ROUTES))) {
-test.serial(`${route} keeps the old rows with --keep-state`, async (t) => {
+  test.serial(`${route} keeps the old rows with --keep-state`, async (t) => {
     const job = await started(t);
     await hasLetter(job);
     job.place.write('q.py', before(10));

@@ -4,8 +4,8 @@ import { DatabaseSync } from 'node:sqlite';
 import test from 'ava';
 import { sqlite } from '../connectors/sqlite/python-client.ts';
 import { until } from '../helpers/poll.ts';
-import { Place } from './helpers/place.ts';
 import { scaled } from '../helpers/soak.ts';
+import { Place } from './helpers/place.ts';
 
 /** More than the sample. */
 const PADDING = 'x'.repeat(1000);
@@ -107,8 +107,8 @@ test.serial('a table keeps its results while a followed query is rebuilt', async
     CREATE TABLE totals (id INTEGER PRIMARY KEY, n, top); CREATE TABLE seen (n)`);
   const current = (): unknown => database.prepare('SELECT n FROM totals').get()?.n;
   const rows = scaled(100_000, 1_500_000);
-const row = `1,9,${'x'.repeat(95)}\n`;
-const input = place.write('in.csv', `id,code,note\n${row.repeat(rows)}`);
+  const row = `1,9,${'x'.repeat(95)}\n`;
+  const input = place.write('in.csv', `id,code,note\n${row.repeat(rows)}`);
   const query = "SELECT id, count(*) AS n, max(code) AS top FROM 'in.csv' GROUP BY 1";
   const running = place.start(['sql', query, '--follow', '--to', 'sqlite:shop.db/totals']);
   t.teardown(() => running.interrupt());

@@ -149,10 +149,10 @@ lines.run()
 `;
   place.write('j.py', job);
   place.write('in.log', input(RECORDS));
-  const words = [ 'crash-test', 'j.py', 'in.log', '--tasks', '2'];
+  const words = ['crash-test', 'j.py', 'in.log', '--tasks', '2'];
   t.timeout(600_000);
   const options = { cwd: place.dir, deadlineMs: 600_000 };
-const { code, stdout, stderr } = await rainstorm(t, words, options);
-t.is(code, 0, stderr);
+  const { code, stdout, stderr } = await rainstorm(t, words, options);
+  t.is(code, 0, stderr);
   t.regex(stdout, /^2 tasks.* kills .* same$/m);
 });

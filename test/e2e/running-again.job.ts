@@ -1,8 +1,8 @@
 /** What a second command does to a table, in SQL and in Python. Each piece of advice in a refusal is followed. */
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
-import { Place } from './helpers/place.ts';
 import { scaled } from '../helpers/soak.ts';
+import { Place } from './helpers/place.ts';
 
 const TO = 'sqlite:shop.db/t';
 const UPSERT = `${TO}?keep=last&keyBy=day`;
@@ -69,11 +69,10 @@ for (const kind of scaled(['py'], ['sql', 'py'])) {
     t.regex(await shop.run('q', TOTALS, UPSERT), /^0 /);
     t.is(shop.days(), 'b c');
   });
-
-  }
+}
 
 for (const kind of scaled(['sql'], ['sql', 'py'])) {
-test.serial(`${kind}: a replaced file is a new load, and an unchanged one is not`, async (t) => {
+  test.serial(`${kind}: a replaced file is a new load, and an unchanged one is not`, async (t) => {
     const shop = new Shop(t, kind);
     const load = (name: string, ...words: string[]) =>
       shop.run('q', LOAD, ...words, '--name', name);

@@ -57,6 +57,12 @@ async function killedRetry(t: ExecutionContext, place: string): Promise<RetriedO
   return job;
 }
 
+test.serial('a savepoint waits for a retried record, and includes its result', async (t) => {
+  const job = await retried(t);
+  t.notRegex((await job.save('--stop')).stderr, /dead letter/);
+  t.deepEqual(job.ids(), [1, 2, 3]);
+});
+
 for (const [where, [steps, options]] of Object.entries(graphs)) {
   test.serial(`a savepoint includes a record that is retried ${where}`, async (t) => {
     const job = await retried(t, steps, options);

@@ -9,8 +9,8 @@
  */
 import test, { type ExecutionContext } from 'ava';
 import fc from 'fast-check';
-import { operator, Place, range } from './helpers/place.ts';
 import { scaled } from '../helpers/soak.ts';
+import { operator, Place, range } from './helpers/place.ts';
 
 const LINES = 150;
 const KEYS = 12;

@@ -24,7 +24,7 @@ const farApart: readonly Patch[] = [
 const workshop = new Workshop();
 let program: Program;
 test.before(async () => {
-program = await workshop.build(farApart);
+  program = await workshop.build(farApart);
 });
 test.after.always(() => workshop.close());
 
