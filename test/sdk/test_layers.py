@@ -5,6 +5,7 @@ import unittest
 from functools import cache
 from graphlib import TopologicalSorter
 from importlib.util import resolve_name
+from itertools import chain
 from pathlib import Path
 
 PACKAGE = Path(__file__).resolve().parent.parent.parent / 'operators/rainstorm'
@@ -25,6 +26,8 @@ SQL_LAYERS = """
 def imports_of(node, package, with_types):
     """The modules of the package that a module imports, including those inside functions."""
     for child in ast.iter_child_nodes(node):
+        if isinstance(child, ast.expr):
+            continue
         if isinstance(child, ast.ImportFrom) and child.level:
             module = resolve_name('.' * child.level + (child.module or ''), package)
             for name in (f'{module}.{alias.name}' for alias in child.names):
@@ -35,9 +38,9 @@ def imports_of(node, package, with_types):
 
 
 @cache
-def import_graph(with_types=False):
+def import_graph(patterns=('**/*.py',), with_types=False):
     graph = {}
-    for path in PACKAGE.rglob('*.py'):
+    for path in chain.from_iterable(map(PACKAGE.glob, patterns)):
         parts = path.relative_to(PACKAGE.parent).with_suffix('').parts
         name = '.'.join(parts).removesuffix('.__init__')
         found = set(imports_of(ast.parse(path.read_text('utf-8')), '.'.join(parts[:-1]), with_types))
@@ -54,8 +57,7 @@ class Layers(unittest.TestCase):
         self.assertGreater(len(list(TopologicalSorter(import_graph()).static_order())), 50)
 
     def test_the_hosts_form_no_cycle_of_type_imports_either(self):
-        prefixes = ('rainstorm.hosts.', 'rainstorm._connection')
-        hosts = {name: found for name, found in import_graph(True).items() if name.startswith(prefixes)}
+        hosts = import_graph(('hosts/**/*.py', '_connection.py'), with_types=True)
         self.assertIn('rainstorm.hosts.worker', list(TopologicalSorter(hosts).static_order()))
 
     def assert_layered(self, package, layers):

@@ -6,7 +6,7 @@ import random
 import unittest
 from unittest import mock
 
-from halves import scaled
+from soak import scaled
 from test_windows import as_tuples, expected_sessions, expected_windows
 
 from harness import graph_of, opens_many_workers

@@ -7,12 +7,12 @@ from decimal import Decimal, localcontext
 from unittest import mock
 
 import rainstorm
-from halves import scaled
 from harness import Pipeline, graph_of
 from rainstorm import agg
 from rainstorm._batch import lines_in
 from rainstorm.formats.decimal_check import DecimalCommaError
 from rainstorm.state.codec import Codec
+from soak import scaled
 
 
 def of(aggregation, *values):

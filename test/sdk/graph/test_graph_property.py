@@ -6,8 +6,8 @@
 import random
 import unittest
 
-from halves import scaled
 from random_graphs.trials import TRIALS, events
+from soak import scaled
 
 FAULTS = {'crash', 'crash with a snapshot', 'moved state'}
 
@@ -16,7 +16,6 @@ class RandomGraphs(unittest.TestCase):
     def passes(self, name, seeds, needed_events=()):
         """Runs further seeds if some of the events have not happened yet."""
         events.clear()
-        needed_events = scaled({'crash'} & set(needed_events), needed_events)
         trial = TRIALS[name]
         for seed in range(1, 5 * seeds):
             if seed > scaled(3, seeds) and events.keys() >= set(needed_events):

@@ -13,10 +13,10 @@ from random import Random
 from traceback import format_exception
 from unittest import mock
 
-from halves import scaled
 from harness import Pipeline
 from rainstorm._batch import lines_in
 from rainstorm._report import Place, cause_of
+from soak import scaled
 
 SEEDS = int(os.environ.get('INLINED_SEEDS', scaled(60, 200)))
 LINES = ['a,1,x', 'b,2', ' a  b c ', '', '7', 'a,3,,', 'é,-1,y,z', 'b,0', '12', ',']

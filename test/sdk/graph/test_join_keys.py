@@ -14,13 +14,13 @@ from zoneinfo import ZoneInfo
 import rainstorm
 from fake_engine import run_job
 from fake_savepoints import SavepointEngine
-from halves import long, scaled
 from local_process import LocalProcess, small_limits
 from rainstorm import agg
 from rainstorm.graph.join_keys import Grouping
 from rainstorm.hosts import worker
 from rainstorm.state.codec import Codec
 from rainstorm.state.slots import slot_of
+from soak import scaled
 
 KINDS = {'lookup': {}, 'interval': {'before': '1h'}, 'window': {'every': '1h'}, 'latest': {'latest': True}}
 NAN = float('nan')
@@ -50,7 +50,6 @@ def matches(main_key, other_key, options):
 
 
 class Rules(unittest.TestCase):
-    @long
     def test_every_kind_of_join_matches_the_same_keys(self):
         for kind, options in KINDS.items():
             for pairs, wanted in (MATCHING, True), (DIFFERENT, False):

@@ -7,7 +7,6 @@ from collections import Counter
 from unittest import mock
 
 from channel import data_of
-from halves import long, scaled
 from harness import opens_many_workers
 from local_process import LocalProcess
 from rainstorm.runtime.context import UnsupportedError
@@ -91,7 +90,6 @@ class Applied(unittest.TestCase):
         table.send({1: 20, 2: 10, 3: 40})
         self.assertEqual(table.versions, [{10: 1, 20: 2, 30: 3}, {20: 1, 10: 2, 40: 3}])
 
-    @long
     @mock.patch.object(view, 'PART_BYTES', 600)
     def test_keys_can_be_swapped_across_the_parts_of_a_flush_and_a_crash(self):
         table, ids = Table(), range(1, 101)
@@ -99,7 +97,6 @@ class Applied(unittest.TestCase):
         self.assertTrue(table.send({key: 102 - key for key in ids}))
         self.assertEqual(table.versions, [{key: key for key in ids}, {102 - key: key for key in ids}])
 
-    @long
     def test_a_change_that_fails_or_is_lost_ends_the_run(self):
         for seat, message in ((-1, 'ZeroDivisionError.*leaves out no change'), (-2, 'return the change')):
             self.assertRaisesRegex(UnsupportedError, message, Table().send, {1: seat})
@@ -114,14 +111,13 @@ class Applied(unittest.TestCase):
 @opens_many_workers
 class OwnKey(unittest.TestCase):
     def test_a_second_row_with_the_key_of_the_sink_ends_the_run(self):
-        for table in map(Table, scaled([DIRECT], [DIRECT, SCRIPT])):
+        for table in map(Table, (DIRECT, SCRIPT)):
             table.send({1: 10, 2: 20})
             table.send({1: 20, 2: 30, 3: 10})
             table.restart()
             self.assertRaisesRegex(UnsupportedError, 'two results have the key {"seat": ?30}', table.send, {4: 30})
             self.assertEqual(table.versions[-1], {20: 1, 30: 2, 10: 3})
 
-    @long
     @mock.patch.object(view, 'PART_BYTES', 600)
     def test_only_a_shared_key_ends_a_flush_that_has_several_parts_and_a_crash(self):
         ids = range(1, 101)
@@ -132,7 +128,6 @@ class OwnKey(unittest.TestCase):
             self.assertRaisesRegex(UnsupportedError, 'two results', table.send, shared)
             self.assertEqual(table.versions[-1], {102 - key: key for key in ids})
 
-    @long
     def test_the_keys_are_part_of_a_savepoint_for_another_number_of_tasks(self):
         query, types = "SELECT id, max(seat) AS seat FROM 'in' GROUP BY id", {'id': 'INT', 'seat': 'INT'}
         script = f"import rainstorm\nrainstorm.sql({query!r}, follow=True, types={types}).to('out')"

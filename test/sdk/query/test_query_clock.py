@@ -8,7 +8,6 @@ from datetime import datetime, timezone
 from typing import Any
 from unittest import mock
 
-from halves import long
 from local_process import LocalProcess
 
 START = 1_800_000_000
@@ -89,7 +88,6 @@ class Clock(unittest.TestCase):
         job.ask({'kind': 'end'})
         self.assertEqual(job.alerts, [2])
 
-    @long
     def test_a_job_that_is_stopped_within_its_first_backlog_warns(self) -> None:
         job = Job()
         job.add(ORDERS, 1, -100)
@@ -99,7 +97,6 @@ class Clock(unittest.TestCase):
         self.assertEqual(job.alerts, [])
         self.assertIn('stopped before it had caught up', warn.call_args.args[1])
 
-    @long
     def test_a_source_that_has_ended_by_itself_no_longer_holds_the_clock(self) -> None:
         for is_followed in (True, False):
             job = Job(follows_payments=is_followed)
@@ -111,7 +108,6 @@ class Clock(unittest.TestCase):
             job.marker(PAYMENTS, ended=True)
             self.assertEqual(job.alerts, [1])
 
-    @long
     def test_records_that_wait_to_be_sorted_hold_the_clock(self) -> None:
         job = Job("payments.timed('ts', late='1min')")
         for key in (1, 2):
@@ -123,7 +119,6 @@ class Clock(unittest.TestCase):
         job.add(PAYMENTS, 9, 100)
         self.assertEqual(job.alerts, [2])
 
-    @long
     def test_records_that_wait_for_the_other_input_of_a_join_hold_the_clock(self) -> None:
         join = "payments.join(orders.timed('ts'), key='id', before='1h')(lambda payment, order: payment)"
         job = Job(steps=f"payments = payments.timed('ts'); {join}")
@@ -152,18 +147,15 @@ class Clock(unittest.TestCase):
     def test_rows_that_wait_to_be_deduplicated_hold_the_clock(self) -> None:
         self._check_held_payments(HOLDING[0])
 
-    @long
     def test_rows_that_wait_in_a_window_hold_the_clock(self) -> None:
         for held in HOLDING[1:]:
             with self.subTest(held):
                 self._check_held_payments(held)
 
-    @long
     def test_a_watermark_that_holds_the_clock_needs_an_idle_time(self) -> None:
         with self.assertRaisesRegex(AssertionError, 'watermark of p, so now.. would stop .* idle := '):
             Job(sql=UNPAID.replace('FROM p', f'FROM {HOLDING[0]}'))
 
-    @long
     def test_a_watermark_for_which_no_row_waits_does_not_hold_the_clock(self) -> None:
         job = Job(sql=UNPAID.replace('FROM p', f'FROM {TIMED}'))
         job.add(ORDERS, 1, 0)
@@ -171,7 +163,6 @@ class Clock(unittest.TestCase):
             job.read_until(index, 100)
         self.assertEqual(job.alerts, [1])
 
-    @long
     def test_a_python_step_that_waits_for_the_watermark_holds_the_clock(self) -> None:
         timer = (
             "def fire(timer, n):\n    yield {'id': timer.key}\n    return 0\n"

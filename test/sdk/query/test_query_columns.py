@@ -9,7 +9,6 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import rainstorm
-from halves import long
 from rainstorm import _warnings
 from rainstorm.graph import query as forms
 from rainstorm.graph.nodes import GraphError
@@ -69,7 +68,6 @@ class Samples(unittest.TestCase):
         self.assertEqual(self.columns(forms.CHANGES, *changes, *odd), {'mm': 'int64'})
 
 
-@long
 class NumbersAsText(unittest.TestCase):
     def test_the_value_that_prevents_a_type_is_found(self):
         for values, example in {
@@ -105,7 +103,6 @@ class NumbersAsText(unittest.TestCase):
             over_csv('SELECT sum(fee) FROM t', 'id,fee', '1,9.50', '2,"1,200.50"')
 
 
-@long
 class NewFields(unittest.TestCase):
     def warned(self, query, data, layout=JSON_LINES, **options):
         columns = {'id': 'int64', 'wind': 'list<struct<speed:int64>>'}
@@ -164,7 +161,6 @@ class NewFields(unittest.TestCase):
             over_csv('SELECT sum(mm) FROM t', 'id,mm', '1,2', types={'t.nm': 'DOUBLE'})
 
 
-@long
 class Names(unittest.TestCase):
     def test_columns_may_differ_only_in_case(self):
         self.assertEqual(over_csv('FROM t', 'id,ID', '1,a'), [{'id': 1, 'ID_1': 'a'}])
@@ -176,7 +172,6 @@ class Names(unittest.TestCase):
         self.assertEqual(found, [{'Id': 1, 'mm': '6'}])
 
 
-@long
 class CsvOptions(unittest.TestCase):
     def test_they_override_detection(self):
         query = "SELECT sum(rain.mm) AS mm FROM csv('rain.csv', header := ['land', 'mm'], skip = 1, decimal := ',')"

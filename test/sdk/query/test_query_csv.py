@@ -5,7 +5,6 @@ import random
 import unittest
 from unittest import mock
 
-from halves import scaled
 from local_process import LocalProcess
 from rainstorm.hosts import combining
 from rainstorm.runtime.query import tables as query
@@ -52,7 +51,7 @@ class DirectCsv(unittest.TestCase):
             return rng.choice(ODD_ROWS) if rng.random() < 0.2 else f'{rng.randrange(99)},{rng.choice(TEXTS)}'
 
         batches = [['0,first'], *([row() for _ in range(rng.randint(1, 3))] for _ in range(90))]
-        for layout in (LAYOUT, {**LAYOUT, 'delimiter': ', ', 'decimals': [0, 1]})[: scaled(1, 2)]:
+        for layout in (LAYOUT, {**LAYOUT, 'delimiter': ', ', 'decimals': [0, 1]}):
             with mock.patch.object(query, 'plain_csv', lambda *_: None):
                 expected = outcome(batches, layout)
             self.assertEqual(outcome(batches, layout), expected)

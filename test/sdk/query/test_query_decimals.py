@@ -9,7 +9,6 @@ from unittest import mock
 
 from test_query_files import run
 
-from halves import long
 from rainstorm._decimals import with_point
 from rainstorm._errors import UnsupportedError
 from rainstorm._table import with_points
@@ -32,7 +31,6 @@ class Decimals(unittest.TestCase):
         silenced.start()
         self.addCleanup(silenced.stop)
 
-    @long
     def test_a_file_has_one_total_or_is_refused(self) -> None:
         for usual, moved, at_start, at_end in (
             ('1.799', ['1.75'], 3779.65, None),
@@ -61,23 +59,19 @@ class Decimals(unittest.TestCase):
         self.assertEqual(total_of(values, "['v']"), 3777901.75)
         self.assertEqual(total_of(values, select='SELECT sum(n)'), 2101)
 
-    @long
     def test_thousands_after_words_are_converted_between_commas_too(self) -> None:
         text = 'id,v\n' + f'{"x" * 40},n/a\n' * 2_100 + 'x,1.234\n'
         self.assertEqual(run(f"{SUM} FROM csv(FILE, decimal := ',')", text)[0], [(1234,)])
 
-    @long
     def test_a_number_is_converted_after_any_words(self) -> None:
         values = ['n/a', 'none', 'ERR', 'off', 'low'] * 420 + ['1.234']
         self.assertEqual(total_of(values), 1234)
         self.assertEqual(total_of(values, select='SELECT min(v)'), '1234')
 
-    @long
     def test_late_lists_and_addresses_are_not_taken_for_numbers(self) -> None:
         for late in (['1,2', '1,2,3'], ['192.168.100.200', '10.0.0.1']):
             self.assertRaisesRegex(UnsupportedError, REMEDY, total_of, ['none'] * 2_100 + late, select='SELECT min(v)')
 
-    @long
     def test_the_commas_of_other_exports_do_not_hide_one_with_points(self) -> None:
         self.assertRaisesRegex(UnsupportedError, REMEDY, total_of, ['2,50'] * 2_100 + ['1.799'] * 500 + ['1.75'])
 
@@ -87,7 +81,6 @@ class Decimals(unittest.TestCase):
         self.assertEqual(run(query, f'id,p,v\na,3.50,1.234\n{rest}')[0], [(2592.634,)])
         self.assertRaisesRegex(UnsupportedError, REMEDY, run, query, f'id,p,v\n{rest}a,3.50,1.234\n')
 
-    @long
     def test_a_comma_after_decimal_points_is_refused_among_numbers_but_kept_among_notes(self) -> None:
         select = "SELECT count(*) FILTER (v LIKE '2,%')"
         self.assertRaisesRegex(UnsupportedError, REMEDY, total_of, ['1.5'] * 2_100 + ['2,5'], select=select)

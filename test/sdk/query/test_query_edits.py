@@ -7,7 +7,6 @@ from datetime import datetime, timedelta
 from unittest import mock
 
 from edited_job import EditedJob, Refused
-from halves import long
 from rainstorm._errors import UnsupportedError
 from rainstorm.sql.compile.event_time import WATERMARK
 from rainstorm.sql.duckdb.database import Database
@@ -56,7 +55,6 @@ class Windows(unittest.TestCase):
         _, results = edited(script(out=windows('count(*) AS n')), script(out=windows('count(v) AS m')))
         return results['out']
 
-    @long
     def test_giving_up_the_open_windows_gets_past_a_row_that_fails_after_a_lookup(self):
         def summing(value, columns='sum(f) AS s'):
             view = f"CREATE VIEW fees AS SELECT ts, {value} AS f FROM events JOIN lookup('dim') USING (k);"
@@ -74,7 +72,6 @@ class Windows(unittest.TestCase):
     def test_the_old_query_finishes_its_windows_with_its_own_columns(self):
         self.assertEqual(self.renamed(), [{'n': 6}] * 2 + [{'m': None, 'n': 6}] + [{'m': 6}] * 7)
 
-    @long
     def test_rows_from_a_wrong_clock_are_given_up_only_on_request(self):
         for timed in (EVENTS, EVENTS.replace("'ts')", "'ts', skip_idle := '1h')")):
             job = EditedJob(script(timed, out=windows('count(*) AS n')))
@@ -92,19 +89,16 @@ class Windows(unittest.TestCase):
         with mock.patch.object(WindowEnds, 'common_end', lambda _, stores, start: start - 60_000_000):
             self.assertEqual(self.renamed(), [{'n': 6}] * 2 + [{'m': 6}] * 7)
 
-    @long
     def test_windows_of_another_length_meet_at_a_common_end(self):
         minute, five = (script(out=windows('count(*) AS n', length)) for length in ('1 MINUTE', '5 MINUTE'))
         self.assertEqual(values(edited(minute, five)[1]['out']), [(6,)] * 5 + [(30,)])
         self.assertEqual(values(edited(five, minute)[1]['out']), [(30,)] + [(6,)] * 5)
 
-    @long
     def test_longer_sliding_windows_take_over_at_the_next_start(self):
         _, results = edited(hops(2), hops(4))
         longer = [(start, 6 * min(4, 10 - start)) for start in range(3, 10)]
         self.assertCountEqual(values(results['out']), [(59, 6), (0, 12), (1, 12), (2, 12), *longer])
 
-    @long
     def test_each_start_comes_once_if_sliding_windows_grow_twice(self):
         # The second edit comes before the first version has finished, or after that and before the second has emitted.
         for sent, sizes in ((20, [2, 2, 2, 2, 5, 5]), (26, [2, 2, 2, 4, 4, 5])):
@@ -118,7 +112,6 @@ class Windows(unittest.TestCase):
             self.assertCountEqual(values(job.results['out']), [(59, 6), *expected])
             self.assertIsNone(job.binding.handover)
 
-    @long
     def test_a_rollup_of_changed_windows_waits_for_whole_ones(self):
         def rollup(call):
             view = f'CREATE VIEW minutes AS {windows(f"window_start AS ts, {call} AS n")};'
@@ -128,7 +121,6 @@ class Windows(unittest.TestCase):
         self.assertEqual(values(results['fine']), [(6,)] * 3 + [(12,)] * 7)
         self.assertEqual(values(results['coarse']), [(30,), (60,)])
 
-    @long
     def test_sliding_windows_from_unnest_are_whole(self):
         def sliding(call):
             last = "time_bucket(INTERVAL '1 min', ts)"
@@ -140,7 +132,6 @@ class Windows(unittest.TestCase):
         self.assertEqual([n > 0 for n in counts], sorted((n > 0 for n in counts), reverse=True))
         self.assertLess(counts[6], 0)
 
-    @long
     def test_a_long_session_stays_with_its_query_through_further_edits(self):
         def sessions(rev):
             source = f'session((SELECT ts, k, u * {rev} AS u FROM events), ts, INTERVAL 30 SECOND, key := k)'
@@ -158,7 +149,6 @@ class Windows(unittest.TestCase):
         short = [(key, rev) for rev in (10, 100, 1000) for key in 'yx']
         self.assertCountEqual(values(job.end()['out']), [*short, ('long', 35), ('x', 1000)])
 
-    @long
     def test_sessions_switch_between_partial_results_and_rows(self):
         query = "SELECT k, {}::BIGINT AS n FROM session(events, ts, '30s', key := k) WHERE {} GROUP BY k, window_start"
         job = EditedJob(script(out=query.format('count(*)', 'true')))
@@ -170,7 +160,6 @@ class Windows(unittest.TestCase):
         job.send(rows(40, 42, k='filtered'))
         self.assertCountEqual(values(job.end()['out']), [('open0', 5), ('open1', 6), ('open2', -5)])
 
-    @long
     def test_many_edits_leave_nothing_behind(self):
         job, sizes = EditedJob(script(out=windows('sum(v + 0) AS n'))), []
         for number in range(1, 7):
@@ -184,7 +173,6 @@ class Windows(unittest.TestCase):
         fresh = EditedJob(script(out=windows('sum(v + 6) AS n')))
         self.assertEqual(job.binding.plan.fingerprint, fresh.binding.plan.fingerprint)
 
-    @long
     def test_a_type_widens_during_an_edit_unless_the_old_query_reads_it(self):
         sample = ''.join(f'{json.dumps(row)}\n' for row in rows(0, 3)).encode()
         job = EditedJob(script(out=windows('sum(v) AS n')), sample=sample)
@@ -199,7 +187,6 @@ class Windows(unittest.TestCase):
         self.assertEqual(job.failed, 1)
 
 
-@long
 class Ends(unittest.TestCase):
     def test_an_end_is_found_to_the_microsecond_with_few_queries(self):
         with closing(Database()) as database:
@@ -226,13 +213,11 @@ class DroppedState(unittest.TestCase):
         self.assertEqual(values(job.end()['out'][:2]), [(59, 6), (0, 12)])
         self.assertCountEqual(values(job.results['out'][2:]), [(3, 24), (4, 24), (5, 18), (6, 12), (7, 6)])
 
-    @long
     def test_without_the_skip_a_start_is_repeated(self):
         with mock.patch.object(PartialWindows, 'skips', []):
             starts = [start for start, _ in values(edited(hops(2), hops(4), drop=['out'])[1]['out'])]
         self.assertEqual(starts.count(0), 2)
 
-    @long
     def test_windows_stay_skipped_through_further_edits(self):
         for drop in ([], ['out']):
             for call in ('count(*) + 0', 'count(v)'):
@@ -244,7 +229,6 @@ class DroppedState(unittest.TestCase):
                 job.send(rows(16, 42))
                 self.assertCountEqual(values(job.end()['out'][2:]), [(3, 24), (4, 18), (5, 12), (6, 6)])
 
-    @long
     def test_a_session_that_may_lack_earlier_rows_is_skipped(self):
         query = "SELECT k, count(*) AS n FROM session(events, ts, '{}s', key := k) GROUP BY k, window_start"
         job = EditedJob(script(out=query.format(30)))
@@ -255,7 +239,6 @@ class DroppedState(unittest.TestCase):
         self.assertIsNone(job.binding.handover)
         self.assertCountEqual(values(job.end()['out']), [('new', 3), ('open', 2)])
 
-    @long
     def test_a_repeated_command_keeps_the_new_totals(self):
         view = "CREATE VIEW counts AS SELECT k, count(*) AS n FROM 'in' WHERE v > {} GROUP BY 1;"
         before, after = (script(view.format(limit), out='FROM counts') for limit in (0, 1))
@@ -271,7 +254,6 @@ class DroppedState(unittest.TestCase):
             self.assertEqual(job.end()['out'][-1]['after'], {'k': 'x', 'n': 5})
 
 
-@long
 class Descriptions(unittest.TestCase):
     def test_another_lateness_is_reported(self):
         events = "CREATE VIEW events AS FROM timed('in', 'ts', late := '{}');"
@@ -294,7 +276,6 @@ class Descriptions(unittest.TestCase):
         self.assertEqual(job.details['m'], 'it keeps its state')
 
 
-@long
 class KeptState(unittest.TestCase):
     def totals(self, changes):
         return {row['after']['k']: row['after']['n'] for row in changes}
@@ -334,7 +315,6 @@ class KeptState(unittest.TestCase):
         self.assertEqual(self.totals(results['b']), {'x': 24, 'y': 25})
 
 
-@long
 class Refusals(unittest.TestCase):
     def test_an_edit_that_cannot_be_exact_is_refused(self):
         sessions = 'SELECT count(*) AS n FROM session(events, ts, INTERVAL {} SECOND) GROUP BY window_start'

@@ -15,6 +15,7 @@ from unittest import mock
 
 from edited_job import EditedJob, Refused
 from rainstorm.runtime.query import step
+from soak import scaled
 
 START = datetime(2026, 3, 1)
 LATE, GAP, SPLITS = 20, 25, ('a', 'b')
@@ -235,7 +236,7 @@ class Edits(unittest.TestCase):
         self.assertIn({key: row for key, row in found.items() if row['rev'] == variant.rev}, expected)
 
     def test_every_result_comes_whole_from_one_query(self):
-        first, count = map(int, os.environ.get('RAINSTORM_EDIT_SEEDS', '0:4').split(':'))
+        first, count = map(int, os.environ.get('RAINSTORM_EDIT_SEEDS', scaled('0:4', '0:12')).split(':'))
         events = Counter()
         for seed in range(first, first + count):
             with self.subTest(seed=seed):

@@ -10,7 +10,6 @@ import warnings
 from pathlib import Path
 
 import rainstorm
-from halves import long, scaled
 from rainstorm import _warnings
 from rainstorm._encoding import Unreadable
 from rainstorm.graph.nodes import GraphError
@@ -114,7 +113,6 @@ class Maps(unittest.TestCase):
         self.assertEqual(props, {'field0': 0} | {f'field{n}': None for n in range(1, 15)})
         self.assertRegex(stderr, r'props of t is read as STRUCT.*could be MAP\(VARCHAR, BIGINT\)')
 
-    @long
     def test_objects_whose_keys_continue_after_the_sample_are_maps(self):
         rows = [{'pad': 'x' * 5000, 'props': {f'k{n}': n}} for n in range(70)]
         found, stderr = run('SELECT props FROM FILE', json_lines(rows), 't.jsonl')
@@ -145,7 +143,6 @@ class Maps(unittest.TestCase):
 class Nanoseconds(unittest.TestCase):
     TIMES = '2026-01-05T10:05:00.123456789', '2026-01-05T10:59:59.999999999'
 
-    @long
     def test_functions_round_down_and_the_column_keeps_its_digits(self):
         query = """SELECT date_trunc('hour', t)::VARCHAR, count(*), epoch_ns(max(t)) % 1000,
                    floor(epoch(max(t) - min(t))), max(hour(t)), count(*) FILTER (t > TIMESTAMPTZ '2026-01-05 10:30:00Z')
@@ -154,12 +151,10 @@ class Nanoseconds(unittest.TestCase):
             rows, _ = run(query, json_lines({'t': one + zone} for one in self.TIMES), 't.jsonl')
             self.assertEqual(rows, [(f'2026-01-05 10:00:00{shown}', 2, 999, 3299, 10, 1)])
 
-    @long
     def test_a_zone_can_be_cast_away(self):
         rows, _ = run('SELECT max(t::TIMESTAMP) FROM FILE', f't\n{self.TIMES[1]}Z\n')
         self.assertEqual(rows, [(datetime.datetime(2026, 1, 5, 10, 59, 59, 999999),)])
 
-    @long
     def test_a_window_closes_and_keeps_its_name(self):
         for kind in ('timestamptz_ns', 'timestamp_ns'):
             query = "SELECT date_trunc('hour', t), count(*) AS n FROM timed(e, t) GROUP BY 1"
@@ -174,26 +169,22 @@ class Nanoseconds(unittest.TestCase):
 class Dates(unittest.TestCase):
     STATEMENT = 'day,booked,amount\n05/01/26,2026-01-06,10\n31/12/25,2026-01-02,20\n'
 
-    @long
     def test_a_declared_type_does_not_take_the_day_for_the_year(self):
         for kind in ('DATE', 'TIMESTAMP', 'TIMESTAMPTZ'):
             rows, stderr = run('SELECT count(day) FROM FILE', f'{self.STATEMENT}0005-01-26,,1\n', types={'day': kind})
             self.assertEqual(rows, [(1,)])
             self.assertIn('dateformat', stderr)
 
-    @long
     def test_a_cast_warns(self):
         self.assertIn('a cast may misread', run('SELECT day::DATE FROM FILE', self.STATEMENT)[1])
         self.assertEqual(run('SELECT day::VARCHAR FROM FILE', self.STATEMENT)[1], '')
 
-    @long
     def test_the_suggested_format_fits_the_value(self):
         formats = {'13.01.2026': "'%d.%m.%Y'", '01-13-2026': "'%m-%d-%Y'", '05/01/26': "'%d/%m/%y' or '%m/%d/%y'"}
         for value, expected in formats.items():
             _, stderr = run('SELECT max(day) FROM FILE', f'day,amount\n{value},1\n')
             self.assertIn(f'dateformat := {expected},', stderr)
 
-    @long
     def test_dateformat_reads_inferred_and_declared_columns(self):
         query = "SELECT max(day), max(booked) FROM csv(FILE, dateformat := '%d/%m/%y')"
         for types in ({}, {'day': 'DATE'}):
@@ -215,7 +206,6 @@ class Numbers(unittest.TestCase):
         self.assertEqual(rows, [(3, 37.5)])
         self.assertIn('1.200 could have thousands or decimals', stderr)
 
-    @long
     def test_a_point_is_read_where_it_has_one_meaning(self):
         for table, text, total in (
             ('FILE', 'Artikel,Menge\na,1.200\nb,3\n', 4.2),
@@ -257,12 +247,11 @@ class Pairs(unittest.TestCase):
             ("SELECT id FROM FILE WHERE v LIKE '%,10'", [2]),
             ("SELECT coalesce(v, 'none') FROM FILE WHERE v <> ''", ['9,5', '10,10']),
             ('SELECT v::TEXT FROM FILE', ['9,5', '10,10']),
-        )[: scaled(2, 19)]:
+        ):
             rows, stderr = run(query, self.TEXT)
             self.assertEqual(rows, [(one,) for one in values], query)
             self.assertRegex(stderr, 'values such as 2,4 in v of .* are read as')
 
-    @long
     def test_a_declaration_or_a_semicolon_settles_it(self):
         self.assertEqual(run('SELECT v FROM FILE', self.TEXT, types={'v': 'DOUBLE'})[0], [(9.5,), (10.1,)])
         self.assertEqual(run('SELECT max(v) FROM FILE', self.TEXT, types={'v': 'VARCHAR'})[0], [('9,5',)])
@@ -283,7 +272,6 @@ class Rows(unittest.TestCase):
         with self.assertRaisesRegex(UnsupportedError, "Markdown fence.*comment := '`'"):
             run('FROM FILE', '```\nname\nAnn\n```\n')
 
-    @long
     def test_a_field_may_hold_json_of_a_declared_type(self):
         self.assertEqual(run('SELECT v FROM FILE', 'id,v\n1,[1.50]\n', types={'v': 'VARCHAR[]'})[0], [(['1.50'],)])
 
@@ -293,7 +281,6 @@ class Rows(unittest.TestCase):
             check_row(retried_row(letter, ('id', 'amount')), is_quote_declared=False)
         check_row(retried_row(letter, ('id', 'amount', '2')), is_quote_declared=False)
 
-    @long
     def test_a_short_row_is_reported(self):
         rows, stderr = run('FROM FILE', 'a,b,c\n1,,3\n4,5\n6,7,8\n')
         self.assertEqual(rows, [(1, None, 3), (4, 5, None), (6, 7, 8)])
@@ -305,7 +292,6 @@ class Rows(unittest.TestCase):
         self.assertIn('spans 3 lines that each look like a row', stderr)
         self.assertIn('warning: a quoted field spans', run('FROM FILE', self.TITLES.replace('\t', ','))[1])
 
-    @long
     def test_a_line_break_in_quotes_is_no_stray_quote(self):
         self.assertEqual(run('FROM FILE', 'a\tb\tc\n1\t"x\ny"\t2\n'), ([(1, 'x\ny', 2)], ''))
         self.assertEqual(run('FROM FILE', 'a,b\n1,"Main St\nOslo, NO"\n'), ([(1, 'Main St\nOslo, NO')], ''))

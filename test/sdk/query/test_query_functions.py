@@ -14,7 +14,6 @@ from typing import Optional
 from unittest import mock
 
 import rainstorm
-from halves import long
 from harness import opens_many_workers
 from local_process import LocalProcess
 from rainstorm.api.sql_functions import declared_functions
@@ -100,7 +99,6 @@ class Calls(unittest.TestCase):
             row, {'whole': 100, 'part': -1, 'half': True, 'given': ['nothing'], 'none': None, 'absent': None}
         )
 
-    @long
     def test_a_list_has_only_its_own_items(self):
         def last_of(days: list[date]) -> date:
             return days[-1]
@@ -119,7 +117,6 @@ class Calls(unittest.TestCase):
         tried = rainstorm.sql(query.format('try(domain(email))'), functions=[domain], t=rainstorm.jsonl())
         self.assertEqual(tried.test(*rows), [{'site': 'x', 'n': 2}, {'site': None, 'n': 2}])
 
-    @long
     def test_a_result_is_never_rounded_or_converted(self):
         def third(n: int) -> Decimal:
             return [None, Decimal(1) / 3, 0.5, Decimal('0.25')][n]
@@ -137,7 +134,6 @@ class Calls(unittest.TestCase):
         rejected = view.absorb('t', lines([put(1, 10), put(2, 0)]), CHANGES).rejected
         self.assertEqual(([row for row, _ in rejected], self.results(view)), ([1], [{'total': 35}]))
 
-    @long
     def test_threads_and_guards_see_many_rows(self):
         def odd(n: int) -> Optional[list[int]]:
             return [100 // n] * (n % 3) if n % 2 or not n else None
@@ -156,7 +152,6 @@ class Calls(unittest.TestCase):
         with self.assertRaisesRegex(UnsupportedError, r'numbered\(7\) has given two different results'):
             rainstorm.sql('SELECT try(numbered(n)) FROM t', functions=[numbered], t=rainstorm.jsonl()).test({'n': 7})
 
-    @long
     def test_a_later_change_of_a_result_is_noticed_in_a_retraction_or_by_a_probe(self):
         rates = {}
 
@@ -176,7 +171,6 @@ class Calls(unittest.TestCase):
             SqlError, 'two different', self.view('SELECT rate(n) FROM t', rate).repeat_probes, probes
         )
 
-    @long
     @opens_many_workers
     def test_a_new_process_notices_that_results_have_changed(self):
         def run(offset, log):
@@ -194,7 +188,6 @@ class Calls(unittest.TestCase):
 
         self.assertRaisesRegex(UnsupportedError, r'shifted\(0\) has given two', run, '2', [run('1', [])])
 
-    @long
     def test_an_interruption_is_not_taken_for_a_bad_row(self):
         def interrupted(n: int) -> int:
             raise KeyboardInterrupt
@@ -219,7 +212,6 @@ class Declarations(unittest.TestCase):
         ]:
             self.assertRaisesRegex(GraphError, message, declared_functions, [function])
 
-    @long
     def test_a_wrong_name_or_argument_is_refused(self):
         def concat(text: str) -> str: ...
         def coalesce(text: str) -> str: ...
@@ -234,7 +226,6 @@ class Declarations(unittest.TestCase):
                 SqlError, message, compile_query, f'SELECT {call}', {}, declared_functions([function])
             )
 
-    @long
     def test_a_table_may_be_called_functions(self):
         self.assertEqual(rainstorm.sql('FROM functions', functions=rainstorm.jsonl()).test({'n': 1}), [{'n': 1}])
 
@@ -270,7 +261,6 @@ def other():
         for old, new in [('+ len', '- len'), ('n * RATE', 'n + RATE'), ('= 2', '= 3'), ('a+', 'b+'), ('= 0', '= 1')]:
             self.assertNotEqual(code_digest(self.function(old, new)), digest, new)
 
-    @long
     def test_an_edit_changes_the_query_and_its_plan(self):
         def identity(function):
             query = rainstorm.sql('SELECT scaled(n, 0) FROM t', functions=[function], t=rainstorm.jsonl())._node

@@ -3,7 +3,6 @@
 import json
 import unittest
 
-from halves import long
 from local_process import LocalProcess
 from rainstorm.graph.fusion import Fusions
 from rainstorm.runtime.query.binding import Binding
@@ -67,13 +66,11 @@ class Fusion(unittest.TestCase):
         self.assertIn(b'"after":{"total":35}', data)
         self.assertIn(b'"after":{"total":36}', send((None, 1))[1])
 
-    @long
     def test_a_second_query_reads_a_result_without_a_key(self):
         send = self.opened("sql('SELECT sum(-v) AS n FROM t', t=sql('SELECT v FROM t', t=sums)).to('total')")
         self.assertIn(b'"after":{"n":-10}', send((1, 5), (2, 5))[1])
         self.assertIn(b'"after":{"n":-11}', send((1, 1))[1])
 
-    @long
     def test_a_second_query_keeps_the_key_and_a_stored_one_rejects_nulls_in_it(self):
         first, second = compiled(loaded("sql('SELECT k, -v FROM t', t=sums).to('out')"))['queries']
         self.assertEqual(second['plan']['key'], ['k'])
@@ -81,7 +78,6 @@ class Fusion(unittest.TestCase):
         stored.follow(Binding.decode(first['binding']).plan)
         self.assertEqual((stored.key, stored.has_old_rows), (['k'], False))
 
-    @long
     def test_a_dead_letter_names_the_first_query(self):
         (failure,), _ = self.opened(f"sums.to('sums')\n{TOTAL}")((1, 'many'))
         self.assertEqual(failure['step'], 'sql')
@@ -103,7 +99,6 @@ class Fusion(unittest.TestCase):
         self.assertEqual(described(process, ['sql', 'sql 2', 'sql 3']), apart)
         self.assertEqual(described(process, ['sql + sql 2', 'sql 3']), fused)
 
-    @long
     def test_queries_stay_apart_if_one_plan_could_behave_differently(self):
         for script in (
             "sql('FROM t', types={'v': 'DOUBLE'}, t=sums).to('out')",
@@ -121,7 +116,6 @@ class Fusion(unittest.TestCase):
         unread = "sql('SELECT count(*) FROM t', t=sql('SELECT v::TINYINT FROM t', t=sales)).to('out')\nsums.to('all')"
         self.assertNotIn('fused', described(loaded(unread)))
 
-    @long
     def test_an_error_has_its_place_in_its_own_query(self):
         error = compiled(loaded("sums.to('all')\nsql('\\n' * 7 + 'SELECT nope FROM t', t=sums).to('out')"))['error']
         self.assertIn('LINE 8: SELECT nope FROM t\n               ^', error)

@@ -12,7 +12,6 @@ from typing import Any
 from unittest import mock
 
 from channel import data_of
-from halves import long
 from harness import opens_many_workers
 from local_process import LocalProcess
 from rainstorm._connection import SIZES, Connection
@@ -194,7 +193,6 @@ class Guards(unittest.TestCase):
         self.assertEqual([head['kind'] for head, _ in iter(connection.read, None)], ['snapshot', 'batch'])
         connection.socket.close()
 
-    @long
     def test_planted_bugs_are_detected(self) -> None:
         for title, scenario, *bug in BUGS:
             with self.subTest(title), mock.patch.object(*bug), redirect_stderr(StringIO()):

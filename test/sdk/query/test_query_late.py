@@ -5,9 +5,9 @@ import unittest
 from collections import Counter
 from unittest import mock
 
-from halves import long, scaled
 from rainstorm.sql.api import SqlError, Table, compile_query
 from rainstorm.sql.run.view_input import ViewInput
+from soak import covering
 from timed_job import TimedJob, text_of
 from timed_routes import on_route
 
@@ -54,12 +54,10 @@ class LateRows(unittest.TestCase):
         self.assertGreater(late, 5)
 
     def test_each_row_is_a_result_or_a_late_row(self):
-        for name in scaled(['a view of timed()'], QUERIES):
-            for route in scaled(('text', 'sorted'), ('text', 'records', 'sorted', 'one file')):
-                with self.subTest(name, route=route):
-                    self.check(name, route)
+        for name, route in covering(QUERIES, ('text', 'records', 'one file', 'sorted')):
+            with self.subTest(name, route=route):
+                self.check(name, route)
 
-    @long
     def test_rows_that_wait_for_a_plan_stay_late(self):
         for route in ('text', 'sorted'):
             with self.subTest(route):
@@ -69,14 +67,12 @@ class LateRows(unittest.TestCase):
         with mock.patch.object(ViewInput, '_absorb_late', lambda *_: None), self.assertRaises(AssertionError):
             self.check('a view of timed()', 'text')
 
-    @long
     def test_a_late_row_that_fails_an_expression_is_a_dead_letter(self):
         job = job_of(f'WITH r AS (FROM {TIMED.format("t")}) SELECT id::TINYINT AS id FROM late(r)')
         times = {1: 10, 2: 0, 300: 0, 400: 10, 5: 1}
         job.send('a', *({'id': number, 'ts': text_of(time)} for number, time in times.items()))
         self.assertEqual((job.results, len(job.failed)), ([{'id': 2}, {'id': 5}], 1))
 
-    @long
     def test_counts_of_late_rows_survive_a_restart(self):
         query = f'WITH r AS (FROM {TIMED.format("t")}) SELECT count(*) AS n FROM late(r)'
         first = job_of(query)

@@ -4,7 +4,6 @@ import json
 import unittest
 from unittest import mock
 
-from halves import long
 from local_process import LocalProcess
 from rainstorm.runtime.context import UnsupportedError
 from rainstorm.sql.parts.part_view import PartView
@@ -55,32 +54,27 @@ class MergedKeys(unittest.TestCase):
         self.start('kafka', log=self.log)
         self.assertFalse(self.takes({4: 'null'}))
 
-    @long
     def test_ordinary_keys_cost_no_statement(self):
         with mock.patch.object(PartView, 'changed_keys', side_effect=AssertionError):
             for connector in CONNECTORS:
                 self.start(connector)
                 self.assertTrue(self.takes({1: 'a'} if connector == 'kafka' else {1: None, 2: 'null'}))
 
-    @long
     def test_the_other_columns_of_a_key_count(self):
         self.start('kafka', 't, id % 2 AS odd', ('odd', 't'))
         self.assertTrue(self.takes({1: None, 2: 'null'}))
         self.assertFalse(self.takes({3: 'null'}))
 
-    @long
     def test_applied_results_are_checked(self):
         self.start('kafka', sink=".transform(lambda change: change)\ngroups.to('out', apply=True)")
         self.assertFalse(self.takes({1: None, 2: 'null'}))
 
-    @long
     def test_a_flush_in_parts_is_checked(self):
         with mock.patch.multiple(view, PART_BYTES=256, MEASURED_ROWS_MIN=1):
             self.start('kafka')
             self.assertTrue(self.takes({**{n: str(n) for n in range(100)}, 100: None}))
             self.assertFalse(self.takes({101: 'null'}))
 
-    @long
     def test_json_is_refused_only_where_it_is_stored_alike(self):
         for one, other, merging in [
             ('1', '"1"', {'file', 'kafka'}),

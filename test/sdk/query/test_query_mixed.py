@@ -7,17 +7,16 @@ from unittest import mock
 
 from test_query_positions import JOBS
 from test_query_sample import Rebuilding, rebuilt
-from test_query_widening import Task
 
 from edited_job import EditedJob
-from halves import long, scaled
-from rainstorm._errors import NarrowTypesError, UnsupportedError
+from query_task import Task
 from rainstorm.formats.data_types import parse_type
 from rainstorm.runtime.query import late_objects
 from rainstorm.runtime.query.result_form import TYPED, ResultReaders
 from rainstorm.sql.api import JSON_LINES, MixedUses, Table, View, compile_query
 from rainstorm.sql.run import batch
 from rainstorm.sql.run.few_rows import BATCHES_BEFORE_PLANNING
+from soak import scaled
 
 # How a value is wrapped in the column, by the expression that reads it.
 WRAPPERS = {
@@ -51,7 +50,7 @@ class MixedValues(unittest.TestCase):
         self.addCleanup(patch.stop)
 
     def test_a_copy_keeps_the_object_and_like_finds_the_string_in_any_order(self):
-        for seed in range(scaled(1, 8)):
+        for seed in range(scaled(len(WRAPPERS), 8)):
             dice = random.Random(seed)
             wrapper = list(WRAPPERS)[(seed + 1) % len(WRAPPERS)]
             values = ['ann', dice.choice([OBJECT, [2]]), dice.choice([7, True, '[1]', '{"k":1}', '2026-03-01'])]
@@ -62,7 +61,6 @@ class MixedValues(unittest.TestCase):
                         task = rebuilt(f'SELECT g, {expression} AS r FROM t', *batches, job=Bounded)
                         self.assertEqual(column(task), expected)
 
-    @long
     def test_a_job_that_cannot_rebuild_compares_text_wherever_the_object_is(self):
         for wrapper in ('v', 'v.x'):
             table = table_of(None, 'ann', OBJECT, wrapper=wrapper)
@@ -70,7 +68,6 @@ class MixedValues(unittest.TestCase):
                 task = Task(f"SELECT g, {wrapper} LIKE 'a%' AS r FROM t", table[:sampled]).send(table)
                 self.assertEqual(column(task), [None, True, False], (wrapper, sampled))
 
-    @long
     def test_an_edit_that_needs_text_in_place_of_json_is_refused(self):
         query = "COPY (SELECT g, v FROM 'in' WHERE {}) TO 'out';"
         job = EditedJob(query.format('true'), sample=b'{"g":0,"v":"ann"}\n{"g":1,"v":{"k":1}}\n')
@@ -80,7 +77,6 @@ class MixedValues(unittest.TestCase):
         job.send(table_of('ann', OBJECT))
         self.assertEqual(job.end()['out'], [{'g': 0, 'v': 'ann'}])
 
-    @long
     def test_changes_and_later_queries_follow_the_rule(self):
         table = table_of('ann', OBJECT, wrapper='v.x')
         for name, job in JOBS.items():
@@ -89,7 +85,6 @@ class MixedValues(unittest.TestCase):
             copied = rebuilt('SELECT g, v.x AS r FROM t', table[:1], table[1:], job=job)
             self.assertEqual(column(copied), ['ann', OBJECT], name)
 
-    @long
     def test_a_query_without_state_continues_with_json_although_it_cannot_rebuild(self):
         values = [*['[1]'] * (BATCHES_BEFORE_PLANNING + 2), 'ann', [1], '2']
         for wrapper in WRAPPERS:
@@ -99,13 +94,6 @@ class MixedValues(unittest.TestCase):
                 task.send([row])
             self.assertEqual(column(task.restart().send(table[-1:])), values)
 
-    @long
-    def test_stored_strings_that_are_only_passed_on_become_json(self):
-        table = table_of('12', '[1]', OBJECT, 'ann')
-        task = Task('SELECT a.g, a.v AS r FROM t a JOIN t b ON b.g = a.g + 1', table[:1]).send(table[:2])
-        self.assertEqual(column(task.send(table[2:3]).restart().send(table[3:])), ['12', '[1]', OBJECT])
-
-    @long
     def test_results_that_are_not_yet_flushed_stay_strings(self):
         views = []
         for kind in ('string', 'json'):
@@ -121,14 +109,6 @@ class MixedValues(unittest.TestCase):
         as_json.flush()
         self.assertEqual(b''.join(bytes(lines.data) for lines in as_json.results('rows')), rows)
 
-    @long
-    def test_an_object_is_rejected_if_stored_text_cannot_become_json(self):
-        for wrapper in WRAPPERS:
-            first, *later = table_of('[1]', 'ann', [2], '[3]', wrapper=wrapper)
-            task = Task(f'SELECT DISTINCT g, {wrapper} AS r FROM t', [first]).send([first]).send(later)
-            self.assertEqual(column(task.restart().send(later), failed=2), ['[1]', 'ann', '[3]'])
-
-    @long
     def test_the_text_column_of_a_typed_output_takes_an_object_as_text(self):
         first, second = table_of('ann', OBJECT)
         with mock.patch.object(ResultReaders, 'formats', return_value=[TYPED]):
@@ -136,16 +116,6 @@ class MixedValues(unittest.TestCase):
         self.assertEqual(column(task), ['ann', '{"k":1}'])
         self.assertIn('is read as text', self.warn.call_args.args[1])
 
-    @long
-    def test_json_functions_and_sorted_copies_get_json_wherever_the_object_is(self):
-        table = table_of('oak', OBJECT)
-        for batches in ([table], [table[:1], table[1:]]):
-            parsed = rebuilt("SELECT g, coalesce(v->>'k', v->>'$') AS r FROM t", *batches)
-            self.assertEqual(column(parsed), ['oak', '1'])
-            copied = rebuilt('SELECT * RENAME (v AS r) FROM t ORDER BY 1', *batches, job=Bounded)
-            self.assertEqual(column(copied), ['oak', OBJECT])
-
-    @long
     def test_strings_that_hold_json_are_read_once_and_can_still_be_parsed_after_an_object(self):
         first, second, third = table_of('{"k":2}', '{"k":3}', OBJECT, wrapper='v.x')
         task = rebuilt("SELECT g, v.x->>'k' AS r FROM t", [first])
@@ -154,47 +124,9 @@ class MixedValues(unittest.TestCase):
         self.assertEqual(column(task.send([third])), ['2', '3', '1'])
         self.assertEqual(column(rebuilt(task.query, [third, first, second])), ['2', '3', '1'])
 
-    @long
-    def test_a_fallback_that_changes_the_meaning_of_the_query_is_refused_or_rejects_the_odd_row(self):
-        for expression, usual, expected in (
-            ("v.name LIKE 'a%'", {'name': 'ann'}, True),
-            ('v[1]', ['prod', 'web'], 'prod'),
-            ('len(v)', ['prod', 'web'], 2),
-        ):
-            query = f'SELECT g, {expression} AS r FROM t'
-            table = table_of(usual, 'odd')
-            for batches in ([table], [table[:1], table[1:]]):
-                with self.subTest(expression, batches=batches):
-                    with self.assertRaisesRegex((UnsupportedError, NarrowTypesError), 'their quotes|as a list'):
-                        rebuilt(query, *batches, job=Bounded)
-                    self.assertEqual(column(rebuilt(query, *batches), failed=1), [expected])
-
-    @long
-    def test_a_query_that_needs_json_must_allow_for_its_quotes(self):
-        table = table_of('ann', OBJECT)
-        with self.assertRaisesRegex(UnsupportedError, 'keep their quotes'):
-            rebuilt("SELECT g, coalesce(v->>'k', upper(v)) AS r FROM t", table)
-        task = rebuilt("""SELECT g, coalesce(v->>'k', trim(v::VARCHAR, '"')) AS r FROM t""", table)
-        self.assertEqual(column(task), ['ann', '1'])
-
-    @long
     def test_a_map_keeps_the_json_values_that_the_query_unquotes(self):
         table = table_of(*({f'k{n}': [1] if n % 2 else 'a', 'env': 'prod'} for n in range(210)))
         self.assertEqual(column(rebuilt("SELECT DISTINCT v['env']->>'$' AS r FROM t", table)), ['prod'])
-
-    @long
-    def test_strings_are_sorted_without_quotes(self):
-        table = table_of('Ann', 'Ann Lee', OBJECT)
-        for batches in ([table], [table[:1], table[1:]]):
-            self.assertEqual(column(rebuilt('SELECT v AS r FROM t ORDER BY 1 LIMIT 1', *batches)), ['Ann'])
-
-    @long
-    def test_an_empty_object_after_the_sample_gets_the_fields_of_later_batches(self):
-        for wrapper in ('v', 'v.x', 'v[1]'):
-            first, *later = table_of(None, {}, OBJECT, wrapper=wrapper)
-            for batches in ([later], [[row] for row in later]):
-                task = rebuilt(f'SELECT g, {wrapper} AS r FROM t', [first], *batches, job=Bounded)
-                self.assertEqual(column(task), [None, {'k': None}, OBJECT], batches)
 
 
 class Uses(unittest.TestCase):

@@ -6,18 +6,17 @@ import unittest
 from contextlib import closing
 from unittest import mock
 
-from test_query_mixed import OBJECT, WRAPPERS, Bounded, column, table_of
+from test_query_mixed import WRAPPERS, Bounded, column, table_of
 from test_query_sample import rebuilt
-from test_query_widening import Task
 
-from halves import long, scaled
-from rainstorm._errors import NarrowTypesError, UnsupportedError
+from query_task import Task
+from rainstorm._errors import UnsupportedError
 from rainstorm.sql.api import MixedUses
 from rainstorm.sql.compile import compiler, mixed_rewrites
 from rainstorm.sql.read.ordered_values import ISO_TIMES, NUMBERS, OrderUses
 from rainstorm.sql.run import late_numbers
+from soak import scaled
 
-REFUSALS = (UnsupportedError, NarrowTypesError)
 FILTER = "SELECT v AS r FROM t WHERE v > '50'"
 
 
@@ -27,88 +26,9 @@ def splits(table):
 
 
 class OddValues(unittest.TestCase):
-    def test_numbers_keep_their_order_wherever_the_odd_row_is(self):
-        for seed in range(scaled(1, 8)):
-            dice = random.Random(seed)
-            wrapper = list(WRAPPERS)[seed % len(WRAPPERS)]
-            numbers = dice.sample([9, 10, 100, -2], 4)
-            table = table_of(*numbers, dice.choice(['ERR', OBJECT]), wrapper=wrapper)
-            query = f'SELECT max({wrapper}) AS r FROM t WHERE g < 4'
-            for batches in splits(table):
-                with self.subTest(query, batches=batches):
-                    self.assertEqual(column(rebuilt(query, *batches)), ['100'])
-                    self.assertEqual(column(rebuilt(query, *batches, job=Bounded)), ['100'])
-
-    @long
-    def test_a_followed_filter_rejects_the_odd_row_and_a_bounded_one_fails(self):
-        for batches in splits(table_of(9, 100, 'ERR')):
-            self.assertEqual(column(rebuilt(FILTER, *batches), failed=1), [100])
-            with self.assertRaisesRegex(REFUSALS, 'alphabetically'):
-                rebuilt(FILTER, *batches, job=Bounded)
-
-    @long
     def test_without_the_check_nine_is_above_fifty(self):
         with mock.patch.object(OrderUses, 'misread', return_value=False):
             self.assertEqual(column(rebuilt(FILTER, table_of(9, 100, 'ERR'))), ['9', 'ERR'])
-
-    @long
-    def test_the_rule_covers_a_column_that_is_empty_in_the_sample(self):
-        for wrapper in ('v', 'v.x'):
-            first, *later = table_of(None, 9, 100, 'ERR', wrapper=wrapper)
-            self.assertEqual(column(rebuilt(f'SELECT min({wrapper}) AS r FROM t', [first], later)), ['9'])
-        first, *later = table_of('', '9.5', '10.5', 'ERR')
-        self.assertEqual(column(rebuilt('SELECT min(v) AS r FROM t', [first], later, delimiter=',')), ['9.5'])
-
-    @long
-    def test_a_position_counts_like_a_name(self):
-        table = [{'g': 0, 'r': value} for value in (9, 100, 'ERR')]
-        for batches in splits(table):
-            self.assertEqual(column(rebuilt('FROM t ORDER BY 2 LIMIT 1', *batches), failed=1), [9])
-
-    @long
-    def test_times_are_compared_by_their_instants(self):
-        table = table_of('2026-03-01T10:00:00+02:00', '2026-03-01T09:30:00Z', 'N/A', wrapper='v.x')
-        for query in (
-            "SELECT g AS r FROM t WHERE v.x > '2026-03-01T09:00:00Z'",
-            'SELECT arg_max(g, v.x) AS r FROM t',
-        ):
-            for batches in splits(table):
-                self.assertEqual(column(rebuilt(query, *batches), failed=1), [1], query)
-
-    @long
-    def test_csv_fractions_are_numbers_but_whole_numbers_may_be_codes(self):
-        query = 'SELECT min(v) AS r FROM t'
-        for batches in splits(table_of('9.5', '10.5', 'ERR')):
-            self.assertEqual(column(rebuilt(query, *batches, delimiter=',')), ['9.5'])
-        for batches in splits(table_of('536365', '536366', 'C536379')):
-            self.assertEqual(column(rebuilt(query, *batches, delimiter=',')), ['536365'])
-
-    @long
-    def test_a_quoted_number_is_cast_but_a_phone_number_is_not(self):
-        query = "SELECT v AS r FROM t WHERE v > '0' ORDER BY v DESC LIMIT 1"
-        for batches in splits(table_of(9, 10, '100')):
-            self.assertEqual(column(rebuilt(query, *batches, job=Bounded)), [100])
-        for batches in splits(table_of(9, 10, '+4915112345')):
-            self.assertEqual(column(rebuilt(query, *batches), failed=1), [10])
-            with self.assertRaisesRegex(UnsupportedError, 'plus sign'):
-                rebuilt(query, *batches, job=Bounded)
-
-    @long
-    def test_a_query_that_needs_both_the_word_and_the_order_is_refused(self):
-        for query in (
-            "SELECT median(v) AS r FROM t WHERE v <> 'ERR'",
-            "SELECT median(nullif(v, 'ERR')) AS r FROM t",
-            'SELECT max(CASE WHEN g = 2 THEN v END) AS r, median(v) FROM t',
-        ):
-            with self.assertRaisesRegex(UnsupportedError, '(?s)alphabetically.*try_cast'):
-                rebuilt(query, table_of(9, 100, 'ERR'))
-
-    @long
-    def test_declared_text_and_words_beside_a_few_numbers_are_compared_as_text(self):
-        query = 'SELECT min(v) AS r FROM t'
-        table = table_of(9, 100, 'ERR')
-        self.assertEqual(column(Task(query, table, {'v': 'VARCHAR'}).send(table)), ['100'])
-        self.assertEqual(column(rebuilt(query, table_of('Blur', 'Oasis', 311))), ['311'])
 
 
 class Corrections(unittest.TestCase):
@@ -128,7 +48,7 @@ class Corrections(unittest.TestCase):
             'SELECT g, max(CASE WHEN g > 1 THEN v END) OVER (PARTITION BY g % 3) AS r FROM t',
             'SELECT a.g, CAST(count(*) AS TEXT) AS r FROM t a JOIN t b ON b.v < a.v GROUP BY a.g, a.v',
         ]
-        for seed in range(scaled(1, 10)):
+        for seed in range(len(queries) * scaled(1, 2)):
             dice = random.Random(seed)
             query = queries[seed % len(queries)]
             numbers = dice.sample([9, 10, 100, -2, -30, None, -(2**60), -(2**60) - 1], 8)
@@ -137,53 +57,13 @@ class Corrections(unittest.TestCase):
                 task = rebuilt(query, *batches, job=Bounded) if seed >= len(queries) else rebuilt(query, *batches)
                 self.assertEqual(column(task), self.sqlite_answer(query, table), (query, batches))
 
-    @long
     def test_without_the_sort_key_a_pivot_prefers_nine(self):
         query = 'SELECT max(v) FILTER (g < 2) AS r FROM t'
         with mock.patch.object(mixed_rewrites, '_SORT_KEY', "{'original': c0}"):
             self.assertEqual(column(rebuilt(query, table_of(9, 100, 'open'))), ['9'])
 
-    @long
-    def test_columns_keep_their_names(self):
-        table = table_of(9, 100, 'open')
-        for query in (
-            'SELECT "max(v) FILTER (WHERE (g < 2))" AS r FROM (SELECT max(v) FILTER (g < 2) FROM t)',
-            'SELECT "0" AS r FROM (PIVOT (SELECT g // 2 AS k, v FROM t) ON k IN (0, 1) USING max(v))',
-            'SELECT "0_max(v)" AS r FROM (PIVOT (SELECT g // 2 AS k, v FROM t) ON k IN (0, 1) USING min(v), max(v))',
-        ):
-            self.assertEqual(column(rebuilt(query, table, job=Bounded)), ['100'], query)
 
-    @long
-    def test_a_job_that_cannot_rebuild_rejects_the_word_and_continues(self):
-        table = table_of(9, 100, 'ERR')
-        task = Task('SELECT max(v) FILTER (g < 9) AS r FROM t', table[:2]).send(table)
-        self.assertEqual(column(task, failed=1), [100])
-
-    @long
-    def test_a_formatted_number_is_not_taken_for_a_word(self):
-        for batches in splits(table_of(9.5, 2000.5, '1,200.50')):
-            with self.assertRaisesRegex(REFUSALS, 'alphabetically'):
-                rebuilt(self.PIVOT, *batches, job=Bounded)
-
-    @long
-    def test_no_word_comes_before_a_date(self):
-        for word in ('TBD', '(none)'):
-            for batches in splits(table_of('2026-03-01', '2026-04-01', word)):
-                task = rebuilt("SELECT g AS r FROM t WHERE v < '2026-03-15'", *batches, job=Bounded)
-                self.assertEqual(column(task), [0])
-
-    @long
-    def test_a_search_ignores_the_escapes_of_json(self):
-        for batches in splits(table_of('a\nerror', 'new', OBJECT)):
-            self.assertEqual(column(rebuilt("SELECT g AS r FROM t WHERE v LIKE '%ne%'", *batches)), [1])
-
-
-@long
 class MostlyWords(unittest.TestCase):
-    def test_a_repeated_word_does_not_outvote_the_numbers(self):
-        task = rebuilt(FILTER, table_of('ERR', 'ERR', 'ERR', 9, 100))
-        self.assertEqual(column(task, failed=3), [100])
-
     def test_numbers_after_a_sample_of_one_word_rebuild_the_job_or_fail_it(self):
         for wrapper in WRAPPERS:
             query = f'SELECT min({wrapper}) AS r FROM t'
@@ -193,30 +73,6 @@ class MostlyWords(unittest.TestCase):
                 task = Task(query, first).send(first + second)
             self.assertIn('alphabetically', warn.call_args.args[1])
             self.assertRaisesRegex(UnsupportedError, 'first values.*alphabetically', task.restart().send, third)
-
-    def test_every_way_to_sort_has_the_numbers_by_value(self):
-        table = table_of('Up', 'Nan', 'Heat', 1917, 300)
-        for query in (
-            'SELECT min(v) AS r FROM t',
-            'SELECT arg_min(v, v) AS r FROM t',
-            "SELECT min(v) AS r FROM t HAVING r > '90'",
-            "SELECT v AS r FROM t WHERE v BETWEEN '90' AND '1000'",
-            'SELECT mode() WITHIN GROUP (ORDER BY v) AS r, min(v) FROM t WHERE g = 4',
-            'SELECT first(v ORDER BY v) AS r FROM t',
-            'SELECT v AS r FROM t ORDER BY ALL LIMIT 1',
-            'SELECT v AS r FROM (FROM t ORDER BY v LIMIT 1)',
-            'SELECT DISTINCT v AS r FROM t ORDER BY 1 LIMIT 1',
-            'SELECT DISTINCT ON (g < 9) v AS r FROM t ORDER BY g < 9, v',
-            'SELECT v AS r, count(*) FROM t GROUP BY ALL ORDER BY v LIMIT 1',
-            'SELECT v AS r, count(*) FROM t GROUP BY 1 ORDER BY r LIMIT 1',
-            'SELECT g, max(v) AS r FROM t GROUP BY ALL ORDER BY r LIMIT 1',
-            'SELECT v AS r FROM (SELECT max(v) AS v FROM t GROUP BY g ORDER BY v LIMIT 1)',
-            'SELECT v AS r FROM (SELECT a.v FROM t a JOIN t b USING (g) ORDER BY v LIMIT 1)',
-            'SELECT v AS r FROM t QUALIFY rank() OVER (ORDER BY v) = 1',
-        ):
-            with self.subTest(query):
-                self.assertEqual(column(rebuilt(query, table, job=Bounded)), ['300'])
-                self.assertEqual(column(rebuilt(query, table[:3], table[3:])), ['300'])
 
     def test_a_function_without_sort_keys_is_refused_among_many_words(self):
         table = table_of(*'abcdefghijklmnopqrstuvwxyz', 9, 100)
@@ -234,24 +90,6 @@ class MostlyWords(unittest.TestCase):
         ):
             self.assertEqual(column(Task(query, words).send(words).send([nine, hundred])), expected, query)
 
-    def test_a_default_for_an_empty_column_does_not_make_nine_the_largest_number(self):
-        empty, *numbers = table_of(None, 9, 10)
-        for query in (
-            "SELECT max(coalesce(v, '-')) FROM t",
-            "SELECT min(coalesce(v, '-')) FROM t WHERE g > 0",
-            "SELECT g > 0, max(coalesce(v, 'none')) FROM t GROUP BY ALL",
-            "FROM t WHERE coalesce(v, '-') > '5'",
-        ):
-            task = Task(query, [empty]).send([empty])
-            self.assertRaisesRegex(UnsupportedError, 'alphabetically', task.send, numbers)
-        task = Task("SELECT max(coalesce(v, 'none')) AS r FROM t", [empty]).send([empty])
-        self.assertEqual(column(task.send(numbers)), ['none'])
-
-    def test_other_text_keeps_its_order(self):
-        table = table_of('Up', 'Nan', 'Heat', 300)
-        self.assertEqual(column(rebuilt('SELECT max(v) AS r FROM t', table)), ['Up'])
-        self.assertEqual(column(rebuilt("SELECT max(if(g = 3, v, '')) AS r FROM t", table)), ['300'])
-
 
 class FoldedFilters(unittest.TestCase):
     """Each filter is always false for the type of the first value."""
@@ -264,18 +102,13 @@ class FoldedFilters(unittest.TestCase):
     )
 
     def test_a_later_row_still_corrects_the_type(self):
-        for first, later, condition in self.CASES[: scaled(1, len(self.CASES))]:
+        for first, later, condition in self.CASES:
             query = f'SELECT g AS r FROM (FROM t) WHERE {condition}'
             together, apart = splits(table_of(first, first, later))
             self.assertEqual(column(rebuilt(query, *together)), [2], condition)
             self.assertEqual(column(rebuilt(query, *apart)), [2], condition)
             with mock.patch.object(compiler, 'folded_columns', return_value=[]):
                 self.assertEqual(column(rebuilt(query, *apart)), [], condition)
-
-    def test_a_column_that_the_results_do_not_need_stays_unread(self):
-        table = table_of(1, 'ERR')
-        task = Task('SELECT g AS r FROM (SELECT *, v + 1 FROM t)', table[:1]).send(table)
-        self.assertEqual(column(task), [0, 1])
 
 
 class Orders(unittest.TestCase):

@@ -5,7 +5,6 @@ import random
 import unittest
 from unittest import mock
 
-from halves import long, scaled
 from rainstorm.runtime.context import UnsupportedError
 from rainstorm.runtime.query import tables
 from rainstorm.sql.api import FIRST_EDITION, Edit, Handover, Table, View, compile_query, plan_transition
@@ -80,15 +79,13 @@ class PassedTime(unittest.TestCase):
         self.assertEqual(run(chained(queries, **options), has_splits, restarts=(4,)), expected)
 
     def test_a_chain_equals_one_query_across_a_recovery(self):
-        for name in scaled(['coarser windows'], CHAINS):
+        for name in CHAINS:
             with self.subTest(name):
                 self.check(CHAINS[name])
 
-    @long
     def test_partitions_sampled_columns_and_a_filter_between_the_queries(self):
         self.check([ROWS, COUNTS], has_splits=True, types={}, between='t.filter(bool)')
 
-    @long
     def test_planted_bug_a_watermark_that_runs_ahead(self):
         def ahead(view, table, earlier, _):
             view.advance(table, earlier.newest_time(0))
@@ -96,14 +93,12 @@ class PassedTime(unittest.TestCase):
         with mock.patch.object(View, 'follow_results', ahead), self.assertRaises(AssertionError):
             self.check([ROWS, COUNTS])
 
-    @long
     def test_windows_without_timed_stay_changes_with_a_warning(self):
         for between, advice in (('', 'write timed(t) to'), ('t.transform(lambda row: row)', "timed(t, 'ts'")):
             warnings, emitted = warnings_and_results(chained([ROWS, COUNTS], table='t', between=between))
             self.assertIn(advice, warnings)
             self.assertIn('"op"', emitted[0][0])
 
-    @long
     def test_a_join_takes_the_time_only_when_asked(self):
         query = JOINED.replace('@', 't')
         unasked = plan_after_rows(query)
@@ -113,7 +108,6 @@ class PassedTime(unittest.TestCase):
         self.assertEqual((plan.warnings, {operator.state for operator in plan.operators}), ([], {'bounded'}))
         self.assertNotIn('floors', json.dumps(plan_after_rows(query, FIRST_EDITION).to_json()))
 
-    @long
     def test_a_time_that_cannot_pass_is_refused(self):
         obstacles = ["time_zone='Asia/Tokyo'", "types={'ts': 'DATE'}", "keys={'t': 'id'}"]
         for script in (
@@ -123,7 +117,6 @@ class PassedTime(unittest.TestCase):
             with self.subTest(script), self.assertRaisesRegex(UnsupportedError, 't has no event time'):
                 run(script)
 
-    @long
     def test_a_dead_letter_is_retried_unless_a_later_window_may_have_closed(self):
         failing = 'SELECT ts, id::TINYINT AS id FROM @'
         for later, problem in (([], 'out of range'), ([COUNTS], 'cannot be retried')):
@@ -133,7 +126,6 @@ class PassedTime(unittest.TestCase):
             job.retry(job.failed.pop())
             self.assertIn(problem, str(job.failed))
 
-    @long
     def test_its_windows_cannot_be_edited_from_now_on(self):
         query = COUNTS.replace('@', 'timed(t)')
         running, edited = plan_after_rows(query), plan_after_rows(query.replace('count(*)', 'sum(id)'))

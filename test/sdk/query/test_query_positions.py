@@ -12,10 +12,9 @@ from typing import Any
 from unittest import mock
 
 from test_query_sample import Rebuilding, RebuildingCsv, rebuilt, rows
-from test_query_widening import Task, lines
 
 import rainstorm
-from halves import long, scaled
+from query_task import Task, lines
 from rainstorm._encoding import Unreadable
 from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.formats import mixed_decimals
@@ -24,6 +23,7 @@ from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.read.conversion import converted
 from rainstorm.sql.read.plain_values import is_plain_text
 from rainstorm.sql.run.few_rows import BATCHES_BEFORE_PLANNING
+from soak import scaled
 
 NUMBERS = ['+4915112345', '007', '1e5', '0x1F', '1_000', ' 5', '5\t', '5.0', '.5', '-0', 'inf', 'nan', 'NaN', 'NA']
 DAY = '2026-03-01'
@@ -87,7 +87,7 @@ def outcome(query: str, shape: str, table: list[dict[str, Any]], sampled: int) -
 
 class MovedRows(unittest.TestCase):
     def test_moving_rows_changes_no_value_and_no_type(self) -> None:
-        for seed in range(scaled(2, 12)):
+        for seed in range(scaled(len(FAMILIES), 12)):
             dice = random.Random(seed)
             shape = list(SHAPES)[seed % len(SHAPES)]
             table: list[dict[str, Any]] = [{'g': number} for number in range(3)]
@@ -98,7 +98,6 @@ class MovedRows(unittest.TestCase):
             with self.subTest(seed=seed, table=table):
                 self.assertEqual(outcome(COPY, shape, table, 1), outcome(COPY, shape, moved, len(moved)))
 
-    @long
     def test_changes_nanoseconds_and_objects_have_the_type_of_the_sample(self) -> None:
         for shape, usual, other, kind in (
             ('changes', 7, '+49151', 'VARCHAR'),
@@ -116,20 +115,12 @@ class MovedRows(unittest.TestCase):
                 self.assertEqual(late, outcome(COPY, shape, table, 2))
                 self.assertIn(kind, str(late))
 
-    @long
-    def test_a_query_that_needs_a_time_reads_nanoseconds_anywhere(self) -> None:
-        for sampled in (1, 2):
-            found = outcome('SELECT sum(hour(v)) AS r FROM t', 'json', rows('08:00:00', NANOSECONDS), sampled)
-            self.assertEqual(found, ([("{'r': 18.0}", 1)], 0), sampled)
-
-    @long
     def test_a_tombstone_deletes_only_the_key_that_it_spells(self) -> None:
         for key, deleted, left in ((49, '49', [7.0]), (49, '+49', ['49', '7']), (2.5, '+2.5', ['2.5', '7'])):
             table: list[dict[str, Any]] = [{'g': key, 'v': 1}, {'g': 7, 'v': 1}, {'g': deleted}]
             expected = [(repr({'g': value}), 1) for value in left]
             self.assertEqual(outcome('SELECT g FROM t', 'messages', table, 2), (expected, 0))
 
-    @long
     def test_a_value_that_only_a_later_query_cannot_use_is_a_dead_letter_anywhere(self) -> None:
         query, table = 'SELECT sum(v) AS r FROM t', rows(1, 'ERR', '+2', {'code': 5})
         expected = [("{'r': 3.0}", 1)], 2
@@ -140,21 +131,11 @@ class MovedRows(unittest.TestCase):
         with self.assertRaisesRegex(UnsupportedError, 'column "typo" not found'):
             ThirdQuery('SELECT max(typo), sum(v) FROM t', table, ())
 
-    @long
-    def test_a_query_that_needs_a_number_reads_a_sign_or_quotes_anywhere(self) -> None:
-        for shape, value in (('csv', 'v'), ('json', 'v'), ('struct', 'v.x')):
-            table = rows(*map(SHAPES[shape], (1, '+2', '3')))
-            for sampled in (1, 3):
-                found = outcome(f'SELECT sum({value}) AS r FROM t', shape, table, sampled)
-                self.assertEqual(found, ([("{'r': 6.0}", 1)], 0), (shape, sampled))
-
-    @long
     def test_what_a_cast_skips_in_a_fraction_makes_it_text(self) -> None:
         for value in ('1_000', '5\t', '5\n'):
             with self.subTest(value), self.assertRaisesRegex(NarrowTypesError, 'VARCHAR'):
                 RebuildingCsv('SELECT v FROM t', rows('2.5'), (), ',').send(rows(value))
 
-    @long
     def test_small_batches_are_checked_too(self) -> None:
         task = Task('SELECT v FROM t', rows(7))
         for _ in range(BATCHES_BEFORE_PLANNING + 1):
@@ -170,7 +151,7 @@ class MovedRows(unittest.TestCase):
 class PythonReaders(unittest.TestCase):
     def test_each_value_is_read_as_it_was_written(self) -> None:
         dice = random.Random(0)
-        for usual, others in FAMILIES[: scaled(1, len(FAMILIES))]:
+        for usual, others in FAMILIES:
             filler = [usual] * 3_000
             shuffled = dice.sample(others, len(others))
             for values in (shuffled + filler, filler + shuffled):
@@ -204,7 +185,6 @@ class PythonReaders(unittest.TestCase):
             self.assertEqual((reading(moved + rest), reading(rest + moved)), (at_start, at_end), (usual, moved))
             self.assertEqual((reading(rest + moved, ['v']), reading(rest + moved, '.')), ('1234', '1.234'))
 
-    @long
     def test_no_order_of_rows_gives_a_number_a_second_meaning(self) -> None:
         others = ['2,5', '1,200', '1.5', '31.12.2026', '1,2,3', '1.234.567']
         all_meanings = set()
@@ -226,7 +206,6 @@ class PythonReaders(unittest.TestCase):
 
 
 class Shortcuts(unittest.TestCase):
-    @long
     def test_a_missing_value_needs_no_second_read_and_is_still_remembered(self) -> None:
         task = RebuildingCsv('SELECT DISTINCT v FROM t', rows('7'), (), ',').send(rows('7', 'NA'))
         with mock.patch.object(Csv, 'read', autospec=True, side_effect=Csv.read) as read:

@@ -5,7 +5,6 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-from halves import long, scaled
 from rainstorm.api import running
 from rainstorm.api.script import declare_script
 from rainstorm.graph.followed_views import use_views
@@ -111,25 +110,22 @@ class Positions(unittest.TestCase):
         self.check(message, 'job.py', marked, problem)
 
     def test_in_a_view_among_many_statements_and_in_a_python_file(self):
-        for query, problem in list(QUERIES.items())[: scaled(3, None)]:
+        for query, problem in QUERIES.items():
             whole = '' if '→' in query else '→'
             with self.subTest(query[:70]):
                 self.check_script(f'{BEFORE}{whole}CREATE VIEW v AS\n  {query}{AFTER}', problem)
                 self.check_program(f'q = sql("{whole}{query}", follow=True)', problem)
 
-    @long
     def test_in_other_statements(self):
         for script, problem in SCRIPTS.items():
             with self.subTest(script):
                 self.check_script(script, problem)
 
-    @long
     def test_in_each_form_of_python_string_and_in_fused_queries(self):
         for program in PROGRAMS:
             with self.subTest(program):
                 self.check_program(program, 'nope')
 
-    @long
     def test_a_new_refusal_in_a_rule_gets_its_statement(self):
         def describe(_, name, *details, **more):
             if 'aggregate' in name:
@@ -138,7 +134,6 @@ class Positions(unittest.TestCase):
         with mock.patch.object(Builder, 'describe', describe):
             self.check_script(f'{BEFORE}→CREATE VIEW v AS FROM {COUNTS}{AFTER}', 'no aggregates')
 
-    @long
     def test_beside_a_followed_view_and_in_the_warning_about_nulls(self):
         url = 'postgres://db/shop/sales'
         base = {'name': 'db/orders', 'table': 'orders', 'path': 'postgres://db/shop/orders'}
@@ -153,7 +148,6 @@ class Positions(unittest.TestCase):
             self.check_script(ranked, 'puts nulls last', views)
         self.check_script("FROM 'postgres://db/shop/t' ORDER BY →s DESC LIMIT 3", 'puts nulls last')
 
-    @long
     def test_once_the_first_rows_have_shown_the_columns(self):
         job = TimedJob("from rainstorm import jsonl, sql\nsql('FROM t JOIN t u USING (x)', t=jsonl('t')).to('out')")
         with self.assertRaisesRegex(UnsupportedError, r'\^ <string>:2'):

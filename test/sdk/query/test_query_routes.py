@@ -8,16 +8,15 @@ import sys
 import tempfile
 import unittest
 from collections import Counter
-from itertools import product
 from pathlib import Path
 from unittest import mock
 
 import rainstorm
-from halves import long, scaled
 from local_process import LocalProcess
 from query_job import LINES, QueryJob
 from rainstorm.runtime.query import step
 from rainstorm.sql.run import intake
+from soak import covering, scaled
 from sql_model.job import MARKER, SLOTS, Job
 from timed_routes import ROUTES, on_route
 
@@ -113,26 +112,25 @@ class FileOrFolder(unittest.TestCase):
     def test_random_rows_in_small_and_large_batches(self):
         times, totals = list(TIMES), [0, 0, 0]
         time_types = ('TIMESTAMPTZ', 'TIMESTAMP', 'TIMESTAMPTZ_NS', 'DATE', 'TIMESTAMP_NS')
-        for seed in range(scaled(2, 8)):
+        for seed in range(len(time_types) * scaled(1, 2)):
             rng = random.Random(seed)
             form, kind = (LINES, CSV)[seed % 2], ('DECIMAL(38,20)', 'DOUBLE', *VALUES)[seed % 15]
-            types = {'n': 'INTEGER', 'ts': time_types[seed // 2 % 5], 'v': kind}
+            types = {'n': 'INTEGER', 'ts': time_types[seed % len(time_types)], 'v': kind}
             picks = [max(0, n // 3 - rng.choice((0, 0, 0, 1, 4))) for n in range(3 * len(times))]
             rows = [(str(n), times[pick], rng.choice(VALUES[kind])) for n, pick in enumerate(picks)]
             lines = [line_of(row, form, rng) for row in rows]
             lines[rng.randrange(len(lines))] = '{"cut' if form is LINES else '7'
             arguments = GROUPS if seed % 3 < 2 else f'SELECT n, ts, v {TIMED}', types, form, in_batches(lines, rng, 40)
             expected = outcome(*arguments)
-            for route in ROUTES[:: scaled(2, 1)]:
+            for route in ROUTES:
                 self.assertEqual(folder_outcome(route, *arguments), expected, (seed, route))
             through_view = f"WITH e AS (FROM 'in') {arguments[0]}".replace("timed('in'", 'timed(e'), *arguments[1:]
             self.assertEqual(outcome(*through_view), expected, seed)
-            for route in ROUTES[: scaled(0, 3)]:
+            for route in scaled([ROUTES[seed % len(ROUTES)]], ROUTES):
                 self.assertEqual(folder_outcome(route, *through_view), expected, (seed, route))
             totals = [total + one for total, one in zip(totals, (len(expected[0]), len(expected[1]), expected[2]))]
         self.assertGreater(min(totals), 3)
 
-    @long
     def test_a_table_whose_columns_are_still_unknown_reads_the_same_times(self):
         times = ['2026-10-10 12:00:09 Europe/Berlin', '2026-10-10T10:00:00Z', '2026-10-10T10:00:08Z']
         arguments = "SELECT * FROM timed('in', 'ts', late := '2s')", {'ts': 'TIMESTAMPTZ'}, LINES
@@ -156,8 +154,7 @@ class StrictOrStaged(unittest.TestCase):
     def test_a_value_is_read_alike_alone_among_others_and_as_a_record(self):
         """Alone, each value meets the strict statement. A batch with a rejected row is staged as a whole."""
         query, types = "SELECT n, v FROM 'in'", {'n': 'INTEGER'}
-        cases = scaled([('DECIMAL(38,20)', LINES), ('TIMESTAMP_NS', CSV)], product(VALUES, (LINES, CSV)))
-        for seed, (kind, form) in enumerate(cases):
+        for seed, (kind, form) in enumerate(covering(VALUES, (LINES, CSV))):
             rng, arguments = random.Random(seed), (query, {**types, 'v': kind}, form)
             values = rng.sample(VALUES[kind], min(len(VALUES[kind]), scaled(8, 14)))
             lines = [line_of((str(n), '', value), form, rng) for n, value in enumerate(values)]
@@ -171,7 +168,6 @@ class StrictOrStaged(unittest.TestCase):
 
 
 class SoleOrSharedSource(unittest.TestCase):
-    @long
     def test_a_query_gets_nan_and_infinities_from_a_source_that_has_another_reader(self):
         query = "rainstorm.sql('SELECT v FROM t', t=s, types={'v': 'DOUBLE'}).to('out')"
         script = f"import rainstorm\ns = rainstorm.jsonl('in')\n{query}\ns.transform(lambda r: None)\ns.to('other')"

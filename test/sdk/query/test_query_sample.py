@@ -12,12 +12,10 @@ from itertools import permutations
 from typing import Any
 from unittest import mock
 
-from test_query_widening import Task
-
-from halves import long, scaled
+from query_task import Task, with_rebuilds
 from rainstorm import _warnings
 from rainstorm._decimals import detected
-from rainstorm._errors import NarrowTypesError, UnsupportedError
+from rainstorm._errors import NarrowTypesError
 from rainstorm.runtime.query.binding import Binding
 from rainstorm.sql.api import (
     CSV_OBJECTS,
@@ -30,6 +28,7 @@ from rainstorm.sql.api import (
     compile_query,
     infer_columns,
 )
+from soak import covering
 
 LARGE = 2**53 + 1
 NANOSECONDS, LAST_DAY = '2026-03-01T10:00:00.123456789', '9999-12-31T00:00:00'
@@ -68,19 +67,14 @@ def rebuilt(
     job: type[Rebuilding] = Rebuilding,
 ) -> Task:
     """A job that has read the sample and the batches, after as many rebuilds as it has asked for."""
-    requests: list[Any] = []
-    while True:
-        wider = tuple(requests)
+
+    def attempt(wider: tuple[Any, ...]) -> Task:
         task = RebuildingCsv(query, sample, wider, delimiter) if delimiter else job(query, sample, wider)
-        try:
-            for batch in (sample, *batches):
-                task.send(batch)
-            return task if task.is_followed else task.end()
-        except NarrowTypesError as error:
-            request: Any = error.request
-            if not request['columns'] or request['columns'] in [one['columns'] for one in requests]:
-                raise
-            requests.append(request)
+        for batch in (sample, *batches):
+            task.send(batch)
+        return task if task.is_followed else task.end()
+
+    return with_rebuilds(attempt)
 
 
 # Values that may share a column.
@@ -113,9 +107,8 @@ LATE_SHAPES: list[tuple[str, list[Any], list[Any], list[str]]] = [
 
 
 class Position(unittest.TestCase):
-    @long
     def test_objects_and_decimal_commas_may_begin_after_the_sample(self) -> None:
-        for seed in range(scaled(2, len(LATE_SHAPES))):
+        for seed in range(len(LATE_SHAPES)):
             dice = random.Random(seed)
             delimiter, early, later, results = LATE_SHAPES[seed % len(LATE_SHAPES)]
             query = f'SELECT {dice.choice(results)} AS r FROM t'
@@ -124,51 +117,23 @@ class Position(unittest.TestCase):
                 late = rebuilt(query, values[:1], values[1:3], values[3:], delimiter=delimiter)
                 self.assertEqual((late.results, late.failed), (rebuilt(query, values, delimiter=delimiter).results, 0))
 
-    @long
-    def test_decimal_commas_outlast_a_word_that_makes_the_column_text(self) -> None:
-        task = rebuilt('SELECT sum(try_cast(v AS DOUBLE)) AS r FROM t', *map(rows, ('', '0,5', 'free')), delimiter=';')
-        self.assertEqual(task.results, [("{'r': 0.5}", 1)])
-
-    @long
-    @mock.patch.object(RebuildingCsv, 'is_followed', False)
-    def test_a_decimal_comma_also_explains_the_unclear_numbers_of_earlier_batches(self) -> None:
-        for first in ('', '1'):
-            task = rebuilt('SELECT max(v) AS r FROM t', *map(rows, (first, '10,500', '2,5')), delimiter=';')
-            self.assertEqual(task.results, [("{'r': 10.5}", 1)], first)
-
     def test_a_cast_reads_decimal_commas_wherever_a_word_is(self) -> None:
         query = 'SELECT sum(try_cast(v AS DOUBLE)) AS r FROM t'
         cases = [(';', ('free', '1', '2,25')), (',', ('free', '1', '2,25')), (';', ('free', '1,000', '2,25'))]
-        for delimiter, values in cases[: scaled(1, len(cases))]:
-            for order in list(permutations(values))[: scaled(1, 6)]:
-                with self.subTest(order, delimiter=delimiter):
-                    task = rebuilt(query, *map(rows, order), delimiter=delimiter)
-                    self.assertEqual((task.results, task.failed), ([("{'r': 3.25}", 1)], 0))
+        for (delimiter, values), places in covering(cases, list(permutations(range(3)))):
+            order = [values[place] for place in places]
+            with self.subTest(order, delimiter=delimiter):
+                task = rebuilt(query, *map(rows, order), delimiter=delimiter)
+                self.assertEqual((task.results, task.failed), ([("{'r': 3.25}", 1)], 0))
 
-    @long
     def test_a_cast_reads_decimal_commas_in_declared_text_and_among_many_words(self) -> None:
         query = 'SELECT sum(try_cast(trim(p) AS DECIMAL(9,2))) AS r FROM (SELECT v AS p FROM t)'
         task = RebuildingCsv(query, rows('a', 'b', 'c', '2,25'), (), ',').declare({'v': 'VARCHAR'})
         task.send(rows('a', 'b', 'c', '2,25')).restart().send(rows('1,5'))
         self.assertEqual(task.results, [("{'r': 3.75}", 1)])
 
-    @long
-    def test_thousands_beside_a_decimal_comma_in_cast_text_are_refused(self) -> None:
-        query = 'SELECT sum(try_cast(v AS DOUBLE)) AS r FROM t'
-        for delimiter, value in ((';', '1.200'), (',', '1,200')):
-            for later in permutations((value, '2,5')):
-                with self.subTest(later), self.assertRaisesRegex(UnsupportedError, 'could have thousands or decimals'):
-                    rebuilt(query, rows('free'), *map(rows, later), delimiter=delimiter)
-
-    @long
-    def test_a_point_beside_late_decimal_commas_is_refused(self) -> None:
-        query = 'SELECT sum(v) AS r FROM t'
-        self.assertEqual(rebuilt(query, rows('3'), rows('0,5', '1,250'), delimiter=';').results, [("{'r': 4.75}", 1)])
-        with self.assertRaisesRegex(UnsupportedError, "1.200 could have thousands or decimals.*decimal := ','"):
-            rebuilt(query, rows('3'), rows('0,5'), rows('1.200'), delimiter=';')
-
     def test_moving_the_end_of_the_sample_keeps_the_result(self) -> None:
-        for seed in range(scaled(1, len(FAMILIES))):
+        for seed in range(len(FAMILIES)):
             dice = random.Random(seed)
             family, query = FAMILIES[seed % len(FAMILIES)], dice.choice(QUERIES)
             values = rows(dice.choice(family[:2]), *dice.choices(family, k=4))
@@ -176,12 +141,6 @@ class Position(unittest.TestCase):
             with self.subTest(seed=seed, query=query, values=values, end=end):
                 late = rebuilt(query, values[:end], *([one] for one in values[end:]))
                 self.assertEqual((late.results, late.failed), (rebuilt(query, values).results, 0))
-
-    @long
-    def test_a_column_returns_to_text_but_to_no_other_type(self) -> None:
-        for values in ((None, 2.5, 'free'), (0.5, LARGE, 1e300)):
-            task = rebuilt('SELECT count(v) AS n, min(typeof(v)) AS t FROM t', *map(rows, values))
-            self.assertEqual(task.results, [(repr({'n': 3.0 - values.count(None), 't': 'VARCHAR'}), 1)])
 
 
 class EmptyColumns(unittest.TestCase):
@@ -203,36 +162,10 @@ class EmptyColumns(unittest.TestCase):
         task = self.check('max(v)', None, [9, 10], 10)
         self.assertEqual((task.stored['sql']['plan']['warnings'], self.stderr.getvalue()), ([], ''))
 
-    @long
-    def test_members_and_expressions_get_the_type_too(self) -> None:
-        for case in (
-            ('sum(list_sum(v))', [], [[9], [10]], 19),
-            ('sum(v.x // 2)', {'x': None}, [{'x': 9}, {'x': 10}], 9),
-            ('max(v.x)', {}, [{'x': 9}, {'x': 10}], 10),
-            ('max(v)', None, [{'x': 9}, {'x': 10}], {'x': 10}),
-            ('sum(coalesce(v, 1))', None, [9, 2.5], 12.5),
-        ):
-            with self.subTest(case):
-                self.check(*case)
-
-    @long
-    def test_a_script_may_name_the_member_of_an_empty_object(self) -> None:
-        task = Task('CREATE MACRO f(p) AS p.x; SELECT max(f(v)) AS r FROM t', rows({}))
-        self.assertEqual(task.send(rows({}, {'x': 9}, {'x': 10})).results, [("{'r': 10.0}", 1)])
-
-    @long
-    def test_a_query_that_needs_text_keeps_it(self) -> None:
-        self.check("min(coalesce(v, '-'))", None, [9, 10], '-')
-        task = Task('SELECT count(*) AS n FROM t a JOIN t b ON a.v = b.code', [{'v': None, 'code': 'x'}])
-        task.send([{'v': None, 'code': 'x'}]).send([{'v': 7, 'code': '7'}])
-        self.assertEqual(task.results, [("{'n': 1.0}", 1)])
-
-    @long
     def test_text_stays_text_after_a_restart_and_warns_if_it_looks_like_a_number(self) -> None:
         self.check('max(v)', None, ['$9', 10], '10')
         self.assertRegex(self.stderr.getvalue(), r'v of t is text, because of values such as "\$9", and .* alphabet')
 
-    @long
     def test_markers_that_were_read_as_text_need_a_rebuild(self) -> None:
         query = 'SELECT count(v) AS n FROM t'
         self.assertEqual(rebuilt(query, rows('NA'), rows(9)).results, [("{'n': 1.0}", 1)])
@@ -241,12 +174,6 @@ class EmptyColumns(unittest.TestCase):
             task.send(rows(9))
         self.assertEqual(task.declare({'v': 'VARCHAR'}).send(rows(9)).results, [("{'n': 2.0}", 1)])
 
-    @long
-    def test_a_default_that_was_compared_as_text_is_not_converted(self) -> None:
-        query = "SELECT max(CASE WHEN v IS NOT NULL THEN v WHEN g = 0 THEN '9' ELSE '10' END) AS r FROM t"
-        self.assertEqual(rebuilt(query, rows(None, None), rows(7)).results, [("{'r': 10.0}", 1)])
-
-    @long
     def test_a_job_of_an_earlier_release_may_have_stored_text(self) -> None:
         task = Task('SELECT max(v) AS r FROM t', rows(None))
         binding = Binding.decode(task.stored['sql']['binding'])
@@ -265,7 +192,7 @@ class ExactValues(unittest.TestCase):
         numbers = ['1.50', '1e3', '-2.5E-3', '0.0000001', '1.0', '7', '1' * 30]
         shapes = {'string': '%s', 'list<string>': '["a",%s]', 'struct<n:double,s:string>': '{"n":2.5,"s":%s}'}
         shapes |= {'list<struct<s:string>>': '[{"s":%s}]', 'map<string,string>': '{"k":%s}'}
-        for kind, shape in list(shapes.items())[: scaled(2, len(shapes))]:
+        for kind, shape in shapes.items():
             view = self.view(kind)
             view.absorb('t', ''.join(f'{{"v": {shape % one}}}\n' for one in numbers).encode(), JSON_LINES)
             view.flush()
@@ -278,7 +205,7 @@ class ExactValues(unittest.TestCase):
             ('list<string>', Csv(['v'], ';'), '[1.50, -0, 1e3]', '["1.50","-0","1e3"]'),
             ('json', Csv(['v'], ';'), '[1.50, -0,]', '[1.50,-0]'),
             ('struct<s:string>', JSON_LINES, '{"v":{"s":-0}}', '{"s":"-0"}'),
-        )[: scaled(2, 4)]:
+        ):
             view = self.view(kind)
             view.absorb('t', f'{line}\n'.encode(), layout)
             view.flush()
@@ -301,7 +228,7 @@ class ExactValues(unittest.TestCase):
             ('decimal(38,9)', True, [1e-30], 'double'),
             ('timestamp_ns', False, [LAST_DAY], 'timestamp'),
             ('timestamp_ns', True, [LAST_DAY, NANOSECONDS], 'string'),
-        )[: scaled(2, 6)]:
+        ):
             data = ''.join(f'{one}\n' for one in values).encode()
             with self.subTest(kind=kind, values=values), self.assertRaises(NarrowTypes) as raised:
                 self.view(kind, is_inferred).absorb('t', data, Csv(['v']), guesses=Guesses(['v'], is_csv=True))

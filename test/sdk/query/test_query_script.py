@@ -6,7 +6,6 @@ import unittest
 from pathlib import Path
 
 import rainstorm
-from halves import long
 from rainstorm.api import running
 from rainstorm.api.script import declare_script
 from rainstorm.graph.nodes import GraphError
@@ -58,7 +57,6 @@ class Jobs(unittest.TestCase):
             self.assertEqual(self.read('none.csv'), ['kind,v'])
             self.assertEqual(self.read('last'), ['kind,id', 'x,3', 'y,2', 'z,4'])
 
-    @long
     def test_a_source_has_options_which_the_command_overrides(self):
         changes = [{'op': 'c', 'after': {'id': n, 'v': n}} for n in (1, 2)] + [{'op': 'd', 'before': {'id': 2}}]
         self.write('log.jsonl', '\n'.join(map(json.dumps, changes)))
@@ -66,14 +64,12 @@ class Jobs(unittest.TestCase):
         self.assertEqual(self.declare(query).collect(), [{'v': '1'}])
         self.assertEqual(self.declare(query, types={'log.v': 'INT'}).collect(), [{'v': 1}])
 
-    @long
     def test_a_source_says_whether_it_is_followed(self):
         query = "FROM source('a.csv', follow := true), source(csv('b.csv', skip := 1), follow := false), 'c.csv'"
         for follow in (False, True):
             sources = self.declare(query, follow=follow)._node.inputs
             self.assertEqual([one.follow for one in sources], [True, False, follow])
 
-    @long
     def test_only_a_lone_select_reads_a_missing_variable_as_text(self):
         self.assertEqual(self.declare("FROM '${A}/${D}'")._node.inputs[0].path, f'${{A}}/{self.folder}')
         for script in ("FROM source('${A}')", "CREATE VIEW v AS FROM '${A}'; FROM v", "COPY (SELECT 1) TO '${A}'"):
@@ -107,12 +103,10 @@ class Plans(unittest.TestCase):
         found = [(one.key, one.append_only) for one in plan.each_output()]
         self.assertEqual(found, [(('k',), False), (None, False), (None, True), ((), False)])
 
-    @long
     def test_one_output_has_the_plan_of_its_query(self):
         query = 'SELECT k, sum(v) FROM a GROUP BY 1'
         self.assertEqual(compile_query(f"COPY ({query}) TO 'x';", TABLES), compile_query(query, TABLES))
 
-    @long
     def test_state_is_converted_only_if_no_output_or_macro_can_tell(self):
         for body, is_convertible in (('x + 1', True), ("length(x || '')", False)):
             script = f"CREATE MACRO f(x) AS {body}; COPY (SELECT k FROM a) TO 'k'; SELECT max(f(v)) FROM a"
@@ -132,7 +126,6 @@ class Macros(unittest.TestCase):
         """)
         self.assertEqual(found, [{'total(x)': 9, 'a': 4, 'b': 6, 'c': '5ab', 'd': 12}])
 
-    @long
     def test_a_call_never_names_a_column_of_the_result(self):
         start = "\ufeffCREATE MACRO same(x) AS x; CREATE VIEW v(id, n) AS VALUES (1, 30), (2, 10), (3, 20);"
         for query, ids in {
@@ -146,13 +139,11 @@ class Macros(unittest.TestCase):
             with self.subTest(query):
                 self.assertEqual([row['id'] for row in rainstorm.sql(start + query).collect()], ids)
 
-    @long
     def test_a_macro_does_not_replace_a_table_function(self):
         found = rainstorm.sql('CREATE MACRO range(x, y => 1) AS x + y; SELECT range(i) AS r FROM range(range(1)) t(i)')
         self.assertEqual(found.collect(), [{'r': 1}, {'r': 2}])
 
 
-@long
 class Errors(unittest.TestCase):
     def test_an_error_points_at_its_place(self):
         """Each script has an arrow before the place."""
@@ -192,7 +183,6 @@ class Errors(unittest.TestCase):
             shown = line[len(caret) - len('LINE 2: ^') :]
             self.assertEqual(shown[:12], script.partition('→')[2][:12], script)
 
-    @long
     def test_the_key_of_a_copy_must_be_a_column_of_its_own_query(self):
         copy = "COPY (SELECT id FROM a) TO 'sqlite:x.db/t' (key (id, k));"
         for script in (copy, f"COPY (FROM a) TO 'a.csv' (key k); {copy}"):

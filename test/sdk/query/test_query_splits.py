@@ -6,7 +6,6 @@ import unittest
 from collections import Counter
 from unittest import mock
 
-from halves import long, scaled
 from local_process import LocalProcess
 from rainstorm.runtime import clock
 from rainstorm.runtime.query import table_clock
@@ -78,14 +77,13 @@ def outcome(query, batches, route, time_type='TIMESTAMP'):
 
 class TimedSplits(unittest.TestCase):
     def test_windows_close_after_the_same_batches_and_lose_the_same_rows(self):
-        for seed, route in ((1, 'text'), (2, 'records'))[: scaled(1, 2)]:
+        for seed, route in ((1, 'text'), (2, 'records')):
             batches = random_batches(random.Random(seed))
             expected, _ = outcome(WINDOWS, batches, 'sorted')
             found, bypassed = outcome(WINDOWS, batches, route)
             self.assertEqual(found, expected)
             self.assertTrue(bypassed > 5 and sum(map(bool, expected[0])) > 2 and all(expected), (bypassed, expected))
 
-    @long
     def test_a_query_that_depends_on_the_order_of_its_rows_gets_them_sorted(self):
         for query, is_sorted in {
             WINDOWS.replace('sum', 'first'): True,
@@ -98,13 +96,11 @@ class TimedSplits(unittest.TestCase):
         }.items():
             self.assertEqual(outcome(query, random_batches(random.Random(1))[:5], 'text')[1] == 0, is_sorted, query)
 
-    @long
     def test_a_later_step_that_takes_event_time_gets_the_rows_sorted(self):
         with mock.patch(f'{__name__}.SCRIPT', SCRIPT.replace(".to('out')", ".timed('ts').to('out')")):
             found, bypassed = outcome(f'SELECT n, ts {TIMED}', random_batches(random.Random(1)), 'text')
         self.assertEqual((bypassed, list(found[1])), (0, ['timed']))
 
-    @long
     def test_among_files_the_newest_row_of_a_key_wins_and_an_update_is_not_late(self):
         def batch(split, *rows, **notice):
             lines = [json.dumps({'n': n, 'ts': f'2026-03-01 10:00:{seconds:02}'}) for n, seconds in rows]

@@ -14,10 +14,8 @@ from types import SimpleNamespace
 from typing import Any, ClassVar
 from unittest import mock
 
-from test_query_widening import Task
-
 import rainstorm
-from halves import long
+from query_task import Task
 from rainstorm.formats import fast_json
 from rainstorm.runtime.query import rows as conversion
 from rainstorm.runtime.query import typed_tables
@@ -61,7 +59,6 @@ class Bounded(unittest.TestCase):
         [row] = queried('SELECT sum(v) AS total FROM t', column(*TENTHS, None, 0))
         self.assertEqual(repr(row['total']), "Decimal('0.30')")
 
-    @long
     def test_values_return_as_they_were(self) -> None:
         moment = datetime(2026, 3, 1, 10, 0, 0, 123456)
         row = {
@@ -80,29 +77,24 @@ class Bounded(unittest.TestCase):
         [found] = queried('FROM t', [row])
         self.assertEqual(repr(dict(found)), repr(row))
 
-    @long
     def test_other_kinds_of_rows_and_containers(self) -> None:
         order = namedtuple('order', 'prices')
         self.assertEqual(queried('SELECT list_sum(prices) AS v FROM t', [order((*TENTHS,))]), column(Decimal('0.3')))
 
-    @long
     def test_text_stays_text_and_durations_stay_seconds(self) -> None:
         rows = [{'word': b'tea', 'whole': timedelta(minutes=1), 'part': timedelta(seconds=n / 10)} for n in (1, 2)]
         found = queried('SELECT upper(word) AS word, sum(whole) AS whole, sum(part) AS part FROM t GROUP BY 1', rows)
         self.assertEqual(found, [{'word': 'TEA', 'whole': 120, 'part': Decimal('0.3')}])
 
-    @long
     def test_declared_types_take_bytes_and_durations_as_they_are(self) -> None:
         row = {'raw': b'abcd', 'span': timedelta(days=1, microseconds=5)}
         self.assertEqual(queried('FROM t', [row], types={'raw': 'BLOB', 'span': 'INTERVAL'}), [row])
 
-    @long
     def test_quotients_are_doubles_with_a_warning(self) -> None:
         with mock.patch.object(typed_tables, 'warn') as warn:
             self.assertEqual(queried('SELECT v * v AS v FROM t', column(Decimal(1) / 3)), column(1 / 9))
         self.assertIn('column v are rounded to DOUBLE', warn.call_args.args[1])
 
-    @long
     def test_a_step_between_two_queries(self) -> None:
         first = rainstorm.sql('SELECT v::DECIMAL(9,2) AS v FROM t', t=rainstorm.jsonl())
         first.transform(lambda row: {'v': row.v})
@@ -142,7 +134,6 @@ class Filtered(Stepped):
         )
 
 
-@long
 class Followed(unittest.TestCase):
     def assert_result(self, task: Task, value: Any) -> None:
         self.assertEqual((task.results, task.failed), ([(repr({'v': value}), 1)], 0))

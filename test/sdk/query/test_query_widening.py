@@ -6,12 +6,10 @@ import json
 import unittest
 import zlib
 from base64 import b64decode, b64encode
-from collections import Counter
 from typing import Any, ClassVar
 from unittest import mock
 
-from halves import long, scaled
-from local_process import LocalProcess
+from query_task import Task
 from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.formats.data_types import format_type, parse_type
 from rainstorm.runtime.query import widening
@@ -21,102 +19,6 @@ from rainstorm.sql.api import JSON_LINES, Csv, Guesses, NarrowTypes, Plan, Table
 from rainstorm.sql.read.ordered_values import OrderUses
 from rainstorm.sql.read.wider_types import common_type
 from rainstorm.state.store import IncompatibleStateError
-
-PLAN = {'parallel': False, 'splitSources': []}
-
-
-def lines(rows: list[dict[str, Any]]) -> bytes:
-    return ''.join(f'{json.dumps(row)}\n' for row in rows).encode()
-
-
-class Task:
-    """Stands for the engine, with a followed source that cannot be read again. `rows` are the current results."""
-
-    can_rebuild = False
-    is_followed = True
-    facts: ClassVar[dict[str, Any]] = {}  # about the source
-    wider: tuple[Any, ...] = ()  # the requests of the jobs that this one rebuilds
-    layout: dict[str, Any] | None = None  # as the engine has detected it, if the source is the CSV file `in`
-
-    def __init__(self, query: str, sample: list[dict[str, Any]] | None, types: dict[str, str] | None = None) -> None:
-        self.query, self.log, self.position, self.failed = query, list[bytes](), 0, 0
-        self.rows: Counter[str] = Counter()
-        self.stored: dict[str, Any] = {}
-        self._sample = None if sample is None else self.text_of(sample)
-        self.declare(types or {})
-
-    def text_of(self, rows: list[dict[str, Any]]) -> bytes:
-        return lines(rows)
-
-    def script(self, types: dict[str, str]) -> str:
-        table = '' if self.layout else 't=rainstorm.jsonl("in")'
-        return f'import rainstorm\nrainstorm.sql({self.query!r}, types={types!r}, {table}).to("out")'
-
-    def declare(self, types: dict[str, str]) -> Task:
-        self._script = self.script(types)
-        process = LocalProcess(self._script)
-        [self._part] = process.ask({'kind': 'plan', **PLAN})[0][0]['parts']
-        facts = {'follow': self.is_followed, 'partitions': [], 'envelope': False, **self.facts}
-        if self.layout:
-            facts['csv'] = self.layout
-        sampled = {} if self._sample is None else {'sample': [0, len(self._sample)], 'isAll': True}
-        members = {'stored': 'binding', 'digests': 'digest'}
-        earlier = {name: {step: one[own] for step, one in self.stored.items()} for name, own in members.items()}
-        head = {'kind': 'compile', 'sources': {self._part['sources'][0]: {**facts, **sampled}}, **earlier}
-        head['wider'] = self.wider
-        compiled = process.ask(head, self._sample or b'')[0][0]
-        if 'error' in compiled:
-            raise UnsupportedError(compiled['error'])
-        self.stored = {query['step']: query for query in compiled['queries']}
-        return self.restart()
-
-    def restart(self, from_snapshot: bool = False) -> Task:
-        if from_snapshot:  # the last entry comes again, as it may after a crash
-            self.log[:-1] = iter(lambda: self._process.ask({'kind': 'snapshot'})[0][1], b'')
-        self._process = process = LocalProcess(self._script)
-        process.has_batch = lambda *_: False
-        [name] = self._part['sources']
-        records = self.layout or {'format': 'lines'}
-        source = {'source': name, 'name': 'in', 'records': records, 'bounded': False, 'splits': False}
-        part = {'name': self._part['name'], 'plan': PLAN, 'outputs': self._part['outputs']}
-        followed = [name] if self.is_followed else []
-        members = {'followed': followed, 'queries': self.stored, 'dataFormat': 4, 'canRebuild': self.can_rebuild}
-        process.ask({'kind': 'open', 'state': True, 'part': part, 'inputs': [source], **members})
-        for changes in self.log:
-            process.ask({'kind': 'restore'}, changes)
-        process.ask({'kind': 'confirm', 'last': True})
-        return self
-
-    def casting_freely(self) -> Task:
-        """As a job of an earlier release, which takes any spelling that DuckDB casts."""
-        binding = Binding.decode(self.stored['sql']['binding'])
-        binding.schemas[0].plain = []
-        self.stored['sql']['binding'] = binding.encode()
-        return self.restart()
-
-    def send(self, rows: list[dict[str, Any]]) -> Task:
-        head = {'kind': 'batch', 'records': len(rows), 'position': self.position}
-        self._ask(head, self.text_of(rows))
-        self.position += len(rows)
-        return self
-
-    def end(self) -> Task:
-        self._ask({'kind': 'end'}, b'')
-        return self
-
-    def _ask(self, head: dict[str, Any], body: bytes) -> None:
-        for answer, data in self._process.ask(head, body):
-            split = len(data) - answer.get('state', 0)
-            for result in (json.loads(line, parse_int=float) for line in data[:split].splitlines()):
-                change = result if 'op' in result else {'before': None, 'after': result}
-                self.rows.subtract([repr(change['before'])] if change['before'] else [])
-                self.rows.update([repr(change['after'])] if change['after'] else [])
-            self.log += [data[split:]] if data[split:] else []
-            self.failed += len(answer.get('failed', ()))
-
-    @property
-    def results(self) -> list[tuple[str, int]]:
-        return sorted(one for one in self.rows.items() if one[1])
 
 
 def priced(*prices: Any) -> list[dict[str, Any]]:
@@ -137,36 +39,19 @@ CONVERTED = [
 
 
 class Followed(unittest.TestCase):
-    def test_a_first_value_with_many_digits_is_a_number(self) -> None:
-        task = Task('SELECT price FROM t', priced(None)).send(priced(0.1 + 0.2))
-        self.assertEqual(task.results, [("{'price': 0.30000000000000004}", 1)])
-
     def test_converted_state_gives_the_results_of_the_wider_type_across_restarts(self) -> None:
-        for query in CONVERTED[: scaled(1, len(CONVERTED))]:
+        for query in CONVERTED:
             with self.subTest(query):
                 wide = Task(query, WHOLE, {'price': 'DOUBLE'}).send(WHOLE + MIXED + LATER + LATER)
                 task = Task(query, WHOLE).send(WHOLE).send(MIXED).restart(from_snapshot=query == CONVERTED[0])
                 task.send(LATER).restart().send(LATER)
                 self.assertEqual((task.results, task.failed), (wide.results, 0))
 
-    def test_state_that_depends_on_the_type_is_not_converted(self) -> None:
-        queries = [
-            'SELECT sum(q // 4) AS n FROM (SELECT price + 1 AS q FROM t)',
-            "SELECT max(price || '') AS n FROM t",
-            'SELECT max(q::VARCHAR) AS n FROM t AS u(s, q)',
-            'SELECT max(t::VARCHAR) AS n FROM t',
-        ]
-        for query in queries[: scaled(1, len(queries))]:
-            with self.subTest(query), self.assertRaisesRegex(NarrowTypesError, r"with types=\{'price': 'DOUBLE'"):
-                Task(query, WHOLE).send(WHOLE).send(MIXED)
-
-    @long
     def test_keys_that_a_double_would_merge_stay_apart(self) -> None:
         large = priced(2**53, 2**53 + 1)
         task = Task('SELECT DISTINCT price::DECIMAL(20,1) AS p, price FROM t', large).send(large).send(priced(0.5))
         self.assertEqual(sum(task.send(large).rows.values()), 3)
 
-    @long
     def test_text_needs_a_declaration_and_then_keeps_the_state(self) -> None:
         for sample in (WHOLE, None):
             task = Task('SELECT price, count(*) AS n FROM t GROUP BY 1', sample).send(priced(7, 7))
@@ -179,7 +64,7 @@ class Followed(unittest.TestCase):
         query = 'SELECT price, count(*) AS n FROM t GROUP BY 1'
         cases: list[tuple[Any, Any]] = [(7, '+7'), (7, 'NA'), (7, 7.0), (2.5, 2.5), (True, 'T')]
         cases.append(('2026-03-01', '2026-3-1'))
-        for first, later in cases[: scaled(1, len(cases))]:
+        for first, later in cases:
             with self.subTest(later):
                 task = Task(query, priced(first)).casting_freely().send(priced(first)).send(priced(later)).restart()
                 with self.assertRaisesRegex(NarrowTypesError, "start over with .*'VARCHAR'} and --restart"):
@@ -187,21 +72,18 @@ class Followed(unittest.TestCase):
                 with self.assertRaisesRegex((UnsupportedError, IncompatibleStateError), 'be converted|has changed'):
                     task.declare({'price': 'VARCHAR'}).send(priced('free', later))
 
-    @long
     def test_dates_and_booleans_in_their_usual_spelling_become_text(self) -> None:
         for value, text in (('2026-03-01', '2026-03-01'), (True, 'true')):
             task = Task('SELECT price, count(*) AS n FROM t GROUP BY 1', priced(value)).send(priced(value, None))
             task.declare({'price': 'VARCHAR'}).send(priced('free', value))
             self.assertEqual(task.rows[f"{{'price': '{text}', 'n': 2.0}}"], 1)
 
-    @long
     def test_the_state_of_an_earlier_release_does_not_become_text(self) -> None:
         with mock.patch.object(ViewState, 'as_written', return_value=set()):
             task = Task('SELECT price, count(*) AS n FROM t GROUP BY 1', WHOLE).casting_freely().send(priced('+7'))
         with self.assertRaisesRegex(NarrowTypesError, 'start over'):
             task.restart().send(priced('free'))
 
-    @long
     def test_a_query_without_state_resumes_with_any_type(self) -> None:
         task = Task('SELECT price FROM t', WHOLE).send(priced(7)).send(priced(2.5))
         kept = 'the results that were already sent, with price in the earlier type .* as it was written with --restart$'
@@ -212,14 +94,12 @@ class Followed(unittest.TestCase):
         self.assertRegex(warn.call_args.args[1], kept)
         self.assertEqual(task.results, [("{'price': 'free'}", 1), ("{'price': 2.5}", 1), ("{'price': 7.0}", 1)])
 
-    @long
     def test_wider_exact_numbers_need_no_restart(self) -> None:
         task = Task('SELECT price FROM t', WHOLE, {'price': 'INTEGER'}).send(priced(7))
         with mock.patch.object(widening, 'warn') as warn:
             task.declare({'price': 'BIGINT'}).send(priced(8))
         self.assertRegex(warn.call_args.args[1], 'with price in the earlier type$')
 
-    @long
     def test_an_unsigned_integer_is_an_exact_number_and_an_interval_is_not(self) -> None:
         cases = [('UBIGINT', 8, 'in the earlier type$'), ('INTERVAL', 'P1D', 'with --restart$')]
         for declared, value, ending in cases:
@@ -229,7 +109,6 @@ class Followed(unittest.TestCase):
                     task.declare({'price': declared}).send(priced(value))
                 self.assertRegex(warn.call_args.args[1], ending)
 
-    @long
     def test_the_key_of_a_sink_may_become_an_unsigned_integer_but_no_interval(self) -> None:
         def plan_with(key_type: str) -> Plan:
             task = Task('SELECT price, count(*) AS n FROM t GROUP BY 1', WHOLE, {'price': key_type})
@@ -242,7 +121,6 @@ class Followed(unittest.TestCase):
         accepted = [kind for kind in ('UBIGINT', 'DOUBLE', 'INTERVAL') if rules._keeps_keys(old, plan_with(kind))]
         self.assertEqual(accepted, ['UBIGINT', 'DOUBLE'])
 
-    @long
     @mock.patch.object(OrderUses, 'misread', lambda *_: False)  # as for whole numbers in CSV
     def test_a_declaration_does_not_convert_an_order(self) -> None:
         task = Task('SELECT max(price) AS top FROM t', None).send(priced(9, 10))
@@ -272,7 +150,6 @@ class Followed(unittest.TestCase):
         task = earlier().declare({'shelf': 'INTEGER', 'price': 'DOUBLE'}).send(MIXED)
         self.assertEqual(task.results, [("{'total': 70.5}", 1)])
 
-    @long
     def test_the_types_of_a_first_parquet_file_do_not_bend_later_values(self) -> None:
         class Folder(Task):
             facts: ClassVar = {

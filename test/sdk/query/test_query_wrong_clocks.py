@@ -4,10 +4,10 @@ import unittest
 from functools import partial
 from unittest import mock
 
-from halves import scaled
 from rainstorm._errors import UnsupportedError
 from rainstorm.graph.nodes import GraphError
 from rainstorm.runtime.wrong_clocks import WrongClocks
+from soak import scaled
 from timed_job import DAY, YEAR, TimedJob, seconds_of, text_of
 from timed_routes import on_route
 
@@ -16,6 +16,8 @@ COUNT = "{'n': agg.count()}, every='1min'"
 WINDOWS = "SELECT window_start AS start, count(*) AS n FROM tumble(timed({}, 'ts'{}), ts, INTERVAL 1 MINUTE) GROUP BY 1"
 # The last is a single file, whose watermark the query keeps itself.
 KINDS = ('timed', 'aggregate', 'text', 'sorted', 'records', 'view', 'one file')
+# One kind for each implementation of the clock. The first scenario of each class also takes the other routes to them.
+CLOCKS = scaled(('timed', 'aggregate', 'text', 'one file'), KINDS)
 
 
 def script_of(kind, options):
@@ -44,8 +46,6 @@ class Kinds(unittest.TestCase):
 
 
 class Ahead(Kinds):
-    few = scaled(('timed',), KINDS)
-
     def harms_one_row(self, start):
         job = start()
         job.send('a', 0, 10, 10 * YEAR, 20)
@@ -57,7 +57,7 @@ class Ahead(Kinds):
         self.assertEqual(counts(job), {0: 3, 60: 2, 120: 1, 10 * YEAR: 2})
 
     def test_a_wrong_clock_harms_only_its_own_rows(self):
-        self.check(self.harms_one_row, scaled(('timed', 'text', 'one file'), KINDS))
+        self.check(self.harms_one_row, KINDS)
 
     def test_planted_bug_without_the_check_later_rows_are_late(self):
         def scenario(start):
@@ -65,7 +65,7 @@ class Ahead(Kinds):
                 self.harms_one_row(start)
 
         with mock.patch.object(WrongClocks, 'needs_check', lambda *_: False):
-            self.check(scenario, self.few)
+            self.check(scenario, CLOCKS)
 
     def test_the_first_row_may_be_the_wrong_one_even_across_a_restart(self):
         def scenario(start):
@@ -76,7 +76,7 @@ class Ahead(Kinds):
             job.send('a', 0, 10, 70)
             self.assertEqual((counts(job), len(job.warnings)), ({0: 2}, 1))
 
-        self.check(scenario, self.few)
+        self.check(scenario, CLOCKS)
 
     def test_a_job_that_lies_in_the_future_keeps_its_results(self):
         def results(start, wall):
@@ -93,7 +93,7 @@ class Ahead(Kinds):
             self.assertEqual(results(start, -YEAR), expected)
             self.assertEqual(expected[-1], ({60: 2, 180: 1, 30 * DAY: 1}, 2))
 
-        self.check(scenario, self.few)
+        self.check(scenario, CLOCKS)
 
     def test_a_future_partition_with_one_row_does_not_hold_the_job(self):
         def scenario(start):
@@ -103,7 +103,7 @@ class Ahead(Kinds):
             job.send('a', 0, 10, 100)
             self.assertEqual(counts(job), {0: 2})
 
-        self.check(scenario, scaled(('timed',), KINDS[:-1]))
+        self.check(scenario, CLOCKS[:-1])
 
     def test_the_first_rows_of_two_future_partitions_confirm_each_other(self):
         def scenario(start):
@@ -114,7 +114,7 @@ class Ahead(Kinds):
             job.notify(ended=['a'])
             self.assertEqual(counts(job), {0: 1})
 
-        self.check(scenario, scaled(('timed',), ('timed', 'aggregate', 'text')))
+        self.check(scenario, ('timed', 'aggregate', 'text'))
 
     def test_a_jump_counts_if_the_wall_clock_has_made_it_too_and_ahead_sets_the_distance(self):
         def scenario(start):
@@ -125,7 +125,7 @@ class Ahead(Kinds):
             job.send('a', 5 * DAY + 3500)
             self.assertEqual(counts(job), {0: 1, 3660: 1})
 
-        self.check(scenario, self.few, ahead='1h')
+        self.check(scenario, CLOCKS, ahead='1h')
 
     def test_with_ahead_any_number_of_first_rows_may_be_wrong(self):
         def scenario(start):
@@ -134,7 +134,7 @@ class Ahead(Kinds):
             job.send('a', YEAR + 10, 0, 10, 70)
             self.assertEqual((counts(job), sum(job.late.values())), ({0: 2}, 0))
 
-        self.check(scenario, self.few, ahead='1d')
+        self.check(scenario, CLOCKS, ahead='1d')
 
     def test_any_number_of_wrong_rows_may_follow_a_right_one(self):
         def scenario(start):
@@ -143,7 +143,7 @@ class Ahead(Kinds):
             job.send('a', 2 * YEAR, 10, 70)
             self.assertEqual((counts(job), sum(job.late.values())), ({0: 2}, 0))
 
-        self.check(scenario, self.few)
+        self.check(scenario, CLOCKS)
 
     def test_two_fast_clocks_do_not_end_the_checks(self):
         def scenario(start):
@@ -153,7 +153,7 @@ class Ahead(Kinds):
             job.send('a', 490, 600)
             self.assertEqual((counts(job), sum(job.late.values())), ({0: 1, 240: 1, 480: 2}, 0))
 
-        self.check(scenario, self.few, ahead='5min')
+        self.check(scenario, CLOCKS, ahead='5min')
 
     def test_a_partition_in_the_future_does_not_end_the_checks_of_another(self):
         def scenario(start):
@@ -162,13 +162,11 @@ class Ahead(Kinds):
             job.send('b', 0, 2 * YEAR, 10, 70)
             self.assertEqual((counts(job), sum(job.late.values())), ({0: 2}, 0))
 
-        self.check(scenario, scaled(('timed',), KINDS[:-1]))
+        self.check(scenario, CLOCKS[:-1])
 
 
 class FutureStart(Kinds):
     """Input that begins in the future counts as a simulation, until that would make ordinary rows late."""
-
-    few = scaled(('timed',), KINDS)
 
     def fails(self):
         advice = r"began in the future, at 2027-03-01T.* of 2026-03-01T09:59:50Z .* ahead(=| := )'1d'.*'1000d'"
@@ -179,14 +177,14 @@ class FutureStart(Kinds):
             with self.fails():
                 start().send('a', YEAR, YEAR + 1, -10, -10)
 
-        self.check(scenario, scaled(('timed', 'aggregate', 'text', 'one file'), KINDS))
+        self.check(scenario, KINDS)
 
     def test_rows_in_local_time_are_ordinary_too(self):
         def scenario(start):
             with self.assertRaisesRegex(UnsupportedError, 'began in the future.* of 2026-03-01T12:00:00Z'):
                 start().send('a', YEAR, YEAR + 1, 7200, 7201)
 
-        self.check(scenario, self.few)
+        self.check(scenario, CLOCKS)
 
     def test_a_simulation_from_the_present_may_have_a_file_that_begins_later(self):
         def scenario(start):
@@ -194,7 +192,7 @@ class FutureStart(Kinds):
             job.send('b', 9 * DAY, 9 * DAY + 1, opened=['a', 'b'])
             self.drops_two_rows(job, 0, DAY, DAY + 600, DAY - 600, DAY - 500)
 
-        self.check(scenario, scaled(('timed',), ('timed', 'text')))
+        self.check(scenario, ('timed', 'text'))
 
     def test_as_many_stray_rows_as_future_times_fail_after_each_recovery(self):
         def scenario(start):
@@ -206,7 +204,7 @@ class FutureStart(Kinds):
                 with self.fails():
                     start(job.state).send('a', 0)
 
-        self.check(scenario, self.few)
+        self.check(scenario, CLOCKS)
 
     def test_a_simulation_keeps_its_results_beside_two_rows_of_the_past(self):
         times = [YEAR, YEAR + 1, YEAR + 2, -10, 0, YEAR + 70]
@@ -219,7 +217,7 @@ class FutureStart(Kinds):
                     job.send('a', *batch)
                 self.assertEqual((counts(job), sum(job.late.values())), ({YEAR: 3}, 2))
 
-        self.check(scenario, self.few)
+        self.check(scenario, CLOCKS)
 
     def test_the_tenth_stray_row_fails_however_long_the_clock_was_wrong(self):
         def scenario(start):
@@ -229,7 +227,7 @@ class FutureStart(Kinds):
             with self.fails():
                 job.send('a', 0)
 
-        self.check(scenario, self.few)
+        self.check(scenario, CLOCKS)
 
     def test_wrong_clocks_that_are_alone_in_their_partitions(self):
         def scenario(start):
@@ -240,14 +238,14 @@ class FutureStart(Kinds):
             with self.fails():
                 job.send('c', -10, 0, opened=['c'])
 
-        self.check(scenario, scaled(('timed',), KINDS[:-1]))
+        self.check(scenario, CLOCKS[:-1])
 
     def drops_two_rows(self, job, *times):
         job.send('a', *times)
         self.assertEqual(sum(job.late.values()), 2)
 
     def test_the_advised_distance_keeps_the_future_times(self):
-        self.check(lambda start: self.drops_two_rows(start(), YEAR, YEAR + 1, -10, 0), self.few, ahead='1000d')
+        self.check(lambda start: self.drops_two_rows(start(), YEAR, YEAR + 1, -10, 0), CLOCKS, ahead='1000d')
 
     def test_late_rows_that_show_no_wrong_start_are_dropped(self):
         def scenario(start):
@@ -259,10 +257,10 @@ class FutureStart(Kinds):
             job.wall = 3 * DAY
             self.drops_two_rows(job, 2 * DAY, 2 * DAY)
 
-        self.check(scenario, self.few)
+        self.check(scenario, CLOCKS)
 
     def test_a_job_of_an_earlier_release_continues(self):
-        self.check(lambda start: self.drops_two_rows(start(pythonApi=5), YEAR, YEAR + 1, -10, 0), self.few)
+        self.check(lambda start: self.drops_two_rows(start(pythonApi=5), YEAR, YEAR + 1, -10, 0), CLOCKS)
 
     def test_rows_within_the_allowed_lateness_count(self):
         def scenario(start):
@@ -271,7 +269,7 @@ class FutureStart(Kinds):
             job.end()
             self.assertEqual(counts(job), {-60: 2, YEAR: 2})
 
-        self.check(scenario, self.few, late='400d')
+        self.check(scenario, CLOCKS, late='400d')
 
     def test_where_rows_count_while_their_window_is_open_only_a_closed_one_fails(self):
         query = WINDOWS.format('t', '').replace('1 MINUTE', '100 DAY')
@@ -286,7 +284,7 @@ class FutureStart(Kinds):
             job.end()
             return list(counts(job).values())
 
-        for step, has_splits in jobs + scaled([], [(keyed, True), (keyed, False)]):
+        for step, has_splits in (*jobs, (keyed, True), (keyed, False)):
             with self.subTest(step, has_splits=has_splits):
                 self.assertEqual(run(step, has_splits, 2 * DAY), [4])
                 with self.fails():
@@ -294,8 +292,6 @@ class FutureStart(Kinds):
 
 
 class SkipIdle(Kinds):
-    kinds = scaled(('timed', 'text'), KINDS[:-1])
-
     def skips_silence(self, start):
         job = start()
         job.wall = DAY  # with `idle`, silence would make all these rows late
@@ -318,7 +314,7 @@ class SkipIdle(Kinds):
         self.assertEqual((counts(job), sum(job.late.values())), ({0: 2, 60: 4}, 0))
 
     def test_a_silent_partition_is_ignored_and_the_wall_clock_moves_nothing(self):
-        self.check(self.skips_silence, self.kinds, skip_idle='30s')
+        self.check(self.skips_silence, KINDS[:-1], skip_idle='30s')
 
     def test_planted_bug_idle_loses_those_rows(self):
         def scenario(start):
@@ -338,7 +334,7 @@ class SkipIdle(Kinds):
             job.notify(drained=['b'])
             self.assertEqual(counts(job), {0: 2})
 
-        self.check(scenario, self.kinds, skip_idle='30s')
+        self.check(scenario, CLOCKS[:-1], skip_idle='30s')
 
     def test_a_partition_in_the_future_does_not_take_over_while_the_others_are_silent(self):
         def scenario(start):
@@ -350,7 +346,7 @@ class SkipIdle(Kinds):
             job.send('a', 10, 75)
             self.assertEqual((counts(job), sum(job.late.values())), ({0: 2}, 0))
 
-        self.check(scenario, self.kinds, skip_idle='30s')
+        self.check(scenario, CLOCKS[:-1], skip_idle='30s')
 
     def test_idle_and_skip_idle_exclude_each_other(self):
         for kind in ('timed', 'text'):

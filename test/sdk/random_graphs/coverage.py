@@ -60,14 +60,16 @@ def api():
 
 def used_by(scripts):
     """What `api` lists and the scripts use. Positional arguments are named by the real signatures."""
-    used, functions = set(), public_functions()
+    used, positional = set(), {}
+    for name, function in public_functions().items():
+        positional[name] = [parameter.name for parameter in _parameters(name, function)]
     for node in (node for script in scripts for node in ast.walk(ast.parse(script))):
         for decorator in getattr(node, 'decorator_list', ()):
             name = _name_of(getattr(decorator, 'func', decorator))
             used.update((name, f'{name}(fn)'))
         name = _name_of(node.func) if isinstance(node, ast.Call) else None
-        if name in functions:
-            names = [parameter.name for parameter in _parameters(name, functions[name])]
+        if name in positional:
+            names = positional[name]
             for option, value in (*zip(names, node.args), *((each.arg, each.value) for each in node.keywords)):
                 used.update((f'{name}({option})', f'{name}({option}={ast.unparse(value)})'))
             used.add(name)

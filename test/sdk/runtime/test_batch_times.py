@@ -9,7 +9,6 @@ import unittest
 from unittest import mock
 
 import rainstorm
-from halves import scaled
 from harness import Pipeline, opens_many_workers
 from rainstorm import _warnings, agg
 from rainstorm._batch import lines_in
@@ -91,7 +90,7 @@ class BatchTimes(unittest.TestCase):
     def test_windows_equal_those_of_a_transform(self):
         kinds = {}, {'size': 7}, {'is_async': True, 'concurrency': 3}, {'concurrency': 2, 'size': 30}
         for name, each in FUNCTIONS.items():
-            for per_second in scaled((3,), (1, 3)):
+            for per_second in (1, 3):
                 records = readings(120, per_second)
                 expected = windows(one_by_one(each), records)
                 for options in kinds:

@@ -17,6 +17,7 @@ from local_process import LocalProcess
 from rainstorm.hosts.collecting import collect
 from rainstorm.runtime import clock
 from rainstorm.runtime.context import UnsupportedError
+from soak import scaled
 
 HEAD = """
 import rainstorm
@@ -136,7 +137,7 @@ class Quiet(unittest.TestCase):
 
 class EveryHost(Quiet):
     def check(self, script, results):
-        for seed, tasks in enumerate((1, 3) * (1 + 10 * int(os.environ.get('RAINSTORM_SOAK_RUNS', 0)))):
+        for seed, tasks in enumerate((1, 3) * scaled(1, 11)):
             ran = fake_engine.run_job(script, FILES, tasks, random.Random(seed))
             self.assertEqual(ran.sinks['out'], results, f'seed {seed}')
         ran = fake_spark.run_job(script, {name: text.encode() for name, text in FILES.items()}, random.Random(1), 4)

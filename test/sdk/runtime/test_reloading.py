@@ -8,8 +8,8 @@ from unittest import mock
 
 import rainstorm
 from fake_engine import END, FakeEngine, Task
-from halves import scaled
 from local_process import LocalProcess, small_limits
+from soak import scaled
 
 SEEDS = int(os.environ.get('RELOAD_SEEDS', scaled(3, 8)))
 FIRST_SEED = int(os.environ.get('RELOAD_FIRST_SEED', '0'))

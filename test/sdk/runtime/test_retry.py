@@ -7,7 +7,6 @@ from io import StringIO
 from unittest import mock
 
 from channel import data_of, items_in, sections_in
-from halves import long
 from harness import opens_many_workers
 from local_process import LocalProcess
 from rainstorm.runtime import results
@@ -149,7 +148,6 @@ class Windows(unittest.TestCase):
                 self.assertEqual((job.end().sums(), job.late, len(job.letters)), (sums, 0, bool(reason)))
                 self.assertIn(reason or '', ''.join(job.reasons()))
 
-    @long
     def test_a_record_behind_the_watermark_counts_in_its_open_window(self):
         waiting = [(at, '1') for at in range(30, 50)]
         self.check("every='1min'", [(1, '$100'), *waiting], [(50, '1'), (70, '5')], [121, 5])
@@ -157,13 +155,11 @@ class Windows(unittest.TestCase):
     def test_a_record_of_a_closed_window_stays_in_the_queue(self):
         self.check("every='1min'", [(1, '$100'), (2, '1'), (80, '5')], [(81, '5')], [1, 10], 'its window has closed')
 
-    @long
     def test_a_record_counts_in_all_of_its_sliding_windows_or_in_none(self):
         for window in "every='1min', last='2min'", "every='1min', last='2min', zone='UTC'":
             self.check(window, [(1, '$100'), (2, '1'), (40, '5')], [(41, '5')], [111, 111])
             self.check(window, [(1, '$100'), (2, '1'), (80, '5')], [(81, '5')], [1, 11, 10], 'its window has closed')
 
-    @long
     def test_a_record_joins_its_open_session_but_not_a_closed_one(self):
         self.check("gap='1min'", [(1, '$100'), (2, '1'), (40, '5')], [(41, '5')], [111])
         self.check("gap='1min'", [(1, '$100'), (2, '1'), (80, '5')], [(81, '5')], [1, 10], 'its window has closed')
@@ -194,7 +190,6 @@ class Windows(unittest.TestCase):
             with self.subTest(name), mock.patch.object(owner, name, planted), redirect_stderr(StringIO()):
                 self.assertNotEqual(outcome(), ([1, 5], 0, 1))
 
-    @long
     def test_a_record_that_stays_in_the_queue_is_refused_again_by_the_next_retry(self):
         for job in windowed_jobs("every='1min'"):
             job.feed((1, '$100'), (2, '1'), (80, '5')).retry().retry().end()

@@ -7,9 +7,9 @@ from unittest import mock
 from zoneinfo import ZoneInfo
 
 import rainstorm
-from halves import scaled
 from harness import graph_of
 from rainstorm import agg
+from soak import scaled
 
 
 def counted(**options):

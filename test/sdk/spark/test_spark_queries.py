@@ -12,7 +12,6 @@ from pathlib import Path
 from unittest import mock
 
 from fake_spark import run_job
-from halves import long
 from rainstorm.spark import RefusedError, SparkError
 from rainstorm.spark.planning import BY_KEY, BY_ROW, GATHERED, MERGED, ONE_TASK
 from rainstorm.spark.writing import spark_schema, wide_members
@@ -20,6 +19,9 @@ from rainstorm.sql.run import view
 from sql_model.queries import ordered_tables, random_query, random_script
 
 ROOT = Path(__file__).resolve().parents[3]
+FROM_SOURCE = [ROOT / 'node_modules/.bin/node', ROOT / 'src/main.ts']
+# The build of `npm test` starts much faster.
+PROGRAM = json.loads(os.environ.get('RAINSTORM_TEST_COMMAND', '[]')) or FROM_SOURCE
 SEEDS = range(*map(int, os.environ.get('SQL_SEEDS', '0:1').split(':')))
 IMPORTS = 'import rainstorm\nfrom rainstorm.api.script import declare_script\n'
 # With it, the sample ends within 30 rows.
@@ -58,7 +60,7 @@ def on_engine(code, files):
         for name, data in {**files, 'job.py': f'{IMPORTS}{code}\nrainstorm.run()\n'.encode()}.items():
             Path(folder, name).parent.mkdir(parents=True, exist_ok=True)
             Path(folder, name).write_bytes(data)
-        command = [ROOT / 'node_modules/.bin/node', ROOT / 'src/main.ts', 'run', 'job.py', '--data', 'data']
+        command = [*PROGRAM, 'run', 'job.py', '--data', 'data']
         ended = subprocess.run(command, cwd=folder, capture_output=True, text=True, stdin=subprocess.DEVNULL)
         assert ended.returncode == 0, ended.stderr
         return {path.name: list(map(json.loads, path.read_bytes().splitlines())) for path in Path(folder).glob('out*')}
@@ -96,7 +98,6 @@ def random_jobs(rng):
     yield f'declare_script({tables() + "".join(statements)!r}, {{}}, {{}})'
 
 
-@long
 class AgainstTheEngine(unittest.TestCase):
     def compare(self, jobs, files):
         """The engine runs all jobs as one. Results are compared as text, so that 1 is not 1.0."""
@@ -187,7 +188,6 @@ class Sharing(unittest.TestCase):
             self.assertEqual(ran.sinks['out'], [{'n': 3}])
             self.assertEqual([(letter['file'], letter['line']) for letter in ran.letters], [('in.csv', 3)])
 
-    @long
     def test_late_fields_and_first_values_do_not_depend_on_the_segments(self):
         later = [{'v': 'a', 'z': 1, 'y': 1}, {'v': {'b': 1}, 'x': 1}, {'v': 7}]
         files = {'in': jsonl([{'v': None, 'pad': PADDING * 20}] * 2 + later)}
@@ -196,7 +196,6 @@ class Sharing(unittest.TestCase):
             self.assertEqual(list(rows[0]), ['v', 'z', 'y', 'x'])
             self.assertCountEqual([row['v'] for row in rows], [None, None, 'a', {'b': 1}, 7])
 
-    @long
     def test_equal_keys_meet_in_one_task(self):
         files = {'in': jsonl({'v': text} for text in ('0.0', '-0.0', 'nan', '-nan', None, None))}
         for key in ('v::DOUBLE', "[{'x': v::FLOAT}]"):
@@ -204,7 +203,6 @@ class Sharing(unittest.TestCase):
             ran = on_spark(step(query), files, 1)
             self.assertEqual((ran.job.sharing['out'], ran.sinks['out']), (BY_KEY, [{'n': 2}] * 3))
 
-    @long
     def test_what_cannot_give_the_result_of_the_engine_is_an_error(self):
         files = {'in': padded([*range(40), 'many']) + b'{"late": 1}\n'}
         for query, message in (
@@ -215,7 +213,6 @@ class Sharing(unittest.TestCase):
             with self.subTest(query), self.assertRaisesRegex(SparkError, message):
                 on_spark(step(query), files)
 
-    @long
     @mock.patch.dict(os.environ, RAINSTORM_SPARK_QUERY='[]')
     def test_an_unclear_header_or_encoding_is_an_error(self):
         long_file = b'name,n\n' + f'{PADDING},1\n'.encode() * 40

@@ -12,10 +12,10 @@ from datetime import datetime, timezone
 from typing import Any
 from unittest import mock
 
-from halves import long, scaled
 from rainstorm.sql.api import CHANGES, JSON_LINES, Plan, SqlError, Table, View, compile_query
 from rainstorm.sql.compile import clock, clock_calls
 from rainstorm.sql.duckdb.database import Database
+from soak import scaled
 
 COLUMNS = {
     'o': {'id': 'int64', 'c': 'int64', 'v': 'int64', 'ts': 'timestamptz', 'local': 'timestamp'},
@@ -151,12 +151,11 @@ class Trial:
 
 class AgainstTheBatchAnswer(unittest.TestCase):
     def test_windows_and_timeouts(self) -> None:
-        for seed, sql in enumerate(QUERIES[: scaled(3, len(QUERIES))]):
+        for seed, sql in enumerate(QUERIES):
             changing, zone = seed % 2 == 1, 'UTC' if seed % 3 == 1 else BERLIN
             with self.subTest(sql=sql, changing=changing, zone=zone):
                 Trial(sql, seed, changing, zone).run(scaled(6, 10))
 
-    @long
     def test_planted_bugs_are_detected(self) -> None:
         test = clock._Test
         open_range = property(lambda one: f'{one.value} > {clock_calls.at_clock(one.test.bound, "before")}')
@@ -180,7 +179,6 @@ class Rules(unittest.TestCase):
         self.addCleanup(view.close)
         return view
 
-    @long
     def test_the_state_stays_level(self) -> None:
         view, sizes = self.view(UNPAID, slack=0), []
         for hour in range(30):

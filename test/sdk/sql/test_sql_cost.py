@@ -8,9 +8,9 @@ import random
 import unittest
 from unittest import mock
 
-from halves import long, scaled
 from rainstorm.sql.api import FIRST_EDITION
 from rainstorm.sql.compile import tiers
+from soak import scaled
 from sql_model.cost_trial import LARGE, CostTrial
 from sql_model.queries import random_ranked_query
 from sql_model.trial import Trial
@@ -37,11 +37,10 @@ class LevelCost(unittest.TestCase):
 
     @mock.patch.multiple(tiers, SLACK=4, GROWTH=16)
     def test_deleting_the_leaders_until_the_head_has_been_refilled(self):
-        for sql in scaled([MAXIMUM], [MAXIMUM, TOP]):
+        for sql in (MAXIMUM, TOP):
             with self.subTest(sql):
                 CostTrial(sql, values=RISING).run(deleting_leaders(3), flushes=scaled(4, 12))
 
-    @long
     def test_flushes_of_hundreds_of_keys(self):
         def scattered(_size, number):
             ids = random.Random(number).sample(range(1000), 300)
@@ -51,7 +50,6 @@ class LevelCost(unittest.TestCase):
             with self.subTest(sql), mock.patch.multiple(tiers, SLACK=8, GROWTH=8):
                 CostTrial(sql).run(scattered)
 
-    @long
     @mock.patch.multiple(tiers, SLACK=4, GROWTH=8)
     def test_rows_that_each_took_the_lead_are_not_left_for_one_delete_to_sort(self):
         def appending(size, number):
@@ -66,7 +64,6 @@ class LevelCost(unittest.TestCase):
         self.assertLess(trial.rows_read(100, then_deleting, appended // 100 + 1, counted=1), appended)
 
 
-@long
 class OtherRules(unittest.TestCase):
     LEVEL = (
         'SELECT k, count_if(v > 2), count_if(DISTINCT v > 2) FILTER (id > 3) FROM a GROUP BY k',
@@ -112,7 +109,7 @@ class OtherRules(unittest.TestCase):
 
 class PlantedBugs(unittest.TestCase):
     def test_the_rules_of_the_first_edition_read_all_rows(self):
-        for sql in scaled([TOP], [TOP, MAXIMUM, DISTINCT]):
+        for sql in (TOP, MAXIMUM, DISTINCT):
             with self.subTest(sql), self.assertRaisesRegex(AssertionError, rf'and \d+ of {LARGE}'):
                 CostTrial(sql, edition=FIRST_EDITION).run()
 

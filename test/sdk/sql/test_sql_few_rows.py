@@ -6,13 +6,12 @@ import unittest
 from contextlib import closing
 from unittest import mock
 
-from halves import long, scaled
 from rainstorm.sql.api import CHANGES, CSV_OBJECTS, JSON_LINES, Guesses, NarrowTypes, Table, View, compile_query
 from rainstorm.sql.duckdb import kept_plans
 from rainstorm.sql.read import few_results
 from rainstorm.sql.run import few_rows, growth
+from soak import scaled
 
-SEEDS = range(*map(int, os.environ.get('SQL_SEEDS', scaled('0:2', '0:16')).split(':')))
 VALUES = {
     'int64': ['1', '-0', '"7"', '9223372036854775807', '9223372036854775808', '1.0', '"007"'],
     'string': ['"a"', '"A"', '"it\'s $1 é\u00a0\u2028"', r'"\u0000\n\"\\"', '1.50', '1e2', '{"a": [1.0]}', '"null"'],
@@ -40,6 +39,8 @@ QUERIES = [
     'SELECT a.id, b.v, (a.n * 30)::TINYINT AS small FROM t a JOIN t b ON a.n = b.id',
     'SELECT DISTINCT ON (n) n, id, v FROM t',
 ]
+SEEDS = range(*map(int, os.environ.get('SQL_SEEDS', scaled(f'0:{len(VALUES)}', '0:16')).split(':')))
+BATCHES = range(scaled(6, 12))
 NUMBERS = {'t': Table({'id': 'int64', 'n': 'int64'}, followed=True)}
 
 
@@ -82,12 +83,11 @@ class FewRows(unittest.TestCase):
             layout, key = rng.choice([JSON_LINES, CSV_OBJECTS, CHANGES, CHANGES]), rng.choice([(), ('id',)])
             table = Table({'id': 'int64', 'n': 'int64', 'v': kind}, True, key, layout is CHANGES or bool(key))
             plan = compile_query(sql, {'t': table})
-            lines = ([random_line(rng, kind, layout is CHANGES) for _ in range(rng.randint(1, 3))] for _ in range(12))
+            lines = ([random_line(rng, kind, layout is CHANGES) for _ in range(rng.randint(1, 3))] for _ in BATCHES)
             batches = ['\n'.join([*one, '']).encode() for one in lines]
             with self.subTest(seed=seed, sql=sql, table=table):
                 self.assert_agree(plan, batches, layout, rng.choice(['changes', 'upserts' if plan.key else 'changes']))
 
-    @long
     def test_each_odd_line(self):
         plan = compile_query('FROM t', {'t': Table(dict.fromkeys(('id', 'n', 'v'), 'int64'), True, ('id',), True)})
         for layout, usual in ((JSON_LINES, '{"id": 1, "v": 1}'), (CHANGES, '{"op": "c", "after": {"id": 1, "v": 1}}')):

@@ -6,9 +6,9 @@ import unittest
 from contextlib import closing
 from unittest import mock
 
-from halves import scaled
 from rainstorm.sql.api import CHANGES, Table, View, compile_query
 from rainstorm.sql.run import first_rows, view
+from soak import scaled
 
 COLUMNS = {'a': 'int64', 'b': 'string', 'v': 'double'}
 KEYED = Table({'a': 'int64', 'v': 'int64'}, followed=True, changing=True, key=('a',))

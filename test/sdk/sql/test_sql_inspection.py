@@ -7,7 +7,6 @@ import unittest
 from contextlib import closing
 from dataclasses import replace
 
-from halves import long
 from rainstorm.sql.api import CHANGES, JSON_LINES, Table, View, compile_query, describe_views
 from sql_model.queries import random_query
 from sql_model.trial import MODES, Trial, table
@@ -119,7 +118,6 @@ class Queries(unittest.TestCase):
             (shown,) = describe_views(sql, tables, (), plan, ['out'])
             self.assertEqual(stored(view, shown), {'order by, results': [{'name': 'Oslo'}]})
 
-    @long
     def test_every_store_of_a_random_query_can_be_read(self):
         for seed in range(*map(int, os.environ.get('SQL_SEEDS', '0:2').split(':'))):
             rng = random.Random(seed)

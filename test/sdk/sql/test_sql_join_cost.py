@@ -6,9 +6,9 @@ import unittest
 from contextlib import closing
 from unittest import mock
 
-from halves import long, scaled
 from rainstorm.sql.api import FIRST_EDITION, View, compile_query
 from rainstorm.sql.compile import join_counts
+from soak import scaled
 from sql_model.compacted_trial import CompactedTrial
 from sql_model.cost_trial import CostTrial
 from sql_model.join_queries import random_join
@@ -55,17 +55,14 @@ class RowsRead(unittest.TestCase):
     def test_a_change_of_one_order_does_not_read_the_others_of_its_customer(self):
         self.assert_level(LEFT_JOIN, order_change)
 
-    @long
     def test_subqueries_and_joins_with_hot_keys(self):
         for sql in LEVEL_QUERIES:
             self.assert_level(sql)
         self.assert_level(LEVEL_QUERIES[4], mode='appending')
 
-    @long
     def test_a_further_condition_reads_no_other_order_for_a_changed_one(self):
         CostTrial(f'{LEFT_JOIN} AND b.v < a.v').run(order_change)
 
-    @long
     def test_an_update_of_a_column_that_only_another_reader_uses_meets_no_row(self):
         def change(size, number):
             return 'a', [{'id': 1, 'k': 1, 'v': -number}]
@@ -74,13 +71,11 @@ class RowsRead(unittest.TestCase):
             joined = f'SELECT a.k, b.v FROM a {side} JOIN b ON b.k = a.id'
             self.assert_level(f'{joined} UNION ALL SELECT id, v FROM a', change)
 
-    @long
     def test_a_scalar_subquery_whose_value_stays_reads_no_row_of_the_other_side(self):
         trial = CostTrial('SELECT id FROM a WHERE v > (SELECT sum(k) // 1000000 FROM b)')
         self.assertTrue(trial.declares_growth)
         trial.run(order_change)
 
-    @long
     def test_the_versions_of_a_row_are_merged_before_they_meet_many_new_rows(self):
         trial = CostTrial('SELECT a.v, b.id FROM a JOIN b ON b.k = a.id', values={'k': '-1', 'v': 'n'})
         with closing(View(trial.plan)) as view:
@@ -91,7 +86,6 @@ class RowsRead(unittest.TestCase):
                 trial.apply(view, 'b', [{'id': 100 + n, 'k': 1} for n in range(100)])
         self.assertEqual(count.widest, 100)
 
-    @long
     def test_the_rules_of_the_first_edition_read_more(self):
         for sql in (NOT_IN, LEFT_JOIN):
             with self.subTest(sql=sql), self.assertRaisesRegex(AssertionError, 'the flushes read'):
@@ -131,7 +125,6 @@ class RandomJoins(unittest.TestCase):
             with self.subTest(seed=seed, modes=modes, sql=sql):
                 Trial(sql, modes, seed).run()
 
-    @long
     def test_results_of_several_tasks_equal_the_batch_answer(self):
         for seed in seeds('0:1', '0:2'):
             rng, trial = random.Random(seed), None
@@ -140,7 +133,6 @@ class RandomJoins(unittest.TestCase):
             with self.subTest(seed=seed, modes=trial.modes, sql=trial.sql):
                 trial.run()
 
-    @long
     def test_compaction_leaves_no_history(self):
         for seed in seeds('0:1', '0:3'):
             rng = random.Random(seed)
@@ -148,7 +140,6 @@ class RandomJoins(unittest.TestCase):
             with self.subTest(seed=seed, sql=sql):
                 CompactedTrial(sql, ['changing', rng.choice(MODES[:2])], seed).run()
 
-    @long
     def test_not_in_that_takes_its_columns_for_never_null_is_caught(self):
         with mock.patch.object(join_counts, 'is_never_null', lambda *_: True), self.assertRaises(AssertionError):
             for seed in range(8):

@@ -3,7 +3,6 @@
 import json
 import unittest
 
-from halves import long
 from local_process import LocalProcess
 from rainstorm.runtime.context import UnsupportedError
 from rainstorm.sql.api import Table, compile_query
@@ -14,7 +13,6 @@ X, Y = (f'(SELECT k, sum(v) AS {table} FROM {table} GROUP BY k) {alias}' for tab
 FULL = f'FROM {X} FULL JOIN {Y} USING (k)'
 
 
-@long
 class Keys(unittest.TestCase):
     def test_keys(self):
         part = 'SELECT {} AS tag, k, count(*) FROM a GROUP BY {}'
@@ -93,7 +91,6 @@ class NullKeys(unittest.TestCase):
         answers = self.process.ask(head, json.dumps({'id': 1, 'k': k, 'v': v}).encode() + b'\n')
         return [line for _, data in answers for line in data.splitlines() if not line.startswith(b'\xff')]
 
-    @long
     def test_changes_have_both_rows(self):
         self.start('it only appends')
         self.put('a', None, 1)
@@ -101,7 +98,6 @@ class NullKeys(unittest.TestCase):
         changes = [(one['before'], one['after']) for one in map(json.loads, self.put('b', None, 3))]
         self.assertEqual(changes, [({'k': None, 'a': None, 'b': 2}, None), (None, {'k': None, 'a': None, 'b': 3})])
 
-    @long
     def test_changes_are_not_paired_by_an_optional_key(self):
         self.start('it only appends')
         self.put('a', 7, 1)

@@ -4,7 +4,6 @@ import unittest
 from contextlib import closing
 from unittest import mock
 
-from halves import long, scaled
 from rainstorm.sql.api import FIRST_EDITION, LATEST_EDITION, View
 from rainstorm.sql.run import hot_keys, indexes, state, stores
 from sql_model.cost_trial import CostTrial
@@ -51,23 +50,20 @@ class Indexes(unittest.TestCase):
             return count.sequential, indexed_stores(view)
 
     def test_a_flush_of_a_hundred_keys_scans_no_large_store(self):
-        for sql in scaled(QUERIES[:1], QUERIES):
+        for sql in QUERIES:
             with self.subTest(sql):
                 scanned, indexed = self.scanned(sql)
                 self.assertTrue(indexed)
                 self.assertLess(scanned, self.SIZE)
 
-    @long
     def test_the_plan_of_an_earlier_release_uses_them_too(self):
         self.assertLess(self.scanned(JOINED, FIRST_EDITION)[0], self.SIZE)
 
-    @long
     def test_there_is_none_when_memory_is_short(self):
         scanned, indexed = self.scanned(JOINED, memory_limit=32 << 20)
         self.assertEqual(indexed, [])
         self.assertGreater(scanned, self.SIZE)
 
-    @long
     def test_planted_bug_leaving_the_other_filters_in_the_scan(self):
         with mock.patch.object(indexes, 'with_lookups_first', lambda query, _: query):
             self.assertGreater(self.scanned(JOINED)[0], self.SIZE)
@@ -99,7 +95,6 @@ class HotKeys(unittest.TestCase):
     def test_their_retracted_rows_go_long_before_the_store_has_doubled(self):
         self.assertLess(self.rows_read_after_deletes(), 100)
 
-    @long
     def test_planted_bug_waiting_for_compaction(self):
         with mock.patch.object(stores.StoredRows, 'merge_hot_keys', lambda *_: None):
             self.assertGreater(self.rows_read_after_deletes(), self.HOT_ROWS)
@@ -119,7 +114,7 @@ class Results(unittest.TestCase):
             seen.add((store.is_indexed, store._deleted > 0))
 
         with mock.patch.object(stores.StoredRows, 'merge_hot_keys', watched):
-            for seed, sql in enumerate(scaled(QUERIES[:1], QUERIES)):
+            for seed, sql in enumerate(QUERIES):
                 with self.subTest(sql):
                     Trial(sql, ['changing', 'keyless' if seed % 2 else 'changing'], seed).run()
         self.assertIn((True, True), seen)

@@ -7,8 +7,8 @@ from collections import Counter
 from contextlib import closing
 from dataclasses import replace
 
-from halves import scaled
 from rainstorm.sql.api import CHANGES, JSON_LINES, SKIP, Plan, SqlError, Table, View, compile_query, outline_of
+from soak import scaled
 
 ORDERS, PRODUCTS = {'id': 'int64', 'k': 'int64', 'ts': 'timestamp'}, {'k': 'int64', 'v': 'int64', 'g': 'int64'}
 STREAM, KEYED = Table(ORDERS, True), Table(PRODUCTS, True, ('k',), True)
@@ -177,7 +177,7 @@ def is_wrong(history):
 class RandomHistories(unittest.TestCase):
     def test_each_row_sees_the_table_of_its_time_and_the_state_stays_level(self):
         cases = [(kind, sql) for sql in QUERIES for kind in TABLES]
-        for seed, (kind, sql) in enumerate(scaled(cases[9:12], cases)):
+        for seed, (kind, sql) in enumerate(cases):
             plan = compile_query(sql, TABLES[kind])
             with self.subTest(kind=kind, sql=sql), closing(History(plan, kind, QUERIES[sql], seed)) as history:
                 self.assertTrue(plan.append_only)
@@ -194,7 +194,7 @@ class RandomHistories(unittest.TestCase):
             ('versions', ' = \0cut1\0', ' >= \0cut1\0'),
             ('keyed', 'HAVING sum(w) <> 0', 'HAVING sum(w) > 0'),
         ]
-        for kind, old, new in scaled(bugs[:1], bugs):
+        for kind, old, new in bugs:
             with self.subTest(bug=new):
                 plan = planted(compile_query(sql, TABLES[kind]), old, new)
                 self.assertTrue(any(is_wrong(History(plan, kind, QUERIES[sql], seed)) for seed in range(20)))

@@ -6,7 +6,6 @@ from collections import Counter
 from contextlib import closing
 from decimal import Decimal
 
-from halves import long
 from rainstorm.sql.api import (
     CHANGES,
     FEWER_PLACES,
@@ -141,7 +140,6 @@ class Meanings(unittest.TestCase):
             results('SELECT a FROM t', a=grid)
         self.assertEqual(results('SELECT e FROM t WHERE random() < 2', a=grid, e=['"x"']), ['{"e":"x"}'])
 
-    @long
     def test_an_array_with_bounds_fails_the_queries_that_may_depend_on_them(self):
         shifted = ['\t["x"]\t']
         for sql in (

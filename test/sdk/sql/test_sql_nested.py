@@ -5,7 +5,6 @@ import io
 import json
 import unittest
 
-from halves import long
 from rainstorm.sql.api import JSON_LINES, Table, View, compile_query, infer_columns
 from rainstorm.sql.read import new_fields
 
@@ -47,7 +46,6 @@ class NestedJson(unittest.TestCase):
         found = self.read('{"u":{"in":{"0":1},"l":[[1]]}}', *lines)
         self.assertEqual(found, (['{"u":{"in":{"0":null},"l":[null,[null]]}}'], list(range(len(odd)))))
 
-    @long
     def test_an_array_or_object_in_a_text_field_keeps_its_long_numbers(self):
         short_as_doubles = '[0.10000000000000000001]', '{"x":1.00000000000000000001e30}'
         for value in ('[0.30000000000000004]', '{"x":0.12345678901234567891}', *short_as_doubles):
@@ -82,7 +80,6 @@ class NestedJson(unittest.TestCase):
         rows, warnings, _ = self.run_query(f'SELECT [{late}] AS late FROM t', sample)
         self.assertEqual((rows, warnings), ([{'late': [False] * 3}, {'late': [True] * 3}], ''))
 
-    @long
     def test_a_nested_text_that_may_be_a_number_or_time_is_compared_with_a_warning(self):
         sample = '{"o":{"v":null,"fee":"$9","day":"2026-05-04","city":"Oslo"},"l":["$9"]}\n{"o":{"day":"NA"}}\n'
         paths = {"o['fee']": 'o.fee', 'o.day': 'o.day', 'l[1]': 'l'}
@@ -91,7 +88,6 @@ class NestedJson(unittest.TestCase):
             self.assertRegex(warnings, f'^{path} of t is text, because .* compares it alphabetically')
         self.assertEqual(self.run_query("SELECT o.city > 'M', o.v > '5' FROM t", sample)[1], '')
 
-    @long
     def test_a_new_field_is_reported_if_the_query_reads_its_object_as_json(self):
         reads = "o->>'f0'", "o->'f1'", "json_extract_string(o.u, '$.f2')", 'o::VARCHAR', 'o.u.n'
         for n, read in enumerate(reads):
@@ -100,13 +96,11 @@ class NestedJson(unittest.TestCase):
             _, _, printed = self.run_query(f'SELECT ({read}) IS NULL FROM t', '{"o":{"u":{"n":1}}}\n', later)
             self.assertEqual(f'lack the field o.u.f{n} of t' in printed, read != 'o.u.n', read)
 
-    @long
     def test_any_depth_can_be_planned(self):
         for opening, closing in (('{"a":', '}'), ('[{"a":', '}]')):
             line = '{"a":' + opening * 40 + '1' + closing * 40 + '}'
             self.assertEqual(self.read(line, line, '{"a":1}'), ([line], [1]))
 
-    @long
     def test_a_new_field_is_reported_however_deep_its_value_is(self):
         with contextlib.redirect_stderr(io.StringIO()) as text:
             found = self.read('{"u":{"l":[{"n":1}]}}', '{"u":{"l":[{"n":2,"deep":' + '[' * 200 + ']' * 200 + '}]}}')

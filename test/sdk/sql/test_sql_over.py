@@ -7,10 +7,10 @@ from contextlib import closing
 from dataclasses import replace
 from unittest import mock
 
-from halves import long, scaled
 from rainstorm.sql.api import Csv, Table, View, can_convert, compile_query
 from rainstorm.sql.compile import compiler, frames, histories, ordered_windows, picks, running, versions
 from rainstorm.sql.compile.maintained import LaterRules
+from soak import covering, scaled
 from sql_model.tasks_trial import TasksTrial
 from sql_model.timed_trial import TimedTrial, as_batch, as_written, stored_rows
 from sql_model.trial import COLUMNS, Trial, table
@@ -109,8 +109,8 @@ def plan_of(sql, mode='timed'):
 
 
 class Results(unittest.TestCase):
-    def check(self, sql, seeds, mode='timed', waits=True, is_final=True):
-        for seed in range(seeds):
+    def check(self, sql, mode='timed', waits=True, is_final=True):
+        for seed in range(scaled(1, 2)):
             with self.subTest(sql=sql, seed=seed):
                 trial = TimedTrial(keyed(sql), [mode] * 2, seed, waits)
                 self.assertEqual(trial.plan.append_only, is_final)
@@ -122,23 +122,19 @@ class Results(unittest.TestCase):
             with self.subTest(sql=sql, seed=seed):
                 TimedTrial(sql, ['timed'], seed).run()
 
-    @long
     def test_each_call_does(self):
         for seed, call in enumerate(BOUNDED_CALLS + OTHER_CALLS):
             with self.subTest(call=call, seed=seed):
                 TimedTrial(keyed(f'SELECT epoch(ts), id, {call} FROM a'), ['timed'], seed).run()
 
-    @long
     def test_the_first_row_in_event_time_is_final(self):
         for sql in FIRST_IN_TIME:
-            self.check(sql, 1)
+            self.check(sql)
 
     def test_the_first_row_to_arrive_is_final_at_once(self):
-        for sql in FIRST_TO_ARRIVE[: scaled(1, None)]:
-            for mode in ('appending', 'timed')[: scaled(1, 2)]:
-                self.check(sql, 1, mode, waits=False)
+        for sql, mode in covering(FIRST_TO_ARRIVE, ('timed', 'appending')):
+            self.check(sql, mode, waits=False)
 
-    @long
     def test_it_stays_final_after_a_join_with_a_bounded_table(self):
         sql = 'SELECT DISTINCT ON (b.v) a.id, b.id FROM a JOIN b USING (k) {ORDER BY b.v, a.id, b.id}'
         trial = Trial(as_written(sql), ['appending', 'bounded'], 1)
@@ -146,31 +142,26 @@ class Results(unittest.TestCase):
         self.assertTrue(trial.plan.append_only)
         trial.run()
 
-    @long
     def test_picks_follow_the_winning_row(self):
-        for sql in (*PICKS, LAST)[: scaled(1, None)]:
-            self.check(sql, 1, 'appending', waits=False, is_final=False)
+        for sql in (*PICKS, LAST):
+            self.check(sql, 'appending', waits=False, is_final=False)
 
     def test_an_as_of_join_finds_the_version_of_its_time(self):
-        for sql in AS_OF[: scaled(1, None)]:
-            for seed in range(scaled(1, 2)):
-                with self.subTest(sql=sql, seed=seed):
-                    AsOfTrial(sql, ['timed'] * 2, seed).run()
+        for sql, seed in covering(AS_OF, range(2)):
+            with self.subTest(sql=sql, seed=seed):
+                AsOfTrial(sql, ['timed'] * 2, seed).run()
 
-    @long
     def test_the_watermark_passes_through(self):
         steps = f'SELECT ts, id, k, v - lag(v) OVER ({ROWS}) AS v FROM a'
-        self.check(f'SELECT epoch(ts), id, sum(v) OVER (ORDER BY ts) FROM ({steps})', 2)
-        self.check(f'SELECT epoch(ts)::BIGINT // 5 * 5 + 4, sum(v) FROM ({steps}) GROUP BY epoch(ts)::BIGINT // 5', 2)
+        self.check(f'SELECT epoch(ts), id, sum(v) OVER (ORDER BY ts) FROM ({steps})')
+        self.check(f'SELECT epoch(ts)::BIGINT // 5 * 5 + 4, sum(v) FROM ({steps}) GROUP BY epoch(ts)::BIGINT // 5')
         counts = 'SELECT k, ts, count(*) AS n FROM a GROUP BY ALL'
-        self.check(f'SELECT epoch(ts), k, lag(n) OVER ({PEERS}), sum(n) OVER ({PEERS}) FROM ({counts})', 2)
+        self.check(f'SELECT epoch(ts), k, lag(n) OVER ({PEERS}), sum(n) OVER ({PEERS}) FROM ({counts})')
 
-    @long
     def test_equal_rows_get_one_order_in_all_calls(self):
         calls = f'row_number() OVER ({ROWS}), lag(id) OVER ({ROWS}), sum(id) OVER ({ROWS} ROWS UNBOUNDED PRECEDING)'
-        self.check(f'SELECT epoch(ts), id, {calls} FROM (FROM a UNION ALL FROM a)', 2)
+        self.check(f'SELECT epoch(ts), id, {calls} FROM (FROM a UNION ALL FROM a)')
 
-    @long
     def test_several_tasks_give_the_same_rows(self):
         calls = ', '.join(BOUNDED_CALLS[n] for n in (1, 8, -2))
         windows = f'SELECT id, {calls}, count(*) OVER (PARTITION BY v, k ORDER BY ts) FROM a'
@@ -196,7 +187,6 @@ class AsOfTrial(TimedTrial):
         return self.watermark_of('b')
 
 
-@long
 class State(unittest.TestCase):
     def check_level(self, sql, flushes=(3, 8)):
         with self.subTest(sql=sql):
@@ -218,7 +208,6 @@ class State(unittest.TestCase):
         self.check_level(RECENT.replace('(P ', '(PARTITION BY id '))
 
 
-@long
 class Plans(unittest.TestCase):
     def test_results_that_a_later_row_can_change_stay_changes(self):
         for call in (
@@ -257,7 +246,6 @@ class Plans(unittest.TestCase):
         self.assertEqual([plan_of(one).needs_order for one in queries], [False] * 4 + [True] * 2)
 
 
-@long
 class WiderTypes(unittest.TestCase):
     WIDER = dict.fromkeys('ab', replace(table('timed'), columns={**COLUMNS, 'v': 'double'}))
     QUERIES = (
@@ -291,7 +279,6 @@ class WiderTypes(unittest.TestCase):
             self.assertTrue(can_convert(sql, earlier, compile_query(sql, self.WIDER, like=earlier), only_numbers=True))
 
 
-@long
 class PlantedBugs(unittest.TestCase):
     def assert_found(self, sql, *patch, trial=TimedTrial, waits=True):
         with mock.patch.object(*patch), self.assertRaisesRegex(AssertionError, 'extra: '):

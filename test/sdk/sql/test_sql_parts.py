@@ -5,7 +5,6 @@ import unittest
 from contextlib import closing
 from unittest import mock
 
-from halves import long
 from rainstorm.sql.api import JSON_LINES, Table, View, compile_query
 from rainstorm.sql.run import state, view
 from sql_model.trial import Trial
@@ -110,7 +109,6 @@ class Parts(unittest.TestCase):
     def test_planted_bug_logging_a_flush_as_done_before_its_rows(self):
         self.detects(mock.patch.object(state.LargeFlush, 'undone', lambda _, now: now))
 
-    @long
     def test_planted_bug_keeping_the_rows_of_an_abandoned_flush(self):
         self.detects(mock.patch.object(state.State, 'discard_staged', lambda _: None))
 

@@ -9,7 +9,6 @@ from functools import partial
 from threading import Timer
 from unittest import mock
 
-from halves import long, scaled
 from rainstorm.runtime.query.step import QueryOperator
 from rainstorm.sql.api import SqlError
 from rainstorm.sql.compile import builder, event_time, join_rule
@@ -17,6 +16,7 @@ from rainstorm.sql.duckdb import kept_plans
 from rainstorm.sql.duckdb.text import consolidated
 from rainstorm.sql.run import few_rows, state
 from rainstorm.sql.run.stores import StoredRows
+from soak import scaled
 from sql_model.compacted_trial import CompactedTrial
 from sql_model.edit_trial import EditTrial
 from sql_model.queries import ordered_tables, random_keyed_query, random_query, random_script
@@ -67,9 +67,8 @@ class RandomQueries(unittest.TestCase):
                 trial.run()
                 self.assertFalse(trial.plan.is_whole, trial.plan.warnings)
 
-    @long
     def test_the_outputs_of_a_script_stay_whole_through_edits_and_kills(self):
-        for seed in range(*map(int, (SEEDS or '0:2').split(':'))):
+        for seed in range(*map(int, (SEEDS or scaled('0:1', '0:2')).split(':'))):
             rng = random.Random(seed)
             script, modes = random_script(rng), rng.choices(MODES[:2], k=2)
             with self.subTest(seed=seed, modes=modes, script=script), reported(f'seed {seed}, {modes}: {script}'):
@@ -112,7 +111,6 @@ class RandomQueries(unittest.TestCase):
             with self.subTest(seed=seed, modes=modes, sql=sql), reported(f'seed {seed}, {modes}: {sql}'):
                 CompactedTrial(sql, modes, seed, rows_max=400).run()
 
-    @long
     def test_a_script_with_a_recursive_view_is_recomputed(self):
         view = 'WITH RECURSIVE r(n) AS (SELECT 1::BIGINT UNION SELECT v FROM r JOIN a ON k = n) FROM r'
         trial = ScriptTrial(({'reached': view}, ['FROM reached', COUNTS]), ['changing'], 1)
@@ -126,7 +124,6 @@ class RandomQueries(unittest.TestCase):
         self.assertIn('the whole query is recomputed', trial.plan.warnings[0])
 
 
-@long
 class PlantedBugs(unittest.TestCase):
     def detects(self, bug, sql, mode, trial=Trial):
         with bug, self.assertRaises((AssertionError, SqlError)):

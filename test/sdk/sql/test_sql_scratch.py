@@ -13,6 +13,7 @@ from rainstorm.sql.duckdb.errors import DuckError
 from rainstorm.sql.duckdb.optimizers import FOR_PLANNING, allow_optimizers
 from rainstorm.sql.duckdb.scratch import scratch_database
 from rainstorm.sql.duckdb.stubs import register_condition
+from runner.database_pool import fresh_instances
 
 SETTINGS = "SELECT name, coalesce(value, '') FROM duckdb_settings() WHERE name <> 'allowed_paths' ORDER BY name"
 QUERIES = [
@@ -34,6 +35,7 @@ def compiled(sql, time_zone):
     return compile_query(sql, {'t': Table(columns, followed=True)}, time_zone=time_zone).to_json()
 
 
+@fresh_instances()
 class Scratch(unittest.TestCase):
     def setUp(self):
         scratch._close_idle()

@@ -7,7 +7,6 @@ import unittest
 from contextlib import closing
 from unittest import mock
 
-from halves import long
 from rainstorm.sql.api import JSON_LINES, ColumnBlocks, Csv, Table, View, compile_query
 from rainstorm.sql.compile import aggregate_totals
 from rainstorm.sql.duckdb.database import Database
@@ -79,7 +78,6 @@ class Speedups(unittest.TestCase):
             spellings = f'SELECT v::VARCHAR AS expected, {json_text("v", ("DOUBLE",))} AS found FROM t'
             self.assertEqual(database.texts(f'FROM ({spellings}) WHERE expected <> found LIMIT 5'), [])
 
-    @long
     @mock.patch.object(input_formats, '_cores', lambda: 3)
     @mock.patch.object(input_formats, 'PART_BYTES', 1 << 13)
     def test_threads_keep_the_order_of_rows_and_the_places_of_rejected_ones(self):
@@ -92,7 +90,6 @@ class Speedups(unittest.TestCase):
                 self.assertTrue(found == expected, (longest, layout))
                 self.assertEqual([place for place, _ in rejected], bad)
 
-    @long
     @mock.patch.object(input_formats, '_cores', lambda: 3)
     @mock.patch.object(input_formats, 'PART_BYTES', 1 << 13)
     def test_threads_stay_out_of_a_query_whose_result_depends_on_the_order_of_rows(self):
@@ -125,7 +122,6 @@ class Speedups(unittest.TestCase):
         found, rejected = outcome(plan, b'{"n":1.0000000000000000001,"s":"10.0.0.1"}\n', JSON_LINES)
         self.assertEqual((found, len(rejected)), ([], 1))
 
-    @long
     def test_the_shortcuts_for_usual_spellings_accept_no_value_that_a_cast_would_change(self):
         day = '2026-03-01 '
         cases = {
@@ -153,7 +149,6 @@ class Speedups(unittest.TestCase):
         values = [2.5, 2.5, 1e-7, None, None]
         self.assertEqual((found, [place for place, _ in rejected]), ([{'x': one, 'd': one} for one in values], [5]))
 
-    @long
     def test_grouping_panes_before_the_join_with_constants_changes_no_result(self):
         table = Table({'n': 'int64', 'v': 'int64', 'span': 'interval'})
         data = b'1,5,P1M\n2,,P30D\n3,7,P1M\n12,5,\n,1,P1D\n'
@@ -182,7 +177,6 @@ class Speedups(unittest.TestCase):
             found, _ = outcome(plan, ''.join(f'{one}\n' for one in [*texts, 'NA']).encode(), Csv(['v']))
             self.assertEqual([row['v'] for row in found], [*texts, None])
 
-    @long
     def test_an_object_that_is_read_as_a_struct_has_the_values_and_problems_of_its_json(self):
         table = Table({'v': 'struct<n:int64,s:string,in:struct<x:double,d:decimal(30,20)>>'}, True)
         long = '0.12345678901234567891'

@@ -8,7 +8,6 @@ import unittest
 from dataclasses import replace
 from typing import Any
 
-from halves import long
 from rainstorm.sql.api import JSON_LINES, RELAYED_CHANGES, Plan, Table, View, compile_query
 
 TABLE = Table({'id': 'int64', 'v': 'int64', 'ts': 'timestamp'}, True, ('id',), True, is_sequential=True)
@@ -73,7 +72,6 @@ class Stamps(unittest.TestCase):
             self.assertEqual(results(SUMS, table, [changes]), expected)
             self.assertEqual(results(SUMS, table, [[one] for one in changes]), expected)
 
-    @long
     def test_without_stamps_a_punctual_change_counts_and_a_dropped_one_is_reported(self) -> None:
         rng = random.Random(1)
         times = [n + rng.randrange(25) for n in range(30)] + [59]
@@ -96,7 +94,6 @@ class Stamps(unittest.TestCase):
         flushes = [[put(1, 1, 1), put(2, 2, 2), put(3, 20, 1)], [put(1, 1, 5), put(2, 2, 6)]]
         self.assertEqual(results(SUMS, replace(TABLE, is_sequential=False), flushes)[1], 2)
 
-    @long
     def test_any_batches_give_the_results_of_a_flush_after_each_transaction(self) -> None:
         for seed, sql in enumerate(QUERIES * 2):
             rng, has_commits = random.Random(seed), seed >= len(QUERIES)

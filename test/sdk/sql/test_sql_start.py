@@ -14,8 +14,10 @@ from rainstorm.sql.api import CSV_OBJECTS, JSON_LINES, LIBRARY_VERSION, LibraryE
 from rainstorm.sql.duckdb import instances
 from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.duckdb.locate import find_library
+from runner.database_pool import fresh_instances
 
 
+@fresh_instances()
 class Start(unittest.TestCase):
     def test_each_instance_is_used_once_and_takes_its_own_settings(self) -> None:
         instances.open_ahead()

@@ -8,11 +8,12 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from unittest import mock
 
-from halves import long, scaled
 from rainstorm.sql.api import View
 from rainstorm.sql.duckdb import kept_plans, table_file
 from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.run import few_rows, hot_keys, indexes, state, stores
+from runner.database_pool import fresh_instances
+from soak import scaled
 from sql_model import trial
 from sql_model.cost_trial import CostTrial
 from sql_model.queries import random_query
@@ -21,6 +22,7 @@ from sql_model.rows_read import counting
 JOINED = 'SELECT a.k, sum(b.v) FROM a JOIN b ON b.k = a.id GROUP BY 1'
 
 
+@fresh_instances()
 class TableFile(unittest.TestCase):
     def setUp(self):
         parent = TemporaryDirectory()
@@ -88,7 +90,6 @@ class TableFile(unittest.TestCase):
                     cost.apply(view, 'a', [{'id': key, 'k': 0, 'v': -version} for key in range(0, size, size // 10)])
         return count.scanned
 
-    @long
     def test_a_lookup_scans_fewer_rows_than_in_memory(self):
         self.assertLess(3 * self.scanned_by_ten_keys(self.folder), self.scanned_by_ten_keys(None))
 

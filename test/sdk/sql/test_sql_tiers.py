@@ -11,10 +11,10 @@ from collections import Counter
 from contextlib import closing
 from unittest import mock
 
-from halves import long, scaled
 from rainstorm.sql.api import CHANGES, FIRST_EDITION, Table, View, compile_query
 from rainstorm.sql.compile import tiers
 from rainstorm.sql.compile.conversions import can_convert
+from soak import scaled
 from sql_model.compacted_trial import CompactedTrial
 from sql_model.queries import random_ranked_query
 from sql_model.tasks_trial import TasksTrial
@@ -44,7 +44,6 @@ class RandomQueries(unittest.TestCase):
                 trial.run()
                 self.assertFalse(trial.plan.is_whole, trial.plan.warnings)
 
-    @long
     def test_results_of_several_tasks_equal_the_batch_answer(self):
         for seed in seeds('0:1', '0:2'):
             rng, trial = random.Random(seed), None
@@ -54,14 +53,12 @@ class RandomQueries(unittest.TestCase):
             with self.subTest(seed=seed, sql=sql):
                 trial.run()
 
-    @long
     def test_compaction_changes_no_result(self):
         for seed in seeds('0:1', '0:3'):
             sql = random_ranked_query(random.Random(seed))
             with self.subTest(seed=seed, sql=sql), mock.patch.object(CompactedTrial, 'flush', Trial.flush):
                 CompactedTrial(sql, ['changing'], seed, rows_max=30).run()
 
-    @long
     def test_planted_bug_never_opening_a_tier(self):
         insert = tiers.Builder.insert
 
@@ -118,16 +115,13 @@ class UnusualValues(unittest.TestCase):
                 for rows_changed in changes:
                     self.assertEqual(new.change(rows_changed), old.change(rows_changed), sql)
 
-    @long
     def test_nan_infinities_and_both_zeros(self):
         self.compare('double', self.DOUBLES)
 
-    @long
     def test_intervals_that_compare_equal(self):
         spans = ('1 month', '30 days', '720 hours', '31 days', '1 month 1 hour', '700 hours', '-1 month', None)
         self.compare('string', spans, 'x::INTERVAL')
 
-    @long
     def test_lists_with_nulls(self):
         self.compare('list<int64>', ([1, None], [1, 2], [1], [], [None], None, [0, 9]))
 

@@ -4,7 +4,6 @@ import re
 import unittest
 from unittest import mock
 
-from halves import long
 from rainstorm.sql.api import compile_query
 from sql_model.compacted_trial import CompactedTrial
 from sql_model.tasks_trial import TasksTrial
@@ -43,7 +42,6 @@ class Ties(unittest.TestCase):
             self.assertEqual(trial.plan.warnings, [])
             trial.run()
 
-    @long
     def test_a_stream_keeps_its_order_when_its_lookup_table_changes(self):
         self.check(ENRICHED, ['appending', 'changing'])
 
@@ -54,7 +52,6 @@ class Ties(unittest.TestCase):
         items = 'unnest([v + 2, v, v + 1]) {WITH ORDINALITY} u(x {, n})'
         self.check(f'SELECT k, first(x {{ORDER BY id, n}}) FROM a, {items} GROUP BY 1', ['appending'])
 
-    @long
     def test_unnested_items_keep_it_through_a_join(self):
         items = 'SELECT k, id, unnest([v + 2, v, v + 1]) AS x {, unnest([1, 2, 3]) AS n} FROM a'
         joined = f'SELECT k, last(x {{ORDER BY id, n}}) FROM ({items}) SEMI JOIN b USING (k) GROUP BY 1'
@@ -62,20 +59,16 @@ class Ties(unittest.TestCase):
         items = 'a LEFT JOIN unnest([v + 2, v, v + 1]) WITH ORDINALITY u(x, n) ON true'
         self.check(f'SELECT k, last(x {{ORDER BY id, n}}), max(n) FROM {items} GROUP BY 1', ['changing'])
 
-    @long
     def test_joins_windows_and_groups_keep_it(self):
         for sql in QUERIES:
             self.check(sql, ['appending', 'appending'])
 
-    @long
     def test_a_changing_table_is_in_the_order_of_its_key(self):
         self.check('SELECT hash(list(-id {ORDER BY id})) % 1000 FROM a', ['changing'])
 
-    @long
     def test_a_bounded_side_of_a_join_decides_last(self):
         self.check(f'SELECT b.k, {ENDS} FROM b JOIN a USING (k) GROUP BY 1', ['appending', 'bounded'])
 
-    @long
     def test_several_tasks_keep_it(self):
         self.check(PAIRS, ['appending', 'appending'], TasksTrial)
 

@@ -4,10 +4,10 @@ import unittest
 from dataclasses import replace
 from unittest import mock
 
-from halves import long, scaled
 from rainstorm.runtime.query import table_clock
 from rainstorm.sql.compile import timed_tables
 from rainstorm.sql.run import late_rows, view, view_input
+from soak import scaled
 from sql_model.topic_trial import TopicTrial
 
 FRAMES = 30
@@ -39,18 +39,16 @@ BUGS = {
 @mock.patch.object(table_clock, 'warn_of_late', mock.Mock())
 class TimedTopics(unittest.TestCase):
     def test_windows_equal_those_of_the_model(self):
-        for seed in range(scaled(2, 12)):
+        for seed in range(scaled(3, 12)):
             options = {'is_changing': seed % 2 == 1, 'is_declared': seed % 3 != 1, 'tasks': 1 + (seed % 3 == 2)}
             with self.subTest(seed=seed, **options):
-                self.assertGreater(TopicTrial(seed, **options).run(scaled(16, FRAMES)).events['window'], 0)
+                self.assertGreater(TopicTrial(seed, **options).run(FRAMES).events['window'], 0)
 
-    @long
     def test_the_state_stays_level_while_a_partition_is_silent(self):
         trial = TopicTrial(0, is_changing=False).run(10 * FRAMES)
         self.assertTrue(trial.events['kill'] and trial.events['late'], trial.events)
         self.assertLessEqual(max(trial.sizes[-FRAMES:]), 2 * max(trial.sizes[:FRAMES]))
 
-    @long
     def test_planted_bugs_are_found(self):
         for name, (owner, member, bug, options) in BUGS.items():
             with self.subTest(name), mock.patch.object(owner, member, bug), self.assertRaises(AssertionError):

@@ -3,7 +3,6 @@
 import json
 import unittest
 
-from halves import long
 from rainstorm.sql.api import CHANGES, JSON_LINES, SKIP, Plan, SqlError, Table, View, compile_query, describe_views
 
 COLUMNS = {'id': 'int64', 'ms': 'int64', 'kind': 'string', 'text': 'string', 'body': 'struct<at: timestamp>'}
@@ -55,7 +54,6 @@ class TimedViews(unittest.TestCase):
             self.assertIn(cause, problem)
         self.assertEqual((absorbed.late, results(view)), (0, [{'start': 0, 'n': 1}]))
 
-    @long
     def test_views_may_be_chained_nested_and_shared(self):
         clicks = "FROM t WHERE kind = 'click'"
         for sql in (
@@ -73,7 +71,6 @@ class TimedViews(unittest.TestCase):
                 self.assertEqual(view.absorb('t', lines(row(5), row(40, 'ping'), row(12), row(9)), JSON_LINES).late, 1)
                 self.assertEqual(results(view), [{'start': 0, 'n': 1}])
 
-    @long
     def test_late_rows_are_dropped_where_no_result_has_the_time(self):
         for selected in ('count(*)', 'count(DISTINCT id::VARCHAR COLLATE nocase)'):
             tables = {'t': Table(COLUMNS)}
@@ -82,7 +79,6 @@ class TimedViews(unittest.TestCase):
             view.end('t')
             self.assertEqual(results(view), [{'n': 2}])
 
-    @long
     def test_an_update_may_move_a_row_into_or_out_of_the_view(self):
         view = self.view(f'{CLICKS} {WINDOWS}', {'t': Table(COLUMNS, True, ('id',), True)})
         for batch, expected, late in (
@@ -93,14 +89,12 @@ class TimedViews(unittest.TestCase):
             view.absorb('t', lines(*({'op': 'u', 'after': one} for one in batch)), CHANGES)
             self.assertEqual((results(view), view.take_late_changes()), (expected, late))
 
-    @long
     def test_the_snapshot_of_a_table_that_stands_for_its_inserts_raises_the_watermark(self):
         view = self.view(f'{CLICKS} {WINDOWS}', {'t': Table(COLUMNS, True).as_inserts(SKIP)})
         for seconds in (25, 5):
             view.absorb('t', lines({'op': 'r', 'after': row(seconds)}), CHANGES, is_ordered=False)
         self.assertEqual(results(view), [{'start': 0, 'n': 1}])
 
-    @long
     def test_inspection_shows_which_output_reads_the_view(self):
         sql = f"CREATE VIEW e AS SELECT epoch_ms(ms) AS ts FROM t; COPY (FROM u) TO 'a'; COPY ({WINDOWS}) TO 'b';"
         shown = describe_views(sql, TABLES, (), compile_query(sql, TABLES), ['a', 'b'])
@@ -114,7 +108,6 @@ class TimedViews(unittest.TestCase):
         plan = compile_query(suggested.replace('...', 'ms, count(*)') + ' GROUP BY 1', TABLES)
         self.assertTrue(plan.append_only)
 
-    @long
     def test_mistakes_are_refused(self):
         times, timed = 'SELECT epoch_ms(ms) AS ts', 'FROM timed(e, ts)'
         for sql, message in {

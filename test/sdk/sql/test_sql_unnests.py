@@ -2,7 +2,6 @@
 
 import unittest
 
-from halves import scaled
 from rainstorm.sql.api import FIRST_EDITION, compile_query
 from sql_model.cost_trial import CostTrial
 from sql_model.trial import Trial, table
@@ -22,7 +21,7 @@ QUERIES = [
 
 class Unnests(unittest.TestCase):
     def test_results_equal_the_batch_answer(self):
-        for seed, sql in enumerate(scaled(QUERIES[:1], QUERIES)):
+        for seed, sql in enumerate(QUERIES):
             for mode in ('changing', 'appending') if seed <= 1 else ('changing',):
                 with self.subTest(sql=sql, mode=mode):
                     Trial(sql, [mode, mode], seed).run()

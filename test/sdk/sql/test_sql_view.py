@@ -6,7 +6,6 @@ import unittest
 from contextlib import closing
 from unittest import mock
 
-from halves import long
 from rainstorm.sql.api import JSON_LINES, Csv, SqlError, Table, View, compile_query
 from rainstorm.sql.compile import rules
 from rainstorm.sql.duckdb.database import Database
@@ -150,7 +149,6 @@ class Views(unittest.TestCase):
                 database.run(f'CREATE TABLE t (n INT); {hungry}')
             self.assertEqual(database.text("SELECT current_setting('memory_limit')"), '16.0 MiB')
 
-    @long
     def test_state_may_exceed_the_memory_limit(self):
         with tempfile.TemporaryDirectory() as folder:
             tables = {'t': Table({'n': 'int64'})}
@@ -162,13 +160,11 @@ class Views(unittest.TestCase):
             view.flush()
             self.assertEqual(sum(lines.count for lines in view.results('rows')), 80_001)
 
-    @long
     def test_a_deep_expression_runs(self):
         view = self.view(f'SELECT {" + ".join(["id"] * 200)} AS n FROM trips', TRIPS)
         view.absorb('trips', b'1\n', Csv(('id',)))
         self.assertEqual(output(view), '{"n":200}\n')
 
-    @long
     def test_a_plan_that_doubles_with_each_cte_is_recomputed_whole(self):
         ctes = ''.join(f', a{n + 1} AS (FROM a{n} WHERE id = 1 UNION ALL FROM a{n} WHERE id <> 1)' for n in range(40))
         with mock.patch.object(rules, 'TERMS_MAX', 16):

@@ -11,8 +11,8 @@ from datetime import datetime, timedelta, timezone
 from typing import Any
 
 import rainstorm
-from halves import long, scaled
 from rainstorm.sql.api import JSON_LINES, Plan, SqlError, Table, View, can_convert, compile_query, find_tables
+from soak import covering
 
 TIMED = "timed(t, 'ts')"
 # The arguments of an SQL function, the same options of `aggregate`, and the usual seconds between two rows.
@@ -110,19 +110,18 @@ class AgainstPython(unittest.TestCase):
         return sorted(times)
 
     def test_both_apis_have_the_same_windows(self) -> None:
-        for n, (call, options, usual) in enumerate(SAME_WINDOWS[: scaled(2, None)]):
+        for n, (call, options, usual) in enumerate(SAME_WINDOWS):
             with self.subTest(call=call):
                 self.compare(call, options, self.times(n, usual), 'timestamptz')
 
-    @long
     def test_every_type_of_time_has_the_same_windows(self) -> None:
-        for kind in ('timestamp', 'timestamp_ns', 'timestamptz_ns', 'date'):
-            for n, (call, options, usual) in enumerate(SAME_WINDOWS[:4]):
-                times = self.times(n, max(usual, 100_000) if kind == 'date' else usual)
-                if kind == 'date':
-                    times = [one.replace(hour=0, minute=0, second=0, microsecond=0) for one in times]
-                with self.subTest(call=call, kind=kind):
-                    self.compare(call, options, times, kind)
+        for kind, n in covering(('timestamp', 'timestamp_ns', 'timestamptz_ns', 'date'), range(4)):
+            call, options, usual = SAME_WINDOWS[n]
+            times = self.times(n, max(usual, 100_000) if kind == 'date' else usual)
+            if kind == 'date':
+                times = [one.replace(hour=0, minute=0, second=0, microsecond=0) for one in times]
+            with self.subTest(call=call, kind=kind):
+                self.compare(call, options, times, kind)
 
     def compare_in_zone(self, zone: str, call: str, options: dict[str, str]) -> None:
         day = datetime(*CLOCK_CHANGES[zone], tzinfo=timezone.utc)
@@ -130,17 +129,14 @@ class AgainstPython(unittest.TestCase):
         with self.subTest(call=call, zone=zone):
             self.compare(call, {**options, 'zone': zone}, times, 'timestamptz')
 
-    @long
     def test_a_window_begins_at_the_first_of_two_midnights(self) -> None:
         self.compare_in_zone('America/Havana', *LOCAL_WINDOWS[0])
 
-    @long
     def test_a_time_zone_gives_the_local_windows_of_the_python_api(self) -> None:
         for zone in CLOCK_CHANGES:
             for call, options in LOCAL_WINDOWS:
                 self.compare_in_zone(zone, call, options)
 
-    @long
     def test_a_time_without_a_zone_is_local_already(self) -> None:
         sql = f"SELECT window_start::VARCHAR, count(*) FROM tumble({TIMED}, '2h') GROUP BY window_start"
         for kind in ('timestamp', 'timestamp_ns'):
@@ -167,7 +163,6 @@ class Spellings(unittest.TestCase):
         rows = [*at(0, 4, k='a', v=1), *at(6, k='a', v=0), *at(9, k='a', v=1)]
         self.assertEqual(results(plan, rows, per_flush=1), [('Ann', 0, 2), ('Ann', 9, 1)])
 
-    @long
     def test_windows_close_over_a_timed_view_and_around_a_join(self) -> None:
         views = "CREATE VIEW raw AS SELECT k, epoch_ms(v) AS made FROM t; CREATE VIEW e AS FROM timed(raw, 'made');"
         columns = {'k': 'string', 'name': 'string'}
@@ -194,7 +189,6 @@ class Spellings(unittest.TestCase):
         self.assertEqual(list(plan.columns)[3:], ['window_start_1', 'window_end_1', 'window_start', 'window_end'])
         self.assertEqual([one[11:16] for one in results(plan, at(7))[0][3:]], ['10:05', '10:10', '10:00', '11:00'])
 
-    @long
     def test_a_row_without_a_time_is_in_no_window(self) -> None:
         for call in ("tumble(t, ts, '1h')", "hop(t, ts, '1h', '90m')", "session(t, ts, '1h', key := t.k)"):
             plan = compile_query(f'SELECT DISTINCT v FROM {call}', table(followed=False))
@@ -227,20 +221,17 @@ class Spellings(unittest.TestCase):
         sql = f"SELECT window_start, count(*) FROM session({TIMED}, '5m', key := k) GROUP BY 1"
         self.assertFalse(compile_query(sql, table()).append_only)
 
-    @long
     def test_sessions_are_right_in_a_query_that_is_recomputed_whole(self) -> None:
         sql = "SELECT minute(window_start), minute(window_end) FROM session(t, ts, '5m') ORDER BY k COLLATE nocase, ts"
         plan = compile_query(sql, table(followed=False))
         self.assertTrue(plan.is_whole)
         self.assertEqual(results(plan, at(9, 0, 4)), [(0, 4), (0, 4), (9, 9)])
 
-    @long
     def test_hop_groups_its_rows_before_it_repeats_them(self) -> None:
         for lengths in ("'1m', '1h'", "'7m', '1h'", "'1mo', '1y'"):
             sql = f'SELECT k, window_start, window_end, sum(v) FROM hop({TIMED}, {lengths}) GROUP BY ALL'
             self.assertIn('pane0', compile_query(sql, table()).inputs[0].inserts[0][1], lengths)
 
-    @long
     def test_the_state_of_a_window_converts_to_a_wider_type(self) -> None:
         for call in ("tumble(T, '5m')", "hop(T, '2m', '5m')", "session(T, '5m', key := v)"):
             sql = f'SELECT count(*), sum(v) FROM {call} GROUP BY window_end'.replace('(T,', f'({TIMED},')

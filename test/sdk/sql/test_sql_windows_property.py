@@ -10,12 +10,12 @@ from contextlib import closing
 from typing import Any
 from unittest import mock
 
-from halves import long, scaled
 from rainstorm.sql.api import JSON_LINES, Table, View, compile_query
 from rainstorm.sql.compile import sessions
 from rainstorm.sql.compile.builder import Builder
 from rainstorm.sql.compile.event_time import Floor
 from rainstorm.sql.compile.relation import Relation
+from soak import scaled
 from sql_model.window_trial import (
     BY_START,
     QUERIES,
@@ -27,6 +27,7 @@ from sql_model.window_trial import (
     random_window_query,
 )
 
+FLUSHES = scaled(16, 30)
 # Each has a select list and a WHERE clause, over groups that are sessions.
 WITH_PARTIAL_RESULTS = (
     ('count(*), sum(v), 6 * avg(v) > 7, min(v), max(v)', 'id % 5 > 0'),
@@ -76,46 +77,43 @@ def is_level(sizes: list[int]) -> bool:
 
 class RandomWindows(unittest.TestCase):
     def test_each_row_leaves_once_when_it_is_due(self) -> None:
-        for seed in seeds('0:2', '0:21'):
+        for seed in seeds(f'0:{len(QUERIES)}', '0:21'):
             trial = WindowTrial(random_window_query(seed), 'timed', seed)
             with self.subTest(seed=seed, sql=trial.sql):
                 self.assertTrue(trial.plan.append_only)
                 self.assertNotIn('unbounded', [one.state for one in trial.plan.operators])
                 trial.run()
 
-    @long
     def test_tables_without_a_watermark_give_the_batch_answer(self) -> None:
         for seed in seeds('0:3', '0:9'):
-            mode = ('changing', 'appending', 'bounded')[seed // 3 % 3]
+            mode = ('changing', 'appending', 'bounded')[(seed + seed // 3) % 3]
             trial = WindowTrial(random_window_query(seed), mode, seed)
             with self.subTest(seed=seed, mode=mode, sql=trial.sql):
                 self.assertFalse(trial.plan.is_whole, trial.plan.warnings)
                 trial.run()
 
-    @long
     def test_several_tasks_give_the_batch_answer_through_kills_and_rescaling(self) -> None:
         queries = [WindowQuery(QUERIES[n], Session(2, ('k',))) for n in (0, 5)]
         queries.append(by_session(*WITH_PARTIAL_RESULTS[1], Session(2, ('k',))))
         queries.append(WindowQuery(BY_START, Sliding(2, 5, 1)))
-        for seed in seeds('0:1', '0:4'):
+        for seed in seeds(f'0:{len(queries)}', '0:8'):
             trial = WindowTasksTrial(queries[seed % len(queries)], 'timed', seed)
             with self.subTest(seed=seed, sql=trial.sql):
                 self.assertIsNotNone(trial.plan.partitioning, trial.plan.obstacle)
                 trial.run()
 
-    @long
     def test_the_state_stays_level(self) -> None:
         for window in (Session(3, ('k',)), Sliding(4, 10, 0)):
             for template in (QUERIES[n] for n in (0, 5, 6)):
                 query = WindowQuery(template, window)
                 with self.subTest(sql=query.sql):
-                    self.assertTrue(is_level(sizes := stored_rows(query, 30)), sizes)
+                    self.assertTrue(is_level(sizes := stored_rows(query, FLUSHES)), sizes)
 
 
 class OpenSessions(unittest.TestCase):
     def test_partial_results_give_the_batch_answer(self) -> None:
         cases = [(case, True) for case in WITH_PARTIAL_RESULTS] + [(case, False) for case in WITH_ROWS]
-        for seed in seeds('0:1', f'0:{len(cases)}'):
+        for seed in seeds(f'0:{len(cases)}', '0:18'):
             case, has_partials = cases[seed % len(cases)]
             window = Session(2 + seed % 3, () if seed % 4 == 3 else ('k',))
             trial = WindowTrial(by_session(*case, window), 'timed', seed)
@@ -123,7 +121,6 @@ class OpenSessions(unittest.TestCase):
                 self.assertEqual('partial results' in trial.plan.operators[0].rule, has_partials)
                 trial.run()
 
-    @long
     def test_a_session_without_a_pause_keeps_only_partial_results(self) -> None:
         endless = Session(600, ('k',))
         for case in WITH_PARTIAL_RESULTS:
@@ -132,7 +129,6 @@ class OpenSessions(unittest.TestCase):
         self.assertFalse(is_level(stored_rows(by_session(*WITH_ROWS[0], endless), 16)))
 
 
-@long
 class PlantedBugs(unittest.TestCase):
     SESSIONS = WindowQuery(BY_START, Session(2, ('k',)))
 
@@ -167,7 +163,7 @@ class PlantedBugs(unittest.TestCase):
 
     def test_keeping_the_rows_of_closed_sessions(self) -> None:
         with mock.patch.object(sessions, '_free', lambda *_: None):
-            self.assertFalse(is_level(stored_rows(by_session(*WITH_ROWS[0], Session(2, ('k',))), 30)))
+            self.assertFalse(is_level(stored_rows(by_session(*WITH_ROWS[0], Session(2, ('k',))), FLUSHES)))
 
 
 if __name__ == '__main__':

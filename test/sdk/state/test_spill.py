@@ -13,7 +13,6 @@ from itertools import islice
 from unittest import mock
 
 from fake_engine import FakeEngine, run_job
-from halves import long, scaled
 from local_process import LocalProcess, small_limits
 from rainstorm.state import cold, spill
 from rainstorm.state.codec import Codec
@@ -23,6 +22,7 @@ from rainstorm.state.nan_keys import NAN
 from rainstorm.state.spill import CHAIN_FACTOR
 from rainstorm.state.store import Store
 from rainstorm.state.table import ARRIVAL
+from soak import scaled
 
 SCRIPT = """
 import rainstorm
@@ -197,7 +197,6 @@ class Operators(unittest.TestCase):
             engine.run()
             self.assertEqual(engine.sinks['out'], [{'int': key, 'seen': [1]} for key in range(40)])
 
-    @long
     def test_each_spilled_state_is_upgraded_once(self):
         def script(body, options=''):
             return (

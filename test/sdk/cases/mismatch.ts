@@ -1,0 +1,28 @@
+/** Compares the outcome of a run with what its case expects. */
+import type { Expected, Outcome } from './case-file.ts';
+
+/** Null if they agree, and otherwise a message with both. */
+export function mismatchOf(outcome: Outcome, expected: Expected): string | null {
+  const found =
+    outcome.kind === 'rows'
+      ? describeRows(outcome.rows, outcome.rejected)
+      : `${outcome.kind} ${outcome.message}`;
+  if (expected.kind === 'error') {
+    const agrees = outcome.kind === 'error' && expected.pattern.test(outcome.message);
+    return agrees ? null : `expected:\nerror ${expected.pattern.source}\nfound:\n${found}`;
+  }
+  const wanted = describeRows(expected.rows, expected.rejected);
+  return found === wanted ? null : `expected:\n${wanted}\nfound:\n${found}`;
+}
+
+function describeRows(rows: string[], rejected: number): string {
+  return [...rows.map(normalized).sort(), `rejected ${rejected}`].join('\n');
+}
+
+/** Ignores spacing and the spelling of numbers, but keeps every digit of a large integer. */
+function normalized(row: string): string {
+  const exact = JSON.parse(row, (_key, value, { source = '' }) =>
+    /^-?\d+$/.test(source) ? JSON.rawJSON(source) : value,
+  );
+  return JSON.stringify(exact);
+}

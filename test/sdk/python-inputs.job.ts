@@ -1,0 +1,5 @@
+/** The Python modules that run many queries to check how input is read and typed. */
+import { JOB_MODULES } from './job-modules.ts';
+import { testModules } from './python-modules.ts';
+
+testModules(JOB_MODULES.inputs);

@@ -1,0 +1,1 @@
+"""Runs test modules and SQL cases. See ../README.md."""

@@ -1,0 +1,56 @@
+"""Runs a test module, after work that all modules can share."""
+
+import compileall
+import gc
+import os
+import sys
+import unittest
+from importlib import import_module
+from pathlib import Path
+
+import rainstorm
+from rainstorm.hosts import recycling
+from rainstorm.variables import user_code, watch
+
+from . import database_pool, statement_cache
+
+TESTS = str(Path(__file__).resolve().parents[1])
+PRELOADED = ('api.query', 'api.script', 'hosts.compiling', 'hosts.standalone', 'hosts.worker', 'runtime.query.step')
+
+
+def prepare():
+    """Call once, before forking or running a module."""
+    package = Path(rainstorm.__file__).parent
+    # For the processes that tests start.
+    compileall.compile_dir(package, quiet=1)
+    os.environ['PYTHONPATH'] = os.pathsep.join([str(package.parent), TESTS])
+    for name in PRELOADED:
+        import_module(f'rainstorm.{name}')
+    sys.dont_write_bytecode = True  # tests rewrite modules within a second, which the cache would miss
+
+    watch.is_user_module = is_job_module
+    recycling.HEAP_BLOCK_BYTES = 0  # otherwise each worker clears megabytes to tune malloc
+    database_pool.install()
+    statement_cache.install()
+    gc.freeze()
+
+
+def is_job_module(module):
+    """Each worker searches the user's modules for state. Those of the tests are large, and belong to no job."""
+    return user_code.is_user_module(module) and not str(vars(module).get('__file__')).startswith(TESTS)
+
+
+def run_and_exit(file, arguments=()):
+    """Exits with 0 only if the module has tests, and all of them ran and passed."""
+    path = Path(file).resolve()
+    sys.path.insert(0, str(path.parent))
+    sys.argv = [str(path)]
+    module = import_module(path.stem)
+    result = unittest.main(module, argv=[path.name, *arguments], exit=False, warnings='error').result
+    if not result.wasSuccessful():
+        sys.exit(1)
+    if result.skipped or result.expectedFailures:
+        sys.exit(f'{path.name} skips a test or expects it to fail')
+    if result.testsRun == 0:
+        sys.exit(f'{path.name} has no tests to run')
+    sys.exit(0)
