@@ -1,23 +1,36 @@
 #!/usr/bin/env bash
-# Installs Debian's Prometheus and promtool for the tests, which start their own server on 127.0.0.1.
+# Prometheus and promtool for the tests, which start their own server on 127.0.0.1.
 #
-#   prometheus.sh install
+#   prometheus.sh install   unpacks Debian's packages into the cache, unless both programs are on the PATH
+#   prometheus.sh check     succeeds if both are installed
+#   prometheus.sh bin       prints the folder to add to the PATH
 #
-# The package would start a service on all interfaces, now and at every boot. This script prevents both.
+# Unlike installing the packages, unpacking them needs no root and starts no service.
 set -euo pipefail
 
-[[ $* == install ]] || { echo 'usage: prometheus.sh install' >&2; exit 1; }
-command -v prometheus >/dev/null && command -v promtool >/dev/null && exit 0
-((EUID == 0)) || exec sudo -n "$0" install
+home=${XDG_CACHE_HOME:-$HOME/.cache}/rainstorm-tests/prometheus
+PATH=$PATH:$home/usr/bin
 
-policy=/usr/sbin/policy-rc.d
-if [[ ! -e $policy ]]; then
-  trap 'rm -f "$policy"' EXIT
-  printf '#!/bin/sh\nexit 101\n' >"$policy" # forbids packages to start services
-  chmod +x "$policy"
-fi
-apt-get update -qq
-DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends prometheus >/dev/null
-update-rc.d prometheus disable
-# An existing policy may have allowed the start.
-if [[ -d /run/systemd/system ]]; then systemctl disable --now prometheus; else /etc/init.d/prometheus stop; fi
+fail() { echo "prometheus.sh: $*" >&2; exit 1; }
+
+check() { command -v prometheus >/dev/null && command -v promtool >/dev/null; }
+
+# The machine's package lists may be missing or outdated, and only root may update those.
+own_apt() { apt-get -qq -o Dir::State::Lists="$home/apt" -o Dir::Cache="$home/apt" "$@"; }
+
+install() {
+  mkdir -p "$home/apt/partial"
+  cd "$home/apt"
+  # Newer releases have a separate package for promtool.
+  own_apt update && own_apt download '^(prometheus|promtool)$' ||
+    fail 'apt-get could not download it; put prometheus and promtool, 2.42 or newer, on the PATH'
+  for package in *.deb; do dpkg --extract "$package" "$home"; done
+  rm -rf "$home/apt"
+}
+
+case ${1:-} in
+  install) check || install ;;
+  check) check ;;
+  bin) echo "$home/usr/bin" ;;
+  *) fail 'usage: prometheus.sh install | check | bin' ;;
+esac

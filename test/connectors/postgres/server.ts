@@ -21,7 +21,7 @@ export const postgresMissing =
 export const poolerMissing =
   spawnSync(SCRIPT, ['check', 'pool']).status === 0
     ? null
-    : 'PostgreSQL or PgBouncer is not installed';
+    : (postgresMissing ?? 'PgBouncer is not installed; run apt-get install pgbouncer');
 export const isPooled = process.env.POSTGRES_POOLED === '1';
 
 /** A port of loopback that was free a moment ago. */
