@@ -2,9 +2,7 @@
  * Compares views with PostgreSQL without starting jobs. The rows go through the source's encoders and the incremental
  * compiler, and the results are read back as the view's own row type.
  */
-import { spawn } from 'node:child_process';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import pg from 'pg';
 import type { Connection } from '../../../../src/connectors/postgres/client/connection.ts';
 import { columnMeanings } from '../../../../src/connectors/postgres/source/column-meanings.ts';
@@ -20,6 +18,7 @@ import {
   translateView,
 } from '../../../../src/connectors/postgres/views/translate-view.ts';
 import { identifier } from '../../../../src/connectors/postgres/views/values.ts';
+import { PythonProcess } from '../../python-process.ts';
 import { PASSWORD } from '../server.ts';
 
 export type Row = (string | null)[];
@@ -57,13 +56,16 @@ export function qualified({ schema, table }: Table): string {
   return `${identifier(schema)}.${identifier(table)}`;
 }
 
+/** All comparers share it, so they take turns. */
+let runner: PythonProcess | undefined;
+
+/** The costs of a test file include only the processes that it has waited for. */
+export async function stopRunner(): Promise<void> {
+  await runner?.close();
+}
+
 export class Comparer {
   readonly #client: pg.Client;
-  readonly #python = spawn('python3', ['-B', join(import.meta.dirname, 'view_runner.py')], {
-    env: { ...process.env, PYTHONPATH: OPERATORS },
-    stdio: ['pipe', 'pipe', 'inherit'],
-  });
-  readonly #answers = createInterface(this.#python.stdout)[Symbol.asyncIterator]();
   /** The helpers of the source only call `query`. */
   readonly #connection = { query: (sql, values) => this.query(sql, values) } as Connection;
   readonly #encoders = new ValueEncoders({ options: {}, queriedColumns: {} } as CheckedSource);
@@ -87,7 +89,6 @@ export class Comparer {
   }
 
   async close(): Promise<void> {
-    this.#python.stdin.end();
     await this.#client.end();
   }
 
@@ -112,11 +113,13 @@ export class Comparer {
     return translateView(this.#connection, Number(oid), tableName);
   }
 
-  async ask(request: object): Promise<Answer> {
-    this.#python.stdin.write(`${JSON.stringify(request)}\n`);
-    const { value, done } = await this.#answers.next();
-    if (done) throw new Error('the runner of views has ended');
-    return JSON.parse(value);
+  ask(request: object): Promise<Answer> {
+    const script = join(import.meta.dirname, 'view_runner.py');
+    runner ??= new PythonProcess('python3', ['-B', script], {
+      ...process.env,
+      PYTHONPATH: OPERATORS,
+    });
+    return runner.ask(request);
   }
 
   /** What the runner needs to compile the view. */

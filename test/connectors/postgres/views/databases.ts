@@ -41,15 +41,12 @@ export function trySignatures(
   report = (_: string) => {},
 ): Promise<string[]> {
   return inDatabase(port, locale, async (comparer) => {
-    const trial = await SignatureTrial.prepare(comparer, seed);
-    const problems = [];
-    for (const tried of cases) {
-      const found = await trial
-        .run(tried)
-        .catch((error) => [`${tried.signature}: ${tried.expression}: ${error}`]);
-      for (const problem of found) report(problem);
-      problems.push(...found);
-    }
+    const problems: string[] = [];
+    const trial = new SignatureTrial(comparer, (problem) => {
+      report(problem);
+      problems.push(problem);
+    });
+    await trial.run(cases, seed);
     return problems;
   });
 }

@@ -51,6 +51,8 @@ async function tryFolder(
   return outcomes.every(({ kind }) => kind !== 'different');
 }
 
+process.env.RAINSTORM_TEST_SOAK = '1';
+
 const [folder, pattern = '', seed = '0'] = process.argv.slice(2);
 const locale = LOCALES[(process.env.VIEW_LOCALE ?? 'c') as keyof typeof LOCALES];
 const server = new PostgresServer();

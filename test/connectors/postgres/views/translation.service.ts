@@ -1,4 +1,4 @@
-/** Translated views against a real PostgreSQL. `npm run soak:views -- --signatures` runs all cases of all signatures. */
+/** Translated views against a real PostgreSQL. `signatures.service.ts` compares each function and operator. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
@@ -6,6 +6,7 @@ import { ViewRefusal } from '../../../../src/connectors/postgres/views/refusal.t
 import { testUnless } from '../../../helpers/skip.ts';
 import { PostgresServer, postgresMissing } from '../server.ts';
 import { acceptedTable } from './accepted-table.ts';
+import { stopRunner } from './comparer.ts';
 import { inDatabase, LOCALES, trySignatures } from './databases.ts';
 import { tryScript } from './script-trial.ts';
 import { CASES } from './signature-cases.ts';
@@ -15,6 +16,7 @@ const SERIAL = { isSerial: true };
 
 test.before(() => (postgresMissing === null ? server.start() : undefined));
 test.after.always(() => server.remove());
+test.after.always(stopRunner);
 
 test('the manual lists the accepted functions', (t) => {
   const page = readFileSync(
@@ -23,19 +25,6 @@ test('the manual lists the accepted functions', (t) => {
   );
   t.true(page.includes(acceptedTable()), 'paste the output of accepted-table.ts');
 });
-
-testUnless(
-  postgresMissing,
-  "integer division and averages have PostgreSQL's values and errors",
-  async (t) => {
-    const cases = CASES.filter(({ signature }) =>
-      ['/(int4,int4)', 'avg(int4)'].includes(signature),
-    );
-    t.is(cases.length, 2);
-    t.deepEqual(await trySignatures(server.port, LOCALES.c, cases), []);
-  },
-  SERIAL,
-);
 
 testUnless(
   postgresMissing,
@@ -148,12 +137,17 @@ testUnless(
   SERIAL,
 );
 
-testUnless(
-  postgresMissing,
-  "a sample of the signatures has PostgreSQL's values and errors",
-  async (t) => {
-    const cases = CASES.filter((_, place) => place % 12 === 0);
-    t.deepEqual(await trySignatures(server.port, LOCALES.c, cases), []);
-  },
-  SERIAL,
-);
+for (const locale of ['icu', 'libc'] as const) {
+  testUnless(
+    postgresMissing,
+    `text has PostgreSQL's case and order in a locale of ${locale}`,
+    async (t) => {
+      const cases = CASES.filter(({ signature }) =>
+        /^(?:<|~~\*|lower|upper|min)\(text/.test(signature),
+      );
+      t.true(cases.length >= 5);
+      t.deepEqual(await trySignatures(server.port, LOCALES[locale], cases), []);
+    },
+    SERIAL,
+  );
+}

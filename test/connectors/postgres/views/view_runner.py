@@ -3,7 +3,8 @@
 import json
 import sys
 import traceback
-from collections import Counter
+from collections import Counter, deque
+from contextlib import closing
 
 from rainstorm.runtime.query.followed_views import rows_of_changes
 from rainstorm.sql.api import CHANGES, JSON_LINES, Meaning, SqlError, Table, View, compile_query
@@ -61,32 +62,34 @@ def change(request):
     return {'rows': apply_results(view, running['rows'])}
 
 
+def absorb_cases(view, plan, cases):
+    """Gives the errors of the cases whose rows are rejected, by id."""
+    owners = [number for number, lines in cases for _ in lines]
+    data = encoded(line for _, lines in cases for line in lines)
+    rejected = view.absorb(plan.inputs[0].name, data, JSON_LINES).rejected
+    return {owners[position]: problem for position, problem in rejected}
+
+
 def evaluate(request):
     """Each case is an id with its rows. Gives the rows of those that succeed, and the errors of the others."""
     plan, rows, errors = compiled(request, False), [], {}
-
-    def run(cases):
-        owners = [number for number, lines in cases for _ in lines]
-        view = View(plan)
-        try:
-            data = encoded(line for _, lines in cases for line in lines)
-            rejected = view.absorb(plan.inputs[0].name, data, JSON_LINES).rejected
-            errors.update((owners[position], problem) for position, problem in rejected)
-            if plan.has_clock:
-                view.tick(request['now'])
-            rows.extend(apply_results(view, Counter()))
-            return
-        except SqlError as error:
-            if len(cases) == 1:
-                errors[cases[0][0]] = str(error)
-                return
-        finally:
-            view.close()
-        run(cases[: len(cases) // 2])
-        run(cases[len(cases) // 2 :])
-
-    for cases in filter(None, request['batches']):
-        run(cases)
+    pending = deque(filter(None, request['batches']))
+    while pending:
+        # No two cases share a group, so a view can take further batches until one fails.
+        with closing(View(plan)) as view:
+            while pending:
+                cases = pending.popleft()
+                try:
+                    errors.update(absorb_cases(view, plan, cases))
+                    if plan.has_clock:
+                        view.tick(request['now'])
+                    rows.extend(apply_results(view, Counter()))
+                except SqlError as error:
+                    if len(cases) == 1:
+                        errors[cases[0][0]] = str(error)
+                    else:
+                        pending.extend([case] for case in cases)
+                    break
     return {'rows': rows, 'errors': errors, 'isWhole': plan.is_whole, 'warnings': plan.warnings}
 
 
