@@ -7,10 +7,6 @@ import { until } from '../../helpers/poll.ts';
 /** With it, a job fails at the third error in a row. */
 export const RETRY_LIMIT = '200ms';
 
-/** Every rule takes a second for each source and sink, so the usual runs leave some to `npm run soak:failures`. */
-const IS_SOAK = process.env.RAINSTORM_TEST_SOAK === '1';
-const ALWAYS: readonly Rule[] = ['badRecords', 'temporary', 'slow'];
-
 /** A state of the external system, which a test begins and ends. */
 export interface Trouble {
   /** What the job must name as the cause. */
@@ -207,5 +203,5 @@ export function testsOf<Tools extends { readonly place: Place }>(
     if (typeof prepare === 'string') return [];
     return [[`${name}: ${title}`, async (t, tools) => test(t, tools.place, await prepare(tools))]];
   };
-  return (IS_SOAK ? (Object.keys(rules) as Rule[]) : ALWAYS).flatMap(testOf);
+  return (Object.keys(rules) as Rule[]).flatMap(testOf);
 }
