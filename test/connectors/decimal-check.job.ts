@@ -1,4 +1,5 @@
 /** With `decimal: ','`, a number means the same wherever it stands, or the source fails. */
+
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import test, { type ExecutionContext } from 'ava';
@@ -10,6 +11,7 @@ import { resolveSource } from '../../src/job-manager/resolve/resolve-source.ts';
 import { tallyDecimals } from '../../src/kernels/decimal-tally.ts';
 import { KernelPool } from '../../src/kernels/index.ts';
 import { decodeBlock } from '../../src/tuples/index.ts';
+import { scaled } from '../helpers/soak.ts';
 import { stillClock } from '../hydfs/helpers.ts';
 import { tuplesOf } from '../kernels/tuples.ts';
 import { answersOfPython, readWithPython } from '../records/both-readers.ts';
@@ -181,7 +183,7 @@ test('no order of rows gives a number a second meaning, in either reader', async
   );
   const row = fc.tuple(value, value);
   const tables = fc.tuple(fc.constantFrom(',', ',', ';'), row, row, row);
-  const numRuns = Number(process.env.RAINSTORM_FUZZ_CASES ?? 25);
+  const numRuns = Number(process.env.RAINSTORM_FUZZ_CASES ?? scaled(8, 25));
   const all = new Set<string>();
   for (const table of fc.sample(tables, { numRuns, seed: 1 })) {
     const [delimiter, usual, ...others] = table;

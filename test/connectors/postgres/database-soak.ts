@@ -33,7 +33,16 @@ const workshop = new Workshop();
 
 function trial(schema: string, program: Program, times: number) {
   const folder = mkdtempSync(join(server.dir, 'job-'));
-  return runTrial({ server, schema, program, folder, kills: times, seed, orders: 12_000 });
+  return runTrial({
+    server,
+    schema,
+    program,
+    folder,
+    kills: times,
+    seed,
+    orders: 12_000,
+    changeMsMax: 4000,
+  });
 }
 
 try {

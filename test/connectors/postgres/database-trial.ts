@@ -17,6 +17,8 @@ interface Trial {
   readonly seed: number;
   /** How many orders the snapshot and a large transaction have. */
   readonly orders: number;
+  /** How long the tables may keep changing before a kill. */
+  readonly changeMsMax: number;
 }
 
 /** Returns how many results and commits there were. */
@@ -38,7 +40,7 @@ export async function runTrial(trial: Trial): Promise<{ results: number; commits
   try {
     for (let kill = 0; kill < kills; kill++) {
       await (kill % 2 === 0 ? job.begun() : untilCurrent());
-      const deadline = systemClock.now() + between(random, 0, 4000);
+      const deadline = systemClock.now() + between(random, 0, trial.changeMsMax);
       if (kill % 3 === 0) await shop.changeMany(orders);
       if (kill % 5 === 3) await shop.truncate();
       if (kill % 4 === 2) await shop.migrate();

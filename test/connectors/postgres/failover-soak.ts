@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { appendFileSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { reasonOf, seededRandom } from '../../../src/core/index.ts';
 import type { Program } from '../../crash/program.ts';
 import { until } from '../../helpers/poll.ts';
@@ -50,7 +51,10 @@ async function promote(program: Program, isLagging: boolean): Promise<string> {
       const last = (await shop.history()).at(-1);
       await untilTrue(`the result ${last}`, async () => results().at(-1) === last);
     };
-    const stopChanging = repeat(() => before.change(3));
+    const stopChanging = repeat(async () => {
+      await before.change(3);
+      await pause(50);
+    });
     const synced = 'SELECT 1 FROM pg_replication_slots WHERE synced AND NOT temporary';
     await untilTrue('the copy of the slot', async () => (await standby.sql(synced)).length > 0);
     await untilTrue('some results', async () => results().length > 3);

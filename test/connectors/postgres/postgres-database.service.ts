@@ -1,4 +1,5 @@
 /** Jobs that read several tables of one database. */
+
 import { existsSync } from 'node:fs';
 import test from 'ava';
 import { seededRandom } from '../../../src/core/index.ts';
@@ -6,6 +7,7 @@ import { Workshop } from '../../crash/program.ts';
 import { Place, range } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
+import { scaled } from '../../helpers/soak.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
 import { runTrial } from './database-trial.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
@@ -67,7 +69,7 @@ testUnless(postgresMissing, 'that holds through kills and migrations', async (t)
   t.teardown(() => workshop.close());
   const [program, folder] = [await workshop.build(), tmpDir(t)];
   const trial = { server, schema: 'killed', program, folder, kills: 4, seed: 1, orders: 3000 };
-  t.true((await runTrial(trial)).results >= 4);
+  t.true((await runTrial({ ...trial, changeMsMax: scaled(1000, 4000) })).results >= 4);
 });
 
 testUnless(postgresMissing, 'bounded tables are read at one commit', async (t) => {

@@ -1,10 +1,12 @@
 /** `JOIN lookup(...)` between the tables of one database. */
+
 import { appendFileSync, existsSync } from 'node:fs';
 import test from 'ava';
 import { Workshop } from '../../crash/program.ts';
 import { Place } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
+import { scaled } from '../../helpers/soak.ts';
 import { start } from './killed-job.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
 
@@ -134,7 +136,8 @@ testUnless(postgresMissing, 'that holds through kills and backlogs', async (t) =
   t.teardown(() => workshop.close());
   const program = await workshop.build();
   shop.writeQuery(', inserts := true');
-  for (let kills = 0; kills <= 4; kills++) {
+  const killsMax = scaled(2, 4);
+  for (let kills = 0; kills <= killsMax; kills++) {
     const before = shop.results().length;
     const job = start(program, shop.place.dir, ...shop.words);
     const kill = async () => {
@@ -143,7 +146,7 @@ testUnless(postgresMissing, 'that holds through kills and backlogs', async (t) =
     };
     t.teardown(kill);
     await until(() => job.isRunning() && shop.results().length > before, { what: 'new results' });
-    if (kills === 4) break;
+    if (kills === killsMax) break;
     const trading = shop.trade(3000);
     const begun = shop.results().length;
     await until(() => job.isRunning() && shop.results().length > begun, { what: 'more results' });

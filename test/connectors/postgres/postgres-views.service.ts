@@ -1,7 +1,9 @@
 /** Queries that follow PostgreSQL's views. What their expressions mean is tested with the translation. */
+
 import test from 'ava';
 import { Workshop } from '../../crash/program.ts';
 import { until } from '../../helpers/poll.ts';
+import { scaled } from '../../helpers/soak.ts';
 import { serialTest } from './followed-run.ts';
 import { start } from './killed-job.ts';
 import { PostgresServer, postgresMissing } from './server.ts';
@@ -251,14 +253,15 @@ serialTest('verify agrees under a steady writer, also on quotients and the clock
   await shop.untilEqual(running, 'live_sales', 'TABLE sales');
   await shop.write();
   const commits = new Set<string | null>();
-  for (let round = 0; round < 3; round++) {
+  const rounds = scaled(2, 3);
+  for (let round = 0; round < rounds; round++) {
     const { code, checks } = await shop.verify();
     t.is(code, 0, JSON.stringify(checks));
     t.deepEqual(new Set(checks.map(({ outcome }) => outcome)), new Set(['proved']));
     if (round > 0) t.true(checks[3].examined.viewRows > 0, 'rows are leaving the last second');
     commits.add(checks[0].commit);
   }
-  t.is(commits.size, 3);
+  t.is(commits.size, rounds);
 
   await shop.sql("INSERT INTO live_baskets VALUES ('open', 99, 2), ('open', 99, 2)");
   const { code, proved, checks } = await shop.verify();
@@ -285,7 +288,8 @@ serialTest('a bag of rows is exact after kills, also during verify and a rebuild
       what,
     });
   const delivered = 'SELECT coalesce(sum(delivered), 0) FROM rainstorm_progress';
-  for (const moment of ['results', 'results', 'verify', 'rebuild', 'results']) {
+  const moments = [...scaled([], ['results', 'results']), 'verify', 'rebuild', 'results'];
+  for (const moment of moments) {
     const job = await run();
     await untilHeld('the table', "SELECT WHERE to_regclass('live_baskets') IS NOT NULL", job);
     const [before] = await shop.sql(delivered);
