@@ -5,8 +5,8 @@
  * Ctrl-C.
  */
 import { spawn } from 'node:child_process';
-import { Cluster } from '../test/cluster/cluster.ts';
-import { Accusations } from '../test/cluster/watch.ts';
+import { Cluster } from '../../test/cluster/cluster.ts';
+import { Accusations } from '../../test/cluster/watch.ts';
 
 const BURNERS = 2;
 const REPORT_MS = 60_000;

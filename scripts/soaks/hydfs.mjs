@@ -7,7 +7,7 @@
  */
 import { once } from 'node:events';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
-import { chaos } from '../test/sim/hydfs-chaos.ts';
+import { chaos } from '../../test/sim/hydfs-chaos.ts';
 
 const THREAD_SEEDS = 100;
 

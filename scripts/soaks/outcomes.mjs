@@ -9,8 +9,8 @@
 import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { run } from './lib/children.mjs';
-import { environment, root, setUp, withComplaints } from './lib/setup.mjs';
+import { run } from '../lib/children.mjs';
+import { environment, root, setUp, withComplaints } from '../lib/setup.mjs';
 
 const NODE_MAJOR = 24;
 
@@ -22,7 +22,7 @@ await withComplaints(async () => {
   try {
     const program = join(folder, 'rainstorm.cjs');
     if (!hasExecutable) {
-      const { writeLoadedProgram } = await import('./packaging/test-program.mjs');
+      const { writeLoadedProgram } = await import('../packaging/test-program.mjs');
       await writeLoadedProgram(program, NODE_MAJOR);
     }
     const variables = hasExecutable

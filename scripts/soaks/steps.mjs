@@ -6,8 +6,8 @@
 import { execFileSync } from 'node:child_process';
 import { delimiter, join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { run } from './lib/children.mjs';
-import { Complaint, environment, root, setUp, withComplaints } from './lib/setup.mjs';
+import { run } from '../lib/children.mjs';
+import { Complaint, environment, root, setUp, withComplaints } from '../lib/setup.mjs';
 
 const OPTIONS = {
   seeds: { type: 'string', default: '2000' },

@@ -2,7 +2,7 @@
  * `npm run soak:raft -- [seconds] [first seed]`: lives full of faults, one seed after the other, until
  * the time is over. Ends with 1 and the seed when a promise is broken.
  */
-import { chaos } from '../test/sim/raft-chaos.ts';
+import { chaos } from '../../test/sim/raft-chaos.ts';
 
 const seconds = Number(process.argv[2] ?? 60);
 const first = Number(process.argv[3] ?? 1);

@@ -6,9 +6,9 @@
  * `npm run soak:worker -- --seed N` runs one of them and tells its history. With `--parts` first, all jobs are graphs
  * with watermarks, a join and timers.
  */
-import { chaos } from '../test/sim/worker-chaos.ts';
-import { History } from '../test/sim/worker-history.ts';
-import { parts, wishOf } from '../test/sim/worker-jobs.ts';
+import { chaos } from '../../test/sim/worker-chaos.ts';
+import { History } from '../../test/sim/worker-history.ts';
+import { parts, wishOf } from '../../test/sim/worker-jobs.ts';
 
 const args = process.argv.slice(2);
 const flag = args[0] === '--parts' ? `${args.shift()} ` : '';

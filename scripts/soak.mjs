@@ -1,0 +1,38 @@
+/** `npm run soak -- NAME [ARGUMENTS]` runs a soak of soaks/catalog.mjs. Without a name, it lists them. */
+import { run } from './lib/children.mjs';
+import { Complaint, environment, root, setUp, withComplaints } from './lib/setup.mjs';
+import { installTestServers } from './lib/test-servers.mjs';
+import { SOAKS } from './soaks/catalog.mjs';
+
+await withComplaints(async () => {
+  const [name, ...args] = process.argv.slice(2);
+  if (name === undefined) return list();
+  if (!Object.hasOwn(SOAKS, name)) {
+    throw new Complaint(`there is no soak named ${JSON.stringify(name)}; npm run soak lists them`);
+  }
+  const { steps, needs = [] } = SOAKS[name];
+  await setUp();
+  await installTestServers(needs);
+  for (const step of steps(args)) {
+    const code = await runStep(step);
+    if (code !== 0) return code;
+  }
+  return 0;
+});
+
+function list() {
+  console.log('usage: npm run soak -- NAME [ARGUMENTS]\n');
+  for (const [name, { usage, about }] of Object.entries(SOAKS)) {
+    console.log(`${name} ${usage}\n    ${about}`);
+  }
+  return 0;
+}
+
+async function runStep({ command: [program, ...args], env = {} }) {
+  const onText = (text) => process.stdout.write(text);
+  const { code } = await run(program, args, { cwd: root, env: environment(env), onText });
+  if (code === 0) return 0;
+  const settings = Object.entries(env).map(([name, value]) => `${name}=${value}`);
+  console.error(`this step failed: ${[...settings, program, ...args].join(' ')}`);
+  return code ?? 1;
+}

@@ -1,0 +1,200 @@
+/**
+ * The soaks by name. `steps` turns the arguments into commands, and `needs` lists the tiers whose servers they use.
+ * scripts/README.md has the results.
+ */
+import { resolve } from 'node:path';
+import { buildRelease } from '../lib/releases.mjs';
+import { node, seedsFrom, sqlSeeds, tests, withKafkaClient, withTools } from './commands.mjs';
+import { clusterStep, crashSteps } from './kills.mjs';
+
+export const SOAKS = {
+  tests: {
+    usage: '[TIER | PATTERN]...',
+    about: 'Runs the tests, by default all of them, with more seeds and larger input.',
+    steps: (args) => [tests(args.length > 0 ? args : ['all'])],
+  },
+  worker: {
+    usage: '[--parts] [SECONDS [FIRST_SEED] | --seed N]',
+    about: 'Simulates jobs under power failures, crashes, pauses and broken connections.',
+    steps: (args) => [node('scripts/soaks/worker.mjs', args)],
+  },
+  raft: {
+    usage: '[SECONDS [FIRST_SEED]]',
+    about: 'Simulates Raft under faults.',
+    steps: (args) => [node('scripts/soaks/raft.mjs', args)],
+  },
+  hydfs: {
+    usage: '[SECONDS [FIRST_SEED]]',
+    about: 'Simulates replicated files under crashes, partitions and disk failures.',
+    steps: (args) => [node('scripts/soaks/hydfs.mjs', args)],
+  },
+  crash: {
+    usage: '[SEEDS [FIRST_SEED]]',
+    about: 'Kills local jobs at failpoints and at random, also while their logs are rotated.',
+    steps: ([count = '5', first = '1']) => crashSteps(seedsFrom(first, count)),
+  },
+  graph: {
+    usage: '[RUNS [FIRST_SEED]]',
+    about: 'Kills and rescales a join with timers and two sinks.',
+    steps: ([runs = '30', first = '1']) => [
+      tests(['crash/join-kills'], { RAINSTORM_SOAK_RUNS: runs, RAINSTORM_SOAK_SEED: first }),
+    ],
+  },
+  steps: {
+    usage: '[--seeds N] [--engine-seeds N] [--first SEED]',
+    about: 'Compares random Python jobs with a model.',
+    steps: (args) => [node('scripts/soaks/steps.mjs', args)],
+  },
+  aggregations: {
+    usage: '[EXECUTABLE]',
+    about: 'Compares every built-in aggregation with DuckDB, under kills.',
+    needs: ['services'],
+    steps: (args) => [withTools('lake-tools.sh', 'test/sdk/against_duckdb.py', args)],
+  },
+  outcomes: {
+    usage: '[EXECUTABLE] [FILTER] [OPTIONS]',
+    about: 'Runs every rerun outcome as a whole job (test/outcomes/README.md).',
+    needs: ['services'],
+    steps: (args) => [node('scripts/soaks/outcomes.mjs', args)],
+  },
+  sql: {
+    usage: '[FIRST_SEED:END_SEED]',
+    about: 'Compares random queries over changing tables with DuckDB.',
+    steps: ([range = '0:2000']) => [sqlSeeds('test/sdk/sql/test_sql_property.py', range)],
+  },
+  'sql-tiers': {
+    usage: '[FIRST_SEED:END_SEED]',
+    about: 'Compares random top-N queries with the rules that sort all rows.',
+    steps: ([range = '0:300']) => [sqlSeeds('test/sdk/sql/test_sql_tiers.py', range)],
+  },
+  'sql-nexmark': {
+    usage: '[EXECUTABLE]',
+    about: 'Compares the Nexmark queries in SQL with DuckDB, under kills.',
+    needs: ['services'],
+    steps: (args) => [withTools('lake-tools.sh', 'test/sdk/sql_soak/nexmark.py', args)],
+  },
+  'sql-tpch': {
+    usage: '[EXECUTABLE]',
+    about: 'Compares the TPC-H queries over PostgreSQL with DuckDB, under kills.',
+    needs: ['services'],
+    steps: (args) => [withTools('lake-tools.sh', 'test/sdk/sql_soak/tpch.py', args)],
+  },
+  time: {
+    usage: '[EXECUTABLE]',
+    about: 'Runs the recipes for time in SQL over Kafka, under kills.',
+    needs: ['services'],
+    steps: (args) => [withKafkaClient('test/sdk/sql_soak/time_recipes.py', args)],
+  },
+  telemetry: {
+    usage: '[EXECUTABLE]',
+    about: 'Runs the telemetry guide over Kafka, under kills and outages.',
+    needs: ['services'],
+    steps: (args) => [withKafkaClient('test/sdk/sql_soak/telemetry.py', args)],
+  },
+  spark: {
+    usage: '[EXECUTABLE]',
+    about: 'Compares jobs and random queries on Spark with the engine.',
+    needs: ['release'],
+    steps: ([executable]) => [
+      sqlSeeds('test/sdk/spark/test_spark_queries.py', '0:100'),
+      withTools('spark.sh', 'test/sdk/against_spark.py', [executable, '--all']),
+    ],
+  },
+  connectors: {
+    usage: 'CONNECTOR [RUNS [FIRST_SEED]]',
+    about: 'Writes to a real server under kills, a paused writer and server restarts.',
+    needs: ['services'],
+    steps: (args) => [node('test/connectors/soak/main.ts', args)],
+  },
+  failures: {
+    usage: '',
+    about: 'Checks the failure policy of every connector, with long outages.',
+    steps: () => [
+      tests(['contract/contract', 'kafka/kafka.', '--match=* sink: *', '--match=* source: *']),
+    ],
+  },
+  kafka: {
+    usage: '[RUNS [FIRST_SEED]]',
+    about: 'Copies a topic on three brokers while the engine and a partition leader are killed.',
+    needs: ['services'],
+    steps: (args) => [node('test/connectors/kafka/pipeline-soak.ts', args)],
+  },
+  'from-now': {
+    usage: '[EDITS [SEED]]',
+    about: 'Edits a query over Kafka with --from-now, with a kill during each edit.',
+    needs: ['services'],
+    steps: (args) => [node('test/connectors/kafka/from-now-soak.ts', args)],
+  },
+  'postgres-source': {
+    usage: '[RUNS [FIRST_SEED]]',
+    about: 'Follows a changing table under kills, a paused reader and server crashes.',
+    needs: ['services'],
+    steps: (args) => [node('test/connectors/postgres/source-soak.ts', args)],
+  },
+  mirror: {
+    usage: '[KILLS [SEED]] [--plants]',
+    about: 'Mirrors a changing table to four kinds of sink, under kills.',
+    needs: ['services'],
+    steps: (args) => [node('test/connectors/postgres/mirror-soak.ts', args)],
+  },
+  database: {
+    usage: '[KILLS [SEED]] [--plants | --failover]',
+    about: 'Queries three tables under migrations and kills.',
+    needs: ['services'],
+    steps: (args) => [node('test/connectors/postgres/database-soak.ts', args)],
+  },
+  edits: {
+    usage: '[EDITS [SEED]] [--cluster] [--plants]',
+    about: 'Edits a job with two result tables, with a kill during each edit.',
+    needs: ['services'],
+    steps: (args) => [node('test/connectors/postgres/edits-soak.ts', args)],
+  },
+  views: {
+    usage: '--signatures [PATTERN [SEED]] | FOLDER [PATTERN]',
+    about: 'Compares functions, or the queries in a folder of .sql files, with PostgreSQL.',
+    needs: ['services'],
+    steps: (args) => [node('test/connectors/postgres/views/soak.ts', args)],
+  },
+  cluster: {
+    usage: '[ROUNDS [FIRST_SEED]]',
+    about: 'Kills, pauses and partitions six nodes that run jobs.',
+    steps: ([count = '1', first = '1']) => seedsFrom(first, count).map(clusterStep),
+  },
+  nexmark: {
+    usage: '[EVENTS [SEED]]',
+    about: 'Compares the Nexmark queries in Python with DuckDB, locally and on three nodes.',
+    steps: ([events = '50000', seed = '1']) => [
+      tests(['cluster/nexmark'], { RAINSTORM_SOAK_EVENTS: events, RAINSTORM_SOAK_SEED: seed }),
+    ],
+  },
+  membership: {
+    usage: '[MINUTES [NODES]]',
+    about: 'Looks for false failure detections under packet loss and load.',
+    steps: (args) => [node('scripts/soaks/membership.mjs', args)],
+  },
+  'live-files': {
+    usage: '[ROUNDS [SEED]]',
+    about: 'Writes HyDFS files of every kind while the leader is killed or paused.',
+    steps: (args) => [node('test/cluster/live-files.ts', args)],
+  },
+  operations: {
+    usage: '[MINUTES [SEED]]',
+    about: 'Watches memory and disk use through updates, restores and kills.',
+    needs: ['services'],
+    steps: (args) => [node('test/cluster/operations/soak.ts', args)],
+  },
+  upgrade: {
+    usage: '[OLD_EXECUTABLE [NEW_EXECUTABLE [SCENARIO]]]',
+    about: 'Upgrades a loaded cluster over SSH, from 67db2d49 (the default) or d6f554d.',
+    steps: ([old = buildRelease('67db2d49'), current = 'bin/rainstorm', scenario = '']) => [
+      node('test/provision/upgrade-under-load.ts', [resolve(old), resolve(current), scenario]),
+    ],
+  },
+  versions: {
+    usage: '[FIRST_EXECUTABLE SECOND_EXECUTABLE]',
+    about: 'Mixes nodes and clients with those of 7efb75f and d6f554d.',
+    steps: ([first = buildRelease('7efb75f'), second = buildRelease('d6f554d')]) => [
+      node('test/cluster/mixed-releases.ts', [resolve(first), resolve(second)]),
+    ],
+  },
+};

@@ -1,0 +1,41 @@
+/** Builds the steps of soaks. A step is `{ command, env }`, and runs in the project's top folder. */
+import { join } from 'node:path';
+import { Complaint, node24, root } from '../lib/setup.mjs';
+
+export function node(script, args) {
+  return { command: [node24, script, ...args] };
+}
+
+/** `npm test` with the sizes of a soak. A variable that the user has set overrides its value in `settings`. */
+export function tests(args, settings = {}) {
+  const env = { RAINSTORM_TEST_SOAK: '1' };
+  for (const [name, value] of Object.entries(settings)) env[name] = process.env[name] ?? value;
+  return { ...node('scripts/test.mjs', ['--timeout=60m', ...args]), env };
+}
+
+/** A Python test module, with the seeds in `range`, such as `0:100`. */
+export function sqlSeeds(module, range) {
+  const env = { RAINSTORM_TEST_SOAK: '1', SQL_SEEDS: range, PYTHONPATH: 'operators:test/sdk' };
+  return { command: ['python3', module], env };
+}
+
+/** A Python program in the environment of a script in test/servers. It tests an executable, its first argument. */
+export function withTools(tools, script, [executable = 'bin/rainstorm', ...args]) {
+  return { command: [join(root, 'test/servers', tools), 'run', script, executable, ...args] };
+}
+
+/** Like `withTools`, with the Python that has the Kafka client. */
+export function withKafkaClient(script, [executable = 'bin/rainstorm', ...args]) {
+  const python = ['sh', '-c', 'exec "$(test/servers/kafka.sh check)" "$@"', 'sh'];
+  return { command: [...python, script, executable, ...args] };
+}
+
+/**
+ * `count` consecutive seeds from `first` on, as strings.
+ * @throws Complaint unless both are positive integers
+ */
+export function seedsFrom(first, count) {
+  const invalid = [first, count].find((value) => !/^[1-9]\d*$/.test(value));
+  if (invalid !== undefined) throw new Complaint(`${invalid} is not a positive integer`);
+  return Array.from({ length: Number(count) }, (_, index) => String(Number(first) + index));
+}
