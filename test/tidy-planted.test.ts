@@ -16,6 +16,7 @@ import {
 } from './helpers/tidy/shape.ts';
 import { codeOf, sourceOf, type Verdict } from './helpers/tidy/source.ts';
 import { checkFailpoints, checkSkips, checkTitles } from './helpers/tidy/tests.ts';
+import { checkDefaultTiers, checkTestsAreLoaded } from './helpers/tidy/tiers.ts';
 
 function problemsOf(t: ExecutionContext, { problems }: Verdict, ...patterns: RegExp[]): void {
   t.is(problems.length, patterns.length, problems.join('\n'));
@@ -303,4 +304,24 @@ test('an old format outside its folder is noticed, and so is a stale exception',
     problems.map((problem) => problem.split(' ')[0]),
     ['src/job/a.ts', 'src/job/gone.ts'],
   );
+});
+
+test('the rules detect tests that no tier loads', (t) => {
+  const declaring = "import test from 'ava';\ntest('a', f);";
+  const files = [
+    sourceOf('test/a.job.ts', "import './a-cases.ts';\nimport type { B } from './b-cases.ts';"),
+    sourceOf('test/a-cases.ts', declaring),
+    sourceOf('test/b-cases.ts', "testUnless(missing, 'b', f);"),
+    sourceOf('test/c.jobs.ts', declaring),
+  ];
+  problemsOf(t, checkTestsAreLoaded(files), /b-cases\.ts declares/, /c\.jobs\.ts declares/);
+});
+
+test('the rules detect a unit test that can be skipped', (t) => {
+  const files = [
+    sourceOf('test/server.ts', "import { testUnless } from './helpers/skip.ts';"),
+    sourceOf('test/a.test.ts', "import { start } from './server.ts';"),
+    sourceOf('test/a.service.ts', "import { start } from './server.ts';"),
+  ];
+  problemsOf(t, checkDefaultTiers(files), /a\.test\.ts can skip tests/);
 });

@@ -21,6 +21,7 @@ import {
 } from './helpers/tidy/shape.ts';
 import { projectFiles, readSource, type Verdict } from './helpers/tidy/source.ts';
 import { checkFailpoints, checkSkips, checkTitles } from './helpers/tidy/tests.ts';
+import { checkDefaultTiers, checkTestsAreLoaded } from './helpers/tidy/tiers.ts';
 
 const root = join(import.meta.dirname, '..');
 const paths = projectFiles(root);
@@ -73,6 +74,8 @@ test('every folder of src begins with an essay and an example in its index.ts', 
   gate(t, checkIndexes(src)));
 test('test titles are unique', (t) => gate(t, checkTitles(tests)));
 test('no test is switched off without saying why', (t) => gate(t, checkSkips(tests)));
+test('some tier loads every file that declares tests', (t) => gate(t, checkTestsAreLoaded(tests)));
+test('no unit test or smoke test can be skipped', (t) => gate(t, checkDefaultTiers(tests)));
 test('every test that generates its input has a seed', (t) => gate(t, checkSeeds(sources)));
 test('every failpoint has a name and a place of its own', (t) => gate(t, checkFailpoints(src)));
 test('links in the documentation lead to a file and a heading', (t) =>
