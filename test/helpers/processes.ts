@@ -153,6 +153,8 @@ function started(
     if (child.exitCode === null && child.signalCode === null) await running.kill('SIGKILL');
     await running.ended;
     await nothingLeft(tree);
+    // Only the deadline kills through `child`. A test that expects a SIGKILL must not pass because of it.
+    if (child.killed) throw new Error(`killed at its deadline: ${child.spawnargs.join(' ')}`);
   });
   return running;
 }

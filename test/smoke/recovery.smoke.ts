@@ -1,4 +1,5 @@
 import test from 'ava';
+import { isFault } from '../../src/core/index.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import { until } from '../helpers/poll.ts';
 import { Project, recordsOf } from './project.ts';
@@ -12,7 +13,7 @@ test.serial('a followed Python job counts each record once across two kills', as
 
   project.append('visits.jsonl', visits(500, 1000));
   const second = project.start(['run', 'count.py'], {
-    RAINSTORM_FAILPOINT: 'delivery.appended-not-logged:1',
+    RAINSTORM_FAILPOINT: 'task.logged-not-acked:1',
   });
   t.is((await second.ended).signal, 'SIGKILL');
 
@@ -39,6 +40,11 @@ test.serial('a job that is restored from a savepoint continues its counts', asyn
   t.deepEqual(recordsOf(project.text('later.jsonl')), runningCounts(50).slice(20));
 });
 
+function unlessMissing(error: unknown): null {
+  if (isFault(error, 'FILE_MISSING')) return null;
+  throw error;
+}
+
 test.serial('a job on three nodes counts each record once across a leader failover', async (t) => {
   const cluster = await Cluster.make();
   t.teardown(() => cluster.close());
@@ -60,6 +66,7 @@ test.serial('a job on three nodes counts each record once across a leader failov
   await service.append('visits.jsonl', Buffer.from(visits(0, 500)));
   const project = new Project(t, { 'count.py': COUNT_VISITS });
   await project.run('run', 'count.py', '--detach', '--cluster', survivor.address);
+  await until(() => results().catch(unlessMissing), { what: 'the output file' });
   await untilResults(500);
 
   await service.append('visits.jsonl', Buffer.from(visits(500, 1000)));
