@@ -13,6 +13,12 @@ export const SOAKS = {
     about: 'Runs the tests, by default all of them, with more seeds and larger input.',
     steps: (args) => [tests(args.length > 0 ? args : ['all'])],
   },
+  planted: {
+    usage: '[PATTERN]',
+    about: 'Plants bugs across the product, and checks that a test catches each.',
+    needs: ['services'],
+    steps: (args) => [node('test/planted/soak.ts', args)],
+  },
   worker: {
     usage: '[--parts] [SECONDS [FIRST_SEED] | --seed N]',
     about: 'Simulates jobs under power failures, crashes, pauses and broken connections.',
