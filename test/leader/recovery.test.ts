@@ -65,7 +65,7 @@ for (const [state, effects, then] of expected) {
     t.deepEqual([...leader.control.nodes.keys()], ['a#2']);
   });
 
-  test(`a job that was ${state} is brought to rest when the process is to hold`, (t) => {
+  test(`a leader that restarts with its jobs on hold runs no task of a job that was ${state}`, (t) => {
     const leader = new Transcript(restore(snapshot(killedIn(state))), true);
     leader.connect('a#2');
     t.is(leader.state, state === 'cancelling' ? 'cancelled' : 'suspended');

@@ -13,11 +13,12 @@ const [drawn, ended] = moving;
 
 export const moveBugs = {
   'tuples do not wait for the states that they need': {
+    from: 2,
     patch: () => patched(StageSlots, 'arrival', () => () => null),
     wish: drawn,
   },
   'a task ends without the states that others still have to give it': {
-    from: 389,
+    from: 504,
     patch: () =>
       patched(
         ChannelSender,

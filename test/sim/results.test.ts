@@ -3,10 +3,11 @@ import test from 'ava';
 import { OutputDriver, ResultBlock, ResultReader } from '../../src/connectors/index.ts';
 import { LatestLines } from '../../src/kernels/index.ts';
 import { DeliveryLog } from '../../src/worker/delivery/delivery-log.ts';
+import { scaled } from '../helpers/soak.ts';
 import { patched } from './patched.ts';
 import { deliverChanges } from './results-world.ts';
 
-const SEEDS = process.env.RAINSTORM_TEST_SOAK === undefined ? 12 : 1000;
+const SEEDS = scaled(12, 1000);
 const SEEDS_PER_BUG = 100;
 
 const without = (piece: Uint8Array, lines: RegExp): Buffer =>

@@ -26,7 +26,7 @@ export const slotBugs = {
     wish: elastic,
   },
   'a slot table is used that the log does not have': {
-    from: 5,
+    from: 37,
     patch: together(
       () => patched(LogCommit, 'turned', () => async () => undefined),
       () => patched(PositionLog, 'turn', () => () => Promise.resolve()),

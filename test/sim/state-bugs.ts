@@ -23,6 +23,7 @@ export const stateBugs = {
     wish: drawn,
   },
   'what changes while a snapshot is made is left out': {
+    from: 4,
     patch: () =>
       patched(
         LogCommit,

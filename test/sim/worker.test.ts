@@ -3,13 +3,7 @@
  * power cuts, deaths, pauses and lost frames; `npm run soak:worker` lives through more of them.
  */
 import test from 'ava';
-import { graphBugs } from './graph-bugs.ts';
-import { moveBugs } from './move-bugs.ts';
-import { retryBugs } from './retry-bugs.ts';
-import { slotBugs } from './slot-bugs.ts';
-import { stateBugs } from './state-bugs.ts';
-import { type Bug, bugs } from './worker-bugs.ts';
-import { type ChaosOptions, chaos, type Outcome } from './worker-chaos.ts';
+import { chaos, type Outcome } from './worker-chaos.ts';
 import {
   elastic,
   graphs,
@@ -30,7 +24,6 @@ const MOVING_SEEDS = 3;
 const WINDOW_SEEDS = 2;
 const PART_SEEDS = 5;
 const MENDED_SEEDS = 6;
-const SEEDS_PER_BUG = 400;
 /** Of wall time; a busy machine takes its time. */
 const TEST_MS = 600_000;
 
@@ -156,30 +149,3 @@ test.serial('the same seed gives the same life of a job', async (t) => {
   t.deepEqual(runs[0], runs[1]);
   t.not(runs[0].trace, runs[2].trace);
 });
-
-/** What is wrong with `seed`, in words. */
-async function problemOf(seed: number, options: ChaosOptions): Promise<string | null> {
-  return chaos(seed, options).then(
-    () => null,
-    (error: unknown) => String(error).split('\n')[0],
-  );
-}
-
-const planted = { ...bugs, ...slotBugs, ...stateBugs, ...moveBugs, ...retryBugs, ...graphBugs };
-for (const [name, bug] of Object.entries<Bug>(planted)) {
-  test.serial(`the simulator of jobs notices when ${name}`, async (t) => {
-    t.timeout(TEST_MS);
-    const { patch, from = 1, ...options } = bug;
-    const mend = patch?.();
-    t.teardown(() => mend?.());
-    for (let seed = from; seed < from + SEEDS_PER_BUG; seed++) {
-      const problem = await problemOf(seed, options);
-      if (problem === null) continue;
-      mend?.();
-      t.is(await problemOf(seed, { wish: options.wish }), null, 'it comes of the bug');
-      t.log(`seed ${seed}: ${problem}`);
-      return t.pass();
-    }
-    return t.fail(`nothing found in ${SEEDS_PER_BUG} seeds`);
-  });
-}

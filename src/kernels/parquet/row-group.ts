@@ -5,7 +5,7 @@
  *    columns it reports where the values are.
  * 2. Its pages have the same bytes as those that `hyparquet-writer` makes of the same values. The engine recognizes
  *    its own output file by deriving it again, also if an earlier release wrote it.
- *    `test/connectors/parquet/write-routes.test.ts` compares the two.
+ *    `test/connectors/parquet/write-routes.job.ts` compares the two.
  */
 import { isAscii, isUtf8 } from 'node:buffer';
 import { ByteSink, type Bytes, bytesOf } from '../growable.ts';

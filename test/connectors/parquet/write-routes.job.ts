@@ -11,6 +11,7 @@ import { type Row, RowReader } from '../../../src/connectors/types/row.ts';
 import { silentLog } from '../../../src/core/index.ts';
 import type { SinkSpec } from '../../../src/job/index.ts';
 import { bytesOfText, KernelPool } from '../../../src/kernels/index.ts';
+import { scaled } from '../../helpers/soak.ts';
 import { parquetByRow } from './parquet-by-row.ts';
 
 const SINK: SinkSpec = {
@@ -240,8 +241,8 @@ function randomRuns(fillerShare: number): fc.Arbitrary<Run[]> {
 
 test('columns whose types and values change give the same file by either route', async (t) => {
   for (const [fillerShare, numRuns] of [
-    [0, 30],
-    [0.6, 3],
+    [0, scaled(10, 30)],
+    [0.6, scaled(2, 3)],
   ]) {
     const property = fc.asyncProperty(randomRuns(fillerShare), fc.boolean(), (runs, widensToText) =>
       compare(t, runs, { widensToText, pieceBytes: fillerShare === 0 ? 999 : 1 << 20 }),
@@ -286,7 +287,7 @@ test('one of several files gets the columns and rejections that it gets row by r
       earlier = found?.columns ?? earlier;
     }
   });
-  await fc.assert(property, { seed: 1, numRuns: 40 });
+  await fc.assert(property, { seed: 1, numRuns: scaled(15, 40) });
 });
 
 test('a large integer after the first rows keeps later files from widening', async (t) => {
