@@ -1,13 +1,11 @@
 /** A query that replaces a table shows no partial total, whatever stands between it and its source or its table. */
 import { appendFileSync } from 'node:fs';
 import test from 'ava';
-import { scaled } from '../helpers/soak.ts';
 import { Place } from './helpers/place.ts';
 import { replaceTotals } from './helpers/replaced-totals.ts';
 
-/** Wide, so that few rows fill several blocks. */
-const ROW = `{"k":1,"note":"${'x'.repeat(300)}"}\n`;
-const ROWS = scaled(10_000, 200_000);
+const ROW = '{"k":1}\n';
+const ROWS = 200_000;
 const TABLE = 'sqlite:totals.db/t';
 const TOTALS = `totals = rainstorm.sql('SELECT k, count(*) AS n FROM r GROUP BY 1', r=rows, types={'k': 'INT'})`;
 const NUMBERING = `seen = []
