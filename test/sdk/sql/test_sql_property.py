@@ -125,13 +125,13 @@ class RandomQueries(unittest.TestCase):
 
 
 class PlantedBugs(unittest.TestCase):
-    def detects(self, bug, sql, mode, trial=Trial):
+    def detects(self, bug, sql, mode, trial=Trial, exposing_seed=0):
         with bug, self.assertRaises((AssertionError, SqlError)):
-            for seed in range(8):
+            for seed in range(exposing_seed, 8):
                 trial(sql, [mode] * 2, seed).run()
 
     def test_applying_an_entry_twice(self):
-        self.detects(mock.patch.object(state.State, '_is_next', lambda *_: True), COUNTS, 'appending')
+        self.detects(mock.patch.object(state.State, '_is_next', lambda *_: True), COUNTS, 'appending', exposing_seed=3)
 
     def test_flushing_before_the_input_has_been_read_again(self):
         script = {'counts': 'SELECT k, count(*) AS v, 0 AS t FROM a GROUP BY 1'}, ['FROM counts', 'FROM counts']
@@ -142,7 +142,7 @@ class PlantedBugs(unittest.TestCase):
     def test_closing_a_window_early(self):
         exceeds = event_time.Floor.exceeds
         early = mock.patch.object(event_time.Floor, 'exceeds', lambda *given: exceeds(*given).replace(' < ', ' <= '))
-        self.detects(early, WINDOWS, 'timed')
+        self.detects(early, WINDOWS, 'timed', exposing_seed=3)
 
     def test_sorting_a_store_by_its_hash_alone(self):
         bug = mock.patch.object(state, 'StoredRows', lambda database, layout, _: StoredRows(database, layout, False))
