@@ -51,6 +51,8 @@ export interface StartOptions {
 
 /** What is unusual about the program of a cluster. */
 export interface Variant {
+  /** Takes the place of a build with `patches`. */
+  readonly program?: Program;
   readonly patches?: readonly Patch[];
   /** A patched program has the client libraries of connectors only with this. */
   readonly hasConnectors?: boolean;
@@ -107,10 +109,7 @@ export class Cluster {
     variant: Variant = {},
   ): Promise<Cluster> {
     const workshop = new Workshop();
-    const { patches = [], hasConnectors = false } = variant;
-    const { command, env } = hasConnectors
-      ? (await workshop.buildAll({ patches })).patches
-      : await workshop.build(patches);
+    const { command, env } = variant.program ?? (await build(workshop, variant));
     const program = { command, env: { ...env, ...variant.env } };
     return new Cluster(workshop, program, flags, network);
   }
@@ -268,6 +267,14 @@ export class Cluster {
     this.#workshop.close();
     rmSync(this.dir, { recursive: true, force: true, maxRetries: 3 });
   }
+}
+
+async function build(
+  workshop: Workshop,
+  { patches = [], hasConnectors = false }: Variant,
+): Promise<Program> {
+  if (hasConnectors && patches.length > 0) return (await workshop.buildAll({ patches })).patches;
+  return workshop.build(patches);
 }
 
 export class ClusterProcess {

@@ -8,7 +8,7 @@
  * 3. Each death of a job falls on what the one before has left, the first one excepted.
  */
 import { between, type Random, seededRandom } from '../../src/core/index.ts';
-import { type Kill, shuffled } from '../crash/failpoint-plan.ts';
+import { type Kill, placesOfReplication, shuffled } from '../crash/failpoint-plan.ts';
 import type { JobName } from '../crash/jobs.ts';
 
 /** Where it is passed: at the node of some task of a source, with a log, of the last stage, ... */
@@ -30,6 +30,8 @@ export interface Act extends Kill, Pick<Place, 'phase' | 'where'> {}
 export interface Play {
   readonly seed: number;
   readonly job: JobName;
+  /** Lines a second. */
+  readonly rate: number;
   readonly acts: readonly Act[];
 }
 
@@ -124,8 +126,6 @@ export const failpointsAlone: readonly string[] = [
   'task.states-taken',
 ];
 
-const phases: readonly Phase[] = ['running', 'recovery', 'end', 'files'];
-
 /** The jobs of one seed, which go through all failpoints together. */
 export function playsOf(seed: number): Play[] {
   const random = seededRandom(seed);
@@ -134,21 +134,15 @@ export function playsOf(seed: number): Play[] {
     const job = jobs[(seed + i) % jobs.length];
     acts.set(job, [...(acts.get(job) ?? []), actAt(failpoint, random)]);
   });
-  return [...acts].map(([job, some]) => ({ seed, job, acts: inOrder(some, random) }));
+  return [...acts].map(([job, some]) => ({ seed, job, rate: 200, acts: inOrder(some, random) }));
 }
 
-/** A short one: `counts` says how many of each phase. */
-export function shortPlay(seed: number, job: JobName, counts: Record<Phase, number>): Play {
+/** The failpoints that only a cluster passes, and one of each other phase. `test/crash` covers the rest on one node. */
+export function shortPlay(seed: number): Play {
   const random = seededRandom(seed);
-  const acts = phases.flatMap((phase) => {
-    const fitting = Object.entries(places).filter(
-      ([, each]) => each.phase === phase && each.jobs.includes(job),
-    );
-    return shuffled(fitting, random)
-      .slice(0, counts[phase])
-      .map(([failpoint]) => actAt(failpoint, random));
-  });
-  return { seed, job, acts: inOrder(acts, random) };
+  const failpoints = [...placesOfReplication, 'task.recovering', 'task.end-recorded'];
+  const acts = failpoints.map((failpoint) => actAt(failpoint, random));
+  return { seed, job: 'transform', rate: 20, acts: inOrder(acts, random) };
 }
 
 /** The deaths in words, for titles. */

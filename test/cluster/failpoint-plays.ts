@@ -12,9 +12,8 @@ import type { Cluster, ClusterProcess } from './cluster.ts';
 import { ClusterJob } from './cluster-job.ts';
 import type { Act, Play } from './failpoint-acts.ts';
 
-const RATE = 200;
-/** More than are read before the last death, also on a busy machine: the job is drained then. */
-const LINES = 60_000;
+/** The input outlasts the last death, even on a busy machine. The job is drained then. */
+const INPUT_SECONDS = 300;
 
 export class FailpointPlays {
   readonly #cluster: Cluster;
@@ -26,14 +25,15 @@ export class FailpointPlays {
     this.#armed = armed;
   }
 
-  async bears(t: ExecutionContext, { seed, job: name, acts }: Play): Promise<void> {
+  async bears(t: ExecutionContext, { seed, job: name, rate, acts }: Play): Promise<void> {
     const random = seededRandom(seed);
     const before = this.#cluster.nodes.length;
     const recoveries = acts.filter(({ phase }) => phase === 'recovery').length;
     const job = await ClusterJob.submit(this.#cluster, {
-      ...{ name, seed, lines: LINES, rate: RATE },
+      ...{ name, seed, lines: INPUT_SECONDS * rate, rate },
       padding: name === 'transform' ? 500 : 40, // wide enough for logs to be trimmed within seconds
     });
+    await job.reads(rate);
     await this.#dies(t, job, acts, random).catch(async (error: Error) => {
       throw new Error(`${error.message}; ${await job.story()}`, { cause: error });
     });
@@ -56,7 +56,6 @@ export class FailpointPlays {
     acts: readonly Act[],
     random: Random,
   ): Promise<void> {
-    await job.reads(RATE);
     for (const act of acts.filter(({ phase }) => phase === 'running' || phase === 'recovery')) {
       t.log(await this.#diesAt(job, act, random));
     }

@@ -4,7 +4,7 @@
  * and the last one drains the job, so that no fault comes late on a busy machine, and proves that every
  * effect is there once.
  *
- * Then nodes die at named failpoints, in another job: a few of them here.
+ * Then nodes die at named failpoints, in another job: here, mainly those that only a cluster passes.
  *
  * `npm run soak:cluster` sets RAINSTORM_SOAK_CUTS=1: more nodes are killed, and operators of each stage twice; and
  * RAINSTORM_SOAK_FAILPOINTS=SEED: all failpoints, in jobs of every shape.
@@ -15,7 +15,7 @@ import test from 'ava';
 import { present } from '../../src/core/index.ts';
 import type { TaskView } from '../../src/leader/index.ts';
 import { command } from '../cli/helpers.ts';
-import { smallLimits } from '../crash/program.ts';
+import { smallLimits } from '../crash/patches/limits.ts';
 import { allFailpoints } from '../helpers/failpoints.ts';
 import { until } from '../helpers/poll.ts';
 import { identify, isAlive } from '../helpers/process-tree.ts';
@@ -31,7 +31,6 @@ import {
   shortPlay,
 } from './failpoint-acts.ts';
 import { FailpointPlays } from './failpoint-plays.ts';
-import { networkMissing } from './network.ts';
 
 const LONG = process.env.RAINSTORM_SOAK_CUTS === '1';
 /** All of five vote: two may be dead at a time. */
@@ -39,17 +38,14 @@ const NODES = LONG ? 6 : 5;
 /** On a busy machine. */
 const TEST_MS = 600_000;
 
-/** Lines a second. */
-const RATE = 400;
+/** Lines a second. Each is a batch of its own, which every stage logs and replicates. */
+const RATE = LONG ? 400 : 20;
 
 /** A job of this size lasts for ten minutes unless it is drained. */
 const LASTING = { lines: 600 * RATE, rate: RATE, padding: 5 };
 
 const SEED = Number(process.env.RAINSTORM_SOAK_FAILPOINTS ?? 0);
-const plays =
-  SEED > 0
-    ? playsOf(SEED)
-    : [shortPlay(1, 'transform', { running: 1, recovery: 1, end: 1, files: 1 })];
+const plays = SEED > 0 ? playsOf(SEED) : [shortPlay(1)];
 
 const armed = new Armed();
 let cluster: Cluster;
@@ -120,21 +116,6 @@ const deaths: readonly Death[] = [
   (tasks, leader) => withWorker(leader, tasks),
 ];
 
-test.serial('a job runs on all nodes, is seen alike at each, and is exact', async (t) => {
-  const options = { name: 'count', seed: 100, tasks: 2, ...LASTING } as const;
-  const job = await ClusterJob.submit(cluster, options, cluster.living[1]);
-  const tasks = await job.reads(500);
-  t.is(new Set(tasks.map(({ vm }) => vm)).size, NODES, 'tasks on each node');
-  for (const node of cluster.living) {
-    const seen = await job.at([node]).tasks();
-    t.deepEqual(
-      seen.map(({ name, vm, epoch }) => [name, vm, epoch]),
-      tasks.map(({ name, vm, epoch }) => [name, vm, epoch]),
-    );
-  }
-  t.log(await job.drainsExactly());
-});
-
 test.serial('a job that reads its input to the end finishes, and is exact', async (t) => {
   const options = { name: 'count', seed: 102, lines: 3000, rate: 0, tasks: 2 } as const;
   const job = await ClusterJob.submit(cluster, options, cluster.living[1]);
@@ -188,6 +169,20 @@ test.serial('an update uploads the edited script, and its tasks keep their state
   );
 });
 
+test.serial('a job runs on all nodes, and each of them reports the same tasks', async (t) => {
+  const job = await lastingJob();
+  await job.reads(RATE);
+  const tasks = await job.whenStarted();
+  t.is(new Set(tasks.map(({ vm }) => vm)).size, NODES, 'tasks on each node');
+  for (const node of cluster.living) {
+    const seen = await job.at([node]).tasks();
+    t.deepEqual(
+      seen.map(({ name, vm, epoch }) => [name, vm, epoch]),
+      tasks.map(({ name, vm, epoch }) => [name, vm, epoch]),
+    );
+  }
+});
+
 test.serial(
   'operators of each stage are killed by vm and pid at any node, and replaced in place',
   async (t) => {
@@ -237,36 +232,34 @@ test.serial(
   },
 );
 
-// A node that is cut off works on meanwhile, which is worse: jobs-cut.system.ts, where links can be cut.
-if (LONG || networkMissing() !== null) {
-  test.serial('a node that was stopped until others did its work changes nothing', async (t) => {
-    const job = await lastingJob();
-    const tasks = await job.readsMore(RATE);
-    const leader = await cluster.leader();
-    const zombie = present(
-      cluster.living.find((node) => node !== leader && tasksAt(tasks, node).length > 0),
-      'a worker with tasks',
-    );
-    const there = tasksAt(tasks, zombie);
-    const pids = tasks.filter(({ vm }) => vm === zombie.address).flatMap((task) => task.pids);
-    const processes = pids.map((pid) => present(identify(pid), 'it lives'));
-    const output = await job.writes(1);
-    zombie.signal('SIGSTOP');
-    const others = cluster.living.filter((node) => node !== zombie);
-    try {
-      await job.at(others).movedOn(there, tasks);
-      await job.at(others).writes(output + 1000 * 'k1: 1\n'.length);
-    } finally {
-      zombie.signal('SIGCONT');
-    }
-    await until(() => processes.every((process) => !isAlive(process)), {
-      what: 'the end of the old operators',
-      deadlineMs: LONG_MS,
-    });
-    t.true(there.length > 0);
-    t.log(`${there.length} tasks moved`);
+test.serial('a node that was stopped until others did its work changes nothing', async (t) => {
+  const job = await lastingJob();
+  const tasks = await job.readsMore(RATE);
+  const leader = await cluster.leader();
+  const zombie = present(
+    cluster.living.find((node) => node !== leader && tasksAt(tasks, node).length > 0),
+    'a worker with tasks',
+  );
+  const there = tasksAt(tasks, zombie);
+  const pids = tasks.filter(({ vm }) => vm === zombie.address).flatMap((task) => task.pids);
+  const processes = pids.map((pid) => present(identify(pid), 'it lives'));
+  const output = await job.writes(1);
+  zombie.signal('SIGSTOP');
+  const others = cluster.living.filter((node) => node !== zombie);
+  try {
+    await job.at(others).movedOn(there, tasks);
+    await job.at(others).writes(output + 2 * RATE * 'k1: 1\n'.length);
+  } finally {
+    zombie.signal('SIGCONT');
+  }
+  await until(() => processes.every((process) => !isAlive(process)), {
+    what: 'the end of the old operators',
+    deadlineMs: LONG_MS,
   });
-}
+  t.true(there.length > 0);
+  t.log(`${there.length} tasks moved`);
+  await refill();
+});
 
 test.serial('every effect is there once after all these faults', async (t) => {
   const job = await lastingJob();

@@ -1,6 +1,7 @@
 /** Nodes that cannot be of one cluster with others: each says why, in one sentence, where it is started. */
 import { join } from 'node:path';
 import test from 'ava';
+import { patchedProgram } from '../crash/patched-program.ts';
 import { Cluster, type ClusterProcess } from './cluster.ts';
 
 const clusters: Cluster[] = [];
@@ -32,8 +33,7 @@ test.serial('a node without a key is told that one is asked for', async (t) => {
 });
 
 test.serial('a node whose clock is wrong is told so, and by how much', async (t) => {
-  const patch = { file: 'core/clock.ts', from: 'Date.now()', to: 'Date.now() + 3_600_000' };
-  const late = await made([], null, { patches: [patch] });
+  const late = await made([], null, { program: await patchedProgram('clock an hour ahead') });
   const node = late.start({ join: [seed.address], flags: key });
   await node.says(/not in the cluster yet: the clock of \S+ differs from this node's by 3\d\d\d s/);
   await seed.says(/the clock of \S+ differs from this node's by 3\d\d\d s/);
@@ -42,13 +42,7 @@ test.serial('a node whose clock is wrong is told so, and by how much', async (t)
 });
 
 test.serial('a node of another release is told which versions there are', async (t) => {
-  const versions = {
-    file: 'wire/limits.ts',
-    from: 'readonly [number, number] = [1, 4]',
-    to: 'readonly [number, number] = [5, 5]',
-  };
-  const release = { file: 'core/release.ts', from: 'return name;', to: "return '9.9.9+abc';" };
-  const newer = await made([], null, { patches: [versions, release] });
+  const newer = await made([], null, { program: await patchedProgram('incompatible release') });
   const node = newer.start({ join: [seed.address], flags: key });
   await node.says(
     /not in the cluster yet: incompatible protocol versions: \S+ supports 5 and \S+ supports 1 to 4; run the same RainStorm release on both: \S+ runs \d+\.\d+\.\d+\S*, the other side 9\.9\.9\+abc/,

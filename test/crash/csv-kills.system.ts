@@ -2,8 +2,9 @@
 import { appendFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { command } from '../cli/helpers.ts';
 import { until } from '../helpers/poll.ts';
-import { rainstorm, startRainstorm } from '../helpers/processes.ts';
+import { startRainstorm } from '../helpers/processes.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 
 const SCRIPT = `import rainstorm
@@ -41,9 +42,9 @@ sink: { file: out.csv, format: csv, again: append }
     const resumed = startRainstorm(t, [...run, ...flags], { cwd });
     await resumed.untilStderr(/job job /);
     await until(() => output().endsWith('z,"a\nb",x\n'), { what: 'the last row' });
-    t.is((await rainstorm(t, ['stop', 'job'], { cwd })).code, 0);
+    t.is((await command(cwd, ['stop', 'job'])).code, 0);
     t.is((await resumed.ended).code, 0);
-    t.regex((await rainstorm(t, ['verify', 'job'], { cwd })).stdout, /PROVED/);
+    t.regex((await command(cwd, ['verify', 'job'])).stdout, /PROVED/);
     t.deepEqual(readdirSync(cwd).sort(), [
       '.rainstorm',
       'in.csv',

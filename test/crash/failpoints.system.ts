@@ -27,15 +27,13 @@ import {
 } from './failpoint-plan.ts';
 import { writeJob } from './jobs.ts';
 import { KilledRun } from './kills.ts';
-import { regularPositions, smallLimits, Workshop } from './program.ts';
+import { patchedProgram } from './patched-program.ts';
+import { Workshop } from './program.ts';
 import { Turns } from './turns.ts';
 
 const SEED = Number(process.env.RAINSTORM_SOAK_SEED ?? 1);
 const workshop = new Workshop();
 const asIs = workshop.build();
-const limited = workshop.buildAll({
-  small: [...smallLimits, ...regularPositions(2 * 1024 * 1024)],
-});
 const turns = new Turns(2);
 
 test.after.always(() => workshop.close());
@@ -51,7 +49,7 @@ for (const chain of chains) {
 
 async function survives(t: Parameters<typeof tmpDir>[0], chain: Chain): Promise<void> {
   const { seed, job, kills } = chain;
-  const program = job === 'identity' ? await asIs : (await limited).small;
+  const program = job === 'identity' ? await asIs : await patchedProgram('small queue');
   // A source that is longer than its queue logs positions before it ends.
   const padding = job === 'transform' || job === 'identity' ? 2000 : 500;
   const files = writeJob(tmpDir(t), job, { seed, padding });

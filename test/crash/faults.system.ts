@@ -22,42 +22,30 @@ import type { Running } from '../helpers/processes.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { type JobName, type JobOptions, sourceText, writeJob } from './jobs.ts';
 import { INTERRUPTED, KilledRun } from './kills.ts';
-import { type Patch, type Program, regularPositions, smallLimits, Workshop } from './program.ts';
+import { patchedProgram } from './patched-program.ts';
+import { Workshop } from './program.ts';
 import { Turns } from './turns.ts';
 
 const SEED = 11;
-/** The source sends 500 records and then waits for ever. */
-const held: Patch = {
-  file: 'worker/sources/pacer.ts',
-  from: 'if (this.#perMs === 0) return Number.MAX_SAFE_INTEGER;',
-  to: 'return Math.max(0, 500 - this.#emitted);',
-};
 const workshop = new Workshop();
 const asIs = workshop.build();
-const variants = { small: [...smallLimits, ...regularPositions(2 * 1024 * 1024)], held: [held] };
-let patched: Promise<Readonly<Record<keyof typeof variants, Program>>> | undefined;
 const turns = new Turns(2);
 test.after.always(() => workshop.close());
 
 interface Setting extends Partial<JobOptions> {
   readonly flags?: readonly string[];
-  readonly program?: 'asIs' | keyof typeof variants;
+  readonly variant?: string;
 }
 
 async function makeRun(
   t: ExecutionContext,
   name: JobName,
-  { flags = [], program = 'asIs', ...options }: Setting = {},
+  { flags = [], variant, ...options }: Setting = {},
 ): Promise<KilledRun> {
   await turns.take(t);
   const job = writeJob(tmpDir(t), name, { seed: SEED, ...options });
-  return new KilledRun(t, await programNamed(program), job, ['--quiet', ...flags]);
-}
-
-async function programNamed(name: Required<Setting>['program']): Promise<Program> {
-  if (name === 'asIs') return asIs;
-  patched ??= workshop.buildAll(variants);
-  return (await patched)[name];
+  const program = await (variant === undefined ? asIs : patchedProgram(variant));
+  return new KilledRun(t, program, job, ['--quiet', ...flags]);
 }
 
 function sizeOf(path: string): number {
@@ -156,7 +144,7 @@ test('an operator that is stopped is replaced, and the result is exact', async (
 });
 
 test('tasks that talk over TCP survive kills', async (t) => {
-  const run = await makeRun(t, 'count', { flags: ['--transport', 'tcp'], program: 'small' });
+  const run = await makeRun(t, 'count', { flags: ['--transport', 'tcp'], variant: 'small queue' });
   await run.diesAt('task.acked-not-sent', 4);
   await run.diesAt('task.recovering', 1);
   await run.diesAt('sink.before-redelivery', 1);
@@ -167,7 +155,7 @@ test('tasks that talk over TCP survive kills', async (t) => {
 
 test('at-least-once loses nothing over kills', async (t) => {
   const more = 'exactlyOnce: false';
-  const run = await makeRun(t, 'transform', { more, program: 'small', padding: 2000 });
+  const run = await makeRun(t, 'transform', { more, variant: 'small queue', padding: 2000 });
   await run.diesAt('source.before-position', 2);
   await run.diesAt('source.before-send', 2);
   await run.finishes();
@@ -316,7 +304,7 @@ test('a second process on the same data directory is refused by the pid of the f
 });
 
 test('Ctrl-C commits what is in flight, and the same command goes on', async (t) => {
-  const run = await makeRun(t, 'count', { program: 'held', source: 'rate: 1000000' });
+  const run = await makeRun(t, 'count', { variant: 'held source', source: 'rate: 1000000' });
   const running = run.start();
   await untilItWrites(run);
   signal(running.pid, 'SIGINT');

@@ -9,7 +9,7 @@ import test from 'ava';
 import { between, seededRandom } from '../../src/core/index.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { KilledRun } from './kills.ts';
-import { regularPositions, smallLimits, Workshop } from './program.ts';
+import { patchedProgram } from './patched-program.ts';
 
 const { RAINSTORM_SOAK_SEED: soakSeed } = process.env;
 const SEED = Number(soakSeed ?? 1);
@@ -59,10 +59,6 @@ const jobs: Readonly<Record<string, FolderJob>> = {
   },
 };
 
-const workshop = new Workshop();
-const program = workshop.buildAll({ small: [...smallLimits, ...regularPositions(32 * 1024)] });
-test.after.always(() => workshop.close());
-
 for (const [what, { stages, kills, expected }] of Object.entries(jobs)) {
   test.serial(`a job over ${FILES} files ${what}, through ${kills.length} kills`, async (t) => {
     t.timeout(600_000);
@@ -78,7 +74,7 @@ for (const [what, { stages, kills, expected }] of Object.entries(jobs)) {
       sources: [],
       destination: join(dir, 'out.txt'),
     };
-    const run = new KilledRun(t, (await program).small, about, ['--quiet']);
+    const run = new KilledRun(t, await patchedProgram('tiny queue'), about, ['--quiet']);
     for (const kill of kills) {
       const [failpoint, pass] = kill.split(':');
       await run.diesAt(failpoint, Number(pass));

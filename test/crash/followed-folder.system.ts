@@ -12,7 +12,7 @@ import { RotatedLog } from '../helpers/rotated-log.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { placesOfLogs } from './failpoint-plan.ts';
 import { KilledRun } from './kills.ts';
-import { Workshop } from './program.ts';
+import { patchedProgram } from './patched-program.ts';
 
 const KILLS = Number(process.env.RAINSTORM_SOAK_ROTATION_KILLS ?? 3);
 const SEED = Number(process.env.RAINSTORM_SOAK_SEED ?? 1);
@@ -25,11 +25,6 @@ sources: [{ file: in, follow: true }]
 stages: [{ name: same, type: transform, run: identity }]
 sink: { file: out.txt, format: value }
 `;
-/** Fewer open logs than there are, so that they are closed and opened again all the time. */
-const fewOpen = { file: 'connectors/sets/log-set.ts', from: 'OPEN_MAX = 128', to: 'OPEN_MAX = 4' };
-
-const workshop = new Workshop();
-test.after.always(() => workshop.close());
 
 test(`each line of ${LOGS} logs has one effect through ${KILLS} kills (seed ${SEED})`, async (t) => {
   t.timeout(1_800_000);
@@ -39,8 +34,7 @@ test(`each line of ${LOGS} logs has one effect through ${KILLS} kills (seed ${SE
   const folder = new LogFolder(dir, random);
   folder.change();
   const about = { title: 'logs', dir, oracle: [], sources: [], destination: folder.output };
-  const { asIs } = await workshop.buildAll({ asIs: [fewOpen] });
-  const run = new KilledRun(t, asIs, about, ['--quiet']);
+  const run = new KilledRun(t, await patchedProgram('few open logs'), about, ['--quiet']);
   for (let kill = 0; kill < KILLS; kill++) {
     // every third time at a random moment, else between two steps that belong together
     const failpoint = [...placesOfLogs, ''][kill % (placesOfLogs.length + 1)];

@@ -11,7 +11,8 @@ import { graphFiles, graphJob, graphOracle, graphResults } from '../helpers/grap
 import { until } from '../helpers/poll.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { KilledRun } from './kills.ts';
-import { type Patch, type Program, Workshop } from './program.ts';
+import { patchedProgram } from './patched-program.ts';
+import { type Program, Workshop } from './program.ts';
 
 const RUNS = Number(process.env.RAINSTORM_SOAK_RUNS ?? 1);
 const LINES = 900;
@@ -20,19 +21,6 @@ const KILLS = 2;
 const workshop = new Workshop();
 test.after.always(() => workshop.close());
 const program = workshop.build();
-
-/** The writer of the second sink drops the first line of each append. */
-const lossy: readonly Patch[] = [
-  {
-    file: 'connectors/open-sink.ts',
-    from: '  return new HydfsSink(await fs.openWriter(name, taskWriterName(attempt), attempt.epoch, options));',
-    to: `const sink = new HydfsSink(await fs.openWriter(name, taskWriterName(attempt), attempt.epoch, options));
-        if (sinkAt(plan, attempt.stage).name !== 'counts') return sink;
-        const append = sink.append.bind(sink);
-        sink.append = (entry) => append({ ...entry, lines: entry.lines.map((l) => l.subarray(l.indexOf(10) + 1)) });
-        return sink;`,
-  },
-];
 
 function begin(t: ExecutionContext, program: Program, source = {}, sink = {}) {
   t.timeout(600_000);
@@ -85,7 +73,7 @@ for (let seed = 1; seed <= RUNS; seed++) {
 }
 
 test.serial('verify refutes a bug that affects only the second sink', async (t) => {
-  const { run, results } = begin(t, await workshop.build(lossy));
+  const { run, results } = begin(t, await patchedProgram('lossy second sink'));
   await run.finishes();
   t.deepEqual((await results())['errors.txt'], graphOracle(LINES)['errors.txt']);
   await t.throwsAsync(run.isVerified(), { message: /\nsink +REFUTED.*sinks\/counts\/output/is });

@@ -2,10 +2,12 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { command } from '../cli/helpers.ts';
 import { linesOf, range } from '../e2e/helpers/place.ts';
 import { startProcess } from '../helpers/processes.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
-import { type Patch, type Program, Workshop } from './program.ts';
+import { patchedProgram } from './patched-program.ts';
+import type { Program } from './program.ts';
 
 const RECORDS = 6000;
 /** The records before this one do not touch the state, so it is found in the middle of the job. */
@@ -72,47 +74,6 @@ function runningTotals(): string[] {
   });
 }
 
-/** Many batches, few at a time, and a snapshot as soon as the last one is done. */
-const smallBatches: readonly Patch[] = [
-  {
-    file: 'kernels/split-text.ts',
-    from: 'TEXT_BYTES = 4 * 1024 * 1024;',
-    to: 'TEXT_BYTES = 8 * 1024;',
-  },
-  {
-    file: 'worker/state/state-snapshots.ts',
-    from: 'const COST_MIN = 8 * 1024 * 1024;',
-    to: 'const COST_MIN = 1;',
-  },
-  {
-    file: 'worker/tasks/pipeline.ts',
-    from: 'PIPELINE_BYTES = 6 * 1024 * 1024;',
-    to: 'PIPELINE_BYTES = 16 * 1024;',
-  },
-  // Blocks that have queued up would otherwise become one batch, and a failpoint might not be reached.
-  {
-    file: 'worker/tasks/pipeline.ts',
-    from: 'Math.min(fitting, this.#pace.tuplesMax)',
-    to: 'Math.min(fitting, this.#pace.tuplesMax, 100)',
-  },
-];
-const planted = (from: string, to: string, file = 'worker/state/input-log.ts'): Patch[] => [
-  ...smallBatches,
-  { file, from, to },
-];
-const workshop = new Workshop();
-const programs = workshop.buildAll({
-  correct: smallBatches,
-  'replays uncommitted input': planted('if (!valid.has(index)) continue;', ''),
-  'omits records that raised': planted('([, id]) => retried.has(id)', '() => true'),
-  'keeps taking snapshots': planted(
-    'outputs.states?.suspend()',
-    'undefined',
-    'worker/state/operator-recovery.ts',
-  ),
-});
-test.after.always(() => workshop.close());
-
 interface Series {
   readonly program: Program;
   readonly source: string;
@@ -139,7 +100,7 @@ async function runKilled(t: ExecutionContext, { program, source, kills, isPatter
   }
   const { code, stderr } = await start(words);
   t.is(code, 0, stderr);
-  return { results: linesOf(readFileSync(join(cwd, 'out'), 'utf8')), stderr, start };
+  return { results: linesOf(readFileSync(join(cwd, 'out'), 'utf8')), stderr, cwd };
 }
 
 const KILLS = ['task.input-logged:1', 'task.input-logged:6', 'task.acked-not-sent:5'];
@@ -147,21 +108,21 @@ const undeclared = script('@lines.filter', '');
 const withTotals = script('@lines.filter', RUNNING_TOTAL);
 
 test('undeclared state in an imported module survives kills, and one warning names it', async (t) => {
-  const program = (await programs).correct;
-  const { results, stderr, start } = await runKilled(t, {
+  const program = await patchedProgram('small batches');
+  const { results, stderr, cwd } = await runKilled(t, {
     program,
     source: undeclared,
     kills: KILLS,
   });
   t.deepEqual(results, passing().map(String));
   t.is(stderr.match(/warning: a step changes helper\.seen, .*stateful=True/g)?.length, 1, stderr);
-  t.regex((await start(['verify', 'stream'])).stdout, /PROVED/);
+  t.regex((await command(cwd, ['verify', 'stream'])).stdout, /PROVED/);
 });
 
 test('declared state survives kills without a warning', async (t) => {
   const source = script('@lines.filter(stateful=True)', RUNNING_TOTAL);
   const { results, stderr } = await runKilled(t, {
-    program: (await programs).correct,
+    program: await patchedProgram('small batches'),
     source,
     kills: KILLS,
   });
@@ -174,20 +135,20 @@ for (const [recovery, isPattern] of [
   ['its changelog', true],
 ] as const) {
   test(`undeclared state survives kills beside an aggregate that is restored from ${recovery}`, async (t) => {
-    const program = (await programs).correct;
-    const { results, start } = await runKilled(t, {
+    const program = await patchedProgram('small batches');
+    const { results, cwd } = await runKilled(t, {
       program,
       source: withTotals,
       kills: KILLS,
       isPattern,
     });
     t.deepEqual(results, runningTotals());
-    t.regex((await start(['verify', 'stream'])).stdout, /PROVED/);
+    t.regex((await command(cwd, ['verify', 'stream'])).stdout, /PROVED/);
   });
 }
 
 test('a planted bug is detected: replay includes input that never committed', async (t) => {
-  const program = (await programs)['replays uncommitted input'];
+  const program = await patchedProgram('replays uncommitted input');
   const kills = ['task.input-logged:3'];
   const { results } = await runKilled(t, { program, source: undeclared, kills });
   // The records of the interrupted batch are taken for their own duplicates.
@@ -197,7 +158,7 @@ test('a planted bug is detected: replay includes input that never committed', as
 });
 
 test('a planted bug is detected: replay omits a record that raised after changing the state', async (t) => {
-  const program = (await programs)['omits records that raised'];
+  const program = await patchedProgram('omits records that raised');
   const { results } = await runKilled(t, { program, source: undeclared, kills: [] });
   const exact = new Set(passing());
   t.deepEqual(
@@ -215,6 +176,6 @@ test('a planted bug is detected: a snapshot contains records that are replayed',
   const totalWith = async (program: Program): Promise<number> =>
     JSON.parse((await runKilled(t, { program, ...series })).results[0]).total;
   const exact = passing().reduce((sum, value) => sum + value);
-  t.is(await totalWith((await programs).correct), exact);
-  t.true((await totalWith((await programs)['keeps taking snapshots'])) > exact);
+  t.is(await totalWith(await patchedProgram('small batches')), exact);
+  t.true((await totalWith(await patchedProgram('keeps taking snapshots'))) > exact);
 });

@@ -4,8 +4,10 @@ import test, { type ExecutionContext } from 'ava';
 import { archiving, filesIn, jsonLines } from '../connectors/parts/archives.ts';
 import { Place, range } from '../e2e/helpers/place.ts';
 import { startProcess } from '../helpers/processes.ts';
+import { scaled } from '../helpers/soak.ts';
 import { placesOfParts } from './failpoint-plan.ts';
-import { type Patch, type Program, Workshop } from './program.ts';
+import { patchedProgram } from './patched-program.ts';
+import { type Program, Workshop } from './program.ts';
 
 const ROWS = 600;
 /** More than are stored side by side, so a kill leaves a batch half written. */
@@ -28,13 +30,17 @@ function idsIn(place: Place): number[] {
 }
 
 /** What readers could hold against the folder, after each kill and at the end. */
-async function problemsUnderKills(t: ExecutionContext, program: Program): Promise<string[]> {
+async function problemsUnderKills(
+  t: ExecutionContext,
+  program: Program,
+  kills: readonly string[],
+): Promise<string[]> {
   t.timeout(600_000);
   const place = placeWithRows(t, ROWS, PARTITIONS);
   const words = archiving(place, { file: 'archive/?roll.size=2kb', partitionBy: ['k'] });
   const problems = new Set<string>();
   const seen = new Map<string, string>();
-  for (const failpoint of [...KILLS, '']) {
+  for (const failpoint of [...kills, '']) {
     const env = { ...program.env, RAINSTORM_FAILPOINT: failpoint };
     const line = [...program.command, ...words, '--quiet', '--threads', '0'];
     const { code, signal, stderr } = await startProcess(t, line, { cwd: place.dir, env }).ended;
@@ -55,46 +61,29 @@ async function problemsUnderKills(t: ExecutionContext, program: Program): Promis
 
 test('a folder gets each result once and keeps its parts, whatever is killed', async (t) => {
   t.true(placesOfParts.every((place) => KILLS.some((kill) => kill.startsWith(place))));
-  t.deepEqual(await problemsUnderKills(t, await workshop.build()), []);
+  t.deepEqual(await problemsUnderKills(t, await workshop.build(), KILLS), []);
 });
 
-const PLANTS: Readonly<Record<string, Patch>> = {
-  'the rows differ': {
-    file: 'connectors/parts/part-writer.ts',
-    from: 'this.#nameOf(batch.from)',
-    to: 'this.#nameOf(batch.from + this.#writer.epoch)',
-  },
-  'a part was rewritten': {
-    file: 'connectors/parts/local-folder.ts',
-    from: 'if (await exists(target)) return;',
-    to: '',
-  },
-  'a draft is visible': {
-    file: 'connectors/parts/local-folder.ts',
-    from: 'rename(inside, beside)',
-    to: 'Promise.reject(new Error(beside))',
-  },
-};
+for (const [problem, kill] of [
+  ['the rows differ', 'part.stored:12'],
+  ['a part was rewritten', 'part.stored:12'],
+  ['a draft is visible', 'part.drafted:3'],
+]) {
+  test(`a planted bug in the folder sink is detected: ${problem}`, async (t) => {
+    t.deepEqual(await problemsUnderKills(t, await patchedProgram(problem), [kill]), [problem]);
+  });
+}
 
-test('the kills of a folder sink notice three planted bugs', async (t) => {
+test('a folder may have more partitions than the limit on open files', async (t) => {
   t.timeout(600_000);
-  const plants = Object.values(PLANTS);
-  const programs = await workshop.buildAll(
-    Object.fromEntries(plants.map((plant, index) => [`plant${index}`, [plant]])),
-  );
-  for (const [index, problem] of Object.keys(PLANTS).entries())
-    t.deepEqual(await problemsUnderKills(t, programs[`plant${index}`]), [problem]);
-});
-
-test('thousands of partitions need few open files', async (t) => {
-  t.timeout(600_000);
-  const place = placeWithRows(t, 4000, 2000);
+  const partitions = scaled(300, 2000);
+  const place = placeWithRows(t, 2 * partitions, partitions);
   const { command, env } = await workshop.build();
   const words = archiving(place, { partitionBy: ['k'] });
   const line = ['sh', '-c', 'ulimit -n 128 && exec "$@"', 'sh', ...command, ...words, '--quiet'];
   const { code, stderr } = await startProcess(t, line, { cwd: place.dir, env, deadlineMs: 500_000 })
     .ended;
   t.is(code, 0, stderr);
-  t.is(readdirSync(place.path('archive')).length, 2000);
-  t.deepEqual(idsIn(place), range(0, 4000));
+  t.is(readdirSync(place.path('archive')).length, partitions);
+  t.deepEqual(idsIn(place), range(0, 2 * partitions));
 });

@@ -1,49 +1,30 @@
 /**
  * Each guard taken out once: the same tests that pass with it must fail without it.
  *
- * Guards whose absence the simulator of jobs notices are taken out of real processes only with
- * RAINSTORM_SOAK_PLANTS=1 through `npm run soak:crash`; so is the proof that small limits alone break
- * nothing, which `failpoints.system.ts` gives as well.
- *
  * One case again: npm test -- test/crash/planted --match='*<part of the title>*'
  */
 import test, { type ExecutionContext } from 'ava';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { writeJob } from './jobs.ts';
 import { KilledRun } from './kills.ts';
-import { type Plant, plants } from './plants.ts';
-import { type Program, smallLimits, Workshop } from './program.ts';
+import { patchedProgram } from './patched-program.ts';
+import { smallQueue } from './patches/limits.ts';
+import { type Plant, plants, settingOf } from './plants.ts';
+import type { Program } from './program.ts';
 import { Turns } from './turns.ts';
 
 const SEED = 7;
-const ALL = process.env.RAINSTORM_SOAK_PLANTS === '1';
-const chosen = plants.filter(({ isSimulated = false }) => ALL || !isSimulated);
-const workshop = new Workshop();
-const programs = workshop.buildAll(
-  Object.fromEntries(
-    chosen.flatMap(({ guard, patches, setting = [] }) => [
-      [guard, [...setting, ...patches]],
-      [settingOf(guard), setting],
-    ]),
-  ),
-);
 const turns = new Turns(2);
-test.after.always(() => workshop.close());
 
-/** The program with the setting of a plant alone. The name of a variant cannot have a colon. */
-function settingOf(guard: string): string {
-  return `${guard} (setting)`;
-}
-
-for (const plant of chosen) {
+for (const plant of plants) {
   test(`noticed when it is gone: ${plant.guard}`, async (t) => {
     t.timeout(600_000);
     await turns.take(t);
     const { guard, setting = [] } = plant;
-    const all = await programs;
-    const isProven = setting.length === 0 || (setting === smallLimits && !ALL);
-    if (!isProven) t.is(await outcome(t, plant, all[settingOf(guard)]), 'exact');
-    const said = await outcome(t, plant, all[guard]);
+    // failpoints.system.ts shows that `smallQueue` breaks nothing.
+    const isProven = setting.length === 0 || setting === smallQueue;
+    if (!isProven) t.is(await outcome(t, plant, await patchedProgram(settingOf(guard))), 'exact');
+    const said = await outcome(t, plant, await patchedProgram(guard));
     t.log(said.split('\n')[0].slice(0, 200));
     t.regex(said, plant.noticed);
   });

@@ -5,12 +5,11 @@
  * moment certain. With them alone the job must still come out right, or the plant proves nothing.
  */
 import type { JobName } from './jobs.ts';
-import { type Patch, smallLimits } from './program.ts';
+import { smallLimits, smallQueue } from './patches/limits.ts';
+import type { Patch, Variants } from './variants.ts';
 
 export interface Plant {
   readonly guard: string;
-  /** The simulator of jobs takes the same promise away on each change (test/sim/worker-bugs.ts). */
-  readonly isSimulated?: true;
   /** number in the list of ways in which exactly-once is known to break */
   readonly way: number;
   readonly patches: readonly Patch[];
@@ -29,10 +28,19 @@ export interface Plant {
 const patch = (file: string, from: string, to: string): Patch => ({ file, from, to });
 
 const ORACLE = /the oracle refutes/;
+/** Code for patches. In a run that will be killed, they stall a write for ever, so that the kill always comes first. */
+const WILL_BE_KILLED = "(process.env.RAINSTORM_FAILPOINT !== '')";
+const STALL = 'await new Promise(() => {});';
+const APPEND = 'await this.#append(this.#record(batch, firstSeqs));';
+
+const oneBatchAtATime: readonly Patch[] = [
+  patch('worker/tasks/pipeline.ts', 'PIPELINE_BYTES = 6 * 1024 * 1024;', 'PIPELINE_BYTES = 1;'),
+  patch('worker/tasks/pipeline.ts', 'this.#pace.tuplesMax)', 'this.#pace.tuplesMax, 100)'),
+];
 const slowLetters = patch(
   'worker/commits/dead-letters.ts',
   'this.#writer ?? fs.openWriter(fileName, writer, epoch, { create: true });',
-  `this.#writer ?? new Promise<void>((resolve) => setTimeout(resolve, 4000))
+  `this.#writer ?? new Promise<void>((resolve) => setTimeout(resolve, 500))
       .then(() => fs.openWriter(fileName, writer, epoch, { create: true }));`,
 );
 
@@ -53,14 +61,12 @@ const replayFailpoints: readonly Patch[] = [
     'this.#writer.append(append)',
     "this.#writer.append(append).then(() => failpoint('replay.part-written'))",
   ),
-  patch('worker/tasks/pipeline.ts', 'PIPELINE_BYTES = 6 * 1024 * 1024;', 'PIPELINE_BYTES = 1;'),
-  patch('worker/tasks/pipeline.ts', 'this.#pace.tuplesMax)', 'this.#pace.tuplesMax, 100)'),
+  ...oneBatchAtATime,
 ];
 
 export const plants: readonly Plant[] = [
   {
     guard: 'a consumer drops what it has taken before',
-    isSimulated: true,
     way: 4,
     job: 'words',
     kills: [['task.logged-not-acked', 2]],
@@ -88,7 +94,6 @@ export const plants: readonly Plant[] = [
   },
   {
     guard: 'committed sequence numbers come back from the log',
-    isSimulated: true,
     way: 4,
     job: 'count',
     kills: [['task.logged-not-acked', 3]],
@@ -127,10 +132,14 @@ export const plants: readonly Plant[] = [
   },
   {
     guard: 'the destination drops an append that it has',
-    isSimulated: true,
     way: 11,
     job: 'count',
-    kills: [['sink.before-redelivery', 4]],
+    kills: [['sink.before-redelivery', 8]],
+    setting: [
+      ...oneBatchAtATime,
+      // Recovery then delivers every logged output again.
+      patch('worker/commits/log-commit.ts', 'map((port) => port.ackedSeq)', 'map(() => 0)'),
+    ],
     patches: [
       patch('hydfs/file-state.ts', 'if (seq <= writer.seq) return {', 'if (seq < 0) return {'),
       patch(
@@ -144,34 +153,29 @@ export const plants: readonly Plant[] = [
   },
   {
     guard: 'inputs are acknowledged when they are durable, not before',
-    isSimulated: true,
     way: 7,
     job: 'transform',
     kills: [['source.before-position', 2]],
-    setting: smallLimits,
+    setting: smallQueue,
     patches: [
-      patch(
-        'worker/commits/log-commit.ts',
-        'await this.#append(this.#record(batch, firstSeqs));',
-        `const record = this.#record(batch, firstSeqs);
-    setTimeout(() => void this.#append(record), 2000);`,
-      ),
+      patch('worker/commits/log-commit.ts', APPEND, `if (!${WILL_BE_KILLED}) ${APPEND}`),
+      patch('worker/commits/log-commit.ts', 'if (isDue)', `if (isDue && !${WILL_BE_KILLED})`),
     ],
     noticed: /the oracle refutes|has only \d+ of the \d+ records|a task has consumed \d+ records/,
   },
   {
     guard: 'the position of a source is logged when what is before it is acknowledged',
-    isSimulated: true,
     way: 7,
     job: 'transform',
     kills: [['source.before-position', 2]],
-    setting: smallLimits,
+    setting: smallQueue,
     patches: [
       patch(
         'worker/sources/position-log.ts',
         '!placed.every((seq, i) => acked[i] >= seq)',
         'placed.length > acked.length',
       ),
+      patch('worker/commits/log-commit.ts', APPEND, `if (${WILL_BE_KILLED}) ${STALL} ${APPEND}`),
     ],
     noticed: /the oracle refutes|has only \d+ of the \d+ records/,
   },
@@ -192,17 +196,16 @@ export const plants: readonly Plant[] = [
   },
   {
     guard: 'outputs leave after they are logged',
-    isSimulated: true,
     way: 6,
     job: 'transform',
     kills: [['sink.appended-not-acked', 1]],
     patches: [
       patch(
         'worker/commits/log-commit.ts',
-        'await this.#append(this.#record(batch, firstSeqs));',
+        APPEND,
         `this.#deliver(batch.outputs, firstSeqs, batch.deaths);
-    await new Promise((resolve) => setTimeout(resolve, 3000));
-    await this.#append(this.#record(batch, firstSeqs));
+    if (${WILL_BE_KILLED}) ${STALL}
+    ${APPEND}
     if (bytes >= 0) return;`,
       ),
     ],
@@ -306,7 +309,6 @@ export const plants: readonly Plant[] = [
   },
   {
     guard: 'letters of an earlier attempt are in their file before the next append forgets them',
-    isSimulated: true,
     way: 9,
     job: 'poison',
     seed: 22, // all letters are of the last stage
@@ -317,7 +319,20 @@ export const plants: readonly Plant[] = [
     ],
     patches: [
       patch('worker/commits/sink-commit.ts', 'this.#lettersDue = options.meta.counts.dead;', ''),
+      patch('worker/commits/dead-letters.ts', 'setTimeout(', `${WILL_BE_KILLED} || setTimeout(`),
     ],
     noticed: /dead letter .* is there 0 times|but 1 was expected/,
   },
 ];
+
+/** The name of the variant that has only the setting of a plant. */
+export function settingOf(guard: string): string {
+  return `${guard} (setting)`;
+}
+
+export const PLANT_VARIANTS: Variants = Object.fromEntries(
+  plants.flatMap(({ guard, patches, setting = [] }) => [
+    [guard, [...setting, ...patches]],
+    [settingOf(guard), setting],
+  ]),
+);

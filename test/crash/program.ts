@@ -1,8 +1,20 @@
 /**
  * The program as one bundled file, which starts several times faster than the tree, and variants of
- * it with a guard taken out (`variants.ts`).
+ * it with a guard taken out (`variants.ts`). Each build takes seconds, so prefer a variant of `patched-program.ts`.
  */
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -10,7 +22,7 @@ import { PROGRAM_FLAGS } from '../../scripts/lib/node-flags.mjs';
 import { bundle } from '../../scripts/packaging/bundle.mjs';
 import { textsInside, writeProgram } from '../../scripts/packaging/test-program.mjs';
 import { largePages, projectRoot, rainstormCommand } from '../helpers/processes.ts';
-import { type Patch, patchesPlugin, variantsPlugin } from './variants.ts';
+import { type Patch, patchesPlugin, type Variants, variantsPlugin } from './variants.ts';
 
 export type { Patch };
 
@@ -48,9 +60,7 @@ export class Workshop {
   async buildAll<K extends string>(
     variants: Readonly<Record<K, readonly Patch[]>>,
   ): Promise<Readonly<Record<K, Program>>> {
-    this.#built += 1;
-    const main = join(this.#dir, `${this.#built}.cjs`);
-    await writeProgram(main, NODE_MAJOR, [variantsPlugin(variants)], PROGRAM_FLAGS);
+    const main = await this.#bundleOf(variants);
     const command = [process.execPath, ...PROGRAM_FLAGS, main];
     const named = Object.keys(variants).map((name) => {
       return [name, { command, env: { ...largePages, RAINSTORM_VARIANT: name } }];
@@ -80,60 +90,21 @@ export class Workshop {
   close(): void {
     rmSync(this.#dir, { recursive: true, force: true });
   }
-}
 
-/** Limits so small that a short job has many batches, and rolls, checkpoints and trims all the time. */
-export const smallLimits: readonly Patch[] = [
-  {
-    file: 'worker/commits/log-commit.ts',
-    from: 'CHECKPOINT_BYTES = 8 * 1024 * 1024',
-    to: 'CHECKPOINT_BYTES = 96 * 1024',
-  },
-  {
-    file: 'worker/commits/log-commit.ts',
-    from: 'CHECKPOINT_RECORDS = 1024',
-    to: 'CHECKPOINT_RECORDS = 5',
-  },
-  { file: 'worker/state/replay-file.ts', from: 'PART_RECORDS = 1024', to: 'PART_RECORDS = 3' },
-  { file: 'worker/state/replay-file.ts', from: 'WORTH = 4', to: 'WORTH = 1' },
-  {
-    file: 'worker/sources/position-log.ts',
-    from: 'POSITION_BYTES = 4 * 1024 * 1024',
-    to: 'POSITION_BYTES = 64 * 1024',
-  },
-  // A source that is longer than this logs positions before it ends.
-  {
-    file: 'worker/sources/source-task.ts',
-    from: 'SOURCE_QUEUE_BYTES = 8 * 1024 * 1024',
-    to: 'SOURCE_QUEUE_BYTES = 4 * 1024 * 1024',
-  },
-  { file: 'tuples/block.ts', from: 'BLOCK_BYTES = 1024 * 1024', to: 'BLOCK_BYTES = 256 * 1024' },
-  {
-    file: 'worker/channels/input-queue.ts',
-    from: 'BATCH_BYTES = BLOCK_BYTES;',
-    to: 'BATCH_BYTES = 32 * 1024;',
-  },
-  {
-    file: 'hydfs/file-store.ts',
-    from: "const { disk, sync = 'group', segmentBytes, log,",
-    to: "const { disk, sync = 'group', segmentBytes = 64 * 1024, log,",
-  },
-];
-
-/**
- * Added to `smallLimits`. A source logs positions only until it has read everything, and none while it is
- * logging one. This makes it wait for acknowledgements after `queueBytes`, and for each position, so
- * that it logs one at least for every `queueBytes` and 64 KiB, however slow the consumers and the disk are.
- */
-export function regularPositions(queueBytes: number): readonly Patch[] {
-  const file = 'worker/sources/source-task.ts';
-  const isFull = 'live.queuedBytes > this.#queueBytesMax';
-  return [
-    {
-      file,
-      from: 'SOURCE_QUEUE_BYTES = 4 * 1024 * 1024',
-      to: `SOURCE_QUEUE_BYTES = ${queueBytes}`,
-    },
-    { file, from: isFull, to: `${isFull} || live.log.isLogging` },
-  ];
+  /** Under `npm test`, all test files share it: the folder of that build is keyed by the content of the sources. */
+  async #bundleOf(variants: Variants): Promise<string> {
+    const { RAINSTORM_TEST_PROGRAM: built = '' } = process.env;
+    const hash = createHash('sha256').update(JSON.stringify(variants));
+    hash.update(readFileSync(new URL('variants.ts', import.meta.url)));
+    const link = join(built === '' ? this.#dir : dirname(built), hash.digest('hex'));
+    if (!existsSync(link)) {
+      const folder = mkdtempSync(`${link}-`);
+      const main = join(folder, 'rainstorm.cjs');
+      await writeProgram(main, NODE_MAJOR, [variantsPlugin(variants)], PROGRAM_FLAGS);
+      // Another process may finish the same build at the same time.
+      symlinkSync(main, join(folder, 'link'));
+      renameSync(join(folder, 'link'), link);
+    }
+    return realpathSync(link);
+  }
 }

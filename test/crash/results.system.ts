@@ -11,17 +11,20 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { between, type Random, seededRandom, sleep, systemClock } from '../../src/core/index.ts';
 import { until } from '../helpers/poll.ts';
+import { scaled } from '../helpers/soak.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import type { CrashJob } from './jobs.ts';
 import { KilledRun } from './kills.ts';
-import { type Patch, type Program, Workshop } from './program.ts';
+import { patchedProgram } from './patched-program.ts';
+import { APPEND_PLANTS } from './patches/sinks.ts';
+import { type Program, Workshop } from './program.ts';
 import { Turns } from './turns.ts';
 
 const SEED = Number(process.env.RAINSTORM_SOAK_SEED ?? 1);
 const ROUNDS = Number(process.env.RAINSTORM_SOAK_ROUNDS ?? 2);
 /** In each round. */
 const KILLS = Number(process.env.RAINSTORM_SOAK_ROUND_KILLS ?? 1);
-const LINES = 3000;
+const LINES = scaled(100, 3000);
 const KILL_MS_MAX = 4000;
 const BEFORE = 'a line from before, without an end';
 
@@ -187,29 +190,12 @@ async function secondRun(t: ExecutionContext, program: Program): Promise<string>
   return text === shapes.log.expected(rounds) ? 'exact' : 'doubled or lost';
 }
 
-const plants: Readonly<Record<string, Patch>> = {
-  'an append begins where the job found the end of the file': {
-    file: 'job-manager/results/local-file.ts',
-    from: 'let at = keptLength(this.earlier);',
-    to: 'let at = (await this.#handle.stat()).size;',
-  },
-  'what was found is stored before the job begins': {
-    file: 'job-manager/runs/accept-destination.ts',
-    from: 'await storeEarlier(fs, output, earlier);',
-    to: 'void storeEarlier;',
-  },
-};
-
-const planted = workshop.buildAll(
-  Object.fromEntries(Object.entries(plants).map(([guard, patch]) => [guard, [patch]])),
-);
-
 test('a second run that is killed in its middle doubles nothing', async (t) => {
   t.is(await secondRun(t, await workshop.build()), 'exact');
 });
 
-for (const guard of Object.keys(plants)) {
+for (const guard of Object.keys(APPEND_PLANTS)) {
   test(`noticed when it is gone: ${guard}`, async (t) => {
-    t.is(await secondRun(t, (await planted)[guard]), 'doubled or lost');
+    t.is(await secondRun(t, await patchedProgram(guard)), 'doubled or lost');
   });
 }

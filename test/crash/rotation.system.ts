@@ -13,7 +13,8 @@ import { RotatedLog } from '../helpers/rotated-log.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { placesOfLogs } from './failpoint-plan.ts';
 import { KilledRun } from './kills.ts';
-import { type Patch, Workshop } from './program.ts';
+import { patchedProgram } from './patched-program.ts';
+import { type Program, Workshop } from './program.ts';
 
 const KILLS = Number(process.env.RAINSTORM_SOAK_ROTATION_KILLS ?? 4);
 const SEED = Number(process.env.RAINSTORM_SOAK_SEED ?? 1);
@@ -36,7 +37,7 @@ test(`each line of a log has one effect through ${KILLS} kills and every kind of
   const dir = tmpDir(t);
   const log = new RotatedLog(join(dir, 'app.log'), 'real');
   log.append();
-  const run = await makeRun(t, dir);
+  const run = makeRun(t, dir, await workshop.build());
   const first = run.start();
   await untilRead(log, dir); // a job begins with the file that is there
   await first.kill('SIGKILL');
@@ -62,21 +63,17 @@ test(`each line of a log has one effect through ${KILLS} kills and every kind of
 
 test('a line that was logged and not sent is lost when its log is not sent again', async (t) => {
   t.timeout(600_000);
-  t.deepEqual(await survivors(t, []), ['line 0', 'line 1', 'line 2']);
-  const patch = {
-    file: 'worker/sources/source-task.ts',
-    from: '      live.redeliver();\n',
-    to: '',
-  };
-  t.not((await survivors(t, [patch])).join(), 'line 0,line 1,line 2');
+  t.deepEqual(await survivors(t, await workshop.build()), ['line 0', 'line 1', 'line 2']);
+  const planted = await patchedProgram('does not resend its log');
+  t.not((await survivors(t, planted)).join(), 'line 0,line 1,line 2');
 });
 
 /** The lines in the output after the engine died between logging `line 1` and sending it. */
-async function survivors(t: ExecutionContext, patches: readonly Patch[]): Promise<string[]> {
+async function survivors(t: ExecutionContext, program: Program): Promise<string[]> {
   const dir = tmpDir(t);
   const log = new RotatedLog(join(dir, 'app.log'), 'real');
   log.append();
-  const run = await makeRun(t, dir, patches);
+  const run = makeRun(t, dir, program);
   const first = run.start('source.logged-not-sent:2');
   await untilRead(log, dir);
   log.append();
@@ -94,14 +91,10 @@ async function survivors(t: ExecutionContext, patches: readonly Patch[]): Promis
   return linesOf(dir);
 }
 
-async function makeRun(
-  t: ExecutionContext,
-  dir: string,
-  patches: readonly Patch[] = [],
-): Promise<KilledRun> {
+function makeRun(t: ExecutionContext, dir: string, program: Program): KilledRun {
   writeFileSync(join(dir, 'job.yaml'), JOB);
   const job = { title: 'log', dir, oracle: [], sources: [], destination: join(dir, 'out.txt') };
-  return new KilledRun(t, await workshop.build(patches), job, ['--quiet']);
+  return new KilledRun(t, program, job, ['--quiet']);
 }
 
 /** Writes and rotates until the engine is dead; `isShot`: at a random moment after it has read something. */

@@ -6,20 +6,11 @@ import test, { type ExecutionContext } from 'ava';
 import { until } from '../helpers/poll.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { KilledRun } from './kills.ts';
-import { smallLimits, Workshop } from './program.ts';
+import { patchedProgram } from './patched-program.ts';
 
 const FILES = 200;
 const LINES = 40;
 const START = 1_700_000_000;
-
-const workshop = new Workshop();
-test.after.always(() => workshop.close());
-const built = workshop.buildAll({
-  small: [
-    ...smallLimits,
-    { file: 'connectors/splits.ts', from: 'ROUND_BYTES = 4 * 1024 * 1024', to: 'ROUND_BYTES = 1' },
-  ],
-});
 
 async function prepare(t: ExecutionContext, source: string, steps: string): Promise<KilledRun> {
   const dir = tmpDir(t);
@@ -34,7 +25,7 @@ sink: { file: out.txt, format: value }
 `,
   );
   const job = { title: 'splits', dir, oracle: [], sources: [], destination: join(dir, 'out.txt') };
-  return new KilledRun(t, (await built).small, job);
+  return new KilledRun(t, await patchedProgram('small rounds'), job);
 }
 
 function results({ job }: KilledRun): Record<string, unknown>[] {

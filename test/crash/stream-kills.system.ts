@@ -9,7 +9,8 @@ import test, { type ExecutionContext } from 'ava';
 import { linesOf, range } from '../e2e/helpers/place.ts';
 import { type Ended, startProcess } from '../helpers/processes.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
-import { type Patch, type Program, Workshop } from './program.ts';
+import { patchedProgram } from './patched-program.ts';
+import type { Program } from './program.ts';
 
 const RECORDS = 12_000;
 const DEADLY = 3000;
@@ -42,80 +43,6 @@ function expected(): string {
   return results.join('');
 }
 
-/** Only jobs of data format 2 rebuild their state from the source. These patches make a new job do so. */
-const sourceReplay: readonly Patch[] = [
-  { file: 'old-formats/replay-source.ts', from: ' && part === undefined', to: '' },
-  {
-    file: 'worker/state/rebuilding-from.ts',
-    from: 'stageSpecOf(plan, stage).logsState',
-    to: 'false',
-  },
-];
-const patch = (from: string, to: string): readonly Patch[] => [
-  { file: 'old-formats/replay-source.ts', from, to },
-];
-/** The input is more than one batch, so that a program can be killed between two. */
-const smallBlocks: Patch = {
-  file: 'kernels/split-text.ts',
-  from: 'TEXT_BYTES = 4 * 1024 * 1024;',
-  to: 'TEXT_BYTES = 16 * 1024;',
-};
-/** Many batches, few at a time, and a snapshot as soon as the last one is done. */
-const smallBatches: readonly Patch[] = [
-  {
-    file: 'worker/state/state-snapshots.ts',
-    from: 'const COST_MIN = 8 * 1024 * 1024;',
-    to: 'const COST_MIN = 1;',
-  },
-  {
-    file: 'worker/tasks/pipeline.ts',
-    from: 'PIPELINE_BYTES = 6 * 1024 * 1024;',
-    to: 'PIPELINE_BYTES = 64 * 1024;',
-  },
-  {
-    file: 'worker/channels/input-queue.ts',
-    from: 'BATCH_BYTES = BLOCK_BYTES;',
-    to: 'BATCH_BYTES = 32 * 1024;',
-  },
-  smallBlocks,
-];
-const workshop = new Workshop();
-const programs = workshop.buildAll({
-  'small blocks': [smallBlocks],
-  'replays its source': [smallBlocks, ...sourceReplay],
-  'replays dead letters': [
-    ...sourceReplay,
-    ...patch(
-      'const { dead, raising, hasPartialFailure } = await deadRecords(options);',
-      'const dead: number[] = [], raising = dead, hasPartialFailure = true;',
-    ),
-  ],
-  'replays 100 records too many': [
-    ...sourceReplay,
-    ...patch('const records = await taken();', 'const records = (await taken()) + 100;'),
-    ...patch('hasPartialFailure ? input.count : raising.filter(isInBlock).length', 'input.count'),
-  ],
-  'snapshots all the time': smallBatches,
-  'takes an increment for a whole snapshot': [
-    ...smallBatches,
-    {
-      file: 'worker/state/state-snapshots.ts',
-      from: 'if (isIncrement) from',
-      to: 'if (false) from',
-    },
-  ],
-  'ignores the changelog': [
-    ...smallBatches,
-    // all of a record: it may hold several batches, of which the last one says all that the others do
-    {
-      file: 'worker/state/state-snapshots.ts',
-      from: '.changes ?? []',
-      to: '.changes?.slice(Infinity) ?? []',
-    },
-  ],
-});
-test.after.always(() => workshop.close());
-
 interface Stream {
   run(failpoint?: string, sources?: readonly string[]): Promise<Ended>;
   output(): string;
@@ -141,7 +68,7 @@ function streamOf(t: ExecutionContext, { command, env }: Program, source = scrip
 
 test('running totals are exact, whenever the program is killed', async (t) => {
   t.timeout(600_000);
-  const stream = streamOf(t, (await programs)['small blocks']);
+  const stream = streamOf(t, await patchedProgram('small blocks'));
   for (const failpoint of [
     'task.before-log:2',
     'task.logged-not-acked:1',
@@ -209,18 +136,16 @@ test('a planted bug is detected: the replay counts a record that is a dead lette
     const counted = numbers.filter((i) => i !== FAILING);
     return excessOf(t, stream, counted);
   };
-  const built = await programs;
-  t.deepEqual(await excessWith(built['replays its source']), sumsByKey([]));
-  t.deepEqual(await excessWith(built['replays dead letters']), sumsByKey([FAILING]));
+  t.deepEqual(await excessWith(await patchedProgram('replays its source')), sumsByKey([]));
+  t.deepEqual(await excessWith(await patchedProgram('replays dead letters')), sumsByKey([FAILING]));
 });
 
 test('a planted bug is detected: the replay counts 100 records twice', async (t) => {
   t.timeout(600_000);
   const excessWith = (program: Program): Promise<number[]> =>
     excessOf(t, streamOf(t, program, failingOnce(DEADLY, 'os._exit(3)')), numbers);
-  const built = await programs;
-  t.deepEqual(await excessWith(built['replays its source']), sumsByKey([]));
-  const excess = await excessWith(built['replays 100 records too many']);
+  t.deepEqual(await excessWith(await patchedProgram('replays its source')), sumsByKey([]));
+  const excess = await excessWith(await patchedProgram('replays 100 records too many'));
   // They follow the last record that was committed when the process died.
   const candidates = range(0, DEADLY + 1).map((first) =>
     sumsByKey(range(first, first + 100).filter((i) => i !== 500)).join(),
@@ -239,7 +164,7 @@ const halves = ['first.txt', 'second.txt'];
 
 test('totals of two sources are exact, whose state the engine keeps', async (t) => {
   t.timeout(600_000);
-  const stream = streamOf(t, (await programs)['snapshots all the time']);
+  const stream = streamOf(t, await patchedProgram('snapshots all the time'));
   for (const failpoint of [
     'task.before-log:2',
     'task.snapshot-part:1',
@@ -256,7 +181,7 @@ test('totals of two sources are exact, whose state the engine keeps', async (t) 
 
 test('a planted bug is detected: recovery loses the changes after a snapshot', async (t) => {
   t.timeout(600_000);
-  const stream = streamOf(t, (await programs)['ignores the changelog']);
+  const stream = streamOf(t, await patchedProgram('ignores the changelog'));
   const killed = await stream.run('task.logged-not-acked:3', halves);
   t.is(killed.signal, 'SIGKILL', killed.stderr);
   const ended = await stream.run('', halves);
@@ -301,15 +226,16 @@ async function survivesSpilled(
 
 test('state that has spilled to disk is exact after kills, and a planted bug is detected', async (t) => {
   t.timeout(600_000);
-  const built = await programs;
   const afterIncrement = 'task.snapshot-logged:3';
   t.true(
-    await survivesSpilled(t, built['snapshots all the time'], [
+    await survivesSpilled(t, await patchedProgram('snapshots all the time'), [
       afterIncrement,
       'task.snapshot-part:5',
     ]),
   );
   t.false(
-    await survivesSpilled(t, built['takes an increment for a whole snapshot'], [afterIncrement]),
+    await survivesSpilled(t, await patchedProgram('takes an increment for a whole snapshot'), [
+      afterIncrement,
+    ]),
   );
 });

@@ -36,7 +36,12 @@ const TOTAL_SECONDS = 0.03;
 const PIECE_SECONDS = 0.5;
 const EVERYWHERE = 'überall';
 
-/** A total per place, as one writes it; only `tell` and the pause are for the test. */
+/** While this file exists, each operator waits after its first total. */
+export function holdFile(moments: string): string {
+  return `${moments}.hold`;
+}
+
+/** A total per place, as one writes it; only `tell` and the pauses are for the test. */
 const totals = (moments: string): string => `import json
 import os
 import sys
@@ -66,6 +71,8 @@ tell('ending')
 for place, total in totals.items():
     time.sleep(${TOTAL_SECONDS})
     print(f'emit\\nkey: {place}\\nvalue: {total} in {rows[place]} rows')
+    while os.path.exists(${JSON.stringify(holdFile(moments))}) and os.getppid() == engine:
+        time.sleep(${TOTAL_SECONDS})
 sys.stdout.flush()
 tell('over')
 `;

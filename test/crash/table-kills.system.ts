@@ -2,22 +2,22 @@
  * Totals of a spreadsheet's export, grouped by a column over four tasks and said at the end of the input:
  * right after kills at random moments, whatever dies.
  *
- * RAINSTORM_SOAK_SEED, RAINSTORM_SOAK_TABLES (how many seeds), RAINSTORM_SOAK_TABLE_KILLS and
- * RAINSTORM_SOAK_PLANTS change the run (`npm run soak:crash`).
+ * RAINSTORM_SOAK_SEED, RAINSTORM_SOAK_TABLES (how many seeds) and RAINSTORM_SOAK_TABLE_KILLS
+ * change the run (`npm run soak:crash`).
  */
 import test from 'ava';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { phases } from './moments.ts';
-import { type Patch, Workshop } from './program.ts';
+import { patchedProgram } from './patched-program.ts';
+import { Workshop } from './program.ts';
 import { type TableJobName, tableJobNames, writeTableJob } from './table-jobs.ts';
-import { type Hit, surviveKills, victims } from './table-kills.ts';
+import { type Hit, surviveKills, surviveKillsAtEnd, victims } from './table-kills.ts';
 
 const setting = (name: string, otherwise: number): number =>
   Number(process.env[`RAINSTORM_SOAK_${name}`] ?? otherwise);
 const SEED = setting('SEED', 1);
 const TABLES = setting('TABLES', 1);
 const KILLS = setting('TABLE_KILLS', 2);
-const PLANTED = setting('PLANTS', 0) === 1;
 /** With so many seeds each victim has surely been hit at the end of the input. */
 const ENOUGH = 30;
 
@@ -42,9 +42,21 @@ for (let seed = SEED; seed < SEED + TABLES; seed++) {
   );
 }
 
+test.serial('totals are right after each kind of kill while they are being written', async (t) => {
+  t.timeout(600_000);
+  const seed = 2;
+  const job = writeTableJob(tmpDir(t), 'fanned', seed);
+  const found = await surviveKillsAtEnd(t, { seed, program: await asIs, job });
+  t.deepEqual(
+    found.map(({ victim, where }) => `${victim} ${where}`),
+    ['engine ending', 'everything ending', 'operator ending'],
+  );
+});
+
 interface TablePlant {
   readonly name: TableJobName;
-  readonly patch: Patch;
+  /** Its name in `plants.ts`. */
+  readonly variant: string;
   /** Where the kill shows it, whatever the other tasks have done meanwhile. */
   readonly failpoint: string;
 }
@@ -52,28 +64,19 @@ interface TablePlant {
 const plants: Readonly<Record<string, TablePlant>> = {
   'the inputs that totals stand for are replayed': {
     name: 'table',
-    patch: {
-      file: 'worker/state/replay-inputs.ts',
-      from: 'if (count > 0) yield',
-      to: 'if (count < 0) yield',
-    },
+    variant: 'the state of an aggregate comes back by replay',
     failpoint: 'task.last-answered:1',
   },
   'totals that are committed are not asked for again': {
     name: 'log',
-    patch: {
-      file: 'worker/tasks/task-outputs.ts',
-      from: 'isOver: recovered.hasLast,',
-      to: 'isOver: false,',
-    },
+    variant: 'the last batch of a task is committed once',
     failpoint: 'task.last-committed:1',
   },
 };
 
-// `planted.system.ts` takes the same guards out on each change.
-for (const [guard, { name, patch, failpoint }] of Object.entries(PLANTED ? plants : {})) {
+for (const [guard, { name, variant, failpoint }] of Object.entries(plants)) {
   test.serial(`noticed when it is gone: ${guard}`, async (t) => {
-    const program = await workshop.build([patch]);
+    const program = await patchedProgram(variant);
     const written = writeTableJob(tmpDir(t), name, SEED);
     const job = { ...written, sources: written.sources.slice(0, 1) };
     const error = await t.throwsAsync(

@@ -7,6 +7,7 @@
  * 2. A run that is faster than the first kill dies when its last task has committed.
  * 3. The last kill of a run is at a failpoint behind the last answers, where little time passes.
  */
+import { rmSync, writeFileSync } from 'node:fs';
 import type { ExecutionContext } from 'ava';
 import { between, type Random, seededRandom, sleep, systemClock } from '../../src/core/index.ts';
 import { until } from '../helpers/poll.ts';
@@ -15,7 +16,7 @@ import type { Running } from '../helpers/processes.ts';
 import { askOracle, KilledRun } from './kills.ts';
 import { momentOf, type Phase, phases } from './moments.ts';
 import type { Program } from './program.ts';
-import { fed, type TableJob, writeRound } from './table-jobs.ts';
+import { fed, holdFile, type TableJob, writeRound } from './table-jobs.ts';
 
 export const victims = ['engine', 'operator', 'everything'] as const;
 export type Victim = (typeof victims)[number];
@@ -75,10 +76,33 @@ export async function surviveKills(t: ExecutionContext, series: Series): Promise
     hits.push(...(await left.dieAt(series.failpoint ?? failpointOf(random))));
     await left.finish();
   }
+  await checkTotals(t, run);
+  return hits;
+}
+
+/** Kills each kind of victim once, while the operators are held in the middle of their totals. */
+export async function surviveKillsAtEnd(
+  t: ExecutionContext,
+  { seed, program, job }: Pick<Series, 'seed' | 'program' | 'job'>,
+): Promise<Hit[]> {
+  const run = new KilledRun(t, program, job, ['--quiet']);
+  const round = new KilledRound(run, job, '');
+  writeRound(job, 0, seed);
+  writeFileSync(holdFile(job.moments), '');
+  // The operator dies last, so that its engine lives to replace it.
+  const order = ['engine', 'everything', 'operator'] as const;
+  const hits = await round.strike(order.map((victim) => ({ victim, phase: 'ending', delayMs: 0 })));
+  rmSync(holdFile(job.moments));
+  await round.finish();
+  await checkTotals(t, run);
+  return hits;
+}
+
+async function checkTotals(t: ExecutionContext, run: KilledRun): Promise<void> {
+  const { job } = run;
   const files = ['--destination', job.destination, '--sources', ...job.sources];
   t.log(await askOracle([...job.oracle, ...files], 'table_oracle.py'));
   await run.isVerified();
-  return hits;
 }
 
 function failpointOf(random: Random): string {

@@ -5,7 +5,7 @@
  *
  * Nothing in `src` knows of this: no switch, no option, no environment variable.
  */
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Plugin } from 'esbuild';
 import { projectRoot } from '../helpers/processes.ts';
@@ -24,6 +24,19 @@ export function patched(text: string, { file, from, to }: Patch): string {
   const pieces = text.split(from);
   if (pieces.length === 2) return pieces.join(to);
   throw new Error(`src/${file} has ${pieces.length - 1} times, not once: ${from}`);
+}
+
+/** Whether `patched` would accept each of `patches`, in order. */
+export function fitsSources(patches: readonly Patch[]): boolean {
+  const texts = new Map<string, string>();
+  for (const { file, from, to } of patches) {
+    const path = join(projectRoot, 'src', file);
+    if (!existsSync(path)) return false;
+    const pieces = (texts.get(file) ?? readFileSync(path, 'utf8')).split(from);
+    if (pieces.length !== 2) return false;
+    texts.set(file, pieces.join(to));
+  }
+  return true;
 }
 
 /** For the bundler: one program with `patches`, also of the module that begins it. */
@@ -89,10 +102,14 @@ function choice(path: string, texts: ReadonlyMap<string, string>): string {
     const listed = list.split(',').map((each) => each.trim().split(' as ').at(-1) ?? '');
     return name === undefined ? listed.filter((each) => /^\w+$/.test(each)) : [name];
   });
-  const all = [...texts.keys()];
+  const moduleByText = new Map<string, string>();
+  const loaders = [...texts].map(([name, text]) => {
+    if (!moduleByText.has(text)) moduleByText.set(text, `variant:${name}:${path}`);
+    return `${JSON.stringify(name)}: () => require(${JSON.stringify(moduleByText.get(text))})`;
+  });
   return [
-    ...all.map((name, i) => `import * as v${i} from ${JSON.stringify(`variant:${name}:${path}`)};`),
-    `const all: any = {${all.map((name, i) => `${JSON.stringify(name)}: v${i}`).join(', ')}};`,
-    `export const { ${names.join(', ')} } = all[process.env.RAINSTORM_VARIANT ?? ''] ?? v0;`,
+    `const $loaders: any = {${loaders.join(', ')}};`,
+    `const $load = $loaders[process.env.RAINSTORM_VARIANT ?? ''] ?? $loaders[''];`,
+    `export const { ${names.join(', ')} } = $load();`,
   ].join('\n');
 }

@@ -5,7 +5,8 @@ import type { ExecutionContext } from 'ava';
 import type { Page } from 'playwright-core';
 import { command } from '../cli/helpers.ts';
 import { Cluster } from '../cluster/cluster.ts';
-import { type Program, Workshop } from '../crash/program.ts';
+import { patchedProgram } from '../crash/patched-program.ts';
+import type { Program } from '../crash/program.ts';
 import { accessProblems, openBrowser, whyNoBrowser } from '../helpers/browser.ts';
 import { rainstormCommand, startProcess } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
@@ -78,7 +79,7 @@ testUnless(
     t.teardown(() => cluster.close());
     const cwd = tmpDir(t);
     const [first, second] = await cluster.grow(3);
-    writeJob(cwd, ', rate: 500', 100_000);
+    writeJob(cwd, ', rate: 10', 6000);
     const at = ['--data', first.data];
     await cluster.run(['fs', 'create', 'in.txt', join(cwd, 'in.txt'), ...at]);
     const submitted = await cluster.run(['run', join(cwd, 'job.yaml'), '--detach', ...at]);
@@ -126,11 +127,7 @@ testUnless(
 testUnless(whyNoBrowser(), 'the page of a run says how it has ended', async (t) => {
   const cwd = tmpDir(t);
   writeJob(cwd, ', follow: true', 10_000);
-  const workshop = new Workshop();
-  t.teardown(() => workshop.close());
-  // A busy machine may keep the browser from looking for longer than a run waits for it.
-  const patient = { from: 'POLL_GAP_MS_MAX = 3000', to: `POLL_GAP_MS_MAX = ${timeout}` };
-  const built = await workshop.build([{ file: 'page/viewer.ts', ...patient }]);
+  const built = await patchedProgram('waits for a slow browser');
   const browser = await openBrowser(t);
   const page = await browser.newPage({ viewport: { width: 800, height: 900 } });
   const args = ['run', 'job.yaml', '--ui', '--quiet'];
