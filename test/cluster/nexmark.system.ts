@@ -1,7 +1,7 @@
 /**
  * The queries of operators/examples/nexmark give the rows that DuckDB computes.
  *
- * `npm run test:long` runs a few of them on little data. With RAINSTORM_SOAK_EVENTS, which
+ * All of them run under plain Python, and one in each mode of the engine. With RAINSTORM_SOAK_EVENTS, which
  * `npm run soak:nexmark` sets, every query runs in every mode.
  */
 import { execFile } from 'node:child_process';
@@ -73,14 +73,14 @@ test.serial('there are 16 queries, and the oracle reports a wrong row', async (t
   t.regex(await compare('q4', '{"category": 10, "average": 1}\n'), /5 missing, 1 unexpected/);
 });
 
-for (const query of chosen('q5')) {
+for (const query of queries) {
   test.serial(`${query} under plain Python`, async (t) => {
     await isExact(t, query, await python(join(projectRoot, 'operators'), script(query)));
   });
 }
 
 for (const [tasks, locally, onNodes] of [
-  [1, chosen(), chosen()],
+  [1, chosen('q5'), chosen('q3')],
   [4, chosen('q9'), chosen('q4')],
 ] as const) {
   for (const query of locally) {
