@@ -2,12 +2,15 @@
 import type { ExecutionContext } from 'ava';
 import { isFault, present, sleep, systemClock } from '../../src/core/index.ts';
 import { until } from '../helpers/poll.ts';
+import { scaled } from '../helpers/soak.ts';
 import { type Cluster, type ClusterProcess, LONG_MS } from './cluster.ts';
 import { addressesOf, at, FileClient, problemsOf, replicated, textOf } from './file-clients.ts';
 import { type Network, networkMissing } from './network.ts';
 
 const NAME = 'shared.txt';
 const CLIENTS = 10;
+/** Of each client, between two faults. */
+const APPENDS = scaled(10, 20);
 /** Longer than it takes to notice that a node is gone, and to give its points to others. */
 const CUT_MS = 8_000;
 
@@ -77,13 +80,13 @@ export async function clientsLoseNothing(
     const what = `${more} appends of every client`;
     return until(() => clients.every(went), { what, deadlineMs: LONG_MS });
   };
-  await goOn(20);
+  await goOn(APPENDS);
   await Promise.all(doomed.map((node) => node.kill()));
-  await goOn(20);
+  await goOn(APPENDS);
   await replicated(safe[0], NAME, addresses());
 
   const [joined] = await cluster.grow(1);
-  await goOn(20);
+  await goOn(APPENDS);
   // With the two dead among the voters, a third that is lost ends all decisions.
   await cluster.voters(voters);
   const { replicas } = await replicated(safe[0], NAME, addresses());
@@ -99,7 +102,7 @@ export async function clientsLoseNothing(
   await sleep(systemClock, CUT_MS);
   for (const client of others) client.isSlow = false;
   cut.end(primary);
-  await goOn(20);
+  await goOn(APPENDS);
   await Promise.all(clients.map((client) => client.stop()));
 
   // The one that was cut off gets its points back, from others.

@@ -14,15 +14,16 @@ import type { FilePlaces, Service } from '../../src/api/index.ts';
 import { isFault, sleep, systemClock } from '../../src/core/index.ts';
 import { reachService } from '../../src/node/index.ts';
 import { until } from '../helpers/poll.ts';
+import { scaled } from '../helpers/soak.ts';
 import { type ClusterProcess, LONG_MS } from './cluster.ts';
 
 const COPIES = 3;
 
 /** Appends between two looks at the whole file. */
-const LOOK_EVERY = 40;
+const LOOK_EVERY = 10;
 /** Between two appends of a client: without it, ten of them have all processors for as long as they live. */
-const PAUSE_MS = 25;
-const SLOW_PAUSE_MS = 250;
+const PAUSE_MS = scaled(100, 25);
+const SLOW_PAUSE_MS = 10 * PAUSE_MS;
 
 export class FileClient {
   readonly id: string;

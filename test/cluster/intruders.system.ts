@@ -14,6 +14,7 @@ import { type Random, seededRandom, systemClock } from '../../src/core/index.ts'
 import { encodePacket, Keyring, sealPacket } from '../../src/membership/index.ts';
 import { readKeyFile } from '../../src/transport/index.ts';
 import { until } from '../helpers/poll.ts';
+import { scaled } from '../helpers/soak.ts';
 import { downgrades, PLACES, plainClients, wave, wrongKeys } from '../transport/helpers/attacks.ts';
 import { badFirstFrames, badFrames } from '../transport/helpers/bad-frames.ts';
 import { type Door, hello, keyed, knownSpeaker, speaker } from '../transport/helpers/door.ts';
@@ -21,14 +22,14 @@ import { clusterKeys, writeKeyFile } from '../transport/helpers/keys.ts';
 import { Cluster, type ClusterProcess, every } from './cluster.ts';
 import { Accusations } from './watch.ts';
 
-const PACKETS = 10_000;
+const PACKETS = scaled(1000, 10_000);
 const BATCH = 100;
 const NODES = 3;
 /** The incarnation in which strangers say that somebody is dead: far above all real ones. */
 const LIE = 2 ** 47;
 /** Half-open sockets at a time, and how often. */
 const WAVE = 250;
-const WAVES = 20;
+const WAVES = scaled(2, 20);
 const WAVE_MS = 15_000;
 
 const clusters: Cluster[] = [];
@@ -116,7 +117,7 @@ test.serial('a peer with the key that breaks the protocol is closed alone', asyn
   await cluster.complete();
 });
 
-test.serial('5,000 half-open sockets at the leader keep nobody else out', async (t) => {
+test.serial('waves of half-open sockets at the leader keep nobody else out', async (t) => {
   const { cluster } = await keyedCluster();
   const leader = await cluster.leader();
   const watch = new Accusations(cluster.living);
