@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { Ended } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
-import { packagedProgram, scriptProgram } from './helpers/executable.ts';
+import { PACKAGED_PROGRAM, scriptProgram } from './helpers/executable.ts';
 import { isRunning, LONG_MS, Provisioned } from './helpers/provisioned.ts';
 import { whyNoSshd } from './helpers/sshd.ts';
 
@@ -40,14 +40,8 @@ testUnless(
   async (t) => {
     t.timeout(LONG_MS);
     const place = await Provisioned.make(t, 2);
-    const packaged = packagedProgram();
-    // The packaged file puts itself there; a script is put there by this tree.
-    const script = packaged ?? scriptProgram(join(tmpDir(t), 'program'));
     const up = (...more: readonly string[]): Promise<Ended> =>
-      packaged === null
-        ? place.run('up', '--bin', script, ...more)
-        : place.runAs([packaged], 'up', ...more);
-    if (packaged === null) t.log('bin/rainstorm is absent or old: a script stands in for it');
+      place.runAs([PACKAGED_PROGRAM], 'up', ...more);
     const first = await up();
     t.log(first.stderr + first.stdout);
     t.is(first.code, 0, first.stderr);

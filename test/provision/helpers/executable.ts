@@ -1,26 +1,12 @@
 /** Executables to be deployed: the packaged program, and small stand-ins that start the program of the tests. */
 import { randomBytes } from 'node:crypto';
-import { readdirSync, statSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { projectRoot, rainstormCommand } from '../../helpers/processes.ts';
 
 const FILLING_BYTES = 600_000;
 
-/** `bin/rainstorm` when it is what this tree makes; null when it is absent or older. */
-export function packagedProgram(): string | null {
-  const path = join(projectRoot, 'bin', 'rainstorm');
-  const made = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
-  return made < newest(['src', 'scripts', 'operators']) ? null : path;
-}
-
-function newest(folders: readonly string[]): number {
-  const times = folders.flatMap((folder) =>
-    readdirSync(join(projectRoot, folder), { recursive: true, withFileTypes: true })
-      .filter((entry) => entry.isFile())
-      .map((entry) => statSync(join(entry.parentPath, entry.name)).mtimeMs),
-  );
-  return Math.max(...times);
-}
+export const PACKAGED_PROGRAM = join(projectRoot, 'bin', 'rainstorm');
 
 /**
  * A script that stands for the program of release `version`: it starts the program that the tests run. It is

@@ -13,6 +13,8 @@ mount -t overlay overlay -o "lowerdir=/,upperdir=$folder/layer/upper,workdir=$fo
 mount -t proc proc "$root/proc"
 mount -t sysfs sysfs "$root/sys"
 mount --rbind /dev "$root/dev"
+# other tests keep files there, and logind cleans it at each logout
+mount -t tmpfs tmpfs "$root/dev/shm"
 mount -t tmpfs tmpfs "$root/run"
 # what this machine keeps there would be removed one by one at the start
 mount -t tmpfs tmpfs "$root/tmp"
@@ -27,9 +29,10 @@ mkdir -p "$units/multi-user.target.wants" "$root/etc/systemd/logind.conf.d"
 for unit in ssh systemd-logind; do
   ln -s "/lib/systemd/system/$unit.service" "$units/multi-user.target.wants/"
 done
-# what would touch the machine's devices, clock and network
+# what would touch the machine's devices, clock, network and kernel settings
 for unit in systemd-udevd.service systemd-udev-trigger.service systemd-modules-load.service console-getty.service \
-  systemd-timesyncd.service systemd-networkd.service dev-hugepages.mount sys-kernel-debug.mount; do
+  systemd-timesyncd.service systemd-networkd.service dev-hugepages.mount sys-kernel-debug.mount \
+  systemd-sysctl.service systemd-binfmt.service; do
   ln -sf /dev/null "$units/$unit"
 done
 printf '[Login]\nKillUserProcesses=yes\n' >"$root/etc/systemd/logind.conf.d/leftovers.conf"
