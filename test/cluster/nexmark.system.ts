@@ -5,7 +5,7 @@
  * `npm run soak:nexmark` sets, every query runs in every mode.
  */
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -61,6 +61,8 @@ async function startCluster(): Promise<Cluster> {
 test.before(async () => {
   await python('', script('generate'), '.', '--events', soakEvents ?? '4000', '--seed', seed);
   inputs = readdirSync(data);
+  // In their own folder, each job would package the whole project around them.
+  for (const query of queries) copyFileSync(script(query), join(data, `${query}.py`));
 });
 
 test.after.always(async () => {
@@ -85,7 +87,7 @@ for (const [tasks, locally, onNodes] of [
 ] as const) {
   for (const query of locally) {
     test.serial(`${query} locally with --tasks ${tasks}`, async (t) => {
-      await isExact(t, query, await rainstorm('run', script(query), '--tasks', `${tasks}`));
+      await isExact(t, query, await rainstorm('run', `${query}.py`, '--tasks', `${tasks}`));
     });
   }
   for (const query of onNodes) {
@@ -94,7 +96,7 @@ for (const [tasks, locally, onNodes] of [
       cluster ??= startCluster();
       const where = ['--cluster', (await cluster).nodes[0].address];
       const sink = `${query}-${tasks}.jsonl`;
-      await rainstorm('run', script(query), '--tasks', `${tasks}`, '--to', sink, ...where);
+      await rainstorm('run', `${query}.py`, '--tasks', `${tasks}`, '--to', sink, ...where);
       await isExact(t, query, await rainstorm('fs', 'cat', sink, ...where));
     });
   }
