@@ -6,7 +6,7 @@
  * (`npm run soak:crash`).
  */
 import { execFileSync } from 'node:child_process';
-import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { between, type Random, seededRandom, sleep, systemClock } from '../../src/core/index.ts';
@@ -180,9 +180,9 @@ async function secondRun(t: ExecutionContext, program: Program): Promise<string>
   t.is(first.code, 0, first.stderr);
   writeFileSync(job.sources[0], `${rounds[1].join('\n')}\n`);
   execFileSync('mkfifo', [pipe]);
-  const { size } = statSync(job.destination);
+  const hasSecondRound = (): boolean => /^1-/m.test(readFileSync(job.destination, 'utf8'));
   const running = run.start();
-  await until(() => statSync(job.destination).size > size, { what: 'results of the second run' });
+  await until(hasSecondRound, { what: 'results of the second run' });
   await running.kill('SIGKILL');
   rmSync(pipe);
   await run.finishes();
