@@ -1,8 +1,10 @@
-/** Python jobs that the release with data format 2 left unfinished resume to their exact results. `format-2-long` has the other jobs. */
+/** The jobs that were stored in data format 2 give their exact results. A few of them are in the smoke tier instead. */
 import test from 'ava';
-import { continueJob, SHORT } from '../fixtures/format-2/continue-job.ts';
+import { JOBS } from '../fixtures/format-2/contents.ts';
+import { continueJob } from '../fixtures/format-2/continue-job.ts';
+import { SMOKE_JOBS } from '../fixtures/smoke-jobs.ts';
 
-for (const name of SHORT) {
+for (const name of Object.keys(JOBS).filter((each) => !SMOKE_JOBS[2].includes(each))) {
   test.serial(`the interrupted job ${name} of format 2 resumes to its exact result`, (t) =>
     continueJob(t, name),
   );

@@ -1,8 +1,10 @@
-/** Jobs that the release with data format 3 left unfinished, and its savepoints, give their exact results. `format-3-long` has the other jobs. */
+/** The jobs that were stored in data format 3 give their exact results. A few of them are in the smoke tier instead. */
 import test from 'ava';
-import { continueJob, SHORT } from '../fixtures/format-3/continue-job.ts';
+import { JOBS } from '../fixtures/format-3/contents.ts';
+import { continueJob } from '../fixtures/format-3/continue-job.ts';
+import { SMOKE_JOBS } from '../fixtures/smoke-jobs.ts';
 
-for (const name of SHORT) {
+for (const name of Object.keys(JOBS).filter((each) => !SMOKE_JOBS[3].includes(each))) {
   test.serial(`the stored job ${name} of format 3 continues to its exact result`, (t) =>
     continueJob(t, name),
   );

@@ -9,15 +9,19 @@ import {
   type Outcome,
   untilRecords,
 } from '../fixtures/format-4/checks.ts';
-import { ARCHIVES, JOBS, runArguments, scriptOf } from '../fixtures/format-4/contents.ts';
+import {
+  ARCHIVES,
+  QUERY_SAVEPOINTS,
+  runArguments,
+  scriptOf,
+} from '../fixtures/format-4/contents.ts';
 import { readTable } from '../fixtures/format-4-fcae8d84/contents.ts';
 import { rainstorm, startRainstorm } from '../helpers/processes.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 
 const hasOtherSql = true;
 
-for (const [name, { code, end }] of Object.entries(JOBS)) {
-  if (end !== 'savepoint' || !code.includes('SELECT')) continue;
+for (const name of QUERY_SAVEPOINTS) {
   test.serial(`${name} is restored by a rewriter that generates other SQL`, (t) =>
     continueJob(t, name, { hasOtherSql }),
   );
@@ -28,6 +32,7 @@ for (const [name, stage] of [
   ['timed-folder-savepoint', { tasks: 2, tasksMax: 3 }],
   ['partitioned-savepoint', { tasks: 3, tasksMax: 4 }],
   ['partitioned-savepoint', { tasks: 1 }],
+  ['partitioned-timed-savepoint', { tasks: 1 }],
 ] as const) {
   test.serial(`such a rewriter restores ${name} with tasks: ${stage.tasks}`, (t) =>
     continueJob(t, name, { stage, hasOtherSql }),

@@ -1,14 +1,15 @@
-/** Jobs that the release with data format 4 left unfinished give their exact results. `format-4-long` has the other jobs. */
+/** The jobs that were stored in data format 4 give their exact results. A few of them are in the smoke tier instead. */
 import test from 'ava';
-import { continueJob, SHORT } from '../fixtures/format-4/checks.ts';
+import { continueJob } from '../fixtures/format-4/checks.ts';
+import { JOBS, QUERY_SAVEPOINTS } from '../fixtures/format-4/contents.ts';
+import { SMOKE_JOBS } from '../fixtures/smoke-jobs.ts';
+import { scaled } from '../helpers/soak.ts';
 
-for (const name of SHORT) {
+/** `format-4-plans.job.ts` restores the savepoints of queries, with the same checks. */
+const testedElsewhere = [...SMOKE_JOBS[4], ...scaled(QUERY_SAVEPOINTS, [])];
+
+for (const name of Object.keys(JOBS).filter((each) => !testedElsewhere.includes(each))) {
   test.serial(`the stored job ${name} of format 4 continues to its exact result`, (t) =>
     continueJob(t, name),
   );
 }
-
-test.serial(
-  'a savepoint of format 4 is restored in fewer tasks after the rewriter has changed',
-  (t) => continueJob(t, 'partitioned-timed-savepoint', { stage: { tasks: 1 }, hasOtherSql: true }),
-);

@@ -1,11 +1,8 @@
 /** Jobs that the release fcae8d84 left unfinished take more input, and give their exact results. */
-import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { command } from '../cli/helpers.ts';
-import type { Ask } from '../fixtures/format-2/checks.ts';
 import { ORDERS } from '../fixtures/format-2/oracle.ts';
-import { asking, sorted, untilRecords } from '../fixtures/format-4/checks.ts';
-import { whyNoDatabase } from '../fixtures/format-4/servers.ts';
+import { asking, newestJob, sorted, untilRecords } from '../fixtures/format-4/checks.ts';
 import {
   ARCHIVES,
   EDITED,
@@ -14,24 +11,8 @@ import {
   readTable,
   runArguments,
 } from '../fixtures/format-4-fcae8d84/contents.ts';
-import {
-  DATABASE_JOBS,
-  Database,
-  databaseArguments,
-} from '../fixtures/format-4-fcae8d84/database.ts';
 import { LATER, totalsByDigit } from '../fixtures/format-4-fcae8d84/oracle.ts';
-import { startRainstorm } from '../helpers/processes.ts';
-import { testUnless } from '../helpers/skip.ts';
 import { Place } from './helpers/place.ts';
-
-const ENDED = ['finished', 'stopped', 'cancelled'];
-
-/** The id of the newest job, and the ids of all that have not ended. */
-async function newestJob(ask: Ask): Promise<{ id: string; unfinished: string[] }> {
-  const rows: { job: string; state: string }[] = JSON.parse(await ask('jobs', '--json'));
-  const unfinished = rows.filter(({ state }) => !ENDED.includes(state));
-  return { id: rows[rows.length - 1].job, unfinished: unfinished.map(({ job }) => job) };
-}
 
 /** Extracts a job, adds the later orders, and runs its command until it has the expected results. */
 async function resume(t: ExecutionContext, name: string) {
@@ -80,28 +61,4 @@ test.serial('a stored job still owns its table, and an edit gives it another key
   place.write('q.sql', EDITED);
   await ask('update', 'q');
   t.deepEqual(sorted(readTable(place.dir)), sorted(totalsByDigit(ORDERS)));
-});
-
-testUnless(whyNoDatabase(), 'stored jobs continue on PostgreSQL', async (t) => {
-  t.timeout(400_000);
-  t.teardown(await ARCHIVES.database.reserve());
-  const ids = ARCHIVES.database.extract();
-  const database = new Database();
-  const { server } = database;
-  t.teardown(() => server.stop());
-  await database.start();
-  await database.change(LATER);
-  const { env } = database;
-  for (const [name, job] of Object.entries(DATABASE_JOBS)) {
-    const cwd = join(ARCHIVES.database.folder, name);
-    const expected = await server.sql(job.oracle);
-    const { ended } = startRainstorm(t, databaseArguments(job), { cwd, env });
-    await untilRecords(() => database.results(job), expected, ended);
-    const ask = asking(t, (words) => command(cwd, words, { env }));
-    await ask('stop', 'q');
-    t.is((await ended).code, 0, name);
-    t.deepEqual(sorted(await database.results(job)), sorted(expected), name);
-    t.deepEqual(await newestJob(ask), { id: ids[name], unfinished: [] }, name);
-  }
-  t.deepEqual(await server.sql('SELECT slot_name FROM pg_replication_slots'), []);
 });

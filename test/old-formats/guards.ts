@@ -1,0 +1,66 @@
+/** A bug for each adapter of an old format, and the test that must detect it. */
+
+export const ENGINE = 'src/old-formats';
+export const PACKAGE = 'operators/rainstorm/old_formats';
+const STORED_JOBS = 'test/old-formats/stored-jobs.smoke.ts';
+
+export interface Guard {
+  readonly file: string;
+  /** a part of the title of one test */
+  readonly title: string;
+  /** by adapter, a text and its replacement */
+  readonly bugs: Readonly<Record<string, readonly [string, string]>>;
+}
+
+export const GUARDS: readonly Guard[] = [
+  {
+    file: 'test/old-formats/csv.test.ts',
+    title: 'a table of CSV rows',
+    bugs: { [`${ENGINE}/csv-table.ts`]: ["text.toString('latin1')", 'text.toString()'] },
+  },
+  {
+    file: 'test/old-formats/csv.test.ts',
+    title: 'the stored decision',
+    bugs: { [`${ENGINE}/headers.ts`]: ['stored.sources[i]', 'stored.sources[0]'] },
+  },
+  {
+    file: 'test/old-formats/job-causes.test.ts',
+    title: 'each sentence that a release stored',
+    bugs: { [`${ENGINE}/job-causes.ts`]: ['Number(task[2])', '0'] },
+  },
+  {
+    file: 'test/old-formats/times.test.ts',
+    title: 'a dead letter shows the record',
+    bugs: { [`${ENGINE}/times.ts`]: ['key: textOf(key)', 'key'] },
+  },
+  {
+    file: STORED_JOBS,
+    title: 'job sliding of',
+    bugs: { [`${ENGINE}/replay-source.ts`]: ['records === 0', 'records >= 0'] },
+  },
+  {
+    file: STORED_JOBS,
+    title: 'job sliding-tasks of',
+    bugs: {
+      [`${PACKAGE}/format2/__init__.py`]: ['else aggregates,', 'else [],'],
+      [`${PACKAGE}/format2/lines.py`]: [
+        'keys, events, newest, records',
+        'keys, newest, events, records',
+      ],
+      [`${PACKAGE}/format2/state.py`]: ['states.get(start, {})', '{}'],
+    },
+  },
+  {
+    file: STORED_JOBS,
+    title: 'job dead-letters of',
+    bugs: {
+      [`${ENGINE}/escaped-lines.ts`]: ['each.payload,', 'each.payload.subarray(0, 0),'],
+      [`${PACKAGE}/escaped_lines.py`]: ['else keys, events', 'else [0] * len(values), events'],
+    },
+  },
+  {
+    file: STORED_JOBS,
+    title: 'job forwarded of',
+    bugs: { [`${PACKAGE}/forwarded_blocks.py`]: ['pick(values)]', 'pick(values[::-1])]'] },
+  },
+];

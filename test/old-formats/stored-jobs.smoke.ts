@@ -1,0 +1,22 @@
+/** Jobs that earlier releases left unfinished give their exact results. `test/e2e/format-*` has the other jobs. */
+import test from 'ava';
+import { continueJob as continueFormat1 } from '../fixtures/format-1/continue-job.ts';
+import { continueJob as continueFormat2 } from '../fixtures/format-2/continue-job.ts';
+import { continueJob as continueFormat3 } from '../fixtures/format-3/continue-job.ts';
+import { continueJob as continueFormat4 } from '../fixtures/format-4/checks.ts';
+import { SMOKE_JOBS } from '../fixtures/smoke-jobs.ts';
+
+const FORMATS = [
+  [1, continueFormat1],
+  [2, continueFormat2],
+  [3, continueFormat3],
+  [4, continueFormat4],
+] as const;
+
+for (const [format, continueJob] of FORMATS) {
+  for (const name of SMOKE_JOBS[format]) {
+    test.serial(`the stored job ${name} of format ${format} continues to its exact result`, (t) =>
+      continueJob(t, name),
+    );
+  }
+}
