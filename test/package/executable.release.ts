@@ -1,0 +1,226 @@
+/** The executable works alone, with nothing of this project in its reach. */
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { linesIn } from '../fixtures/old-release.ts';
+import { CONTAINER, noContainers } from '../helpers/container.ts';
+import { until } from '../helpers/poll.ts';
+import { projectRoot } from '../helpers/processes.ts';
+import { testUnless } from '../helpers/skip.ts';
+import { run } from './commands.ts';
+import { Installation } from './installation.ts';
+import { checkDemoResults, RUN_DEMO, writeDemoJob } from './jobs.ts';
+import { probeLibraries } from './library-probes.ts';
+
+const LINES = 100_000;
+/** The job is killed once it has stored this much. */
+const KILL_AT_BYTES = 200_000;
+
+/** A filter that travels with its job. */
+const OWN_FILTER = `import sys
+for line in sys.stdin:
+    if line.startswith('key: '):
+        key = line
+    elif sys.argv[1] in line:
+        sys.stdout.write('forward\\n' + key + line)
+    else:
+        print('filter')
+`;
+
+/** Each record leaves an orphan, which exits once PID 1 has adopted it. */
+const ORPHANER = `import os, sys, time
+while key := sys.stdin.readline():
+    value = sys.stdin.readline()
+    child = os.fork()
+    if child == 0:
+        if os.fork() == 0:
+            while os.getppid() != 1:
+                time.sleep(0.001)
+        os._exit(0)
+    os.waitpid(child, 0)
+    sys.stdout.write('forward\\n' + key + value)
+    sys.stdout.flush()
+`;
+const ORPHANS = 30;
+
+const installation = new Installation();
+test.after.always('no process is left running', () => installation.remove());
+
+test.serial('the executable starts without Node and prints its version', async (t) => {
+  const { version } = JSON.parse(readFileSync(join(projectRoot, 'package.json'), 'utf8'));
+  const { executable, home } = installation;
+  for (const word of ['version', '--version']) {
+    const { stdout } = await run(t, [executable, word], { cwd: home, env: {} });
+    t.is(stdout, `${version}\n`);
+  }
+});
+
+test.serial('the executable runs the demo job with exact results', async (t) => {
+  const dir = installation.folder('demo');
+  writeDemoJob(dir, { lines: LINES });
+  await installation.run(t, dir, RUN_DEMO);
+  await checkDemoResults(t, dir);
+});
+
+test.serial('the executable resumes a killed job with exact results', async (t) => {
+  const dir = installation.folder('killed');
+  writeDemoJob(dir, { lines: LINES, rate: 10_000 });
+  const first = installation.start(t, dir, RUN_DEMO);
+  await until(() => bytesUnder(join(dir, '.rainstorm', 'hydfs')) > KILL_AT_BYTES, {
+    what: 'the data directory to grow',
+  });
+  t.like(await first.kill('SIGKILL'), { signal: 'SIGKILL' }, 'the job was still running');
+  await installation.untilNothingRuns();
+  const { stderr } = await installation.run(t, dir, RUN_DEMO);
+  t.regex(stderr, /resum/i);
+  await checkDemoResults(t, dir);
+});
+
+test.serial('the executable runs a job and stores files on a three-node cluster', async (t) => {
+  const { nodes, addresses } = await startCluster(t);
+  const dir = installation.folder('cluster');
+  const job = writeDemoJob(dir);
+  t.regex(job, /run: filter\.py/);
+  writeFileSync(join(dir, 'signs.yaml'), job.replace('run: filter.py', 'run: own_filter.py'));
+  writeFileSync(join(dir, 'own_filter.py'), OWN_FILTER);
+  // Without a local file of that name, the job reads the one in the cluster.
+  const input = installation.folder('cluster-input');
+  renameSync(join(dir, 'signs.csv'), join(input, 'signs.csv'));
+  const ask = (node: number, ...args: string[]) =>
+    installation.run(t, dir, [...args, '--cluster', addresses[node]]);
+  await ask(1, 'fs', 'create', 'signs.csv', join(input, 'signs.csv'));
+  t.regex((await ask(2, ...RUN_DEMO)).stderr, /^signs finished/m);
+  await ask(0, 'fs', 'get', 'counts.txt', join(input, 'counts.txt'));
+  await checkDemoResults(t, input);
+  t.regex((await ask(1, 'verify', 'signs')).stdout, /PROVED/);
+  const listing = await ask(0, 'fs', 'ls', 'counts.txt', '--json');
+  t.is(JSON.parse(listing.stdout).replicas.length, nodes.length);
+  for (const node of nodes) t.like(await node.kill('SIGTERM'), { code: 0 });
+});
+
+test.serial('the executable embeds the web UI', async (t) => {
+  const dir = installation.folder('page');
+  writeDemoJob(dir, { rate: 10 });
+  const running = installation.start(t, dir, [...RUN_DEMO, '--ui']);
+  const [, link] = await until(() => /Open (http\S+)\n/.exec(running.stderr()), {
+    what: 'the link to the web UI',
+  });
+  const html = await (await fetch(link)).text();
+  t.regex(html, /<script>\S/);
+  t.regex(html, /<style>\S/);
+  const headers = { authorization: `Bearer ${new URL(link).hash.slice(1)}` };
+  const isListed = async () => {
+    const response = await fetch(new URL('/api/view', link), { headers });
+    const { jobs = [] } = await response.json();
+    return jobs.length > 0;
+  };
+  await until(isListed, { what: 'the web UI to list the job' });
+});
+
+test.serial('the executable embeds the manual and the Prometheus alerts', async (t) => {
+  const help = await installation.run(t, installation.home, ['help', 'python']);
+  t.regex(help.stdout, /^Python jobs\n[\s\S]*Aggregates/);
+  const alerts = await installation.run(t, installation.home, ['metrics', 'alerts']);
+  t.regex(alerts.stdout, /rainstorm_dead_letters_total/);
+});
+
+test.serial('the executable loads the client library of each connector', (t) => {
+  const { executable, env } = installation;
+  return probeLibraries(t, executable, { cwd: installation.folder('libraries'), env });
+});
+
+test.serial('the executable reports user errors in one line', async (t) => {
+  const dir = installation.folder('mistakes');
+  const job = writeDemoJob(dir, { lines: 100 });
+  const variant = (name: string, from: string, to: string) => {
+    t.true(job.includes(from), `the demo job contains ${from}`);
+    writeFileSync(join(dir, name), job.replace(from, to));
+    return ['run', name];
+  };
+  writeFileSync(join(dir, 'taken.txt'), 'mine\n');
+  const mistakes = {
+    dance: ['dance'],
+    'gone.yaml': ['run', 'gone.yaml'],
+    filtre: variant('type.yaml', 'type: filter', 'type: filtre'),
+    'gone.py': variant('script.yaml', 'filter.py', 'gone.py'),
+    'gone.csv': variant('source.yaml', 'file: signs.csv', 'file: gone.csv'),
+    'taken.txt': variant('taken.yaml', 'file: counts.txt', 'file: taken.txt'),
+  };
+  for (const [culprit, args] of Object.entries(mistakes)) {
+    const { code, stderr } = await installation.start(t, dir, args).ended;
+    t.is(code, 2, stderr);
+    t.true(stderr.includes(culprit), stderr);
+    t.regex(stderr, /^\S.*\n$/);
+  }
+  t.is(readFileSync(join(dir, 'taken.txt'), 'utf8'), 'mine\n');
+});
+
+testUnless(
+  noContainers(),
+  'as PID 1, the executable reaps orphans and obeys SIGTERM',
+  async (t) => {
+    const dir = installation.folder('container');
+    writeFileSync(join(dir, 'in.txt'), 'line\n'.repeat(ORPHANS));
+    writeFileSync(join(dir, 'orphaner.py'), ORPHANER);
+    const job = {
+      sources: [{ file: 'in.txt', follow: true }],
+      stages: [{ name: 'orphans', type: 'transform', run: 'orphaner.py' }],
+      sink: { file: 'out.txt' },
+    };
+    writeFileSync(join(dir, 'job.yaml'), JSON.stringify(job));
+    const container = installation.startUnder(t, CONTAINER, dir, ['run', 'job.yaml', '--quiet']);
+    await until(() => linesIn(join(dir, 'out.txt')) === ORPHANS, { what: 'all results' });
+    const [init] = childrenOf(container.pid);
+    await until(() => childrenOf(init).length === 1, { what: 'PID 1 to reap the orphans' });
+    process.kill(init, 'SIGTERM');
+    t.like(await container.ended, { code: 0 });
+  },
+);
+
+/** Starts three nodes in empty folders, and waits until each lists all of them as alive. */
+async function startCluster(t: ExecutionContext) {
+  const nodes = [];
+  const addresses: string[] = [];
+  for (const name of ['node-0', 'node-1', 'node-2']) {
+    const seeds = addresses.length === 0 ? [] : ['--join', addresses[0]];
+    const args = ['node', '--port', '0', '--data', 'data', ...seeds];
+    const node = installation.start(t, installation.folder(name), args);
+    const [, address] = await until(() => /listening on ([\d.]+:\d+)\D/.exec(node.stderr()), {
+      what: `${name} to listen`,
+    });
+    nodes.push(node);
+    addresses.push(address);
+  }
+  for (const address of addresses) {
+    const seesAll = async () => {
+      const args = ['members', '--json', '--cluster', address];
+      const { stdout } = await installation.run(t, installation.home, args);
+      const members: { status: string }[] = JSON.parse(stdout);
+      return members.filter(({ status }) => status === 'alive').length === nodes.length;
+    };
+    await until(seesAll, { what: `${address} to see all nodes` });
+  }
+  return { nodes, addresses };
+}
+
+function childrenOf(pid: number): number[] {
+  const listed = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim();
+  return listed === '' ? [] : listed.split(' ').map(Number);
+}
+
+function bytesUnder(dir: string): number {
+  if (!existsSync(dir)) return 0;
+  let bytes = 0;
+  for (const name of readdirSync(dir, { recursive: true, encoding: 'utf8' })) {
+    const stats = statSync(join(dir, name), { throwIfNoEntry: false });
+    if (stats?.isFile()) bytes += stats.blocks * 512;
+  }
+  return bytes;
+}
