@@ -4,11 +4,13 @@ import { basename, dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { projectRoot } from '../helpers/processes.ts';
 import { stepsOf } from '../manual/examples.ts';
-import { type Program, splitLines } from './program.ts';
-import { EXAMPLE_DATABASE } from './services.ts';
+import { outcomeOf } from './outcome.ts';
+import { commandsOf, EXAMPLE_DATABASE, type Program, recordingOf } from './program.ts';
 
 const PAGES = ['README.md', 'operators/examples/README.md'];
 const MANUAL = 'src/manual/';
+const CREATED_TOPIC =
+  /^kafka-topics\.sh .* --create --topic (\S+)( --config cleanup\.policy=compact)?$/gm;
 const GRAMMAR = /^```abnf$/gm;
 /** A reader may skip this step of the tutorial, so the tutorial runs with and without it. */
 const POSTGRES_STEP = /^## Follow PostgreSQL\n[\s\S]*?(?=^## )/m;
@@ -26,6 +28,18 @@ export function manualPrograms(release: string, stored: readonly Program[]): Pro
   );
   return programs.map(
     (program) => stored.find((candidate) => haveSameSteps(candidate, program)) ?? program,
+  );
+}
+
+/** Whether one of `pages` has the files and commands of `program`, and shows what all its releases did. */
+export function isShownIn(pages: readonly Program[], program: Program): boolean {
+  const outcomesOf = (owner: Program, release: string) =>
+    commandsOf(owner).map((command) => recordingOf(command, release));
+  const page = pages.find((candidate) => haveSameSteps(candidate, program));
+  if (page === undefined) return false;
+  const shown = outcomesOf(page, page.releases[0]);
+  return program.releases.every((release) =>
+    isDeepStrictEqual(outcomesOf(program, release), shown),
   );
 }
 
@@ -51,7 +65,7 @@ function programSteps(release: string, markdown: string): Program['steps'] {
   const used = steps.slice(0, steps.findLastIndex(({ kind }) => kind === 'command') + 1);
   return used.map((step) => {
     if (step.kind === 'file') return step;
-    const shown = { code: 0, stdout: splitLines(step.expected) };
+    const shown = outcomeOf(step.line, 0, step.expected);
     return { kind: 'command', line: step.line, outcomes: new Map([[release, shown]]) };
   });
 }
@@ -61,8 +75,11 @@ function needsOf(markdown: string): string[] {
   const needs = [];
   if (commands.some((line) => line.includes(EXAMPLE_DATABASE))) needs.push('postgres');
   if (commands.some((line) => line.startsWith('$ export KAFKA='))) needs.push('kafka');
+  for (const [, topic, compaction] of markdown.matchAll(CREATED_TOPIC))
+    needs.push(compaction ? `compacted-topic=${topic}` : `topic=${topic}`);
   if (commands.some((line) => line.startsWith('$ export REGISTRY='))) needs.push('registry');
   if (commands.some((line) => line.startsWith('$ export AWS_ENDPOINT_URL_S3='))) needs.push('s3');
+  if (commands.some((line) => line.includes(" --spark 'local"))) needs.push('spark');
   if (/^(?:from|import) deltalake\b/m.test(markdown)) needs.push('table-formats');
   return needs;
 }

@@ -5,12 +5,17 @@
  * 2. Some commands print a message for people on stdout. Its wording may change, so it is not recorded.
  * 3. `--json` output may gain fields. Only the fields in STABLE_FIELDS keep their values. The others hold ids,
  *    times, paths, measurements or messages, and are recorded by their types.
+ * 4. As in the manual, `...` in a recording matches any part of a line, such as the id of a job.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { type Outcome, splitLines } from './program.ts';
 
-const PRINTS_MESSAGE =
-  /(?:^|[|;] )rainstorm (?:update|stop|savepoint|verify|plan|init|clean|op \w+|dlq (?:ls|retry)|fs (?:create|append|get|rm))(?: |$)/;
+const PRINTS_MESSAGE = [
+  /(?:^|[|;] )rainstorm (?:update|stop|savepoint|verify|plan|init|clean|help|scale|crash-test|tasks|logs)(?: |$)/,
+  /(?:^|[|;] )rainstorm (?:op \w+|dlq (?:ls|retry|dismiss)|fs (?:create|append|get|rm))(?: |$)/,
+  / --(?:dry-run|costs)(?! --json)/,
+  / 2>&1 \| grep /,
+];
+export const WILDCARD = '...';
 const PRINTS_JSON = / --json$/;
 const STABLE_FIELDS = new Set(
   `again complete dead exactlyOnce filtered follow format in keep key kind number out outcome proved removed
@@ -21,7 +26,7 @@ const STABLE_NAME = /^[\w-]+$/;
 
 export function outcomeOf(line: string, code: number, stdout: string): Outcome {
   if (PRINTS_JSON.test(line) && code === 0) return { code, stdout: jsonLines(stdout) };
-  if (PRINTS_MESSAGE.test(line)) return { code, stdout: [] };
+  if (PRINTS_MESSAGE.some((pattern) => pattern.test(line))) return { code, stdout: [] };
   return { code, stdout: splitLines(stdout) };
 }
 
@@ -30,12 +35,18 @@ export function keeps(line: string, actual: Outcome, recorded: Outcome): boolean
   if (actual.code !== recorded.code || actual.stdout.length !== recorded.stdout.length)
     return false;
   if (!PRINTS_JSON.test(line) || actual.code !== 0)
-    return isDeepStrictEqual(actual.stdout, recorded.stdout);
+    return recorded.stdout.every((text, index) => matchesLine(actual.stdout[index], text));
   return recorded.stdout.every((json, index) => {
     const actualJson = actual.stdout[index];
     const isBracket = [json, actualJson].some((text) => text === '[' || text === ']');
     return isBracket ? json === actualJson : contains(JSON.parse(actualJson), JSON.parse(json));
   });
+}
+
+function matchesLine(actual: string, recorded: string): boolean {
+  if (!recorded.includes(WILDCARD)) return actual === recorded;
+  const parts = recorded.split(WILDCARD).map(RegExp.escape);
+  return new RegExp(`^${parts.join('.*')}$`).test(actual);
 }
 
 /** A listing gets a line for each element. */

@@ -36,6 +36,12 @@ export interface Block {
   code: number;
 }
 
+/** Programs name these servers, as the manual does. */
+export const EXAMPLE_DATABASE = 'postgres://app@localhost/shop';
+export const EXAMPLE_BROKER = 'kafka://localhost:9092';
+export const EXAMPLE_REGISTRY = 'http://localhost:8081';
+export const EXAMPLE_OBJECT_STORE = 'http://localhost:9000';
+
 export const SILENT_SUCCESS: Outcome = { code: 0, stdout: [] };
 
 export function blocksOf(name: string, text: string): Block[] {

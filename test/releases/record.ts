@@ -7,9 +7,9 @@ import { execFileSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { buildRelease } from '../../scripts/lib/releases.mjs';
-import { countFailures, matching, RELEASES, readPrograms, writeProgram } from './corpus.ts';
+import { RELEASES, readPrograms, writeProgram } from './corpus.ts';
 import { manualPrograms } from './manual.ts';
-import { keeps } from './outcome.ts';
+import { keeps, WILDCARD } from './outcome.ts';
 import { commandsOf, formatOutcome, type Program, recordingOf } from './program.ts';
 import { LIVE, runProgram } from './run-program.ts';
 import { Services } from './services.ts';
@@ -30,10 +30,27 @@ if (commit !== undefined && !commit.startsWith(release))
 
 const services = new Services();
 try {
-  const failures = await countFailures(matching(programsOfRelease(), patterns), record);
-  process.exitCode = failures === 0 ? 0 : 1;
+  const programs = programsOfRelease().filter(isSelected);
+  if (programs.length === 0) throw new Error(`no program matches ${patterns.join(' ')}`);
+  const withServices = programs.filter(({ needs }) => needs.length > 0);
+  const others = programs.filter(({ needs }) => needs.length === 0).values();
+  // Two programs run at a time, but only one of them uses the servers.
+  await Promise.all([recordEach(withServices).then(() => recordEach(others)), recordEach(others)]);
 } finally {
   await services.close();
+}
+
+function isSelected({ name }: Program): boolean {
+  return patterns.length === 0 || patterns.some((pattern) => name.includes(pattern));
+}
+
+async function recordEach(programs: Iterable<Program>): Promise<void> {
+  for (const program of programs) {
+    const problems = await record(program).catch((error) => [error.stack]);
+    const verdict = problems.length === 0 ? 'ok    ' : 'FAILED';
+    console.log([`${verdict} ${program.name}`, ...problems].join('\n'));
+    if (problems.length > 0) process.exitCode = 1;
+  }
 }
 
 function programsOfRelease(): Program[] {
@@ -56,12 +73,14 @@ async function record(program: Program): Promise<string[]> {
   for (const [index, command] of commandsOf(program).entries()) {
     const { stderr, ...outcome } = observations[index];
     const report = [`$ ${command.line}`, ...formatOutcome(outcome), stderr.trimEnd()];
-    const isMissed =
-      LIVE.test(command.line) && !keeps(command.line, outcome, recordingOf(command, first));
+    const written = recordingOf(command, first);
+    const hasWildcard = written.stdout.some((line) => line.includes(WILDCARD));
+    const mustMatch = hasWildcard || LIVE.test(command.line);
+    const isMissed = mustMatch && !keeps(command.line, outcome, written);
     if (outcome.code === NEVER_ENDED || isMissed) return report;
     // The author should see whether a failure is the one that the script means to record.
     if (outcome.code !== 0) console.log(`       ${program.name}: ${report.join('\n')}`);
-    command.outcomes.set(release, outcome);
+    command.outcomes.set(release, hasWildcard ? written : outcome);
   }
   if (!program.releases.includes(release)) program.releases.push(release);
   writeProgram(program);

@@ -23,8 +23,8 @@ export interface RunOptions {
 
 export const LIVE = / +# live$/;
 /** Only a failing command takes this long, even on a busy machine. */
-const COMMAND_MS = 150_000;
-const PAUSE_MS_MIN = 100;
+const COMMAND_MS = 400_000;
+const PAUSE_MS_MIN = 250;
 const PAUSE_MS_MAX = 2000;
 const TOOLS = join(import.meta.dirname, 'tools');
 /** These would send a program to the cluster, the hosts or the Python of the person who runs it, or change a default. */
@@ -50,7 +50,8 @@ export async function runProgram(program: Program, options: RunOptions): Promise
       }
       const line = localized(step.line, provisions);
       const awaited = LIVE.test(line) ? options.awaited(step) : null;
-      const observed = await (awaited ? repeat(shell, line, awaited) : observe(shell, line));
+      const run = () => observe(shell, line, provisions);
+      const observed = await (awaited ? repeat(run, line, awaited) : run());
       const isMissed = awaited !== null && !keeps(line, observed, awaited);
       if (observed.code === NEVER_ENDED || isMissed) {
         // The job that the command was waiting for usually has the reason.
@@ -75,7 +76,7 @@ function openShell(folder: string, rainstorm: readonly string[], provisions: Pro
   const launcher = `#!/bin/sh\nexec ${rainstorm.map(singleQuoted).join(' ')} "$@"\n`;
   writeFileSync(join(bin, 'rainstorm'), launcher, { mode: 0o755 });
   Object.assign(env, provisions.env, {
-    PATH: [bin, TOOLS, env.PATH].join(delimiter),
+    PATH: [...provisions.path, bin, TOOLS, env.PATH].join(delimiter),
     TZ: 'UTC',
     LC_ALL: 'C.UTF-8',
     AWS_EC2_METADATA_DISABLED: 'true',
@@ -90,21 +91,35 @@ async function writeFile(shell: Shell, name: string, text: string): Promise<void
   if (code !== 0) throw new Error(`cannot write ${name}: ${stderr}`);
 }
 
-async function observe(shell: Shell, line: string): Promise<Observed> {
+async function observe(shell: Shell, line: string, provisions: Provisions): Promise<Observed> {
   const { code, stdout, stderr } = await shell.run(line, COMMAND_MS);
   // What a background job has printed so far is a matter of timing.
   const isBackground = line.endsWith('&');
-  return { ...outcomeOf(line, code, isBackground ? '' : stdout), stderr };
+  return {
+    ...outcomeOf(line, code, isBackground ? '' : withExamplePorts(stdout, provisions)),
+    stderr,
+  };
 }
 
-async function repeat(shell: Shell, line: string, awaited: Outcome): Promise<Observed> {
+/** Pauses at least as long as the last attempt took, which leaves the processor to the awaited job. */
+async function repeat(
+  run: () => Promise<Observed>,
+  line: string,
+  awaited: Outcome,
+): Promise<Observed> {
   const deadline = performance.now() + COMMAND_MS;
   for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(pauseMs * 1.5, PAUSE_MS_MAX)) {
-    const observed = await observe(shell, line);
+    const started = performance.now();
+    const observed = await run();
     const isHopeless = observed.code === NEVER_ENDED || performance.now() > deadline;
     if (isHopeless || keeps(line, observed, awaited)) return observed;
-    await sleep(pauseMs);
+    await sleep(Math.max(pauseMs, performance.now() - started));
   }
+}
+
+function withExamplePorts(stdout: string, { addresses }: Provisions): string {
+  const examples = new Map([...addresses].map(([example, real]) => [real, example]));
+  return stdout.replace(/(?<=127\.0\.0\.1:)\d+/g, (port) => examples.get(port) ?? port);
 }
 
 function localized(text: string, { addresses }: Provisions): string {

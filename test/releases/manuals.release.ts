@@ -1,0 +1,4 @@
+/** The examples in the manuals of the releases with SQL. */
+import { replayGroup } from './replay-group.ts';
+
+replayGroup('manuals');

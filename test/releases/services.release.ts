@@ -1,0 +1,4 @@
+/** The programs of earlier releases that need PostgreSQL, S3 or Python libraries. */
+import { replayGroup } from './replay-group.ts';
+
+replayGroup('services');
