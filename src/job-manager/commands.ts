@@ -25,7 +25,7 @@ import { confirmLeadership, removeUnused, unlessRefused } from './accept/unless-
 import type { Command, Context } from './decide/command.ts';
 import { decide } from './decide/decide.ts';
 import type { Facts } from './decide/facts.ts';
-import { type Plan, type Refusal, refuse, type Supersede } from './decide/plan.ts';
+import { isAnswered, type Plan, type Refusal, refuse, type Supersede } from './decide/plan.ts';
 import { describeDecision } from './execute/describe.ts';
 import { execute } from './execute/execute.ts';
 import type { ExecuteOptions } from './execute/options.ts';
@@ -119,7 +119,7 @@ export class Commands {
         if (decision.kind === 'refuse')
           return { command, facts, decision: withPositions(decision, facts) };
         if (decision.kind !== 'inspect') return { command, facts, decision };
-        assert(facts[decision.topic] === undefined, `the fact ${decision.topic} is gathered once`);
+        assert(!isAnswered(decision, facts), `the fact ${decision.topic} is gathered once`);
         facts = await inspect(options, decision, { command, facts });
       } catch (error) {
         if (!isFault(error) || error.domain !== 'user')

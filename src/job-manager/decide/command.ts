@@ -10,7 +10,7 @@ import type { Facts, Role } from './facts.ts';
 export type Verb = 'run' | 'update' | 'retry' | 'rebuild' | 'rerun';
 
 export interface Permissions
-  extends Partial<Pick<SubmitRequest, 'restart' | 'savepoint'>>,
+  extends Partial<Pick<SubmitRequest, 'restart' | 'savepoint' | 'ownOnly'>>,
     Pick<UpdateRequest, 'replaceRows' | 'dropState' | 'keepState' | 'rebuild' | 'fromNow'> {
   readonly verb: Verb;
   readonly overwrite?: boolean | undefined;
@@ -24,13 +24,7 @@ export interface Command
   extends Permissions,
     Pick<
       SubmitRequest,
-      | 'manifest'
-      | 'uploads'
-      | 'client'
-      | 'ownOnly'
-      | 'requireColumns'
-      | 'requireUnchanged'
-      | 'dryRun'
+      'manifest' | 'uploads' | 'client' | 'requireColumns' | 'requireUnchanged' | 'dryRun'
     >,
     Pick<UpdateRequest, 'settings' | 'freshnessMs'> {
   /** The id of the new job or the new code. The command's uploaded files are stored under it. */

@@ -3,7 +3,8 @@
  *
  * The caller calls `decideStart` again after gathering each fact that it asks for with `inspect`:
  * 1. `opened`: the job's code has been loaded, so its outputs are known.
- * 2. `accepted`: its queries are compiled, and its external systems have been checked.
+ * 2. `outputs`, after `savepoint` for a restore: what its sinks already hold.
+ * 3. `accepted`: its queries are compiled, and its external systems have been checked.
  *
  * *Obstacles*, the reasons to refuse the job, are collected on the way so that one error lists them all. A
  * *rival* is an unfinished job of another name that writes one of the same files.
@@ -18,10 +19,12 @@ import { judgeAddedRows, refusedRedelivery } from './added-rows.ts';
 import { isRestore, type Permissions } from './command.ts';
 import { decideRestore } from './decide-restore.ts';
 import type { AcceptedFacts, Facts, OpenedFacts, Role } from './facts.ts';
+import { judgeOutputFiles } from './output-files.ts';
 import { type Decision, refuse, type StartPlan } from './plan.ts';
 import { judgePreviousRun } from './previous-run.ts';
 import { belongsToItsProcess } from './remedies.ts';
 import { obstaclesToReplacing, replacingSinks } from './replaced-rows.ts';
+import { judgeRestoredSinks } from './restored-sinks.ts';
 import { fitTables, obstaclesInRetypedKeys } from './table-shapes.ts';
 
 /** @param found the obstacles that the caller has found, which a refusal lists first */
@@ -33,7 +36,8 @@ export function decideStart(
 ): Decision {
   const { opened, accepted } = facts;
   if (role.kind === 'rerun') {
-    if (accepted === undefined) return { kind: 'inspect', topic: 'accepted', role };
+    if (accepted === undefined)
+      return { kind: 'inspect', topic: 'accepted', role, start: { kind: 'rerun' } };
     return startPlan(accepted, role, []);
   }
   if (facts.emptiedLoad !== undefined) return { kind: 'nothing', ...facts.emptiedLoad };
@@ -44,19 +48,40 @@ export function decideStart(
   const obstacles = [...found, ...rivalObstacles];
 
   if (opened === undefined) return { kind: 'inspect', topic: 'opened', role, obstacles };
+  if (isRestore(permissions, role)) {
+    if (canJudgeUncompiled(opened) && obstacles.length > 0) return refuse(...obstacles);
+    const restored = decideRestoredStart(facts, permissions, role, { rivals, obstacles });
+    return withObstacles(obstacles, restored);
+  }
+
+  const files = judgeOutputFiles(facts, permissions, role);
+  if (files.kind === 'inspect') return { ...files, obstacles };
   // If a rival writes the output file, "the file exists" would only repeat that obstacle.
-  if (rivalObstacles.length === 0) obstacles.push(...opened.refusals);
+  if (rivalObstacles.length === 0) obstacles.push(...files.refusals);
   if (canJudgeUncompiled(opened)) {
-    obstacles.push(...obstaclesToResending(opened, permissions, role));
+    obstacles.push(...refusedRedelivery(opened.job.spec, keptUrls(opened, role)));
     if (obstacles.length > 0) return refuse(...obstacles);
   }
 
-  if (accepted === undefined) return { kind: 'inspect', topic: 'accepted', role, obstacles };
+  const start = { kind: 'fresh', destinations: files.destinations } as const;
+  if (accepted === undefined) return { kind: 'inspect', topic: 'accepted', role, start, obstacles };
   const plan = startPlan(accepted, role, rivals);
-  const decided = accepted.restore
-    ? decideRestore(facts, permissions, plan)
-    : decideSinks({ opened, accepted }, permissions, plan);
-  return withObstacles(obstacles, decided);
+  return withObstacles(obstacles, decideSinks({ opened, accepted }, permissions, plan));
+}
+
+/** Accepting a restored job copies the whole savepoint, so its sinks are judged before that. */
+function decideRestoredStart(
+  facts: Facts,
+  permissions: Permissions,
+  role: Role,
+  { rivals, obstacles }: { rivals: readonly Rival[]; obstacles: readonly Fault[] },
+): Decision {
+  const { accepted } = facts;
+  const sinks = judgeRestoredSinks(facts, permissions);
+  if (!Array.isArray(sinks)) return sinks.kind === 'inspect' ? { ...sinks, obstacles } : sinks;
+  const start = { kind: 'restore', sinks } as const;
+  if (accepted === undefined) return { kind: 'inspect', topic: 'accepted', role, start, obstacles };
+  return decideRestore(facts, permissions, startPlan(accepted, role, rivals));
 }
 
 /**
@@ -66,16 +91,6 @@ export function decideStart(
 function canJudgeUncompiled({ job }: OpenedFacts): boolean {
   const hasExternalSink = sinkSpecs(job.spec).some((sink) => sink.connector);
   return !(isQueried(job) && hasExternalSink);
-}
-
-/** A new run would send the results of earlier runs again. A job that starts from a savepoint has its own rules. */
-function obstaclesToResending(
-  opened: OpenedFacts,
-  permissions: Permissions,
-  role: Role,
-): readonly Fault[] {
-  if (isRestore(permissions, role)) return [];
-  return refusedRedelivery(opened.job.spec, keptUrls(opened, role));
 }
 
 /** Turns a final decision into a refusal if any obstacles were found before it. */

@@ -17,9 +17,11 @@ import type { AcceptedSinks } from '../runs/accept-sinks.ts';
 import type { Rival } from '../runs/known-jobs.ts';
 import type { InputFacts } from '../runs/obstacles.ts';
 import type { Version } from '../runs/script-digests.ts';
+import type { SavepointFacts } from '../savepoints/open-savepoint.ts';
 import type { RestoreFacts } from '../savepoints/restore.ts';
 import type { CheckedCode, PlannedCode } from '../update/code-update.ts';
 import type { FromNowEdit } from '../update/from-now.ts';
+import type { NewestRun, OutputFacts } from './output-facts.ts';
 
 export interface Facts {
   /** The job as the command defines it. Null if an old release started it, and the command names no job file. */
@@ -48,6 +50,9 @@ export interface Facts {
   readonly opened?: OpenedFacts;
   /** In place of `opened`: the previous run of an incremental load that has no input files now. */
   readonly emptiedLoad?: { readonly job: string; readonly notes: readonly string[] };
+  readonly savepoint?: SavepointFacts;
+  /** What each sink of the opened job already holds, in the order of `sinksOf`. */
+  readonly outputs?: readonly OutputFacts[];
   readonly accepted?: AcceptedFacts;
 }
 
@@ -117,9 +122,7 @@ export interface Role {
 export interface OpenedFacts {
   readonly job: OpenedJob;
   readonly rivals: readonly Rival[];
-  /** What becomes of each output file, unless `refusals` has a reason against it. */
-  readonly destinations: AcceptedSinks;
-  readonly refusals: readonly Fault[];
+  readonly newest: NewestRun | null;
   /** The URLs to which earlier runs of its name have sent results. */
   readonly delivered: readonly string[];
 }

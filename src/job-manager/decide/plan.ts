@@ -9,9 +9,11 @@ import type { Fault } from '../../core/index.ts';
 import type { JobPlan, JobSink, JobSpec } from '../../job/index.ts';
 import type { JobView } from '../../leader/index.ts';
 import type { AcceptedSinks } from '../runs/accept-sinks.ts';
+import type { RestoredSink } from '../savepoints/restore-sinks.ts';
 import type { CheckedCode } from '../update/code-update.ts';
 import type { EditedPart } from '../update/from-now.ts';
-import type { Role } from './facts.ts';
+import type { Facts, Role } from './facts.ts';
+import type { OutputProbe } from './output-facts.ts';
 
 export type Decision = Plan | Refusal | Question | Supersede;
 
@@ -71,10 +73,23 @@ export type Question = {
   /** The obstacles that are already known. They are reported too if the inspection fails. */
   readonly obstacles?: readonly Fault[];
 } & (
-  | { readonly topic: 'scripts' | 'edit' | 'state' | 'fromNow' }
+  | { readonly topic: 'scripts' | 'edit' | 'state' | 'fromNow' | 'savepoint' }
   | { readonly topic: 'input'; readonly of: JobPlan }
-  | { readonly topic: 'opened' | 'accepted'; readonly role: Role }
+  | { readonly topic: 'opened'; readonly role: Role }
+  | ({ readonly topic: 'outputs'; readonly sink: number } & OutputProbe)
+  | { readonly topic: 'accepted'; readonly role: Role; readonly start: Start }
 );
+
+/** How a new job starts, with what has been decided for its output files. */
+export type Start =
+  | { readonly kind: 'fresh'; readonly destinations: AcceptedSinks }
+  | { readonly kind: 'restore'; readonly sinks: readonly RestoredSink[] }
+  | { readonly kind: 'rerun' };
+
+export function isAnswered(question: Question, facts: Facts): boolean {
+  if (question.topic !== 'outputs') return facts[question.topic] !== undefined;
+  return facts.outputs?.[question.sink][question.fact] !== undefined;
+}
 
 /** The version that is being built must end first, because it could switch while the new plan is made. */
 export interface Supersede {

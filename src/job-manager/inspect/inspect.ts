@@ -6,8 +6,9 @@ import type { Question } from '../decide/plan.ts';
 import { inspectEdit, inspectEditFromNow, inspectScripts, inspectState } from './edit.ts';
 import { findEmptiedLoad } from './emptied-load.ts';
 import { inspectInput } from './input.ts';
-import { acceptNewJob, openNewJob } from './new-job.ts';
+import { acceptNewJob, inspectSavepoint, openNewJob } from './new-job.ts';
 import type { InspectOptions } from './options.ts';
+import { inspectOutput } from './outputs.ts';
 
 /** `facts` with the answer to `question`. */
 export async function inspect(
@@ -36,9 +37,13 @@ export async function inspect(
       if (emptiedLoad !== null) return { ...facts, emptiedLoad };
       return { ...facts, opened: await openNewJob(options, next) };
     }
+    case 'savepoint':
+      return { ...facts, savepoint: await inspectSavepoint(options, { command, facts }) };
+    case 'outputs':
+      return { ...facts, outputs: await inspectOutput(options, question, { command, facts }) };
     case 'accepted': {
-      const accepted = await acceptNewJob(options, { command, facts, role: question.role });
-      return { ...facts, accepted };
+      const next = { command, facts, role: question.role };
+      return { ...facts, accepted: await acceptNewJob(options, next, question.start) };
     }
   }
 }

@@ -1,9 +1,10 @@
 /**
- * Prepares a new job in two steps, each of which gives `decide` more facts. Only the new job's own files
+ * Prepares a new job in steps, each of which gives `decide` more facts. Only the new job's own files
  * are written, and nothing runs yet.
  *
- * 1. `openNewJob` loads its code, and checks its input and output files.
- * 2. `acceptNewJob` compiles its queries, detects formats, and checks its external systems.
+ * 1. `openNewJob` loads its code, and checks its input files.
+ * 2. `inspectSavepoint` reads the header of its savepoint, if it starts from one.
+ * 3. `acceptNewJob` compiles its queries, detects formats, and checks its external systems.
  *
  * The job's `role` says how it relates to an earlier job. A `run` replaces that job, a `version` runs
  * beside it until it has caught up, and a `rerun` repeats it with its stored spec.
@@ -17,8 +18,9 @@ import { checkPartialJoins } from '../accept/partial-joins.ts';
 import { requireColumns } from '../accept/required-columns.ts';
 import { requireUnchanged } from '../accept/unchanged-files.ts';
 import { checkUploads, copyUploads, requireInputs } from '../accept/uploaded-inputs.ts';
-import { type Command, type Context, isRestore, resetsHistory } from '../decide/command.ts';
+import { type Context, isRestore, resetsHistory } from '../decide/command.ts';
 import type { AcceptedFacts, OpenedFacts, Role } from '../decide/facts.ts';
+import type { Start } from '../decide/plan.ts';
 import { checkOperators } from '../package/check-operators.ts';
 import { checkClient, withDataFormat } from '../package/client-versions.ts';
 import { adoptPackage, copyPackage } from '../package/job-package.ts';
@@ -27,11 +29,13 @@ import { checkSources } from '../resolve/checks.ts';
 import { deliveredUrls } from '../resolve/external-systems.ts';
 import { type OpenedJob, openJob, resolveJob } from '../resolve/resolve-job.ts';
 import { acceptRerun, copyInputs } from '../retry/rerun.ts';
-import { acceptSinks, fitSinks } from '../runs/accept-sinks.ts';
+import { type AcceptedSinks, fitSinks } from '../runs/accept-sinks.ts';
 import { withFirstFiles } from '../runs/consumed-input.ts';
 import { inheritInput, withoutPredecessors } from '../runs/rebuild.ts';
 import { storeScripts } from '../runs/script-versions.ts';
+import { openSavepoint, type SavepointFacts } from '../savepoints/open-savepoint.ts';
 import { Restore } from '../savepoints/restore.ts';
+import type { RestoredSink } from '../savepoints/restore-sinks.ts';
 import { positionSuffix, withFilePositions } from '../streams/file-positions.ts';
 import { refusePartialTables } from '../streams/lookup-tables.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
@@ -41,6 +45,7 @@ import { describedVersion } from '../update/loaded-code.ts';
 import { storeWritten, writtenOf } from '../update/written-job.ts';
 import { inspectHistory, NO_HISTORY } from './history.ts';
 import type { InspectOptions } from './options.ts';
+import { inspectNewestRun } from './outputs.ts';
 
 export interface NewJob extends Context {
   readonly role: Role;
@@ -51,9 +56,8 @@ type Accepted = Omit<AcceptedFacts, 'history'>;
 /** @throws SOURCE_MISSING, UPLOADS_WANTED, STDIN_IN_CLUSTER, OPERATOR_NOT_FOUND, ... */
 export async function openNewJob(options: InspectOptions, next: NewJob): Promise<OpenedFacts> {
   const { fs, known, leader } = options;
-  const { command, facts, role } = next;
-  const { id, overwrite = false, ownOnly } = command;
-  const definition = present(facts.definition, 'a new job has a definition');
+  const { command, role } = next;
+  const { id } = command;
   const client = role.kind === 'version' ? undefined : command.client;
   const written = await inherit(options, next);
   if (role.kind !== 'version') {
@@ -76,14 +80,11 @@ export async function openNewJob(options: InspectOptions, next: NewJob): Promise
     });
   }
   if (codeDeclaresSources) await withFilePositions(opened, () => checkSources(spec, fs));
-  const found = { job: { ...opened, spec }, rivals: known.rivals(spec) };
-  if (isRestore(command, role)) return { ...found, destinations: [], refusals: [], delivered: [] };
-  const permissions = { spec: definition, overwrite, restart: role.discardsWork };
-  const sinkPermissions = role.kind === 'version' ? permissions : { ...permissions, ownOnly };
   return {
-    ...found,
-    ...(await acceptSinks(fs, known, { id, spec }, sinkPermissions)),
-    delivered: await deliveredUrls(fs, known.newest(spec.name)),
+    job: { ...opened, spec },
+    rivals: known.rivals(spec),
+    newest: await inspectNewestRun(options, { id, spec }),
+    delivered: isRestore(command, role) ? [] : await deliveredUrls(fs, known.newest(spec.name)),
   };
 }
 
@@ -122,26 +123,54 @@ async function inherit(
   return { ...rebuilding, code, replaces: old.id };
 }
 
-/** Compiles the job's queries, checks its external systems, and decides what it leaves to be detected. */
-export async function acceptNewJob(options: InspectOptions, next: NewJob): Promise<AcceptedFacts> {
-  if (next.role.kind === 'rerun')
-    return { ...(await acceptRepeat(options, next)), history: NO_HISTORY };
-  const { fs, clock } = options;
-  const { command, facts, role } = next;
-  const { id, manifest } = command;
-  const opened = present(facts.opened, 'a job is opened before it is accepted');
-  const { job } = opened;
-  const written = writtenOf(job); // it may throw, so it precedes the steps that must be awaited
+/** Also stores the digests of the job's scripts, which the restore compares with those in the savepoint. */
+export async function inspectSavepoint(
+  options: InspectOptions,
+  context: Context,
+): Promise<SavepointFacts> {
+  await storeCode(options, context);
+  return openSavepoint(options.fs, { id: context.command.id, spec: openedJob(context).spec });
+}
+
+/** Stores the job's scripts and its definition. An invalid definition throws at once, before any write starts. */
+function storeCode({ fs, clock }: InspectOptions, context: Context): Promise<void> {
+  const { id, manifest } = context.command;
+  const job = openedJob(context);
+  const written = writtenOf(job);
   const storingScripts = describedVersion(job, clock).then((judged) =>
     storeScripts(fs, id, { spec: job.spec, manifest, judged }),
   );
-  // A restore compares the stored digests of the scripts with those in the savepoint, so it waits for them.
-  const accepting = isRestore(command, role)
-    ? storingScripts.then(() => acceptRestored(options, command, job))
-    : acceptFresh(options, next, opened);
-  const steps = [accepting, storingScripts, storeWritten(fs, id, written)] as const;
-  await Promise.allSettled(steps); // the files of a refused job are removed, so none may be written later
-  const [accepted] = await Promise.all(steps);
+  return afterBoth(storingScripts, storeWritten(fs, id, written));
+}
+
+/** The result of `main`. The files of a refused job are removed, so both must end even if one fails. */
+async function afterBoth<T>(main: Promise<T>, other: Promise<unknown>): Promise<T> {
+  await Promise.allSettled([main, other]);
+  const [result] = await Promise.all([main, other]);
+  return result;
+}
+
+function openedJob({ facts }: Context): OpenedJob {
+  return present(facts.opened, 'a new job is opened first').job;
+}
+
+/** Compiles the job's queries, checks its external systems, and decides what it leaves to be detected. */
+export async function acceptNewJob(
+  options: InspectOptions,
+  next: NewJob,
+  start: Start,
+): Promise<AcceptedFacts> {
+  if (start.kind === 'rerun')
+    return { ...(await acceptRepeat(options, next)), history: NO_HISTORY };
+  const { fs } = options;
+  const { id } = next.command;
+  let accepted: Accepted;
+  if (start.kind === 'restore') {
+    accepted = await acceptRestored(options, next, start.sinks);
+  } else {
+    const storing = storeCode(options, next);
+    accepted = await afterBoth(acceptFresh(options, next, start.destinations), storing);
+  }
   await checkUploads(fs, accepted.spec);
   const spec = withPythonApi(accepted.spec);
   return { ...accepted, spec, history: await inspectHistory(options, { id, spec }) };
@@ -151,12 +180,12 @@ export async function acceptNewJob(options: InspectOptions, next: NewJob): Promi
 async function acceptFresh(
   options: InspectOptions,
   { command, facts, role }: NewJob,
-  opened: OpenedFacts,
+  destinations: AcceptedSinks,
 ): Promise<Accepted> {
   const { fs } = options;
   const { id } = command;
   const client = role.kind === 'version' ? undefined : command.client;
-  const job = await withCompleteFiles(opened.job, fs);
+  const job = await withCompleteFiles(openedJob({ command, facts }), fs);
   const spec = role.rebuilt
     ? await withFirstFiles(fs, { id, spec: job.spec }, role.rebuilt)
     : job.spec;
@@ -183,7 +212,7 @@ async function acceptFresh(
     ...listed.notes,
     ...resolved.notes,
   ];
-  return { ...(await fitSinks(fs, { id, spec: resolved.spec }, opened.destinations)), notes };
+  return { ...(await fitSinks(fs, { id, spec: resolved.spec }, destinations)), notes };
 }
 
 /**
@@ -192,13 +221,16 @@ async function acceptFresh(
  */
 async function acceptRestored(
   options: InspectOptions,
-  { id, overwrite = false, dropState }: Command,
-  job: OpenedJob,
+  context: Context,
+  sinks: readonly RestoredSink[],
 ): Promise<Accepted> {
   const { fs } = options;
-  const restore = await Restore.open(options, { id, spec: job.spec });
+  const { id, dropState } = context.command;
+  const job = openedJob(context);
+  const savepoint = present(context.facts.savepoint, 'a restore has read its savepoint');
+  const restore = new Restore(options, { id, spec: job.spec }, savepoint, sinks);
   try {
-    const accepted = await restore.acceptSinks(overwrite);
+    const accepted = sinks.map(({ destination }) => destination);
     const continued = { ...job, spec: await restore.storeSourceFiles() };
     const { spec: read } = await withCompleteFiles(continued, fs, restore.saved.spec);
     const listed = await resolveInputLists(fs, id, read, null);

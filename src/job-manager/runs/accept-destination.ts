@@ -1,6 +1,6 @@
 /**
- * Decides what a new job does with the existing content of one output file, its *destination*: keep it and append,
- * replace it, or refuse. The partial results of a *dropped* run, an unfinished one that the new job discards, are
+ * Reads, checks and prepares one output file of a new job, its *destination*, whose content is either kept or
+ * replaced. The partial results of a *dropped* run, an unfinished one that the new job discards, are
  * removed, but what the file had before that run may stay. Only `prepareDestination` changes anything.
  */
 import {
@@ -16,7 +16,7 @@ import {
   storeEarlier,
   tableOf,
 } from '../../connectors/index.ts';
-import { fault, isFault } from '../../core/index.ts';
+import { fault, isFault, present } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   earlierRowsFileName,
@@ -63,31 +63,54 @@ export interface AcceptedDestination {
   readonly left: readonly LeftResults[] | null;
 }
 
-/** @throws DESTINATION_EXISTS, DESTINATION_UNKNOWN, DESTINATION_UNWRITABLE */
-export async function acceptDestination(
-  question: DestinationQuestion,
-): Promise<AcceptedDestination> {
-  const { fs, output, again } = question;
+export interface FileContent {
+  /** Null if the sink is not a file, or the file does not exist. */
+  readonly found: FoundFile | null;
+  /** `found` describes the dropped run's copy of the earlier results. */
+  readonly isCopy: boolean;
+  /** What remains once the dropped run's results are removed. Null if that run did not write the file. */
+  readonly remaining: EarlierResults | null;
+}
+
+/** @throws DESTINATION_UNWRITABLE */
+export async function readContent(question: DestinationQuestion): Promise<FileContent> {
   const copied = await copiedRows(question);
-  const found = copied ?? (await findDestination(output, fs));
-  const dropped = found === null ? null : await leftAtDestination(question);
-  const earlier = decideEarlier(found, again, dropped);
+  const found = copied ?? (await findDestination(question.output, question.fs));
+  const remaining = found === null ? null : await leftAtDestination(question);
+  return { found, isCopy: copied !== null, remaining };
+}
+
+/** For a job that may change the file whatever it holds. @throws what `checkDestination` throws */
+export async function acceptDestination(
+  question: DestinationQuestion & { readonly again: 'append' | 'replace' },
+): Promise<AcceptedDestination> {
+  const content = await readContent(question);
+  const earlier = decideEarlier(content.found, question.again, content.remaining);
+  return checkDestination(question, content, present(earlier, 'only `again: fail` refuses a file'));
+}
+
+/**
+ * Checks that the file can be treated as `earlier` says, and loads what that needs.
+ * @throws DESTINATION_UNKNOWN, DESTINATION_UNWRITABLE
+ */
+export async function checkDestination(
+  question: DestinationQuestion,
+  { found, isCopy, remaining }: FileContent,
+  earlier: EarlierResults,
+): Promise<AcceptedDestination> {
+  const { output } = question;
   const location = locateSink(output);
-  if (earlier === null) {
-    const destination = location.kind === 'local' ? location.path : output.sink.file;
-    throw fault('DESTINATION_EXISTS', { destination });
-  }
   if (found === null) return { earlier, table: null, remove: null, left: question.left };
   await checkWritable(output);
   const continued =
-    earlier.kind === 'append' ? await tableToContinue(question, dropped !== null) : null;
+    earlier.kind === 'append' ? await tableToContinue(question, remaining !== null) : null;
   const isMadeByTasks = location.kind === 'hydfs' && destinationFileName(output) === location.name;
   const before = sinkWithFileOf(question.dropped, output);
   const mayHaveRows =
     location.kind === 'hydfs' &&
     before !== null &&
-    dropped?.kind === 'append' &&
-    (isFollowed(before) || found.length > dropped.length || copied !== null);
+    remaining?.kind === 'append' &&
+    (isFollowed(before) || found.length > remaining.length || isCopy);
   return {
     earlier,
     table: null,

@@ -2,7 +2,7 @@
  * Starts a new job from a savepoint. Everything is copied to the new job's own files before it is submitted, so its
  * tasks recover as after any crash, and nothing is ever restored twice.
  *
- * After its header, a savepoint has three sections: sources, state and results. The file is read only once, so
+ * After its header, a savepoint has three sections: sources, state and results. They are read only once, so
  * `inspect/new-job.ts` calls the public methods in the order in which they appear here.
  *
  * A source's *origin* is the saved source that it continues. Tables of one database may be read by one task. The
@@ -20,9 +20,7 @@ import {
 import { closingAfter, Fault, fault, silentLog } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
-  decodeJobSpec,
   earlierTableFileName,
-  isPipe,
   type JobPlan,
   type JobSink,
   type JobSpec,
@@ -31,7 +29,6 @@ import {
   ownsRows,
   planJob,
   readerOfSource,
-  readsNewFiles,
   type SinkSpec,
   type SourceSpec,
   savepointFileName,
@@ -46,15 +43,14 @@ import { KernelPool } from '../../kernels/index.ts';
 import { decodeCbor } from '../../wire/index.ts';
 import { SourceRoutes, seedSource } from '../../worker/index.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
-import type { AcceptedSinks } from '../runs/accept-sinks.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { removeFile } from '../stored/job-disk.ts';
 import { checkDropped } from '../update/check-state.ts';
 import { type Difference, findDifferences } from './continued-tables.ts';
-import { acceptRestoredSinks, formChange, isCarried, type RestoredSink } from './restore-sinks.ts';
+import { framesAfterHeader, type SavepointFacts } from './open-savepoint.ts';
+import { formChange, isCarried, type RestoredSink } from './restore-sinks.ts';
 import {
   continuedSource,
-  matchSources,
   type SourcePair,
   sourceChange,
   withOwner,
@@ -64,12 +60,7 @@ import {
 import { StateRestore } from './restore-state.ts';
 import { editedSince, inheritLoaded } from './saved-code.ts';
 import { SOURCE_FILES } from './saved-frames.ts';
-import {
-  decodeSavepoint,
-  type SavepointFrame,
-  type SavepointHeader,
-  SectionReader,
-} from './savepoint-file.ts';
+import { type SavepointHeader, SectionReader } from './savepoint-file.ts';
 import type { StateProcessOptions } from './state-process.ts';
 
 export interface RestoreOptions extends StateProcessOptions {
@@ -115,47 +106,22 @@ export class Restore {
   readonly #sections: SectionReader;
   /** The saved positions that the new job continues, by the number of their reader in the saved job. */
   readonly #positions = new Map<number, SourcePosition>();
-  /** For each source of the new job, the number of its origin, or -1 if it has none. */
-  #origins: readonly number[] = [];
-  #sinks: readonly RestoredSink[] = [];
+  readonly #origins: SavepointFacts['origins'];
+  readonly #sinks: readonly RestoredSink[];
 
-  private constructor(
+  constructor(
     options: RestoreOptions,
     job: Job,
-    header: SavepointHeader,
-    frames: AsyncGenerator<SavepointFrame>,
+    { header, plan, origins }: SavepointFacts,
+    sinks: readonly RestoredSink[],
   ) {
+    this.saved = plan;
     this.#options = options;
     this.#job = job;
     this.#header = header;
-    this.#sections = new SectionReader(frames);
-    this.saved = planJob(header.job, decodeJobSpec(header.spec));
-  }
-
-  /** @throws SAVEPOINT_UNREADABLE */
-  static async open(options: RestoreOptions, job: Job): Promise<Restore> {
-    const name = savepointFileName(job.id, 'from');
-    const frames = decodeSavepoint(options.fs.read(name), name);
-    const { value: first } = await frames.next();
-    try {
-      return new Restore(options, job, first.head as SavepointHeader, frames);
-    } catch (error) {
-      await frames.return(null);
-      throw error;
-    }
-  }
-
-  /** @throws SAVEPOINT_MISMATCH, and what `acceptRestoredSinks` throws */
-  async acceptSinks(overwrite: boolean): Promise<AcceptedSinks> {
-    const { fs, known } = this.#options;
-    this.#origins = this.#matchSources();
-    const newest = known.newest(this.#job.spec.name);
-    const options = { fs, header: this.#header, saved: this.saved, newest, overwrite };
-    this.#sinks = await acceptRestoredSinks(
-      { ...options, refused: (problem) => this.#refused(problem) },
-      this.#job,
-    );
-    return this.#sinks.map(({ destination }) => destination);
+    this.#sections = new SectionReader(framesAfterHeader(options.fs, job.id));
+    this.#origins = origins;
+    this.#sinks = sinks;
   }
 
   /** Stores the lists of files that the sources read, and returns the job with the replication slots that it takes over. */
@@ -244,23 +210,6 @@ export class Restore {
 
   #refused(problem: string): Error {
     return fault('SAVEPOINT_MISMATCH', { name: this.#job.spec.name, problem });
-  }
-
-  #matchSources(): readonly number[] {
-    const { spec } = this.#job;
-    if (readsNewFiles(spec)) {
-      throw this.#refused(
-        '`again: new-files` needs the record of earlier runs, which a savepoint lacks; remove it',
-      );
-    }
-    const origins = matchSources(this.saved.spec, spec);
-    if (origins !== null) return origins;
-    const [was, is] = [this.saved.spec, spec].map(({ sources }) =>
-      sources.map(({ file }) => (isPipe(file) ? 'stdin' : file)).join(', '),
-    );
-    throw this.#refused(
-      `it has positions for ${was}, but the job reads ${is}; keep these sources, and their names or their order`,
-    );
   }
 
   /** The number of the new job's source that takes over the position of a saved reader, or -1. */
