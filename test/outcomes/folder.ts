@@ -4,11 +4,17 @@ import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Program } from '../crash/program.ts';
 import { until } from '../helpers/poll.ts';
-import { largePages } from '../helpers/processes.ts';
+import { largePages, rainstormCommand } from '../helpers/processes.ts';
+import { LOG_VARIABLE } from './tap.ts';
 
 /** Collects what the commands have printed on stdout. */
 export const PRINTED = 'printed.txt';
+
+export const UNPATCHED: Program = { command: rainstormCommand(), env: largePages };
+/** These commands only read, so they use the unpatched program, which starts faster. */
+const READING_COMMANDS = ['jobs', 'fs'];
 
 export interface Job {
   readonly job: string;
@@ -58,10 +64,11 @@ export class Folder {
   readonly #root = fs.mkdtempSync(join(tmpdir(), 'rainstorm-outcomes-'));
   readonly #dir = join(this.#root, 'job');
   readonly #copy = join(this.#root, 'copy');
+  readonly #log = join(this.#root, 'facts.jsonl');
   readonly #commands: Command[] = [];
-  readonly #program: readonly string[];
+  readonly #program: Program;
 
-  constructor(program: readonly string[]) {
+  constructor(program: Program) {
     this.#program = program;
     fs.mkdirSync(this.#dir);
   }
@@ -88,8 +95,9 @@ export class Folder {
   }
 
   start(words: readonly string[], variables: Record<string, string> = {}): Command {
-    const [program, ...before] = this.#program;
-    const env = { ...process.env, ...largePages, ...variables };
+    const chosen = READING_COMMANDS.includes(words[0]) ? UNPATCHED : this.#program;
+    const [program, ...before] = chosen.command;
+    const env = { ...process.env, ...chosen.env, [LOG_VARIABLE]: this.#log, ...variables };
     const command = new Command(spawn(program, [...before, ...words], { cwd: this.#dir, env }));
     this.#commands.push(command);
     return command;
@@ -105,6 +113,15 @@ export class Folder {
   async jobs(): Promise<Job[]> {
     if (!fs.existsSync(this.path('.rainstorm'))) return [];
     return JSON.parse(await this.ask('jobs', '--json'));
+  }
+
+  clearLog(): void {
+    fs.writeFileSync(this.#log, '');
+  }
+
+  /** What `tap.ts` has logged, with `/job` for the path of the folder. */
+  readLog(): string {
+    return fs.readFileSync(this.#log, 'utf8').replaceAll(fs.realpathSync(this.#dir), '/job');
   }
 
   save(): void {

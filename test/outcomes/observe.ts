@@ -1,22 +1,24 @@
 /** Carries out combinations, and describes their outcomes. */
-import { rainstormCommand } from '../helpers/processes.ts';
+import type { Program } from '../crash/program.ts';
 import type { Combination } from './combination.ts';
 import { errorCodeIn } from './error-code.ts';
 import type { Command, Job } from './folder.ts';
+import { FIRST_ROWS, LAST_ROW, OTHER_ROWS, WIDE_ROW } from './results.ts';
 import { Scene } from './scene.ts';
 import type { Servers } from './servers.ts';
 import { FILE } from './sinks.ts';
 import { HEADER, PIPED } from './sources.ts';
-import { FIRST_ROWS, prepare, SAVEPOINT, WIDE_ROW } from './states.ts';
-
-/** Added after the change, to show whether and with which code the job continues. */
-const LAST_ROW = '9,9';
+import { prepare, SAVEPOINT } from './states.ts';
 
 export interface Observation {
   readonly combination: Combination;
   readonly outcome: string;
   /** What the commands have printed on stderr. */
   readonly messages: string;
+  /** The rows of the sink before the command. */
+  readonly rowsBefore: readonly string[];
+  /** Empty unless the program has the patches of `recorder.ts`. */
+  readonly log: string;
 }
 
 export function needsServer({ source, sink }: Combination): boolean {
@@ -37,7 +39,7 @@ export function groupsOf(combinations: readonly Combination[]): Combination[][] 
 export async function* observe(
   group: readonly Combination[],
   servers: Servers,
-  program = rainstormCommand(),
+  program: Program,
 ): AsyncGenerator<Observation> {
   const scene = new Scene(group[0], program);
   try {
@@ -70,6 +72,8 @@ async function observeOne(
   if (words.includes('--drop-state')) words.splice(words.indexOf('--drop-state') + 1, 0, 'sql');
   await applyChange(scene, change);
   const name = change === 'name' ? 'other' : 'q';
+  const rowsBefore = ((await scene.sink.rows()) ?? []).sort();
+  scene.folder.clearLog();
   const commands = await (running === null
     ? commandAtRest(scene, words, name)
     : commandBeside(scene, words, running));
@@ -81,7 +85,13 @@ async function observeOne(
     ...(/^warning: /m.test(messages) ? ['warning'] : []),
     rows === null ? 'no output' : rows.sort().join(' ') || 'no rows',
   ];
-  return { combination, outcome: parts.join('; '), messages };
+  return {
+    combination,
+    outcome: parts.join('; '),
+    messages,
+    rowsBefore,
+    log: scene.folder.readLog(),
+  };
 }
 
 async function resume(scene: Scene): Promise<Command> {
@@ -98,7 +108,7 @@ async function applyChange(scene: Scene, change: string): Promise<void> {
   if (change === 'name') scene.words = [...scene.words, '--name', 'other'];
   else if (change === 'option') scene.words = [...scene.words, '--env', 'REGION=north'];
   else if (change === 'input')
-    folder.write(scene.isPiped ? PIPED : source.url, `${HEADER}2,8\n8,8\n`);
+    folder.write(scene.isPiped ? PIPED : source.url, `${HEADER}${OTHER_ROWS.join('\n')}\n`);
   else if (change === 'output') folder.write(FILE, '{"k":7,"v":7}\n');
   else if (change === 'wide') await source.add(WIDE_ROW);
   else if (!['-', 'query', 'step', 'comment', 'types'].includes(change))

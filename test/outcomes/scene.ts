@@ -1,5 +1,6 @@
 /** A job's folder, source and sink, and what a user does with them. */
 import { PASSWORD } from '../connectors/postgres/server.ts';
+import type { Program } from '../crash/program.ts';
 import type { Combination } from './combination.ts';
 import { type Command, Folder, type Job, PRINTED } from './folder.ts';
 import { programOf } from './program.ts';
@@ -18,7 +19,7 @@ export class Scene {
   words: readonly string[] = [];
   readonly #setup: Combination;
 
-  constructor(setup: Combination, program: readonly string[]) {
+  constructor(setup: Combination, program: Program) {
     this.folder = new Folder(program);
     this.#setup = setup;
   }

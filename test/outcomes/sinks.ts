@@ -19,7 +19,7 @@ interface Definition {
   readonly created?: string;
 }
 
-const SINKS: Record<string, Definition> = {
+export const SINKS: Record<string, Definition> = {
   stdout: { query: 'rows', url: '-' },
   file: { query: 'distinct', url: FILE },
   'keyed-file': { query: 'totals', url: FILE, options: UPSERT },

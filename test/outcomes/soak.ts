@@ -1,6 +1,7 @@
 /** The program behind `npm run soak:outcomes`, whose script describes the arguments. */
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { Workshop } from '../crash/program.ts';
 import {
   type Combination,
   corrected,
@@ -10,13 +11,18 @@ import {
   readTable,
   TABLE,
 } from './combination.ts';
+import { readRecordings, writeRecordings } from './facts-file.ts';
+import { UNPATCHED } from './folder.ts';
 import { groupsOf, needsServer, type Observation, observe } from './observe.ts';
+import { RECORDERS } from './recorder.ts';
+import { recordingOf } from './recording.ts';
 import { Servers } from './servers.ts';
 
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     record: { type: 'boolean' },
+    facts: { type: 'boolean' },
     messages: { type: 'boolean' },
     jobs: { type: 'string', default: '2' },
   },
@@ -29,6 +35,15 @@ const chosen = rows
   .map(({ combination }) => combination);
 const servers = new Servers();
 const counts = { same: 0, different: 0 };
+const workshop = new Workshop();
+const program = flags.facts ? (await workshop.buildAll(RECORDERS)).recorder : UNPATCHED;
+
+/** Facts that have led to a wrong outcome are not saved. */
+function saveFacts(observation: Observation): void {
+  const name = nameOf(observation.combination);
+  if (observation.outcome !== expected.get(name)) return;
+  writeRecordings(readRecordings().set(name, recordingOf(observation)));
+}
 
 function report({ combination, outcome, messages }: Observation): void {
   const name = nameOf(combination);
@@ -49,7 +64,8 @@ async function work(queue: Combination[][]): Promise<void> {
   for (let group = queue.shift(); group !== undefined; group = queue.shift()) {
     let done = 0;
     try {
-      for await (const observation of observe(group, servers)) {
+      for await (const observation of observe(group, servers, program)) {
+        if (flags.facts) saveFacts(observation);
         report(observation);
         done += 1;
       }
@@ -66,6 +82,7 @@ await Promise.all(workers);
 try {
   await work(groupsOf(chosen.filter(needsServer))); // one at a time, since they share the servers
 } finally {
+  workshop.close();
   await servers.stop();
 }
 const missing = chosen.length - counts.same - counts.different;

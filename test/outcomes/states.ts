@@ -1,14 +1,9 @@
 /** Brings a new scene into the state in which a combination begins. No process is left running. */
 import { type Command, type Job, PRINTED } from './folder.ts';
+import { AFTER_LOSS, FIRST_ROWS, LATER, WIDE_ROW } from './results.ts';
 import type { Scene } from './scene.ts';
 import { execute } from './sinks.ts';
 
-/** The third is a dead letter. Each later row has a key of its own, so that its arrival can be seen. */
-export const FIRST_ROWS = ['1,1', '1,2', '3,-1', '2,4'];
-const AFTER_LOSS = '4,4';
-const LATER = '5,5';
-/** It does not fit the integer type that the first rows suggest. */
-export const WIDE_ROW = 'x,6';
 export const SAVEPOINT = 'saved';
 
 type Preparation = (scene: Scene) => Promise<unknown>;
