@@ -15,6 +15,7 @@ import { delimiter, join } from 'node:path';
 import { readEvents, tallyOf, verdictOf } from './lib/ava-tally.mjs';
 import { leftovers, run } from './lib/children.mjs';
 import { withOwnFiles } from './lib/grouped-titles.mjs';
+import { packageIfOutdated } from './lib/packaged.mjs';
 import { filesToCheck, pythonChecks } from './lib/python-checks.mjs';
 import { environment, root, setUp, withComplaints } from './lib/setup.mjs';
 import { buildForTests } from './lib/test-build.mjs';
@@ -39,6 +40,7 @@ await withComplaints(async () => {
   const tiers = [...new Set(selection.files.map(tierOf))];
   await setUp();
   await installTestServers(tiers);
+  if (tiers.includes('system') || tiers.includes('release')) await packageIfOutdated();
   // The gates end before the tests start, because tests write files that a gate would check.
   const linting = Promise.all(selection.runsLint ? gates() : []);
   const runsAva = selection.files.length > 0;
