@@ -105,14 +105,14 @@ const SQL: readonly Bug[] = [
     file: 'src/connectors/postgres/views/sorting.ts',
     from: "? 'FIRST' : 'LAST'",
     to: "? 'LAST' : 'FIRST'",
-    caughtBy: ['test/connectors/postgres/views/translation.service.ts'],
+    caughtBy: ['test/connectors/postgres/views/translation.service.ts', 'each form of a query'],
   },
   {
     name: 'btrim in a followed view trims only the left side',
     file: 'src/connectors/postgres/views/signatures/text.ts',
     from: "'trim($1, $2)'",
     to: "'ltrim($1, $2)'",
-    caughtBy: ['test/connectors/postgres/views/translation.service.ts'],
+    caughtBy: ['test/connectors/postgres/views/signatures.service.ts', 'Text'],
   },
 ];
 
@@ -143,7 +143,7 @@ const CONNECTORS: readonly Bug[] = [
     file: 'src/connectors/sql/table-writer.ts',
     from: 'CASE WHEN epoch > $2 THEN epoch ELSE $2 END',
     to: '$2',
-    caughtBy: ['test/connectors/sqlite/sqlite-sink.job.ts'],
+    caughtBy: ['test/connectors/sqlite/sqlite-sink.job.ts', 'zombies and repeats'],
   },
   {
     name: 'an S3 listing ends after its first page',
@@ -157,7 +157,7 @@ const CONNECTORS: readonly Bug[] = [
     file: 'src/connectors/http/webhook.ts',
     from: `-\${from}-\${to}`,
     to: '',
-    caughtBy: ['test/connectors/http/webhook.job.ts'],
+    caughtBy: ['test/connectors/http/webhook.job.ts', 'posts each result'],
   },
 ];
 
