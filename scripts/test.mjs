@@ -26,8 +26,8 @@ import { makePython } from './lib/test-python.mjs';
 import { installTestServers } from './lib/test-servers.mjs';
 import { DEFAULT_TIERS, tierOf } from './lib/test-tiers.mjs';
 
-/** Test files at a time, of which many wait: two more than processors, up to this. */
-const CONCURRENCY_MAX = 4;
+/** Test files at a time, of which many wait: three more than processors, up to this. */
+const CONCURRENCY_MAX = 5;
 /** The compiler and the bundler are written in Go, and live shortly: a quarter of their time was for garbage. */
 const SELDOM = { GOGC: '400' };
 const AVA_NOTICES =
@@ -127,14 +127,12 @@ function withPython(folder, extra) {
   return { ...env, PATH: [bin, makePython(folder, env), ...rest].join(delimiter) };
 }
 
-function avaArguments(patterns, flags) {
-  const concurrency = Math.min(availableParallelism() + 2, CONCURRENCY_MAX);
-  return [
-    '--config=scripts/lib/ava-config.mjs',
-    `--concurrency=${concurrency}`,
-    ...flags,
-    ...patterns,
-  ];
+function avaArguments(files, flags) {
+  // Ava's parser does not simply take the last value of a repeated option.
+  const setsConcurrency = flags.some((flag) => flag.startsWith('--concurrency='));
+  const concurrency = Math.min(availableParallelism() + 3, CONCURRENCY_MAX);
+  const defaults = setsConcurrency ? [] : [`--concurrency=${concurrency}`];
+  return ['--config=scripts/lib/ava-config.mjs', ...defaults, ...flags, ...files];
 }
 
 async function reportLeftovers(name, session) {

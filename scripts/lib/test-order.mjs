@@ -6,7 +6,7 @@ const FIRST = [
   'test/sdk/python.test.ts',
   'test/connectors/kafka/kafka.service.ts',
   'test/manual/examples.job.ts',
-  'test/sim/worker.test.ts',
+  'test/connectors/postgres/views/signatures.service.ts',
 ];
 
 /** How far into the run the last file of a tier starts. Short files fill the end. */

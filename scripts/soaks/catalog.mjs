@@ -112,13 +112,6 @@ export const SOAKS = {
     needs: ['services'],
     steps: (args) => [node('test/connectors/soak/main.ts', args)],
   },
-  failures: {
-    usage: '',
-    about: 'Checks the failure policy of every connector, with long outages.',
-    steps: () => [
-      tests(['contract/contract', 'kafka/kafka.', '--match=* sink: *', '--match=* source: *']),
-    ],
-  },
   kafka: {
     usage: '[RUNS [FIRST_SEED]]',
     about: 'Copies a topic on three brokers while the engine and a partition leader are killed.',
