@@ -98,7 +98,7 @@ const SQL: readonly Bug[] = [
     file: `${PACKAGE}/sql/run/late_rows.py`,
     from: "f'time < {max(limits)}'",
     to: "f'time <= {max(limits)}'",
-    caughtBy: ['test/sdk/query/test_query_late.py'],
+    caughtBy: ['test/sdk/cases/sql.test.ts', 'exactly at the watermark'],
   },
   {
     name: 'a followed view sorts nulls at the wrong end',
