@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { isFault, silentLog } from '../../src/core/index.ts';
 import { ClusterNode } from '../../src/node/index.ts';
+import { freePort } from '../connectors/http/tools.ts';
 import { Turns } from '../crash/turns.ts';
 import { until } from '../helpers/poll.ts';
 import { testUnless } from '../helpers/skip.ts';
@@ -260,7 +261,7 @@ test('what a job cannot bring or run is told, and a refused job leaves nothing i
   const taken = await ask('run', 'job.yaml');
   t.regex(taken.stderr, /out\.txt/);
   t.deepEqual(await names(), ['in.txt', 'out.txt']);
-  const nobody = await ask('run', 'job.yaml', '--cluster', '127.0.0.1:1');
+  const nobody = await ask('run', 'job.yaml', '--cluster', `127.0.0.1:${await freePort()}`);
   t.is(nobody.code, 3);
 });
 

@@ -4,6 +4,7 @@ import test from 'ava';
 import { silentLog } from '../../src/core/index.ts';
 import { ClusterNode } from '../../src/node/index.ts';
 import { makeKeyFile } from '../../src/transport/index.ts';
+import { freePort } from '../connectors/http/tools.ts';
 import { until } from '../helpers/poll.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { command } from './helpers.ts';
@@ -23,7 +24,7 @@ test('a node is asked over the network, the next address when the first does not
     console: silentLog,
   });
   t.teardown(() => node.close());
-  const list = `127.0.0.1:1,${node.address}`;
+  const list = `127.0.0.1:${await freePort()},${node.address}`;
   const ask = (words: string[], env = {}) => command(cwd, words, { env });
   const reach = ['--cluster', list, '--key-file', 'key'];
 

@@ -94,11 +94,12 @@ testUnless(missing, 'a host is found by its name in the SSH configuration', asyn
     `  hostname ${addresses[0]}`,
     `  User ${user}`,
     'Host *',
+    `  hostname ${addresses[0]}`,
     '  User nobody-of-this-name',
   );
   t.is((await place.ask('node1.lab')).get('ours'), 'no');
   const other = await t.throwsAsync(place.ask('node9.lab'));
-  t.true(isFault(other, 'SSH_UNREACHABLE'), 'a pattern excludes it');
+  t.regex(other.message, /refused the SSH login of nobody-of-this-name/, 'a pattern excludes it');
   const refused = await t.throwsAsync(place.ask('somebody@node1.lab'));
   t.regex(
     refused?.message ?? '',

@@ -10,6 +10,7 @@ import type { JobView } from '../../../src/leader/index.ts';
 import { clusterJobs } from '../../../src/node/cluster/cluster-jobs.ts';
 import { ClusterNode } from '../../../src/node/index.ts';
 import { TcpTransport } from '../../../src/transport/index.ts';
+import { freePort } from '../../connectors/http/tools.ts';
 import { holdSources } from '../../e2e/helpers/held-sources.ts';
 import { until } from '../../helpers/poll.ts';
 import { steadyClock } from '../../helpers/steady-clock.ts';
@@ -127,10 +128,11 @@ test('a node whose logs could not be asked for is named beside the logs of the o
   const { job: id } = await service.submit({ spec: job(), ...once });
   await end(service, id);
   const identity = { node: 'asker', role: 'node' as const, term: () => 0 };
+  const closed = `127.0.0.1:${await freePort()}`;
   const jobs = clusterJobs({
     here: () => service,
     leader: () => address,
-    nodes: () => ['127.0.0.1:1', address],
+    nodes: () => [closed, address],
     transport: new TcpTransport({ identity, clock: steadyClock, log: silentLog }),
     clock: steadyClock,
     random: systemRandom,
@@ -141,9 +143,9 @@ test('a node whose logs could not be asked for is named beside the logs of the o
   t.true(files.length > 0);
   t.deepEqual(
     silent.map(({ vm }) => vm),
-    ['127.0.0.1:1'],
+    [closed],
   );
-  t.regex(silent[0].problem, /127\.0\.0\.1:1/);
+  t.true(silent[0].problem.includes(closed), silent[0].problem);
 });
 
 test('the list of members tells what tasks a node has and how fast they are', async (t) => {
