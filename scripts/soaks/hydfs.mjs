@@ -1,5 +1,5 @@
 /**
- * `npm run soak:hydfs -- [seconds] [first seed]`: lives of replicated files full of faults, one seed
+ * `npm run soak -- hydfs [seconds] [first seed]`: lives of replicated files full of faults, one seed
  * after the other, until the time is over. Ends with 1 and the seeds in which a promise was broken.
  *
  * What was killed in a life never lets go of what it waited for, so each hundred lives have a thread of
@@ -18,7 +18,7 @@ async function soak() {
   const seconds = Number(process.argv[2] ?? 60);
   const first = Number(process.argv[3] ?? 1);
   if (!(seconds > 0) || !Number.isSafeInteger(first)) {
-    console.error('usage: npm run soak:hydfs -- [seconds] [first seed]');
+    console.error('usage: npm run soak -- hydfs [seconds] [first seed]');
     process.exit(2);
   }
   const end = process.hrtime.bigint() + BigInt(Math.round(seconds * 1e9));

@@ -3,7 +3,6 @@ import { tests } from './commands.mjs';
 
 const CRASH_SIZES = {
   RAINSTORM_SOAK_LOGS: '200',
-  RAINSTORM_SOAK_PLANTS: '1',
   RAINSTORM_SOAK_TABLES: '30',
   RAINSTORM_SOAK_TABLE_KILLS: '4',
   RAINSTORM_SOAK_ROUNDS: '3',

@@ -1,5 +1,5 @@
 /**
- * `npm run soak:membership -- [minutes] [nodes]`: idle nodes (10 unless said) at default settings, but
+ * `npm run soak -- membership [minutes] [nodes]`: idle nodes (10 unless said) at default settings, but
  * with 5 % of their datagrams thrown away, beside two processes that burn the processors. Ends with 1
  * when a node that lives is declared dead in any list. Every process is ended by its id, also after
  * Ctrl-C.
@@ -15,7 +15,7 @@ const MINUTE_MS = 60_000;
 const minutes = Number(process.argv[2] ?? 30);
 const count = Number(process.argv[3] ?? 10);
 if (!(minutes > 0 && minutes <= 24 * 60 && count >= 2 && count <= 64)) {
-  console.error('usage: npm run soak:membership -- [minutes, at most 1440] [nodes, 2 to 64]');
+  console.error('usage: npm run soak -- membership [minutes, at most 1440] [nodes, 2 to 64]');
   process.exit(2);
 }
 

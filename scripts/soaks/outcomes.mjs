@@ -1,5 +1,5 @@
 /**
- * `npm run soak:outcomes -- [EXECUTABLE] [FILTER] [--record] [--messages] [--jobs N]`: carries out the
+ * `npm run soak -- outcomes [EXECUTABLE] [FILTER] [--record] [--messages] [--jobs N]`: carries out the
  * combinations of test/outcomes, and prints those whose outcome differs.
  *
  * Without EXECUTABLE it tests the source tree. FILTER is a regular expression for the lines of the table, with

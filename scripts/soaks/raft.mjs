@@ -1,5 +1,5 @@
 /**
- * `npm run soak:raft -- [seconds] [first seed]`: lives full of faults, one seed after the other, until
+ * `npm run soak -- raft [seconds] [first seed]`: lives full of faults, one seed after the other, until
  * the time is over. Ends with 1 and the seed when a promise is broken.
  */
 import { chaos } from '../../test/sim/raft-chaos.ts';

@@ -1,5 +1,5 @@
 /**
- * `npm run soak:steps -- [--seeds N] [--engine-seeds N] [--first SEED]`: random Python jobs against
+ * `npm run soak -- steps [--seeds N] [--engine-seeds N] [--first SEED]`: random Python jobs against
  * the model in test/sdk/graph_model. Each seed runs in five ways in one process, and each engine seed
  * in four ways on the real engine. Every failure is printed with the command that reproduces it.
  */
@@ -44,7 +44,7 @@ await withComplaints(async () => {
   const file = join('test', 'e2e', 'random-graphs.job.ts');
   const onEngine = await passes(engineSeeds, 'ava', ['--timeout=900s', file]);
   if (!onEngine)
-    console.log('to repeat a seed: npm run soak:steps -- --seeds 0 --engine-seeds 1 --first SEED');
+    console.log('to repeat a seed: npm run soak -- steps --seeds 0 --engine-seeds 1 --first SEED');
   if (!inProcess || !onEngine) return 1;
   console.log(`${seeds} seeds passed in one process, and ${engineSeeds} on the engine`);
   return 0;

@@ -1,9 +1,9 @@
 /**
- * `npm run soak:worker -- [seconds] [first seed]`: one job after the other under faults of all kinds, until
+ * `npm run soak -- worker [seconds] [first seed]`: one job after the other under faults of all kinds, until
  * the time is over. Ends with 1 and the seed when something is lost, doubled or invented, or a job does
  * not end.
  *
- * `npm run soak:worker -- --seed N` runs one of them and tells its history. With `--parts` first, all jobs are graphs
+ * `npm run soak -- worker --seed N` runs one of them and tells its history. With `--parts` first, all jobs are graphs
  * with watermarks, a join and timers.
  */
 import { chaos } from '../../test/sim/worker-chaos.ts';
@@ -32,7 +32,7 @@ async function soak(seconds, first) {
       for (const [name, n] of Object.entries(counted)) sums[name] = (sums[name] ?? 0) + n;
     } catch (error) {
       failed += 1;
-      console.error(`seed ${seed}: ${error}\n  npm run soak:worker -- ${flag}--seed ${seed}`);
+      console.error(`seed ${seed}: ${error}\n  npm run soak -- worker ${flag}--seed ${seed}`);
       process.exitCode = 1;
     }
   }

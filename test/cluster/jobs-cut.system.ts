@@ -4,7 +4,7 @@
  * file at the same nodes; where no network can be made, they alone, and a node is stopped instead.
  *
  * Cuts last for as long as it takes to see what they do, and fall on the nodes where most is lost; for
- * 20 and 30 seconds and on every one of six nodes with RAINSTORM_SOAK_CUTS=1 through `npm run soak:cluster`.
+ * 20 and 30 seconds and on every one of six nodes with RAINSTORM_SOAK_CUTS=1 through `npm run soak -- cluster`.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -6,7 +6,7 @@
  *
  * Then nodes die at named failpoints, in another job: here, mainly those that only a cluster passes.
  *
- * `npm run soak:cluster` sets RAINSTORM_SOAK_CUTS=1: more nodes are killed, and operators of each stage twice; and
+ * `npm run soak -- cluster` sets RAINSTORM_SOAK_CUTS=1: more nodes are killed, and operators of each stage twice; and
  * RAINSTORM_SOAK_FAILPOINTS=SEED: all failpoints, in jobs of every shape.
  */
 import { writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** Nodes that lose datagrams. The long run, with a busy machine, is `npm run soak:membership`. */
+/** Nodes that lose datagrams. The long run, with a busy machine, is `npm run soak -- membership`. */
 import test from 'ava';
 import { sleep, systemClock } from '../../src/core/index.ts';
 import { until } from '../helpers/poll.ts';

@@ -1,5 +1,5 @@
 /**
- * The series behind `npm run soak:versions`: node mixed-releases.ts FIRST SECOND [SCENARIO]
+ * The series behind `npm run soak -- versions`: node mixed-releases.ts FIRST SECOND [SCENARIO]
  *
  * With each earlier release as leader, worker, contact node and client, a job must give exact results
  * or be refused before it starts. A refusal by this release must name a version.

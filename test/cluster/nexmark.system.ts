@@ -2,7 +2,7 @@
  * The queries of operators/examples/nexmark give the rows that DuckDB computes.
  *
  * All of them run under plain Python, and one in each mode of the engine. With RAINSTORM_SOAK_EVENTS, which
- * `npm run soak:nexmark` sets, every query runs in every mode.
+ * `npm run soak -- nexmark` sets, every query runs in every mode.
  */
 import { execFile } from 'node:child_process';
 import { copyFileSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';

@@ -33,7 +33,7 @@ import { type Patch, Workshop } from '../crash/program.ts';
 import { RotatedLog } from '../helpers/rotated-log.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 
-/** Lives of a log; `npm run soak:crash` goes through more. */
+/** Lives of a log; `npm run soak -- crash` goes through more. */
 const SEEDS = Number(process.env.RAINSTORM_SOAK_LOGS ?? 8);
 const STEPS = 60;
 const workshop = new Workshop();

@@ -1,6 +1,6 @@
 /**
  * A job that runs every day over a folder of logs, and is killed on the way: each line that was ever written is
- * in the output once. What is expected is what this test has written. `npm run soak:crash` kills it more often.
+ * in the output once. What is expected is what this test has written. `npm run soak -- crash` kills it more often.
  */
 import {
   appendFileSync,

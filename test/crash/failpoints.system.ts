@@ -2,7 +2,7 @@
  * SIGKILL at every named failpoint; the same command again until it ends; the destination compared with
  * the oracle and the logs with `rainstorm verify`.
  *
- * RAINSTORM_SOAK_SEED chooses the jobs and passes (`npm run soak:crash` goes through many).
+ * RAINSTORM_SOAK_SEED chooses the jobs and passes (`npm run soak -- crash` goes through many).
  * One case again: npm test -- test/crash/failpoints --match='*<its title>*'
  */
 import test from 'ava';

@@ -1,6 +1,6 @@
 /**
  * Jobs over the files of a pattern, packed and plain, whose engine dies again and again. What must come out is
- * computed here, from the texts that were written into the files. `npm run soak:crash` kills it more often.
+ * computed here, from the texts that were written into the files. `npm run soak -- crash` kills it more often.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

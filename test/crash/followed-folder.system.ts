@@ -1,6 +1,6 @@
 /**
  * A folder of logs that grow, are rotated and become more, while the engine is killed: each line has one effect.
- * RAINSTORM_SOAK_ROTATION_KILLS and RAINSTORM_SOAK_SEED change the run (`npm run soak:crash`).
+ * RAINSTORM_SOAK_ROTATION_KILLS and RAINSTORM_SOAK_SEED change the run (`npm run soak -- crash`).
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,7 +1,7 @@
 /**
  * A Python job with an interval join, timers and two sinks stays exact while the engine or its Python
  * processes are killed and its keyed stages are rescaled, at random. Every other engine has so little
- * memory that all state spills. `npm run soak:graph` runs 30 longer series.
+ * memory that all state spills. `npm run soak -- graph` runs 30 longer series.
  */
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

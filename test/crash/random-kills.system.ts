@@ -3,7 +3,7 @@
  * start, over one long job with a count at its end.
  *
  * RAINSTORM_SOAK_SEED, RAINSTORM_SOAK_KILLS and RAINSTORM_SOAK_LINES change the run
- * (`npm run soak:crash`).
+ * (`npm run soak -- crash`).
  */
 import { appendFileSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import test from 'ava';

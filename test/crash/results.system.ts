@@ -3,7 +3,7 @@
  * are there once, in a log that is appended to and in a table that is gone on with.
  *
  * RAINSTORM_SOAK_SEED, RAINSTORM_SOAK_ROUNDS and RAINSTORM_SOAK_ROUND_KILLS change the run
- * (`npm run soak:crash`).
+ * (`npm run soak -- crash`).
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,7 +1,7 @@
 /**
  * A followed log that is rotated in every way while the engine is killed: each line has one effect.
  *
- * RAINSTORM_SOAK_ROTATION_KILLS and RAINSTORM_SOAK_SEED change the run (`npm run soak:crash`).
+ * RAINSTORM_SOAK_ROTATION_KILLS and RAINSTORM_SOAK_SEED change the run (`npm run soak -- crash`).
  */
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

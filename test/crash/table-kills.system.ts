@@ -3,7 +3,7 @@
  * right after kills at random moments, whatever dies.
  *
  * RAINSTORM_SOAK_SEED, RAINSTORM_SOAK_TABLES (how many seeds) and RAINSTORM_SOAK_TABLE_KILLS
- * change the run (`npm run soak:crash`).
+ * change the run (`npm run soak -- crash`).
  */
 import test from 'ava';
 import { tmpDir } from '../helpers/tmp-dir.ts';

@@ -10,7 +10,7 @@ export const POSTGRES_STEP = /^## Follow PostgreSQL\n[\s\S]*?(?=^## )/m;
 /** This recipe needs other libraries, and has its own tests. */
 export const LAKE_RECIPE = /^## Appending to Delta and Iceberg\n[\s\S]*?(?=^## )/m;
 
-/** These recipes need Kafka. They are the files that `npm run soak:time` and its test run. */
+/** These recipes need Kafka. They are the files that `npm run soak -- time` and its test run. */
 export const TIME_RECIPES = /^## Time in SQL\n[\s\S]*/m;
 
 export const pages = topics.map((topic) => readSource(projectRoot, `src/manual/${topic}.md`));

@@ -1,4 +1,4 @@
-/** The program behind `npm run soak:outcomes`, whose script describes the arguments. */
+/** The program behind `npm run soak -- outcomes`, whose script describes the arguments. */
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { Workshop } from '../crash/program.ts';

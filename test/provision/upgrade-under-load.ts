@@ -1,5 +1,5 @@
 /**
- * The series behind `npm run soak:upgrade`: node upgrade-under-load.ts OLD NEW [SCENARIO]
+ * The series behind `npm run soak -- upgrade`: node upgrade-under-load.ts OLD NEW [SCENARIO]
  *
  * The executable OLD starts a cluster over SSH and submits several jobs. NEW upgrades it with
  * `up --restart` while they run. Every result must then be what the input up to that point gives.

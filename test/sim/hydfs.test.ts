@@ -1,5 +1,5 @@
 /**
- * Replicated files under thousands of faults; `npm run soak:hydfs` lives through more of them.
+ * Replicated files under thousands of faults; `npm run soak -- hydfs` lives through more of them.
  */
 import test from 'ava';
 import { type Bug, bugs } from './hydfs-bugs.ts';

@@ -1,5 +1,5 @@
 /**
- * The agreement under thousands of faults; `npm run soak:raft` lives through more of them.
+ * The agreement under thousands of faults; `npm run soak -- raft` lives through more of them.
  */
 import test from 'ava';
 import type { Rules } from '../../src/control/raft/index.ts';

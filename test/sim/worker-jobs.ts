@@ -252,7 +252,7 @@ export const parts: readonly Wish[] = [
 ];
 
 /**
- * The kind of job that `npm run soak:worker` makes of a seed: stages of some grow and shrink or have several
+ * The kind of job that `npm run soak -- worker` makes of a seed: stages of some grow and shrink or have several
  * consumers and producers, others tell their state, which may go with its keys, or take
  * dead letters in again.
  */

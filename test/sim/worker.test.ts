@@ -1,6 +1,6 @@
 /**
  * Sources, tasks, channels and destinations as shipped, on a simulated disk, clock and network, under
- * power cuts, deaths, pauses and lost frames; `npm run soak:worker` lives through more of them.
+ * power cuts, deaths, pauses and lost frames; `npm run soak -- worker` lives through more of them.
  */
 import test from 'ava';
 import { chaos, type Outcome } from './worker-chaos.ts';
@@ -32,7 +32,7 @@ test.serial('whatever fails, a job comes to exactly what its sources say', async
   const sums: Record<string, number> = {};
   for (let seed = SEED_FIRST; seed < SEED_FIRST + SEEDS; seed++) {
     const { counted } = await chaos(seed).catch((error: unknown) => {
-      const again = `npm run soak:worker -- --seed ${seed}`;
+      const again = `npm run soak -- worker --seed ${seed}`;
       throw new Error(`seed ${seed}: ${error}\nIts history: ${again}`, { cause: error });
     });
     for (const [name, n] of Object.entries(counted)) sums[name] = (sums[name] ?? 0) + n;

@@ -1,5 +1,5 @@
 /**
- * The operations soak; see `scripts/soak-operations.mjs`.
+ * The operations soak; see `npm run soak -- operations`.
  *
  * The job moves through two savepoints early on, to one task and then to three. Usage is judged only after that, on a
  * node that is never killed, because a restart or a restore would hide growth.

@@ -1,4 +1,4 @@
-/** The webhook sink in `npm run soak:connectors -- http`, with a receiver that drops repeated keys. */
+/** The webhook sink in `npm run soak -- connectors http`, with a receiver that drops repeated keys. */
 import { sleep, systemClock } from '../../../src/core/index.ts';
 import type { OpenTarget } from '../soak/target.ts';
 import { Receiver } from './receiver.ts';

@@ -1,4 +1,4 @@
-/** See `scripts/soak-from-now.mjs`. */
+/** See `npm run soak -- from-now`. */
 import { ok } from 'node:assert';
 import { seededRandom } from '../../../src/core/index.ts';
 import { Workshop } from '../../crash/program.ts';

@@ -1,4 +1,4 @@
-/** See `scripts/soak-kafka.mjs`. */
+/** See `npm run soak -- kafka`. */
 import { deepStrictEqual } from 'node:assert';
 import { seededRandom } from '../../../src/core/index.ts';
 import { Workshop } from '../../crash/program.ts';

@@ -1,4 +1,4 @@
-/** The Kafka sink in `npm run soak:connectors -- kafka`, or `kafka:three-brokers`. */
+/** The Kafka sink in `npm run soak -- connectors kafka`, or `kafka:three-brokers`. */
 import type { OpenTarget } from '../soak/target.ts';
 import { Brokers } from './brokers.ts';
 

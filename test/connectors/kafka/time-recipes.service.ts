@@ -1,4 +1,4 @@
-/** A small run of `npm run soak:time`: the recipes of operators/examples/time, over a backlog and with one kill each. */
+/** A small run of `npm run soak -- time`: the recipes of operators/examples/time, over a backlog and with one kill each. */
 import { execFileSync } from 'node:child_process';
 import { chmodSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** The soak of a query over several tables; see `scripts/soak-database.mjs`. */
+/** The soak of a query over several tables; see `npm run soak -- database`. */
 import { match } from 'node:assert';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** The soak of edits under kills; see `scripts/soak-edits.mjs`. */
+/** The soak of edits under kills; see `npm run soak -- edits`. */
 import { match } from 'node:assert';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';

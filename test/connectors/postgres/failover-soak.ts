@@ -1,4 +1,4 @@
-/** Promotes a standby under a query over the tables of `shop.ts`; see `scripts/soak-database.mjs`. */
+/** Promotes a standby under a query over the tables of `shop.ts`; see `npm run soak -- database`. */
 import { match, ok } from 'node:assert';
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, mkdtempSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** The soak of mirrors; see `scripts/soak-mirror.mjs`, and `bank.ts` for the changes and their invariant. */
+/** The soak of mirrors; see `npm run soak -- mirror`, and `bank.ts` for the changes and their invariant. */
 import { deepStrictEqual, match, ok } from 'node:assert';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

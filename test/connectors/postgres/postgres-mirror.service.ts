@@ -1,4 +1,4 @@
-/** Mirrors through the command line. `npm run soak:mirror` adds kills and Kafka. */
+/** Mirrors through the command line. `npm run soak -- mirror` adds kills and Kafka. */
 import { existsSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';

@@ -1,4 +1,4 @@
-/** New versions of a query from PostgreSQL to PostgreSQL. `npm run soak:edits` adds kills. */
+/** New versions of a query from PostgreSQL to PostgreSQL. `npm run soak -- edits` adds kills. */
 import { appendFileSync } from 'node:fs';
 import test from 'ava';
 import type { JobView } from '../../../src/leader/index.ts';

@@ -1,4 +1,4 @@
-/** The PostgreSQL sink in `npm run soak:connectors -- postgres`. */
+/** The PostgreSQL sink in `npm run soak -- connectors postgres`. */
 import type { OpenTarget } from '../soak/target.ts';
 import { PASSWORD, PostgresServer } from './server.ts';
 

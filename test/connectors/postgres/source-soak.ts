@@ -1,5 +1,5 @@
 /**
- * The soak of the PostgreSQL source; see `scripts/soak-postgres-source.mjs`.
+ * The soak of the PostgreSQL source; see `npm run soak -- postgres-source`.
  *
  * Each update adds 1 to a row's version. So replaying the changes finds any that is lost, repeated
  * or out of order, and must end with the rows of the table.

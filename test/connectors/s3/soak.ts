@@ -1,4 +1,4 @@
-/** The S3 sink in `npm run soak:connectors -- s3`, or `s3:parquet`, read back with boto3, PyArrow and DuckDB. */
+/** The S3 sink in `npm run soak -- connectors s3`, or `s3:parquet`, read back with boto3, PyArrow and DuckDB. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

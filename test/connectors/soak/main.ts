@@ -1,4 +1,4 @@
-/** The connector soak; see `scripts/soak-connectors.mjs`. */
+/** The connector soak; see `npm run soak -- connectors`. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { seededRandom } from '../../../src/core/index.ts';
@@ -74,7 +74,7 @@ async function soak(target: SoakTarget, workshop: Workshop): Promise<void> {
 }
 
 if (folder === '' || !existsSync(plug)) {
-  console.error('usage: npm run soak:connectors -- NAME [RUNS [FIRST_SEED]], where NAME has a');
+  console.error('usage: npm run soak -- connectors NAME [RUNS [FIRST_SEED]], where NAME has a');
   console.error('file test/connectors/NAME/soak.ts');
   process.exit(2);
 }

@@ -1,4 +1,4 @@
-/** The SQLite sink in `npm run soak:connectors -- sqlite`, read back by Python. */
+/** The SQLite sink in `npm run soak -- connectors sqlite`, read back by Python. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';

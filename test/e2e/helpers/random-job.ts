@@ -53,7 +53,7 @@ interface TaskRow {
 }
 
 const TASKS_MAX = 3;
-/** With the DataFrame libraries, if `npm run soak:steps` names an interpreter that has them. */
+/** With the DataFrame libraries, if `npm run soak -- steps` names an interpreter that has them. */
 const PYTHON = process.env.PYTHON ?? 'python3';
 const env = { PYTHON };
 

@@ -1,4 +1,4 @@
-/** Submissions between releases. `npm run soak:versions` does the same with the real executables. */
+/** Submissions between releases. `npm run soak -- versions` does the same with the real executables. */
 import test, { type ExecutionContext } from 'ava';
 import { z } from 'zod';
 import {

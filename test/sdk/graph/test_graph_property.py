@@ -1,6 +1,6 @@
 """Random graphs give the results of a naive model, whatever the host, batches, tasks, faults and operations.
 
-`npm run soak:steps` runs thousands of seeds; see ../random_graphs/README.md.
+`npm run soak -- steps` runs thousands of seeds; see ../random_graphs/README.md.
 """
 
 import random

@@ -1,4 +1,4 @@
-"""`rainstorm.spark` without a JVM. `npm run test:spark` runs it on real Spark, and test_graph_property.py runs
+"""`rainstorm.spark` without a JVM. `npm test -- package/spark` runs it on real Spark, and test_graph_property.py runs
 random graphs through it.
 """
 

@@ -1,4 +1,4 @@
-"""Random queries equal DuckDB's batch answer. SQL_SEEDS=FROM:UNTIL runs other seeds, as `npm run soak:sql` does."""
+"""Random queries equal DuckDB's batch answer. SQL_SEEDS=FROM:UNTIL runs other seeds, as `npm run soak -- sql` does."""
 
 import os
 import random

@@ -1,6 +1,6 @@
 """Top-N, extremes and DISTINCT aggregates equal the batch answer while their rows move between tiers.
 
-SQL_SEEDS=FROM:UNTIL runs other seeds, as `npm run soak:sql-tiers` does.
+SQL_SEEDS=FROM:UNTIL runs other seeds, as `npm run soak -- sql-tiers` does.
 """
 
 import json

@@ -1,4 +1,4 @@
-/** The main program of `scripts/soak-views.mjs`. */
+/** The main program of `npm run soak -- views`. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PostgresServer } from '../server.ts';
