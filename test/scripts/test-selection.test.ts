@@ -1,4 +1,4 @@
-import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { hashOf } from '../../scripts/lib/test-build.mjs';
@@ -34,6 +34,13 @@ test('the shards together run every test file and the linters exactly once', (t)
     t.deepEqual(shards.flatMap((shard) => inStartOrder(shard.files)).sort(), all);
     t.is(shards.filter((shard) => shard.runsLint).length, 1);
   }
+});
+
+test('the steps of CI together select every test file once', (t) => {
+  const script = readFileSync(join(import.meta.dirname, '../../.ci/run'), 'utf8');
+  const steps = [...script.matchAll(/^step npm test -- (.*)"--shard=\$shard"$/gm)];
+  const selected = steps.flatMap(([, words]) => selectTests(words.match(/\S+/g) ?? []).files);
+  t.deepEqual(selected.sort(), allTestFiles());
 });
 
 test('npm test refuses an invalid shard', (t) => {
