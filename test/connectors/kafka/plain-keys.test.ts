@@ -2,8 +2,8 @@
 import test from 'ava';
 import { sinkOptions } from '../../../src/connectors/kafka/client/options.ts';
 import { warningOfPlainKeys } from '../../../src/connectors/kafka/sink/sink-schemas.ts';
+import { contextFor } from '../context.ts';
 import { startReceiver } from '../http/tools.ts';
-import { contextFor } from '../sql/table-sink.ts';
 
 test('a Kafka sink warns if it writes plain keys although they have a subject', async (t) => {
   const server = await startReceiver(t);

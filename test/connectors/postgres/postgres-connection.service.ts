@@ -12,7 +12,7 @@ import { connectionOptions } from '../../../src/connectors/postgres/client/conne
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
-import { contextFor } from '../sql/table-sink.ts';
+import { contextFor } from '../context.ts';
 import { freePort, PASSWORD, PostgresServer, poolerMissing, postgresMissing } from './server.ts';
 
 const server = new PostgresServer();

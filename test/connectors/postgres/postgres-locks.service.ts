@@ -7,8 +7,8 @@ import { type Fault, present } from '../../../src/core/index.ts';
 import type { SinkSpec } from '../../../src/job/index.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
+import { contextFor } from '../context.ts';
 import { parseLog } from '../result-blocks.ts';
-import { contextFor } from '../sql/table-sink.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
 
 const server = new PostgresServer();

@@ -7,7 +7,8 @@ import test, { type ExecutionContext } from 'ava';
 import { asRetryable } from '../../../src/connectors/external/errors.ts';
 import { postgresConnector } from '../../../src/connectors/postgres/postgres-connector.ts';
 import { until } from '../../helpers/poll.ts';
-import { type Database, type Settings, submitSink, testTableSink } from '../sql/table-sink.ts';
+import type { Settings } from '../context.ts';
+import { type Database, submitSink, testTableSink } from '../sql/table-sink.ts';
 import { PASSWORD, PostgresServer, poolerMissing, postgresMissing } from './server.ts';
 
 const server = new PostgresServer();

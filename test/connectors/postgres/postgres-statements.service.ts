@@ -3,8 +3,8 @@ import test, { type ExecutionContext } from 'ava';
 import { postgresSink } from '../../../src/connectors/postgres/sink/postgres-sink.ts';
 import { present } from '../../../src/core/index.ts';
 import { testUnless } from '../../helpers/skip.ts';
+import { contextFor } from '../context.ts';
 import { parseLog } from '../result-blocks.ts';
-import { contextFor } from '../sql/table-sink.ts';
 import { Relay } from './relay.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
 

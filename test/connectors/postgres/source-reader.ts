@@ -10,7 +10,7 @@ import { decodeBlock } from '../../../src/tuples/index.ts';
 import { until } from '../../helpers/poll.ts';
 import { openFiles, simDisk } from '../../hydfs/helpers.ts';
 import { tuplesOf } from '../../kernels/tuples.ts';
-import { contextFor, type Settings } from '../sql/table-sink.ts';
+import { contextFor, type Settings } from '../context.ts';
 import { PASSWORD, type PostgresServer } from './server.ts';
 
 const connector = present(postgresConnector.source, 'PostgreSQL has a source');

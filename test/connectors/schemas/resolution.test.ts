@@ -7,8 +7,8 @@ import { AvroSchema } from '../../../src/connectors/schemas/avro-schema.ts';
 import { ProtobufSchema } from '../../../src/connectors/schemas/protobuf-schema.ts';
 import { type Resolving, Unresolvable } from '../../../src/connectors/schemas/resolution.ts';
 import { type DataType, type FieldTypes, formatType } from '../../../src/job/index.ts';
+import { contextFor } from '../context.ts';
 import { startReceiver } from '../http/tools.ts';
-import { contextFor } from '../sql/table-sink.ts';
 import { PLACE, TRIPS } from './samples.ts';
 
 type Options = Partial<Resolving>;
