@@ -122,14 +122,14 @@ const CONNECTORS: readonly Bug[] = [
     file: 'src/connectors/kafka/client/fetch.ts',
     from: 'return !aborting.has(batch.producerId)',
     to: 'return true',
-    caughtBy: ['test/connectors/kafka/kafka.service.ts', 'aborted progress'],
+    caughtBy: ['test/connectors/kafka/kafka.service.ts', 'only committed messages'],
   },
   {
     name: 'the Kafka sink partitions keys unlike other clients',
     file: 'src/connectors/kafka/sink/partitioner.ts',
     from: '0x9747b28c',
     to: '0x9747b28d',
-    caughtBy: ['test/connectors/kafka/shortcuts.test.ts'],
+    caughtBy: ['test/connectors/kafka/kafka.service.ts', 'partitioner chooses'],
   },
   {
     name: 'the PostgreSQL source reads an unchanged large value as null',
