@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import test from 'ava';
 import { isFault } from '../../../src/core/index.ts';
 import type { JobSpec } from '../../../src/job/index.ts';
-import { Restore, type RestoreOptions } from '../../../src/job-manager/savepoints/restore.ts';
+import { openSavepoint } from '../../../src/job-manager/savepoints/open-savepoint.ts';
 import {
   checkSavepoint,
   decodeSavepoint,
@@ -53,8 +53,7 @@ test('a file that lacks a whole frame is refused', async (t) => {
 
 test('a restore closes the file if the saved job cannot be decoded', async (t) => {
   const file = Readable.from([await fileOf(frames)], { autoDestroy: false });
-  const fs: Pick<RestoreOptions['fs'], 'read'> = { read: () => file };
-  const options = { fs } as RestoreOptions;
-  await t.throwsAsync(Restore.open(options, { id: 'new', spec: {} as JobSpec }));
+  const fs = { read: () => file };
+  await t.throwsAsync(openSavepoint(fs, { id: 'new', spec: {} as JobSpec }));
   t.true(file.destroyed);
 });
