@@ -9,6 +9,7 @@ import inspect
 import os
 import sys
 import traceback
+from importlib import import_module
 from importlib.util import module_from_spec, spec_from_file_location
 from types import FunctionType, ModuleType
 from typing import Any
@@ -21,6 +22,9 @@ from .sql_functions import declared_functions
 
 # A loaded file may list the packages whose upgrades do not affect its functions under this name.
 UNPINNED = 'RAINSTORM_UNPINNED'
+# Other queries import these on first use. Once the user's folder is on the path, a file such as `queue.py` would
+# take the place of a standard module that they need.
+_IMPORTED_BEFORE_LOAD = ('dataclasses', 'difflib', 'pickle', '..sql.duckdb.python_calls', '..sql.run.view')
 
 
 def loaded_functions(text: str, outline: Outline, folder: str | None) -> list[PythonFunction]:
@@ -83,6 +87,8 @@ def _imported(text: str, load: Load, folder: str | None) -> ModuleType:
 
 def _module_at(path: str) -> ModuleType:
     """Imports the file as a script in its folder would, so that a file which another has imported runs only once."""
+    for needed in _IMPORTED_BEFORE_LOAD:
+        import_module(needed, __package__)
     folder, filename = os.path.split(path)
     name = filename.removesuffix('.py')
     while name in sys.modules:

@@ -15,7 +15,7 @@ import { printResult } from './print.ts';
 export const NEEDED_MODULES = new Set(
   `argparse array ast asyncio atexit base64 binascii bisect codecs collections compression contextlib copy copyreg csv
   dataclasses datetime decimal dis functools glob gzip hashlib heapq importlib io json keyword linecache logging math
-  numbers opcode operator os pickle py4j pyspark queue rainstorm re resource shutil signal stat struct tempfile
+  numbers opcode operator os pickle py4j pyspark queue rainstorm re reprlib resource shutil signal stat struct tempfile
   threading traceback types typing warnings zipfile zlib zoneinfo`.split(/\s+/),
 );
 

@@ -28,7 +28,9 @@ def scratch_database(time_zone: str = UTC) -> Iterator[Database]:
         finally:
             connection.disconnect()
     finally:
-        is_kept = database.clear() and _idle.setdefault(os.getpid(), database) is database
+        # Without memory files, an idle instance would hold temporary folders that a kill leaves behind.
+        is_reusable = hasattr(os, 'memfd_create') and database.clear()
+        is_kept = is_reusable and _idle.setdefault(os.getpid(), database) is database
         if not is_kept:
             database.close()
 
