@@ -171,7 +171,7 @@ export const sqliteSource: Subject<Tools> = {
     );
     const add = (ids: readonly number[]) =>
       ids.map((id) => insert.run(id, 'x'.repeat(id < 0 ? HUGE_CHARS : 0)));
-    return { ...toFile(tools.place, { url: 'sqlite:shop.db/items' }), add };
+    return { ...toFile(tools.place, { url: 'sqlite:shop.db/items' }), add, isBounded: true };
   },
   down: 'there is no server',
   temporary: READ_AT_ONCE,

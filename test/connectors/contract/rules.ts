@@ -18,6 +18,8 @@ export interface Trouble {
 /** A job that copies numbered records to or from an external system, and keeps running. */
 export interface Pipeline {
   readonly words: readonly string[];
+  /** The job ends by itself. */
+  readonly isBounded?: boolean;
   /** Adds records to the job's input. */
   add(ids: readonly number[]): unknown;
   /** The records that have arrived, in any order. */
@@ -125,6 +127,8 @@ async function withBadRecords(
   await setup.add([0, ...good.flatMap((id) => [-id, id])]);
   const run = new Run(t, place, setup);
   await run.expect([0, ...good]);
+  // A command loses its connection if the job's node exits meanwhile.
+  if (setup.isBounded) await run.running.ended;
   const letters = (): Promise<DeadLetterLine[]> => place.list('dlq', 'show', 'job');
   await run.until('the dead letters', async () => (await letters()).length >= good.length);
   await run.suspend();
