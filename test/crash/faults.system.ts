@@ -19,6 +19,7 @@ import { between, seededRandom, sleep, systemClock } from '../../src/core/index.
 import { until } from '../helpers/poll.ts';
 import { descendantsOf, signal } from '../helpers/process-tree.ts';
 import type { Running } from '../helpers/processes.ts';
+import { scaled } from '../helpers/soak.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { type JobName, type JobOptions, sourceText, writeJob } from './jobs.ts';
 import { INTERRUPTED, KilledRun } from './kills.ts';
@@ -88,7 +89,7 @@ for (const name of ['transform', 'count'] as const) {
     const random = seededRandom(SEED);
     const running = run.start();
     await untilItWrites(run);
-    for (let kill = 1; kill <= 5; kill++) {
+    for (let kill = 1; kill <= scaled(3, 5); kill++) {
       appendFileSync(run.job.sources[0], sourceText(name, { seed: SEED + kill, lines: 500 }));
       await sleep(systemClock, between(random, 0, 100));
       const pids = descendantsOf(running.pid);

@@ -17,11 +17,18 @@ import {
 } from '../fixtures/format-4/contents.ts';
 import { readTable } from '../fixtures/format-4-fcae8d84/contents.ts';
 import { rainstorm, startRainstorm } from '../helpers/processes.ts';
+import { scaled } from '../helpers/soak.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 
 const hasOtherSql = true;
 
-for (const name of QUERY_SAVEPOINTS) {
+/** The next loop restores these too, with another number of tasks. */
+const rescaled = scaled<string[]>(
+  ['join-savepoint', 'timed-folder-savepoint', 'partitioned-timed-savepoint'],
+  [],
+);
+
+for (const name of QUERY_SAVEPOINTS.filter((each) => !rescaled.includes(each))) {
   test.serial(`${name} is restored by a rewriter that generates other SQL`, (t) =>
     continueJob(t, name, { hasOtherSql }),
   );

@@ -2,6 +2,7 @@ import { appendFileSync, existsSync, mkdirSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { parseJobFile, specFingerprint } from '../../src/job/index.ts';
 import { until } from '../helpers/poll.ts';
+import { scaled } from '../helpers/soak.ts';
 import {
   addUntilOneWaits,
   type CountingJob,
@@ -141,7 +142,7 @@ test('the freshness is one second by default, and survives a restart', async (t)
   let total = 1;
   for (const { options, freshnessMs } of settings) {
     const running = job.start(...options);
-    for (let i = 0; i < 3; i++) {
+    for (let i = 0; i < scaled(2, 3); i++) {
       await job.reaches(total);
       job.add(1);
       total += 1;

@@ -3,6 +3,7 @@ import { appendFileSync, rmSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import type { JobView } from '../../src/leader/index.ts';
 import { until } from '../helpers/poll.ts';
+import { scaled } from '../helpers/soak.ts';
 import { Place, range } from './helpers/place.ts';
 
 const EVENTS = 60;
@@ -66,7 +67,9 @@ for (const tasks of ['1', '2']) {
       t.regex((await place.run(['verify', 'job'])).stdout, /PROVED/);
     },
   );
+}
 
+for (const tasks of scaled(['2'], ['1', '2'])) {
   test.serial(
     `a buffered record that crashes its process fails the job with --tasks ${tasks}`,
     async (t) => {

@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { projectRoot, rainstorm } from '../helpers/processes.ts';
+import { scaled } from '../helpers/soak.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { Place } from './helpers/place.ts';
 
@@ -47,7 +48,7 @@ test.serial(
     const dir = signs(t);
     const expected = JSON.parse(String(execFileSync('python3', ['-c', COUNT], { cwd: dir })));
     t.true(expected.Regulatory > 4000);
-    for (const tasks of ['1', '3']) {
+    for (const tasks of scaled(['3'], ['1', '3'])) {
       const stages = ['filter.py', 'Street', 'filter', 'count_by_column.py', '8', 'aggregate'];
       const ends = ['1', 'signs.csv', 'false', '0', '0', '0', `out${tasks}.txt`, 'true'];
       const words = ['--quiet', './rainstorm', '2', tasks, ...stages, ...ends];

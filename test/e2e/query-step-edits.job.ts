@@ -168,7 +168,7 @@ for (const route of scaled(KEEPING, Object.keys(ROUTES))) {
   });
 }
 
-for (const route of ['dlq retry', 'run --from']) {
+for (const route of scaled(['dlq retry'], ['dlq retry', 'run --from'])) {
   test.serial(`${route} rebuilds a table after an edit of the steps after its query`, async (t) => {
     const job = await started(t, after('a'), 'DE|2|a FR|1|a XX|1|a');
     add(job, 'too,many,fields');
@@ -247,7 +247,7 @@ test.serial('a savepoint detects other variables elsewhere, but no edit in a mov
   await job.shows('DE|40 FR|10');
 });
 
-for (const route of ['update', 'run --from']) {
+for (const route of scaled(['run --from'], ['update', 'run --from'])) {
   test.serial(`${route} rebuilds a file of the latest results too`, async (t) => {
     const text = (points: number) =>
       before(points).replace('rainstorm.run', "totals.to('out.csv', apply=True)\n$&");
@@ -339,7 +339,7 @@ async function startedBounded(t: ExecutionContext) {
   return { job, place, running };
 }
 
-for (const words of [['update', 'q'], RETRY]) {
+for (const words of scaled([['update', 'q']], [['update', 'q'], RETRY])) {
   test.serial(`${words.join(' ')} continues a bounded job that it cannot rebuild`, async (t) => {
     const { place, running } = await startedBounded(t);
     place.write('q.py', bounded(1).replace("!= 'XX'", "!= ''"));
