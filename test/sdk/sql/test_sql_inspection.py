@@ -8,6 +8,7 @@ from contextlib import closing
 from dataclasses import replace
 
 from rainstorm.sql.api import CHANGES, JSON_LINES, Table, View, compile_query, describe_views
+from soak import scaled
 from sql_model.queries import random_query
 from sql_model.trial import MODES, Trial, table
 
@@ -119,7 +120,7 @@ class Queries(unittest.TestCase):
             self.assertEqual(stored(view, shown), {'order by, results': [{'name': 'Oslo'}]})
 
     def test_every_store_of_a_random_query_can_be_read(self):
-        for seed in range(*map(int, os.environ.get('SQL_SEEDS', '0:2').split(':'))):
+        for seed in range(*map(int, os.environ.get('SQL_SEEDS', scaled('0:1', '0:2')).split(':'))):
             rng = random.Random(seed)
             sql, modes = random_query(rng, 2), rng.choices([*MODES, 'keyless'], k=2)
             trial = Trial(sql, modes, seed)

@@ -8,7 +8,7 @@ from contextlib import closing
 from dataclasses import replace
 
 from rainstorm.sql.api import CHANGES, JSON_LINES, SKIP, Plan, SqlError, Table, View, compile_query, outline_of
-from soak import scaled
+from soak import covering, scaled
 
 ORDERS, PRODUCTS = {'id': 'int64', 'k': 'int64', 'ts': 'timestamp'}, {'k': 'int64', 'v': 'int64', 'g': 'int64'}
 STREAM, KEYED = Table(ORDERS, True), Table(PRODUCTS, True, ('k',), True)
@@ -177,7 +177,8 @@ def is_wrong(history):
 class RandomHistories(unittest.TestCase):
     def test_each_row_sees_the_table_of_its_time_and_the_state_stays_level(self):
         cases = [(kind, sql) for sql in QUERIES for kind in TABLES]
-        for seed, (kind, sql) in enumerate(cases):
+        for sql, kind in covering(QUERIES, TABLES):
+            seed = cases.index((kind, sql))
             plan = compile_query(sql, TABLES[kind])
             with self.subTest(kind=kind, sql=sql), closing(History(plan, kind, QUERIES[sql], seed)) as history:
                 self.assertTrue(plan.append_only)

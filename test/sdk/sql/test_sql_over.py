@@ -165,7 +165,8 @@ class Results(unittest.TestCase):
     def test_several_tasks_give_the_same_rows(self):
         calls = ', '.join(BOUNDED_CALLS[n] for n in (1, 8, -2))
         windows = f'SELECT id, {calls}, count(*) OVER (PARTITION BY v, k ORDER BY ts) FROM a'
-        for seed, sql in enumerate((windows, windows, FIRST_IN_TIME[0], FIRST_TO_ARRIVE[0], PICKS[1], AS_OF[0])):
+        cases = list(enumerate((windows, windows, FIRST_IN_TIME[0], FIRST_TO_ARRIVE[0], PICKS[1], AS_OF[0])))
+        for seed, sql in scaled(cases[1:], cases):
             with self.subTest(sql=sql, seed=seed):
                 trial = TasksTrial(as_written(keyed(sql)), ['timed'] * 2, seed)
                 trial.sql = as_batch(keyed(sql))

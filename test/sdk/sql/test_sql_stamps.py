@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import Any
 
 from rainstorm.sql.api import JSON_LINES, RELAYED_CHANGES, Plan, Table, View, compile_query
+from soak import covering
 
 TABLE = Table({'id': 'int64', 'v': 'int64', 'ts': 'timestamp'}, True, ('id',), True, is_sequential=True)
 TIMED = "timed(t, 'ts', late := '2s')"
@@ -95,8 +96,8 @@ class Stamps(unittest.TestCase):
         self.assertEqual(results(SUMS, replace(TABLE, is_sequential=False), flushes)[1], 2)
 
     def test_any_batches_give_the_results_of_a_flush_after_each_transaction(self) -> None:
-        for seed, sql in enumerate(QUERIES * 2):
-            rng, has_commits = random.Random(seed), seed >= len(QUERIES)
+        for sql, has_commits in covering(QUERIES, (True, False)):
+            rng = random.Random(QUERIES.index(sql) + has_commits * len(QUERIES))
             table = replace(TABLE, has_commits=has_commits, database=0 if has_commits else None)
             sizes = [rng.randint(1, 4) if has_commits else 1 for _ in range(40)]
             commits = [[{**random_change(rng, n), 'commit': n} for _ in range(size)] for n, size in enumerate(sizes)]

@@ -99,7 +99,7 @@ class UnusualValues(unittest.TestCase):
 
     DOUBLES = ('NaN', 'Infinity', '-Infinity', 0.0, -0.0, 1.5, -1.5, 5e-324, None)
 
-    def compare(self, kind, values, expression='x'):
+    def compare(self, kind, values, query_index, expression='x'):
         rows = f'(SELECT id, {expression} AS x FROM t)'
         queries = [
             f'SELECT id FROM {rows} ORDER BY x DESC NULLS FIRST, id LIMIT 3',
@@ -107,7 +107,7 @@ class UnusualValues(unittest.TestCase):
             # The values themselves may differ in a way that no comparison shows, as 0.0 and -0.0 do.
             f'SELECT hash(min(x)), hash(max(x)), arg_max(id, x), count(DISTINCT x) FROM {rows}',
         ]
-        for sql in queries:
+        for sql in scaled([queries[query_index]], queries):
             with closing(Running(sql, kind)) as new, closing(Running(sql, kind, edition=FIRST_EDITION)) as old:
                 rng = random.Random(1)
                 changes = [[{'id': n, 'x': values[n % len(values)]} for n in range(27)]]
@@ -116,14 +116,14 @@ class UnusualValues(unittest.TestCase):
                     self.assertEqual(new.change(rows_changed), old.change(rows_changed), sql)
 
     def test_nan_infinities_and_both_zeros(self):
-        self.compare('double', self.DOUBLES)
+        self.compare('double', self.DOUBLES, query_index=2)
 
     def test_intervals_that_compare_equal(self):
         spans = ('1 month', '30 days', '720 hours', '31 days', '1 month 1 hour', '700 hours', '-1 month', None)
-        self.compare('string', spans, 'x::INTERVAL')
+        self.compare('string', spans, query_index=1, expression='x::INTERVAL')
 
     def test_lists_with_nulls(self):
-        self.compare('list<int64>', ([1, None], [1, 2], [1], [], [None], None, [0, 9]))
+        self.compare('list<int64>', ([1, None], [1, 2], [1], [], [None], None, [0, 9]), query_index=0)
 
 
 @small_tiers

@@ -133,8 +133,12 @@ class AgainstPython(unittest.TestCase):
         self.compare_in_zone('America/Havana', *LOCAL_WINDOWS[0])
 
     def test_a_time_zone_gives_the_local_windows_of_the_python_api(self) -> None:
-        for zone in CLOCK_CHANGES:
-            for call, options in LOCAL_WINDOWS:
+        # Each window meets both a repeated and a skipped hour.
+        repeating = ('Europe/Berlin', 'America/Havana')
+        skipping = ('America/New_York', 'America/Santiago')
+        others = [zone for zone in CLOCK_CHANGES if zone not in repeating + skipping]
+        for zones in (repeating, skipping, others):
+            for zone, (call, options) in covering(zones, LOCAL_WINDOWS):
                 self.compare_in_zone(zone, call, options)
 
     def test_a_time_without_a_zone_is_local_already(self) -> None:

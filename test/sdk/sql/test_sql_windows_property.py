@@ -15,7 +15,7 @@ from rainstorm.sql.compile import sessions
 from rainstorm.sql.compile.builder import Builder
 from rainstorm.sql.compile.event_time import Floor
 from rainstorm.sql.compile.relation import Relation
-from soak import scaled
+from soak import covering, scaled
 from sql_model.window_trial import (
     BY_START,
     QUERIES,
@@ -103,11 +103,10 @@ class RandomWindows(unittest.TestCase):
                 trial.run()
 
     def test_the_state_stays_level(self) -> None:
-        for window in (Session(3, ('k',)), Sliding(4, 10, 0)):
-            for template in (QUERIES[n] for n in (0, 5, 6)):
-                query = WindowQuery(template, window)
-                with self.subTest(sql=query.sql):
-                    self.assertTrue(is_level(sizes := stored_rows(query, FLUSHES)), sizes)
+        for window, n in covering((Session(3, ('k',)), Sliding(4, 10, 0)), (0, 5, 6)):
+            query = WindowQuery(QUERIES[n], window)
+            with self.subTest(sql=query.sql):
+                self.assertTrue(is_level(sizes := stored_rows(query, FLUSHES)), sizes)
 
 
 class OpenSessions(unittest.TestCase):
