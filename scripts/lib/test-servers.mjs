@@ -19,7 +19,7 @@ const INSTALLERS = [
   { script: 'prometheus.sh', what: 'Prometheus', tiers: SERVICES, isOnPath: true },
   { script: 's3.sh', what: 'the S3 server', tiers: SERVICES_AND_RELEASE },
   { script: 'spark.sh', what: 'Spark', tiers: SERVICES_AND_RELEASE },
-  { script: 'table-formats.sh', what: 'deltalake and pyiceberg', tiers: SERVICES },
+  { script: 'table-formats.sh', what: 'deltalake and pyiceberg', tiers: SERVICES_AND_RELEASE },
 ];
 
 /**
