@@ -16,7 +16,9 @@ export interface ProcessId {
   readonly command: string;
 }
 
-const LOOK_EVERY_MS = 100;
+/** A look reads a file for each thread, so the pause grows by a tenth each time. */
+const PAUSE_MS_MIN = 100;
+const PAUSE_MS_MAX = 500;
 
 /** Notes the descendants of `pid` until `close`. */
 export function watchTree(pid: number, clock: Clock = systemClock): ProcessTree {
@@ -58,9 +60,10 @@ export class ProcessTree {
     this.#timer = null;
   }
 
-  #lookAgain(): void {
+  #lookAgain(pauseMs = PAUSE_MS_MIN): void {
     this.look();
-    this.#timer = this.#clock.timer(LOOK_EVERY_MS, () => this.#lookAgain());
+    const nextPauseMs = Math.min(Math.round(pauseMs * 1.1), PAUSE_MS_MAX);
+    this.#timer = this.#clock.timer(pauseMs, () => this.#lookAgain(nextPauseMs));
   }
 }
 

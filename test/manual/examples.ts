@@ -27,6 +27,8 @@ const NOT_RUN = ['sh', 'text'];
 const LIVE = / +# live$/;
 /** Only a failing example waits this long. The page then ends, because later commands could wait for ever. */
 const LIVE_SECONDS = 120;
+/** A repeated command is often a whole query, which competes with the job that it waits for. */
+const LIVE_PAUSE_SECONDS = 2;
 /** A page may start twenty jobs, on a busy machine. */
 const PAGE_MS = 600_000;
 const COMMAND = /^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)/gm;
@@ -72,7 +74,7 @@ export async function problemsOf(
     writeFileSync(pathOf(i, 'expected'), step.expected);
     const differs = `! cmp -s ${stdout} ${quote([pathOf(i, 'expected')])}`;
     const giveUp = `{ echo ${quote([step.line])}; cat ${stdout} ${quote([dir])}/*.stderr; } >&2; exit 1`;
-    return `SECONDS=0; while ${once}; ${differs}; do ((SECONDS < ${LIVE_SECONDS})) || { ${giveUp}; }; sleep 0.5; done`;
+    return `SECONDS=0; while ${once}; ${differs}; do ((SECONDS < ${LIVE_SECONDS})) || { ${giveUp}; }; sleep ${LIVE_PAUSE_SECONDS}; done`;
   });
   writeFileSync(join(dir, 'page.sh'), `${script.join('\n')}\n`);
   const PATH = [bin, variables.PATH ?? process.env.PATH].join(delimiter);
