@@ -8,7 +8,12 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import test from 'ava';
 import { projectRoot } from '../helpers/processes.ts';
+import { scaled } from '../helpers/soak.ts';
 import { GUARDS, type Guard } from './guards.ts';
+
+/** The other guards repeat a whole job of the smoke tier for each bug, so only a soak plants those. */
+const unitGuards = GUARDS.filter(({ file }) => file.endsWith('.test.ts'));
+const chosen = scaled(unitGuards, GUARDS);
 
 /** All runs share the copy, so Node and Python compile only the files that have changed. */
 const copy = mkdtempSync(join(tmpdir(), 'rainstorm-planted-'));
@@ -23,10 +28,10 @@ test.before(() => {
 test.after.always(() => rmSync(copy, { recursive: true, force: true }));
 
 test.serial('the tests of the adapters pass in a copy without a bug', async (t) => {
-  t.regex(await runTests(GUARDS), new RegExp(`^\\s*${GUARDS.length} tests passed`, 'm'));
+  t.regex(await runTests(chosen), new RegExp(`^\\s*${chosen.length} tests passed`, 'm'));
 });
 
-for (const guard of GUARDS) {
+for (const guard of chosen) {
   for (const [adapter, [text, replacement]] of Object.entries(guard.bugs)) {
     test.serial(`${basename(guard.file)} detects a bug in ${adapter}`, async (t) => {
       const path = join(copy, adapter);

@@ -16,8 +16,6 @@ import type { Case } from './signature-cases.ts';
 import { type Choice, compare, type Verdict } from './signature-comparison.ts';
 
 const PROBLEMS_PER_VIEW_MAX = 4;
-/** Each row that fails takes a statement of its own, or a new view. Another seed chooses other rows. */
-const EXTREME_ROWS_MAX = 24;
 
 const SETUP = `
   CREATE TYPE mood AS ENUM ('sad', 'ok', 'it''s $1', 'happy');
@@ -52,7 +50,9 @@ export class SignatureTrial {
   readonly #tables: SampleTables;
   readonly #report: (problem: string) => void;
   readonly #casesPerView = scaled(12, 1);
-  readonly #rowsPerErrorCode = scaled(3, 12);
+  readonly #rowsPerErrorCode = scaled(1, 12);
+  /** Each row that fails takes a statement of its own, or a new view. Another seed chooses other rows. */
+  readonly #extremeRowsMax = scaled(8, 24);
   /** The signatures that have had a view of their own with extreme rows. */
   readonly #isolated = new Set<string>();
 
@@ -123,7 +123,7 @@ export class SignatureTrial {
       inputs.get(id)?.some((line) => line.includes('"is_extreme":true')) === true;
     return {
       usual: succeeding.filter((id) => !isExtreme(id)),
-      extreme: succeeding.filter(isExtreme).slice(0, EXTREME_ROWS_MAX),
+      extreme: succeeding.filter(isExtreme).slice(0, this.#extremeRowsMax),
       failing: chosenFailures.map(({ id }) => Number(id)),
     };
   }
