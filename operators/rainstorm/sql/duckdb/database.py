@@ -147,7 +147,7 @@ class Database:
         if self._library.duckdb_connect(self._database, byref(other._connection)):
             raise DuckError('cannot connect to DuckDB')
         other._statements = PreparedStatements(other._connection)
-        other.run(self._calendar)
+        other.run(other._calendar)
         return other
 
     def register(self, function: c_void_p, name: str, callbacks: Sequence[Any]) -> None:
