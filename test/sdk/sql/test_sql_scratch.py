@@ -46,7 +46,7 @@ class Scratch(unittest.TestCase):
     def test_each_borrower_gets_the_time_zone_that_it_asks_for(self):
         for zone in ('Asia/Tokyo', 'UTC', 'Europe/Berlin'):
             with scratch_database(zone) as database:
-                self.assertEqual(database.value("SELECT current_setting('TimeZone')"), zone)
+                self.assertEqual(database.text("SELECT current_setting('TimeZone')"), zone)
 
     def test_a_failed_borrower_leaves_no_table_setting_or_data(self):
         with self.assertRaisesRegex(DuckError, 'planted'), scratch_database('Asia/Tokyo') as database:
