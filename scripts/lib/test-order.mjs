@@ -2,7 +2,14 @@
 import { TIERS, tierOf } from './test-tiers.mjs';
 
 /** Each of these takes minutes, and must not run alone at the end. They start during the first half of the run. */
-const EARLY = /sdk\/python[.-]|kafka\/kafka\.|manual\/examples\.|views\/signatures\./;
+const EARLY = [
+  'kafka/kafka.',
+  'views/signatures.',
+  'manual/examples.',
+  'outcomes/outcomes.job',
+  'sdk/python',
+  'sim/worker-planted.',
+];
 
 /** How far into the run the last file of a tier starts. Short files fill the end. */
 const LAST_START = { unit: 1, smoke: 0.7, jobs: 1, services: 0.9, system: 0.9, release: 0.7 };
@@ -17,7 +24,7 @@ export function inStartOrder(files) {
       positions.set(file, (index + 0.5) * step);
     }
   }
-  const early = files.filter((file) => EARLY.test(file));
+  const early = files.filter((file) => EARLY.some((part) => file.includes(part)));
   for (const [index, file] of early.entries()) {
     positions.set(file, tierOf(file) === 'unit' ? 0 : index / early.length / 2);
   }
