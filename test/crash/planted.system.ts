@@ -4,6 +4,7 @@
  * One case again: npm test -- test/crash/planted --match='*<part of the title>*'
  */
 import test, { type ExecutionContext } from 'ava';
+import { scaled } from '../helpers/soak.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { writeJob } from './jobs.ts';
 import { KilledRun } from './kills.ts';
@@ -16,7 +17,9 @@ import { Turns } from './turns.ts';
 const SEED = 7;
 const turns = new Turns(2);
 
-for (const plant of plants) {
+const notSimulated = plants.filter(({ isSimulated }) => !isSimulated);
+
+for (const plant of scaled(notSimulated, plants)) {
   test(`noticed when it is gone: ${plant.guard}`, async (t) => {
     t.timeout(600_000);
     await turns.take(t);

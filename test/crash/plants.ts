@@ -10,6 +10,8 @@ import type { Patch, Variants } from './variants.ts';
 
 export interface Plant {
   readonly guard: string;
+  /** The simulator of jobs plants the same bug, so only a soak plants it in real processes. */
+  readonly isSimulated?: boolean;
   /** number in the list of ways in which exactly-once is known to break */
   readonly way: number;
   readonly patches: readonly Patch[];
@@ -67,6 +69,7 @@ const replayFailpoints: readonly Patch[] = [
 export const plants: readonly Plant[] = [
   {
     guard: 'a consumer drops what it has taken before',
+    isSimulated: true,
     way: 4,
     job: 'words',
     kills: [['task.logged-not-acked', 2]],
@@ -94,6 +97,7 @@ export const plants: readonly Plant[] = [
   },
   {
     guard: 'committed sequence numbers come back from the log',
+    isSimulated: true,
     way: 4,
     job: 'count',
     kills: [['task.logged-not-acked', 3]],
@@ -132,6 +136,7 @@ export const plants: readonly Plant[] = [
   },
   {
     guard: 'the destination drops an append that it has',
+    isSimulated: true,
     way: 11,
     job: 'count',
     kills: [['sink.before-redelivery', 8]],
@@ -153,6 +158,7 @@ export const plants: readonly Plant[] = [
   },
   {
     guard: 'inputs are acknowledged when they are durable, not before',
+    isSimulated: true,
     way: 7,
     job: 'transform',
     kills: [['source.before-position', 2]],
@@ -165,6 +171,7 @@ export const plants: readonly Plant[] = [
   },
   {
     guard: 'the position of a source is logged when what is before it is acknowledged',
+    isSimulated: true,
     way: 7,
     job: 'transform',
     kills: [['source.before-position', 2]],
@@ -196,6 +203,7 @@ export const plants: readonly Plant[] = [
   },
   {
     guard: 'outputs leave after they are logged',
+    isSimulated: true,
     way: 6,
     job: 'transform',
     kills: [['sink.appended-not-acked', 1]],
@@ -309,6 +317,7 @@ export const plants: readonly Plant[] = [
   },
   {
     guard: 'letters of an earlier attempt are in their file before the next append forgets them',
+    isSimulated: true,
     way: 9,
     job: 'poison',
     seed: 22, // all letters are of the last stage
