@@ -11,6 +11,13 @@ export const LATE_OPTIMIZATION = [
 
 /**
  * For the program under test. Its first full collection comes as late as the executable's (packaging/executable.mjs).
+ * It keeps the hash seed of its snapshot, which saves a tenth of a short run. The executable must not, because a random
+ * seed protects it from input with colliding keys. Its collector uses one thread, since tests keep all processors busy.
  * V8 accepts compiled code only under the flags that it was compiled with.
  */
-export const PROGRAM_FLAGS = [...LATE_OPTIMIZATION, '--initial-old-space-size=48'];
+export const PROGRAM_FLAGS = [
+  ...LATE_OPTIMIZATION,
+  '--initial-old-space-size=48',
+  '--no-rehash-snapshot',
+  '--single-threaded-gc',
+];

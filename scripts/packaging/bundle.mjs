@@ -8,14 +8,9 @@
  * 3. With embedded texts, Piscina's workers are started from them (src/kernels/worker-shim.ts).
  * 4. Modules of Node.js that few commands use are loaded when something of them is used. A startup snapshot
  *    (launcher.cjs) cannot hold them.
- * 5. What the command line library would need to read a package.json (lists of licences, for the most
- *    part) is left out, and so are the translations of zod's messages. So is pino's search for its caller, which only its transports need and
- *    which makes V8 index the lines of the whole program.
+ * 5. Some libraries are patched to start faster (library-patches.mjs).
  * 6. A tight text has no comments and few spaces: each start copies it. In the program, local variables also get
  *    short names. Top-level functions and methods keep theirs, and lines are short enough to find the place of an error.
- * 7. zod generates a function for each schema of an object. That pays only for one that is used often, so it
- *    interprets the schema until then. This also keeps those functions out of the startup snapshot, which takes
- *    about 7 ms per MB to restore.
  */
 
 import { readFileSync } from 'node:fs';
@@ -24,6 +19,7 @@ import { join, resolve } from 'node:path';
 import { build, transform } from 'esbuild';
 import { root } from '../lib/setup.mjs';
 import { wrapped } from './launcher.cjs';
+import { libraryPatches } from './library-patches.mjs';
 
 const stubs = [
   'cpu-features',
@@ -34,8 +30,6 @@ const stubs = [
   'pg-cloudflare',
   'pg-native',
 ];
-/** 7. Generating and warming up the function costs about as much as this many checks. */
-const INTERPRETED_USES = 200;
 const LINE_LIMIT = 400;
 const banner = [
   'const __import_meta = { url: require("node:url").pathToFileURL(__filename).href,',
@@ -122,7 +116,7 @@ function optionsFor(
       stubbing,
       kafkaProtocolOnly,
       late,
-      deferring,
+      libraryPatches,
       embedding(embedded, assets, files),
       threading(embedded),
     ],
@@ -188,8 +182,10 @@ const kafkaProtocolOnly = {
 const late = {
   name: 'late',
   setup(build) {
-    build.onResolve({ filter: /^(node:)?(tls|https?)$/ }, ({ path, namespace }) =>
-      namespace === 'late' ? { path, external: true } : { path, namespace: 'late' },
+    build.onResolve(
+      { filter: /^(node:)?(tls|https?|readline|dns\/promises)$/ },
+      ({ path, namespace }) =>
+        namespace === 'late' ? { path, external: true } : { path, namespace: 'late' },
     );
     build.onLoad({ filter: /.*/, namespace: 'late' }, ({ path }) => ({
       contents: `module.exports = { ${gettersOf(path).join(', ')} };`,
@@ -200,43 +196,6 @@ const late = {
 function gettersOf(path) {
   const names = Object.keys(createRequire(import.meta.url)(path));
   return names.map((name) => `get ${name}() { return require(${quoted(path)}).${name}; }`);
-}
-
-/** 5, 7. */
-const deferring = {
-  name: 'deferring',
-  setup(build) {
-    build.onLoad({ filter: /[\\/]zod[\\/]v4[\\/]locales[\\/]index\.js$/ }, () => ({
-      contents: 'export { default as en } from "./en.js";',
-    }));
-    build.onLoad({ filter: /[\\/]pino[\\/]lib[\\/]caller\.js$/ }, () => ({
-      contents: 'module.exports = () => [];',
-    }));
-    build.onLoad({ filter: /[\\/]meow[\\/]build[\\/]dependencies\.js$/ }, ({ path }) =>
-      patched(
-        path,
-        'var normalizeExports = requireNormalize();\nconst normalizePackageData = getDefaultExportFromCjs(normalizeExports);',
-        "const normalizePackageData = () => { throw new Error('not packaged: normalize-package-data'); };",
-      ),
-    );
-    build.onLoad({ filter: /[\\/]zod[\\/]v4[\\/]core[\\/]schemas\.js$/ }, ({ path }) =>
-      patched(
-        path,
-        'ctx.jitless !== true) {',
-        `ctx.jitless !== true && (fastpass || (value.uses = (value.uses ?? 0) + 1) > ${INTERPRETED_USES})) {`,
-      ),
-    );
-  },
-};
-
-/** The module at `path`, with its only occurrence of `before` replaced. */
-function patched(path, before, after) {
-  const parts = readFileSync(path, 'utf8').split(before);
-  if (parts.length !== 2)
-    throw new Error(
-      `${path} no longer contains the code that scripts/packaging/bundle.mjs patches; update the patch`,
-    );
-  return { contents: parts.join(after), loader: 'js' };
 }
 
 /** The packager runs the program once before it is an executable (compiled-code.mjs). Its assets are still files then. */

@@ -9,65 +9,77 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text as textOf } from 'node:stream/consumers';
 import { Complaint, root } from '../lib/setup.mjs';
+import { installedSqlLibrary } from './sql-library.mjs';
 
 /** Generous: other work may have the machine, and an emulator is slow. */
 const WARM_MS = 120_000;
 const LAUNCHER = join(root, 'scripts', 'packaging', 'launcher.cjs');
 const WARM = join(root, 'scripts', 'packaging', 'warm.cjs');
-/** The simplest job, and one in several parts with CSV, event time and state. */
-const JOBS = [
-  { script: 'rainstorm.lines().run()', input: 'a\nb\n', flags: [], output: 'a\nb\n' },
+/** The simplest Python job, one in several parts with CSV, event time and state, and a query. */
+export const COMMON_RUNS = [
   {
-    script: `rows = rainstorm.csv().timed('at')
+    files: { 'stream.py': 'import rainstorm\nrainstorm.lines().run()\n', 'in.txt': 'a\nb\n' },
+    words: ['run', 'stream.py', 'in.txt'],
+    output: 'a\nb\n',
+  },
+  {
+    files: {
+      'stream.py': `import rainstorm
+rows = rainstorm.csv().timed('at')
 rows.filter(lambda row: row['user'])
 rows.aggregate({'n': rainstorm.agg.count()}, key='user', every='1min')
 rows.transform(lambda total: total['n'])
-rows.run()`,
-    input: 'user,at\nann,1800000000\nann,1800000001\n',
-    flags: ['--tasks', '2'],
+rows.run()
+`,
+      'in.txt': 'user,at\nann,1800000000\nann,1800000001\n',
+    },
+    words: ['run', 'stream.py', 'in.txt', '--tasks', '2'],
     output: '2\n',
+  },
+  {
+    files: { 'in.csv': 'user,n\nann,1\nann,2\n' },
+    words: ['sql', `SELECT sum(n) AS n FROM 'in.csv' GROUP BY "user"`],
+    output: '{"n":3}\n',
   },
 ];
 
 /**
- * Has `node`, a command, start the program and write what was compiled for it to the file `compiled` (3).
+ * Has `node`, a command, perform `runs` and start a node, and writes the compiled code to the file `compiled`.
  * @throws Complaint when it does not run a job, or does not start a node
  */
-export async function warmUp(node, text, compiled) {
+export async function warmUp(node, text, compiled, { runs = COMMON_RUNS, startsNode = true } = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'rainstorm-warm-'));
   rmSync(compiled, { force: true });
   try {
-    for (const job of JOBS) await runJob(node, text, compiled, folder, job);
-    await startNode(node, text, compiled, folder);
+    for (const run of runs) await runJob(node, text, compiled, folder, run);
+    if (startsNode) await startNode(node, text, compiled, folder);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
 }
 
-async function runJob(
-  [command, ...node],
-  text,
-  compiled,
-  folder,
-  { script, input, flags, output },
-) {
-  writeFileSync(join(folder, 'stream.py'), `import rainstorm\n${script}\n`);
-  writeFileSync(join(folder, 'input.txt'), input);
-  const args = ['--data', join(folder, 'run'), 'run', 'stream.py', 'input.txt', ...flags];
+async function runJob([command, ...node], text, compiled, folder, { files, words, output }) {
+  for (const [name, content] of Object.entries(files)) writeFileSync(join(folder, name), content);
+  const args = ['--data', join(folder, 'run'), ...words];
   const child = spawn(command, [...node, WARM, text, compiled, ...args], {
     cwd: folder,
+    env: { ...process.env, RAINSTORM_DUCKDB: installedSqlLibrary() },
     stdio: ['ignore', 'pipe', 'pipe'],
     timeout: WARM_MS,
   });
-  const [results, said] = await Promise.all([textOf(child.stdout), textOf(child.stderr)]);
-  if (results === output) return;
+  const [results, said, [code]] = await Promise.all([
+    textOf(child.stdout),
+    textOf(child.stderr),
+    once(child, 'close'),
+  ]);
+  if (code === 0 && results === output) return;
   throw new Complaint(
     `the bundled program failed to run a job (output: ${said.trim()}); the bundle is in dist/main.txt`,
   );
 }
 
 /** Has it start a node as well; `folder` is for its data. */
-export async function startNode([command, ...node], text, compiled, folder) {
+async function startNode([command, ...node], text, compiled, folder) {
   const data = join(folder, 'node');
   const args = ['node', '--bind', '127.0.0.1', '--port', '0', '--voters', '1', '--data', data];
   const child = spawn(command, [...node, WARM, text, compiled, ...args], {

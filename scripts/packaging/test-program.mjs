@@ -6,21 +6,18 @@
  */
 
 import { execFile } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, extname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { PROGRAM_FLAGS } from '../lib/node-flags.mjs';
 import { node24, root } from '../lib/setup.mjs';
 import { bundle, moduleText } from './bundle.mjs';
-import { startNode } from './compiled-code.mjs';
+import { COMMON_RUNS, warmUp } from './compiled-code.mjs';
 import { embeddedTexts, WORKER } from './embedded-texts.mjs';
 import { libraryFiles, writeLibraries } from './libraries.mjs';
 import { installedSqlLibrary, SQL_LIBRARY_PATH } from './sql-library.mjs';
 
 const LAUNCHER = join(root, 'scripts', 'packaging', 'launcher.cjs');
-const WARM = join(root, 'scripts', 'packaging', 'warm.cjs');
-/** It runs nearly all that a test's job does. */
 const JOB = `name: warm
 sources: [{ file: in.csv, format: lines }]
 stages:
@@ -28,6 +25,12 @@ stages:
   - { name: count, type: aggregate, run: count_by_key }
 sink: { file: out.txt }
 `;
+/** Most tests run a job file, and write to a file. */
+const JOB_FILE_RUN = {
+  files: { 'job.yaml': JOB, 'in.csv': 'one\ntwo\n' },
+  words: ['run', 'job.yaml', '--threads', '0'],
+  output: '',
+};
 
 /**
  * Writes it to the file `path`, and what it reads to files whose names begin like that. `plugins` of the
@@ -43,7 +46,8 @@ export async function writeProgram(path, nodeMajor, plugins = [], flags = []) {
   const files = { ...libraries, ...assets };
   const text = await bundle('src/main.ts', inline, nodeMajor, { files, plugins, isTight: true });
   writeFileSync(`${path}.txt`, moduleText(text), 'latin1');
-  await compileAll(`${path}.txt`, `${path}.bin`, flags);
+  const training = { runs: [JOB_FILE_RUN], startsNode: false };
+  await warmUp([node24, ...flags], `${path}.txt`, `${path}.bin`, training);
   writeFileSync(
     path,
     `const { readFileSync } = require('node:fs');
@@ -87,28 +91,8 @@ export async function writeLoadedProgram(path, nodeMajor) {
   const [text, compiled] = [`${path}.txt`, `${path}.loading.bin`];
   // V8 takes compiled code for a snapshot only from a process that did not start from one itself.
   const flags = [...PROGRAM_FLAGS, '--no-node-snapshot'];
-  await compileAll(text, compiled, flags);
-  await inNewFolder((folder) => startNode([node24, ...flags], text, compiled, folder));
+  await warmUp([node24, ...flags], text, compiled, { runs: [...COMMON_RUNS, JOB_FILE_RUN] });
   const env = { ...process.env, RAINSTORM_TEXT: text, RAINSTORM_COMPILED: compiled };
   const words = ['--snapshot-blob', `${path}.blob`, '--build-snapshot', LAUNCHER];
   await promisify(execFile)(node24, [...PROGRAM_FLAGS, ...words], { env });
-}
-
-/** Has the program run a job, and writes what was compiled for it. */
-function compileAll(text, compiled, flags) {
-  return inNewFolder(async (cwd) => {
-    writeFileSync(join(cwd, 'job.yaml'), JOB);
-    writeFileSync(join(cwd, 'in.csv'), 'one\ntwo\n');
-    const program = [...flags, WARM, text, compiled, 'run', 'job.yaml', '--threads', '0'];
-    await promisify(execFile)(node24, program, { cwd });
-  });
-}
-
-async function inNewFolder(body) {
-  const folder = mkdtempSync(join(tmpdir(), 'rainstorm-warm-'));
-  try {
-    await body(folder);
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
 }

@@ -5,7 +5,7 @@
  * HyDFS hashes each file to one of 1024 *points* on a ring, and replicates each point to several *stores*,
  * which are the data directories of nodes. The *voters* are the nodes that replicate the control log.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { LoadFigures, Mode, Protocol } from '../membership/index.ts';
 import { answer, list, type Requests } from './request.ts';
 

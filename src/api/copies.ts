@@ -2,7 +2,7 @@
  * The requests about the replicas of HyDFS files: where they are, and reading or repairing them. Two more
  * requests append files from the local disks of nodes to a HyDFS file.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Share } from '../transport/index.ts';
 import { answer, bytes, list, type Requests, report } from './request.ts';
 

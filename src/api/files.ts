@@ -1,5 +1,5 @@
 /** The requests that read and write HyDFS files. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { AppendData, FileInfo } from '../hydfs/index.ts';
 import { answer, append, bytes, list, promptBytes, type Requests } from './request.ts';
 

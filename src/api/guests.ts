@@ -6,7 +6,7 @@
  * owner. Each interface here has a table below, which gives the wire name and the arguments of each
  * method.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { FileInfo, WriterPosition } from '../hydfs/index.ts';
 import type { JobSpec } from '../job/index.ts';
 import type { Bulk } from '../transport/index.ts';

@@ -4,7 +4,7 @@
  * `JobService` declares the methods, and the types of their requests and answers follow. `jobRequests`, at
  * the end, gives the wire name of each method and the schemas that validate its arguments.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   decodeJobSpec,
   FRESHNESS_MS_MAX,

@@ -1,5 +1,5 @@
 /** Searches in the logs of one node, and of all. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { items, type Requests } from './request.ts';
 
 /** Matching lines of one file of one node, in order, or why the node's search ended early. */

@@ -1,5 +1,5 @@
 /** The list of the scripts and files that are uploaded with a cluster job. It is sent with the submission. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { validateFileName } from '../job/index.ts';
 
 /** Files of one package. */

@@ -13,7 +13,7 @@
  * 2. Parameters are validated at both ends. A schema may be a codec, if a value has another form on the wire.
  * 3. An abort signal or a progress callback is the last argument, and is not sent.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { assert, fault, isFault, PieceReader } from '../core/index.ts';
 import { type AppendData, bulkBytes, bulkItems } from '../hydfs/index.ts';
 import {

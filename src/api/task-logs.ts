@@ -1,5 +1,5 @@
 /** What the nodes of a cluster ask each other about their tasks: log files, keys, and to kill an operator. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ContinuationEnd } from '../operator/index.ts';
 import type { OutputSample, QueryFigures } from '../worker/index.ts';
 import { answer, itemsTo, type Requests } from './request.ts';

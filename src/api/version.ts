@@ -1,5 +1,5 @@
 /** How a process learns the release and the features of another one. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { isFault, releaseName } from '../core/index.ts';
 import {
   FIRST_RELEASE_FEATURES,

@@ -14,7 +14,7 @@
  * 3. Every command loads all connectors, so they load their client libraries only on demand
  *    (`external/library.ts`).
  */
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { Clock, Fault, Logger } from '../core/index.ts';
 import type {
   FieldTypes,

@@ -1,5 +1,5 @@
 /** What a savepoint records of the contents of a table or topic, and what a restore finds there. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const sinkFingerprint = z.discriminatedUnion('kind', [
   z.object({

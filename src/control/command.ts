@@ -10,7 +10,7 @@
  * The `hydfs-` commands place replicated files. Each file belongs to a point of a hash ring, and
  * each point has a versioned list of the stores that hold it. `state.ts` applies all commands.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { type JobState, jobStates } from './job-edges.ts';
 import { RING_POINTS } from './ring.ts';
 

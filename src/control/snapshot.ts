@@ -16,7 +16,7 @@
  * 4. A field that was added later has a default, so that the snapshots of older releases still
  *    load.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { decodeCbor, encodeCbor } from '../wire/index.ts';
 import { causeSchema, countsSchema, stateSchema, tableSchema } from './command.ts';
 import { emptyHydfs, encodePlans, type HydfsState } from './hydfs-state.ts';

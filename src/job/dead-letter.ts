@@ -7,7 +7,7 @@
  * The trace is what the operator wrote to stderr before it failed. Messages show its end, which has the error, and
  * leave out the stack frames of libraries.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { truncate } from '../core/index.ts';
 import type { SourceSpec } from './endpoint-specs.ts';
 import { exceptionLineIn, headlineOf } from './exception-line.ts';

@@ -4,7 +4,7 @@
  * In `field(schema, title, rule)`, the title says what a setting is for and the rule says which values it
  * allows. Both appear in error messages and in the JSON Schema for editors (`job-schema.ts`).
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { COLUMN_TYPES_RULE, isColumnType } from './data-types.ts';
 import { locationProblem } from './location.ts';
 import {

@@ -12,7 +12,7 @@
  *     in `CLUSTER_FEATURES`. Call `Leader.requireFeature` before its first use.
  * F4. Names are exchanged between releases and never change.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { JOB_SOURCES_MAX } from './endpoint-schemas.ts';
 import { SINKS_MAX } from './job-schema.ts';
 import { sinkSpecs } from './job-sinks.ts';

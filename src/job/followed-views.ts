@@ -1,5 +1,5 @@
 /** The PostgreSQL views that a job's queries follow through their base tables. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** A view as it was defined when the job was accepted. Every process of the job gets this, and asks no database. */
 export const storedView = z.strictObject({

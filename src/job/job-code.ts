@@ -1,5 +1,5 @@
 /** Which code a job runs, once that has changed. A job that still runs its first code has none. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export interface JobCode {
   /** Random. It selects the job's uploaded files, and identifies a repeated request. */

@@ -2,7 +2,7 @@
  * Turns the schema's complaints about a job file into messages: which key is wrong, what is allowed, what was found
  * and, if possible, what was meant. It works with key paths such as `stages[1].type`; `job-file.ts` adds line numbers.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { parseDuration } from './duration.ts';
 import { jobFileSchema, RESERVED_STAGE_NAMES } from './job-schema.ts';
 import { locationProblem } from './location.ts';

@@ -8,7 +8,7 @@
  * S3. What this version cannot do is not in the schema, and is refused by name elsewhere.
  * S4. Rules between fields are in `job-rules.ts`; a schema sees one field at a time.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { DURATION_FORM, FRESHNESS_RULE, parseDuration, parseFreshness } from './duration.ts';
 import { JOB_SOURCES_MAX, SINK_RULE, SINK_TITLE, sink, sourceList } from './endpoint-schemas.ts';
 import { AUTOSCALE_TASKS_MAX } from './job-spec.ts';

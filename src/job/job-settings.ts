@@ -1,5 +1,5 @@
 /** The arguments and variables that a command line gives to a job. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { fault } from '../core/index.ts';
 import type { JobSpec } from './job-spec.ts';
 import { isQueryJob } from './query-stage.ts';

@@ -6,7 +6,7 @@
  * can run a job only if it knows all of its fields (`features.ts`), so some flags exist only to exclude
  * older nodes. In the comments on fields, "it" is the query.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { storedView } from './followed-views.ts';
 import type { StagePart } from './stage-part.ts';
 

@@ -1,5 +1,5 @@
 /** How a query continues after `update --from-now`, as `runtime/query/edit_report.py` reports it. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 const names = z.array(z.string()).readonly();
 

@@ -1,5 +1,5 @@
 /** The kinds of fields that the schemas of a job are made of. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 const KEY_FIELDS_MAX = 16;
 const FIELD_NAME_LENGTH_MAX = 1024;

@@ -2,7 +2,7 @@
  * A Python file is planned as one or more parts, and each part runs as one stage. All of these stages
  * run the same file; `StagePart` tells each process which steps are its own.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /**
  * - `stateless`: any number of tasks and processes; only as the sole part.

@@ -4,7 +4,7 @@
  * A stored job has the fields of a job file (`job-schema.ts`), and those that were decided when it was
  * accepted. `job-spec.ts` and `endpoint-specs.ts` say what each field means.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { fault } from '../core/index.ts';
 import { FRESHNESS_MS_MAX } from './duration.ts';
 import { SKIP_MAX, sink, sourceList } from './endpoint-schemas.ts';

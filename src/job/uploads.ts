@@ -6,7 +6,7 @@
  *     run can find a stale or incomplete copy.
  * U3. Uploads are not part of the fingerprint: the same command finds its unfinished job without them.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const uploadSchema = z.strictObject({
   /** The `file` of its source. */

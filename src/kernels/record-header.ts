@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { declaredLayout } from '../job/index.ts';
 
 /** Whole numbers that a JS number holds exactly. */

@@ -18,7 +18,7 @@
  *   P3  `packetBytes` is never below the real size, so a packet that fits by it fits on the wire.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { assert, present } from '../core/index.ts';
 import { decodeCbor, encodeCbor, scanCbor } from '../wire/index.ts';
 import { type Claim, rankOf } from './claim.ts';

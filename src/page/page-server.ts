@@ -11,7 +11,7 @@ import { type AddressInfo, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Clock, fault, type Logger, reasonOf } from '../core/index.ts';
 import { pageDocument } from './document.ts';
 import { type Guard, refusalOf } from './guard.ts';

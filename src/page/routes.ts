@@ -1,5 +1,5 @@
 /** The HTTP routes of the web UI. The server checks the request's token before it calls one. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Clock, fault, isFault } from '../core/index.ts';
 import type { Verdict } from '../verify/index.ts';
 import { readCharts } from './charts.ts';

@@ -1,5 +1,5 @@
 /** Whether the nodes of a cluster see each other, judged by the member list of each. Pure. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 const memberRows = z.array(
   z.object({ id: z.string(), address: z.string(), status: z.string(), isSelf: z.boolean() }),

@@ -6,7 +6,7 @@
  *   H2  All mistakes are reported together, each with its line and its key.
  *   H3  The three forms give the same entries to the same schema, so they allow the same things.
  */
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { fault } from '../core/index.ts';
 import { describe, openYaml, suggest, type YamlText } from '../job/index.ts';
 import type { Host, HostList } from './host.ts';

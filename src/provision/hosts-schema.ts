@@ -1,6 +1,6 @@
 /** The schema of a hosts file: the keys of an entry, and those that are defaults for all. */
 import { isIP } from 'node:net';
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** Most hosts of one file. */
 export const HOSTS_MAX = 256;

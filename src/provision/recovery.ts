@@ -1,5 +1,5 @@
 /** Whether a cluster has recovered from the restart of one node, so that it can lose the next. Pure. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { parseJson } from './health.ts';
 import type { RemoteFacts } from './remote-script.ts';
 

@@ -4,7 +4,7 @@
  * `reporting` makes such a method, `answerOf` awaits its answer. Of progress reports that are unread,
  * only the newest is kept, so reporting never slows the work. The work goes on when its caller leaves.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { fault } from '../core/index.ts';
 import { type RpcMethod, streaming } from './rpc-method.ts';
 

@@ -1,4 +1,4 @@
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { fault } from '../core/index.ts';
 
 /** The arguments of a method: its params, the signal that cancels it, and the bytes beside them. */

@@ -3,7 +3,7 @@
  * (field k of the grammar is the k-th of `shape`). Fields are only ever appended, with a new
  * protocol version; numbers are never used again.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { pieces } from './fields.ts';
 
 export interface Definition<K extends string, S extends z.ZodRawShape> {

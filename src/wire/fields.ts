@@ -16,7 +16,7 @@
  * fault = { "code": name, "message": sentence, "parameters": { * tstr => tstr / number } }
  * ```
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** Sentences may quote a traceback or an operator's line. */
 export const SENTENCE_BYTES_MAX = 16_384;

@@ -2,7 +2,7 @@
  * The watermark of a task travels in the name of one entry of a `task-report`'s counts, so the message
  * needs no new field and every release can decode it. Only the tasks of jobs with parts have one.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 const PREFIX = '@watermark ';
 

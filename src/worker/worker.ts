@@ -12,7 +12,7 @@
  * W5  The connection that lists the attempts in a term is that term's leader. It gets all later
  *     reports, even if an order of the same term still arrives over its previous connection.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   type Clock,
   fault,

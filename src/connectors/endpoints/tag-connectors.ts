@@ -5,7 +5,7 @@
  *   { file: 'postgres://db/shop/orders', follow: true,
  *     connector: { kind: 'postgres', options: { envelope: true } } }
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   type JobSpec,
   namesLocalFolder,

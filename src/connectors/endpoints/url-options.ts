@@ -1,5 +1,5 @@
 /** Options in the query of a URL, and checking options against a schema. */
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { formatKeyPath, suggest } from '../../job/index.ts';
 import { invalid } from '../external/errors.ts';
 

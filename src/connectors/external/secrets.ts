@@ -1,7 +1,7 @@
 /** Secrets by reference: a job stores where a secret is, and each node reads it when it connects. */
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { fault, reasonOf } from '../../core/index.ts';
 
 export const secretSchema = z.union(

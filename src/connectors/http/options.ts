@@ -1,5 +1,5 @@
 /** The options of the HTTP connector, and what its URL may be. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { parseDuration } from '../../job/index.ts';
 import { LINE_BYTES_MAX } from '../../tuples/index.ts';
 import { invalid } from '../external/errors.ts';

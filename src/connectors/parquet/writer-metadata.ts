@@ -3,7 +3,7 @@
  * fits it. Such metadata is ignored, as pyarrow does; the columns are complete without it.
  */
 import type { FileMetaData } from 'hyparquet';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type ArrowLeaf, arrowLeaves } from './arrow-schema.ts';
 
 /** Lists the columns that `canWiden` (`output-schema.ts`), for a later run that appends to the same folder. */

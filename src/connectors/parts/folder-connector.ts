@@ -1,5 +1,5 @@
 /** A local folder as a sink: a path that ends with a slash. It has no URL scheme, and a folder that is read is a set of files. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { FOLDER_CONNECTOR } from '../../job/index.ts';
 import type { Connector, SinkConnector } from '../connector.ts';
 import { checkEarlierParts, type EarlierParts } from './earlier-parts.ts';

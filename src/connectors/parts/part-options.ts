@@ -1,5 +1,5 @@
 /** The options and the rules that all sinks of parts share. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { present } from '../../core/index.ts';
 import { isUpsert, parseDuration, type SinkSpec } from '../../job/index.ts';
 import type { Endpoint } from '../connector.ts';

@@ -1,5 +1,5 @@
 /** Takes the records of a Python generator, which runs ahead in its process. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Timer } from '../../core/index.ts';
 import { routeOrReject } from '../external/route-lines.ts';
 import type { Source, SourceOptions, SourceStep } from '../source.ts';

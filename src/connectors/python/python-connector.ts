@@ -2,7 +2,7 @@
  * Sources and sinks that are functions of a Python file: `rainstorm.source(fn)` and `to(fn)`. The file
  * declares them as `python://NAME`. Each runs in a process of its own, so a slow one delays no step.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { present } from '../../core/index.ts';
 import type { Connector, SinkConnector, SourceConnector } from '../connector.ts';
 import type { Destination } from '../destination.ts';

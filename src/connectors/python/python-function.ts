@@ -1,5 +1,5 @@
 /** Calls a source or sink function, and turns its failures into those of a connector. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { type FunctionProcess, ProcessEnded } from '../../operator/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { failed, invalid, temporary, unavailable } from '../external/errors.ts';

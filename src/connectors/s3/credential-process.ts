@@ -3,7 +3,7 @@
  * releases accepted, and would leave a command that hangs running.
  */
 import { execFile } from 'node:child_process';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { S3Context } from './aws-settings.ts';
 
 interface Printed {

@@ -1,5 +1,5 @@
 /** The URLs and options of S3 sources and sinks. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { invalid } from '../external/errors.ts';
 import { secretSchema } from '../external/secrets.ts';
 import { duration, partOptions } from '../parts/part-options.ts';

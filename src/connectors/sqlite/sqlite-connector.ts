@@ -3,7 +3,7 @@ import { constants, existsSync } from 'node:fs';
 import { access, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, resolve } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { fault, reasonOf } from '../../core/index.ts';
 import type { Connector, OpeningSink, SinkConnector } from '../connector.ts';
 import { failed } from '../external/errors.ts';

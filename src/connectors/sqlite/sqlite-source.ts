@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { fault } from '../../core/index.ts';
 import { type FieldTypes, type SourceSpec, sourceTableOf } from '../../job/index.ts';
 import { textOfBytes, wellFormedJson } from '../../kernels/index.ts';

@@ -1,5 +1,5 @@
 /** Who votes, and the change from one set of members to the next. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { decodeCbor, encodeCbor } from '../../wire/index.ts';
 import type { Change, Member, Members } from './types.ts';
 

@@ -8,7 +8,7 @@
  * A record is a `Persist`: entries from `from` replace what was there and above, a snapshot replaces
  * all. A header is the sum of all records before it.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { decodeCbor, encodeCbor } from '../../wire/index.ts';
 import { membersSchema } from './members.ts';
 import { emptySnapshot } from './state.ts';

@@ -1,5 +1,5 @@
 /** A primary's listing as stream items: file names, and the numeric attributes of each. */
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { FileFacts } from '../peek-file.ts';
 import type { PointListing } from '../replication/index.ts';
 import { FILE_NUMBERS, ITEM_ROWS, type listingItemSchema, PAGE_BYTES } from './messages.ts';

@@ -9,7 +9,7 @@
  *   files.entries    a stream of rows, with the entries' bytes in order
  *   files.listing    a primary's points and then the names of their files, in pages
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { RING_POINTS } from '../../control/index.ts';
 import { bytes } from '../replication/messages.ts';
 

@@ -1,5 +1,5 @@
 /** Another node's files, over a shared connection. Replies are validated. */
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { fault } from '../../core/index.ts';
 import { fromWireFault } from '../../wire/index.ts';
 import type { FileEntry, WriterPosition } from '../file-system.ts';

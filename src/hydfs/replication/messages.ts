@@ -14,7 +14,7 @@
  * A stale or out-of-place request is normal, and gets the reply `refused`. Faults are reserved for
  * corruption and disk errors.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { RING_POINTS } from '../../control/index.ts';
 import { ENTRY_PAYLOAD_MAX } from '../../storage/index.ts';
 

@@ -2,7 +2,7 @@
  * Requests to other stores, over shared connections. Each has a timeout, and the requests and bytes
  * in flight to each store are bounded.
  */
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { type Clock, fault } from '../../core/index.ts';
 import { Bulk } from '../../transport/index.ts';
 import type { ReplicaLimits, ReplicaPeer, ReplicaPlacement } from './options.ts';

@@ -4,7 +4,7 @@
  * The files themselves are `StoredFiles`. Placement is decided in the control log and read through
  * `ReplicaPlacement`. Only the order of entries is decided here.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { RING_POINTS, ringPointOf } from '../../control/index.ts';
 import {
   fault,

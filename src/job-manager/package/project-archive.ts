@@ -5,7 +5,7 @@
  *
  * Equal files give equal bytes, so the archive's digest shows whether the project has changed.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { PROJECT_FILES_MAX } from './project-files.ts';
 
 /** Its path in a package. */

@@ -9,7 +9,7 @@
  * The version, the lengths and the CRC-32 are u32, little endian.
  */
 import { createHash } from 'node:crypto';
-import { z } from 'zod';
+import * as z from 'zod';
 import { sinkFingerprint } from '../../connectors/index.ts';
 import { crc32, fault } from '../../core/index.ts';
 

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { BEATS_MAX } from '../limits.ts';
 import { type BodyOf, defineBody } from './definition.ts';
 import { bytes } from './fields.ts';

@@ -1,5 +1,5 @@
 /** How a message body becomes a CBOR array and back. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** A body of kind `kind`: on the wire `[number, field, field, ...]`. */
 export interface BodyDefinition<K extends string, S extends z.ZodRawShape> {

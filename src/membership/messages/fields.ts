@@ -12,7 +12,7 @@
  * load = [key, version: u32, [* u32]]
  * ```
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Claim } from '../claim.ts';
 import { statuses } from '../claim.ts';
 import { ADDRESS_BYTES_MAX, CLAIMS_MAX, INCARNATION_MAX, LOADS_MAX } from '../limits.ts';

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type BodyOf, defineBody } from './definition.ts';
 import { address, key, u32 } from './fields.ts';
 

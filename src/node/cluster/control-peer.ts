@@ -1,5 +1,5 @@
 /** What the nodes of a cluster ask each other about votes and membership in the control log. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { answer, type Requests } from '../../api/index.ts';
 
 const introduction = z.strictObject({

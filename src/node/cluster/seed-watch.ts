@@ -4,7 +4,7 @@
  * too far apart are told in their own words, once each. Membership alone would not notice another
  * version, nor a network that lets only datagrams through. That nobody listens is told there already.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Clock, fault, isFault, type Logger, reasonOf, type Timer } from '../../core/index.ts';
 import { CLOCK_TOLERANCE_S, type MembershipDriver } from '../../membership/index.ts';
 import { openRpc, type RpcMethods, type Transport, unary } from '../../transport/index.ts';

@@ -5,7 +5,7 @@
  * the steps into parts, each of which becomes a stage. `compiled` has the plans of its SQL queries.
  * `native-proto/batch.md` specifies the members.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { compiledQuery, PART_MODES, SINK_KEEP } from '../../job/index.ts';
 
 const count = z.number().int().min(0);

@@ -5,7 +5,7 @@
  * When the file calls `run()`, the process sends the description of its stream unasked, and then
  * waits for frames. `describe-stream.ts` asks the questions, and later hands the process to a task.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Clock, fault, type Timer } from '../../core/index.ts';
 import { valueAt } from '../../job/index.ts';
 import { queryFault } from '../command/query.ts';

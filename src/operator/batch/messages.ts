@@ -5,7 +5,7 @@
  * A message is the JSON head of a frame; "the data" below is the frame's binary body.
  * `native-proto/batch.md` specifies the protocol.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { declaredLayout, queryEdit } from '../../job/index.ts';
 import type { Refusal } from '../protocol.ts';
 import { compiledMessage, describedMessage, plannedMessage, streamMessage } from './description.ts';

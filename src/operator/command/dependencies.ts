@@ -12,7 +12,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { z } from 'zod';
+import * as z from 'zod';
 import { fault, reasonOf } from '../../core/index.ts';
 import { loadedFiles } from './loaded-files.ts';
 import { poetryIndexes, poetryRequirements, poetrySchema, poetrySources } from './poetry.ts';

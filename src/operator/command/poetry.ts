@@ -1,5 +1,5 @@
 /** Translates `[tool.poetry.dependencies]` into standard requirements (PEP 508) and their sources. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export function poetrySchema() {
   const text = z.string().optional();

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { defineMessage, type MessageOf } from '../definition.ts';
 import { address, bytes, name, u53 } from '../fields.ts';
 

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { defineMessage, type MessageOf } from '../definition.ts';
 import { epoch, name, sentence, u16, u32, u53, wireFault } from '../fields.ts';
 

@@ -1,5 +1,5 @@
 /** The URL and the options of a Kafka source or sink. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { invalid } from '../../external/errors.ts';
 import { secretSchema } from '../../external/secrets.ts';
 import { isPattern } from './topic-pattern.ts';

@@ -1,5 +1,5 @@
 /** The connection options of sources and sinks. They are named as in libpq, so that a provider's string can be pasted. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ConnectorContext } from '../../connector.ts';
 import { invalid } from '../../external/errors.ts';
 import { secretSchema } from '../../external/secrets.ts';

@@ -5,7 +5,7 @@
  * that file, to `changes`, where it follows the server's log. It returns to `start` if a migration
  * makes it copy a table again. Positions are stored with the job, so their fields keep their names.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { FieldTypes, MirroredColumns, SourceSpec } from '../../../job/index.ts';
 import type { CopyColumns } from '../../../tuples/index.ts';
 import type { CheckedContext, ConnectorContext } from '../../connector.ts';
