@@ -47,6 +47,10 @@ class RingPlacement implements ReplicaPlacement {
     return replicas.length === 0 ? null : { point, version: 0, replicas, joining: [] };
   }
 
+  hasAllCopies(): boolean {
+    return true;
+  }
+
   lacksCopies(): boolean {
     return false;
   }

@@ -114,6 +114,12 @@ export class ControlPlacement implements ReplicaPlacement {
     return held < Math.min(hydfs.copies, livingStores(nodes.values()).size);
   }
 
+  hasAllCopies(point: number): boolean {
+    const { replicas = [] } = this.config(point) ?? {};
+    const living = replicas.filter((store) => this.address(store) !== null);
+    return living.length >= this.#options.control.state.hydfs.copies;
+  }
+
   async use(points: Points): Promise<void> {
     if (points.length === 0) return;
     await this.#wish({ kind: 'hydfs-used', points: pairsOf(points) });

@@ -3,6 +3,7 @@
  *
  *   <root>/files/<ring point, 4 hex>/<hash of the name, 32 hex>/   a file's log
  *   <root>/placing/<ring point>-<hash of the name>/                a complete log, about to move
+ *   <root>/retired/<ring point>/<hash of the name>/                an outdated log, during a refill
  *   <root>/trash/<random>/                                         a file being deleted or installed
  *
  * X1 A directory is renamed into the trash before it is deleted, and out of the trash once an
@@ -18,10 +19,9 @@ import { type Disk, diskFault, errorCode, peekLog } from '../storage/index.ts';
 import { Malformed } from './bytes.ts';
 import { nameInSnapshot } from './file-entry.ts';
 import { placeOf, pointDir } from './file-name.ts';
+import { RetiredPoints, type RetiredPointsOptions, type Retirement } from './retired-points.ts';
 
-export interface FileDirsOptions {
-  readonly disk: Disk;
-  readonly root: string;
+export interface FileDirsOptions extends RetiredPointsOptions {
   readonly random: Random;
 }
 
@@ -29,6 +29,7 @@ export class FileDirs {
   readonly #disk: Disk;
   readonly #root: string;
   readonly #random: Random;
+  readonly #retired: RetiredPoints;
   readonly #namesByDir = new Map<string, string>();
   /** Directories that a failure left in `placing` (X3); they must not revive a removed file. */
   readonly #stuck = new Set<string>();
@@ -37,6 +38,7 @@ export class FileDirs {
     this.#disk = options.disk;
     this.#root = options.root;
     this.#random = options.random;
+    this.#retired = new RetiredPoints(options);
   }
 
   /** Creates the fixed directories, finishes interrupted moves and empties the trash (X2, X3). */
@@ -46,6 +48,7 @@ export class FileDirs {
       const dirs = [join(this.#root, 'files'), trash, join(this.#root, 'placing')];
       await Promise.all(dirs.map((dir) => this.#disk.mkdir(dir)));
       await this.#endPlacing();
+      await this.#retired.load();
       for (const name of await this.#disk.list(trash)) await this.#disk.rmdir(join(trash, name));
     } catch (error) {
       throw diskFault(error, 'opening', this.#root);
@@ -159,6 +162,33 @@ export class FileDirs {
     for (const placing of this.#stuck) {
       const [of, hash] = basename(placing).split('-');
       if (of === pointDir(point)) await this.discard(join(files, hash));
+    }
+  }
+
+  /** Like `discardPoint`, but keeps the files as a retired point where possible. */
+  async retirePoint(point: number): Promise<Retirement> {
+    const files = join(this.#root, 'files', pointDir(point));
+    const dirs = await this.in(point);
+    for (const dir of dirs) this.#namesByDir.delete(dir);
+    let outcome: Retirement = 'retired';
+    try {
+      if (dirs.length > 0) outcome = await this.#retired.add(point, files);
+    } catch (error) {
+      throw diskFault(error, 'writing', files);
+    }
+    await this.discardPoint(point);
+    return outcome;
+  }
+
+  isRetired(point: number): boolean {
+    return this.#retired.has(point);
+  }
+
+  async discardRetired(point: number): Promise<void> {
+    try {
+      await this.#retired.delete(point, (path) => this.#delete(path));
+    } catch (error) {
+      throw diskFault(error, 'removing', this.#root);
     }
   }
 

@@ -48,6 +48,8 @@ export interface FileStoreOptions {
   /** Default 16 MiB. */
   readonly segmentBytes?: number;
   readonly random?: Random;
+  /** The free space of the disk, which limits retired points. Default: unlimited. */
+  readonly freeBytes?: () => Promise<number>;
   /** The rules; tests may substitute faulty ones. */
   readonly core?: FileCore;
 }
@@ -74,6 +76,7 @@ export class FileStore {
   readonly #random: Random;
   readonly #dirs: FileDirs;
   readonly #reads = new Semaphore(READ_FILES_MAX);
+  readonly #retirements = new Semaphore(READ_FILES_MAX);
   readonly #open = new OpenFiles();
   /** The durable index of each file whose log failed, until it is reopened (S4). */
   readonly #durable = new Map<string, number>();
@@ -86,8 +89,8 @@ export class FileStore {
   protected constructor(options: FileStoreOptions) {
     this.#options = options;
     this.#random = options.random ?? systemRandom;
-    const { disk, root } = options;
-    this.#dirs = new FileDirs({ disk, root, random: this.#random });
+    const { disk, root, freeBytes } = options;
+    this.#dirs = new FileDirs({ disk, root, freeBytes, random: this.#random });
   }
 
   /** Creates the store's directories and finishes interrupted operations. Call it first. */
@@ -188,14 +191,35 @@ export class FileStore {
     return this.#dirs.points();
   }
 
-  async wipePoint(point: number): Promise<void> {
+  wipePoint(point: number): Promise<void> {
+    return this.#withPointClosed(point, () => this.#dirs.discardPoint(point));
+  }
+
+  async retirePoint(point: number): Promise<void> {
+    const outcome = await this.#withPointClosed(point, () =>
+      this.#retirements.run(() => this.#dirs.retirePoint(point)),
+    );
+    if (outcome !== 'no-room') return;
+    this.#options.log.warn('deleted an outdated replica to make room for a current one', { point });
+  }
+
+  isRetired(point: number): boolean {
+    return this.#dirs.isRetired(point);
+  }
+
+  async discardRetired(point: number): Promise<void> {
     this.#refuseIfClosed();
-    await this.#turns.ofPoint(point, async () => {
+    await this.#dirs.discardRetired(point);
+  }
+
+  async #withPointClosed<T>(point: number, step: () => Promise<T>): Promise<T> {
+    this.#refuseIfClosed();
+    return this.#turns.ofPoint(point, async () => {
       for (const [name] of this.#open.in(point)) await this.#close(name);
       for (const name of this.#durable.keys()) {
         if (ringPointOf(name) === point) this.#durable.delete(name);
       }
-      await this.#dirs.discardPoint(point);
+      return step();
     });
   }
 

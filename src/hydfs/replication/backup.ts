@@ -13,6 +13,8 @@
  * B5 A rebuilt copy is written to a draft while the existing copy is longer, and is abandoned when
  *    its session ends. From the entry that completes it, nothing is acknowledged until the draft
  *    has replaced the old copy.
+ * B6 An outdated copy stays on disk until the point has all its copies, or this store has a current
+ *    one. A fill therefore retires the old files instead of deleting them.
  */
 import { failpoint, inOnePiece, isFault, PieceReader, reasonOf } from '../../core/index.ts';
 import { Assembly, type Bundle, entriesOf, undivide } from './bundle.ts';
@@ -100,7 +102,7 @@ export class Backup {
       if (start.fill !== null && start.fill !== held.fill) {
         const late = this.#refusal(start);
         if (late !== null) return late;
-        await this.#wipe(start.point, `replica sync ${start.fill} is starting`);
+        await this.#clear(start.point, `replica sync ${start.fill} is starting`);
       }
       held.fill = start.fill;
       const { files, occupied } = this.#context;
@@ -121,7 +123,19 @@ export class Backup {
       held.fill = null;
       await this.#files.whenIdle((name) => name.startsWith(prefixOf(point)));
       await this.#dropDrafts(point);
-      await this.#wipe(point, `configuration ${config.version} does not name this store`);
+      if (!placement.hasAllCopies(point)) return; // the files may be needed for a recovery (B6)
+      await this.#clear(point, `configuration ${config.version} does not name this store`);
+    });
+  }
+
+  /** Deletes the retired files of a point, if they are no longer needed (B6). */
+  async discardRetired(point: number): Promise<void> {
+    await this.#points.run(point, async () => {
+      const { placement, store, files } = this.#context;
+      const config = placement.config(point);
+      if (config === null || this.versionOf(point) > config.version) return;
+      const isReplaced = config.replicas.includes(store) || placement.hasAllCopies(point);
+      if (isReplaced && files.isRetired(point)) await files.discardRetired(point);
     });
   }
 
@@ -294,12 +308,19 @@ export class Backup {
     return this.#files.run(prefixOf(stamp.point) + stamp.name, step);
   }
 
-  async #wipe(point: number, why: string): Promise<void> {
-    const { files, occupied, log } = this.#context;
+  /** Empties a point. Its files are deleted only if it is known to have all its copies (B6). */
+  async #clear(point: number, why: string): Promise<void> {
+    const { files, occupied, placement, log } = this.#context;
     await occupied.ready;
     if (!occupied.points.has(point)) return;
-    log.info('discarding the files of a ring point', { point, why });
-    await files.wipePoint(point);
+    const isCurrent = this.versionOf(point) <= (placement.config(point)?.version ?? 0);
+    if (isCurrent && placement.hasAllCopies(point)) {
+      log.info('discarding the files of a ring point', { point, why });
+      await files.wipePoint(point);
+    } else {
+      log.info('retiring the files of a ring point', { point, why });
+      await files.retirePoint(point);
+    }
     occupied.points.delete(point);
   }
 

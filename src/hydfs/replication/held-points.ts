@@ -7,7 +7,7 @@
  *    lost its sessions and is surveyed again.
  * K3 A session may continue under a new configuration if the primary stays the same.
  * K4 A fill, which copies a point to a joining store, is a session that begins with a fill number.
- *    If the number is new, or the store has restarted, existing files are discarded first. A
+ *    If the number is new, or the store has restarted, existing files are retired first. A
  *    replica is never asked to discard.
  */
 

@@ -25,6 +25,8 @@ export interface ReplicaPlacement {
   isFresh(point: number): boolean;
   /** True while the point has fewer replicas than it should, given the live stores. */
   lacksCopies(point: number): boolean;
+  /** True when live stores hold the full number of copies, however few stores there are. */
+  hasAllCopies(point: number): boolean;
   /**
    * Marks points as used before their first files are created. Afterwards, those whose version was
    * current are no longer fresh.

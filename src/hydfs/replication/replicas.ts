@@ -179,12 +179,15 @@ export class Replicas {
     }
   }
 
-  /** Discards a point that this store no longer holds, retrying on disk errors. */
+  /** Discards the outdated files of a point once they are not needed, retrying on disk errors. */
   #leave(point: number): void {
-    const { placement, store, clock, limits, log, ended } = this.#context;
+    const { placement, store, files, clock, limits, log, ended } = this.#context;
     const config = placement.config(point);
-    if (config === null || isIn(config, store)) return;
-    const left = this.#leaves.run(() => this.#backup.leave(point));
+    if (config === null || (isIn(config, store) && !files.isRetired(point))) return;
+    const left = this.#leaves.run(async () => {
+      await this.#backup.leave(point);
+      await this.#backup.discardRetired(point);
+    });
     left.catch((error: unknown) => {
       if (ended.aborted) return;
       log.error('cannot discard the files of a ring point', { point, reason: reasonOf(error) });

@@ -126,6 +126,10 @@ export interface StoredFiles {
   pointsWithFiles(): Promise<readonly number[]>;
   /** Removes every file of a point. */
   wipePoint(point: number): Promise<void>;
+  /** Like `wipePoint`, but keeps the files on disk until `discardRetired` (`retired-points.ts`). */
+  retirePoint(point: number): Promise<void>;
+  isRetired(point: number): boolean;
+  discardRetired(point: number): Promise<void>;
   /**
    * Creates a file from `snapshot`, with a log that begins at `firstIndex`, replacing any existing
    * one. It is durable with its first entry, or at once if `firstIndex` is above 0.

@@ -39,6 +39,10 @@ export class SmallPlacement implements ReplicaPlacement {
     return false;
   }
 
+  hasAllCopies(): boolean {
+    return true;
+  }
+
   lacksCopies(): boolean {
     return false;
   }

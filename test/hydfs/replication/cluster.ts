@@ -142,6 +142,7 @@ export class Site {
       },
       isFresh: (point) => keeper.fresh.has(point),
       lacksCopies: () => false,
+      hasAllCopies: () => true,
       use: async (points) => {
         for (const { point, version } of points) {
           const right = keeper.configs.get(point)?.version === version;
