@@ -31,6 +31,8 @@ export interface Gauge {
   rate: number;
   /** Which external system it waits for, and why. */
   outage: string | null;
+  /** Since when that system has not answered at all. */
+  unreachableSince: number | null;
   /** Share of the last second or so in which the operator had something to do. */
   busy: number;
   time: TimeShares | null;
@@ -50,6 +52,7 @@ export function newGauge(): Gauge {
   return {
     counts: {},
     outage: null,
+    unreachableSince: null,
     rate: 0,
     busy: 0,
     time: null,

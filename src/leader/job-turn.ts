@@ -71,6 +71,11 @@ export class JobTurn {
     return this.run.attempts.get(taskKey(task.stage, task.index));
   }
 
+  /** Whether the task's next attempt is on its way into the control log. */
+  isBeingAssigned({ stage, index }: TaskPlace): boolean {
+    return this.turn.isPending(`assign ${this.id} ${taskKey(stage, index)}`);
+  }
+
   setAttempt(attempt: AttemptRecord): void {
     this.setAttempts([attempt]);
   }
@@ -156,4 +161,9 @@ export class JobTurn {
 export function jobTurn(turn: Turn, id: string): JobTurn | null {
   const { control, runs } = turn.state;
   return runs.has(id) && control.jobs.has(id) ? new JobTurn(turn, id) : null;
+}
+
+/** The turns of all jobs that this leader runs. */
+export function jobTurns(turn: Turn): JobTurn[] {
+  return [...turn.state.runs.keys()].flatMap((id) => jobTurn(turn, id) ?? []);
 }

@@ -70,6 +70,11 @@ export class Leader {
     this.#driver.nodeLost(node);
   }
 
+  /** Moves all tasks off these nodes, which are draining or stopping, where others can run them. */
+  setWithdrawn(nodes: ReadonlySet<string>): void {
+    this.#driver.feed({ kind: 'withdrawn', nodes });
+  }
+
   /** From now on, jobs called `name` run only on `node`; null: on any node that is not a home. */
   setHome(name: string, node: string | null): void {
     this.#driver.feed({ kind: 'home', name, node });

@@ -2,22 +2,16 @@
  * Applies a worker's report on an attempt, which is one run of a task, to the leader's state.
  *
  * Only reports on a task's current attempt count. Most of them just update its figures or its
- * phase. If the attempt was fenced, or failed because of the cluster or its node, the task is
- * rescheduled. Any other failure fails the job. A worker keeps an ended attempt until the leader
- * releases it with `letGo`.
+ * phase. `record-failure.ts` handles an attempt that has failed. A worker keeps an ended attempt
+ * until the leader releases it with `letGo`.
  */
-import { sinksOf, stageSpecOf, taskName } from '../job/index.ts';
-import {
-  splitLag,
-  splitWatermark,
-  type TaskReport,
-  taskStateFromWire,
-  wireFaultMessage,
-} from '../wire/index.ts';
+import { stageSpecOf } from '../job/index.ts';
+import { splitLag, splitWatermark, type TaskReport, taskStateFromWire } from '../wire/index.ts';
+import { rejectionsOf, removeRejections } from './eligible-nodes.ts';
 import { measure } from './gauge.ts';
 import { type JobTurn, jobTurn } from './job-turn.ts';
-import type { AttemptPhase, AttemptRecord } from './state.ts';
-import { coresOf, letGo } from './tasks.ts';
+import { recordFailure, reschedule } from './record-failure.ts';
+import type { AttemptPhase, AttemptRecord, Rejection } from './state.ts';
 import type { Turn } from './turn.ts';
 import { watermarkView } from './watermarks.ts';
 
@@ -64,6 +58,11 @@ function recordPhase(
   if (updated === attempt && phase === attempt.phase) return;
   const next = { ...updated, phase };
   noteProgress(job, attempt, next);
+  if (phase === 'running' && attempt.phase !== 'running') {
+    const isDisproved = ({ node, index }: Rejection): boolean =>
+      node === next.node && index === next.index;
+    removeRejections(job, rejectionsOf(job, next).filter(isDisproved));
+  }
   const hasNewProcess = next.pids.some((pid) => !attempt.pids.includes(pid));
   job.setAttempt(hasNewProcess ? { ...next, gone: [] } : next);
 }
@@ -94,6 +93,8 @@ function updateGauge(
   const isOutage = fault?.code === 'CONNECTOR_WAITING' || fault?.code === 'TABLE_NOT_RELOADED';
   // A failure does not end the outage, or a running command would announce that the connection is back.
   if (report.state !== 'failed') gauge.outage = isOutage ? fault.message : null;
+  const isUnreachable = isOutage && fault.parameters.kind === 'unavailable';
+  gauge.unreachableSince = isUnreachable ? (gauge.unreachableSince ?? at) : null;
   gauge.watermark = watermark && watermarkView(watermark, at);
   return counts;
 }
@@ -132,83 +133,4 @@ function noteProgress(job: JobTurn, before: AttemptRecord, now: AttemptRecord): 
     const gone = now.gone.join(' ');
     job.noteTask('operator-restarted', now, `restarted its operator (previous pid ${gone})`);
   }
-}
-
-/**
- * Faults of the cluster, such as an unreachable file, node or leader. Rescheduling cannot become a
- * busy loop, because each attempt waits for some time before it reports one.
- */
-const TRANSIENT_FAULTS: ReadonlySet<string> = new Set([
-  'FILES_UNREACHABLE',
-  'NOT_PRIMARY',
-  'REPLICA_NOT_READY',
-  'CONTROL_UNAVAILABLE',
-  'PEER_CLOSED',
-  'PEER_LOST',
-  'PEER_SILENT',
-  'PEER_UNREACHABLE',
-]);
-
-/**
- * Faults of one node, which lacks a program, a database file or disk space. Each node is tried
- * once. If none can run the task, the job fails with the last node's error.
- */
-const NODE_FAULTS: ReadonlySet<string> = new Set([
-  'DATABASE_ELSEWHERE',
-  'CONNECTOR_NODE_TOO_OLD',
-  'OPERATOR_NOT_EXECUTABLE',
-  'OPERATOR_NOT_FOUND',
-  'PACKAGE_UNWRITABLE',
-  'PYTHON_MISSING',
-  'PYTHON_TOO_OLD',
-  'REQUIREMENTS_FAILED',
-  'SECRET_MISSING',
-]);
-
-function recordFailure(job: JobTurn, attempt: AttemptRecord, { fault }: TaskReport): void {
-  if (fault?.code === 'FENCED') {
-    reschedule(job, attempt, 'fenced');
-    return;
-  }
-  if (fault !== null && TRANSIENT_FAULTS.has(fault.code)) {
-    reschedule(job, attempt, `stopped by a transient error (${wireFaultMessage(fault)})`, [
-      attempt.node,
-    ]);
-    return;
-  }
-  if (fault !== null && NODE_FAULTS.has(fault.code)) {
-    const unfit = [...job.unfitFor(attempt), attempt.node];
-    const hasUntriedNode = [...coresOf(job).keys()].some((node) => !unfit.includes(node));
-    if (hasUntriedNode) {
-      reschedule(job, attempt, `rejected by its node (${wireFaultMessage(fault)})`, unfit);
-      return;
-    }
-  }
-  const message = fault === null ? 'failed without reporting an error' : wireFaultMessage(fault);
-  job.noteTask('task-failed', attempt, 'failed', message);
-  letGo(job, attempt);
-  if (job.run.fault !== null) return; // the first failure remains the reason
-  const cause = {
-    kind: 'task-failed',
-    needsTypes: fault?.parameters.wider !== undefined,
-    ...(attempt.stage === 0 && { source: attempt.index }),
-  } as const;
-  // The task of one sink writes all the tables that commit together, and the message names the one that failed.
-  const writesGroup = sinksOf(job.plan).some(
-    ({ stage, sink }) => stage === attempt.stage && sink.committedBy !== undefined,
-  );
-  const namesTable = writesGroup && fault?.code === 'CONNECTOR_FAILED';
-  const reason = namesTable ? message : `${taskName(job.plan, attempt)}: ${message}`;
-  job.turn.setRun({ ...job.run, fault: { reason, cause } });
-}
-
-/** Releases an ended attempt. A running job then starts another, avoiding the `unfit` nodes. */
-function reschedule(
-  job: JobTurn,
-  attempt: AttemptRecord,
-  how: string,
-  unfit: readonly string[] = [],
-): void {
-  job.noteTask('task-lost', attempt, `was ${how} and will be rescheduled`);
-  letGo(job, attempt, unfit);
 }

@@ -17,13 +17,15 @@ import { reasonOf, unreachable } from '../core/index.ts';
 import { type DeadLetterLine, decodeJobSpec, planJob } from '../job/index.ts';
 import { jobFailure } from './causes.ts';
 import { noteMove, noteRetry, noteUpdate } from './job-notes.ts';
-import { type JobTurn, jobTurn } from './job-turn.ts';
+import { type JobTurn, jobTurn, jobTurns } from './job-turn.ts';
+import { rebalance } from './rebalance.ts';
 import { dropLost, recordConnected, recordHome, removeNode, unlink } from './record-nodes.ts';
 import { recordReport } from './record-report.ts';
 import { watchStages } from './stage-watch.ts';
 import { freshAttempt, type Input } from './state.ts';
 import { letGo, stopAll } from './tasks.ts';
 import { decisionOf, type Turn } from './turn.ts';
+import { moveUnreachable } from './unreachable.ts';
 
 type StateCommand = Extract<Command, { kind: 'job-state' }>;
 
@@ -34,7 +36,14 @@ export function record(turn: Turn, input: Input): void {
       for (const job of turn.state.control.jobs.values()) openRun(turn, job, input.hold);
       break;
     case 'look':
-      for (const id of turn.state.runs.keys()) lookAtStages(turn, id);
+      for (const job of jobTurns(turn)) watchStages(job);
+      break;
+    case 'balance':
+      for (const job of jobTurns(turn)) moveUnreachable(job);
+      rebalance(turn);
+      break;
+    case 'withdrawn':
+      turn.state = { ...turn.state, withdrawn: input.nodes };
       break;
     case 'applied':
       recordApplied(turn, input.applied);
@@ -66,11 +75,6 @@ export function record(turn: Turn, input: Input): void {
   }
 }
 
-function lookAtStages(turn: Turn, id: string): void {
-  const job = jobTurn(turn, id);
-  if (job !== null) watchStages(job);
-}
-
 function recordLetter(turn: Turn, id: string, found: DeadLetterLine | null): void {
   const job = jobTurn(turn, id);
   if (job !== null) turn.setRun({ ...job.run, firstLetter: { found } });
@@ -88,6 +92,8 @@ function openRun(turn: Turn, record: JobRecord, hold: boolean): void {
     held,
     attempts: new Map(),
     past: new Map(),
+    rejections: [],
+    searches: new Map(),
     fault: null,
     firstLetter: null,
     sample: null,
@@ -131,7 +137,7 @@ function forgetFault(turn: Turn, { job: id, to }: StateCommand, from: JobState |
   const job = jobTurn(turn, id);
   const continues = to === 'starting' || from === 'failed';
   if (job === null || !continues) return;
-  turn.setRun({ ...job.run, fault: null });
+  turn.setRun({ ...job.run, fault: null, rejections: [] });
 }
 
 /** A proposal is no longer pending once it has been applied, even if it was refused. */

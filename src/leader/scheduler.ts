@@ -26,11 +26,15 @@ export class TaskPlacement {
     this.#load = new Map(load);
   }
 
-  /** The node for the next task, none of `unfit` if there are others; null when there is none. */
-  next(unfit: readonly string[] = []): string | null {
-    const others = this.#ring.filter((node) => !unfit.includes(node));
+  /** The node for the next task, or null. Each list, in order, rules out its nodes unless none would remain. */
+  next(...avoided: readonly (readonly string[])[]): string | null {
+    let candidates = this.#ring;
+    for (const list of avoided) {
+      const others = candidates.filter((node) => !list.includes(node));
+      if (others.length > 0) candidates = others;
+    }
     let best: string | null = null;
-    for (const node of others.length === 0 ? this.#ring : others) {
+    for (const node of candidates) {
       if (best === null || this.#fullness(node) < this.#fullness(best)) best = node;
     }
     if (best !== null) this.#load.set(best, this.#loadOf(best) + 1);

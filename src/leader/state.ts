@@ -81,6 +81,30 @@ export interface PastAttempts {
   readonly unfit: readonly string[];
 }
 
+/** A node could not run an attempt of a task, or could not reach the external system that it needs. */
+export interface Rejection extends Omit<Attempt, 'job'> {
+  readonly kind: 'failed' | 'unreachable';
+  readonly node: string;
+  readonly cause: string;
+}
+
+/** How often a task has moved during an outage, and when it last did (`unreachable.ts`). */
+export interface RouteSearch {
+  readonly moves: number;
+  readonly at: number;
+}
+
+/** The progress of `rebalance.ts`. `nodes` identifies the set of connected nodes. */
+export type Balance =
+  | { readonly kind: 'even' }
+  | { readonly kind: 'uneven'; readonly nodes: string; readonly since: number }
+  | {
+      readonly kind: 'moving';
+      readonly nodes: string;
+      readonly since: number;
+      readonly job: string;
+    };
+
 /** A job as this leader runs it. */
 export interface JobRun {
   readonly job: string;
@@ -91,6 +115,10 @@ export interface JobRun {
   readonly attempts: ReadonlyMap<string, AttemptRecord>;
   /** What is left of the attempts before the present one, by `taskKey`. */
   readonly past: ReadonlyMap<string, PastAttempts>;
+  /** Each lasts until its node or the job restarts, or the task runs there after all. */
+  readonly rejections: readonly Rejection[];
+  /** By `taskKey`. */
+  readonly searches: ReadonlyMap<string, RouteSearch>;
   /** The first fault of a task, which will fail the job. */
   readonly fault: Ending | null;
   /** For the error of a job in which every record failed: the first dead letter. */
@@ -127,6 +155,9 @@ export interface LeaderState {
   readonly links: ReadonlyMap<string, NodeFacts>;
   /** Pins the job of a name to one node, which then runs no other job. */
   readonly homes: ReadonlyMap<string, string>;
+  /** The nodes that are draining or stopping. */
+  readonly withdrawn: ReadonlySet<string>;
+  readonly balance: Balance;
   readonly runs: ReadonlyMap<string, JobRun>;
   /** Commands proposed and not applied yet, by what they decide. */
   readonly pending: ReadonlyMap<string, Command>;
@@ -158,6 +189,9 @@ export type Input = { readonly at: number } & (
   | { readonly kind: 'began'; readonly hold: boolean }
   /** It is time to look at the load of stages. */
   | { readonly kind: 'look' }
+  /** It is time to look for tasks that should move. */
+  | { readonly kind: 'balance' }
+  | { readonly kind: 'withdrawn'; readonly nodes: ReadonlySet<string> }
   | { readonly kind: 'applied'; readonly applied: Applied }
   /** `running`: the attempts that the node still runs; none for a fresh node. */
   | {
@@ -198,5 +232,14 @@ export function initialState(
   control: ControlState,
   homes: LeaderState['homes'] = new Map(),
 ): LeaderState {
-  return { term, control, homes, links: new Map(), runs: new Map(), pending: new Map() };
+  return {
+    term,
+    control,
+    homes,
+    links: new Map(),
+    withdrawn: new Set(),
+    balance: { kind: 'even' },
+    runs: new Map(),
+    pending: new Map(),
+  };
 }

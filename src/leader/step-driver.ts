@@ -25,6 +25,7 @@ import type { Attempt, DeadLetterLine } from '../job/index.ts';
 import { mayStoreCauses } from './capable-nodes.ts';
 import { Holds } from './holds.ts';
 import { writeNote } from './job-notes.ts';
+import { BALANCE_MS } from './rebalance.ts';
 import { hasAutoscaling, LOOK_MS } from './stage-watch.ts';
 import {
   type Effect,
@@ -53,6 +54,8 @@ export interface LeaderOptions {
   readonly homes?: ReadonlyMap<string, string>;
   /** How long a node may be disconnected; null if a failure detector decides instead (4). */
   readonly absentMs?: number | null;
+  /** Whether tasks move between nodes by themselves, as they do in a cluster. */
+  readonly rebalances?: boolean;
   /** Called for each event that is written to a job's log. */
   readonly noted?: (job: string, event: JobEvent) => void;
   /** Reads the first dead letter of a stage, by name; null when there is none. */
@@ -90,6 +93,7 @@ export class StepDriver {
   #busy = false;
   #over = false;
   #loadCheckTimer: Timer | null = null;
+  #balanceTimer: Timer | null = null;
 
   /** @throws Fault CONTROL_UNAVAILABLE when `control` is not led from here */
   constructor(options: LeaderOptions) {
@@ -121,6 +125,7 @@ export class StepDriver {
     ];
     for (const node of control.state.nodes.keys()) this.#startAbsenceTimer(node);
     this.feed({ kind: 'began', hold });
+    if (options.rebalances) this.#keepBalancing();
   }
 
   get state(): LeaderState {
@@ -173,6 +178,14 @@ export class StepDriver {
     this.#loadCheckTimer = this.#clock.timer(LOOK_MS, () => {
       this.#loadCheckTimer = null;
       this.feed({ kind: 'look' });
+    });
+  }
+
+  #keepBalancing(): void {
+    if (this.#over) return;
+    this.#balanceTimer = this.#clock.timer(BALANCE_MS, () => {
+      this.feed({ kind: 'balance' });
+      this.#keepBalancing();
     });
   }
 
@@ -288,6 +301,7 @@ export class StepDriver {
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
     for (const timer of this.#absenceTimers.values()) timer.cancel();
     this.#loadCheckTimer?.cancel();
+    this.#balanceTimer?.cancel();
     this.holds.close();
     this.#absenceTimers.clear();
     this.#links.clear();

@@ -19,6 +19,7 @@
  *    has ended, is suspended or has failed.
  * 7. A paused attempt never resumes. A running job may find one, if its node was unreachable while
  *    the job was suspended and resumed, and then replaces it.
+ * 8. All tasks leave a node that is draining or stopping at once, so that the job pauses only once.
  */
 
 import { storableCounts, taskKey } from '../control/index.ts';
@@ -40,11 +41,11 @@ import {
   type TaskStart,
   type TaskStop,
 } from '../wire/index.ts';
-import { canRun } from './capable-nodes.ts';
+import { avoidedFor, coresOf, loadOf, rejectionsOf, targetsFor } from './eligible-nodes.ts';
 import type { JobTurn, TaskPlace } from './job-turn.ts';
 import { decideSlots, sendSlots } from './rescale.ts';
 import { TaskPlacement } from './scheduler.ts';
-import type { AttemptPhase, AttemptRecord, LeaderState } from './state.ts';
+import type { AttemptPhase, AttemptRecord } from './state.ts';
 
 /**
  * Assignments of one job that may be on their way into the control log. Entries that commit
@@ -63,6 +64,7 @@ export function keepRunning(job: JobTurn): void {
   replacePaused(job);
   decideSlots(job);
   assignTasks(job);
+  evictTasks(job);
   startTasks(job);
   sendRoutes(job);
   sendSlots(job);
@@ -99,18 +101,49 @@ export function isUp(attempt: AttemptRecord | undefined): attempt is AttemptReco
 function assignTasks(job: JobTurn): void {
   const { state } = job.turn;
   if (job.run.attempts.size === job.plan.tasks.length) return;
-  const pending = [...state.pending.values()].filter(
-    (command) => command.kind === 'assign' && command.job === job.id,
-  ).length;
+  const pending = pendingAssignments(job);
   if (pending > ASSIGNMENTS_MAX / 2) return;
   const missing = consumersFirst(job).filter((task) => needsAttempt(job, task));
   if (missing.length === 0) return;
   const placement = new TaskPlacement(job.id, coresOf(job), loadOf(state));
-  for (const { stage, index } of missing.slice(0, ASSIGNMENTS_MAX - pending)) {
-    const node = placement.next(job.unfitFor({ stage, index }));
+  for (const task of missing.slice(0, ASSIGNMENTS_MAX - pending)) {
+    const rejecting = rejectionsOf(job, task).map(({ node }) => node);
+    const node = placement.next(job.unfitFor(task), rejecting, [...state.withdrawn]);
     if (node === null) return;
-    const { at } = job.turn;
-    job.turn.propose({ kind: 'assign', term: state.term, job: job.id, stage, index, node, at });
+    assign(job, task, node);
+  }
+}
+
+function pendingAssignments(job: JobTurn): number {
+  const commands = [...job.turn.state.pending.values()];
+  return commands.filter((command) => command.kind === 'assign' && command.job === job.id).length;
+}
+
+function assign(job: JobTurn, { stage, index }: TaskPlace, node: string): void {
+  const { at, state } = job.turn;
+  job.turn.propose({ kind: 'assign', term: state.term, job: job.id, stage, index, node, at });
+}
+
+/** Gives a task a new attempt on `node`. The present one runs until that is durable. */
+export function moveTask(job: JobTurn, attempt: AttemptRecord, node: string, why: string): void {
+  job.noteTask('task-lost', attempt, `is moving to ${job.addressOf(node)} ${why}`);
+  assign(job, attempt, node);
+}
+
+/** Moves the tasks of withdrawn nodes, if other nodes can run them (8). */
+function evictTasks(job: JobTurn): void {
+  const { state } = job.turn;
+  if (state.withdrawn.size === 0) return;
+  const evicted = [...job.run.attempts.values()].filter((attempt) => {
+    if (!state.withdrawn.has(attempt.node) || attempt.phase === 'finished') return false;
+    return !job.isBeingAssigned(attempt) && targetsFor(job, attempt).length > 0;
+  });
+  if (evicted.length === 0) return;
+  const placement = new TaskPlacement(job.id, coresOf(job), loadOf(state));
+  const room = Math.max(0, ASSIGNMENTS_MAX - pendingAssignments(job));
+  for (const attempt of evicted.slice(0, room)) {
+    const node = present(placement.next(avoidedFor(job, attempt)), 'an evicted task has a target');
+    moveTask(job, attempt, node, 'because its node is draining or stopping');
   }
 }
 
@@ -122,35 +155,12 @@ function consumersFirst(job: JobTurn): TaskRef[] {
 
 function needsAttempt(job: JobTurn, task: TaskPlace): boolean {
   if (job.attempt(task) !== undefined || job.isDone(task)) return false;
-  const key = taskKey(task.stage, task.index);
-  if (job.turn.isPending(`assign ${job.id} ${key}`)) return false;
+  if (job.isBeingAssigned(task)) return false;
   const record = job.taskRecord(task);
   if (record === undefined) return true;
   const { control, links } = job.turn.state;
   const mayReturn = control.nodes.has(record.node) && !links.has(record.node);
   return !mayReturn; // its node may still be running it (1)
-}
-
-/** The cores of each healthy node that supports the job and may run it. */
-export function coresOf(job: JobTurn): Map<string, number> {
-  const { plan } = job;
-  const { links, control, homes } = job.turn.state;
-  const home = homes.get(plan.spec.name);
-  const reserved = new Set(homes.values());
-  const mayRun = (node: string): boolean =>
-    home === undefined ? !reserved.has(node) : node === home;
-  const healthy = [...links.values()].filter(({ node }) => control.nodes.has(node));
-  const capable = healthy.filter((facts) => mayRun(facts.node) && canRun(facts, plan.spec));
-  return new Map(capable.map(({ node, cores }) => [node, cores]));
-}
-
-/** Tasks per node, over all jobs: attempts, and assignments under way. */
-function loadOf(state: LeaderState): Map<string, number> {
-  const load = new Map<string, number>();
-  const add = (node: string): Map<string, number> => load.set(node, (load.get(node) ?? 0) + 1);
-  for (const run of state.runs.values()) for (const { node } of run.attempts.values()) add(node);
-  for (const command of state.pending.values()) if (command.kind === 'assign') add(command.node);
-  return load;
 }
 
 function startTasks(job: JobTurn): void {
@@ -276,7 +286,8 @@ export function recordFinished(job: JobTurn): void {
   for (const stage of topologicalOrder(job.plan)) {
     if (!producersOf(job.plan, stage).every((producer) => isStageRecorded(job, producer))) return;
     for (const { index, epoch, phase, gauge } of attemptsOf(job, stage)) {
-      if (phase !== 'finished') continue;
+      // The control log would refuse an attempt that is being replaced, but accept its consumers (5).
+      if (phase !== 'finished' || job.isBeingAssigned({ stage, index })) continue;
       const { term } = state;
       job.turn.propose({
         kind: 'task-done',

@@ -44,6 +44,13 @@ export interface StageView {
   readonly watermark?: WatermarkView;
 }
 
+export interface UnfitNode {
+  readonly address: string;
+  /** `job/stage[index]` */
+  readonly task: string;
+  readonly cause: string;
+}
+
 export interface JobView extends LagView {
   readonly job: string;
   readonly name: string;
@@ -69,6 +76,8 @@ export interface JobView extends LagView {
   readonly retried?: number;
   /** The external systems that its tasks wait for, one message each; absent when there is none. */
   readonly outages?: readonly string[];
+  /** The live nodes that cannot run some of its tasks; absent when there is none. */
+  readonly unfitNodes?: readonly UnfitNode[];
   /** The lowest watermark of the stages that read its sources for event time. */
   readonly watermark?: WatermarkView;
   /**

@@ -31,6 +31,7 @@ import { operatorRemarks } from './operator-remarks.ts';
 import { holdersIn, tasksIn } from './rescale.ts';
 import { shareOf } from './shared-counts.ts';
 import type { JobRun, LeaderState } from './state.ts';
+import { viewUnfitNodes } from './unfit-nodes.ts';
 import type { JobView, StageView, TaskView } from './view-types.ts';
 import { lowestWatermark } from './watermarks.ts';
 
@@ -80,6 +81,7 @@ export function viewJob(state: LeaderState, id: string): JobView | null {
     ...(record.state === 'failed' ? {} : viewOutages(run)),
     ...(record.retried === 0 ? {} : { retried: record.retried }),
     ...(isActive && jobWatermark(run, stages)),
+    ...(isActive && viewUnfitNodes(state, run)),
     ...(isActive && viewLag(run)),
     ...(run === undefined ? {} : viewLate(run, stages)),
   };

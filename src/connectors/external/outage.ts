@@ -121,8 +121,10 @@ export class Outage {
     throw fault('CONNECTOR_STALLED', { url, reason, limit: formatDuration(limitMs) });
   }
 
-  #show({ url, reason }: Retryable): void {
-    const waiting = fault('CONNECTOR_WAITING', { url, reason });
+  #show({ kind, url, reason }: Retryable): void {
+    // By `kind`, the leader of a cluster decides whether to try another node.
+    const parameters = { url, reason, kind };
+    const waiting = fault('CONNECTOR_WAITING', parameters);
     if (waiting.message !== this.#shown) this.#context.log.warn(waiting.message);
     this.#shown = waiting.message;
     this.#context.waitsFor?.(waiting);

@@ -1,0 +1,119 @@
+/**
+ * Decides what follows when an attempt fails. If it was fenced, or the cause lies with the cluster
+ * or may lie with its node, the task is rescheduled. Any other failure fails the job.
+ */
+import { sinksOf, taskName } from '../job/index.ts';
+import { type TaskReport, wireFaultMessage } from '../wire/index.ts';
+import { addRejection, coresOf, rejectionsOf } from './eligible-nodes.ts';
+import type { JobTurn } from './job-turn.ts';
+import type { AttemptRecord } from './state.ts';
+import { letGo } from './tasks.ts';
+
+/**
+ * Faults of the cluster, such as an unreachable file, node or leader. Rescheduling cannot become a
+ * busy loop, because each attempt waits for some time before it reports one.
+ */
+const TRANSIENT_FAULTS: ReadonlySet<string> = new Set([
+  'FILES_UNREACHABLE',
+  'NOT_PRIMARY',
+  'REPLICA_NOT_READY',
+  'CONTROL_UNAVAILABLE',
+  'PEER_CLOSED',
+  'PEER_LOST',
+  'PEER_SILENT',
+  'PEER_UNREACHABLE',
+]);
+
+/**
+ * Faults that may be those of one node, which lacks a program, a package, a secret, a permission or
+ * disk space. Each node is tried once. If none can run the task, the job fails.
+ */
+const NODE_FAULTS: ReadonlySet<string> = new Set([
+  'CONNECTOR_FAILED',
+  'CONNECTOR_INVALID',
+  'CONNECTOR_NODE_TOO_OLD',
+  'DATABASE_ELSEWHERE',
+  'DISK_FAILED',
+  'DISK_FULL',
+  'OPEN_FILES_EXHAUSTED',
+  'OPERATOR_NOT_EXECUTABLE',
+  'OPERATOR_NOT_FOUND',
+  'OPERATOR_SPILL_FAILED',
+  'OPERATOR_START_FAILED',
+  'PACKAGE_UNWRITABLE',
+  'PYTHON_MISSING',
+  'PYTHON_TOO_OLD',
+  'REQUIREMENTS_FAILED',
+  'SECRET_MISSING',
+  'SQL_LIBRARY_MISSING',
+  'SQL_LIBRARY_UNAVAILABLE',
+]);
+
+export function recordFailure(job: JobTurn, attempt: AttemptRecord, { fault }: TaskReport): void {
+  if (fault?.code === 'FENCED') {
+    reschedule(job, attempt, 'fenced');
+    return;
+  }
+  if (fault !== null && TRANSIENT_FAULTS.has(fault.code)) {
+    reschedule(job, attempt, `stopped by a transient error (${wireFaultMessage(fault)})`, [
+      attempt.node,
+    ]);
+    return;
+  }
+  const message = fault === null ? 'failed without reporting an error' : wireFaultMessage(fault);
+  const needsTypes = fault?.parameters.wider !== undefined;
+  const mayRunElsewhere = fault !== null && NODE_FAULTS.has(fault.code) && !needsTypes;
+  const unfit = [...job.unfitFor(attempt), attempt.node];
+  if (mayRunElsewhere && possibleNodes(job).some((node) => !unfit.includes(node))) {
+    const { stage, index, epoch, node } = attempt;
+    addRejection(job, { kind: 'failed', stage, index, epoch, node, cause: message });
+    reschedule(job, attempt, `rejected by its node (${message})`, unfit);
+    return;
+  }
+  job.noteTask('task-failed', attempt, 'failed', message);
+  letGo(job, attempt);
+  if (job.run.fault !== null) return; // the first failure remains the reason
+  const cause = {
+    kind: 'task-failed',
+    needsTypes,
+    ...(attempt.stage === 0 && { source: attempt.index }),
+  } as const;
+  // The task of one sink writes all the tables that commit together, and the message names the one that failed.
+  const writesGroup = sinksOf(job.plan).some(
+    ({ stage, sink }) => stage === attempt.stage && sink.committedBy !== undefined,
+  );
+  const namesTable = writesGroup && fault?.code === 'CONNECTOR_FAILED';
+  const headline = namesTable ? message : `${taskName(job.plan, attempt)}: ${message}`;
+  const reason = [headline, ...(mayRunElsewhere ? otherCauses(job, attempt, message) : [])].join(
+    '\n',
+  );
+  job.turn.setRun({ ...job.run, fault: { reason, cause } });
+}
+
+/** The nodes that can run the job, and those cluster nodes that will soon connect or be removed. */
+function possibleNodes(job: JobTurn): string[] {
+  const { control, links } = job.turn.state;
+  const clusterNodes = [...control.nodes.values()].filter(({ store }) => store !== null);
+  const hasClusterLink = clusterNodes.some(({ node }) => links.has(node));
+  const expected = hasClusterLink ? clusterNodes.filter(({ node }) => !links.has(node)) : [];
+  return [...coresOf(job).keys(), ...expected.map(({ node }) => node)];
+}
+
+/** A line for each node that has failed in another way, because the last node's error may not be the one to fix. */
+function otherCauses(job: JobTurn, attempt: AttemptRecord, message: string): string[] {
+  const firstLine = (text: string): string => text.split('\n', 1)[0];
+  return rejectionsOf(job, attempt)
+    .filter(({ cause }) => firstLine(cause) !== firstLine(message))
+    .map(({ node, cause }) => `on ${job.addressOf(node)}: ${firstLine(cause)}`);
+}
+
+/** Releases an ended attempt. A running job then starts another, avoiding the `unfit` nodes. */
+export function reschedule(
+  job: JobTurn,
+  attempt: AttemptRecord,
+  how: string,
+  unfit: readonly string[] = [],
+): void {
+  job.noteTask('task-lost', attempt, `was ${how} and will be rescheduled`);
+  letGo(job, attempt, unfit);
+}
