@@ -9,6 +9,21 @@ import * as z from 'zod';
 import type { LoadFigures, Mode, Protocol } from '../membership/index.ts';
 import { answer, list, type Requests } from './request.ts';
 
+/** Why a node takes no work. */
+export type Withdrawal = 'draining' | 'drained' | 'stopping';
+
+export type DrainAction = 'start' | 'check' | 'undo';
+
+/** What a draining node has yet to hand over. */
+export interface DrainRow {
+  readonly address: string;
+  readonly tasks: number;
+  readonly points: number;
+  readonly leads: boolean;
+  /** The other live voters are no majority. */
+  readonly isNeededForQuorum: boolean;
+}
+
 /** One member as this node sees it. */
 export interface MemberRow {
   /** `host:port#boot id` */
@@ -24,6 +39,8 @@ export interface MemberRow {
   readonly goneMs?: number;
   /** as `0.1.0+d6f554d`; null until the member has answered; older nodes do not say */
   readonly version?: string | null;
+  /** Absent if it takes work. */
+  readonly availability?: Withdrawal;
 }
 
 /** The state of the control log, as this node knows it. */
@@ -106,6 +123,8 @@ export interface ClusterService {
   hasRunAfter(job: string, mayStart: boolean): Promise<boolean>;
   /** Takes the vote from the node at `address`. @throws VOTER_UNKNOWN, CONTROL_UNAVAILABLE */
   removeVoter(address: string): Promise<void>;
+  /** Starts, checks or ends the drain of any node. @throws VM_UNKNOWN, DRAIN_IMPOSSIBLE */
+  drain(node: string, action: DrainAction): Promise<DrainRow>;
   /** Makes this node notify the others and exit. */
   leave(): Promise<void>;
 }
@@ -127,5 +146,10 @@ export const clusterRequests = {
     ['mayStart', z.boolean()],
   ),
   removeVoter: answer('cluster.remove-voter', ['address', z.string().max(1024)]),
+  drain: answer(
+    'cluster.drain',
+    ['node', z.string().max(1024)],
+    ['action', z.enum(['start', 'check', 'undo'])],
+  ),
   leave: answer('cluster.leave'),
 } satisfies Requests<ClusterService>;

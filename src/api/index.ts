@@ -14,11 +14,14 @@ export {
   type ClusterService,
   type ControlRow,
   clusterRequests,
+  type DrainAction,
+  type DrainRow,
   type MemberRow,
   type NodeEvent,
   type PointHealth,
   type PointsRow,
   type StoreRow,
+  type Withdrawal,
 } from './cluster.ts';
 export {
   type CopyService,

@@ -5,6 +5,7 @@ import { cleanCommand } from './commands/clean.ts';
 import { clusterCommands } from './commands/cluster.ts';
 import { crashTestCommand } from './commands/crash-test.ts';
 import { dlqCommands } from './commands/dlq.ts';
+import { drainCommand } from './commands/drain.ts';
 import { fsCommands } from './commands/fs.ts';
 import { fsCopyCommands } from './commands/fs-copies.ts';
 import { fsReadCommands } from './commands/fs-read.ts';
@@ -158,6 +159,7 @@ export const commands: Readonly<Record<string, Command>> = {
   up: upCommand,
   down: downCommand,
   ...clusterCommands,
+  drain: drainCommand,
   metrics: metricsCommand,
   licenses: licensesCommand,
   ...serviceCommands(runCommand),

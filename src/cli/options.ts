@@ -164,6 +164,11 @@ export const options = {
     'drop this fraction of membership packets (0 to 1), for experiments',
   ),
   remove: text('--remove HP', 'remove the node at this host:port from the voters'),
+  stayMember: flag(
+    '--stay-member',
+    'on Ctrl-C or SIGTERM, keep the vote and the data for a restart',
+  ),
+  undo: flag('--undo', 'let a drained node take work again'),
   self: flag('--self', 'show only the node that you are connected to'),
   ids: flag('--ids', 'show ring ids, in ring order'),
   suspects: flag('--suspects', 'show only members that are suspected of having failed'),

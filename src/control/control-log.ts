@@ -28,7 +28,11 @@ export interface ControlLog {
   readonly role: Role;
   readonly term: number;
   /** The nodes that keep a copy of the log, if it is replicated. */
-  readonly members?: readonly { readonly address: string }[];
+  readonly members?: readonly {
+    readonly id: string;
+    readonly address: string;
+    readonly votes: boolean;
+  }[];
   /**
    * Appends `command`; resolves with its outcome once it is durable and applied.
    * @throws Fault CONTROL_UNAVAILABLE when this process is not the leader, or the log has failed

@@ -72,6 +72,7 @@ export class PointDriver {
   #unrest: { readonly since: number; readonly last: number } | null = null;
   /** Null: the next look is at all points. */
   #lastLook: Look | null = null;
+  #drainingNodes: ReadonlySet<string> = new Set();
   #deciding = false;
   /** Something has changed since the command that is under way was made. */
   #changed = false;
@@ -86,6 +87,14 @@ export class PointDriver {
       control.onRole((role) => this.#roleChanged(role)),
     ];
     this.#roleChanged(control.role);
+  }
+
+  /** Moves replicas away from the nodes with these ids, and back to those that are no longer listed. */
+  setDraining(nodes: ReadonlySet<string>): void {
+    this.#drainingNodes = nodes;
+    this.#lastLook = null;
+    this.#changed = true;
+    this.#lookIn(0);
   }
 
   close(): void {
@@ -170,6 +179,7 @@ export class PointDriver {
       ...(concerned === null ? {} : { points: concerned }),
       hydfs,
       stores: livingStores(nodes.values()),
+      draining: new Set([...this.#drainingNodes].flatMap((id) => nodes.get(id)?.store ?? [])),
       rested: look.rested,
       calm: look.calm,
       resting: (store, point) => (this.#failures.get(keyOf(store, point))?.until ?? 0) > now,

@@ -21,6 +21,7 @@
  * K6 At rest the replicas are the wanted ones, in their order: the primary is the first successor.
  * K7 At a fresh point nobody is filled and nobody is waited for: there is nothing to lack. At rest its
  *    replicas are the wanted ones at once.
+ * K8 A draining store comes after all other successors. It keeps a point only if the copies need it.
  */
 
 import type { HydfsState, PointPlan } from './hydfs-state.ts';
@@ -37,6 +38,8 @@ export interface PointsView {
   readonly calm: boolean;
   /** True when the store has failed at the point, so that it is not to be tried again yet. */
   readonly resting: (store: string, point: number) => boolean;
+  /** The stores of the nodes that are being drained. */
+  readonly draining?: ReadonlySet<string>;
   /** The points that are looked at; all unless given. */
   readonly points?: readonly number[];
 }
@@ -68,15 +71,19 @@ interface Place {
 }
 
 /** The stores that should hold a point: its first live successors, one per copy (K1). */
-function wanted({ hydfs, resting }: PointsView, { ring, byAddress, point, old }: Place): string[] {
+function wanted(view: PointsView, { ring, byAddress, point, old }: Place): string[] {
+  const { hydfs, resting, draining } = view;
   const stores: string[] = [];
+  const lastResort: string[] = [];
   for (const address of successors(ring, point)) {
     if (stores.length >= hydfs.copies) break;
     const store = byAddress.get(address);
     if (store === undefined) continue;
-    if (old?.replicas.includes(store) || !resting(store, point)) stores.push(store);
+    if (!old?.replicas.includes(store) && resting(store, point)) continue;
+    if (draining?.has(store)) lastResort.push(store);
+    else stores.push(store);
   }
-  return stores;
+  return [...stores, ...lastResort].slice(0, hydfs.copies);
 }
 
 function begin({ rested }: PointsView, wantedStores: () => string[]): Next | null {

@@ -82,6 +82,11 @@ export const clusterFaults = {
     exit: 2,
     says: "'{text}' is not a valid HyDFS name ({reason}), and cluster jobs read and write only HyDFS; use a relative name without `.` or `..`, and copy files with `rainstorm fs create` and `rainstorm fs get`",
   },
+  DRAIN_IMPOSSIBLE: {
+    domain: 'environment',
+    exit: 1,
+    says: 'cannot drain {address}: {obstacle}',
+  },
   VM_UNKNOWN: {
     domain: 'user',
     exit: 2,

@@ -11,7 +11,8 @@ import { pointsText, storeColumns } from './points.ts';
 import { printJson, printListing, printResult, type Shown } from './print.ts';
 import { REACH_FLAGS, type Target, targetOf } from './reach.ts';
 
-async function askNode<T>(
+/** Runs `body` with the cluster service of the node that `line` targets. */
+export async function askNode<T>(
   line: CommandLine,
   io: Io,
   body: (cluster: ClusterService) => Promise<T>,

@@ -25,7 +25,7 @@ async function runNode(line: CommandLine, io: Io): Promise<ExitCode> {
   });
   try {
     const node = await ClusterNode.open(options);
-    void interrupted.promise.then(() => node.leave());
+    void interrupted.promise.then(() => (line.flags.stayMember ? node.stop() : node.leave()));
     const page = wantsPage(line) ? await pageOf(node, line, io) : null;
     await node.ended;
     await page?.close();
@@ -123,7 +123,8 @@ running node. One, three or five nodes (--voters) are Raft voters and elect the 
 is replaced by another node, or removed if there is no spare node.
 Each file has three replicas; setting --copies on any node changes this for the whole cluster. Lost
 replicas are rebuilt at up to --repair-rate, which leaves bandwidth for appends.
-Without --key-file, a node listens on loopback only. On Ctrl-C or SIGTERM it leaves the cluster.`,
+Without --key-file, a node listens on loopback only. On Ctrl-C or SIGTERM it hands over its work and
+leaves the cluster. With --stay-member, it keeps its vote instead, as a node that will restart should.`,
   flags: [
     'data',
     'bind',
@@ -131,6 +132,7 @@ Without --key-file, a node listens on loopback only. On Ctrl-C or SIGTERM it lea
     'join',
     'advertise',
     'keyFile',
+    'stayMember',
     'voters',
     'copies',
     'replaceAfter',

@@ -194,9 +194,9 @@ export class ClusterControl {
     return this.#votes.take(address);
   }
 
-  /** Hands leadership on, before this node says that it leaves. */
-  handOver(): Promise<void> {
-    return this.#voter.handOver();
+  /** As `VoterLog.handOver`. */
+  handOver(to?: string): Promise<void> {
+    return this.#voter.handOver(to);
   }
 
   /** As `Votes.giveBack`. */

@@ -18,7 +18,7 @@ import {
   openStoreId,
   Replicas,
 } from '../../hydfs/index.ts';
-import type { Disk, SyncMode } from '../../storage/index.ts';
+import { type Disk, freeBytes, type SyncMode } from '../../storage/index.ts';
 import type { RpcMethods, Transport } from '../../transport/index.ts';
 import type { ClusterControl } from './cluster-control.ts';
 import type { RequestHandler } from './connection-router.ts';
@@ -46,7 +46,15 @@ export interface NodeStore {
  */
 export async function openNodeStore(options: NodeStoreOptions): Promise<NodeStore> {
   const { disk, root, sync, clock, random, log } = options;
-  const files = await LocalFileSystem.open({ disk, root, clock, random, log, sync });
+  const files = await LocalFileSystem.open({
+    disk,
+    root,
+    clock,
+    random,
+    log,
+    sync,
+    freeBytes: () => freeBytes(root),
+  });
   return { id: await openStoreId(disk, root, random), files };
 }
 
@@ -111,6 +119,11 @@ export class ClusterFileParts {
       }),
     };
     return { methods: () => methods };
+  }
+
+  /** As `PointDriver.setDraining`. */
+  setDraining(nodes: ReadonlySet<string>): void {
+    this.#driver.setDraining(nodes);
   }
 
   /** The copies that this node has on its disk, whoever serves them. */

@@ -17,6 +17,8 @@ import {
   type ClusterService,
   type ControlRow,
   clusterRequests,
+  type DrainAction,
+  type DrainRow,
   type MemberRow,
   methodsOf,
   type NodeEvent,
@@ -48,6 +50,7 @@ import { ClusterCopies } from './cluster-copies.ts';
 import { ClusterFileParts, openNodeStore } from './cluster-files.ts';
 import { ConnectionRouter } from './connection-router.ts';
 import { JobParts } from './job-parts.ts';
+import { Maintenance } from './maintenance.ts';
 import { MemberReleases } from './member-releases.ts';
 import { type BaseParts, type ClusterNodeOptions, openBase } from './node-base.ts';
 import { NodeHistory } from './node-history.ts';
@@ -65,6 +68,7 @@ interface Parts {
   readonly jobs: JobParts;
   readonly history: NodeHistory;
   readonly releases: MemberReleases;
+  readonly maintenance: Maintenance;
 }
 
 export class ClusterNode implements ClusterService {
@@ -73,6 +77,7 @@ export class ClusterNode implements ClusterService {
   readonly #control: ClusterControl;
   readonly #history: NodeHistory;
   readonly #releases: MemberReleases;
+  readonly #maintenance: Maintenance;
   /** Jobs and files, as this node answers for them. */
   readonly service: Service;
   readonly hasRunAfter: ClusterService['hasRunAfter'];
@@ -86,6 +91,7 @@ export class ClusterNode implements ClusterService {
     this.#control = control;
     this.#history = history;
     this.#releases = releases;
+    this.#maintenance = parts.maintenance;
     this.hasRunAfter = (job, mayStart) => jobs.hasRunAfter(job, mayStart);
     this.service = nodeService({
       jobs: jobs.service,
@@ -150,6 +156,7 @@ export class ClusterNode implements ClusterService {
       ringId: ringPointOf(member.address),
       load: member.load,
       version: this.#releases.of(member.id),
+      ...this.#maintenance.availabilityOf(member),
       ...(member.goneAt === undefined ? {} : { goneMs: Math.round(now - member.goneAt) }),
     }));
     return rows.sort((a, b) => place(a) - place(b) || (a.id < b.id ? -1 : 1));
@@ -182,6 +189,26 @@ export class ClusterNode implements ClusterService {
     return this.#control.removeVoter(address);
   }
 
+  drain(node: string, action: DrainAction): Promise<DrainRow> {
+    return this.#maintenance.drain(node, action);
+  }
+
+  /**
+   * Hands over its work and closes, but keeps its vote. The voter closes before membership hears of the
+   * stop, so the others can decide only what they could after a crash. Nodes that stop together do not
+   * announce it, or the last ones would take the first ones' replicas out of service.
+   */
+  async stop(): Promise<void> {
+    this.#base.log.info('stopping; this node stays a member of the cluster');
+    try {
+      await this.#maintenance.handOver();
+      await this.#control.close();
+      if (!this.#maintenance.areOthersStopping) await this.#membership.leave();
+    } finally {
+      await this.close();
+    }
+  }
+
   /**
    * Leaves the cluster and closes. The node announces its departure before it resigns as a voter,
    * so that the leader does not make it a voter again.
@@ -190,6 +217,7 @@ export class ClusterNode implements ClusterService {
     const { log, clock } = this.#base;
     log.info('leaving the cluster');
     try {
+      await this.#maintenance.handOver();
       await this.#control.handOver();
       await this.#membership.leave();
       await this.#control.giveVoteBack();
@@ -311,13 +339,15 @@ async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise
   closers.push(() => history.close());
   const releases = new MemberReleases({ membership, transport, clock, log });
   closers.push(() => releases.close());
+  const maintenance = new Maintenance({ ...shared, membership, files, jobs });
+  closers.push(() => maintenance.close());
 
-  const parts = { membership, control, files, logs, jobs, history, releases };
+  const parts = { membership, control, files, logs, jobs, history, releases, maintenance };
   const node = await ClusterNode.assemble(base, parts);
   const answers = {
     methods: () => ({ ...logs.methods(), ...clockMethods(clock), ...answersOf(node) }),
   };
-  router.open([control.handler, files.handler, jobs.handler, answers]);
+  router.open([control.handler, files.handler, jobs.handler, maintenance, answers]);
   log.info(`listening on ${address}`, { node: node.id });
   return node;
 }

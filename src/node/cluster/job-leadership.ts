@@ -46,6 +46,7 @@ export class JobLeadership {
   readonly #options: JobLeadershipOptions;
   readonly #unsubscribe: () => void;
   #phase: Phase = { kind: 'following' };
+  #withdrawn: ReadonlySet<string> = new Set();
 
   constructor(options: JobLeadershipOptions) {
     this.#options = options;
@@ -56,6 +57,12 @@ export class JobLeadership {
   /** The leader of jobs, when it is here. */
   get leader(): Leader | null {
     return this.#phase.kind === 'leading' ? this.#phase.leader : null;
+  }
+
+  /** As `Leader.setWithdrawn`, also for the later leaders on this node. */
+  setWithdrawn(nodes: ReadonlySet<string>): void {
+    this.#withdrawn = nodes;
+    this.leader?.setWithdrawn(nodes);
   }
 
   /** Leads no more, whatever the control log says. */
@@ -79,11 +86,13 @@ export class JobLeadership {
       random,
       log,
       absentMs: null,
+      rebalances: true,
       firstLetter,
       ...(sampleInput === undefined ? {} : { sampleInput }),
       ...(noted === undefined ? {} : { noted }),
       ended: () => this.#ended(leader),
     });
+    leader.setWithdrawn(this.#withdrawn);
     const { term } = control;
     const nodes = new JobNodes({ leader, control, term, transport, clock, random, log });
     const endBeside = this.#options.beside?.(leader) ?? (() => undefined);

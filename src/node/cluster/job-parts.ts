@@ -52,6 +52,9 @@ import type { RequestHandler } from './connection-router.ts';
 import { JobLeadership } from './job-leadership.ts';
 import { LEADER_PREFIX } from './leader-jobs.ts';
 
+/** How long a closing node waits for its appends. If the other nodes have stopped too, they never complete. */
+const CLOSE_MS = 1000;
+
 export interface JobPartsOptions {
   readonly dir: DataDir;
   readonly control: ClusterControl;
@@ -199,6 +202,11 @@ export class JobParts {
     return this.#worker.load;
   }
 
+  /** As `Leader.setWithdrawn`. */
+  setWithdrawn(nodes: ReadonlySet<string>): void {
+    this.#leadership.setWithdrawn(nodes);
+  }
+
   figures(): Promise<NodeFigures> {
     return this.#here.figures();
   }
@@ -217,9 +225,15 @@ export class JobParts {
     this.service.close();
     this.#leadership.close();
     for (const end of this.#unsubscribe) end();
-    await this.#worker.close();
-    await this.#continuations.close();
-    await this.#jobLog.whenIdle();
+    const { clock, fs } = this.#options;
+    const deadline = clock.timer(CLOSE_MS, () => void fs.close());
+    try {
+      await this.#worker.close();
+      await this.#continuations.close();
+      await this.#jobLog.whenIdle();
+    } finally {
+      deadline.cancel();
+    }
     await this.#kernels.close();
   }
 

@@ -44,7 +44,7 @@ export class TaskHosts {
 
   /** @throws VM_UNKNOWN, PID_UNKNOWN */
   async kill(vm: string, pid: number): Promise<{ readonly task: string }> {
-    return this.#ask(this.#addressOf(vm), (host) => host.kill(pid));
+    return this.#ask(addressOf(vm, this.#options.nodes()), (host) => host.kill(pid));
   }
 
   /** The log files of the job with the id `job` on all nodes. */
@@ -104,7 +104,7 @@ export class TaskHosts {
   /** @throws VM_UNKNOWN, LOG_FILE_MISSING */
   async *readLog(vm: string, log: LogId): AsyncGenerator<Uint8Array> {
     const { transport } = this.#options;
-    const connection = await transport.connect(this.#addressOf(vm), this.#over);
+    const connection = await transport.connect(addressOf(vm, this.#options.nodes()), this.#over);
     try {
       yield* remote<TaskHost>(taskHostRequests, openRpc(connection)).readLog(log);
     } finally {
@@ -112,17 +112,19 @@ export class TaskHosts {
     }
   }
 
-  /** A node by its address, or by its host when only one node is on it. */
-  #addressOf(vm: string): string {
-    const nodes = this.#options.nodes();
-    const found = nodes.filter((address) => address === vm || hostOf(address) === vm);
-    if (found.length === 1) return found[0];
-    throw fault('VM_UNKNOWN', { vm, vms: nodes.join(', ') });
-  }
-
   #ask<T>(address: string, work: (host: TaskHost) => Promise<T>): Promise<T> {
     return askNode(this.#asker, address, (rpc) => work(remote<TaskHost>(taskHostRequests, rpc)));
   }
+}
+
+/**
+ * The one of `nodes` that has the address `vm`, or is alone on the host `vm`.
+ * @throws VM_UNKNOWN
+ */
+export function addressOf(vm: string, nodes: readonly string[]): string {
+  const found = nodes.filter((address) => address === vm || hostOf(address) === vm);
+  if (found.length === 1) return found[0];
+  throw fault('VM_UNKNOWN', { vm, vms: nodes.join(', ') });
 }
 
 function hostOf(address: string): string {

@@ -1,0 +1,79 @@
+/** `rainstorm drain`: empties a node before maintenance. */
+import type { DrainRow } from '../../api/index.ts';
+import { fault, sleep } from '../../core/index.ts';
+import type { TaskView } from '../../leader/index.ts';
+import type { Command, ExitCode } from '../command.ts';
+import type { CommandLine } from '../command-line.ts';
+import { type Io, write } from '../io.ts';
+import { askNode } from './cluster.ts';
+import { printResult } from './print.ts';
+import { ask, REACH_FLAGS } from './reach.ts';
+
+const POLL_MS = 500;
+const PROGRESS_MS = 5000;
+/** A task that can move is reassigned within a second. */
+const STUCK_MS = 30_000;
+const STARTING: ReadonlySet<TaskView['state']> = new Set([
+  'assigned',
+  'ordered',
+  'starting',
+  'recovering',
+]);
+
+async function drain(line: CommandLine, io: Io): Promise<ExitCode> {
+  const [, node] = line.words;
+  if (line.flags.undo) {
+    const { address } = await askNode(line, io, (cluster) => cluster.drain(node, 'undo'));
+    const json = { node: address, drained: false };
+    await printResult(line, io, { text: `${address} takes work again`, json });
+    return 0;
+  }
+  const { address } = await askNode(line, io, (cluster) => cluster.drain(node, 'start'));
+  const { isNeededForQuorum } = await untilDrained(line, io, address);
+  if (isNeededForQuorum) {
+    const warning = `the cluster needs the vote of ${address} for a majority, and pauses while that node is stopped`;
+    await write(io.stderr, `warning: ${warning}\n`);
+  }
+  const text = `${address} is drained; it takes work again after a restart or \`rainstorm drain --undo\``;
+  await printResult(line, io, { text, json: { node: address, drained: true, isNeededForQuorum } });
+  return 0;
+}
+
+/** Waits until nothing is left on the node, and its tasks run elsewhere. @throws DRAIN_IMPOSSIBLE */
+async function untilDrained(line: CommandLine, io: Io, address: string): Promise<DrainRow> {
+  let shownAt = io.clock.now();
+  let progressedAt = shownAt;
+  for (;;) {
+    await sleep(io.clock, POLL_MS);
+    const row = await askNode(line, io, (cluster) => cluster.drain(address, 'check'));
+    const tasks = await ask(line, io, (service) => service.tasks());
+    const starting = tasks.filter(({ state, outage }) => STARTING.has(state) && !outage).length;
+    const isMoving = row.points > 0 || row.leads || starting > 0;
+    if (!isMoving && row.tasks === 0) return row;
+    const now = io.clock.now();
+    if (isMoving) progressedAt = now;
+    if (now - progressedAt >= STUCK_MS) {
+      const stuck = tasks.filter(({ vm, state }) => vm === address && state === 'running');
+      const names = stuck.map(({ name }) => name).join(', ') || 'its remaining tasks';
+      const obstacle = `no other node has taken ${names}; see \`rainstorm jobs\` for the cause, or cancel the drain with --undo`;
+      throw fault('DRAIN_IMPOSSIBLE', { address, obstacle });
+    }
+    if (now - shownAt < PROGRESS_MS) continue;
+    shownAt = now;
+    await write(
+      io.stderr,
+      `still moving: tasks ${row.tasks + starting}, HyDFS points ${row.points}\n`,
+    );
+  }
+}
+
+export const drainCommand: Command = {
+  usage: 'drain NODE',
+  summary: 'move all work off a node before maintenance; --undo gives it work again',
+  help: `NODE is an address from \`rainstorm members\`, or the host if it has one node. The command waits until other
+nodes have its tasks, its leadership and its replicas. The node keeps its vote, and those replicas for which there
+is no other node. It stays drained until it restarts.`,
+  flags: [...REACH_FLAGS, 'json', 'undo'],
+  words: [1, 1],
+  run: drain,
+};

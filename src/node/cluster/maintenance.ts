@@ -1,0 +1,183 @@
+/**
+ * Hands this node's work to the others, for `rainstorm drain` and before the node stops.
+ *
+ * M1 The node only announces its withdrawal. The leader moves its tasks and, for a drain, its replicas.
+ * M2 A withdrawn node passes on the leadership whenever it has it and an available voter exists.
+ * M3 A stopping node waits at most `HAND_OVER_MS`, and not at all if no node can take its work.
+ *    Whatever remains is recovered as after a crash.
+ */
+import {
+  type ClusterService,
+  clusterRequests,
+  type DrainAction,
+  type DrainRow,
+  type MemberRow,
+  remote,
+} from '../../api/index.ts';
+import type { NodeRecord } from '../../control/index.ts';
+import { fault, type Logger, sleep, type Timer } from '../../core/index.ts';
+import type { MembershipDriver, MemberView } from '../../membership/index.ts';
+import type { RpcMethods } from '../../transport/index.ts';
+import { isLiving } from './admission.ts';
+import { askNode, type NodeAsker } from './ask-node.ts';
+import type { ClusterControl } from './cluster-control.ts';
+import type { ClusterFileParts } from './cluster-files.ts';
+import type { JobParts } from './job-parts.ts';
+import { pointsOn, tasksOn } from './remaining-work.ts';
+import { addressOf } from './task-hosts.ts';
+import { Withdrawals } from './withdrawals.ts';
+
+/** Well below the 10 s after which Docker kills a container. */
+const HAND_OVER_MS = 4000;
+const ANSWER_MS = 10_000;
+const STOP_CHECK_MS = 10;
+const DRAIN_CHECK_MS = 500;
+
+export interface MaintenanceOptions extends Pick<NodeAsker, 'transport' | 'clock'> {
+  readonly membership: MembershipDriver;
+  readonly control: ClusterControl;
+  readonly files: Pick<ClusterFileParts, 'setDraining'>;
+  readonly jobs: Pick<JobParts, 'setWithdrawn'>;
+  readonly log: Logger;
+}
+
+export class Maintenance {
+  readonly #options: MaintenanceOptions;
+  readonly #id: string;
+  readonly #over = new AbortController();
+  readonly #asker: NodeAsker;
+  readonly #withdrawals: Withdrawals;
+  #timer: Timer | null = null;
+
+  constructor(options: MaintenanceOptions) {
+    const { membership, files, jobs, transport, clock, log } = options;
+    this.#options = options;
+    this.#id = membership.self.id;
+    this.#asker = { transport, clock, answerMs: ANSWER_MS, over: this.#over.signal };
+    const changed = (): void => {
+      jobs.setWithdrawn(this.#withdrawals.nodes('draining', 'drained', 'stopping'));
+      files.setDraining(this.#withdrawals.nodes('draining', 'drained'));
+    };
+    this.#withdrawals = new Withdrawals({ membership, asker: this.#asker, log, changed });
+  }
+
+  availabilityOf(member: MemberView): Pick<MemberRow, 'availability'> {
+    const availability = this.#withdrawals.of(member.id);
+    return availability !== null && isLiving(member) ? { availability } : {};
+  }
+
+  /** Whether another admitted node is stopping too. */
+  get areOthersStopping(): boolean {
+    const admitted = [...this.#options.control.state.nodes.keys()];
+    return admitted.some((id) => id !== this.#id && this.#withdrawals.of(id) === 'stopping');
+  }
+
+  methods(): RpcMethods {
+    return this.#withdrawals.methods();
+  }
+
+  /** As `ClusterService.drain`. */
+  async drain(name: string, action: DrainAction): Promise<DrainRow> {
+    const { control } = this.#options;
+    const address = addressOf(
+      name,
+      [...control.state.nodes.values()].map((node) => node.address),
+    );
+    if (address !== control.address) {
+      return askNode(this.#asker, address, (rpc) =>
+        remote<ClusterService>(clusterRequests, rpc).drain(address, action),
+      );
+    }
+    const refusal = (obstacle: string): Error => fault('DRAIN_IMPOSSIBLE', { address, obstacle });
+    if (action === 'start') await control.log.read(); // without a leader, nothing would move
+    const withdrawal = this.#withdrawals.of(this.#id);
+    if (withdrawal === 'stopping') throw refusal('it is stopping');
+    if (action === 'check' && withdrawal === null) {
+      throw refusal('it has restarted, or the drain was undone; run the command again');
+    }
+    const obstacle = action === 'undo' ? null : this.#obstacle();
+    this.#timer?.cancel();
+    if (action === 'undo' || obstacle !== null) this.#withdrawals.set(null);
+    else this.#keepDraining();
+    if (obstacle !== null) throw refusal(obstacle);
+    return this.#remaining();
+  }
+
+  /** Hands over the tasks and the leadership before this node stops (M3). */
+  async handOver(): Promise<void> {
+    const { control, clock, log } = this.#options;
+    const { signal } = this.#over;
+    const deadline = clock.now() + HAND_OVER_MS;
+    this.#timer?.cancel();
+    // A drained node that announced a stop would attract its replicas again.
+    if (this.#withdrawals.of(this.#id) === null) this.#withdrawals.set('stopping');
+    while (tasksOn(control.state, this.#id) > 0 && !signal.aborted) {
+      if (control.row().leader === null || this.#obstacle() !== null) break;
+      if (clock.now() >= deadline) {
+        log.warn('stopping with tasks that no other node has taken over');
+        break;
+      }
+      await sleep(clock, STOP_CHECK_MS, signal);
+    }
+    await this.#passLeadership();
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+    this.#over.abort();
+  }
+
+  #keepDraining(): void {
+    if (this.#over.signal.aborted) return;
+    this.#timer = this.#options.clock.timer(DRAIN_CHECK_MS, () => this.#keepDraining());
+    const { tasks, points, leads } = this.#remaining();
+    this.#withdrawals.set(tasks > 0 || points > 0 || leads ? 'draining' : 'drained');
+    void this.#passLeadership();
+  }
+
+  #remaining(): DrainRow {
+    const { control } = this.#options;
+    const { role, voters } = control.row();
+    const others = this.#otherLiveNodes().filter(({ address }) => voters.includes(address));
+    return {
+      address: control.address,
+      tasks: tasksOn(control.state, this.#id),
+      points: pointsOn(control.state, this.#id, this.#availableNodes()),
+      leads: role === 'leader' && this.#successor() !== undefined,
+      isNeededForQuorum: others.length <= voters.length / 2,
+    };
+  }
+
+  /** Why no work can leave this node, or null. */
+  #obstacle(): string | null {
+    if (this.#availableNodes().length === 0) {
+      return 'no other node is available; start one, or undo its drain';
+    }
+    const { leader } = this.#options.control.row();
+    const isIgnored = leader !== null && this.#withdrawals.isIgnoredBy(leader);
+    return isIgnored ? `the leader, ${leader}, runs an earlier release; upgrade it` : null;
+  }
+
+  /** Passes the leadership to an available voter, if this node has it (M2). */
+  async #passLeadership(): Promise<void> {
+    const successor = this.#successor();
+    if (successor !== undefined) await this.#options.control.handOver(successor);
+  }
+
+  /** The id of a voter on an available node. */
+  #successor(): string | undefined {
+    const addresses = this.#availableNodes().map(({ address }) => address);
+    const { members = [] } = this.#options.control.log;
+    return members.find(({ votes, address }) => votes && addresses.includes(address))?.id;
+  }
+
+  #availableNodes(): NodeRecord[] {
+    return this.#otherLiveNodes().filter(({ node }) => this.#withdrawals.of(node) === null);
+  }
+
+  #otherLiveNodes(): NodeRecord[] {
+    const { control, membership } = this.#options;
+    const others = membership.members().filter((member) => isLiving(member) && !member.isSelf);
+    return others.flatMap(({ id }) => control.state.nodes.get(id) ?? []);
+  }
+}
