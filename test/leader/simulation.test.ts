@@ -1,6 +1,7 @@
 import test from 'ava';
 import { apply, type Command, jobStates } from '../../src/control/index.ts';
 import { type Effect, type LeaderState, step } from '../../src/leader/index.ts';
+import { scaled } from '../helpers/soak.ts';
 import { asShipped, type Chaos, calm, type Parts, World } from './helpers/world.ts';
 
 const wild: Chaos = { kill: 15, cut: 20, crash: 6, ask: 4, fail: 3 };
@@ -36,6 +37,16 @@ test('a job that is also suspended, stopped and failed ends once and leaves noth
   }
   t.deepEqual([...seen].sort(), [...jobStates].sort());
   for (const [trouble, times] of troubles) t.true(times >= 10, `${trouble}: ${times}`);
+});
+
+test('a job whose tasks are drained and rebalanced among failures ends once and completely', (t) => {
+  let moves = 0;
+  for (let seed = 1; seed <= scaled(60, 3000); seed++) {
+    const world = new World(seed);
+    t.is(world.run(600, { ...(seed % 2 === 0 ? wild : calm), move: 20 }), null, `seed ${seed}`);
+    moves += world.moves;
+  }
+  t.true(moves > 100, `${moves} moves`);
 });
 
 /** `step` with its effects passed through `change`. */

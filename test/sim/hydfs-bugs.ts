@@ -20,7 +20,7 @@ export interface Bug {
 }
 
 /** `target` with some of its members replaced. */
-function overriding<T extends object>(target: T, members: Partial<T>): T {
+export function overriding<T extends object>(target: T, members: Partial<T>): T {
   return new Proxy(target, {
     get(_, key) {
       const own: unknown = Reflect.get(members, key);

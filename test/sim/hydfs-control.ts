@@ -168,7 +168,13 @@ export class SimControl implements LeaderLog {
     this.#decide({ kind: 'node-remove', node: seen.node });
   }
 
-  /** Everybody knows that this one has lost its disk. */
+  /** Drains the nodes at `addresses`, and no others. */
+  drain(addresses: readonly string[]): void {
+    const nodes = addresses.flatMap((address) => this.#seen.get(address)?.node ?? []);
+    this.#driver?.setDraining(new Set(nodes));
+  }
+
+  /** Removes a node at once, because it has announced its departure or lost its disk. */
   lost(address: string): void {
     const node = this.#seen.get(address)?.node ?? '';
     this.#seen.delete(address);

@@ -27,6 +27,7 @@ import {
   type Order,
   step,
 } from '../../../src/leader/index.ts';
+import { STABLE_MS } from '../../../src/leader/rebalance.ts';
 import type { TaskReport, TaskStart } from '../../../src/wire/index.ts';
 import { reportOf, type SimNode, SimNodes, SOURCE_STEPS } from './sim-nodes.ts';
 import { specOf } from './specs.ts';
@@ -57,6 +58,8 @@ export interface Chaos {
   readonly crash: number;
   readonly ask: number;
   readonly fail: number;
+  /** Planned moves: drains, and the passing of time that lets tasks spread out. */
+  readonly move?: number;
 }
 
 export const calm: Chaos = { kill: 0, cut: 0, crash: 0, ask: 0, fail: 0 };
@@ -68,8 +71,16 @@ export class World {
   /** States the job has been in. */
   readonly seen = new Set<JobState>();
   /** How often each kind of trouble came about. */
-  readonly troubles: Record<keyof Chaos, number> = { kill: 0, cut: 0, crash: 0, ask: 0, fail: 0 };
+  readonly troubles: Partial<Record<keyof Chaos, number>> = {
+    kill: 0,
+    cut: 0,
+    crash: 0,
+    ask: 0,
+    fail: 0,
+  };
   control: ControlState = emptyState;
+  /** How many running tasks the leader has moved. */
+  moves = 0;
   readonly #parts: Parts;
   readonly #sim = new SimNodes();
   readonly #links = new Map<string, Link>();
@@ -78,6 +89,7 @@ export class World {
   #proposals: Command[] = [];
   #leader: LeaderState;
   #term = 0;
+  #now = 1;
   #boots = 0;
   #endings = 0;
   /** The stage whose inputs all become dead letters; null: some get through everywhere. */
@@ -92,6 +104,7 @@ export class World {
     ['cut', () => this.#cut()],
     ['crash', () => this.#crash()],
     ['ask', () => this.#ask()],
+    ['move', () => this.#move()],
   ];
 
   constructor(seed: number, parts: Parts = asShipped) {
@@ -132,9 +145,9 @@ export class World {
     const dice = unit(this.random) * 1000;
     let below = 0;
     for (const [trouble, act] of this.#acts) {
-      below += chaos[trouble];
+      below += chaos[trouble] ?? 0;
       if (dice >= below) continue;
-      this.troubles[trouble] += 1;
+      this.troubles[trouble] = (this.troubles[trouble] ?? 0) + 1;
       act();
       return true;
     }
@@ -180,13 +193,14 @@ export class World {
   }
 
   #feed(fact: Fact): void {
-    const { state, effects } = this.#parts.step(this.#leader, { ...fact, at: 1 });
+    const { state, effects } = this.#parts.step(this.#leader, { ...fact, at: this.#now });
     this.#leader = state;
     for (const effect of effects) this.#carryOut(effect);
   }
 
   #carryOut(effect: Effect): void {
     if (effect.kind === 'propose') this.#proposals.push(effect.command);
+    if (effect.kind === 'note' && effect.event.text.includes('is moving to')) this.moves += 1;
     if (effect.kind === 'read-letter') this.#lettersAsked += 1;
     if (effect.kind !== 'order') return;
     this.#checkOrder(effect.message);
@@ -258,6 +272,14 @@ export class World {
     for (const report of reports) this.#late.push({ node: node.id, report });
     this.#feed({ kind: 'node-dead', node: node.id });
     this.#boot(node.id.split('#')[0]);
+  }
+
+  #move(): void {
+    const withdrawn = [...this.#links.keys()].filter(() => unit(this.random) < 0.3);
+    this.#feed({ kind: 'withdrawn', nodes: new Set(withdrawn) });
+    this.#feed({ kind: 'balance' });
+    this.#now += STABLE_MS;
+    this.#feed({ kind: 'balance' });
   }
 
   #cut(): void {

@@ -1,0 +1,146 @@
+/** Tasks that move although their node is alive. */
+import test from 'ava';
+import fc from 'fast-check';
+import { describeUnfitNodes } from '../../src/leader/index.ts';
+import { STABLE_MS } from '../../src/leader/rebalance.ts';
+import { UNREACHABLE_MS } from '../../src/leader/unreachable.ts';
+import { Fleet } from './helpers/fleet.ts';
+import { specOf } from './helpers/specs.ts';
+
+const LONG_MS = 200_000;
+const NO_ROUTE = {
+  fault: { code: 'CONNECTOR_WAITING', message: 'no route', parameters: { kind: 'unavailable' } },
+};
+
+function refusal(message: string, code = 'CONNECTOR_FAILED', parameters = {}) {
+  return { state: 'failed', fault: { code, message, parameters } };
+}
+
+/** Six tasks on node a, and the empty nodes b and c. */
+function piledUp(answer?: Fleet['answer']) {
+  const fleet = new Fleet();
+  fleet.answer = answer ?? fleet.answer;
+  fleet.join('a');
+  fleet.submit(specOf(1, [5]));
+  fleet.join('b');
+  fleet.join('c');
+  return fleet;
+}
+
+test('tasks spread out with the fewest moves, once the nodes have stopped changing', (t) => {
+  const fleet = piledUp();
+  fleet.pass(STABLE_MS);
+  fleet.join('d');
+  fleet.pass(STABLE_MS);
+  t.deepEqual(fleet.counts, [6, 0, 0, 0]);
+  fleet.pass(LONG_MS);
+  t.deepEqual(fleet.counts, [2, 2, 1, 1]);
+  t.is(fleet.assigned, 6 + 4);
+  t.is(fleet.sourceNode, 'a', 'stateless tasks move first');
+});
+
+test('no task of any job moves while the last one is recovering', (t) => {
+  const fleet = new Fleet();
+  fleet.join('a');
+  fleet.submit(specOf(1, [3]));
+  fleet.submit(specOf(1, [3]), 'other');
+  fleet.answer = () => ({ state: 'recovering' });
+  fleet.join('b');
+  fleet.pass(LONG_MS);
+  t.deepEqual(fleet.counts, [7, 1]);
+});
+
+test('with any cores, a new job stays where it was placed, and spreading out comes to an end', (t) => {
+  const cores = fc.array(fc.integer({ min: 1, max: 16 }), { minLength: 2, maxLength: 6 });
+  const property = fc.property(
+    cores,
+    fc.integer({ min: 1, max: 20 }),
+    ([late, ...early], tasks) => {
+      const fleet = new Fleet();
+      for (const [index, count] of early.entries()) fleet.join(`n${index}`, count);
+      fleet.submit(specOf(1, [tasks]));
+      fleet.pass(2 * STABLE_MS);
+      t.is(fleet.assigned, tasks + 1);
+      fleet.join('late', late);
+      fleet.pass(6 * STABLE_MS);
+      t.is(fleet.assigned, tasks + 1 + fleet.counts.at(-1), 'tasks move only to the new node');
+    },
+  );
+  fc.assert(property, { seed: 1, numRuns: 30 });
+});
+
+test('a withdrawn node loses its tasks at once, and gets none until it is available again', (t) => {
+  const fleet = piledUp();
+  fleet.feed({ kind: 'withdrawn', nodes: new Set(['a']) });
+  t.deepEqual(fleet.counts, [0, 3, 3]);
+  fleet.submit(specOf(1, [5]), 'other');
+  fleet.pass(LONG_MS);
+  t.deepEqual(fleet.counts, [0, 6, 6]);
+  fleet.feed({ kind: 'withdrawn', nodes: new Set() });
+  fleet.pass(LONG_MS);
+  t.deepEqual(fleet.counts, [4, 4, 4]);
+});
+
+test('a task that only a draining node can run returns there and stays', (t) => {
+  const fleet = piledUp((node, { stage }) => (node !== 'a' && stage === 0 ? refusal('no') : {}));
+  fleet.feed({ kind: 'withdrawn', nodes: new Set(['a']) });
+  fleet.pass(LONG_MS);
+  t.is(fleet.view.state, 'running');
+  t.is(fleet.sourceNode, 'a');
+  t.is(fleet.assigned, 6 + 6 + 2);
+});
+
+test('a node that rejects a task is named, and is not offered the other tasks of that stage', (t) => {
+  const fleet = piledUp((node, { stage }) =>
+    node === 'b' && stage === 1 ? refusal('no password') : {},
+  );
+  fleet.pass(LONG_MS);
+  t.deepEqual(fleet.counts, [3, 1, 2]);
+  t.regex(describeUnfitNodes(fleet.view).join(), /^b cannot run signs\/s1\[\d\]: no password$/);
+  t.is(fleet.view.events.filter(({ text }) => text.includes('rejected')).length, 1);
+  fleet.feed({ kind: 'node-dead', node: 'b' });
+  t.is(fleet.view.unfitNodes, undefined);
+});
+
+function submittedTo(answer: Fleet['answer']) {
+  const fleet = new Fleet();
+  fleet.answer = (node, task) => (task.stage === 0 ? answer(node, task) : {});
+  for (const node of 'abc') fleet.join(node);
+  fleet.submit(specOf(1, [1]));
+  return fleet;
+}
+
+test('a job fails once every node has rejected a task, with the cause of each', (t) => {
+  const { view, assigned } = submittedTo((node) => refusal(`cause ${node}`));
+  t.is(view.state, 'failed');
+  t.is(assigned, 1 + 3);
+  for (const node of 'abc') t.true(view.reason.includes(`cause ${node}`), view.reason);
+});
+
+test('a failure that does not depend on the node is not repeated elsewhere', (t) => {
+  const needsTypes = refusal('too narrow', 'CONNECTOR_FAILED', { wider: 'n' });
+  for (const failure of [refusal('a bug', 'OPERATOR_PROTOCOL'), needsTypes]) {
+    const { view, assigned } = submittedTo(() => failure);
+    t.deepEqual([view.state, assigned], ['failed', 2]);
+  }
+});
+
+test('a task finds the only node with a route to its database, and stays there', (t) => {
+  const fleet = piledUp((node, { stage }) => (stage === 0 && node !== 'c' ? NO_ROUTE : {}));
+  fleet.pass(UNREACHABLE_MS - 1000);
+  t.is(fleet.sourceNode, 'a');
+  fleet.pass(LONG_MS);
+  t.is(fleet.sourceNode, 'c');
+  t.deepEqual(describeUnfitNodes(fleet.view), ['b cannot run signs/source[0]: no route']);
+  const { assigned } = fleet;
+  fleet.pass(LONG_MS);
+  t.is(fleet.assigned, assigned);
+});
+
+test('a database that is down fails no job, and no node is blamed for it', (t) => {
+  const fleet = submittedTo(() => NO_ROUTE);
+  fleet.pass(10 * UNREACHABLE_MS);
+  t.is(fleet.view.state, 'running');
+  t.is(fleet.view.unfitNodes, undefined);
+  t.is(fleet.assigned, 2 + 6, 'the second round of all nodes takes twice as long');
+});
