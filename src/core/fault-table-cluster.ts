@@ -85,7 +85,7 @@ export const clusterFaults = {
   DRAIN_IMPOSSIBLE: {
     domain: 'environment',
     exit: 1,
-    says: 'cannot drain {address}: {obstacle}',
+    says: 'cannot drain {address}: {problem}; {remedy}',
   },
   VM_UNKNOWN: {
     domain: 'user',

@@ -13,7 +13,7 @@
  * 5. The task that recovers fastest goes first. An HTTP listener stays, because clients use its address.
  */
 import { isStateful, stageSpecOf } from '../job/index.ts';
-import { loadOf, targetsFor } from './eligible-nodes.ts';
+import { targetsFor } from './eligible-nodes.ts';
 import { type JobTurn, jobTurn, jobTurns } from './job-turn.ts';
 import type { AttemptRecord, Balance } from './state.ts';
 import { allAtWork, moveTask } from './tasks.ts';
@@ -64,7 +64,7 @@ function isMoving(turn: Turn): boolean {
 
 function bestMove(turn: Turn): Move | null {
   const { links, withdrawn } = turn.state;
-  const load = loadOf(turn.state);
+  const load = steadyLoad(turn);
   const fullness = (node: string, without = 0): number =>
     ((load.get(node) ?? 0) - without) / Math.max(1, links.get(node)?.cores ?? 1);
   const available = [...links.keys()].filter((node) => !withdrawn.has(node));
@@ -81,6 +81,17 @@ function bestMove(turn: Turn): Move | null {
     }
   }
   return best;
+}
+
+/** Tasks per node. Those that are trying one node after another do not count, or they would push others around. */
+function steadyLoad({ state }: Turn): Map<string, number> {
+  const load = new Map<string, number>();
+  for (const run of state.runs.values()) {
+    for (const { node, gauge } of run.attempts.values()) {
+      if (gauge.unreachableSince === null) load.set(node, (load.get(node) ?? 0) + 1);
+    }
+  }
+  return load;
 }
 
 /** Whether a job may give up a task (4). */

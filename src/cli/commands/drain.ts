@@ -55,8 +55,9 @@ async function untilDrained(line: CommandLine, io: Io, address: string): Promise
     if (now - progressedAt >= STUCK_MS) {
       const stuck = tasks.filter(({ vm, state }) => vm === address && state === 'running');
       const names = stuck.map(({ name }) => name).join(', ') || 'its remaining tasks';
-      const obstacle = `no other node has taken ${names}; see \`rainstorm jobs\` for the cause, or cancel the drain with --undo`;
-      throw fault('DRAIN_IMPOSSIBLE', { address, obstacle });
+      const problem = `no other node has taken ${names}`;
+      const remedy = 'see `rainstorm jobs` for the cause, or cancel the drain with --undo';
+      throw fault('DRAIN_IMPOSSIBLE', { address, problem, remedy });
     }
     if (now - shownAt < PROGRESS_MS) continue;
     shownAt = now;

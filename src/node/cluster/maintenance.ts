@@ -41,6 +41,11 @@ export interface MaintenanceOptions extends Pick<NodeAsker, 'transport' | 'clock
   readonly log: Logger;
 }
 
+interface Obstacle {
+  readonly problem: string;
+  readonly remedy: string;
+}
+
 export class Maintenance {
   readonly #options: MaintenanceOptions;
   readonly #id: string;
@@ -88,12 +93,17 @@ export class Maintenance {
         remote<ClusterService>(clusterRequests, rpc).drain(address, action),
       );
     }
-    const refusal = (obstacle: string): Error => fault('DRAIN_IMPOSSIBLE', { address, obstacle });
+    const refusal = (obstacle: Obstacle): Error =>
+      fault('DRAIN_IMPOSSIBLE', { address, ...obstacle });
     if (action === 'start') await control.log.read(); // without a leader, nothing would move
     const withdrawal = this.#withdrawals.of(this.#id);
-    if (withdrawal === 'stopping') throw refusal('it is stopping');
+    if (withdrawal === 'stopping')
+      throw refusal({ problem: 'it is stopping', remedy: 'wait until it has exited' });
     if (action === 'check' && withdrawal === null) {
-      throw refusal('it has restarted, or the drain was undone; run the command again');
+      throw refusal({
+        problem: 'it has restarted, or the drain was undone',
+        remedy: 'run the command again',
+      });
     }
     const obstacle = action === 'undo' ? null : this.#obstacle();
     this.#timer?.cancel();
@@ -149,13 +159,14 @@ export class Maintenance {
   }
 
   /** Why no work can leave this node, or null. */
-  #obstacle(): string | null {
+  #obstacle(): Obstacle | null {
     if (this.#availableNodes().length === 0) {
-      return 'no other node is available; start one, or undo its drain';
+      return { problem: 'no other node is available', remedy: 'start one, or undo its drain' };
     }
     const { leader } = this.#options.control.row();
     const isIgnored = leader !== null && this.#withdrawals.isIgnoredBy(leader);
-    return isIgnored ? `the leader, ${leader}, runs an earlier release; upgrade it` : null;
+    if (!isIgnored) return null;
+    return { problem: `the leader, ${leader}, runs an earlier release`, remedy: 'upgrade it' };
   }
 
   /** Passes the leadership to an available voter, if this node has it (M2). */
