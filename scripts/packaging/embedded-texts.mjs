@@ -19,6 +19,7 @@ export const MANUAL = 'manual.json';
 const plainFiles = [
   'native-proto/job.schema.json',
   'src/provision/remote-script.sh',
+  'src/provision/remote-service.sh',
   'src/page/monitoring/alerts.yaml',
   'src/page/monitoring/grafana.json',
   'operators/pyproject.toml',

@@ -175,6 +175,8 @@ export const options = {
   protocol: flag('--protocol', "show the cluster's failure detection protocol"),
   hosts: text('--hosts WHERE', 'a hosts file, or HOST,USER@HOST:PORT,... (or RAINSTORM_HOSTS)'),
   bin: text('--bin FILE', 'the executable to deploy (default: this one)'),
+  envFile: text('--env-file FILE', 'give the nodes the variables in FILE, one NAME=value per line'),
+  service: flag('--service', 'install the nodes as systemd services that start at boot'),
   knownHosts: text('--known-hosts FILE', 'trusted host keys (default: the files that ssh uses)'),
   passphraseFile: text(
     '--passphrase-file FILE',

@@ -6,6 +6,7 @@ import { type Fault, fault, reasonOf } from '../core/index.ts';
 import type { NodeAddresses } from '../node/index.ts';
 import {
   ensureUp,
+  environmentScript,
   expandHome,
   type HostList,
   HostTrust,
@@ -58,6 +59,7 @@ export async function provisionUp(
   if (voters !== 1 && voters !== 3 && voters !== 5) {
     throw fault('USAGE', { problem: `--voters must be 1, 3 or 5, not ${voters}` });
   }
+  const environment = await readEnvironment(flags.envFile, io);
   const deployed = await (program === undefined
     ? Program.usual()
     : Program.read(resolve(io.cwd, program)));
@@ -70,6 +72,8 @@ export async function provisionUp(
       restart,
       onlyMissing,
       voters,
+      service: flags.service,
+      environment,
       session,
       onProgress,
     }),
@@ -82,6 +86,20 @@ export async function provisionUp(
     );
   }
   return result;
+}
+
+/** @throws ENV_FILE_INVALID */
+async function readEnvironment(path: string | undefined, io: Io): Promise<string | undefined> {
+  if (path === undefined) return undefined;
+  const unreadable = (error: unknown): never => {
+    throw fault('ENV_FILE_INVALID', { path, reason: reasonOf(error) }, error);
+  };
+  const file = resolve(io.cwd, path);
+  // Node.js reads any --env-file before this program starts, which would leave a pipe empty.
+  if (!(await stat(file).catch(unreadable)).isFile()) {
+    throw fault('ENV_FILE_INVALID', { path, reason: 'it is not a regular file' });
+  }
+  return environmentScript(await readFile(file).catch(unreadable), path);
 }
 
 /**

@@ -107,6 +107,16 @@ export const provisionFaults = {
     exit: 3,
     says: 'the node on {host} (process {pid}) is still running {seconds} s after it was asked to stop; check {dir}/node.log on that host and try again',
   },
+  NODE_SUPERVISED: {
+    domain: 'user',
+    exit: 3,
+    says: 'the node on {host} belongs to {unit}, which `rainstorm up` did not install; stop it there with `{command}`, and run the same command again',
+  },
+  ENV_FILE_INVALID: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot read variables from {path} ({reason}); pass a text file with one NAME=value on each line',
+  },
   CLUSTER_INCOMPLETE: {
     domain: 'environment',
     exit: 3,

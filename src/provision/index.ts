@@ -13,6 +13,8 @@
  *   versions/<SHA-256>/rainstorm   executables; `current` links to the version uploaded last
  *   incoming/                      uploads in progress, named by their hash
  *   cluster.key                    mode 0600
+ *   node.sh                        starts the node (`launcher.ts`), which joins the hosts in node.seeds
+ *   node.env                       the variables of --env-file, mode 0600
  *   node.pid                       process id, its start time and its version; node.log beside it
  *   data/                          the data directory of the node
  *
@@ -21,6 +23,7 @@
 export type { Credentials, Secrets } from './credentials.ts';
 export { expandHome } from './credentials.ts';
 export { type DownRequest, type DownRow, takeDown } from './down.ts';
+export { environmentScript } from './env-file.ts';
 export type { Host, HostList } from './host.ts';
 export { HostTrust } from './host-trust.ts';
 export { parseHostsFile, parseHostWords } from './hosts-file.ts';
@@ -29,4 +32,5 @@ export { Program } from './program.ts';
 export type { Progress } from './progress.ts';
 export { shellCommand } from './quote.ts';
 export type { SessionOptions } from './ssh-session.ts';
+export { systemdUnit, UNIT_VARIABLES } from './systemd-unit.ts';
 export { ensureUp, type UpRequest, type UpResult, type UpRow } from './up.ts';

@@ -10,7 +10,8 @@
 # first in <directory>, the others in <directory>/hosts/<name>. `.rainstorm-host` says whose a folder is.
 #
 # Every argument is a word, never text of a program. Answers are lines `rainstorm:key=value` on stdout,
-# so whatever a login shell prints besides does no harm. Nothing but <directory> is touched.
+# so whatever a login shell prints besides does no harm. Nothing but <directory> and the node's systemd
+# unit (remote-service.sh) is touched.
 set -u
 umask 077
 
@@ -33,25 +34,67 @@ hash_of() {
   printf '%s' "${sum%% *}"
 }
 
-# The node that node.pid names, if that very process (start time included) still runs.
-find_node() {
-  node=none pid= hash=
-  [ -r "$dir/node.pid" ] || return 0
-  read -r pid start hash <"$dir/node.pid" || return 0
-  node=dead
-  [ -r "/proc/$pid/stat" ] || return 0
-  read -r stat <"/proc/$pid/stat" || return 0
+# holds <file> <text>: compares them, apart from line ends at the end.
+holds() { [ -f "$1" ] && [ "$(cat "$1")" = "$(printf '%s' "$2")" ]; }
+
+# write_file <file> <text>: replaces the file atomically. printf is built in, so no process list shows the text.
+write_file() {
+  holds "$1" "$2" && return
+  printf '%s\n' "$2" >"$1.new" && { ! has sync || sync "$1.new"; } && mv -f -- "$1.new" "$1" ||
+    { rm -f -- "$1.new"; fail "cannot write $1"; }
+}
+
+# Whether the process $pid, which started at $start after the boot $pid_boot, still runs.
+is_alive() {
+  [ -z "$pid_boot" ] || holds /proc/sys/kernel/random/boot_id "$pid_boot" || return 1
+  [ -n "$pid" ] && read -r stat 2>/dev/null <"/proc/$pid/stat" || return 1
   # After the name in parentheses: state (3rd field of proc(5)), ..., start time (22nd field).
   set -- ${stat##*) }
-  [ "$1" != Z ] && [ "${20}" = "$start" ] && node=running
+  [ "$1" != Z ] && [ "${20}" = "$start" ]
+}
+
+# A node sets its process title, which joins the arguments with spaces.
+has_argument() { tr '\0 ' '\n\n' 2>/dev/null <"/proc/$pid/cmdline" | tail -n +2 | grep -qxF -e "$1"; }
+
+# A number or an id in the lock file $lock (storage/lock-file.ts).
+lock_field() { grep -o "\"$1\":[^,}]*" "$lock" 2>/dev/null | head -n 1 | cut -d : -f 2 | tr -d '"'; }
+
+# The node that node.pid names, or else a foreign one: a node that has locked the data directory.
+find_node() {
+  node=none pid= hash= foreign=no
+  if [ -r "$dir/node.pid" ]; then
+    { read -r pid start hash; read -r pid_boot; } <"$dir/node.pid"
+    is_alive && { node=running; return; }
+    node=dead
+  fi
+  for lock in "$dir"/data/lock.*; do
+    [ -r "$lock" ] || continue
+    pid=$(lock_field pid) start=$(lock_field startTime) pid_boot=$(lock_field bootId)
+    is_alive && has_argument node && { node=running hash= foreign=yes; return; }
+  done
   return 0
 }
 
 say_node() {
   find_node
   say node "$node"
+  say unit "$unit"
+  [ "$node" = running ] || return 0
   say pid "$pid"
   say hash "$hash"
+  say foreign "$foreign"
+  if has_argument --stay-member; then say stays yes; fi
+  [ ! -f "$dir/node.env" ] || holds "$dir/node.env.reader" "$pid $start" || say environment old
+  find_supervisor
+  say supervisor "$supervisor"
+  say supervisor_manager "$supervisor_manager"
+}
+
+is_local_disk() {
+  case $(stat -f -c %T "$1" 2>/dev/null) in
+    '' | ext* | xfs | btrfs | tmpfs | ramfs | overlay* | f2fs | zfs | bcachefs) return 0 ;;
+  esac
+  return 1
 }
 
 is_ours() { [ -d "$dir" ] && [ ! -L "$dir" ] && [ -f "$dir/.rainstorm-node" ]; }
@@ -80,9 +123,7 @@ find_own() {
 # does not run here, and has listened at another address.
 is_elsewhere() {
   [ -f "$base/node.log" ] || return 1
-  case $(stat -f -c %T "$base" 2>/dev/null) in
-    '' | ext* | xfs | btrfs | tmpfs | ramfs | overlay* | f2fs | zfs | bcachefs) return 1 ;;
-  esac
+  is_local_disk "$base" && return 1
   find_node
   [ "$node" != running ] && grep -q 'listening on ' "$base/node.log" &&
     ! grep -qF "listening on ${address%:*}:" "$base/node.log"
@@ -132,17 +173,20 @@ probe() {
   has sha256sum || has shasum || has openssl ||
     fail "sha256sum, shasum and openssl are all missing; install one of them"
   for tool in zstd gzip; do has $tool && say "has_$tool" yes; done
-  until claim; do find_own; done
+  until claim; do find_own; find_unit; done
+  say manager "$manager"
   say dir "$dir"
   [ "$dir" = "$base" ] || say shared "$base"
   chmod 700 "$dir" && mkdir -p "$dir/incoming" "$dir/versions" || fail "cannot write to $dir"
   say key "$([ -f "$dir/cluster.key" ] && hash_of "$dir/cluster.key")"
-  if [ -d "$dir/data/control" ]; then say data yes; else say data no; fi
+  say seeds "$([ -f "$dir/node.seeds" ] && cat "$dir/node.seeds")"
+  if [ -n "$(ls -A "$dir/data/control" 2>/dev/null)" ]; then say data yes; else say data no; fi
   program="$dir/versions/$1/rainstorm"
   if [ -f "$program" ] && [ "$(hash_of "$program")" = "$1" ]; then say installed yes
   else say installed no
   fi
   say_node
+  [ "$foreign" = no ] || say hash "$(hash_of "/proc/$pid/exe")"
 }
 
 # receive <part> <bytes>: says from which byte on incoming/<part> is missing, and writes what it reads there.
@@ -204,6 +248,27 @@ place_key() {
     fail "cannot write the cluster key to $dir"
 }
 
+# place <file> <text>: writes a file of the node's folder.
+place() { write_file "$dir/$1" "$2"; }
+
+# place_env <text>: writes node.env. node.env.reader names the process that has read the current one.
+place_env() {
+  holds "$dir/node.env" "$1" || rm -f -- "$dir/node.env.reader"
+  place node.env "$1"
+  chmod 600 "$dir/node.env" || fail "cannot make $dir/node.env private"
+  say_node
+}
+
+# inspect <hash> <variable ...>: whether that version has --stay-member, and these variables of the login.
+inspect() {
+  if "$dir/versions/$1/rainstorm" node --stay-member --help >/dev/null 2>&1 </dev/null; then say can_stay yes; fi
+  shift
+  for variable in "$@"; do
+    if value=$(printenv "$variable"); then say "$variable" "$value"; fi
+  done
+  say manager "$manager"
+}
+
 # Sets $detach to the command that starts a process which outlives this login.
 #
 # systemd may end all that a user leaves behind when he logs out (KillUserProcesses in logind.conf), new
@@ -214,38 +279,30 @@ choose_detach() {
   grep -q '/session-[^/]*\.scope' /proc/self/cgroup 2>/dev/null || return 0
   [ "$(loginctl show-session -p KillUserProcesses 2>/dev/null)" = KillUserProcesses=yes ] || return 0
   [ "$(id -u)" != 0 ] || return 0
-  problem=$(loginctl enable-linger 2>&1) ||
-    fail "systemd would stop the node when $(id -un) logs out; run \`loginctl enable-linger $(id -un)\` there as root ($problem)"
-  XDG_RUNTIME_DIR=${XDG_RUNTIME_DIR:-/run/user/$(id -u)}
-  export XDG_RUNTIME_DIR
+  linger
   detach="$detach systemd-run --user --scope --quiet"
 }
 
-# start <hash> <argument ...>: a node that outlives this connection. Ends once its id is written down.
+# start <first|join>: runs node.sh (launcher.ts) so that it outlives this connection. Ends once its id is written down.
 start() {
   # Two that start at once would write over each other's node.pid; the node itself must not keep it.
   exec 9>"$dir/start.lock"
   has flock && flock 9
   find_node
   if [ "$node" = running ]; then say_node; return; fi
-  version=$1
-  shift
   cd "$dir" || fail "cannot change to the directory $dir"
   [ -f node.log ] && mv -f node.log node.log.1
+  trap 'rm -f node.first' EXIT
+  if [ "$1" = first ]; then : >node.first; else rm -f node.first; fi
+  if [ -n "$unit" ]; then start_unit; else start_detached; fi
+  say_node
+}
+
+start_detached() {
   choose_detach
   # stdout is this shell's until the program takes over: the substitution ends when it has.
-  # shellcheck disable=SC2016
-  problem=$($detach sh -c '
-    read -r stat </proc/$$/stat || exit 1
-    program=$1 version=$2
-    shift 2
-    record() { printf "%s %s %s\n" "$$" "${20}" "$version"; }
-    remember() { set -- ${stat##*) }; record "$@" >node.pid.new && mv -f node.pid.new node.pid; }
-    remember || { echo "cannot write node.pid"; exit 1; }
-    exec "$program" "$@" >>node.log 2>&1
-  ' sh "$dir/versions/$version/rainstorm" "$version" "$@" </dev/null 2>node.log 9>&- &)
+  problem=$($detach sh ./node.sh </dev/null 2>node.log 9>&- &)
   [ -z "$problem" ] || fail "$problem"
-  say_node
 }
 
 # ask <command ...>: the output of each command with --json, in one line, if the node runs.
@@ -253,8 +310,9 @@ ask() {
   find_node
   say node "$node"
   if [ "$node" = running ]; then
+    if [ "$foreign" = yes ]; then folder=current; else folder=versions/$hash; fi
     for question in "$@"; do
-      answer=$("$dir/versions/$hash/rainstorm" "$question" --json --data "$dir/data" 2>&1 </dev/null) ||
+      answer=$("$dir/$folder/rainstorm" "$question" --json --data "$dir/data" 2>&1 </dev/null) ||
         { say silent "$(printf '%s' "$answer" | tail -n 1)"; return; }
       say "$question" "$(printf '%s' "$answer" | tr '\n' ' ')"
     done
@@ -265,8 +323,12 @@ ask() {
 # stop <signal>: asks the node to end; whether it has is seen by `state`.
 stop() {
   find_node
-  [ "$node" != running ] || kill -s "$1" "$pid" || fail "cannot stop process $pid"
-  say_node
+  find_supervisor
+  # systemd sends its own SIGTERM, and a second one would cut the handover short.
+  if [ "$node" = running ] && { [ "$1" = KILL ] || [ -z "$supervisor" ]; }; then
+    kill -s "$1" "$pid" || ! is_alive || fail "cannot stop process $pid"
+  fi
+  [ -z "$unit" ] || manage stop --no-block "$unit"
 }
 
 # clean: removes what `up` made for this host, and the directory if nothing else is in it.
@@ -276,6 +338,7 @@ clean() {
   [ "$node" != running ] || fail "its node (process $pid) is still running"
   cd "$dir" || fail "cannot change to the directory $dir"
   rm -rf -- versions incoming data current cluster.key node.pid node.pid.new node.log node.log.1 start.lock \
+    node.sh node.sh.new node.seeds node.seeds.new node.first node.env node.env.new node.env.reader \
     .rainstorm-host .rainstorm-host.* || fail "cannot remove all files in $dir"
   left=$(ls -A | grep -vx -e '\.rainstorm-node' -e hosts | head -n 3 | tr '\n' ' ')
   say left "$left"
@@ -315,8 +378,10 @@ main() {
   machine="$(uname -n) $address"
   dir=$base
   find_own
+  find_unit
   case $task in
     state | platform | probe | receive | install | adopt | place_key | start | ask | stop | clean) "$task" "$@" ;;
+    place | place_env | inspect | place_unit | disable_unit | remove_unit) "$task" "$@" ;;
     *) fail "unknown task $task" ;;
   esac
 }

@@ -5,7 +5,8 @@ import { formatAddress } from '../transport/index.ts';
 import type { Host } from './host.ts';
 import { shellCommand } from './quote.ts';
 
-const SCRIPT = 'src/provision/remote-script.sh';
+/** The last one runs the task. */
+const PARTS = ['remote-service.sh', 'remote-script.sh'];
 const MARK = 'rainstorm:';
 
 export type RemoteTask =
@@ -16,6 +17,12 @@ export type RemoteTask =
   | 'install'
   | 'adopt'
   | 'place_key'
+  | 'place'
+  | 'place_env'
+  | 'inspect'
+  | 'place_unit'
+  | 'disable_unit'
+  | 'remove_unit'
   | 'start'
   | 'ask'
   | 'stop'
@@ -54,7 +61,12 @@ export function readRemoteFacts(stdout: string): RemoteFacts {
 let script: string | null = null;
 
 function scriptText(): string {
-  script ??=
-    embedded?.[SCRIPT] ?? readFileSync(new URL('remote-script.sh', import.meta.url), 'utf8');
+  script ??= PARTS.map(partText).join('\n');
   return script;
+}
+
+function partText(name: string): string {
+  return (
+    embedded?.[`src/provision/${name}`] ?? readFileSync(new URL(name, import.meta.url), 'utf8')
+  );
 }

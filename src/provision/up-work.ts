@@ -3,13 +3,21 @@ import { fault, isFault, present, sleep } from '../core/index.ts';
 import { formatAddress, isLoopback, parseAddress } from '../transport/index.ts';
 import { readView, type View } from './health.ts';
 import type { ClusterKeyFile } from './key-choice.ts';
+import { seedsOf } from './launcher.ts';
+import {
+  checkNotSupervised,
+  difference,
+  type NodeProcess,
+  readNodeProcess,
+} from './node-process.ts';
+import { setUpNode } from './node-setup.ts';
 import { type Platform, platformOf } from './platform.ts';
 import { type Compression, compressions, type Program, sha256Of, shortHash } from './program.ts';
 import type { Progress } from './progress.ts';
 import { type ClusterStatus, readStatus, STATUS_COMMANDS } from './recovery.ts';
 import type { RemoteHost } from './remote-host.ts';
 import type { RemoteFacts } from './remote-script.ts';
-import { stopNode } from './stop-node.ts';
+import { signalNode, untilStopped } from './stop-node.ts';
 
 const PROBE_MS = 60_000;
 const INSTALL_MS = 180_000;
@@ -20,7 +28,6 @@ const ANSWER_MS = 30_000;
 const STATUS_MS = 90_000;
 const POLL_MS = 100;
 const STARTED = 'started';
-const OTHER_VERSION = 'left running another version (--restart replaces it)';
 const NOT_UPGRADED = 'left running the old version';
 
 /** The state of a host before `up` changed anything. */
@@ -33,8 +40,8 @@ interface Found {
   readonly installed: boolean;
   readonly hasData: boolean;
   readonly keyHash: string;
-  /** the version that its running node has; null when none runs */
-  readonly runs: string | null;
+  readonly seeds: readonly string[];
+  readonly hasUnit: boolean;
 }
 
 export interface UpContext {
@@ -42,6 +49,8 @@ export interface UpContext {
   readonly restart: boolean;
   readonly onlyMissing: boolean;
   readonly voters: number;
+  readonly service?: boolean;
+  readonly environment?: string | undefined;
   readonly onProgress: (progress: Progress) => void;
 }
 
@@ -52,7 +61,8 @@ export class UpWork {
   #program: Program;
   #found: Found | null = null;
   #version = '';
-  #runs: string | null = null;
+  #node: NodeProcess | null = null;
+  #hasKey = false;
   #actions: string[] = [];
 
   constructor(far: RemoteHost, context: UpContext) {
@@ -75,7 +85,7 @@ export class UpWork {
   }
 
   get isRunning(): boolean {
-    return this.#runs !== null;
+    return this.#node !== null;
   }
 
   /** True when others can reach what its node listens on. */
@@ -85,22 +95,33 @@ export class UpWork {
 
   /** The version that runs there, for people. */
   get version(): string | null {
-    if (this.#runs === null) return null;
-    const short = shortHash(this.#runs);
+    if (this.#node === null) return null;
+    const short = shortHash(this.#node.version);
     return this.#runsThis && this.#version !== '' ? `${this.#version} (${short})` : short;
   }
 
-  /** A node of another version runs and is to be replaced. */
+  /** How the running node differs from the one that would be started; null if it does not. */
+  get difference(): string | null {
+    if (this.#node === null) return null;
+    return difference(this.#node, { version: this.#program.sha256, isService: this.#isService });
+  }
+
   get wantsRestart(): boolean {
-    return this.#context.restart && this.#runs !== null && !this.#runsThis;
+    return this.#context.restart && this.difference !== null;
   }
 
   get action(): string {
-    return [...this.#actions, ...(this.wantsRestart ? [NOT_UPGRADED] : [])].join(', ');
+    const pending = this.#runsThis ? `left running ${this.difference}` : NOT_UPGRADED;
+    return [...this.#actions, ...(this.wantsRestart ? [pending] : [])].join(', ');
   }
 
   get #runsThis(): boolean {
-    return this.#runs === this.#program.sha256;
+    return this.#node?.version === this.#program.sha256;
+  }
+
+  /** A node stays a service until `down --clean`. */
+  get #isService(): boolean {
+    return this.#context.service === true || this.#looked.hasUnit;
   }
 
   get #looked(): Found {
@@ -130,9 +151,14 @@ export class UpWork {
       installed: facts.get('installed') === 'yes',
       hasData: facts.get('data') === 'yes',
       keyHash: facts.get('key') ?? '',
-      runs: facts.get('node') === 'running' ? (facts.get('hash') ?? '') : null,
+      seeds: facts.get('seeds')?.match(/[^,]+/g) ?? [],
+      hasUnit: Boolean(facts.get('unit')),
     };
-    this.#runs = this.#found.runs;
+    this.#node = readNodeProcess(facts);
+    if (this.#isService && !facts.get('manager')) {
+      const reason = 'it does not run systemd, which --service needs';
+      throw fault('HOST_UNFIT', { host: this.name, reason });
+    }
     const shared = facts.get('shared');
     if (shared !== undefined)
       this.say(`another host uses ${shared}, so this one uses ${facts.get('dir')}`);
@@ -154,10 +180,14 @@ export class UpWork {
     }
   }
 
-  /** Copies the key and the program, unless the host has them. */
+  /** Copies the key, the variables and the program, unless the host has them. */
   async deploy(key: ClusterKeyFile | null): Promise<void> {
     if (key !== null) await this.#placeKey(key);
-    if (this.isRunning && this.#context.onlyMissing) return;
+    this.#hasKey = key !== null;
+    const { environment, onlyMissing } = this.#context;
+    if (environment !== undefined) await this.#placeEnvironment(environment);
+    // A foreign node is queried with the deployed program.
+    if (onlyMissing && this.#node?.isForeign === false) return;
     if (this.#looked.installed) this.#actions.push('up to date');
     else await this.#copy();
     this.#version =
@@ -174,6 +204,19 @@ export class UpWork {
     const name = `key.${shortHash(hash)}`;
     await this.far.put({ name, bytes });
     await this.far.task('place_key', [name]);
+  }
+
+  async #placeEnvironment(script: string): Promise<void> {
+    const node = readNodeProcess(await this.far.task('place_env', [script]));
+    if (this.#node === null || node === null) this.#node = node;
+    else this.#node = { ...this.#node, hasOldEnvironment: node.hasOldEnvironment };
+  }
+
+  /** Records the other hosts for the node's next start. An unreachable host's address is null. */
+  async placeSeeds(addresses: readonly (string | null)[]): Promise<void> {
+    if (this.isRunning && this.#context.onlyMissing) return;
+    const { address, seeds } = this.#looked;
+    await this.far.task('place', ['node.seeds', seedsOf(address, addresses, seeds).join(',')]);
   }
 
   async #copy(): Promise<void> {
@@ -197,14 +240,21 @@ export class UpWork {
     this.#actions.push(resumed > 0 ? 'copied (resumed)' : 'copied');
   }
 
-  /** Starts the node, or notes why the running one is left alone. */
-  async start(seeds: readonly string[], hasKey: boolean): Promise<void> {
-    if (!this.isRunning) {
-      await this.#startNode(seeds, hasKey);
+  /** Starts the node, or notes why the running one is left alone. The `first` node begins a cluster. */
+  async start(role: 'first' | 'join'): Promise<void> {
+    if (this.#actions.includes(STARTED)) return;
+    if (this.#node === null) {
+      await this.#startNode(role);
       this.#actions.push(STARTED);
-    } else if (!this.#actions.includes(STARTED) && !this.wantsRestart) {
-      this.#actions.push(this.#runsThis ? 'left running' : OTHER_VERSION);
+      return;
     }
+    if (this.#context.service === true) {
+      checkNotSupervised(this.name, this.#node);
+      await this.#setUp(this.#node.isForeign ? this.#program.sha256 : this.#node.version);
+    }
+    if (this.wantsRestart) return;
+    const how = this.difference === null ? '' : ` ${this.difference} (--restart replaces it)`;
+    this.#actions.push(`left running${how}`);
   }
 
   /** @throws NODE_NOT_STARTED when it has ended, or does not answer for a long time */
@@ -222,28 +272,34 @@ export class UpWork {
   }
 
   /** Ends the node and starts it again with the deployed version. */
-  async restart(seeds: readonly string[], hasKey: boolean): Promise<void> {
-    this.say('stopping the old version');
-    await stopNode(this.far);
-    this.#runs = null;
-    await this.#startNode(seeds, hasKey);
+  async restart(): Promise<void> {
+    this.say(this.#runsThis ? 'stopping' : 'stopping the old version');
+    await signalNode(this.far, readNodeProcess(await this.far.task('state')));
+    await untilStopped(this.far);
+    this.#node = null;
+    await this.#startNode('join');
     this.#actions.push('restarted');
   }
 
-  async #startNode(seeds: readonly string[], hasKey: boolean): Promise<void> {
+  async #startNode(role: 'first' | 'join'): Promise<void> {
     this.say('starting');
+    // The service of a wiped host keeps retrying, and could start the node as one that joins.
+    if (this.#looked.hasUnit && role === 'first') await signalNode(this.far, null);
+    await this.#setUp(this.#program.sha256);
+    this.#node = readNodeProcess(await this.far.task('start', [role]));
+  }
+
+  #setUp(version: string): Promise<void> {
     const { dir, bind } = this.#looked;
-    const { nodePort, advertise } = this.far.host;
     const { voters } = this.#context;
-    const program = this.#program;
-    await this.far.task('start', [
-      ...[program.sha256, 'node', '--bind', bind, '--port', String(nodePort)],
-      ...['--data', `${dir}/data`, '--voters', String(voters)],
-      ...(advertise === null ? [] : ['--advertise', advertise]),
-      ...(hasKey ? ['--key-file', `${dir}/cluster.key`] : []),
-      ...(seeds.length === 0 ? [] : ['--join', seeds.join(',')]),
-    ]);
-    this.#runs = program.sha256;
+    return setUpNode(this.far, {
+      dir,
+      version,
+      bind,
+      voters,
+      hasKey: this.#hasKey,
+      isService: this.#isService,
+    });
   }
 
   /**
@@ -268,7 +324,7 @@ export class UpWork {
   async #ask(commands: readonly string[], limitMs?: number): Promise<RemoteFacts> {
     const facts = await this.far.task('ask', commands, limitMs);
     if (facts.get('node') === 'running') return facts;
-    this.#runs = null;
+    this.#node = null;
     const words = facts.get('words')?.trim() || 'nothing';
     throw fault('NODE_NOT_STARTED', { host: this.name, words });
   }

@@ -5,11 +5,10 @@
  *       the others go on.
  *   U2  Everything may be done twice. What is there is left alone: a program with the right SHA-256, a
  *       node that runs. So the same command again repairs what was interrupted.
- *   U3  Who begins the cluster is decided once all hosts were looked at: a new node joins those that
- *       run; when none runs, the first one that has data begins, so that an old cluster comes back
- *       instead of a second one being made; when none has data, the first host does. The others are
- *       started once that one answers, so that none ever waits for a node that did not come.
- *   U4  Nodes of another version are replaced one at a time (`rolling-upgrade.ts`).
+ *   U3  Every node is given all other hosts to join, so they may start in any order. Only if no host
+ *       has a node or data does the first one begin a cluster. The others are started once that one
+ *       answers, so that none ever waits for a node that did not come.
+ *   U4  Outdated nodes are replaced one at a time (`rolling-upgrade.ts`).
  */
 import { type Fault, fault, isFault, sleep } from '../core/index.ts';
 import { selfOf, troubles, type View } from './health.ts';
@@ -33,11 +32,15 @@ export interface UpRequest {
   readonly hosts: readonly Host[];
   readonly program: Program;
   readonly key: KeyChoice;
-  /** replace nodes that run another version */
+  /** replace nodes that run another version, with old variables or outside their service */
   readonly restart: boolean;
   /** bring the program only to hosts where no node runs */
   readonly onlyMissing: boolean;
   readonly voters: number;
+  /** install the nodes as systemd services */
+  readonly service?: boolean;
+  /** the nodes' variables, from `environmentScript`; without it, hosts keep those that they have */
+  readonly environment?: string | undefined;
   readonly session: SessionOptions;
   readonly healthyMs?: number;
   readonly onProgress: (progress: Progress) => void;
@@ -105,9 +108,10 @@ class Up {
       const needed = this.#good.some(({ work }) => work.needsKey);
       this.#key = await chooseKey(this.#request.key, needed);
       await this.#each((work) => work.deploy(this.#key));
+      const addresses = this.#places.map(({ work }) => work.address);
+      await this.#each((work) => work.placeSeeds(addresses));
       await this.#begin();
-      const running = this.#running;
-      await this.#each((work) => work.start(addressesBut(work, running), this.#key !== null));
+      await this.#each((work) => work.start('join'));
       for (const { work } of this.#good) work.say('joining');
       await this.#untilWhole();
       await this.#upgrade();
@@ -151,19 +155,15 @@ class Up {
     }
   }
 
-  get #running(): UpWork[] {
-    return this.#good.map(({ work }) => work).filter((work) => work.isRunning);
-  }
-
-  /** Starts the first node, if none runs that the others can join (U3). */
+  /** Begins a cluster, unless the hosts have one (U3). */
   async #begin(): Promise<void> {
-    while (this.#running.length === 0 && !this.#request.session.signal.aborted) {
-      const first = this.#good.find(({ work }) => work.hasData) ?? this.#good.at(0);
-      if (first === undefined) return;
-      await this.#trying(first, async (work) => {
-        await work.start([], this.#key !== null);
+    if (this.#places.some(({ work }) => work.isRunning || work.hasData)) return;
+    for (const place of this.#good) {
+      await this.#trying(place, async (work) => {
+        await work.start('first');
         await work.untilAnswers();
       });
+      if (place.failure === null || this.#request.session.signal.aborted) return;
     }
   }
 
@@ -222,8 +222,7 @@ class Up {
   }
 
   async #restart(place: Place): Promise<void> {
-    const seeds = addressesBut(place.work, this.#running);
-    await this.#trying(place, (work) => work.restart(seeds, this.#key !== null));
+    await this.#trying(place, (work) => work.restart());
     if (place.failure !== null) return;
     place.work.say('joining');
     await this.#untilWhole();
@@ -244,11 +243,4 @@ class Up {
       failure,
     };
   }
-}
-
-function addressesBut(work: UpWork, works: readonly UpWork[]): string[] {
-  return works
-    .filter((other) => other !== work)
-    .map(({ address }) => address)
-    .filter((address) => address !== null);
 }

@@ -30,7 +30,10 @@ testUnless(
       return verify({ SYSTEMD_LOG_LEVEL: 'debug' }).stdout;
     };
     const node = await parsed('node', '--port', '7071', '--join', 'a:1,b:1', '--ui');
-    t.regex(node, /Command Line: .* node --port=7071 --join=a:1,b:1 --ui$/m);
+    t.regex(node, /Command Line: .* node --port=7071 --join=a:1,b:1 --ui --stay-member$/m);
+    for (const setting of ['OOMPolicy: continue', 'KillMode: mixed', 'After: remote-fs.target']) {
+      t.true(node.includes(setting), setting);
+    }
     t.true(node.includes(`WorkingDirectory: ${cwd}\n`));
     const sources = ['--source', 'a=1', '--source', 'b=2'];
     const job = await parsed('run', 'job.py', 'a b%n.csv', ';', '$HOME', '--user', ...sources);

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { systemClock } from '../../src/core/index.ts';
 import { HostTrust, parseHostWords, type SessionOptions } from '../../src/provision/index.ts';
+import { launcherScript } from '../../src/provision/launcher.ts';
 import { sha256Of } from '../../src/provision/program.ts';
 import { RemoteHost } from '../../src/provision/remote-host.ts';
 import { SshSession } from '../../src/provision/ssh-session.ts';
@@ -57,10 +58,12 @@ testUnless(whyNoSystemd(), 'a node runs on where systemd ends what a user leaves
   const first = new RemoteHost(host, options);
   const bytes = Buffer.from(NODE);
   const hash = sha256Of(bytes);
-  await first.task('probe', [hash]);
+  const dir = (await first.task('probe', [hash])).get('dir') ?? '';
   await first.put({ name: 'part', bytes });
   await first.task('install', ['part', 'plain', hash]);
-  t.is((await first.task('start', [hash])).get('node'), 'running');
+  await first.task('place', ['node.seeds', '']);
+  await first.task('place', ['node.sh', launcherScript({ dir, version: hash, args: [] })]);
+  t.is((await first.task('start', ['first'])).get('node'), 'running');
   first.close();
   await until(loggedOut, { what: 'the end of the login' });
 

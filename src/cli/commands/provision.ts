@@ -89,12 +89,24 @@ and a password from --password-file; otherwise you are prompted. Nodes that othe
 need a cluster key, which is created if it does not exist.
 
 --restart upgrades a running cluster one node at a time. After each node it waits until voters,
-replicas and jobs have recovered, and it stops at the first node or job that does not.`,
-  flags: [...reaching, 'bin', 'keyFile', 'restart', 'voters'] satisfies readonly FlagName[],
+replicas and jobs have recovered, and it stops at the first node or job that does not.
+
+--service installs a systemd unit on each host, so that its node starts at boot and after a crash.
+--env-file gives the nodes variables, such as passwords. Hosts keep both for later commands. A running
+node gets them at its next start; add --restart to apply them now.`,
+  flags: [
+    ...reaching,
+    'bin',
+    'keyFile',
+    'envFile',
+    'service',
+    'restart',
+    'voters',
+  ] satisfies readonly FlagName[],
   optionTexts: {
     restart: {
       form: '--restart',
-      says: 'upgrade the nodes that run another version, one at a time',
+      says: 'apply a new version, --env-file or --service to running nodes, one at a time',
     },
   },
   words: [0, 0],
@@ -104,6 +116,8 @@ replicas and jobs have recovered, and it stops at the first node or job that doe
 export const downCommand: Command = {
   usage: 'down --hosts FILE',
   summary: 'stop the nodes on the hosts; --clean also removes their data',
+  help: `The nodes keep their votes and replicas, so \`up\` brings the same cluster back. Services stay
+stopped until then, even after a reboot; --clean uninstalls them.`,
   flags: [...reaching, 'clean'] satisfies readonly FlagName[],
   words: [0, 0],
   run: down,
