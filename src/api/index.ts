@@ -47,6 +47,7 @@ export {
   guestTaskRequests,
 } from './guests.ts';
 export {
+  type ExplainedJob,
   type JobService,
   type JobSize,
   jobRequests,

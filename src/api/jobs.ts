@@ -7,6 +7,7 @@
 import * as z from 'zod';
 import {
   decodeJobSpec,
+  type ExplainedPlan,
   FRESHNESS_MS_MAX,
   type JobSettings,
   type JobSpec,
@@ -37,6 +38,8 @@ export interface JobService {
    * @throws JOB_UNFINISHED, DESTINATION_TAKEN, DESTINATION_EXISTS, SOURCE_MISSING, OPERATOR_NOT_FOUND, ...
    */
   submit(request: SubmitRequest): Promise<Submitted>;
+  /** Plans a job as `submit` would plan a new one, and starts nothing. Earlier releases lack it. */
+  explain(request: SubmitRequest): Promise<ExplainedJob>;
   jobs(): Promise<readonly JobView[]>;
   /** `job`: an id or a name. @throws JOB_UNKNOWN */
   job(job: string): Promise<JobView>;
@@ -213,6 +216,11 @@ export interface RetryRequest {
   readonly letters: readonly number[] | null;
 }
 
+export interface ExplainedJob {
+  readonly plan: ExplainedPlan;
+  readonly notes: readonly string[];
+}
+
 /** What `submit` did. */
 export type Submitted =
   | {
@@ -334,6 +342,7 @@ const stopMode = z.codec(z.enum(['end', 'now']), z.enum(['drain', 'now']), {
 
 export const jobRequests = {
   submit: answerTo('submit', submitRequest),
+  explain: answerTo('explain', submitRequest),
   update: answerTo('update', updateRequest),
   jobs: list('jobs'),
   job: answer('job', ['job', text]),

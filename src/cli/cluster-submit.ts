@@ -8,7 +8,7 @@
  */
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import type { Service, SubmitRequest, Submitted } from '../api/index.ts';
+import type { ExplainedJob, Service, SubmitRequest, Submitted } from '../api/index.ts';
 import { assert, Fault, fault, isFault, present, randomId, systemRandom } from '../core/index.ts';
 import {
   isPipe,
@@ -18,7 +18,7 @@ import {
   type Upload,
   validateFileName,
 } from '../job/index.ts';
-import { describeClient, storePackage } from '../job-manager/index.ts';
+import { describeClient, type LocalPackage, storePackage } from '../job-manager/index.ts';
 import { type NodeAddresses, type ReachedNode, submitToCluster } from '../node/index.ts';
 import { visible } from './format/index.ts';
 import { findLocal, refuseStaleUploads, reportShadowed, upload } from './input-uploads.ts';
@@ -59,6 +59,24 @@ export async function submitJob(
     await reportShadowed(reached.service, run, await reached.service.spec(submitted.job));
   }
   return submitted;
+}
+
+/** Uploads a job as `submitJob` does, but only asks for its plan. */
+export async function explainOnCluster(
+  service: Service,
+  spec: JobSpec,
+  run: ClusterRun,
+): Promise<ExplainedJob> {
+  await refuseStdin(run);
+  const client = await describeClient(spec);
+  const { id, local } = await uploadCode(service, spec, run);
+  const request = { spec, id, client, manifest: local.manifest, overwrite: false, restart: false };
+  try {
+    return await sendWithInput(service, run, request, (sent) => service.explain(sent));
+  } catch (error) {
+    await removeFilesOf(service, id);
+    throw await withRemedy(run, error);
+  }
 }
 
 /** A cluster job cannot read stdin. A Python file may name its own sources, so the node decides. */
@@ -109,15 +127,24 @@ async function fileAt(...paths: readonly string[]): Promise<string | null> {
   return null;
 }
 
-async function submit(reached: ReachedNode, spec: JobSpec, run: ClusterRun): Promise<Submitted> {
-  const { io, flags, retry } = run;
-  const { service } = reached;
+async function uploadCode(
+  service: Service,
+  spec: JobSpec,
+  { io, flags, retry }: ClusterRun,
+): Promise<{ readonly id: string; readonly local: LocalPackage }> {
   const id = randomId(systemRandom);
   const local = await packageFor(service, spec, { io, flags, stored: retry && spec });
   const title = `uploading the files of ${spec.name}`;
   await showTransfer({ io, quiet: flags.quiet, title }, (onProgress) =>
     storePackage(service, id, local, onProgress),
   );
+  return { id, local };
+}
+
+async function submit(reached: ReachedNode, spec: JobSpec, run: ClusterRun): Promise<Submitted> {
+  const { io, flags, retry } = run;
+  const { service } = reached;
+  const { id, local } = await uploadCode(service, spec, run);
   let submitted: Submitted;
   try {
     const { manifest } = local;
@@ -125,10 +152,11 @@ async function submit(reached: ReachedNode, spec: JobSpec, run: ClusterRun): Pro
     const request = { ...permissionsOf(flags), spec, id, manifest };
     const restored =
       path === undefined ? request : await withSavepoint(service, request, { path, io });
-    submitted = await submitWithInput(
-      reached,
+    submitted = await sendWithInput(
+      service,
       run,
       retry === undefined ? restored : { ...request, retry: retry.request },
+      (sent) => submitToCluster(reached, run.target, sent),
     );
   } catch (error) {
     if (!isFault(error, 'SOURCE_MISSING')) await reportSkippedFiles(io, local.left ?? []);
@@ -142,17 +170,18 @@ async function submit(reached: ReachedNode, spec: JobSpec, run: ClusterRun): Pro
 }
 
 /** Uploads the sources that the node asks for, until it has them all. */
-async function submitWithInput(
-  reached: ReachedNode,
+async function sendWithInput<T>(
+  service: Service,
   run: ClusterRun,
   request: SubmitRequest,
-): Promise<Submitted> {
+  send: (request: SubmitRequest) => Promise<T>,
+): Promise<T> {
   const job = present(request.id, 'the client chooses the id of a job');
   const uploads: Upload[] = [];
   for (;;) {
     try {
       const sent = uploads.length === 0 ? request : { ...request, uploads };
-      return await submitToCluster(reached, run.target, sent);
+      return await send(sent);
     } catch (error) {
       if (!isFault(error, 'UPLOADS_WANTED')) throw error;
       const paths: string[] = JSON.parse(String(error.parameters.paths));
@@ -169,7 +198,7 @@ async function submitWithInput(
         sources.push(source);
       }
       for (const source of sources) {
-        uploads.push(await upload(reached.service, run, source, { job, number: uploads.length }));
+        uploads.push(await upload(service, run, source, { job, number: uploads.length }));
       }
     }
   }

@@ -11,6 +11,7 @@
  * 2. A repeated request with the id of an existing job returns that job, so a client that has lost the reply can retry.
  */
 import type {
+  ExplainedJob,
   RetryRequest,
   SubmitRequest,
   Submitted,
@@ -31,6 +32,7 @@ import { execute } from './execute/execute.ts';
 import type { ExecuteOptions } from './execute/options.ts';
 import { cancelJob } from './execute/start-job.ts';
 import { firstFacts, withStoredStageName } from './inspect/earlier-job.ts';
+import { explainJob } from './inspect/explain-job.ts';
 import { inspect } from './inspect/inspect.ts';
 import { checkRetryClient } from './package/client-versions.ts';
 import { checkSpec } from './resolve/check-spec.ts';
@@ -75,6 +77,19 @@ export class Commands {
     return (await isOutdated(fs, submitted.job))
       ? this.#rebuildRestored(submitted, command)
       : submitted;
+  }
+
+  /** Serves `plan`, and removes what the client has uploaded for it. */
+  async explain(request: SubmitRequest): Promise<ExplainedJob> {
+    const options = { ...this.#options, isDryRun: true };
+    const { id = randomId(options.random) } = request;
+    const { jobs } = await confirmLeadership(options);
+    assert(!jobs.has(id), 'a plan does not have the id of a job');
+    const explained = await explainJob(options, id, request).catch((error: unknown) =>
+      cleanUpAndThrow(options, id, error),
+    );
+    await removeUnused(options, id);
+    return explained;
   }
 
   async update(request: UpdateRequest): Promise<Updated> {

@@ -13,6 +13,7 @@
  */
 
 import type {
+  ExplainedJob,
   FoundLogs,
   HotKeyView,
   JobService,
@@ -120,6 +121,10 @@ export class JobManager implements JobService {
     return this.#inTurn(() =>
       withUploadedSavepoint(this.#options.fs, request, () => around(submit)),
     );
+  }
+
+  explain(request: SubmitRequest): Promise<ExplainedJob> {
+    return this.#inTurn(() => this.#commands.explain(request));
   }
 
   savepoint(job: string, isFinal: boolean): Promise<TakenSavepoint> {

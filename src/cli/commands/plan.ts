@@ -1,46 +1,39 @@
 /**
  * `rainstorm plan`: prints a job's sources, stages, queries and sinks without running it, followed
- * by a dry run of the next `run` or `update`. `explainPlan` gathers the facts; this file formats
+ * by a dry run of the next `run` or `update`. `explain` gathers the facts; this file formats
  * them.
  */
 
 import type { DryRun } from '../../api/index.ts';
-import { guaranteesOf } from '../../connectors/index.ts';
 import { isFault } from '../../core/index.ts';
 import {
   type ExplainedPlan,
   type ExplainedQuery,
   type ExplainedSink,
   type ExplainedStage,
-  explainPlan,
   formatDuration,
   isPipe,
   type JobSpec,
   type QueryResults,
 } from '../../job/index.ts';
-import { previewJob } from '../../job-manager/index.ts';
 import { isResting } from '../../leader/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { dryRunLines, noteLine } from '../dry-run.ts';
+import { explain, hasImplicitCluster } from '../explain.ts';
 import { renderTable, visibleLines } from '../format/index.ts';
 import type { Io } from '../io.ts';
 import { previewRun } from '../preview-run.ts';
 import { withJob } from '../run.ts';
-import { withSourcePaths } from '../source-paths.ts';
 import { typesOption } from '../type-list.ts';
 import { printResult } from './print.ts';
-import { REACH_FLAGS, targetOf } from './reach.ts';
+import { REACH_FLAGS } from './reach.ts';
 import { previewUpdate } from './update.ts';
 
 function plan(line: CommandLine, io: Io): Promise<ExitCode> {
   return withJob(line, io, async (own) => {
-    const written = withSourcePaths(own, line.flags.source ?? [], io.cwd);
-    const { spec, notes } = await previewJob(written, io.clock, () =>
-      io.stdin.isTTY ? null : io.stdin,
-    );
-    const explained = explainPlan(spec, guaranteesOf(spec));
-    const effects = await effectsOf(own, spec, { line, io });
+    const { plan: explained, notes } = await explain(own, line, io);
+    const effects = await effectsOf(own, explained, { line, io });
     const lines = [...planLines(explained), ...notes.map(noteLine)];
     let next = null;
     if (effects.kind === 'unknown') {
@@ -68,15 +61,13 @@ type Effects =
  */
 async function effectsOf(
   own: JobSpec,
-  resolved: JobSpec,
+  { sources }: ExplainedPlan,
   { line, io }: { readonly line: CommandLine; readonly io: Io },
 ): Promise<Effects> {
   const advice = 'to see what a run would do to the sinks, pass --dry-run to it';
-  const isImplicitCluster =
-    targetOf(line, io).kind === 'cluster' && !line.given.includes('cluster');
   // Stdin can be read only once, and a cluster would need the local input uploaded.
-  const readsStdin = resolved.sources.some(({ file }) => isPipe(file));
-  if (isImplicitCluster || readsStdin) return { kind: 'unknown', note: advice };
+  const readsStdin = sources.some(({ file }) => isPipe(file));
+  if (hasImplicitCluster(line, io) || readsStdin) return { kind: 'unknown', note: advice };
   try {
     const dryRun = await previewRun(own, line, io);
     const isRunning = dryRun.job !== null && !isResting(dryRun.job.state);
@@ -227,7 +218,8 @@ they can describe their steps. A Python file takes the same arguments as with \`
   rainstorm plan revenue.py orders.csv --to revenue.jsonl
 
 For SQL, it reads the column types or a sample of each source, including stdin, and shows each
-operator's rule, key and state, and says where the cost of a change grows with that state.`,
+operator's rule, key and state, and says where the cost of a change grows with that state.
+With --cluster, the leader plans the job, with the cluster's files and secrets.`,
   flags: [
     ...REACH_FLAGS,
     'name',

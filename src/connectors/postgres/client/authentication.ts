@@ -47,7 +47,8 @@ export class Authentication {
     this.#checkMethod();
     const { password } = this.#credentials;
     if (password) return password;
-    const problem = 'the server asks for a password; set PGPASSWORD, or the option `password`';
+    const problem =
+      'the server asks for a password; set PGPASSWORD, or the option `password`, where the job runs (for a cluster, see `rainstorm up --env-file`)';
     throw failed(this.#context, problem);
   }
 
