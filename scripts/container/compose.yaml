@@ -24,17 +24,17 @@ services:
 
   node1:
     <<: *node
-    command: node --bind 0.0.0.0 --advertise node1:7070 --key-file /key/cluster.key
+    command: node --stay-member --bind 0.0.0.0 --advertise node1:7070 --key-file /key/cluster.key
     volumes: ['node1:/data', 'key:/key:ro', './jobs:/jobs:ro']
 
   node2:
     <<: *node
-    command: node --bind 0.0.0.0 --advertise node2:7070 --key-file /key/cluster.key --join node1:7070
+    command: node --stay-member --bind 0.0.0.0 --advertise node2:7070 --key-file /key/cluster.key --join node1:7070
     volumes: ['node2:/data', 'key:/key:ro', './jobs:/jobs:ro']
 
   node3:
     <<: *node
-    command: node --bind 0.0.0.0 --advertise node3:7070 --key-file /key/cluster.key --join node1:7070
+    command: node --stay-member --bind 0.0.0.0 --advertise node3:7070 --key-file /key/cluster.key --join node1:7070
     volumes: ['node3:/data', 'key:/key:ro', './jobs:/jobs:ro']
 
 volumes:

@@ -71,13 +71,13 @@ start_unit() {
   done
 }
 
-# disable_unit: the node no longer starts at boot.
-disable_unit() { [ -z "$unit" ] || manage disable "$unit"; }
+# disable_unit: the node no longer starts at boot, or after a failure.
+disable_unit() { [ -z "$unit" ] || manage disable --now "$unit"; }
 
 # remove_unit: uninstalls the unit of a stopped node.
 remove_unit() {
   [ -n "$unit" ] || return 0
-  manage disable --now "$unit"
+  disable_unit
   if systemctl "--$manager" --quiet is-failed "$unit"; then manage reset-failed "$unit"; fi
   rm -f -- "$units/$unit" || fail "cannot remove $units/$unit"
   manage daemon-reload

@@ -240,11 +240,26 @@ export class UpWork {
     this.#actions.push(resumed > 0 ? 'copied (resumed)' : 'copied');
   }
 
-  /** Starts the node, or notes why the running one is left alone. The `first` node begins a cluster. */
-  async start(role: 'first' | 'join'): Promise<void> {
+  /**
+   * Starts the node that begins a cluster, and waits for its first answer. Its service must not retry by
+   * itself, before or after: the node would then wait to join a cluster that does not exist.
+   */
+  async begin(): Promise<void> {
+    if (this.#looked.hasUnit) await signalNode(this.far, null);
+    await this.#startNode('first');
+    this.#actions.push(STARTED);
+    try {
+      await this.#untilAnswers();
+    } finally {
+      if (this.#isService && !this.isRunning) await this.far.task('disable_unit');
+    }
+  }
+
+  /** Starts the node, or notes why the running one is left alone. */
+  async start(): Promise<void> {
     if (this.#actions.includes(STARTED)) return;
     if (this.#node === null) {
-      await this.#startNode(role);
+      await this.#startNode('join');
       this.#actions.push(STARTED);
       return;
     }
@@ -258,7 +273,7 @@ export class UpWork {
   }
 
   /** @throws NODE_NOT_STARTED when it has ended, or does not answer for a long time */
-  async untilAnswers(): Promise<void> {
+  async #untilAnswers(): Promise<void> {
     const { clock, signal } = this.far;
     const deadline = clock.now() + ANSWER_MS;
     for (;;) {
@@ -283,8 +298,6 @@ export class UpWork {
 
   async #startNode(role: 'first' | 'join'): Promise<void> {
     this.say('starting');
-    // The service of a wiped host keeps retrying, and could start the node as one that joins.
-    if (this.#looked.hasUnit && role === 'first') await signalNode(this.far, null);
     await this.#setUp(this.#program.sha256);
     this.#node = readNodeProcess(await this.far.task('start', [role]));
   }

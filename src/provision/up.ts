@@ -111,7 +111,7 @@ class Up {
       const addresses = this.#places.map(({ work }) => work.address);
       await this.#each((work) => work.placeSeeds(addresses));
       await this.#begin();
-      await this.#each((work) => work.start('join'));
+      await this.#each((work) => work.start());
       for (const { work } of this.#good) work.say('joining');
       await this.#untilWhole();
       await this.#upgrade();
@@ -159,10 +159,7 @@ class Up {
   async #begin(): Promise<void> {
     if (this.#places.some(({ work }) => work.isRunning || work.hasData)) return;
     for (const place of this.#good) {
-      await this.#trying(place, async (work) => {
-        await work.start('first');
-        await work.untilAnswers();
-      });
+      await this.#trying(place, (work) => work.begin());
       if (place.failure === null || this.#request.session.signal.aborted) return;
     }
   }
