@@ -7,6 +7,7 @@
  */
 import * as z from 'zod';
 import type { LoadFigures, Mode, Protocol } from '../membership/index.ts';
+import type { DiskFailure } from '../storage/index.ts';
 import { answer, list, type Requests } from './request.ts';
 
 /** Why a node takes no work. */
@@ -41,6 +42,8 @@ export interface MemberRow {
   readonly version?: string | null;
   /** Absent if it takes work. */
   readonly availability?: Withdrawal;
+  /** Absent if its disk works. A member that is also alive stays because none can take over. */
+  readonly disk?: DiskFailure;
 }
 
 /** The state of the control log, as this node knows it. */

@@ -36,7 +36,7 @@ export {
 } from './copies.ts';
 export type { DryRun, Effect } from './dry-run.ts';
 export type { FigureService, NodeFigures } from './figures.ts';
-export { APPENDS_AHEAD, type FileService } from './files.ts';
+export { APPENDS_AHEAD, type FileService, fileRequests } from './files.ts';
 export {
   type GuestFacts,
   type GuestFileService,

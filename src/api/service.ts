@@ -1,5 +1,6 @@
 /** All that commands may ask about jobs and files, here or in another process. */
 import type { RpcClient, RpcMethods } from '../transport/index.ts';
+import { type ClusterService, clusterRequests } from './cluster.ts';
 import { type CopyService, copyRequests } from './copies.ts';
 import { type FigureService, figureRequests } from './figures.ts';
 import { type FileService, fileRequests } from './files.ts';
@@ -9,6 +10,8 @@ import { methodsOf, remote } from './request.ts';
 
 export interface Service extends JobService, FileService, LogSearch, FigureService {
   readonly copies: CopyService;
+  /** Only over a connection. @throws REQUEST_UNKNOWN unless a cluster node answers */
+  readonly members?: ClusterService['members'];
   close(): Promise<void>;
 }
 
@@ -31,6 +34,7 @@ export function remoteService(rpc: RpcClient, close: () => void): Service {
     ...remote<LogSearch>(logRequests, rpc),
     ...remote<FigureService>(figureRequests, rpc),
     copies: remote<CopyService>(copyRequests, rpc),
+    members: remote<ClusterService>(clusterRequests, rpc).members,
     close: async () => close(),
   };
 }

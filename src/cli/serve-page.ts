@@ -6,7 +6,7 @@ import { mkdir, readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { fault, isFault, reasonOf, silentLog, systemRandom } from '../core/index.ts';
-import type { ClusterNode } from '../node/index.ts';
+import type { NodeSupervisor } from '../node/index.ts';
 import type { OpenPage, Place } from '../page/index.ts';
 import { dataDir } from '../storage/index.ts';
 import {
@@ -64,9 +64,13 @@ export async function placeOf(line: CommandLine, io: Io, mayOpen: boolean): Prom
 }
 
 /** Shows this node of a cluster. */
-export async function serveNode(line: CommandLine, io: Io, node: ClusterNode): Promise<OpenPage> {
-  const { nodePlace } = await import('../page/index.ts');
-  return servePage(line, io, nodePlace(node));
+export async function serveNode(
+  line: CommandLine,
+  io: Io,
+  supervisor: NodeSupervisor,
+): Promise<OpenPage> {
+  const { supervisedPlace } = await import('../page/index.ts');
+  return servePage(line, io, supervisedPlace(supervisor));
 }
 
 /**

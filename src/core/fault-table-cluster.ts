@@ -137,6 +137,11 @@ export const clusterFaults = {
     exit: 3,
     says: 'no voter has been seen for {seconds} s, so the cluster cannot elect a leader; if this is a new cluster, start one of its nodes without --join',
   },
+  NODE_OFFLINE: {
+    domain: 'environment',
+    exit: 3,
+    says: 'this node is offline because the disk of {dir} is {failure}; free some space or repair the disk, and the node returns by itself',
+  },
   LEADERLESS: {
     domain: 'environment',
     exit: 3,

@@ -53,19 +53,31 @@ export function fileLog(path: string, options: FileLogOptions = {}): Logger {
 
 function openLog(path: string, options: FileLogOptions): pino.Logger {
   const { level = 'info', bytesMax = LOG_FILE_BYTES_MAX, kept = LOG_FILES_KEPT } = options;
-  const file = pino.destination({ dest: path, sync: true, mkdir: true, append: true });
-  // a full disk must not end the process, so the line is dropped
-  file.on('error', () => undefined);
-  let bytes = sizeOf(path);
+  let file: ReturnType<typeof pino.destination> | null = null;
+  let bytes = 0;
+  const append = (line: string): void => {
+    if (file === null) {
+      file = pino.destination({ dest: path, sync: true, mkdir: true, append: true });
+      // a full disk must not end the process, so the line is dropped
+      file.on('error', () => undefined);
+      bytes = sizeOf(path);
+    }
+    if (bytes > bytesMax) {
+      bytes = 0;
+      rotate(path, kept);
+      file.reopen(path);
+    }
+    bytes += Buffer.byteLength(line);
+    file.write(line);
+  };
   const rotating = {
     write(line: string): void {
-      if (bytes > bytesMax) {
-        rotate(path, kept);
-        file.reopen(path);
-        bytes = 0;
+      try {
+        append(line);
+      } catch (error) {
+        // The line is also dropped if the system refuses to create or rotate the file.
+        if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
       }
-      bytes += Buffer.byteLength(line);
-      file.write(line);
     },
   };
   return pino({ level, base: null, timestamp: pino.stdTimeFunctions.isoTime }, rotating);

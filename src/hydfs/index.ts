@@ -53,6 +53,7 @@ export type {
 export { givenPieces } from './file-system.ts';
 export { lengthOf } from './length-of.ts';
 export { LocalFileSystem, type LocalFileSystemOptions } from './local-file-system.ts';
+export { ObsoleteCopies } from './obsolete-copies.ts';
 export {
   defaultReplicaLimits,
   type MergeOutcome,

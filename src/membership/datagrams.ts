@@ -97,7 +97,7 @@ class UdpDatagrams implements Datagrams {
 }
 
 /** Where `address` is; null when no datagram can get there, whoever named it. */
-function reachable(address: string): (Target & { kind: 'tcp' }) | null {
+export function reachable(address: string): (Target & { kind: 'tcp' }) | null {
   try {
     const target = parseAddress(address);
     return target.kind === 'tcp' ? target : null;

@@ -22,7 +22,13 @@ export {
   type MembershipConfig,
 } from './config.ts';
 export { type CoreOptions, MembershipCore, type MemberView } from './core.ts';
-export { type DatagramReceiver, type Datagrams, openUdp, type UdpOptions } from './datagrams.ts';
+export {
+  type DatagramReceiver,
+  type Datagrams,
+  openUdp,
+  reachable,
+  type UdpOptions,
+} from './datagrams.ts';
 export {
   type DriverOptions,
   type DropReason,
@@ -31,6 +37,7 @@ export {
   type MembershipStats,
 } from './driver.ts';
 export type { DeathCause, Effect, MemberEvent, NodeRef } from './effects.ts';
+export { HostNames } from './host-names.ts';
 export { DATAGRAM_BYTES_MAX, PACKET_BYTES_MAX, SEAL_BYTES } from './limits.ts';
 export { type LoadFigures, loadFields } from './load.ts';
 export type { Member } from './member.ts';

@@ -9,6 +9,8 @@
  * 4. The groups file has one short line per start and per end. After each `LINES_MAX` of them it is
  *    replaced by one with the living groups only; `reapOrphans` empties it at the next start of its
  *    owner. A torn last line is ignored.
+ * 5. A failed disk loses lines rather than crash the node, which reports that disk itself. The file
+ *    is only a fallback: operators also end with their parent or their stdin (`launch.ts`).
  */
 import {
   appendFileSync,
@@ -25,6 +27,8 @@ export const PRIVATE_PREFIX = 'rainstorm-op-';
 
 /** Lines after which a groups file is made short again. */
 export const LINES_MAX = 4096;
+
+const DISK_ERRORS: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT', 'EROFS', 'EIO']);
 
 /** A group as it is written down. */
 interface GroupStamp {
@@ -86,9 +90,13 @@ export class GroupsFile {
 
   #append(line: string): void {
     if (this.#path === null) return;
-    appendFileSync(this.#path, line, { mode: 0o600 });
     const lines = (linesSince.get(this.#path) ?? 0) + 1;
-    if (lines >= LINES_MAX) shorten(this.#path);
+    try {
+      appendFileSync(this.#path, line, { mode: 0o600 });
+      if (lines >= LINES_MAX) shorten(this.#path);
+    } catch (error) {
+      if (!DISK_ERRORS.has((error as NodeJS.ErrnoException).code)) throw error; // (5)
+    }
     linesSince.set(this.#path, lines % LINES_MAX);
   }
 }

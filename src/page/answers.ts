@@ -77,8 +77,18 @@ function runningReply({ cluster, jobs, jobsMissing, at }: Facts): Reply {
   const { members, control } = cluster;
   const present = members.filter(({ status }) => status !== 'left');
   const living = present.filter(({ status }) => status === 'alive');
+  const failed = members.filter(({ disk }) => disk !== undefined);
+  const disks = failed.map(({ address, disk }) => `The disk of ${address} is ${disk}`);
   if (control.leader === null) {
-    return { says: 'No, there is no leader', isBad: true, more: leaderlessText(cluster), about };
+    const more = [leaderlessText(cluster), ...disks].join('. ');
+    return { says: 'No, there is no leader', isBad: true, more, about };
+  }
+  if (failed.length > 0) {
+    const mayStall = jobsMissing !== null || failed.some(({ status }) => status === 'alive');
+    const says = mayStall
+      ? 'Jobs may stall'
+      : `Only on ${living.length} of ${present.length} nodes`;
+    return { says, isBad: true, more: disks.join('. '), about };
   }
   if (jobsMissing !== null) {
     const more = `The leader ${control.leader} is not reporting job status`;

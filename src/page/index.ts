@@ -10,5 +10,5 @@
  * what is shown; `browser/` only draws it.
  */
 export { type OpenPage, openPage, type PageOptions } from './page-server.ts';
-export { ClusterPlace, DataPlace, nodePlace, type Place } from './places.ts';
+export { ClusterPlace, DataPlace, nodePlace, type Place, supervisedPlace } from './places.ts';
 export { tokenOf } from './tokens.ts';

@@ -73,6 +73,13 @@ function clusterMetrics(
       statuses.map((status) => [{ status }, membersWith(status)]),
     ),
     gauge(
+      'rainstorm_disk_failed',
+      '1 for each member whose disk is full, read-only, hanging or failing, as seen by this node.',
+      members.flatMap(({ address, disk }): Sample[] =>
+        disk === undefined ? [] : [[{ member: address, cause: disk }, 1]],
+      ),
+    ),
+    gauge(
       'rainstorm_points',
       'HyDFS ring points (storage partitions) by replication health.',
       healths.map((name) => [{ health: name }, health[name]]),

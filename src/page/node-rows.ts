@@ -8,24 +8,26 @@ const MIB = 1024 * 1024;
 /** The nodes of a cluster, in the order of their addresses. */
 export function nodeRows({ members, control, goneSince }: ClusterFacts, at: number): NodeRow[] {
   const voters = new Set(control.voters);
-  const partOf = ({ id, address, status }: MemberRow): string => {
+  const partOf = ({ id, address, status, availability, disk }: MemberRow): string => {
+    if (disk !== undefined) return `disk ${disk}`;
     const since = roughDuration(at - (goneSince.get(id) ?? at));
     if (status === 'dead') return `died ${since} ago`;
     if (status === 'left') return `left ${since} ago`;
     if (status === 'suspect') return 'not responding';
+    if (availability !== undefined) return availability;
     if (address === control.leader) return 'leader';
     return voters.has(address) ? 'voter' : 'worker';
   };
   const newest = new Map(members.toSorted(byLife).map((member) => [member.address, member]));
   const rows = [...newest.values()].map((member) => {
-    const { address, status, load } = member;
+    const { address, status, load, disk } = member;
     const isGone = status === 'dead' || status === 'left';
     const figures = isGone ? null : load;
     const free = figures?.diskFreeMiB ?? 0;
     return {
       address,
       part: partOf(member),
-      isGone: status === 'dead' || status === 'suspect',
+      isGone: status === 'dead' || status === 'suspect' || disk !== undefined,
       tasks: figures === null ? '' : String(figures.tasks),
       cpu: figures === null ? '' : `${Math.round(figures.busyPermille / 10)}%`,
       diskFree: free === 0 ? '' : humanBytes(free * MIB),

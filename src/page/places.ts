@@ -14,6 +14,7 @@ import {
   isFreeSoon,
   isLocal,
   type NodeAddresses,
+  type NodeSupervisor,
   ownersSoFar,
   type ReachedNode,
   reachNode,
@@ -50,8 +51,16 @@ export interface Place {
 
 /** A node of a cluster, in this process. */
 export function nodePlace(node: ClusterNode): Place {
-  const answering = { service: node.service, cluster: node, name: node.address };
-  return { isOneNode: true, ask: (body) => body(answering), ...always, close: () => undefined };
+  return supervisedPlace({ node });
+}
+
+/** The current boot of a node in this process. While it is offline, `ask` rejects with the cause. */
+export function supervisedPlace(supervisor: Pick<NodeSupervisor, 'node'>): Place {
+  const ask: Place['ask'] = async (body) => {
+    const { node } = supervisor;
+    return body({ service: node.service, cluster: node, name: node.address });
+  };
+  return { isOneNode: true, ask, ...always, close: () => undefined };
 }
 
 /** Where others may change things at any time. */

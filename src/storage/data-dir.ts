@@ -3,6 +3,7 @@
  *
  *   lock.N         who owns it, and the socket to reach the owner
  *   reserve        space that is kept back for whoever removes files on a full disk
+ *   probe          what a cluster node writes to test its disk
  *   control/       the control log
  *   hydfs/         files of the file system, under hashes
  *   logs/          node.log, and logs/<job>/<stage>-<index>.log per task
@@ -24,6 +25,7 @@ const SOCKET_PATH_BYTES_MAX = 100;
 
 export interface DataDir {
   readonly root: string;
+  readonly probe: string;
   readonly control: string;
   readonly hydfs: string;
   readonly logs: string;
@@ -49,6 +51,7 @@ export function dataDir(path: string): DataDir {
   const logs = join(root, 'logs');
   return {
     root,
+    probe: join(root, 'probe'),
     control: join(root, 'control'),
     hydfs: join(root, 'hydfs'),
     logs,

@@ -21,7 +21,10 @@
 export type { SyncMode } from './committer.ts';
 export { type DataDir, dataDir } from './data-dir.ts';
 export { type Disk, type DiskFile, errorCode, type OpenMode } from './disk.ts';
+export { DISK_FAILURES, type DiskFailure, diskFailureOf } from './disk-failure.ts';
 export { diskFault } from './disk-fault.ts';
+export { DISK_TICK_MS, DiskMonitor } from './disk-monitor.ts';
+export { probeDisk } from './disk-probe.ts';
 export {
   ENTRY_HEADER_BYTES,
   ENTRY_PAYLOAD_MAX,
@@ -43,7 +46,7 @@ export { highestNumber, type LockInfo, type LockOwner } from './lock-file.ts';
 export { type LockWait, lockWaits } from './lock-owner.ts';
 export { nodeDisk } from './node-disk.ts';
 export { type PeekedLog, peekLog } from './peek.ts';
-export { keepReserve, lendReserve } from './reserve.ts';
+export { keepReserve, lendReserve, reserveBackedDisk, withReserve } from './reserve.ts';
 export {
   BATCH_BYTES_MAX,
   type LogEntry,

@@ -9,9 +9,11 @@
 import { stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Random } from '../core/index.ts';
-import { errorCode } from './disk.ts';
+import { type Disk, errorCode } from './disk.ts';
+import { diskFailureOf } from './disk-failure.ts';
 import { diskFault } from './disk-fault.ts';
 import { freeBytes } from './free-bytes.ts';
+import { interceptedDisk } from './intercepted-disk.ts';
 
 const NAME = 'reserve';
 const RESERVE_BYTES = 1024 * 1024;
@@ -44,6 +46,24 @@ export async function lendReserve(dir: string): Promise<boolean> {
   if (size === 0) return false;
   await truncate(path, Math.max(0, size - PART_BYTES));
   return true;
+}
+
+/** Runs `write`, and again with each further part of the reserve of `dir` while the disk is full. */
+export async function withReserve<T>(dir: string, write: () => Promise<T>): Promise<T> {
+  for (;;) {
+    try {
+      return await write();
+    } catch (error) {
+      if (diskFailureOf(error) !== 'full' || !(await lendReserve(dir))) throw error;
+    }
+  }
+}
+
+/** `disk`, whose changes draw on the reserve of `dir`. A failed sync has lost data, and is never retried. */
+export function reserveBackedDisk(disk: Disk, dir: string): Disk {
+  return interceptedDisk(disk, (kind, operation) =>
+    kind === 'sync' ? operation() : withReserve(dir, operation),
+  );
 }
 
 async function sizeOf(path: string): Promise<number> {

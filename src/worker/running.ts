@@ -19,6 +19,8 @@ export interface Running {
    * failed.
    */
   outage: Fault | null;
+  /** After a failure, the attempt is not reported until the node has checked its disk. */
+  diskCheck?: 'pending' | 'done';
   reportDue: boolean;
   readonly idleReports: IdleReports;
   readonly rates: TupleRates;

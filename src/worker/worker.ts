@@ -84,6 +84,8 @@ export interface WorkerOptions extends TaskServices {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
+  /** Awaited before a failure is reported. A node whose disk is the cause closes this worker first. */
+  readonly checkDisk?: (() => Promise<void>) | undefined;
 }
 
 /** The current load of a node's tasks. */
@@ -441,7 +443,20 @@ export class Worker {
     });
   }
 
+  #awaitsDiskCheck(running: Running): boolean {
+    const { checkDisk } = this.#options;
+    if (checkDisk === undefined || running.task.state !== 'failed') return false;
+    if (running.diskCheck !== undefined) return running.diskCheck === 'pending';
+    running.diskCheck = 'pending';
+    void checkDisk().then(() => {
+      running.diskCheck = 'done';
+      if (this.#running.get(keyOf(running.attempt)) === running) this.#reportSoon(running);
+    });
+    return true;
+  }
+
   #sendReport(running: Running, counts: TaskCounts, { isPeriodic }: { isPeriodic: boolean }): void {
+    if (this.#awaitsDiskCheck(running)) return;
     const report = reportOf(running, counts, this.#options.taskLogPath(running.attempt));
     if (running.idleReports.admits(report, isPeriodic)) this.#leader?.send(report);
   }

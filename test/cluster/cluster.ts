@@ -355,7 +355,8 @@ export class ClusterProcess {
       return await body((await link).cluster);
     } catch (error) {
       if (this.#link === link) this.#unlink();
-      const hasEnded = isOld && (isFault(error, 'PEER_SILENT') || isFault(error, 'PEER_LOST'));
+      const endings = ['PEER_SILENT', 'PEER_LOST', 'PEER_CLOSED'] as const;
+      const hasEnded = isOld && endings.some((code) => isFault(error, code));
       const wasLate = this.isRunning && isFault(error, 'PEER_UNREACHABLE');
       if (wasLate) await sleep(systemClock, RETRY_MS);
       if (hasEnded || wasLate) return this.ask(body);

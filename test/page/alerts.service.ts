@@ -117,6 +117,13 @@ const scenarios: readonly Scenario[] = [
     firing: { 2: [], 3: ['NodeDead'], 11: [] },
   },
   {
+    name: 'a disk is full, and its node returns briefly',
+    series: {
+      'rainstorm_disk_failed{instance="a",member="b",cause="full"}': '_ 1 1 stale 1 stale',
+    },
+    firing: { 0: [], 1: ['DiskFailed'], 3: ['DiskFailed'], 7: [] },
+  },
+  {
     name: 'replicas are missing',
     series: { 'rainstorm_points{instance="a",health="short"}': '0 24x12 0' },
     firing: { 10: [], 11: ['CopiesMissing'], 14: [] },

@@ -35,7 +35,7 @@ export async function askNode<T>(
 
 const memberColumns: readonly Shown<MemberRow>[] = [
   { title: 'MEMBER', cell: ({ address }) => address },
-  { title: 'STATUS', cell: ({ status, isSelf }) => (isSelf ? `${status} (this)` : status) },
+  { title: 'STATUS', cell: statusText },
   { title: 'TASKS', align: 'right', cell: ({ load }) => load?.tasks ?? '' },
   { title: 'RECORDS/S', align: 'right', cell: ({ load }) => load?.tuplesInPerSecond ?? '' },
   { title: 'BUSY', align: 'right', cell: ({ load }) => percent(load?.busyPermille) },
@@ -51,6 +51,13 @@ const idColumns: readonly Shown<MemberRow>[] = [
   { title: 'STATUS', cell: ({ status }) => status },
   { title: 'NODE ID', cell: ({ id }) => id },
 ];
+
+function statusText({ status, isSelf, availability, disk }: MemberRow): string {
+  const texts: string[] = [isSelf ? `${status} (this)` : status];
+  if (availability !== undefined) texts.push(availability);
+  if (disk !== undefined) texts.push(`disk ${disk}`);
+  return texts.join(', ');
+}
 
 function percent(permille: number | undefined): string {
   return permille === undefined ? '' : `${(permille / 10).toFixed(1)} %`;

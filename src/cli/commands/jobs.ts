@@ -1,12 +1,12 @@
 /** `rainstorm jobs`. */
 
 import type { Service } from '../../api/index.ts';
-import { humanCount, sleep } from '../../core/index.ts';
+import { humanCount, isFault, sleep } from '../../core/index.ts';
 import { describeWatermark, isResting, type JobView, resultCount } from '../../leader/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { humanBytes, humanRate } from '../format/index.ts';
-import type { Io } from '../io.ts';
+import { type Io, write } from '../io.ts';
 import { countOf, momentText, printListing, type Shown } from './print.ts';
 import { ask, REACH_FLAGS } from './reach.ts';
 
@@ -63,7 +63,9 @@ async function jobs(line: CommandLine, io: Io): Promise<ExitCode> {
 }
 
 /** A cluster whose files cannot be reached still says what its jobs do. */
-async function listed(service: Service, { clock }: Io): Promise<readonly ListedJob[]> {
+async function listed(service: Service, io: Io): Promise<readonly ListedJob[]> {
+  const { clock } = io;
+  await warnOfDisks(service, io);
   const late = new AbortController();
   const sizes = service.sizes().then(
     (all) => new Map(all.map(({ job, bytes }) => [job, bytes])),
@@ -73,6 +75,19 @@ async function listed(service: Service, { clock }: Io): Promise<readonly ListedJ
   const known = await Promise.race([sizes, sleep(clock, SIZES_MS, late.signal).then(() => null)]);
   late.abort();
   return views.map((view) => ({ ...view, bytes: known && (known.get(view.job) ?? 0) }));
+}
+
+/** Comes before the jobs, which a cluster with failed disks may be unable to list. */
+async function warnOfDisks(service: Service, io: Io): Promise<void> {
+  const members = await service.members?.().catch((error: unknown) => {
+    if (isFault(error, 'REQUEST_UNKNOWN')) return []; // a local run
+    throw error;
+  });
+  for (const { address, status, disk } of members ?? []) {
+    if (disk === undefined) continue;
+    const effect = status === 'alive' ? 'jobs may stall' : 'that node is offline';
+    await write(io.stderr, `warning: the disk of ${address} is ${disk}, so ${effect}\n`);
+  }
 }
 
 export const jobsCommand: Command = {

@@ -2,10 +2,9 @@
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { COPIES_MAX } from '../../control/index.ts';
-import { collectSeldom, fault, plainLog } from '../../core/index.ts';
+import { closingAfter, collectSeldom, fault, plainLog } from '../../core/index.ts';
 import { parseDuration } from '../../job/index.ts';
-import { ClusterNode, type ClusterNodeOptions } from '../../node/index.ts';
-import type { OpenPage } from '../../page/index.ts';
+import { type ClusterNodeOptions, NodeSupervisor } from '../../node/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import type { Io } from '../io.ts';
@@ -24,25 +23,18 @@ async function runNode(line: CommandLine, io: Io): Promise<ExitCode> {
     interrupted.resolve();
   });
   try {
-    const node = await ClusterNode.open(options);
-    void interrupted.promise.then(() => (line.flags.stayMember ? node.stop() : node.leave()));
-    const page = wantsPage(line) ? await pageOf(node, line, io) : null;
-    await node.ended;
-    await page?.close();
+    const supervisor = await NodeSupervisor.open(options);
+    const supervise = async (): Promise<void> => {
+      const page = wantsPage(line) ? await serveNode(line, io, supervisor) : null;
+      await supervisor
+        .run(interrupted.promise, (node) => (line.flags.stayMember ? node.stop() : node.leave()))
+        .finally(() => page?.close());
+    };
+    await closingAfter(() => supervisor.close(), supervise);
   } finally {
     off();
   }
   return 0;
-}
-
-/** A node whose page cannot be served does not stay. */
-async function pageOf(node: ClusterNode, line: CommandLine, io: Io): Promise<OpenPage> {
-  try {
-    return await serveNode(line, io, node);
-  } catch (error) {
-    await node.close();
-    throw error;
-  }
 }
 
 /** @throws USAGE for options that `rainstorm node` would refuse */

@@ -22,6 +22,7 @@ import { type Disk, freeBytes, type SyncMode } from '../../storage/index.ts';
 import type { RpcMethods, Transport } from '../../transport/index.ts';
 import type { ClusterControl } from './cluster-control.ts';
 import type { RequestHandler } from './connection-router.ts';
+import type { Supervision } from './node-base.ts';
 import { SharedClients } from './shared-clients.ts';
 
 export interface NodeStoreOptions {
@@ -29,6 +30,8 @@ export interface NodeStoreOptions {
   /** The directory of the files. */
   readonly root: string;
   readonly sync: SyncMode;
+  /** Delays the deletion of outdated replicas for lack of space: the node may go offline instead. */
+  readonly supervision?: Pick<Supervision, 'whenDecided'> | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -53,7 +56,10 @@ export async function openNodeStore(options: NodeStoreOptions): Promise<NodeStor
     random,
     log,
     sync,
-    freeBytes: () => freeBytes(root),
+    freeBytes: async () => {
+      await options.supervision?.whenDecided();
+      return freeBytes(root);
+    },
   });
   return { id: await openStoreId(disk, root, random), files };
 }
@@ -106,6 +112,10 @@ export class ClusterFileParts {
     });
     this.fs = new ClusterFiles({ ...shared, local: this.#replicas.files() });
     this.#driver = new PointDriver({ control: control.log, clock, log });
+  }
+
+  get storeId(): string {
+    return this.#store.id;
   }
 
   /** What this part of the node answers to others. */

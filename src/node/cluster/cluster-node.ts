@@ -11,7 +11,6 @@
  *   C3  What membership says about the others is a hint for control, never a decision.
  *   C4  What was opened is closed in the opposite order, and only once.
  */
-import { chmod, unlink } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import {
   type ClusterService,
@@ -28,36 +27,40 @@ import {
   versionMethods,
 } from '../../api/index.ts';
 import { ringOrder, ringPointOf } from '../../control/index.ts';
-import { type Closer, closeAll } from '../../core/index.ts';
+import { type Closer, closeAll, isFault, reasonOf } from '../../core/index.ts';
 import { forAnyRelease } from '../../job-manager/index.ts';
 import { MembershipDriver } from '../../membership/index.ts';
+import { diskFailureOf } from '../../storage/index.ts';
 import {
   type ClusterKeys,
-  dispatch,
   formatAddress,
   type Identity,
   keyedSockets,
   type RpcMethods,
-  RpcServer,
   TcpTransport,
 } from '../../transport/index.ts';
 import { NodeLogs } from '../node-logs.ts';
 import { nodeService } from '../node-service.ts';
-import { OpenConnections } from '../open-connections.ts';
-import { makeSocketFolder } from '../socket-folder.ts';
 import { ClusterControl } from './cluster-control.ts';
 import { ClusterCopies } from './cluster-copies.ts';
 import { ClusterFileParts, openNodeStore } from './cluster-files.ts';
+import { answerCommands } from './command-socket.ts';
 import { ConnectionRouter } from './connection-router.ts';
 import { JobParts } from './job-parts.ts';
 import { Maintenance } from './maintenance.ts';
 import { MemberReleases } from './member-releases.ts';
-import { type BaseParts, type ClusterNodeOptions, openBase } from './node-base.ts';
+import {
+  type BaseParts,
+  type ClusterNodeOptions,
+  openBase,
+  type Supervision,
+} from './node-base.ts';
 import { NodeHistory } from './node-history.ts';
 import { measureLoad } from './node-load.ts';
 import { openNodeSockets } from './node-sockets.ts';
 import { pointsRow } from './points-row.ts';
 import { clockMethods, watchSeeds } from './seed-watch.ts';
+import type { Standing } from './supervisor/decisions.ts';
 
 /** What a node is made of. */
 interface Parts {
@@ -75,6 +78,7 @@ export class ClusterNode implements ClusterService {
   readonly #base: BaseParts;
   readonly #membership: MembershipDriver;
   readonly #control: ClusterControl;
+  readonly #store: string;
   readonly #history: NodeHistory;
   readonly #releases: MemberReleases;
   readonly #maintenance: Maintenance;
@@ -89,6 +93,7 @@ export class ClusterNode implements ClusterService {
     this.#base = base;
     this.#membership = membership;
     this.#control = control;
+    this.#store = files.storeId;
     this.#history = history;
     this.#releases = releases;
     this.#maintenance = parts.maintenance;
@@ -112,10 +117,10 @@ export class ClusterNode implements ClusterService {
    * Takes the data directory and the port, and begins to join.
    * @throws DATA_DIR_LOCKED, PORT_IN_USE, KEY_REQUIRED, KEY_FILE_*, ADDRESS_INVALID, LOG_CORRUPT
    */
-  static async open(options: ClusterNodeOptions): Promise<ClusterNode> {
+  static async open(options: ClusterNodeOptions, supervision?: Supervision): Promise<ClusterNode> {
     const closers: Closer[] = [];
     try {
-      return await openNode(options, closers);
+      return await openNode(await openBase(options, closers, supervision));
     } catch (error) {
       await Promise.allSettled([closeAll(closers)]); // a failure to close must not hide `error`
       throw error;
@@ -143,6 +148,11 @@ export class ClusterNode implements ClusterService {
 
   async members(): Promise<readonly MemberRow[]> {
     this.#releases.refresh();
+    return this.#memberRows();
+  }
+
+  #memberRows(): MemberRow[] {
+    const disk = this.#base.supervision?.failure() ?? null;
     const all = this.#membership.members();
     const order = new Map(ringOrder(all.map(({ address }) => address)).map((each, i) => [each, i]));
     const place = ({ address }: MemberRow): number => order.get(address) ?? 0;
@@ -157,9 +167,26 @@ export class ClusterNode implements ClusterService {
       load: member.load,
       version: this.#releases.of(member.id),
       ...this.#maintenance.availabilityOf(member),
+      ...(member.isSelf && disk !== null ? { disk } : {}),
       ...(member.goneAt === undefined ? {} : { goneMs: Math.round(now - member.goneAt) }),
     }));
-    return rows.sort((a, b) => place(a) - place(b) || (a.id < b.id ? -1 : 1));
+    return this.#base.diskReports
+      .annotate(rows)
+      .sort((a, b) => place(a) - place(b) || (a.id < b.id ? -1 : 1));
+  }
+
+  /** What a supervisor decides by. */
+  standing(): Standing {
+    const { role, state } = this.#control.log;
+    const reason = role.kind === 'failed' ? role.reason : null;
+    return {
+      address: this.address,
+      store: this.#store,
+      members: this.#memberRows(),
+      voters: this.#control.row().voters,
+      state,
+      controlFailure: diskFailureOf(reason) ?? (isFault(reason, 'DISK_FAILED') ? 'failing' : null),
+    };
   }
 
   async protocol(): ReturnType<ClusterService['protocol']> {
@@ -233,21 +260,33 @@ export class ClusterNode implements ClusterService {
     return this.#closing;
   }
 
+  /** Closes all parts at once, so that none stays in service while another waits for a failed disk. */
+  async abort(): Promise<void> {
+    const { closers, log } = this.#base;
+    const closing = closers
+      .splice(0)
+      .reverse()
+      .map(async (close) => close());
+    for (const result of await Promise.allSettled(closing)) {
+      if (result.status === 'fulfilled') continue;
+      log.warn('a part of this node did not close cleanly', { reason: reasonOf(result.reason) });
+    }
+  }
+
   /** Creates the node from its open parts, and starts its command socket and its load reports. */
   static async assemble(base: BaseParts, parts: Parts): Promise<ClusterNode> {
     const node = new ClusterNode(base, parts);
-    base.closers.push(await answerCommands(base, node));
+    base.closers.push(await answerCommands(base, node.id, () => answersOf(node)));
     base.closers.push(measureLoad(base, parts.membership, parts.jobs));
     return node;
   }
 }
 
-async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise<ClusterNode> {
-  const base = await openBase(options, closers);
-  const { disk, dir, clock, random, log, boot, keys } = base;
+async function openNode(base: BaseParts): Promise<ClusterNode> {
+  const { options, closers, dir, clock, random, log, boot, keys } = base;
   const { sync = 'group', repairBytesPerSecond, threads } = options;
   const keyed = keys !== null;
-  const store = await openNodeStore({ disk, root: dir.hydfs, sync, clock, random, log });
+  const store = await openNodeStore({ ...base, root: dir.hydfs, sync });
   closers.push(() => store.files.close());
 
   const bind = formatAddress(options.bind, options.port);
@@ -276,7 +315,7 @@ async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise
   address = options.advertise ?? listener.address;
 
   const membership = MembershipDriver.start({
-    datagrams,
+    datagrams: base.diskReports.filter(datagrams),
     advertise: address,
     seeds: options.join,
     clock,
@@ -289,7 +328,7 @@ async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise
   closers.push(() => membership.close());
 
   control = await ClusterControl.open({
-    disk,
+    disk: base.controlDisk,
     dir: dir.control,
     sync,
     address,
@@ -318,7 +357,8 @@ async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise
   });
   closers.push(() => files.close());
   const { fs } = files;
-  const jobs = new JobParts({ dir, control, fs, transport, threads, clock, random, log });
+  const checkDisk = base.supervision?.checkDisk;
+  const jobs = new JobParts({ ...shared, dir, fs, threads, checkDisk });
   closers.push(() => jobs.close());
 
   closers.push(watchSeeds({ seeds: options.join, keyed, transport, membership, clock, log }));
@@ -356,29 +396,6 @@ async function openNode(options: ClusterNodeOptions, closers: Closer[]): Promise
 function answersOf(node: ClusterNode): RpcMethods {
   const cluster = methodsOf<ClusterService>(clusterRequests, () => node);
   return { ...cluster, ...versionMethods(), ...serviceMethods(forAnyRelease(node.service)) };
-}
-
-/** Answers commands of this machine on a socket that only its user may open. */
-async function answerCommands(base: BaseParts, node: ClusterNode): Promise<Closer> {
-  const { dir, clock, log } = base;
-  await makeSocketFolder(dir);
-  await unlink(dir.socket).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'ENOENT') throw error;
-  });
-  const identity: Identity = { node: node.id, role: 'node', term: () => 0 };
-  const transport = new TcpTransport({ identity, clock, log });
-  const openConnections = new OpenConnections();
-  const listener = await transport.listen(`unix:${dir.socket}`, (connection) =>
-    dispatch(connection, [
-      openConnections.receiver(connection),
-      new RpcServer(connection, answersOf(node), log),
-    ]),
-  );
-  await chmod(dir.socket, 0o600);
-  return async () => {
-    await listener.close();
-    openConnections.close();
-  };
 }
 
 function livingAddresses(membership: MembershipDriver): string[] {

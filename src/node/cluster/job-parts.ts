@@ -62,6 +62,8 @@ export interface JobPartsOptions {
   readonly transport: Transport;
   /** threads of the kernel pool; 0 = none */
   readonly threads: number | undefined;
+  /** As in `WorkerOptions`. */
+  readonly checkDisk?: (() => Promise<void>) | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -118,6 +120,7 @@ export class JobParts {
       groupsFile: dir.groupsFile,
       spillFolder: dir.root,
       isInCluster: true,
+      checkDisk: options.checkDisk,
       node: control.address,
     });
     this.#here = new NodeTasks({

@@ -2,29 +2,24 @@
  * The options of a cluster node, and what it opens before any socket: its keys, data directory and
  * logs.
  */
-import { mkdir } from 'node:fs/promises';
 import {
   type Clock,
   type Closer,
-  fileLog,
   type Logger,
   type Random,
   RequestLogFile,
   randomId,
-  severalLogs,
-  systemClock,
-  systemRandom,
 } from '../../core/index.ts';
 import {
   type DataDir,
   type Disk,
-  dataDir,
-  fencedDisk,
-  lockDataDir,
-  nodeDisk,
+  type DiskFailure,
+  reserveBackedDisk,
   type SyncMode,
 } from '../../storage/index.ts';
-import { type ClusterKeys, parseAddress, readKeyFile } from '../../transport/index.ts';
+import type { ClusterKeys } from '../../transport/index.ts';
+import { NodeHome } from './node-home.ts';
+import { DiskReports } from './supervisor/disk-reports.ts';
 
 export interface ClusterNodeOptions {
   /** The path of the data directory. */
@@ -56,11 +51,26 @@ export interface ClusterNodeOptions {
   readonly console: Logger;
 }
 
+/** What a `NodeSupervisor` gives to each boot of its node. */
+export interface Supervision {
+  readonly home: NodeHome;
+  watch(disk: Disk): Disk;
+  failure(): DiskFailure | null;
+  /** While the disk has failed, resolves only once the node has decided to stay, or gone offline. */
+  whenDecided(): Promise<void>;
+  /** Probes the disk, then waits like `whenDecided`. */
+  checkDisk(): Promise<void>;
+}
+
 /** What the parts of a node share. */
 export interface BaseParts {
   readonly options: ClusterNodeOptions;
   /** Takes writes only while this process owns the data directory. */
   readonly disk: Disk;
+  /** The same disk, with access to the reserve, so that a full cluster can still delete files. */
+  readonly controlDisk: Disk;
+  readonly diskReports: DiskReports;
+  readonly supervision: Supervision | undefined;
   readonly dir: DataDir;
   readonly clock: Clock;
   readonly random: Random;
@@ -73,21 +83,24 @@ export interface BaseParts {
 }
 
 /** Locks the data directory and opens the logs. Adds a function to `closers` to undo each step. */
-export async function openBase(options: ClusterNodeOptions, closers: Closer[]): Promise<BaseParts> {
-  const { clock = systemClock, random = systemRandom } = options;
-  const keys = options.keyFile === null ? null : await readKeyFile(options.keyFile);
-  for (const seed of options.join) parseAddress(seed); // rejects a bad address early
-  const dir = dataDir(options.data);
-  const lock = await lockDataDir(dir.root, { socket: dir.socket });
-  closers.push(() => lock.release());
-  await mkdir(dir.logs, { recursive: true, mode: 0o700 });
-  const log = severalLogs(options.console, fileLog(dir.nodeLog));
+export async function openBase(
+  options: ClusterNodeOptions,
+  closers: Closer[],
+  supervision?: Supervision,
+): Promise<BaseParts> {
+  const home = supervision?.home ?? (await NodeHome.of(options));
+  const { keys, dir, clock, random, log } = home;
+  if (supervision === undefined) closers.push(() => home.release());
+  await home.lock();
   const requests = new RequestLogFile({ path: dir.requestLog, clock, log });
   closers.push(() => requests.close());
-  const disk = fencedDisk(nodeDisk, lock);
+  const disk = supervision?.watch(home.disk) ?? home.disk;
   return {
     options,
     disk,
+    controlDisk: reserveBackedDisk(disk, dir.root),
+    diskReports: new DiskReports(keys, clock),
+    supervision,
     dir,
     clock,
     random,

@@ -92,10 +92,12 @@ export class NodeHistory {
   async #read(): Promise<void> {
     const { path, clock, log } = this.#options;
     try {
-      const lines = (await readFile(path, 'utf8')).split('\n').slice(0, -1);
+      const text = await readFile(path, 'utf8');
+      const lines = text.split('\n').slice(0, -1);
       const since = clock.wall() - KEPT_MS;
       const events = lines.map((line) => JSON.parse(line) as NodeEvent);
       this.#events = events.filter(({ at }) => at >= since).slice(-EVENTS_MAX);
+      if (this.#events.length === events.length && text.endsWith('\n')) return;
       await writeFile(path, this.#events.map(lineOf).join(''), { mode: 0o600 });
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;

@@ -116,6 +116,13 @@ groups:
         annotations:
           summary: '{{ $value }} node(s) have been down for 2 minutes'
           description: 'Restart them. `rainstorm members` lists a dead node for 10 minutes.'
+      # The range keeps one alert firing while a node returns briefly and fails again.
+      - alert: RainStormDiskFailed
+        expr: max by (member, cause) (max_over_time(rainstorm_disk_failed[150s])) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: 'The disk of node {{ $labels.member }} is {{ $labels.cause }}'
+          description: 'Free some space or repair the disk. The node then returns by itself.'
       - alert: RainStormNoLeader
         expr: max(rainstorm_has_leader) == 0
         for: 1m
