@@ -1,0 +1,76 @@
+/** What an administrator, or bad luck, does to a cluster. Each operation ends with all member nodes started. */
+import assert from 'node:assert/strict';
+import { rmSync } from 'node:fs';
+import { until } from '../../helpers/poll.ts';
+import type { Hosts } from './hosts.ts';
+import type { Workload } from './workload.ts';
+
+type Operation = (hosts: Hosts, host: number, workload: Workload) => Promise<void>;
+
+async function drain(hosts: Hosts, host: number) {
+  await hosts.run('drain', hosts.address(host), hosts.clusterFlag);
+  const remaining = (await hosts.json('tasks')).filter(({ vm }) => vm === hosts.address(host));
+  assert.deepEqual(remaining, []);
+}
+
+export const WIPED_DISK = 'wiped disk';
+
+export const OPERATIONS: Record<string, Operation> = {
+  async 'reboot of one'(hosts, host, workload) {
+    await hosts.stop(host, 'SIGTERM');
+    await workload.checkFiles();
+    await hosts.run('up');
+  },
+
+  async 'reboot of all'(hosts, first) {
+    for (const host of [first, ...hosts.members]) await hosts.stop(host, 'SIGTERM');
+    await hosts.run('up');
+  },
+
+  async 'down and up'(hosts) {
+    await hosts.run('down');
+    await hosts.run('up');
+  },
+
+  async 'full disk'(hosts, host, workload) {
+    const free = hosts.fillDisk(host);
+    const isReported = async () => {
+      const lines = (await hosts.ask('members')).split('\n');
+      return lines.some((line) => line.includes(hosts.address(host)) && line.includes('full'));
+    };
+    await until(isReported, { what: 'members to report the full disk' });
+    await workload.checkFiles();
+    free();
+  },
+
+  async [WIPED_DISK](hosts, host) {
+    await hosts.stop(host, 'SIGKILL');
+    rmSync(hosts.data(host), { recursive: true });
+    await hosts.run('up');
+  },
+
+  async 'drain and undo'(hosts, host) {
+    await drain(hosts, host);
+    await hosts.run('drain', hosts.address(host), '--undo', hosts.clusterFlag);
+  },
+
+  async 'drain and reboot'(hosts, host) {
+    await drain(hosts, host);
+    await hosts.stop(host, 'SIGTERM');
+    await hosts.run('up');
+  },
+
+  /** A full cluster loses two nodes instead, so that there is something to join later. */
+  async 'join or removal'(hosts, first) {
+    if (hosts.spares.length > 0) {
+      hosts.add(hosts.spares[0]);
+      return hosts.run('up');
+    }
+    for (const host of [first, hosts.members.find((other) => other !== first)]) {
+      await drain(hosts, host);
+      await hosts.run('leave', `--cluster=${hosts.address(host)}`);
+      await hosts.untilStopped(host);
+      hosts.remove(host);
+    }
+  },
+};

@@ -1,0 +1,134 @@
+/**
+ * `npm run soak -- maintenance`: node soak.ts OLD NEW OPERATIONS SEED
+ *
+ * The executable OLD starts a cluster and three jobs over SSH. The first operation is the rolling upgrade to NEW,
+ * and the others are random. After each one, results are exact and task counts differ by one at most. Only a wiped
+ * disk may reduce the copies of a file.
+ */
+import assert from 'node:assert/strict';
+import { cpSync, existsSync, mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { between, seededRandom, sleep, systemClock } from '../../../src/core/index.ts';
+import { PostgresServer } from '../../connectors/postgres/server.ts';
+import { until } from '../../helpers/poll.ts';
+import { fewestCopies, storeKeptFiles } from './copies.ts';
+import { Hosts } from './hosts.ts';
+import { OPERATIONS, WIPED_DISK } from './operations.ts';
+import { Workload } from './workload.ts';
+
+const [old, current, operations, seed] = process.argv.slice(2);
+const COPIES = 3;
+const SAMPLE_MS = 50;
+const CHANGE_MS = 1000;
+const POLL_MS = 500;
+
+async function untilReplicated(hosts: Hosts) {
+  const isWhole = async () => {
+    await sleep(systemClock, POLL_MS);
+    const { health, stores } = await hosts.json('points');
+    const { voters } = await hosts.json('voters');
+    const primaries = stores.filter(({ address, primary }) => address !== null && primary > 0);
+    const hasAllVoters = voters.length === (hosts.members.length < 5 ? 3 : 5);
+    return health.complete === 1024 && primaries.length === hosts.members.length && hasAllVoters;
+  };
+  await until(isWhole, { what: 'all replicas and voters' });
+}
+
+function untilSpread(hosts: Hosts) {
+  const spread = async () => {
+    await sleep(systemClock, POLL_MS);
+    const tasks = await hosts.json('tasks');
+    const counts = hosts.members.map(
+      (host) => tasks.filter(({ vm }) => vm === hosts.address(host)).length,
+    );
+    const areRunning = tasks.every(({ state }) => state === 'running');
+    return areRunning && Math.max(...counts) - Math.min(...counts) <= 1 && counts;
+  };
+  return until(spread, { what: 'evenly spread tasks' });
+}
+
+/** Runs `step` again and again until `signal` aborts. */
+async function repeat(pauseMs: number, signal: AbortSignal, step: () => unknown) {
+  while (!signal.aborted) {
+    await step();
+    await sleep(systemClock, pauseMs, signal);
+  }
+}
+
+async function perform(
+  hosts: Hosts,
+  workload: Workload,
+  name: string,
+  operation: () => Promise<void>,
+) {
+  const startedAt = systemClock.now();
+  const over = new AbortController();
+  const least = name === WIPED_DISK ? COPIES - 1 : COPIES;
+  const settled = async () => {
+    await workload.addInput();
+    await operation();
+    await untilReplicated(hosts);
+    return untilSpread(hosts);
+  };
+  const [counts] = await Promise.all(
+    [
+      settled(),
+      repeat(SAMPLE_MS, over.signal, () =>
+        assert.ok(fewestCopies(hosts) >= least, 'a copy was deleted'),
+      ),
+      repeat(CHANGE_MS, over.signal, () => workload.changeOrders()),
+    ].map((part) => part.finally(() => over.abort())),
+  );
+  await workload.checkFiles();
+  await workload.checkView();
+  console.log(
+    `    ${Math.round((systemClock.now() - startedAt) / 1000)} s, tasks ${counts.join(' ')}`,
+  );
+}
+
+async function soak(hosts: Hosts, workload: Workload) {
+  await hosts.run('up');
+  await untilReplicated(hosts);
+  await storeKeptFiles(hosts);
+  await workload.start();
+  hosts.program = current;
+  console.log('1 rolling upgrade');
+  await perform(hosts, workload, 'upgrade', () => hosts.run('up', '--restart'));
+  const random = seededRandom(Number(seed));
+  const deck: string[] = [];
+  for (let number = 2; number <= Number(operations); number++) {
+    // Drawing without replacement lets a short soak cover every kind.
+    if (deck.length === 0) deck.push(...Object.keys(OPERATIONS));
+    const [name] = deck.splice(between(random, 0, deck.length), 1);
+    const host = hosts.members[between(random, 0, hosts.members.length)];
+    console.log(`${number} ${name}, vm${host + 1}`);
+    await perform(hosts, workload, name, () => OPERATIONS[name](hosts, host, workload));
+  }
+  console.log(await workload.finish());
+}
+
+function keepLogs(hosts: Hosts) {
+  const folder = mkdtempSync(join(tmpdir(), 'rainstorm-maintenance-'));
+  for (const host of hosts.all) {
+    const log = join(hosts.place.dir(host), 'node.log');
+    if (existsSync(log)) cpSync(log, join(folder, `vm${host + 1}.log`));
+  }
+  console.log(`the logs of the nodes are in ${folder}`);
+}
+
+const teardowns: (() => unknown)[] = [];
+try {
+  const server = new PostgresServer();
+  teardowns.unshift(() => server.remove());
+  await server.start();
+  // The helpers use nothing else of a test's context.
+  const hosts = await Hosts.make({ teardown: (step) => teardowns.unshift(step) }, old);
+  await soak(hosts, new Workload(hosts, server)).catch((error) => {
+    console.log(error);
+    keepLogs(hosts);
+    process.exitCode = 1;
+  });
+} finally {
+  for (const step of teardowns) await step();
+}
