@@ -61,6 +61,7 @@ export const groups = {
     production: 'what to decide before a job runs unattended',
     upgrading: 'move a job or a cluster to a new release',
     clusters: 'start a cluster; fault tolerance and security',
+    'cluster-operations': 'reboot, drain, add, repair and recover nodes',
     spark: 'run a query or a Python job on Apache Spark',
     monitoring: 'the web UI, Prometheus metrics and alerts',
     debugging: 'find bugs; crash tests, verification and troubleshooting',
