@@ -6,6 +6,7 @@ import { humanCount, humanRate, roughDuration } from '../core/index.ts';
 import { sumOfLate } from '../job/index.ts';
 import {
   describeLimit,
+  describeUnfitNodes,
   describeWatermark,
   isResting,
   type JobView,
@@ -62,6 +63,7 @@ function warningOf(facts: JobFacts, backlog: Backlog): string {
     const how = backlog.isGrowing ? 'lag increasing' : 'catching up';
     texts.push(`${roughDuration(backlog.behindMs)} behind, ${how}`);
   }
+  texts.push(...describeUnfitNodes(facts.view));
   if (dead > 0) texts.push(`${humanCount(dead)} dead ${dead === 1 ? 'letter' : 'letters'}`);
   if (late > 0) texts.push(`${humanCount(late)} dropped as late`);
   return sentences(texts);
@@ -80,7 +82,7 @@ function liveTexts(facts: JobFacts, backlog: Backlog): string[] {
       ? `, rate-limited to ${humanRate(source.wanted)}`
       : '';
   // If the job is behind or waits for a server, its warning already says so.
-  const isWarned = backlog.isBehind || view.outages !== undefined;
+  const isWarned = backlog.isBehind || view.outages !== undefined || view.unfitNodes !== undefined;
   const trailing = isWarned ? null : trailingText(facts, backlog);
   const lag = trailing === null ? [] : [trailing];
   if (bottleneck !== null) return [...lag, ...timeLeftTexts(backlog, ''), bottleneck];

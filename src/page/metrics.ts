@@ -137,7 +137,20 @@ function jobMetrics(jobs: readonly JobView[], nowMs: number): Metric[] {
       'Tasks that are waiting for an unavailable external system.',
       samples(({ outages = [] }) => outages.length),
     ),
+    gauge(
+      'rainstorm_node_unfit',
+      '1 for each member that cannot run a task of the job.',
+      [...newest.values()].flatMap(unfitSamples),
+    ),
   ];
+}
+
+/** One sample for each node, because several of its tasks may have the same cause. */
+function unfitSamples({ name: job, unfitNodes = [] }: JobView): Sample[] {
+  const causes = new Map(
+    unfitNodes.map(({ address, cause }) => [address, cause.split('\n', 1)[0]]),
+  );
+  return [...causes].map(([member, cause]) => [{ job, member, cause }, 1]);
 }
 
 function sizeMetrics({ gauges = [] }: NodeFigures): Metric[] {

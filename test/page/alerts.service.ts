@@ -124,6 +124,13 @@ const scenarios: readonly Scenario[] = [
     firing: { 0: [], 1: ['DiskFailed'], 3: ['DiskFailed'], 7: [] },
   },
   {
+    name: 'a node cannot run a task until it is restarted',
+    series: {
+      'rainstorm_node_unfit{instance="a",job="j",member="b",cause="no Python"}': '1 1 1 stale',
+    },
+    firing: { 0: [], 1: ['NodeUnfit'], 3: [] },
+  },
+  {
     name: 'replicas are missing',
     series: { 'rainstorm_points{instance="a",health="short"}': '0 24x12 0' },
     firing: { 10: [], 11: ['CopiesMissing'], 14: [] },

@@ -1,15 +1,20 @@
 /** `rainstorm members | switch | voters | points | leave | keygen`. */
 import { resolve } from 'node:path';
 import type { ClusterService, MemberRow, StoreRow } from '../../api/index.ts';
-import { fault, isFault } from '../../core/index.ts';
+import { fault, isFault, sleep } from '../../core/index.ts';
+import { describeUnfitNodes } from '../../leader/index.ts';
 import { ownerOf, reachCluster, reachNode } from '../../node/index.ts';
 import { makeKeyFile } from '../../transport/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
+import { visible } from '../format/index.ts';
 import { type Io, write } from '../io.ts';
 import { pointsText, storeColumns } from './points.ts';
 import { printJson, printListing, printResult, type Shown } from './print.ts';
-import { REACH_FLAGS, type Target, targetOf } from './reach.ts';
+import { ask, REACH_FLAGS, type Target, targetOf } from './reach.ts';
+
+/** How long `members` waits for the leader. */
+const LEADER_MS = 1000;
 
 /** Runs `body` with the cluster service of the node that `line` targets. */
 export async function askNode<T>(
@@ -81,7 +86,25 @@ async function members(line: CommandLine, io: Io): Promise<ExitCode> {
     columns: flags.ids ? idColumns : memberColumns,
     none: flags.suspects ? 'no members are suspected' : 'no members',
   });
+  if (!flags.json) await warnOfUnfitNodes(line, io);
   return 0;
+}
+
+/** Only the leader knows which nodes cannot run a task. `members` must work without one, so it does not insist. */
+async function warnOfUnfitNodes(line: CommandLine, io: Io): Promise<void> {
+  const over = new AbortController();
+  const timeout = sleep(io.clock, LEADER_MS, over.signal).then(() => []);
+  try {
+    const jobs = await ask(line, io, (service) => Promise.race([service.jobs(), timeout]));
+    for (const warning of jobs.flatMap(describeUnfitNodes)) {
+      await write(io.stderr, `warning: ${visible(warning)}\n`);
+    }
+  } catch (error) {
+    if (!isFault(error)) throw error;
+    await write(io.stderr, `warning: cannot check the nodes' tasks: ${error.message}\n`);
+  } finally {
+    over.abort();
+  }
 }
 
 /** A node of an earlier release lists no versions, so each live member is asked directly. */

@@ -2,7 +2,13 @@
 
 import type { Service } from '../../api/index.ts';
 import { humanCount, isFault, sleep } from '../../core/index.ts';
-import { describeWatermark, isResting, type JobView, resultCount } from '../../leader/index.ts';
+import {
+  describeUnfitNodes,
+  describeWatermark,
+  isResting,
+  type JobView,
+  resultCount,
+} from '../../leader/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { humanBytes, humanRate } from '../format/index.ts';
@@ -34,7 +40,11 @@ const jobColumns: readonly Shown<ListedJob>[] = [
   {
     title: 'REASON',
     cell: (job) =>
-      job.reason?.split('\n', 1)[0] ?? job.outages?.[0] ?? buildOf(job) ?? eventTimeOf(job),
+      job.reason?.split('\n', 1)[0] ??
+      job.outages?.[0] ??
+      describeUnfitNodes(job).at(0) ??
+      buildOf(job) ??
+      eventTimeOf(job),
   },
 ];
 

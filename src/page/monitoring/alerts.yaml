@@ -123,6 +123,13 @@ groups:
         annotations:
           summary: 'The disk of node {{ $labels.member }} is {{ $labels.cause }}'
           description: 'Free some space or repair the disk. The node then returns by itself.'
+      - alert: RainStormNodeUnfit
+        expr: max by (job, member, cause) (rainstorm_node_unfit) == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Node {{ $labels.member }} cannot run {{ $labels.job }}: {{ $labels.cause }}'
+          description: 'Other nodes run its tasks. Fix the cause, and restart the node.'
       - alert: RainStormNoLeader
         expr: max(rainstorm_has_leader) == 0
         for: 1m
