@@ -23,6 +23,7 @@ import { opPackageCommand } from './commands/op-package.ts';
 import { planCommand } from './commands/plan.ts';
 import { downCommand, upCommand } from './commands/provision.ts';
 import { REACH_FLAGS } from './commands/reach.ts';
+import { recoverCommand } from './commands/recover.ts';
 import { savepointCommand } from './commands/savepoint.ts';
 import { scaleCommand } from './commands/scale.ts';
 import { serviceCommands } from './commands/service.ts';
@@ -160,6 +161,7 @@ export const commands: Readonly<Record<string, Command>> = {
   down: downCommand,
   ...clusterCommands,
   drain: drainCommand,
+  recover: recoverCommand,
   metrics: metricsCommand,
   licenses: licensesCommand,
   ...serviceCommands(runCommand),

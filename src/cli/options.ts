@@ -198,6 +198,10 @@ export const options = {
   uiHost: text('--ui-host NAME', 'public host name of the web UI behind a reverse proxy'),
   uiActions: flag('--ui-actions', 'allow stopping jobs from the web UI'),
   uiSamples: flag('--ui-samples', 'show live records in a web UI that other machines can reach'),
+  stoppedLast: flag(
+    '--stopped-last',
+    'the cluster never ran without this node, so jobs with external systems may continue',
+  ),
   yes: flag('--yes', 'delete the listed files'),
   help: flag('--help', 'print this help'),
   version: flag('--version', 'print the version'),

@@ -85,6 +85,8 @@ export const causeSchema = z.strictObject({
   needsTypes: z.boolean().optional(),
   /** Every record failed, so the job can only start over. */
   hasOnlyFailed: z.literal(true).optional(),
+  /** Set only by a recovery. Earlier releases reject it, as they must: they would resume the job. */
+  hasLostLogs: z.literal(true).optional(),
 });
 
 /** Named totals of a task: tuples in, out, filtered, ... */

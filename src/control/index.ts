@@ -29,6 +29,13 @@ export {
 export type { Applied, ControlLog, Role } from './control-log.ts';
 export { COPIES_DEFAULT, encodePlans, type HydfsState, type PointPlan } from './hydfs-state.ts';
 export { afterUpdate, isLive, type JobState, jobEdges, jobStates, mayMove } from './job-edges.ts';
+export {
+  isRecovered,
+  predatesRecovery,
+  recoveredId,
+  recoveredTerm,
+  replacesCluster,
+} from './lineage.ts';
 export { livingStores, PointDriver, type PointDriverOptions } from './point-driver.ts';
 export { nextPoints, type PointsView } from './point-keeper.ts';
 export {
@@ -63,6 +70,7 @@ export {
   type TaskRecord,
   taskKey,
 } from './state.ts';
+export { type ReplayedLog, StoredLog } from './stored-log.ts';
 export { type KeeperView, nextChange, type VoterNode } from './voter-keeper.ts';
 export { VoterLog } from './voter-log.ts';
 export type { VoterOptions } from './voter-options.ts';

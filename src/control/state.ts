@@ -23,6 +23,7 @@
  * 11. No attempt outlives its spec: epochs grow when a job leaves `updating`, or is updated while
  *     it
  *    is not running.
+ * 12. A job that has lost logs in a recovery never runs again.
  */
 import { unreachable } from '../core/index.ts';
 import type { Command, Counts, JobCause, Outcome, Refusal } from './command.ts';
@@ -265,6 +266,7 @@ function changeJobState(state: ControlState, command: CommandOf<'job-state'>): S
   if (!mayMove(job.state, to) || !mayResume(job.state, to, job.draining)) {
     return refuse(state, 'illegal-transition', job.state);
   }
+  if (isLive(to) && job.cause?.hasLostLogs) return refuse(state, 'illegal-transition', job.state);
   const owner = isLive(to) ? rivalOf(state, job) : null;
   if (owner !== null) return refuse(state, 'name-taken', owner.job);
   const unfinished = [...job.tasks.values()].some((task) => task.done === null);
@@ -308,7 +310,9 @@ function reopen(state: ControlState, command: CommandOf<'job-reopen'>): Step {
   const { job: id, retry, letters, stages } = command;
   const job = state.jobs.get(id);
   if (job === undefined) return refuse(state, 'no-such-job', id);
-  if (!mayReopen(job.state)) return refuse(state, 'illegal-transition', job.state);
+  if (!mayReopen(job.state) || job.cause?.hasLostLogs) {
+    return refuse(state, 'illegal-transition', job.state);
+  }
   if (retry !== job.retries + 1) return refuse(state, 'stale-version', String(job.retries));
   const owner = rivalOf(state, job);
   if (owner !== null) return refuse(state, 'name-taken', owner.job);

@@ -132,6 +132,36 @@ export const clusterFaults = {
     exit: 3,
     says: '{address} belongs to another cluster, so it and this node ignore each other; if one of them was started by mistake, stop it, remove its data directory and start it with --join',
   },
+  CLUSTER_REPLACED: {
+    domain: 'environment',
+    exit: 3,
+    says: 'the cluster of this node was replaced by `rainstorm recover`, so the node cannot run; its data in {dir} is kept; move that directory away, and start the node with --join {address}',
+  },
+  CLUSTER_DUPLICATE: {
+    domain: 'environment',
+    exit: 3,
+    says: 'this node began a second cluster at an address of the cluster of {address}, and has stored files or jobs in it; to rejoin, move {dir} away and start the node again; to use that data, start it on another port',
+  },
+  CLUSTERS_DIFFER: {
+    domain: 'environment',
+    exit: 3,
+    says: '{clusters} belong to different clusters; list the nodes of only one, and if a node was started by mistake, stop it and start it with --join and an empty data directory',
+  },
+  NOTHING_TO_RECOVER: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot recover from {dir}: it holds no data of a cluster node; pass the data directory of a survivor with --data',
+  },
+  RECOVERY_WHILE_RUNNING: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot recover from {dir} while process {pid} is using it; stop it first',
+  },
+  JOB_LOGS_LOST: {
+    domain: 'user',
+    exit: 2,
+    says: '{name} cannot continue, because its logs may be incomplete or outdated since the cluster was recovered; check what its sinks hold, and start it over with --restart --overwrite',
+  },
   CLUSTER_NOT_BEGUN: {
     domain: 'environment',
     exit: 3,
@@ -145,7 +175,7 @@ export const clusterFaults = {
   LEADERLESS: {
     domain: 'environment',
     exit: 3,
-    says: 'the cluster has had no leader for {seconds} s; more than half of its voters ({voters}) must be running and able to reach each other; start the missing ones',
+    says: 'the cluster has had no leader for {seconds} s; more than half of its voters ({voters}) must be running and able to reach each other; start the missing ones, or see `rainstorm help recover` if they are lost',
   },
   LEADER_MISSING: {
     domain: 'environment',

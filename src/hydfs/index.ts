@@ -61,4 +61,5 @@ export {
   Replicas,
   type ReplicasOptions,
 } from './replication/index.ts';
-export { openStoreId } from './store-id.ts';
+export { type FoundCopy, findCopies, moveCopy } from './stopped-store.ts';
+export { openStoreId, readStoreId } from './store-id.ts';

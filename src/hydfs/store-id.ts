@@ -13,10 +13,19 @@ const READ_BYTES = 64;
  * @throws STORE_ID_INVALID when the file does not hold an id, DISK_FAILED, DISK_FULL
  */
 export async function openStoreId(disk: Disk, root: string, random: Random): Promise<string> {
+  try {
+    return (await readStoreId(disk, root)) ?? (await make(disk, root, randomId(random)));
+  } catch (error) {
+    throw diskFault(error, 'opening', join(root, FILE));
+  }
+}
+
+/** Null if the store has no id yet. @throws STORE_ID_INVALID, DISK_FAILED */
+export async function readStoreId(disk: Disk, root: string): Promise<string | null> {
   const path = join(root, FILE);
   try {
     const kept = await read(disk, path);
-    if (kept === null) return await make(disk, root, randomId(random));
+    if (kept === null) return null;
     if (!ID.test(kept)) throw fault('STORE_ID_INVALID', { path });
     return kept.trimEnd();
   } catch (error) {

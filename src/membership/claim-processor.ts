@@ -53,6 +53,21 @@ export class ClaimProcessor {
     this.applyClaim({ address, boot, incarnation, status: 'suspect', by: key });
   }
 
+  /**
+   * Suspects a node that should be running but has not been heard of. Its incarnation is 0, so any
+   * packet from its address takes precedence.
+   */
+  expect({ address, boot }: Pick<Claim, 'address' | 'boot'>): void {
+    const { self, table, key, now } = this.#context;
+    const isKnown = address === self.address || table.at(address) !== undefined;
+    if (isKnown || table.size >= MEMBERS_MAX) return;
+    const member = new Member({ address, boot, incarnation: 0 }, now);
+    table.add(member);
+    this.#revive(member);
+    this.#suspect(member, key);
+    this.#context.news.push(member.claim());
+  }
+
   /** The time of a suspicion is over. */
   suspicionOver(member: Member): void {
     if (member.standing.kind === 'suspect') this.#declareDead(member);

@@ -143,6 +143,13 @@ export class MembershipCore {
     this.#antiEntropy.remember(addresses);
   }
 
+  /** Watches a node that should be running: it is declared dead unless it answers. */
+  expect(now: number, node: Pick<Claim, 'address' | 'boot'>): readonly Effect[] {
+    this.#enter(now);
+    if (this.#phase.kind === 'running') this.#claimProcessor.expect(node);
+    return this.#context.takeEffects();
+  }
+
   /** Does what is due. */
   tick(now: number): readonly Effect[] {
     this.#enter(now);

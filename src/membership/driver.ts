@@ -152,6 +152,12 @@ export class MembershipDriver {
     this.#core.remember(addresses);
   }
 
+  /** Watches the node with this id, unless its address is listed: it is declared dead if silent. */
+  expect(id: string): void {
+    const [address, boot] = id.split('#');
+    this.#perform(this.#core.expect(this.#clock.now(), { address, boot }));
+  }
+
   /** The failure detector that the cluster runs, as far as this node knows. */
   protocol(): Mode {
     return this.#core.mode;

@@ -29,3 +29,4 @@ export {
   reachNode,
   reachService,
 } from './reach.ts';
+export { type RecoveryReport, recover } from './recovery/recover.ts';

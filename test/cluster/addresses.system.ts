@@ -90,30 +90,18 @@ test.serial(
   },
 );
 
-test.serial('a first node that comes back without its data harms no decision', async (t) => {
+test.serial('a first node that comes back without its data joins the cluster again', async (t) => {
   const [second, third, first] = cluster.living;
   await cluster.voters(3);
-  const [old, id] = [await first.id(), await third.id()];
+  const old = await first.id();
   await first.kill();
   const isGone = async (node: ClusterProcess): Promise<boolean> =>
     !(await node.control()).nodes.includes(old);
   await every([second, third], isGone, 'the removal of the first');
-  const before = await (await cluster.leader([second, third])).control();
   const again = cluster.start({ place: 21, join: [] });
-  await again.says(/belongs to another cluster, so it and this node/);
-  // whoever led when it came; on a busy machine another one may by now
-  const warnings = [second, third].map((node) => node.says(/belongs to another cluster, so/));
-  await Promise.any(warnings);
-  for (const warning of warnings) warning.catch(() => undefined);
-  const leader = await cluster.leader([second, third]);
-  t.deepEqual((await again.control()).nodes, [await again.id()]);
-  t.deepEqual((await leader.control()).nodes, before.nodes);
-  t.true(before.nodes.includes(id));
-  await again.kill();
-  const joins = cluster.start({ place: 21, join: [second.address] });
-  await joins.listening();
-  const admitted = await joins.id();
+  await again.says(/joining the cluster of[\s\S]*listening on/);
+  const admitted = await again.id();
   const knows = async (node: ClusterProcess): Promise<boolean> =>
     (await node.control()).nodes.includes(admitted);
-  await every(cluster.living, knows, 'the first node as one that joins');
+  await t.notThrowsAsync(every(cluster.living, knows, 'the first node as one that joins'));
 });

@@ -23,7 +23,9 @@ export {
   quorumOf,
   votersOf,
 } from './members.ts';
+export { peekImage } from './peek-image.ts';
 export type { Progress } from './progress.ts';
+export type { Image } from './record.ts';
 export { type Rules, soundRules } from './rules.ts';
 export { type DurableLog, type Owner, Runner, type RunnerOptions } from './runner.ts';
 export {

@@ -21,10 +21,13 @@ import { decideFromNow, withAdviceFromNow } from './decide-from-now.ts';
 import { decideRebuild } from './decide-rebuild.ts';
 import { decideStart, obstaclesInRivals } from './decide-start.ts';
 import type { EarlierJob, Facts, Role } from './facts.ts';
+import { obstacleInLostLogs } from './lost-logs.ts';
 import { type Decision, refuse } from './plan.ts';
 import { belongsToItsProcess, restartNeeds } from './remedies.ts';
 
 export function decide(facts: Facts, permissions: Permissions): Decision {
+  const lostLogs = obstacleInLostLogs(facts.earlier, permissions);
+  if (lostLogs !== null) return refuse(lostLogs);
   const decision = decideVerb(facts, permissions);
   return decision.kind === 'refuse' ? withAdviceFromNow(decision, facts, permissions) : decision;
 }

@@ -9,8 +9,8 @@
  *   A2  The leader admits nodes that live and removes those that are dead or have left. Each is a command,
  *       proposed again while the state says otherwise.
  *   A3  A node that membership does not list although it was admitted died when no living node was there to
- *       notice. It is removed when this node has led for `UNLISTED_MS`: after a power cut machines do not come
- *       back in the same second, and after a removal all files of the node are copied to others.
+ *       notice. Membership is asked to watch it, and detects that like any other failure. If a new node has
+ *       its address, it stays until that has answered: a restart replaces it without copying its files.
  *   A4  A node belongs to one cluster. Two clusters may meet when the first node of one was started anew
  *       without its data: their logs have nothing in common, and a voter that took entries of both would hold
  *       what was never decided. So the leader names its cluster when it asks, and admits no node that belongs,
@@ -21,14 +21,11 @@ import { type Clock, fault, type Logger, reasonOf } from '../../core/index.ts';
 import type { MembershipDriver, MemberView } from '../../membership/index.ts';
 import type { AskPeer, Introduction } from './control-peer.ts';
 
-/** How long a node that was admitted may be missing from the list of a new leader (A3). */
-const UNLISTED_MS = 30_000;
-
 export interface AdmissionOptions {
   readonly voter: VoterLog;
   /** what this node says about itself */
   readonly self: Omit<Introduction, 'cluster'>;
-  readonly membership: Pick<MembershipDriver, 'members'>;
+  readonly membership: Pick<MembershipDriver, 'members' | 'expect'>;
   readonly ask: AskPeer;
   readonly clock: Clock;
   readonly log: Logger;
@@ -47,16 +44,12 @@ export class Admission {
   readonly #strangers = new Set<string>();
   readonly #asking = new Set<string>();
   readonly #proposing = new Set<string>();
-  #leadsSince = 0;
+  /** Ids of nodes that have failed to introduce themselves. */
+  readonly #silent = new Set<string>();
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
     this.#known.set(options.self.node, options.self);
-  }
-
-  /** This node has just become the leader. */
-  began(): void {
-    this.#leadsSince = this.#options.clock.now();
   }
 
   /** Does what is missing. Called a few times a second, so nothing has to be remembered. */
@@ -66,6 +59,7 @@ export class Admission {
     for (const member of members) this.#introduce(member);
     this.#noteVoters(members);
     this.#admit(members);
+    this.#checkUnlisted(members);
   }
 
   /** Proposes `decision`, unless one about the same thing is under way. */
@@ -108,6 +102,7 @@ export class Admission {
         this.act();
       })
       .catch((error: unknown) => {
+        this.#silent.add(member.id);
         log.debug('a node did not answer the admission request', {
           node: member.id,
           reason: reasonOf(error),
@@ -148,7 +143,7 @@ export class Admission {
     }
   }
 
-  /** Admits live nodes and removes dead ones (A2), and unlisted ones after `UNLISTED_MS` (A3). */
+  /** Admits live nodes and removes dead ones (A2). */
   #admit(members: readonly MemberView[]): void {
     const { nodes } = this.#state;
     for (const member of members) {
@@ -162,11 +157,23 @@ export class Admission {
         this.decide(id, { kind: 'node-remove', node: id });
       }
     }
-    if (this.#options.clock.now() - this.#leadsSince < UNLISTED_MS) return;
-    const listed = new Set(members.map(({ id }) => id));
-    for (const id of nodes.keys()) {
-      if (!listed.has(id)) this.decide(id, { kind: 'node-remove', node: id });
+  }
+
+  /** Has membership watch the admitted nodes that it does not list, or removes them (A3). */
+  #checkUnlisted(members: readonly MemberView[]): void {
+    for (const { node, address } of this.#state.nodes.values()) {
+      const listed = members.find((member) => member.address === address);
+      if (listed === undefined) this.#options.membership.expect(node);
+      else if (listed.id !== node && !this.#mayBeAdmitted(listed)) {
+        this.decide(node, { kind: 'node-remove', node });
+      }
     }
+  }
+
+  #mayBeAdmitted(member: MemberView): boolean {
+    const { id } = member;
+    const hasFailed = this.#strangers.has(id) || this.#silent.has(id);
+    return isLiving(member) && (this.#known.has(id) || !hasFailed);
   }
 }
 

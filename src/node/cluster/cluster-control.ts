@@ -29,8 +29,8 @@ import {
 import type { MemberEvent, MembershipDriver } from '../../membership/index.ts';
 import type { Disk, SyncMode } from '../../storage/index.ts';
 import type { Transport } from '../../transport/index.ts';
+import { askNode } from '../ask-node.ts';
 import { Admission, isLiving } from './admission.ts';
-import { askNode } from './ask-node.ts';
 import type { RequestHandler } from './connection-router.ts';
 import { type ControlPeer, controlPeerRequests, type Introduction } from './control-peer.ts';
 import { LeaderWatch } from './leader-watch.ts';
@@ -57,10 +57,12 @@ export interface ClusterControlOptions {
   readonly copies?: number;
   /** this node begins a cluster, unless its log says that it belongs to one */
   readonly first: boolean;
+  /** The cluster that the node belongs to. Its state shows that only once a leader is elected. */
+  readonly cluster?: string | null;
   readonly voters: 1 | 3 | 5;
   readonly replaceAfterMs?: number;
   readonly transport: Transport;
-  readonly membership: Pick<MembershipDriver, 'members' | 'remember' | 'subscribe'>;
+  readonly membership: Pick<MembershipDriver, 'members' | 'remember' | 'expect' | 'subscribe'>;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -77,8 +79,8 @@ export class ClusterControl {
   readonly #leaderWatch: LeaderWatch;
   readonly #voterSearch: VoterSearch;
   #timer: Timer | null = null;
-  /** The first cluster that asked for this node (C3). */
-  #promised: string | null = null;
+  /** The cluster of this node's log, or else the first that asked for it (C3). */
+  #promised: string | null;
   /** The number of copies that is still to be decided (C2). */
   #copies: number | null;
 
@@ -87,6 +89,7 @@ export class ClusterControl {
     this.#options = options;
     this.#voter = voter;
     this.#copies = copies;
+    this.#promised = options.cluster ?? null;
     this.#self = { voter: voter.id, node: nodeId, cores, store };
     const over = this.#over.signal;
     const asker = { transport, clock, answerMs: ANSWER_MS, over };
@@ -214,7 +217,6 @@ export class ClusterControl {
   #roleChanged(role: Role): void {
     const { log } = this.#options;
     if (role.kind === 'leader') {
-      this.#admission.began();
       log.info(`this node is now the leader, in term ${role.term}`);
       this.#act();
     }

@@ -39,11 +39,13 @@ import {
   type RpcMethods,
   TcpTransport,
 } from '../../transport/index.ts';
+import { ClusterIdentity } from '../identity/cluster-identity.ts';
+import { greeter } from '../identity/greeting.ts';
 import { NodeLogs } from '../node-logs.ts';
 import { nodeService } from '../node-service.ts';
 import { ClusterControl } from './cluster-control.ts';
 import { ClusterCopies } from './cluster-copies.ts';
-import { ClusterFileParts, openNodeStore } from './cluster-files.ts';
+import { ClusterFileParts, type NodeStore, openNodeStore } from './cluster-files.ts';
 import { answerCommands } from './command-socket.ts';
 import { ConnectionRouter } from './connection-router.ts';
 import { JobParts } from './job-parts.ts';
@@ -87,6 +89,7 @@ export class ClusterNode implements ClusterService {
   readonly hasRunAfter: ClusterService['hasRunAfter'];
   readonly #ended = Promise.withResolvers<void>();
   #closing: Promise<void> | null = null;
+  #isDisplaced = false;
 
   private constructor(base: BaseParts, parts: Parts) {
     const { membership, control, jobs, files, logs, history, releases } = parts;
@@ -144,6 +147,17 @@ export class ClusterNode implements ClusterService {
   /** Resolves when the node has ended, by `close` or `leave`. */
   get ended(): Promise<void> {
     return this.#ended.promise;
+  }
+
+  /** It has ended in favour of another cluster. Opening it again joins that, or says why it cannot. */
+  get isDisplaced(): boolean {
+    return this.#isDisplaced;
+  }
+
+  /** Closes in favour of another cluster. */
+  displace(): Promise<void> {
+    this.#isDisplaced = this.#closing === null;
+    return this.close();
   }
 
   async members(): Promise<readonly MemberRow[]> {
@@ -303,9 +317,12 @@ async function openNode(base: BaseParts): Promise<ClusterNode> {
   const security = keyed ? { secure: keyedSockets(() => keys) } : {};
   const transport = new TcpTransport({ identity, clock, log, ...security });
   const router = new ConnectionRouter(log);
+  const clusterIdentity = await openIdentity(base, store, () => address);
   const { listener, datagrams } = await openNodeSockets(
     { transport, bind, keyed, log },
-    (connection) => router.accept(connection),
+    (connection) => {
+      if (!clusterIdentity.intercept(connection)) router.accept(connection);
+    },
   );
   closers.push(async () => {
     await listener.close();
@@ -327,6 +344,7 @@ async function openNode(base: BaseParts): Promise<ClusterNode> {
   });
   closers.push(() => membership.close());
 
+  const belonging = await clusterIdentity.resolve();
   control = await ClusterControl.open({
     disk: base.controlDisk,
     dir: dir.control,
@@ -336,7 +354,7 @@ async function openNode(base: BaseParts): Promise<ClusterNode> {
     cores: availableParallelism(),
     store: store.id,
     ...(options.copies === undefined ? {} : { copies: options.copies }),
-    first: options.join.every((seed) => seed === address),
+    ...belonging,
     voters: options.voters,
     ...(options.replaceAfterMs === undefined ? {} : { replaceAfterMs: options.replaceAfterMs }),
     transport,
@@ -388,8 +406,35 @@ async function openNode(base: BaseParts): Promise<ClusterNode> {
     methods: () => ({ ...logs.methods(), ...clockMethods(clock), ...answersOf(node) }),
   };
   router.open([control.handler, files.handler, jobs.handler, maintenance, answers]);
+  clusterIdentity.watch(control, membership);
+  clusterIdentity.displaced
+    .then(() => node.displace())
+    .catch((error: unknown) =>
+      log.warn('this node did not close cleanly', { reason: reasonOf(error) }),
+    );
   log.info(`listening on ${address}`, { node: node.id });
   return node;
+}
+
+async function openIdentity(
+  base: BaseParts,
+  store: NodeStore,
+  address: () => string,
+): Promise<ClusterIdentity> {
+  const { options, closers, disk, dir, clock, log, keys } = base;
+  const identity = await ClusterIdentity.open({
+    disk,
+    dir,
+    clock,
+    log,
+    address,
+    greet: greeter(keys, clock),
+    hasFixedPort: options.port !== 0,
+    seeds: options.join,
+    hasFiles: async () => (await store.files.pointsWithFiles()).length > 0,
+  });
+  closers.push(() => identity.close());
+  return identity;
 }
 
 /** The requests that every admitted connection may make, whether local or over the network. */

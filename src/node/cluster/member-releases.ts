@@ -6,7 +6,7 @@
 import { askVersion } from '../../api/index.ts';
 import { type Logger, reasonOf, releaseName } from '../../core/index.ts';
 import type { MembershipDriver } from '../../membership/index.ts';
-import { askNode, type NodeAsker } from './ask-node.ts';
+import { askNode, type NodeAsker } from '../ask-node.ts';
 
 const ANSWER_MS = 5000;
 

@@ -19,7 +19,7 @@ import { type Clock, fault, reasonOf } from '../../core/index.ts';
 import type { VersionedNode } from '../../job/index.ts';
 import { openRpc, type Transport } from '../../transport/index.ts';
 import type { QueryFigures } from '../../worker/index.ts';
-import { askNode, type NodeAsker } from './ask-node.ts';
+import { askNode, type NodeAsker } from '../ask-node.ts';
 import { versionsAt } from './mixed-submit.ts';
 
 /** How long one node may take to answer. */

@@ -12,8 +12,8 @@ import { answer, methodsOf, type Requests, remote, type Withdrawal } from '../..
 import { isFault, type Logger, reasonOf, type Timer } from '../../core/index.ts';
 import type { MembershipDriver, MemberView } from '../../membership/index.ts';
 import type { RpcMethods } from '../../transport/index.ts';
+import { askNode, type NodeAsker } from '../ask-node.ts';
 import { isLiving } from './admission.ts';
-import { askNode, type NodeAsker } from './ask-node.ts';
 
 const ANNOUNCE_MS = 250;
 

@@ -43,7 +43,7 @@ export const innerLayers: Readonly<Record<string, string>> = {
   'src/connectors/postgres': '* client views source sink verify postgres-connector.ts',
   'src/job-manager':
     'streams results package resolve stored runs update retry savepoints resume accept versions decide inspect execute *',
-  'src/node': '* hosting node.ts reach.ts guests cluster index.ts',
+  'src/node': '* identity recovery hosting node.ts reach.ts guests cluster index.ts',
 };
 
 const IMPORT = /\bfrom\s*(['"])|\bimport\s*\(?\s*(['"])/g;

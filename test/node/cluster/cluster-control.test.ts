@@ -32,6 +32,8 @@ class ScriptedMembership {
 
   remember(): void {}
 
+  expect(): void {}
+
   subscribe(listener: MembershipListener): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

@@ -15,7 +15,7 @@ function member(name: string, status: MemberView['status'], isSelf = false): Mem
   return { id: `${address}#x`, address, boot: 'x', incarnation: 1, status, isSelf, load: null };
 }
 
-test('who is not listed at a new leader is removed after half a minute, who is dead at once', async (t) => {
+test('an admitted node that is not listed is watched, and removed once it is declared dead', async (t) => {
   const clock = new ManualClock();
   const transport = new InProcessTransport({
     hub: new InProcessHub(),
@@ -24,6 +24,7 @@ test('who is not listed at a new leader is removed after half a minute, who is d
   });
   const self = member('self', 'alive', true);
   const members = [self];
+  const expected = new Set<string>();
   const control = await ClusterControl.open({
     disk: nodeDisk,
     dir: join(tmpDir(t), 'control'),
@@ -35,7 +36,12 @@ test('who is not listed at a new leader is removed after half a minute, who is d
     first: true,
     voters: 1,
     transport,
-    membership: { members: () => members, remember: () => {}, subscribe: () => () => undefined },
+    membership: {
+      members: () => members,
+      remember: () => {},
+      expect: (id) => void expected.add(id),
+      subscribe: () => () => undefined,
+    },
     clock,
     random: seededRandom(1),
     log: silentLog,
@@ -51,7 +57,6 @@ test('who is not listed at a new leader is removed after half a minute, who is d
       { what },
     );
   await passUntil('it to lead', () => control.row().role === 'leader');
-  const led = clock.now();
   for (const name of ['silent', 'dead']) {
     const { id, address } = member(name, 'alive');
     const { term } = control.log;
@@ -60,12 +65,9 @@ test('who is not listed at a new leader is removed after half a minute, who is d
   const has = (name: string): boolean => control.state.nodes.has(`${name}:1#x`);
   members.push(member('dead', 'dead'));
   await passUntil('the dead one to be removed', () => !has('dead'));
-  t.true(has('silent') && clock.now() - led < 20_000);
+  t.true(has('silent') && expected.has('silent:1#x'));
 
-  clock.advance(led + 29_500 - clock.now());
-  await control.log.read();
-  t.true(has('silent'), 'machines do not come back in the same second');
-  await passUntil('the silent one to be removed', () => !has('silent'));
-  t.true(clock.now() - led >= 30_000);
+  members.push({ ...member('silent', 'alive'), id: 'silent:1#unreachable' });
+  await passUntil('the superseded one to be removed', () => !has('silent'));
   t.true(has('self'));
 });

@@ -14,7 +14,7 @@ import { reasonOf, sleep } from '../../../core/index.ts';
 import { ObsoleteCopies } from '../../../hydfs/index.ts';
 import type { DiskMonitor } from '../../../storage/index.ts';
 import { keyedSockets, type RpcClient, TcpTransport } from '../../../transport/index.ts';
-import { askNode, type NodeAsker } from '../ask-node.ts';
+import { askNode, type NodeAsker } from '../../ask-node.ts';
 import { type ControlPeer, controlPeerRequests } from '../control-peer.ts';
 import type { NodeHome } from '../node-home.ts';
 import { isMissed, type PeerView, type Standing } from './decisions.ts';

@@ -106,8 +106,11 @@ export class NodeSupervisor {
       const boot = this.#boot;
       const openedAt = clock.now();
       if (boot !== null && (await this.#serve(boot.node)) === 'ended') {
-        if (this.#stopping.signal.aborted) await end(boot.node);
-        return boot.node.ended;
+        if (this.#stopping.signal.aborted && !boot.node.isDisplaced) await end(boot.node);
+        if (this.#stopping.signal.aborted || !boot.node.isDisplaced) return boot.node.ended;
+        this.#boot = null;
+        await this.#reopen();
+        continue;
       }
       pauseMs = nextPauseMs({ pauseMs, servedMs: clock.now() - openedAt });
       await this.#stayAway(pauseMs, boot === null ? Promise.resolve() : this.#goOffline(boot));

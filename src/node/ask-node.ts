@@ -1,5 +1,5 @@
-import { type Clock, fault } from '../../core/index.ts';
-import { openRpc, type RpcClient, type Transport } from '../../transport/index.ts';
+import { type Clock, fault } from '../core/index.ts';
+import { openRpc, type RpcClient, type Transport } from '../transport/index.ts';
 
 export interface NodeAsker {
   readonly transport: Transport;

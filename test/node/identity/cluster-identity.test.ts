@@ -1,0 +1,57 @@
+/** How a node starts, with scripted peers. */
+import test, { type ExecutionContext } from 'ava';
+import { fault } from '../../../src/core/index.ts';
+import { ClusterIdentity } from '../../../src/node/identity/cluster-identity.ts';
+import type { Greeting } from '../../../src/node/identity/greeting.ts';
+import { recover } from '../../../src/node/index.ts';
+import { type DataDir, dataDir } from '../../../src/storage/index.ts';
+import type { Connection } from '../../../src/transport/index.ts';
+import { tmpDir } from '../../helpers/tmp-dir.ts';
+import { CLUSTER, HOST, survivor } from '../recovery/survivors.ts';
+
+/** @param cluster what the node at `c:1` belongs to; it is down unless given */
+async function open(t: ExecutionContext, dir: DataDir, cluster?: string) {
+  const greet = async (address: string): Promise<Greeting> => {
+    if (cluster === undefined) throw fault('PEER_UNREACHABLE', { address, reason: 'down' });
+    return { address: 'c:1', cluster, addresses: ['a:1', 'b:1', 'c:1'], hasLeader: true };
+  };
+  const place = { address: () => 'a:1', hasFixedPort: true, seeds: [] };
+  const hasFiles = async () => false;
+  const identity = await ClusterIdentity.open({ ...HOST, ...place, dir, greet, hasFiles });
+  t.teardown(() => identity.close());
+  return identity;
+}
+
+function connectionIn(term: number): Connection {
+  return { remote: { node: 'b:1#x', role: 'node', term }, close: () => {} } as Connection;
+}
+
+test('an old node stays fenced while the recovered cluster is down', async (t) => {
+  const dir = await survivor(t);
+  const identity = await open(t, dir, `${CLUSTER}+1`);
+  await t.throwsAsync(identity.resolve(), { code: 'CLUSTER_REPLACED' });
+  await identity.close();
+  await t.throwsAsync(open(t, dir), { code: 'CLUSTER_REPLACED' });
+});
+
+test('a duplicate with jobs keeps its log, and runs only if the original is gone', async (t) => {
+  const dir = await survivor(t);
+  const identity = await open(t, dir, 'original');
+  await t.throwsAsync(identity.resolve(), { code: 'CLUSTER_DUPLICATE' });
+  await identity.close();
+  t.like(await (await open(t, dir)).resolve(), { cluster: CLUSTER });
+});
+
+test('a recovered node refuses connections of old nodes, but not of empty ones', async (t) => {
+  const dir = await survivor(t);
+  await recover({ ...HOST, data: dir.root, isConfirmed: true, stoppedLast: false });
+  const identity = await open(t, dir);
+  t.true(identity.intercept(connectionIn(50)));
+  t.false(identity.intercept(connectionIn(0)));
+});
+
+test('an empty node that a voter of an earlier release dials begins no cluster', async (t) => {
+  const identity = await open(t, dataDir(tmpDir(t)));
+  identity.intercept(connectionIn(3));
+  t.like(await identity.resolve(), { first: false });
+});
