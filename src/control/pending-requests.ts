@@ -121,10 +121,9 @@ export class PendingRequests {
     for (const call of calls) this.#look(call);
   }
 
-  /** The state has jumped over entries; what they came to is not known. */
-  restored(): void {
+  /** The state has jumped to the entry `applied`; the outcomes of those before are not known. */
+  restored(applied: number): void {
     this.#done.length = 0;
-    const applied = this.#options.applied();
     for (const [index, calls] of [...this.#placed]) {
       if (index > applied) continue;
       this.#placed.delete(index);

@@ -339,8 +339,8 @@ export class VoterLog implements ControlLog {
     this.#state = data.length === 0 ? emptyState : restore(data);
     this.#options.log.info('control state restored', { index, entries: this.#state.index });
     for (const listener of [...this.#restoreListeners]) listener(this.#state);
-    // The first restore happens in the constructor, when no request is pending yet.
-    this.#waiting.restored();
+    // The first restore happens in the constructor, before `#runner` is set.
+    this.#waiting.restored(index);
   }
 
   #answer(answer: Answer): void {

@@ -124,6 +124,10 @@ test('a voter that joins learns everything, from a snapshot when the log is gone
   await agreed(group);
   t.is(jumps, 1);
   t.is(joining.log.state.nodes.size, 30);
+  await joining.kill();
+  await joining.open('joins');
+  await agreed(group);
+  t.is(joining.log.state.nodes.size, 30, 'it restarts from the stored snapshot');
   await group.value(leader.log.change({ kind: 'promote', id: 'v2' }));
   await group.until(() => joining.log.members.filter(({ votes }) => votes).length === 2);
   const refused = await group.complete(leader.log.change({ kind: 'promote', id: 'v9' }));
