@@ -63,3 +63,19 @@ test('the hash of a test build changes with the content or name of an input', (t
   renameSync(join(top, 'src/deep/a.py'), join(top, 'src/deep/b.py'));
   t.not(hash(), edited);
 });
+
+test('npm test refuses a shard without files', (t) => {
+  t.throws(() => selectTests(['jobs', '--shard=2/2'], files), { message: /nothing to run/ });
+});
+
+test('npm test refuses an option that is unknown or lacks its value', (t) => {
+  for (const option of ['--mtach=x', '--shards=1/2', '--match']) {
+    t.throws(() => selectTests([option], files), { message: /The options are/ });
+  }
+});
+
+test('the value of an option is not taken for a path', (t) => {
+  const selection = selectTests(['unit', '--match', 'jobs', '-c', '1', '--serial'], files);
+  t.deepEqual(selection.files, ['test/a.test.ts']);
+  t.deepEqual(selection.avaFlags, ['--match=jobs', '--concurrency=1', '--serial']);
+});
