@@ -13,7 +13,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { readEvents, tallyOf, verdictOf } from './lib/ava-tally.mjs';
-import { leftovers, run } from './lib/children.mjs';
+import { run } from './lib/children.mjs';
 import { withOwnFiles } from './lib/grouped-titles.mjs';
 import { packageIfOutdated } from './lib/packaged.mjs';
 import { filesToCheck, pythonChecks } from './lib/python-checks.mjs';
@@ -70,7 +70,7 @@ async function gate(name, command, args, env = SELDOM) {
   const ended = await run(command, args, { cwd: root, env: environment(env) });
   if (ended.code !== 0) process.stdout.write(ended.output);
   report(name, ended.code === 0, seconds(started));
-  await reportLeftovers(name, ended.session);
+  reportLeftovers(name, ended.leftovers);
 }
 
 /** Runs the selected files. `built` has the environment variables of `buildForTests`. */
@@ -96,14 +96,14 @@ async function ava({ files, isIsolated, avaFlags }, built) {
   output.end();
 
   const events = readEvents(env.RAINSTORM_TEST_EVENTS);
-  const isFiltered = avaFlags.some((flag) => /^(--match|-m)=/.test(flag));
+  const isFiltered = avaFlags.some((flag) => flag.startsWith('--match='));
   const tally = tallyOf(events, ended, isFiltered ? [] : files);
   total.passed += tally.passed;
   total.failures.push(...tally.failures);
   total.skips.push(...tally.skips);
   reportCosts(events);
   show(`tests (${tally.summary})`, tally.failed === 0, seconds(started));
-  await reportLeftovers('tests', ended.session);
+  reportLeftovers('tests', ended.leftovers);
 }
 
 /** Prints ava's output, in whole lines because they are rewritten. */
@@ -135,8 +135,7 @@ function avaArguments(files, flags) {
   return ['--config=scripts/lib/ava-config.mjs', ...defaults, ...flags, ...files];
 }
 
-async function reportLeftovers(name, session) {
-  const left = await leftovers(session);
+function reportLeftovers(name, left) {
   for (const { pid, command } of left) console.log(`  still running: ${pid} ${command}`);
   if (left.length > 0) report(`${name} left processes running`, false, '');
 }

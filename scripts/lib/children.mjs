@@ -4,34 +4,42 @@
  * 1. A child runs in a session of its own, so that everything it starts can be found and ended with
  *    it, also what moved to another process group.
  * 2. SIGINT, SIGTERM and SIGHUP end every session (SIGTERM, then SIGKILL after a grace time), then
- *    this process, with 128 + the signal's number.
+ *    this process, with 128 + the signal's number. Further signals do not cut this short.
  * 3. So does the end of whoever reads this process's output (`npm test | head`).
- * 4. What a finished child left running is reported by `leftovers` and ended.
+ * 4. What a finished child left running is killed and reported, even if it holds the child's pipes.
  */
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 
 const GRACE_MS = 3000;
+/** For a child that uses this module too, and must outlast the grace time of its own children. */
+export const NESTED_GRACE_MS = 3 * GRACE_MS;
 /** What was killed last needs a processor for its end, which it has to wait for on a busy machine. */
 const GONE_MS = 15_000;
 const LOOK_MS = 50;
-const sessions = new Set();
+/** The grace time of each session. */
+const sessions = new Map();
 let watching = false;
+/** Set by the first signal. It never resolves, because the process exits first. */
+let exiting = null;
 
 /** The signal of a write to a pipe that nobody reads: Node reports it as an error of stdout. */
 process.stdout.on('error', (error) => {
   if (error.code !== 'EPIPE') throw error;
-  endAll('SIGKILL');
-  process.exit(128 + constants.signals.SIGPIPE);
+  exiting ??= endAllAndExit('SIGPIPE');
 });
 
 /**
- * Starts `command` and resolves when it ended: `{ code, signal, session, output }`. `onText` gets
- * its output as it comes; without it the output is collected.
+ * Starts `command` and resolves when it ended: `{ code, signal, output, leftovers }`. `onText` gets
+ * its output as it comes; without it the output is collected. A leftover is a process that outlives
+ * the command by `goneMs`.
  */
-export function run(command, args, { cwd, env, onText } = {}) {
+export async function run(command, args, options = {}) {
+  const { cwd, env, onText, graceMs = GRACE_MS, goneMs = GONE_MS } = options;
+  if (exiting !== null) await exiting;
   watchSignals();
   const child = spawn(command, args, {
     cwd,
@@ -42,18 +50,18 @@ export function run(command, args, { cwd, env, onText } = {}) {
   const pieces = [];
   const take = onText ?? ((text) => pieces.push(text));
   for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', take);
-  if (child.pid !== undefined) sessions.add(child.pid);
-  return new Promise((resolve, reject) => {
-    child.once('error', reject);
-    child.once('close', (code, signal) => {
-      sessions.delete(child.pid);
-      resolve({ code, signal, session: child.pid, output: pieces.join('') });
-    });
-  });
+  if (child.pid !== undefined) sessions.set(child.pid, graceMs);
+  const [[code, signal], leftovers] = await Promise.all([
+    once(child, 'close'),
+    once(child, 'exit').then(() => killAfter(child.pid, goneMs)),
+  ]);
+  sessions.delete(child.pid);
+  if (exiting !== null) await exiting;
+  return { code, signal, output: pieces.join(''), leftovers };
 }
 
 /** The live processes of a session, as `{ pid, command }`. */
-export function membersOf(session) {
+function membersOf(session) {
   const members = [];
   for (const entry of readdirSync('/proc')) {
     if (!/^\d+$/.test(entry)) continue;
@@ -64,10 +72,11 @@ export function membersOf(session) {
   return members;
 }
 
-/** What stays alive of a session whose first process ended; it is killed. */
-export async function leftovers(session) {
+/** Waits up to `waitMs` for a session to end. Then kills its remaining processes, and returns them. */
+async function killAfter(session, waitMs) {
+  const deadline = performance.now() + waitMs;
   let members = membersOf(session);
-  for (let waited = 0; members.length > 0 && waited < GONE_MS; waited += LOOK_MS) {
+  while (members.length > 0 && performance.now() < deadline) {
     await pause(LOOK_MS);
     members = membersOf(session);
   }
@@ -95,31 +104,21 @@ function signalOne(pid, signal) {
   }
 }
 
-function endAll(signal) {
-  for (const session of sessions) {
-    for (const { pid } of membersOf(session)) signalOne(pid, signal);
-  }
-}
-
 function watchSignals() {
   if (watching) return;
   watching = true;
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
-    process.once(signal, () => {
-      const exitCode = 128 + constants.signals[signal];
-      endAll('SIGTERM');
-      const deadline = setTimeout(() => finish(exitCode), GRACE_MS);
-      const poll = setInterval(() => {
-        if ([...sessions].some((session) => membersOf(session).length > 0)) return;
-        clearTimeout(deadline);
-        clearInterval(poll);
-        finish(exitCode);
-      }, 50);
+    process.on(signal, () => {
+      exiting ??= endAllAndExit(signal);
     });
   }
 }
 
-function finish(exitCode) {
-  endAll('SIGKILL');
-  process.exit(exitCode);
+async function endAllAndExit(signal) {
+  const endings = [...sessions].map(([session, graceMs]) => {
+    for (const { pid } of membersOf(session)) signalOne(pid, 'SIGTERM');
+    return killAfter(session, graceMs);
+  });
+  await Promise.all(endings);
+  process.exit(128 + constants.signals[signal]);
 }
