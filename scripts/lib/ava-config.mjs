@@ -6,6 +6,7 @@
  * Each line says when it was written, `at` in seconds, and the last one of a test file how much
  * processor time its process has taken, with all children that it waited for.
  */
+import { subscribe } from 'node:diagnostics_channel';
 import { appendFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from './setup.mjs';
@@ -21,8 +22,18 @@ const { ava } = JSON.parse(readFileSync(description, 'utf8'));
 const order = inStartOrder(allTestFiles()).map((file) => join(root, file));
 const hooks = new URL('source-hooks.mjs', import.meta.url);
 
+// A process that a test leaks may hold the test's pipes. Ava would wait for it, even beyond its timeout.
+subscribe('child_process', ({ process: worker }) => {
+  worker.once('exit', () => {
+    worker.stdout?.unref();
+    worker.stderr?.unref();
+  });
+});
+
 export default {
   ...ava,
+  // Otherwise ava splits each shard again where a CI service sets variables such as CI_NODE_TOTAL.
+  utilizeParallelBuilds: false,
   nodeArguments: [`--import=${hooks.href}`],
   sortTestFiles: (a, b) => order.indexOf(a) - order.indexOf(b),
   nonSemVerExperiments: { observeRunsFromConfig: true },
@@ -47,8 +58,8 @@ async function record(events, path) {
 
 /** What the tally needs of an event. */
 function outline(event) {
-  const { type, testFile, title, skip, todo, duration } = event;
-  return { type, testFile, title, skip, todo, duration };
+  const { type, testFile, title, skip, todo, knownFailing, duration } = event;
+  return { type, testFile, title, skip, todo, knownFailing, duration };
 }
 
 /** Processor time of the test processes that have ended, and of all that they waited for. */

@@ -5,6 +5,7 @@
  *    uncaught exception, failed hook, timeout or file without tests is a failure.
  * 2. No `end` event, an exit code that contradicts the count, or no test at all: one failure more.
  * 3. Each `expected` file in which no test was selected is a failure.
+ * 4. A `test.failing` is a skip, and so is each test of an `expected` file that a `test.only` excludes.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { relative } from 'node:path';
@@ -43,6 +44,7 @@ function isWhole(line) {
 /** `{ passed, failed, failures, skips, summary }` of a list of events; a skip is `{ name, reason }`. */
 export function tallyOf(events, ended, expected = []) {
   const missing = new Set(expected);
+  const unselected = new Map();
   const waiting = new Map();
   const failures = [];
   const folders = new Map();
@@ -51,10 +53,16 @@ export function tallyOf(events, ended, expected = []) {
   for (const event of events) {
     const { file = fileOf(event), title } = untagTitle(event.title ?? '');
     const name = `${file} › ${title}`;
-    if (event.type === 'selected-test') {
+    if (event.type === 'declared-test' && expected.includes(file)) {
+      unselected.set(name, file);
+    } else if (event.type === 'selected-test') {
       missing.delete(file);
+      unselected.delete(name);
       if (event.skip || event.todo) skips.push(skipOf(name));
       else waiting.set(name, true);
+    } else if (event.type === 'test-passed' && event.knownFailing) {
+      waiting.delete(name);
+      skips.push({ name, reason: 'marked with test.failing' });
     } else if (event.type === 'test-passed') {
       waiting.delete(name);
       passed += 1;
@@ -63,6 +71,9 @@ export function tallyOf(events, ended, expected = []) {
     } else if (event.type in troubles) {
       failures.push(`${processOf(event, events)}: ${troubles[event.type]}`);
     }
+  }
+  for (const [name, file] of unselected) {
+    if (!missing.has(file)) skips.push({ name, reason: 'excluded by test.only' });
   }
   failures.push(...waiting.keys(), ...[...missing].map((file) => `${file}: none of its tests ran`));
   failures.push(...contradictions(events, ended, passed + skips.length, failures.length));
@@ -100,8 +111,8 @@ function contradictions(events, { code, signal }, others, failed) {
   const outcome = signal ?? `exit code ${code}`;
   if (!events.some(({ type }) => type === 'end'))
     return [`ava ended before the run was complete (${outcome})`];
-  if (code !== 0 && failed === 0) return [`ava failed without a failed test (${outcome})`];
   if (others === 0 && failed === 0) return ['no test was run'];
+  if (code !== 0 && failed === 0) return [`ava failed without a failed test (${outcome})`];
   return [];
 }
 

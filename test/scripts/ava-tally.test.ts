@@ -109,3 +109,17 @@ test('the costs list the wall time, processor time and process starts of each fi
     { file: 'test/b.test.ts', seconds: 7, processorSeconds: 0.5, starts: 0 },
   ]);
 });
+
+test('a test that is declared but not selected is a skip, unless the run is filtered', (t) => {
+  const declared = ['one', 'two'].map((title) => ({ type: 'declared-test', testFile, title }));
+  const events = [...declared, selected('one'), passed('one'), end];
+  t.like(tallyOf(events, fine, ['test/wire/a.test.ts']).skips, [
+    { name: 'test/wire/a.test.ts › two' },
+  ]);
+  t.deepEqual(tallyOf(events, fine).skips, []);
+});
+
+test('an expected failure is a skip', (t) => {
+  const tally = tallyOf([selected('one'), { ...passed('one'), knownFailing: true }, end], fine);
+  t.like(tally, { passed: 0, failed: 0, skips: [{ name: 'test/wire/a.test.ts › one' }] });
+});
