@@ -54,7 +54,7 @@ registerHooks({
 function testModule(url) {
   if (isTestFile(url) && !isGroup) prepareProcess(fileURLToPath(url));
   const stripped = readFileSync(
-    `${process.env.RAINSTORM_TEST_STRIPPED}/${url.slice(test.length)}`,
+    `${process.env.RAINSTORM_TEST_STRIPPED}/${decodeURIComponent(url.slice(test.length))}`,
     'utf8',
   );
   const added = isTestFile(url) ? [importOf(late), ...others(fileURLToPath(url))] : [];

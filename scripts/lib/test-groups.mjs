@@ -12,7 +12,9 @@ import { tierOf } from './test-tiers.mjs';
 
 /** What a file has that reaches beyond its own tests, or imports tests from other files. */
 const NEEDS_A_PROCESS =
-  /\b(?:setFlagsFromString|memoryUsage|collectGarbage|Workshop|whyNoMemoryGroup)\b|\btest\.before|process\.(?:env|chdir|on|once)\b|-cases\.ts'/;
+  /\b(?:setFlagsFromString|memoryUsage|collectGarbage|Workshop|whyNoMemoryGroup)\b|process\.(?:env|chdir|on|once)\b|-cases\.ts'/;
+/** The parts of ava's API that grouped-tests.mjs lacks. */
+const NEEDS_AVA = /\btest\.(?:before|afterEach|failing|macro|meta|only|todo|serial\.)/;
 /** Simulations and Python take long: side by side they end sooner. */
 const ALONE = ['sdk', 'sim'];
 /** Of one group, since no other process can help with it. */
@@ -25,7 +27,8 @@ export function groupsOf(files) {
   for (const name of files.map((file) => relative('test', file)).sort()) {
     const [top] = name.split(sep);
     if (tierOf(name) !== 'unit' || ALONE.includes(top)) continue;
-    if (NEEDS_A_PROCESS.test(readFileSync(join(folder, name), 'utf8'))) continue;
+    const text = readFileSync(join(folder, name), 'utf8');
+    if (NEEDS_A_PROCESS.test(text) || NEEDS_AVA.test(text)) continue;
     const made = groups.get(top) ?? [];
     const last = made.at(-1);
     const isFull = last?.length === FILES_MAX;

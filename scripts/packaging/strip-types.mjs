@@ -5,7 +5,14 @@
  *
  *   node scripts/packaging/strip-types.mjs FROM TO
  */
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { dirname, join } from 'node:path';
 
@@ -16,7 +23,10 @@ for (const name of readdirSync(from, { recursive: true })) {
   const original = join(to, `${name}.original`);
   if (existsSync(original) && readFileSync(original, 'utf8') === text) continue;
   mkdirSync(dirname(original), { recursive: true });
-  writeFileSync(join(to, name), stripped(text, join(from, name)));
+  // Another run may be loading this module.
+  const draft = join(to, `${name}.${process.pid}`);
+  writeFileSync(draft, stripped(text, join(from, name)));
+  renameSync(draft, join(to, name));
   writeFileSync(original, text);
 }
 
