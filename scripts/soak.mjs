@@ -1,8 +1,10 @@
 /** `npm run soak -- NAME [ARGUMENTS]` runs a soak of soaks/catalog.mjs. Without a name, it lists them. */
-import { run } from './lib/children.mjs';
+import { NESTED_GRACE_MS, run } from './lib/children.mjs';
+import { packageIfOutdated } from './lib/packaged.mjs';
 import { Complaint, environment, root, setUp, withComplaints } from './lib/setup.mjs';
 import { installTestServers } from './lib/test-servers.mjs';
 import { SOAKS } from './soaks/catalog.mjs';
+import { usesPackagedExecutable } from './soaks/commands.mjs';
 
 await withComplaints(async () => {
   const [name, ...args] = process.argv.slice(2);
@@ -12,8 +14,10 @@ await withComplaints(async () => {
   }
   const { steps, needs = [] } = SOAKS[name];
   await setUp();
+  const planned = steps(args);
   await installTestServers(needs);
-  for (const step of steps(args)) {
+  if (planned.some(usesPackagedExecutable)) await packageIfOutdated();
+  for (const step of planned) {
     const code = await runStep(step);
     if (code !== 0) return code;
   }
@@ -30,7 +34,8 @@ function list() {
 
 async function runStep({ command: [program, ...args], env = {} }) {
   const onText = (text) => process.stdout.write(text);
-  const { code } = await run(program, args, { cwd: root, env: environment(env), onText });
+  const options = { cwd: root, env: environment(env), onText, graceMs: NESTED_GRACE_MS };
+  const { code } = await run(program, args, options);
   if (code === 0) return 0;
   const settings = Object.entries(env).map(([name, value]) => `${name}=${value}`);
   console.error(`this step failed: ${[...settings, program, ...args].join(' ')}`);

@@ -4,7 +4,15 @@
  */
 import { resolve } from 'node:path';
 import { buildRelease } from '../lib/releases.mjs';
-import { node, seedsFrom, sqlSeeds, tests, withKafkaClient, withTools } from './commands.mjs';
+import {
+  node,
+  seedsFrom,
+  sized,
+  sqlSeeds,
+  tests,
+  withKafkaClient,
+  withTools,
+} from './commands.mjs';
 import { clusterStep, crashSteps } from './kills.mjs';
 
 export const SOAKS = {
@@ -22,17 +30,20 @@ export const SOAKS = {
   worker: {
     usage: '[--parts] [SECONDS [FIRST_SEED] | --seed N]',
     about: 'Simulates jobs under power failures, crashes, pauses and broken connections.',
-    steps: (args) => [node('scripts/soaks/worker.mjs', args)],
+    steps: (args) => {
+      const isReplay = /^(--parts )?--seed \d+$/.test(args.join(' '));
+      return [node('scripts/soaks/worker.mjs', isReplay ? args : sized(args, ['--parts']))];
+    },
   },
   raft: {
     usage: '[SECONDS [FIRST_SEED]]',
     about: 'Simulates Raft under faults.',
-    steps: (args) => [node('scripts/soaks/raft.mjs', args)],
+    steps: (args) => [node('scripts/soaks/raft.mjs', sized(args))],
   },
   hydfs: {
     usage: '[SECONDS [FIRST_SEED]]',
     about: 'Simulates replicated files under crashes, partitions and disk failures.',
-    steps: (args) => [node('scripts/soaks/hydfs.mjs', args)],
+    steps: (args) => [node('scripts/soaks/hydfs.mjs', sized(args))],
   },
   crash: {
     usage: '[SEEDS [FIRST_SEED]]',
@@ -42,9 +53,12 @@ export const SOAKS = {
   graph: {
     usage: '[RUNS [FIRST_SEED]]',
     about: 'Kills and rescales a join with timers and two sinks.',
-    steps: ([runs = '30', first = '1']) => [
-      tests(['crash/join-kills'], { RAINSTORM_SOAK_RUNS: runs, RAINSTORM_SOAK_SEED: first }),
-    ],
+    steps: (args) => {
+      const [runs = '30', first = '1'] = sized(args);
+      return [
+        tests(['crash/join-kills'], { RAINSTORM_SOAK_RUNS: runs, RAINSTORM_SOAK_SEED: first }),
+      ];
+    },
   },
   steps: {
     usage: '[--seeds N] [--engine-seeds N] [--first SEED]',
@@ -110,43 +124,49 @@ export const SOAKS = {
     usage: 'CONNECTOR [RUNS [FIRST_SEED]]',
     about: 'Writes to a real server under kills, a paused writer and server restarts.',
     needs: ['services'],
-    steps: (args) => [node('test/connectors/soak/main.ts', args)],
+    steps: ([connector = '', ...args]) => [
+      node('test/connectors/soak/main.ts', [connector, ...sized(args)]),
+    ],
   },
   kafka: {
     usage: '[RUNS [FIRST_SEED]]',
     about: 'Copies a topic on three brokers while the engine and a partition leader are killed.',
     needs: ['services'],
-    steps: (args) => [node('test/connectors/kafka/pipeline-soak.ts', args)],
+    steps: (args) => [node('test/connectors/kafka/pipeline-soak.ts', sized(args))],
   },
   'from-now': {
     usage: '[EDITS [SEED]]',
     about: 'Edits a query over Kafka with --from-now, with a kill during each edit.',
     needs: ['services'],
-    steps: (args) => [node('test/connectors/kafka/from-now-soak.ts', args)],
+    steps: (args) => [node('test/connectors/kafka/from-now-soak.ts', sized(args))],
   },
   'postgres-source': {
     usage: '[RUNS [FIRST_SEED]]',
     about: 'Follows a changing table under kills, a paused reader and server crashes.',
     needs: ['services'],
-    steps: (args) => [node('test/connectors/postgres/source-soak.ts', args)],
+    steps: (args) => [node('test/connectors/postgres/source-soak.ts', sized(args))],
   },
   mirror: {
     usage: '[KILLS [SEED]] [--plants]',
     about: 'Mirrors a changing table to four kinds of sink, under kills.',
     needs: ['services'],
-    steps: (args) => [node('test/connectors/postgres/mirror-soak.ts', args)],
+    steps: (args) => [node('test/connectors/postgres/mirror-soak.ts', sized(args, ['--plants']))],
   },
   database: {
     usage: '[KILLS [SEED]] [--plants | --failover]',
     about: 'Queries three tables under migrations and kills.',
     needs: ['services'],
-    steps: (args) => [node('test/connectors/postgres/database-soak.ts', args)],
+    steps: (args) => [
+      node('test/connectors/postgres/database-soak.ts', sized(args, ['--plants', '--failover'])),
+    ],
   },
   edits: {
     usage: '[EDITS [SEED]] [--cluster] [--plants]',
     about: 'Edits a job with two result tables, with a kill during each edit.',
     needs: ['services'],
-    steps: (args) => [node('test/connectors/postgres/edits-soak.ts', args)],
+    steps: (args) => [
+      node('test/connectors/postgres/edits-soak.ts', sized(args, ['--cluster', '--plants'])),
+    ],
   },
   views: {
     usage: '--signatures [PATTERN [SEED]] | FOLDER [PATTERN]',
@@ -162,9 +182,12 @@ export const SOAKS = {
   nexmark: {
     usage: '[EVENTS [SEED]]',
     about: 'Compares the Nexmark queries in Python with DuckDB, locally and on three nodes.',
-    steps: ([events = '50000', seed = '1']) => [
-      tests(['cluster/nexmark'], { RAINSTORM_SOAK_EVENTS: events, RAINSTORM_SOAK_SEED: seed }),
-    ],
+    steps: (args) => {
+      const [events = '50000', seed = '1'] = sized(args);
+      return [
+        tests(['cluster/nexmark'], { RAINSTORM_SOAK_EVENTS: events, RAINSTORM_SOAK_SEED: seed }),
+      ];
+    },
   },
   membership: {
     usage: '[MINUTES [NODES]]',
@@ -174,13 +197,13 @@ export const SOAKS = {
   'live-files': {
     usage: '[ROUNDS [SEED]]',
     about: 'Writes HyDFS files of every kind while the leader is killed or paused.',
-    steps: (args) => [node('test/cluster/live-files.ts', args)],
+    steps: (args) => [node('test/cluster/live-files.ts', sized(args))],
   },
   operations: {
     usage: '[MINUTES [SEED]]',
     about: 'Watches memory and disk use through updates, restores and kills.',
     needs: ['services'],
-    steps: (args) => [node('test/cluster/operations/soak.ts', args)],
+    steps: (args) => [node('test/cluster/operations/soak.ts', sized(args))],
   },
   upgrade: {
     usage: '[OLD_EXECUTABLE [NEW_EXECUTABLE [SCENARIO]]]',

@@ -1,5 +1,5 @@
 /** Builds the steps of soaks. A step is `{ command, env }`, and runs in the project's top folder. */
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { Complaint, node24, root } from '../lib/setup.mjs';
 
 export function node(script, args) {
@@ -15,8 +15,10 @@ export function tests(args, settings = {}) {
 
 /** A Python test module, with the seeds in `range`, such as `0:100`. */
 export function sqlSeeds(module, range) {
-  const env = { RAINSTORM_TEST_SOAK: '1', SQL_SEEDS: range, PYTHONPATH: 'operators:test/sdk' };
-  return { command: ['python3', module], env };
+  const [, first, end] = (/^(\d+):(\d+)$/.exec(range) ?? []).map(Number);
+  if (!(first < end)) throw new Complaint(`${range} is not a range of seeds, such as 0:100`);
+  const env = { RAINSTORM_TEST_SOAK: '1', SQL_SEEDS: range };
+  return { command: ['python3', 'test/sdk/run.py', module], env };
 }
 
 /** A Python program in the environment of a script in test/servers. It tests an executable, its first argument. */
@@ -28,6 +30,22 @@ export function withTools(tools, script, [executable = 'bin/rainstorm', ...args]
 export function withKafkaClient(script, [executable = 'bin/rainstorm', ...args]) {
   const python = ['sh', '-c', 'exec "$(test/servers/kafka.sh check)" "$@"', 'sh'];
   return { command: [...python, script, executable, ...args] };
+}
+
+export function usesPackagedExecutable({ command }) {
+  return command.some((word) => resolve(root, word) === join(root, 'bin', 'rainstorm'));
+}
+
+/**
+ * Returns `args` if they have the form `[SIZE [SEED]]`, apart from any of `flags`.
+ * @throws Complaint otherwise, because a soak would pass after zero or NaN runs
+ */
+export function sized(args, flags = []) {
+  const [size = '1', seed = '1', extra] = args.filter((arg) => !flags.includes(arg));
+  if (!(Number(size) > 0)) throw new Complaint(`${size} is not a positive number`);
+  if (!/^\d+$/.test(seed)) throw new Complaint(`${seed} is not a whole number`);
+  if (extra !== undefined) throw new Complaint(`unexpected argument ${extra}`);
+  return args;
 }
 
 /**

@@ -17,10 +17,6 @@ else parentPort.postMessage(await lives(workerData));
 async function soak() {
   const seconds = Number(process.argv[2] ?? 60);
   const first = Number(process.argv[3] ?? 1);
-  if (!(seconds > 0) || !Number.isSafeInteger(first)) {
-    console.error('usage: npm run soak -- hydfs [seconds] [first seed]');
-    process.exit(2);
-  }
   const end = process.hrtime.bigint() + BigInt(Math.round(seconds * 1e9));
   const sums = {};
   let failures = 0;

@@ -28,6 +28,8 @@ await withComplaints(async () => {
   const { seeds, first, 'engine-seeds': engineSeeds } = parseArgs({ options: OPTIONS }).values;
   if (![seeds, first, engineSeeds].every((value) => /^\d+$/.test(value)))
     throw new Complaint('--seeds, --engine-seeds and --first take whole numbers');
+  if (Number(seeds) + Number(engineSeeds) === 0)
+    throw new Complaint('--seeds and --engine-seeds are both 0, so nothing would run');
   const PYTHON = pythonWithFrames();
   const env = environment({
     PYTHON,

@@ -3,15 +3,15 @@
  * the time is over. Ends with 1 and the seed when something is lost, doubled or invented, or a job does
  * not end.
  *
- * `npm run soak -- worker --seed N` runs one of them and tells its history. With `--parts` first, all jobs are graphs
+ * `npm run soak -- worker --seed N` runs one of them and tells its history. With `--parts`, all jobs are graphs
  * with watermarks, a join and timers.
  */
 import { chaos } from '../../test/sim/worker-chaos.ts';
 import { History } from '../../test/sim/worker-history.ts';
 import { parts, wishOf } from '../../test/sim/worker-jobs.ts';
 
-const args = process.argv.slice(2);
-const flag = args[0] === '--parts' ? `${args.shift()} ` : '';
+const args = process.argv.slice(2).filter((arg) => arg !== '--parts');
+const flag = process.argv.includes('--parts') ? '--parts ' : '';
 const kindOf = flag === '' ? wishOf : (seed) => parts[(seed >> 2) % parts.length];
 const hasSlowKernels = (seed) => seed % 5 < 2;
 if (args[0] === '--seed') await replay(Number(args[1]));
