@@ -31,12 +31,12 @@ async function soak() {
   process.exitCode = failures > 0 ? 1 : 0;
 }
 
-/** Lives from `seed` on, until the time is over. */
+/** Runs `seed`, and then the following seeds until the time is over. */
 async function lives({ seed, end }) {
   const sums = {};
   let failures = 0;
   let next = seed;
-  for (; next < seed + THREAD_SEEDS && process.hrtime.bigint() < end; next++) {
+  do {
     try {
       const { trace: _, ...outcome } = await chaos(next);
       for (const [name, n] of Object.entries(outcome)) sums[name] = (sums[name] ?? 0) + n;
@@ -44,6 +44,7 @@ async function lives({ seed, end }) {
       console.error(`seed ${next}: ${error}`);
       failures += 1;
     }
-  }
+    next += 1;
+  } while (next < seed + THREAD_SEEDS && process.hrtime.bigint() < end);
   return { next, failures, sums };
 }
