@@ -38,7 +38,7 @@ test('the shards together run every test file and the linters exactly once', (t)
 
 test('the steps of CI together select every test file once', (t) => {
   const script = readFileSync(join(import.meta.dirname, '../../.ci/run'), 'utf8');
-  const steps = [...script.matchAll(/^step npm test -- (.*)"--shard=\$shard"$/gm)];
+  const steps = [...script.matchAll(/^step npm test -- (.*)"--shard=\$shard"/gm)];
   const selected = steps.flatMap(([, words]) => selectTests(words.match(/\S+/g) ?? []).files);
   t.deepEqual(selected.sort(), allTestFiles());
 });
