@@ -110,7 +110,11 @@ export class Commands {
    * obstacle.
    */
   async #decide(command: Command, initial: Facts): Promise<Decided> {
-    const options = { ...this.#optionsFor(initial), isDryRun: command.dryRun === true };
+    const options = {
+      ...this.#optionsFor(initial),
+      isDryRun: command.dryRun === true,
+      describedCommands: new Map(),
+    };
     let facts = initial;
     for (;;) {
       const decision = decide(facts, command);

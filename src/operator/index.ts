@@ -21,6 +21,7 @@ export { AFTER_RUN, AFTER_RUN_WITH_STATE, WaitingProcess } from './batch/continu
 export {
   commandKey,
   compileQueries,
+  type DescribedCommands,
   describeAhead,
   describeStream,
   describeWithSources,

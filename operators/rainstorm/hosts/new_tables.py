@@ -82,6 +82,7 @@ def _schema(
         schema.take_layout(table, facts['csv'])
     declared = row_types(facts, 'types', schema.form)
     schema.is_log = table.is_log = facts.get('isLog', False)
+    table.not_null = ()  # an earlier `compile` frame may have described another source
     schema.has_values = schema.form == ROWS and facts.get('hasValues', False)
     if table.has_lines:
         _check_line_ends(table, facts, samples)

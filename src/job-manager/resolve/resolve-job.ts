@@ -10,13 +10,12 @@
  */
 
 import { preloadConnectors } from '../../connectors/index.ts';
-import type { Clock } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { type JobSpec, type SourceSpec, sourceReaders } from '../../job/index.ts';
 import type { OperatorCommand } from '../../operator/index.ts';
 import { withDefaultArguments } from '../package/default-arguments.ts';
 import type { JobOperators } from '../package/operators.ts';
-import { type DescribedJob, describeJob } from '../streams/describe-job.ts';
+import { type DescribedJob, type DescribeOptions, describeJob } from '../streams/describe-job.ts';
 import type { ViewOrigin } from '../streams/followed-views.ts';
 import type { InputFacts } from '../streams/plan-streams.ts';
 import { connectorHost } from './external-systems.ts';
@@ -24,10 +23,9 @@ import { type ResolvedJob, runPasses } from './passes.ts';
 import { measureInput } from './resolve-order.ts';
 import { lookAhead } from './resolve-source.ts';
 
-export interface ResolveJobOptions {
+export interface ResolveJobOptions extends DescribeOptions {
   readonly operators: JobOperators;
   readonly fs: FileSystem;
-  readonly clock: Clock;
 }
 
 /** A job whose Python files have described themselves. */
@@ -62,9 +60,10 @@ export function openJob(
 async function open(
   id: string,
   written: JobSpec,
-  { operators, fs, clock }: ResolveJobOptions,
+  options: ResolveJobOptions,
   views: ViewOrigin,
 ): Promise<OpenedJob> {
+  const { operators, fs } = options;
   const commands: OperatorCommand[] = [];
   for (const i of written.stages.keys())
     commands.push(await operators.of({ id, spec: written }, i + 1));
@@ -74,7 +73,7 @@ async function open(
     const isStream = readers.some(({ protocol }) => protocol === 'batch');
     return isStream ? lookAhead({ id, spec: written, fs }, i) : null;
   });
-  const describing = describeJob(written, commands, clock, views);
+  const describing = describeJob(written, commands, options, views);
   const [described] = await Promise.all([describing, preloadConnectors(written)]);
   return { ...described, ahead };
 }

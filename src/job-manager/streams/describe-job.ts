@@ -1,7 +1,11 @@
 /** Asks the Python files of a written job what they read, do and write. Each is started once for that. */
 import { about, type Clock } from '../../core/index.ts';
 import { type JobSpec, readsNewFiles, type StageSpec, writtenStage } from '../../job/index.ts';
-import { describeStream, type OperatorCommand } from '../../operator/index.ts';
+import {
+  type DescribedCommands,
+  describeStream,
+  type OperatorCommand,
+} from '../../operator/index.ts';
 import { unsupported } from './connect-streams.ts';
 import { expandStreams, singlePartPlan } from './expand-streams.ts';
 import { located, withFilePositions } from './file-positions.ts';
@@ -10,6 +14,12 @@ import { withLookupTables } from './lookup-tables.ts';
 import { isParallel } from './part-settings.ts';
 
 export type InspectedStream = Awaited<ReturnType<typeof describeStream>>;
+
+export interface DescribeOptions {
+  readonly clock: Clock;
+  /** Lets the descriptions of one request share their processes. */
+  readonly describedCommands?: DescribedCommands;
+}
 
 export interface DescribedJob {
   readonly written: JobSpec;
@@ -25,14 +35,14 @@ export interface DescribedJob {
 export async function describeJob(
   written: JobSpec,
   commands: readonly OperatorCommand[],
-  clock: Clock,
+  { clock, describedCommands }: DescribeOptions,
   origin: ViewOrigin,
 ): Promise<DescribedJob> {
   const streams = await Promise.all(
     commands.map(async (command, i) => {
       if (command.protocol !== 'batch') return null;
       const inspects = rulesOutOwnState(written.stages[i], written);
-      const stream = await describeStream(command, clock, inspects);
+      const stream = await describeStream(command, clock, inspects, describedCommands);
       return withFilePositions({ written, streams: [stream] }, () =>
         withFollowedViews(stream, { written, command, clock, origin }),
       );

@@ -39,7 +39,7 @@ import { adoptPackage } from '../package/job-package.ts';
 import { checkSpec } from '../resolve/check-spec.ts';
 import type { Version } from '../runs/script-digests.ts';
 import { markOutdated } from '../runs/script-versions.ts';
-import { describeJob } from '../streams/describe-job.ts';
+import { type DescribeOptions, describeJob } from '../streams/describe-job.ts';
 import { warningsOfFixedTables } from '../streams/lookup-tables.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
 import { type CheckStateOptions, checkDropped, checkState } from './check-state.ts';
@@ -48,7 +48,7 @@ import { checkTables, withNextGeneration } from './reload-tables.ts';
 import { codeOf, type Replanned, type Replanning, replan, unsupportedChange } from './replan.ts';
 import { differingSetting, readWritten, storeWritten, type WrittenJob } from './written-job.ts';
 
-export interface CodeUpdateOptions extends CheckStateOptions {
+export interface CodeUpdateOptions extends CheckStateOptions, DescribeOptions {
   readonly leader: Leader;
   readonly control: ControlLog;
   readonly fs: FileSystem;
@@ -162,7 +162,7 @@ export async function planCode(
   }
   const opened = await withDefaultArguments(written.spec, async (spec) => {
     const describe = async () =>
-      describeJob(spec, await load(spec), options.clock, { kind: 'job', spec: stored });
+      describeJob(spec, await load(spec), options, { kind: 'job', spec: stored });
     const first = await describe();
     // A file that was saved while it was being loaded is loaded again.
     return (await isStale(first, options.clock)) ? describe() : first;

@@ -14,6 +14,8 @@
  *   D5  If another engine process will run the tasks, it also loads the file (`inspectElsewhere`).
  *   D6  A task never takes a process whose answer a caller awaits, because it would get that
  *       answer.
+ *   D7  A request may describe a file several times: as it is stored, as an edit and as a new job.
+ *       These share one process, unless a question has changed its graph.
  */
 import { assert, type Clock, present } from '../../core/index.ts';
 import type { PlanRequest, StoredQuery, StoredView } from '../../job/index.ts';
@@ -84,6 +86,9 @@ type Described = StreamDescription &
     readonly startedAt?: number;
   };
 
+/** The commands that one request has described, by `commandKey` (D7). */
+export type DescribedCommands = Map<string, OperatorCommand>;
+
 /** The process that has answered the last question about a command (D1). */
 const waiting = new WeakMap<OperatorCommand, LoadedStream>();
 /** Processes started before their tasks, once the job is planned (D4). */
@@ -92,6 +97,8 @@ const spares = new WeakMap<OperatorCommand, LoadedStream[]>();
 const ahead = new Map<string, LoadedStream>();
 /** Those that were started ahead and still owe their description to a caller (D6). */
 const awaited = new WeakSet<LoadedStream>();
+/** Those whose graph may no longer be the one that they first described (D7). */
+const reshaped = new WeakSet<LoadedStream>();
 const inspectors = new WeakMap<OperatorCommand, Inspector | null>();
 
 /** Sends all later questions about the file of `command` to `inspector`; null: to this process (D5). */
@@ -119,14 +126,17 @@ export async function describeStream(
   command: OperatorCommand,
   clock: Clock,
   inspects = false,
+  described?: DescribedCommands,
 ): Promise<Described> {
   const inspector = inspectors.get(command);
   if (inspector) return (await inspector({ kind: 'describe', inspects }, Buffer.of())) as Described;
-  const started = takeAhead(command) ?? loadStream(command, clock);
+  const started =
+    takeDescribed(command, described) ?? takeAhead(command) ?? loadStream(command, clock);
   const description = await started.description;
   if (inspects) started.process.write(frameHead({ kind: 'inspect' }));
   const suspected = inspects ? await started.inspected : [];
   keepWaiting(command, started, clock);
+  described?.set(commandKey(command), command);
   return { ...description, suspected, startedAt: started.process.startedAt };
 }
 
@@ -218,9 +228,32 @@ async function ask(
   found?.timer.cancel();
   const started = found?.process.isAlive === true ? found : loadStream(command, clock);
   await started.description;
+  if (!keepsGraph(question)) reshaped.add(started);
   const answer = await started.ask(question, data);
   keepWaiting(command, started, clock);
   return answer;
+}
+
+function keepsGraph(question: Question): boolean {
+  if (question.kind !== 'compile') return question.kind === 'measure';
+  const { stored, views, clocks, fused } = question;
+  // Compiling a new job leaves facts about its sources in the graph, which an edit must not see.
+  const isNewJob = Object.keys(stored).length === 0;
+  return !isNewJob && [views, clocks, fused].every((list) => list === undefined);
+}
+
+/** Takes the process of an equal command (D7). Describing the same command again reloads its file. */
+function takeDescribed(
+  command: OperatorCommand,
+  described?: DescribedCommands,
+): LoadedStream | null {
+  const earlier = described?.get(commandKey(command));
+  if (earlier === undefined || earlier === command) return null;
+  const started = waiting.get(earlier);
+  if (!started?.process.isAlive || reshaped.has(started)) return null;
+  waiting.delete(earlier);
+  started.timer.cancel();
+  return started;
 }
 
 /** Leaves the process for the job's first task (D1). */

@@ -11,6 +11,7 @@ import {
   type InputBatch,
   type KeptState,
   type Operator,
+  planStream,
   startAhead,
 } from '../../../src/operator/index.ts';
 import { steadyClock } from '../../helpers/steady-clock.ts';
@@ -323,6 +324,23 @@ test('a process that was started ahead is the one that describes its stream and 
   await submit(pool, recordsOf(numbers(0, 300)));
   t.is(await lastOf(pool), sumsOf(300));
   t.is(readFileSync(`${path}.loads`, 'utf8'), 'x');
+});
+
+test('the descriptions of one request share a process until its graph may have changed', async (t) => {
+  const path = fileOf(t, `open(__file__ + '.loads', 'a').write('x')\n${sums}`);
+  const commands = [await commandOf(path), await commandOf(path), await commandOf(path)];
+  t.teardown(() => commands.forEach(endWaiting));
+  const request = new Map();
+  const loadsAfter = async (index: number, described = request): Promise<number> => {
+    await describeStream(commands[index], steadyClock, false, described);
+    return readFileSync(`${path}.loads`, 'utf8').length;
+  };
+  t.is(await loadsAfter(0), 1);
+  t.is(await loadsAfter(1), 1);
+  t.is(await loadsAfter(1), 2, 'the same command is reloaded');
+  t.is(await loadsAfter(2, new Map()), 3, 'another request may follow an edit');
+  await planStream(commands[1], steadyClock, { parallel: true, splitSources: [] });
+  t.is(await loadsAfter(0), 4);
 });
 
 test('a task takes the process that was started ahead, before it has said anything', async (t) => {
