@@ -5,14 +5,13 @@ OPTIONS is a JSON object with keyword arguments of `rainstorm.sql`.
 
 from __future__ import annotations
 
-import atexit
-import gc
 import json
 import os
 import sys
 
-from rainstorm import Stream, run, sql  # noqa: F401 (first, because `sql` starts loading DuckDB)
+from rainstorm import Stream, run, sql  # noqa: F401 (first, because `sql` imports the compiler as one bundle)
 from rainstorm._bytecode import kept_bytecode
+from rainstorm._exit import skip_teardown
 from rainstorm.graph.nodes import GraphError
 from rainstorm.graph.query import OPTIONS
 from rainstorm.sql.declaring import LibraryError, Place, SqlError, outline_of
@@ -54,8 +53,7 @@ def _stream(words: list[str]) -> Stream | None:
     else:
         stream = declare_script(query, variables, options)
     if not outline_of(query).loads:
-        # Without user code no object needs finalizing, so Python need not collect the whole package before it exits.
-        atexit.register(gc.freeze)
+        skip_teardown()
     return stream
 
 

@@ -22,23 +22,39 @@ but without crash recovery. See `rainstorm help python` for the full guide.
 from __future__ import annotations
 
 import os as _os
+import sys as _sys
 
 # Spark imports the package by a relative path, and its tasks then change the working directory.
 __file__, __path__[0] = _os.path.abspath(__file__), _os.path.abspath(__path__[0])
 
 from ._bytecode import IS_STARTED, kept_bytecode
 
+# That script always needs DuckDB, which takes as long to load as the modules that parse a query.
+_IS_QUERY_SCRIPT = IS_STARTED and getattr(_sys.modules['__main__'], '__file__', '').endswith('/rainstorm_sql.py')
+
+
+def _open_duckdb() -> None:
+    from .hosts import switch_threads_often
+    from .sql.duckdb.instances import open_ahead
+
+    switch_threads_often()
+    open_ahead()
+
+
 with kept_bytecode():
+    from . import _code_cache
+
     if IS_STARTED:
         import gc as _gc
-
-        from . import _code_cache
 
         _code_cache.install()
         from .hosts import YOUNG_OBJECTS as _YOUNG_OBJECTS
 
         _gc.set_threshold(_YOUNG_OBJECTS, 20, 20)  # before the imports, which only create live objects
+    if _IS_QUERY_SCRIPT:
+        _open_duckdb()
 
+with kept_bytecode(), _code_cache.Bundle('package'):
     from . import sql as _sql  # loaded first, because that binds the name which the function `sql` needs
     from ._report import count
     from ._rows import Row
@@ -84,12 +100,11 @@ def __getattr__(name: str) -> Any:
         globals()['Delete'] = Delete
         return Delete
     if name == 'sql':
-        with kept_bytecode():
+        if IS_STARTED and not _IS_QUERY_SCRIPT:
+            with kept_bytecode():
+                _open_duckdb()
+        with kept_bytecode(), _code_cache.Bundle('compiler'):
             if IS_STARTED:
-                from .sql.duckdb.instances import open_ahead
-
-                _connection.switch_threads_often()
-                open_ahead()
                 from .sql.compile import compiler  # needed soon, and parsing the query has to wait for DuckDB
             from .api.query import sql
 

@@ -17,10 +17,13 @@ from functools import partial
 from time import monotonic
 
 from ._bytecode import kept_bytecode
+from ._code_cache import Bundle
 from ._encoding import Unreadable
+from ._exit import exit_successfully
 from .formats.json_text import encode
 from .graph.description import describe
 from .graph.nodes import GraphError
+from .hosts import switch_threads_often
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -36,8 +39,6 @@ CRASH_TEST = 'RAINSTORM_CRASH_TEST'
 SIZES = struct.Struct('<II')
 # A whole answer should fit into the socket, so that the next batch need not wait for the engine.
 SEND_BYTES = 2 * 1024 * 1024
-# How long the thread that reads may have to wait for its turn: much less than a batch takes.
-SWITCH_SECONDS = 0.0005
 # What Python does where only functions follow, and at the end of a file.
 DEFINITIONS = {'CACHE', 'EXTENDED_ARG', 'LOAD_CONST', 'MAKE_FUNCTION', 'NOP', 'POP_TOP', 'RETURN_CONST', 'RETURN_VALUE',
                'SET_FUNCTION_ATTRIBUTE', 'STORE_NAME'}
@@ -134,10 +135,6 @@ class Connection:
             self.wrote = monotonic()
 
 
-def switch_threads_often() -> None:
-    sys.setswitchinterval(SWITCH_SECONDS)
-
-
 def serve(graph: Graph, caller: FrameType) -> None:
     """Called by `run()` when the engine has started this process. Returns in one process, when the job's outputs are
     complete; in all others it exits."""
@@ -160,13 +157,14 @@ def serve(graph: Graph, caller: FrameType) -> None:
         connection.write('stream', version=VERSION, **describe(graph))
     except (BrokenPipeError, ConnectionResetError):
         sys.exit(0)  # the engine has gone
-    with kept_bytecode():
+    with kept_bytecode(), Bundle('worker'):
         from ._errors import NarrowTypesError
         from .hosts.worker import Worker
         from .runtime.context import RetryUnsafeError, Rollback, UnsupportedError
         from .state.errors import SpillError, UnreadableStateError, UnserializableStateError
         from .state.store import IncompatibleJobError, IncompatibleStateError
-        if graph.user_steps():
+    if graph.user_steps():
+        with kept_bytecode():
             from . import _memory  # `open` needs it, and the engine is busy until then
     switch_threads_often()
     for file in (sys.stdout, sys.stderr):
@@ -213,7 +211,7 @@ def serve(graph: Graph, caller: FrameType) -> None:
     except (BrokenPipeError, ConnectionResetError):
         pass
     if not worker.may_continue or test_settings is not None:  # code after run() expects the real sinks
-        sys.exit(0)
+        exit_successfully()
 
 
 def does_more(frame: FrameType | None) -> bool:

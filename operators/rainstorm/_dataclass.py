@@ -14,6 +14,8 @@ from operator import attrgetter
 from reprlib import recursive_repr
 from typing import TYPE_CHECKING, Any
 
+from ._code_cache import compile_cached
+
 __all__ = ['asdict', 'dataclass', 'field', 'replace']
 
 _MISSING: Any = object()
@@ -100,7 +102,8 @@ def _compile_init(cls: Any, frozen: bool) -> Any:
         body.append(f'_set(self, {name!r}, {value})' if frozen else f'self.{name} = {value}')
     if hasattr(cls, '__post_init__'):
         body.append('self.__post_init__()')
-    exec(f'def __init__({", ".join(parameters)}): {"; ".join(body) or "pass"}', scope)
+    source = f'def __init__({", ".join(parameters)}): {"; ".join(body) or "pass"}'
+    exec(compile_cached('dataclass', source.encode(), '<string>'), scope)
     init = scope['__init__']
     init.__qualname__ = f'{cls.__qualname__}.__init__'
     return init

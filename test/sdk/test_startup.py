@@ -56,12 +56,12 @@ class Startup(unittest.TestCase):
     def test_a_small_query_imports_nothing_that_only_other_queries_need(self):
         modules = printed_by(COMPILE + RUN + PRINT_MODULES)
         self.assertIn('rainstorm.sql.run.view', modules)
-        self.assertEqual(modules & {'ast', 'dataclasses', 'difflib', 'inspect', 'logging', 'shutil'}, set())
+        self.assertEqual(modules & {'ast', 'dataclasses', 'difflib', 'hashlib', 'inspect', 'logging', 'shutil'}, set())
         for name in ('compile.views', 'duckdb.python_calls', 'edit.transition', 'translate.expressions'):
             self.assertNotIn(f'rainstorm.sql.{name}', modules)
 
     def test_a_loaded_file_does_not_hide_a_module_that_is_imported_later(self):
-        names = ('array', 'dataclasses', 'difflib', 'heapq', 'logging', 'pickle', 'queue', 'string')
+        names = ('array', 'dataclasses', 'difflib', 'hashlib', 'heapq', 'logging', 'pickle', 'queue', 'string')
         with tempfile.TemporaryDirectory() as folder:
             for name in names:
                 Path(folder, f'{name}.py').write_text('print(__name__)')

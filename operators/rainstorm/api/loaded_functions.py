@@ -24,7 +24,7 @@ from .sql_functions import declared_functions
 UNPINNED = 'RAINSTORM_UNPINNED'
 # Other queries import these on first use. Once the user's folder is on the path, a file such as `queue.py` would
 # take the place of a standard module that they need.
-_IMPORTED_BEFORE_LOAD = ('dataclasses', 'difflib', 'pickle', '..sql.duckdb.python_calls', '..sql.run.view')
+_IMPORTED_BEFORE_LOAD = ('dataclasses', 'difflib', 'hashlib', 'pickle', '..sql.duckdb.python_calls', '..sql.run.view')
 
 
 def loaded_functions(text: str, outline: Outline, folder: str | None) -> list[PythonFunction]:

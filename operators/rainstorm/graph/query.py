@@ -228,6 +228,6 @@ class Query(Node):
 
 
 def _digest_of(*values: object) -> str:
-    from hashlib import sha256
+    from .._sha256 import sha256
 
     return sha256(ascii(values).encode()).hexdigest()[:32]

@@ -5,10 +5,10 @@ from __future__ import annotations
 import gc
 import os
 from contextlib import suppress
-from hashlib import sha256
 from importlib.machinery import SourceFileLoader
 from types import FunctionType, ModuleType
 
+from .._sha256 import sha256
 from ..variables.user_code import is_user_file
 
 TYPE_CHECKING = False

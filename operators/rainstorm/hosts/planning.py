@@ -1,16 +1,17 @@
 """Answers the questions that the engine asks about a graph before it runs any of it (native-proto/batch.md).
 
-    views     What is the graph, given that these PostgreSQL sources are views?
-    sources   What is the graph, given that these sources have several files or partitions?
-    inspect   Which steps keep state in their own variables?
-    measure   Do files of these sizes count as a short input?
-    plan      Into which parts, or stages, is the graph cut?
-    compile   What are the plans of its queries?
+views     What is the graph, given that these PostgreSQL sources are views?
+sources   What is the graph, given that these sources have several files or partitions?
+inspect   Which steps keep state in their own variables?
+measure   Do files of these sizes count as a short input?
+plan      Into which parts, or stages, is the graph cut?
+compile   What are the plans of its queries?
 """
 
 from __future__ import annotations
 
 from .._bytecode import kept_bytecode
+from .._code_cache import Bundle
 from ..graph.description import describe, describe_parts
 from ..graph.planner import plan, prefers_replicas
 from ..graph.short_input import is_short
@@ -71,7 +72,7 @@ class Planning:
     def on_measure(self, head: Head, _: bytes) -> None:
         self.connection.write('measured', short=is_short(head['sizes']))
         if any(node.kind == 'sql' for node in self.graph.nodes):
-            with kept_bytecode():
+            with kept_bytecode(), Bundle('compiling'):
                 from . import compiling  # noqa: F401  `compile` needs it, and the engine samples the sources until then
 
     def on_plan(self, head: Head, _: bytes) -> None:
@@ -84,7 +85,11 @@ class Planning:
     def on_compile(self, head: Head, data: bytes) -> None:
         self._use_listed_steps(head)
         with kept_bytecode():
-            from .compiling import compile_queries
+            with Bundle('compiling'):
+                from .compiling import compile_queries
 
             self.connection.write('compiled', **compile_queries(self.graph, head, data))
-            from ..runtime.query import step  # noqa: F401  `open` needs it, and the engine is busy until then
+            with Bundle('query'):  # the first batch needs these, and the engine is busy until then
+                from .. import _pickled  # noqa: F401
+                from ..runtime import merge  # noqa: F401
+                from ..runtime.query import step  # noqa: F401

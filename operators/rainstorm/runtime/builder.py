@@ -10,6 +10,7 @@ state. Modules are imported when a graph needs them, because a short run waits f
 
 from __future__ import annotations
 
+from .._code_cache import Bundle
 from .._steps import Batch, Filter, Spread, Transform
 from ..graph.aggregate import Aggregate
 from ..graph.calls import Calls
@@ -236,7 +237,8 @@ class Builder(PartEdges):
         if isinstance(node, QueryOutput):
             return Operator(context, node)  # the query passes its results to the consumers of this one
         if node.kind == 'sql':
-            from .query.step import QueryOperator
+            with Bundle('stored-query'):  # a process that has compiled the query has imported it already
+                from .query.step import QueryOperator
 
             self.queries.append(QueryOperator(context, node))  # type: ignore[arg-type]
             return self.queries[-1]

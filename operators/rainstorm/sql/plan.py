@@ -9,13 +9,13 @@ The SQL in a plan has parameters, such as the watermark, which `text.bind` fills
 
 from __future__ import annotations
 
-import hashlib
 import json
 import re
 from collections.abc import Mapping
 from typing import Any
 
 from .._dataclass import asdict, dataclass, field, replace
+from .._sha256 import sha256
 from .meaning import Meaning
 from .plan_inputs import ComputedTime as ComputedTime
 from .plan_inputs import Input as Input
@@ -299,7 +299,7 @@ class Plan:
         parts += [table.computed_time.query for table in self.inputs if table.computed_time]
         if self.time_zone:
             parts.append(self.time_zone)
-        return hashlib.sha256(json.dumps(parts).encode()).hexdigest()[:32]
+        return sha256(json.dumps(parts).encode()).hexdigest()[:32]
 
     def to_json(self) -> dict[str, Any]:
         data = asdict(self)

@@ -12,9 +12,9 @@ import re
 from datetime import date, time, timedelta
 from decimal import Decimal
 from functools import cache, partial
-from hashlib import sha256
 from types import CodeType, FunctionType, MethodType, ModuleType
 
+from .._sha256 import sha256
 from .user_code import is_user_class, is_user_function, is_user_module
 
 TYPE_CHECKING = False

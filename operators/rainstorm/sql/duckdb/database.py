@@ -17,6 +17,7 @@ from ctypes import byref, c_void_p
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
+from ..._exit import is_exiting
 from .appender import append_columns, check_lengths
 from .errors import DuckError
 from .instances import take_instance
@@ -95,6 +96,7 @@ class Database:
         self._library = load_library()
         self.threads = threads
         self.memory_limit = memory_limit
+        self._spill_directory = spill_directory
         self._threads_min = threads
         self._has_extra_threads = False
         self.seconds = 0.0  # the total time of its statements
@@ -189,7 +191,9 @@ class Database:
 
     def close(self) -> None:
         self.disconnect()
-        self._library.duckdb_close(byref(self._database))
+        has_spilled = self._spill_directory and os.path.exists(self._spill_directory)
+        if has_spilled or not is_exiting():
+            self._library.duckdb_close(byref(self._database))
         for file in self._files:
             file.close()
         if self.table_file:

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator
+from functools import cached_property
 from typing import Any
 
 from ..._patterns import lazy_pattern
@@ -187,8 +188,11 @@ class Syntax:
     def __init__(self, database: Database) -> None:
         self._database = database
         self.time_zone = database.time_zone
-        self._template = self.parse('SELECT 1')
         self._texts: dict[str, str] = {}
+
+    @cached_property
+    def _template(self) -> Tree:
+        return self.parse('SELECT 1')
 
     def parse(self, sql: str) -> Tree:
         """The node of a single query."""

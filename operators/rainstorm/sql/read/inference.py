@@ -230,10 +230,12 @@ def _text_types(
     texts = {kind: respelled('c', parse_type(kind), spelling) for kind in patterns}
     matches = {kind: f'regexp_full_match({texts[kind]}, {literal(pattern)})' for kind, pattern in patterns.items()}
     first_values = _values(range(count), f'place < {_SCREENED_ROWS}')
-    rows = database.rows(f'SELECT n, {commas(map(_holds_for_all, matches.values()))} {first_values} GROUP BY n')
+    conditions = list(dict.fromkeys(matches.values()))  # several types share a pattern, and each is slow to plan
+    rows = database.rows(f'SELECT n, {commas(map(_holds_for_all, conditions))} {first_values} GROUP BY n')
     candidates = {n: set(patterns) for n in range(count)}
     for n, *matched in rows:
-        candidates[n] = set(compress(patterns, matched))
+        met = set(compress(conditions, matched))
+        candidates[n] = {kind for kind in patterns if matches[kind] in met}
     for kind in patterns:
         if columns := [n for n, kinds in candidates.items() if kind in kinds]:
             value = converted(texts[kind], parse_type(kind), is_inferred=True)
