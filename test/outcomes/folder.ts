@@ -1,20 +1,19 @@
-/** A job's folder, the commands that run in it, and a copy of it to return to. */
-import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process';
+/** A job's folder, and the commands that run in it. */
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { command as runInProcess } from '../cli/helpers.ts';
 import type { Program } from '../crash/program.ts';
 import { until } from '../helpers/poll.ts';
-import { largePages, rainstormCommand } from '../helpers/processes.ts';
+import { type Ended, largePages, rainstormCommand } from '../helpers/processes.ts';
+import { SavedFolder } from '../helpers/saved-folder.ts';
 import { LOG_VARIABLE } from './tap.ts';
 
 /** Collects what the commands have printed on stdout. */
 export const PRINTED = 'printed.txt';
 
 export const UNPATCHED: Program = { command: rainstormCommand(), env: largePages };
-/** These commands only read, so they use the unpatched program, which starts faster. */
-const READING_COMMANDS = ['jobs', 'fs'];
 
 export interface Job {
   readonly job: string;
@@ -61,16 +60,14 @@ export class Command {
 }
 
 export class Folder {
-  readonly #root = fs.mkdtempSync(join(tmpdir(), 'rainstorm-outcomes-'));
-  readonly #dir = join(this.#root, 'job');
-  readonly #copy = join(this.#root, 'copy');
-  readonly #log = join(this.#root, 'facts.jsonl');
+  readonly #saved = new SavedFolder();
+  readonly #dir = this.#saved.dir;
+  readonly #log = join(this.#saved.root, 'facts.jsonl');
   readonly #commands: Command[] = [];
   readonly #program: Program;
 
   constructor(program: Program) {
     this.#program = program;
-    fs.mkdirSync(this.#dir);
   }
 
   path(name: string): string {
@@ -95,18 +92,24 @@ export class Folder {
   }
 
   start(words: readonly string[], variables: Record<string, string> = {}): Command {
-    const chosen = READING_COMMANDS.includes(words[0]) ? UNPATCHED : this.#program;
-    const [program, ...before] = chosen.command;
-    const env = { ...process.env, ...chosen.env, [LOG_VARIABLE]: this.#log, ...variables };
+    const [program, ...before] = this.#program.command;
+    const env = { ...process.env, ...this.#program.env, [LOG_VARIABLE]: this.#log, ...variables };
     const command = new Command(spawn(program, [...before, ...words], { cwd: this.#dir, env }));
     this.#commands.push(command);
     return command;
   }
 
-  /** The stdout of a command that must succeed. */
-  async ask(...words: string[]): Promise<string> {
+  /** Runs a command that inspects, saves or stops a job. Only an executable under test gets a process for that. */
+  async control(...words: string[]): Promise<Pick<Ended, 'code' | 'stdout' | 'stderr'>> {
+    if (!process.env.RAINSTORM_BIN) return runInProcess(this.#dir, words);
     const { child, stdout, stderr } = await this.start(words).end();
-    if (child.exitCode !== 0) throw new Error(`${words.join(' ')} failed: ${stderr}`);
+    return { code: child.exitCode, stdout, stderr };
+  }
+
+  /** Like `control`, for a command that must succeed. Returns its stdout. */
+  async ask(...words: string[]): Promise<string> {
+    const { code, stdout, stderr } = await this.control(...words);
+    if (code !== 0) throw new Error(`${words.join(' ')} failed: ${stderr}`);
     return stdout;
   }
 
@@ -125,21 +128,17 @@ export class Folder {
   }
 
   save(): void {
-    execFileSync('cp', ['-a', this.#dir, this.#copy]);
+    this.#saved.save();
   }
 
-  /** Files are overwritten in place, because a job knows its folder by its path, and a log by its inode. */
   async restore(): Promise<void> {
     await this.#killAll();
-    for (const name of fs.readdirSync(this.#dir)) {
-      if (name === '.rainstorm' || !fs.existsSync(join(this.#copy, name))) this.delete(name);
-    }
-    execFileSync('cp', ['-a', `${this.#copy}/.`, this.#dir]);
+    this.#saved.restore();
   }
 
   async remove(): Promise<void> {
     await this.#killAll();
-    fs.rmSync(this.#root, { recursive: true, force: true, maxRetries: 10 });
+    this.#saved.remove();
   }
 
   async #killAll(): Promise<void> {

@@ -146,7 +146,7 @@ async function complete(scene: Scene, run: Command, name: string): Promise<Comma
   if (!scene.source.isFollowed) return run.end();
   await scene.untilShown(run, LAST_ROW);
   if (!run.hasEnded) await scene.untilJobs(run, hasSettled);
-  if (!run.hasEnded) await scene.folder.start(['stop', name]).end();
+  if (!run.hasEnded) await scene.folder.control('stop', name);
   return run.end();
 }
 
