@@ -4,6 +4,7 @@ import test, { type ExecutionContext } from 'ava';
 import { scaled } from '../helpers/soak.ts';
 import { dropFingerprints } from './helpers/earlier-savepoint.ts';
 import { EditedQuery, RUN, totals } from './helpers/edited-query.ts';
+import { sharedQuery } from './helpers/shared-query.ts';
 
 const COLUMNS = 'country, sum(price) AS revenue';
 const RESTORE = [...RUN, '--from', 'saved'];
@@ -14,17 +15,20 @@ function add({ place }: EditedQuery, lines: string): void {
   appendFileSync(place.path('in.csv'), `${lines}\n`);
 }
 
-async function saved(
+async function runAndSave(
   t: ExecutionContext,
+  job: EditedQuery,
   flags: string[] = [],
-  more = '',
-  table = 't',
-): Promise<EditedQuery> {
-  t.timeout(600_000);
-  const job = new EditedQuery(t, totals(COLUMNS, table) + more);
+): Promise<void> {
   job.start();
   await job.shows('DE|25 FR|35');
   await job.place.done(t, ['savepoint', 'q', 'saved', ...flags]);
+}
+
+/** A job with the output `more` beside its totals. */
+async function saved(t: ExecutionContext, flags: string[], more: string): Promise<EditedQuery> {
+  const job = new EditedQuery(t, totals(COLUMNS) + more);
+  await runAndSave(t, job, flags);
   return job;
 }
 
@@ -41,18 +45,25 @@ async function refusal(job: EditedQuery, words: string[]): Promise<string> {
   return `${code} ${stderr}`.replace(/\s+/g, ' ');
 }
 
+const saveAndStop = (t: ExecutionContext, job: EditedQuery) => runAndSave(t, job, ['--stop']);
+const stopped = sharedQuery(totals(COLUMNS), saveAndStop);
+const stoppedWithPrices = sharedQuery(totals(COLUMNS) + PRICES, saveAndStop);
+const stoppedOnSharedTable = sharedQuery(totals(COLUMNS, 't?again=append'), saveAndStop);
+const movedOn = sharedQuery(totals(COLUMNS), async (t, job) => {
+  await runAndSave(t, job);
+  await moveOn(job);
+});
+
 for (const flags of [['--restart'], ['--data', 'elsewhere']]) {
   test.serial(`--from with ${flags[0]} rebuilds a table that has moved on`, async (t) => {
-    const job = await saved(t);
-    await moveOn(job);
+    const job = await movedOn(t);
     job.start([...RESTORE, ...flags]);
-    await job.shows('DE|25 FR|35 IT|1');
+    await t.notThrowsAsync(job.shows('DE|25 FR|35 IT|1'));
   });
 }
 
 test.serial('only the second restore of a final savepoint rebuilds its table', async (t) => {
-  const job = await saved(t, ['--stop']);
-  await job.suspend();
+  const job = await stopped(t);
   const first = job.start(RESTORE);
   await moveOn(job);
   t.notRegex(first.stderr(), /rebuilt/);
@@ -61,8 +72,7 @@ test.serial('only the second restore of a final savepoint rebuilds its table', a
 });
 
 test.serial('a savepoint from before --restart is refused, and the job stays', async (t) => {
-  const job = await saved(t);
-  await moveOn(job);
+  const job = await movedOn(t);
   job.start([...RUN, '--restart']);
   await job.shows('DE|25 FR|35 IT|1');
   await job.suspend();
@@ -83,26 +93,23 @@ test.serial('a restore fills a new table, but empties no other without --overwri
 });
 
 test.serial('a restore fills its own table again if that has been emptied', async (t) => {
-  const job = await saved(t, ['--stop']);
-  await job.suspend();
+  const job = await stopped(t);
   job.database.exec('DELETE FROM t');
   add(job, 'IT,1,1');
   job.start(RESTORE);
-  await job.shows('DE|25 FR|35 IT|1');
+  await t.notThrowsAsync(job.shows('DE|25 FR|35 IT|1'));
 });
 
 test.serial('a restore with --overwrite replaces the rows of another table', async (t) => {
-  const job = await saved(t, ['--stop']);
-  await job.suspend();
+  const job = await stopped(t);
   job.database.exec('CREATE TABLE mine (country UNIQUE, revenue); INSERT INTO mine VALUES (9, 9)');
   job.place.write('q.sql', totals(COLUMNS, 'mine'));
   job.start([...RESTORE, '--overwrite']);
-  await job.shows('DE|25 FR|35', 'mine');
+  await t.notThrowsAsync(job.shows('DE|25 FR|35', 'mine'));
 });
 
 test.serial('a new table that cannot be rebuilt needs --keep-state', async (t) => {
-  const job = await saved(t, ['--stop'], PRICES);
-  await job.suspend();
+  const job = await stoppedWithPrices(t);
   for (const table of ['fresh?again=append', 'fresh']) {
     job.place.write('q.sql', totals(COLUMNS, table) + PRICES);
     t.regex(await refusal(job, RESTORE), /^2 .*fresh lacks the rows.*--keep-state/);
@@ -131,8 +138,7 @@ for (const isEarlier of [false, true]) {
   const savepoint = isEarlier ? 'a savepoint without fingerprints' : 'a savepoint';
 
   test.serial(`${savepoint} tells a copy from another table, and from an empty one`, async (t) => {
-    const job = await saved(t, ['--stop'], PRICES);
-    await job.suspend();
+    const job = await stoppedWithPrices(t);
     if (isEarlier) await dropFingerprints(job.place.path('saved'));
     job.database.exec(`${COPY}; DELETE FROM t`);
     t.regex(await refusal(job, RESTORE), /^2 .*t lacks the rows.*--keep-state/);
@@ -147,8 +153,7 @@ for (const isEarlier of [false, true]) {
   });
 
   test.serial(`${savepoint} continues a shared table only once`, async (t) => {
-    const job = await saved(t, ['--stop'], '', 't?again=append');
-    await job.suspend();
+    const job = await stoppedOnSharedTable(t);
     if (isEarlier) await dropFingerprints(job.place.path('saved'));
     job.database.exec("INSERT INTO t VALUES ('US', 7)");
     add(job, 'DE,1,5');
@@ -195,8 +200,7 @@ const RESTART = [...RUN, '--restart'];
 
 for (const [name, command] of Object.entries({ q: RESTART, moved: RUN })) {
   test.serial(`a new run needs --overwrite for the table of its restore ${name}`, async (t) => {
-    const job = await saved(t, ['--stop']);
-    await job.suspend();
+    const job = await stopped(t);
     add(job, 'DE,1,5');
     job.start([...RESTORE, '--name', name, '--data', 'other']);
     await job.shows('DE|30 FR|35');
@@ -210,9 +214,8 @@ for (const [name, command] of Object.entries({ q: RESTART, moved: RUN })) {
 }
 
 test.serial('a restore rebuilds a table that has lost one row', async (t) => {
-  const job = await saved(t, ['--stop']);
-  await job.suspend();
+  const job = await stopped(t);
   job.database.exec("DELETE FROM t WHERE country = 'FR'");
   job.start(RESTORE);
-  await job.shows('DE|25 FR|35');
+  await t.notThrowsAsync(job.shows('DE|25 FR|35'));
 });

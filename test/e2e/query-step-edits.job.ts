@@ -4,6 +4,7 @@ import test, { type ExecutionContext } from 'ava';
 import { until } from '../helpers/poll.ts';
 import { scaled } from '../helpers/soak.ts';
 import { EditedQuery } from './helpers/edited-query.ts';
+import { sharedQuery } from './helpers/shared-query.ts';
 
 const RUN = ['run', 'q.py'];
 const QUERY = `totals = rainstorm.sql("SELECT country, count(*) AS n FROM 'in.csv' GROUP BY 1", follow=True)`;
@@ -137,15 +138,30 @@ const ROUTES: Record<
   },
 };
 
-/** The tests of output files and of imported modules rebuild a query by the other routes. */
-const REBUILDING = ['dlq retry', 'update of a suspended job', 'dlq retry of a suspended job'];
+const suspended = sharedQuery('', async (_, job) => {
+  add(job, 'XX');
+  job.place.write('q.py', before(1));
+  job.start(RUN);
+  await job.shows('DE|2 FR|1');
+  await hasLetter(job);
+});
+
+/** The job `before(1)` with its dead letter. It is running, unless `route` begins by suspending it. */
+async function jobFor(t: ExecutionContext, route: string): Promise<EditedQuery> {
+  if (/resumes|suspended/.test(route)) return suspended(t);
+  const job = await started(t);
+  await hasLetter(job);
+  return job;
+}
+
+/** The other routes rebuild a query in the tests of output files and imported modules, and in test/outcomes. */
+const REBUILDING = ['dlq retry'];
 /** One route for each command that takes --keep-state. */
 const KEEPING = ['a run that resumes', 'dlq retry', 'update of a suspended job', 'run --from'];
 
 for (const route of scaled(REBUILDING, Object.keys(ROUTES))) {
   test.serial(`${route} rebuilds a query after an edit of the steps before it`, async (t) => {
-    const job = await started(t);
-    await hasLetter(job);
+    const job = await jobFor(t, route);
     job.place.write('q.py', before(10));
     await ROUTES[route](t, job, []);
     await t.notThrowsAsync(job.shows('DE|20 FR|10 XX|10'));
@@ -154,8 +170,7 @@ for (const route of scaled(REBUILDING, Object.keys(ROUTES))) {
 
 for (const route of scaled(KEEPING, Object.keys(ROUTES))) {
   test.serial(`${route} keeps the old rows with --keep-state`, async (t) => {
-    const job = await started(t);
-    await hasLetter(job);
+    const job = await jobFor(t, route);
     job.place.write('q.py', before(10));
     await ROUTES[route](t, job, ['--keep-state']);
     const others = route.startsWith('dlq') ? 'FR|1 XX|10' : 'FR|1';
@@ -209,8 +224,7 @@ test.serial('a save while a job is submitted counts as an edit', async (t) => {
 });
 
 test.serial('a process does not run an edit that was undone while it loaded', async (t) => {
-  const job = await started(t);
-  await job.suspend();
+  const job = await suspended(t);
   job.place.write('q.py', before(10).replace('orders =', `${SAVES}$&`));
   job.place.write('q.draft', before(1));
   add(job, 'IT');

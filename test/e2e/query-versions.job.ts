@@ -8,6 +8,7 @@ import { placesOfVersions } from '../crash/failpoint-plan.ts';
 import { until } from '../helpers/poll.ts';
 import { startRainstorm } from '../helpers/processes.ts';
 import { EditedQuery, RUN, totals } from './helpers/edited-query.ts';
+import { sharedQuery } from './helpers/shared-query.ts';
 
 const REVENUE = totals('country, sum(price) AS revenue');
 const COUNTS = totals('country, channel, count(*) AS n');
@@ -20,6 +21,11 @@ function elsewhere(columns: string): string {
 function add({ place }: EditedQuery, line: string): void {
   appendFileSync(place.path('in.csv'), `${line}\n`);
 }
+
+const suspended = sharedQuery(REVENUE, (_, job) => {
+  job.start();
+  return job.shows('DE|25 FR|35');
+});
 
 test.serial('update switches a table to another key and other columns', async (t) => {
   const job = new EditedQuery(t, REVENUE);
@@ -66,10 +72,7 @@ test.serial('update refuses a new version whose input is gone', async (t) => {
 });
 
 test.serial('a run that resumes with an edited query builds a new version', async (t) => {
-  const job = new EditedQuery(t, REVENUE);
-  job.start();
-  await job.shows('DE|25 FR|35');
-  await job.suspend();
+  const job = await suspended(t);
   t.regex(await job.update(COUNTS), /^2 .*run its command again to build a new version/);
   job.start();
   await job.shows('DE|1|1 DE|2|1 FR|1|1');
@@ -262,10 +265,7 @@ for (const failpoint of placesOfVersions) {
 
 for (const failpoint of ['delivery.before-append', 'delivery.appended-not-logged']) {
   test.serial(`a stop completes a switch that was killed at ${failpoint}`, async (t) => {
-    const job = new EditedQuery(t, REVENUE);
-    job.start();
-    await job.shows('DE|25 FR|35');
-    await job.suspend();
+    const job = await suspended(t);
     job.place.write('q.sql', COUNTS);
     const env = { RAINSTORM_FAILPOINT: failpoint };
     const killed = startRainstorm(t, [...RUN, '--quiet'], { cwd: job.place.dir, env });

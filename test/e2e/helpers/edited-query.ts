@@ -17,14 +17,17 @@ export class EditedQuery {
   readonly #t: ExecutionContext;
   #running: Running | null = null;
 
-  constructor(t: ExecutionContext, text: string) {
+  /** Writes the query `text` and its input. With null, `dir` already has both. */
+  constructor(t: ExecutionContext, text: string | null, dir?: string) {
     this.#t = t;
-    this.place = new Place(t);
-    this.place.write('in.csv', 'country,channel,price\nDE,1,20\nFR,1,35\nDE,2,5\n');
-    this.place.write('q.sql', text);
+    this.place = new Place(t, dir);
+    if (text !== null) {
+      this.place.write('in.csv', 'country,channel,price\nDE,1,20\nFR,1,35\nDE,2,5\n');
+      this.place.write('q.sql', text);
+    }
     this.database = new DatabaseSync(this.place.path('shop.db'));
     this.database.exec('PRAGMA journal_mode = WAL; PRAGMA busy_timeout = 30000');
-    t.teardown(() => this.database.close());
+    t.teardown(() => this.database[Symbol.dispose]());
   }
 
   start(words: readonly string[] = RUN): Running {
