@@ -7,6 +7,7 @@ import { ClusterNode } from '../../src/node/index.ts';
 import { freePort } from '../connectors/http/tools.ts';
 import { Turns } from '../crash/turns.ts';
 import { until } from '../helpers/poll.ts';
+import { pythonWithPip } from '../helpers/python-with-pip.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { whyNoVenv, writeWheel } from '../helpers/wheel.ts';
@@ -197,6 +198,11 @@ testUnless(
   whyNoVenv(),
   'the Python packages of a job are installed where its tasks run, from the files that it brings',
   async (t) => {
+    const before = process.env;
+    process.env = { ...before, PYTHON: pythonWithPip(tmpDir(t)) };
+    t.teardown(() => {
+      process.env = before;
+    });
     const { cwd, node, ask } = await place(t);
     mkdirSync(join(cwd, 'wheels'));
     writeFileSync(join(cwd, 'shout.py'), shout.replace('helpers.words', 'loudly'));
@@ -216,6 +222,7 @@ testUnless(
       /the Python packages in requirements\.txt could not be installed on 127\.0\.0\.1:\d+ \(.*missing-1\.0/,
     );
   },
+  { isSerial: true },
 );
 
 test('in the data directory of a node of a cluster, a job runs there; elsewhere it cannot be left', async (t) => {

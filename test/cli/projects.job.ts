@@ -1,6 +1,5 @@
 /** Python projects, their arguments and variables, locally and on a cluster of one node. */
 
-import { execFileSync } from 'node:child_process';
 import {
   appendFileSync,
   mkdirSync,
@@ -18,6 +17,7 @@ import { ClusterNode } from '../../src/node/index.ts';
 import { Place } from '../e2e/helpers/place.ts';
 import { until } from '../helpers/poll.ts';
 import { projectRoot, rainstorm, startProcess } from '../helpers/processes.ts';
+import { pythonWithPip } from '../helpers/python-with-pip.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { whyNoVenv, writeWheel } from '../helpers/wheel.ts';
@@ -33,11 +33,7 @@ test.before(async () => {
   process.env.DEPOT_TOKEN = SECRET;
   scratch = await mkdtemp(join(tmpdir(), 'rainstorm-projects-'));
   data = join(scratch, 'data');
-  if (noVenv === null) {
-    // The Python of the tests has no pip, so each environment of a project would first install its own.
-    execFileSync('python3', ['-m', 'venv', join(scratch, 'python')]);
-    process.env.PYTHON = join(scratch, 'python', 'bin', 'python3');
-  }
+  if (noVenv === null) process.env.PYTHON = pythonWithPip(join(scratch, 'python'));
   node = await ClusterNode.open({
     data,
     bind: '127.0.0.1',
