@@ -1,14 +1,22 @@
 /** The examples of the README and the manual that need no server. */
 import test from 'ava';
+import { readPage } from '../../src/manual/index.ts';
 import { Turns } from '../crash/turns.ts';
+import { scaled } from '../helpers/soak.ts';
 import { checkPage, pagesWithExamples } from './check-page.ts';
 import { problemsOf, stepsOf } from './examples.ts';
-import { needsServer } from './pages.ts';
+import { needsServer, POSTGRES_STEP } from './pages.ts';
 
 /** All pages at once would starve each other's commands. */
 const turns = new Turns(2);
 
-for (const { title, markdown } of pagesWithExamples) {
+/** It repeats the commands of the whole tutorial, which `examples.service.ts` runs. */
+const shortTutorial = {
+  title: 'the tutorial works without PostgreSQL too',
+  markdown: readPage('tutorial').replace(POSTGRES_STEP, ''),
+};
+
+for (const { title, markdown } of [...pagesWithExamples, ...scaled([], [shortTutorial])]) {
   if (needsServer(markdown)) continue;
   test(title, async (t) => {
     await turns.take(t);

@@ -6,14 +6,9 @@ import { checkPage, pagesWithExamples } from './check-page.ts';
 import { needsServer, POSTGRES_STEP } from './pages.ts';
 import { missingServer, removeBroker, withServers } from './servers.ts';
 
-const tutorial = {
-  title: 'the tutorial works with PostgreSQL too',
-  markdown: readPage('tutorial'),
-};
-
 test.after.always(removeBroker);
 
-for (const { title, markdown } of [...pagesWithExamples, tutorial]) {
+for (const { title, markdown } of pagesWithExamples) {
   if (!needsServer(markdown)) continue;
   testUnless(
     missingServer(markdown),
@@ -27,6 +22,7 @@ for (const { title, markdown } of [...pagesWithExamples, tutorial]) {
 }
 
 test('the tutorial has an optional step that needs a server', (t) => {
-  t.true(needsServer(tutorial.markdown));
-  t.false(needsServer(tutorial.markdown.replace(POSTGRES_STEP, '')));
+  const tutorial = readPage('tutorial');
+  t.true(needsServer(tutorial));
+  t.false(needsServer(tutorial.replace(POSTGRES_STEP, '')));
 });

@@ -5,7 +5,7 @@ import { readSource } from '../helpers/tidy/source.ts';
 
 export const readme = readSource(projectRoot, 'README.md');
 export const examples = readSource(projectRoot, 'operators/examples/README.md');
-/** A reader may skip this step of the tutorial, so the tutorial runs with and without it. */
+/** A reader may skip this step of the tutorial, so a soak also runs the tutorial without it. */
 export const POSTGRES_STEP = /^## Follow PostgreSQL\n[\s\S]*?(?=^## )/m;
 /** This recipe needs other libraries, and has its own tests. */
 export const LAKE_RECIPE = /^## Appending to Delta and Iceberg\n[\s\S]*?(?=^## )/m;

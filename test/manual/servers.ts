@@ -73,7 +73,14 @@ export async function withServers(
 function sparkVariables(): Record<string, string> {
   const printPath = ['run', '-c', "import os; print(os.environ['PATH'])"];
   const PATH = execFileSync(SPARK_SCRIPT, printPath, { encoding: 'utf8' }).trim();
-  return { PATH, SPARK_LOCAL_IP: '127.0.0.1', SPARK_LOCAL_HOSTNAME: '127.0.0.1' };
+  // An example ends before Java's optimizing compiler pays off.
+  const JAVA_TOOL_OPTIONS = '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC';
+  return {
+    PATH,
+    JAVA_TOOL_OPTIONS,
+    SPARK_LOCAL_IP: '127.0.0.1',
+    SPARK_LOCAL_HOSTNAME: '127.0.0.1',
+  };
 }
 
 async function startObjectStore(t: ExecutionContext): Promise<string> {
