@@ -53,16 +53,18 @@ interface TaskRow {
 }
 
 const TASKS_MAX = 3;
-/** With the DataFrame libraries, if `npm run soak -- steps` names an interpreter that has them. */
-const PYTHON = process.env.PYTHON ?? 'python3';
-const env = { PYTHON };
+
+/** Jobs use the DataFrame libraries if this interpreter has them. */
+function python(): string {
+  return process.env.PYTHON ?? 'python3';
+}
 
 async function generator(...args: string[]): Promise<string> {
   const PYTHONPATH = [join(projectRoot, 'test', 'sdk'), join(projectRoot, 'operators')].join(
     delimiter,
   );
   const options = { env: { ...process.env, PYTHONPATH } };
-  return (await promisify(execFile)(PYTHON, ['-B', '-m', 'random_graphs', ...args], options))
+  return (await promisify(execFile)(python(), ['-B', '-m', 'random_graphs', ...args], options))
     .stdout;
 }
 
@@ -73,8 +75,12 @@ function savedRecords(savepoint: Buffer): number[] {
   return JSON.parse(head.toString()).sources.map(({ records }: { records: number }) => records);
 }
 
-export async function checkRandomJob(t: ExecutionContext, mode: Mode, seed: number): Promise<void> {
-  const place = new Place(t);
+export async function checkRandomJob(
+  t: ExecutionContext,
+  mode: Mode,
+  seed: number,
+  place = new Place(t),
+): Promise<void> {
   const plan: Plan = JSON.parse(await generator('plan', mode, `${seed}`, place.dir));
   const job = new RandomJob(t, place, plan);
   await job.run();
@@ -87,6 +93,7 @@ class RandomJob {
   readonly #t: ExecutionContext;
   readonly #place: Place;
   readonly #plan: Plan;
+  readonly #env = { PYTHON: python() };
   #engine: Running | null = null;
   #script = 'job.py';
   #tasks: number;
@@ -125,7 +132,9 @@ class RandomJob {
     },
     /** The records fail again, or the retry is refused; neither may change a result. */
     retry: async (): Promise<void> => {
-      const { code, stderr } = await command(this.#place.dir, ['dlq', 'retry', 'job'], { env });
+      const { code, stderr } = await command(this.#place.dir, ['dlq', 'retry', 'job'], {
+        env: this.#env,
+      });
       if (code !== 0) this.#t.regex(stderr, /cannot retry the dead letters/);
     },
     'await failure': async (): Promise<void> => {
@@ -144,7 +153,7 @@ class RandomJob {
         return (this.#plan.records ?? []).every((records, source) => read[source] >= records);
       };
       await until(hasRead, { what: `${this.#plan.records} records of the sources` });
-      await command(this.#place.dir, ['stop', 'job'], { env });
+      await command(this.#place.dir, ['stop', 'job'], { env: this.#env });
       await this.#ended(this.#plan.onlyFails ? [0, 1] : [0]);
     },
   };
@@ -159,7 +168,7 @@ class RandomJob {
   async run(): Promise<void> {
     const { records, actions, onlyFails } = this.#plan;
     if (records === null) {
-      const { code, stderr } = await command(this.#place.dir, this.#words(), { env });
+      const { code, stderr } = await command(this.#place.dir, this.#words(), { env: this.#env });
       this.#t.true(code === 0 || /nothing got through/.test(stderr), stderr);
     }
     for (const action of actions) {
@@ -192,7 +201,7 @@ class RandomJob {
 
   async #running(): Promise<Running> {
     if (this.#engine !== null) return this.#engine;
-    const options = { cwd: this.#place.dir, env, deadlineMs: 600_000 };
+    const options = { cwd: this.#place.dir, env: this.#env, deadlineMs: 600_000 };
     this.#engine = startRainstorm(this.#t, this.#words(), options);
     await this.#engine.untilStderr(/job: running/);
     return this.#engine;
@@ -205,7 +214,7 @@ class RandomJob {
   }
 
   async #done(...words: string[]): Promise<string> {
-    const { code, stdout, stderr } = await command(this.#place.dir, words, { env });
+    const { code, stdout, stderr } = await command(this.#place.dir, words, { env: this.#env });
     if (code !== 0)
       throw new Error(`${words.join(' ')}: ${stdout}${stderr}${this.#engine?.stderr()}`);
     return stdout + stderr;
