@@ -4,36 +4,40 @@
  */
 import { type Clock, systemClock, type Timer } from '../../src/core/index.ts';
 
-const TICK_MS = 20;
-/** A tick that comes later than this was held up. */
-const COUNTED_MS = 50;
+/** A tick that is later than this was held up. */
+const LATE_MS = 30;
 
-let passed = 0;
-let seenAt = systemClock.now();
+export const steadyClock = tickingClock(20);
+/** For whole jobs, whose timeouts take seconds. It wakes an idle process less often. */
+export const coarseSteadyClock = tickingClock(100);
 
-function now(): number {
-  const real = systemClock.now();
-  passed += Math.min(real - seenAt, COUNTED_MS);
-  seenAt = real;
-  return passed;
-}
+/** It ticks from its first use on. */
+function tickingClock(tickMs: number): Clock {
+  let passed = 0;
+  let seenAt = systemClock.now();
+  let ticker: NodeJS.Timeout | undefined;
 
-setInterval(now, TICK_MS).unref();
+  function now(): number {
+    if (ticker === undefined) ticker = setInterval(now, tickMs).unref();
+    const real = systemClock.now();
+    passed += Math.min(real - seenAt, tickMs + LATE_MS);
+    seenAt = real;
+    return passed;
+  }
 
-export const steadyClock: Clock = {
-  now,
-  wall: () => systemClock.wall(),
-  timer(delayMs, fire) {
+  function timer(delayMs: number, fire: () => void): Timer {
     const due = now() + delayMs;
-    let timer: Timer;
+    let pending: Timer;
     const wait = (ms: number): void => {
-      timer = systemClock.timer(ms, () => {
+      pending = systemClock.timer(ms, () => {
         const left = due - now();
         if (left > 0) wait(left);
         else fire();
       });
     };
     wait(delayMs);
-    return { cancel: () => timer.cancel() };
-  },
-};
+    return { cancel: () => pending.cancel() };
+  }
+
+  return { now, wall: () => systemClock.wall(), timer };
+}

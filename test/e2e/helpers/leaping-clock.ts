@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '../../../src/core/index.ts';
-import { steadyClock } from '../../helpers/steady-clock.ts';
+import { coarseSteadyClock } from '../../helpers/steady-clock.ts';
 
 /** The clock of this process, which can be set forward: so nobody waits for a pause that only has to pass. */
 export class LeapingClock implements Clock {
@@ -7,11 +7,11 @@ export class LeapingClock implements Clock {
   readonly #timers = new Set<{ readonly at: number; readonly fire: () => void }>();
 
   now(): number {
-    return steadyClock.now() + this.#ahead;
+    return coarseSteadyClock.now() + this.#ahead;
   }
 
   wall(): number {
-    return steadyClock.wall() + this.#ahead;
+    return coarseSteadyClock.wall() + this.#ahead;
   }
 
   timer(delayMs: number, fire: () => void): Timer {
@@ -22,7 +22,7 @@ export class LeapingClock implements Clock {
       },
     };
     this.#timers.add(timer);
-    const handle = steadyClock.timer(delayMs, timer.fire);
+    const handle = coarseSteadyClock.timer(delayMs, timer.fire);
     return {
       cancel: () => {
         handle.cancel();
