@@ -8,6 +8,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import test from 'ava';
+import { scaled } from '../helpers/soak.ts';
 import { holdSources } from './helpers/held-sources.ts';
 import { copiedLines, type SourceFile, sortedLines } from './helpers/oracle.ts';
 import { Place, range, same } from './helpers/place.ts';
@@ -72,7 +73,7 @@ test.serial('files of HyDFS are read and written under their names', async (t) =
   t.deepEqual(place.files(), ['job.yaml']);
 });
 
-for (const transport of ['in-process', 'tcp']) {
+for (const transport of scaled(['tcp'], ['in-process', 'tcp'])) {
   test.serial(`a line of 16 MiB passes every layer (${transport})`, async (t) => {
     const place = new Place(t);
     const long = Buffer.alloc(LINE_MAX, 'x');
