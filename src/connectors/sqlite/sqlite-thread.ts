@@ -1,15 +1,20 @@
 /**
  * A SQLite connection in a worker thread. `node:sqlite` is synchronous, and a commit, a checkpoint or
  * a locked database would otherwise stall every task of the node.
+ *
+ * A job opens its database several times in a row, and a thread is slow to start. So the thread of a closed connection
+ * waits a moment for the next one. A thread serves one connection at a time, over that connection's own channel.
  */
-import { once } from 'node:events';
-import { Worker } from 'node:worker_threads';
+import { on, once } from 'node:events';
+import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
 import type { Fault } from '../../core/index.ts';
 import { failed, temporary } from '../external/errors.ts';
 import type { SqliteValue } from './sqlite-value.ts';
 
 /** How long a statement waits for another connection's lock. */
 const BUSY_TIMEOUT_MS = 2000;
+/** How long a thread without a connection keeps its memory. */
+const IDLE_MS = 3000;
 /** SQLITE_BUSY, LOCKED, FULL and PROTOCOL. */
 const TEMPORARY_CODES = [5, 6, 13, 15];
 /** SQLITE_ERROR, TOOBIG, CONSTRAINT and MISMATCH. All other codes concern the file or the machine. */
@@ -17,7 +22,7 @@ const STATEMENT_CODES = [1, 18, 19, 20];
 
 /** The thread's whole program. It is text, so that it needs no file beside the executable. */
 const PROGRAM = String.raw`
-const { parentPort, workerData } = require('node:worker_threads');
+const { parentPort } = require('node:worker_threads');
 const ESCAPES = { t: '\t', n: '\n', r: '\r', '\\': '\\' };
 const BINDINGS = {
   boolean: (cell) => (cell === 'true' ? 1n : 0n),
@@ -39,20 +44,15 @@ function load(statement, { text, count, bindings }) {
     statement.run(...values);
   }
 }
-let database;
-parentPort.on('message', (request) => {
-  if (request === 'close') {
-    database?.close();
-    return parentPort.close();
-  }
+function answer(connection, request) {
   let isCompiled = false;
   try {
-    if (database === undefined) {
+    if (connection.database === undefined) {
       const { DatabaseSync } = require('node:sqlite');
-      database = new DatabaseSync(workerData.path, { readOnly: workerData.readOnly });
-      database.exec('PRAGMA busy_timeout = ${BUSY_TIMEOUT_MS}');
+      connection.database = new DatabaseSync(connection.path, { readOnly: connection.readOnly });
+      connection.database.exec('PRAGMA busy_timeout = ${BUSY_TIMEOUT_MS}');
     }
-    const statement = database.prepare(request.sql);
+    const statement = connection.database.prepare(request.sql);
     isCompiled = true;
     const { values = [], count = 0, loaded } = request;
     if (loaded !== undefined) load(statement, loaded);
@@ -60,10 +60,22 @@ parentPort.on('message', (request) => {
     for (let i = 0; i < count; i++) {
       for (const row of statement.all(...values.slice(i * width, (i + 1) * width))) rows.push(row);
     }
-    parentPort.postMessage({ rows });
+    return { rows };
   } catch ({ message, errcode }) {
-    parentPort.postMessage({ error: { message, errcode, isCompiled } });
+    return { error: { message, errcode, isCompiled } };
   }
+}
+let idleTimer;
+parentPort.on('message', (connection) => {
+  const { port } = connection;
+  clearTimeout(idleTimer);
+  port.on('message', (request) => {
+    if (request !== 'close') return port.postMessage(answer(connection, request));
+    connection.database?.close();
+    port.close();
+    parentPort.postMessage('closed');
+    idleTimer = setTimeout(() => parentPort.postMessage('idle'), ${IDLE_MS});
+  });
 });`;
 
 export type SqliteRow = Readonly<Record<string, string | number | null>>;
@@ -102,23 +114,38 @@ export class SqliteError extends Error {
   }
 }
 
+/** The threads without a connection. They do not keep the process alive. */
+const idleWorkers = new Set<Worker>();
+
+function takeWorker(): Worker {
+  const [idle] = idleWorkers;
+  if (idle !== undefined) {
+    idleWorkers.delete(idle);
+    idle.ref();
+    return idle;
+  }
+  // Node.js 22 prints a warning that its SQLite module is experimental.
+  const worker = new Worker(PROGRAM, { eval: true, execArgv: ['--no-warnings'] });
+  const retire = (): void => {
+    if (idleWorkers.delete(worker)) void worker.terminate();
+  };
+  worker.on('message', (state) => state === 'idle' && retire());
+  return worker.on('error', retire);
+}
+
 export class SqliteThread {
-  readonly #worker: Worker;
+  readonly #worker = takeWorker();
+  readonly #port: MessagePort;
   readonly #ended = new AbortController();
-  readonly #exited: Promise<void>;
+  readonly #fail = (error: unknown): void => this.#ended.abort(error);
+  #closing: Promise<void> | null = null;
 
   /** The first statement opens the database, and creates it if necessary unless it is `readOnly`. */
   constructor(path: string, { readOnly = false } = {}) {
-    // Node.js 22 prints a warning that its SQLite module is experimental.
-    const execArgv = ['--no-warnings'];
-    this.#worker = new Worker(PROGRAM, { eval: true, workerData: { path, readOnly }, execArgv });
-    this.#worker.on('error', (error) => this.#ended.abort(error));
-    this.#exited = new Promise((resolve) => {
-      this.#worker.once('exit', () => {
-        this.#ended.abort();
-        resolve();
-      });
-    });
+    const { port1, port2 } = new MessageChannel();
+    this.#port = port1;
+    this.#worker.on('error', this.#fail);
+    this.#worker.postMessage({ path, readOnly, port: port2 }, [port2]);
   }
 
   /**
@@ -127,14 +154,14 @@ export class SqliteThread {
    * @throws SqliteError
    */
   async run(sql: string, runs: Runs | TextRows = [[]]): Promise<SqliteRow[]> {
-    if ('text' in runs) this.#worker.postMessage({ sql, loaded: runs });
+    if ('text' in runs) this.#port.postMessage({ sql, loaded: runs });
     else {
       // One long array is copied to the thread much faster than many short ones.
       const values: SqliteValue[] = [];
       for (const run of runs) for (const value of run) values.push(value);
-      this.#worker.postMessage({ sql, values, count: runs.length });
+      this.#port.postMessage({ sql, values, count: runs.length });
     }
-    const reply: Reply = (await once(this.#worker, 'message', { signal: this.#ended.signal }))[0];
+    const reply: Reply = (await once(this.#port, 'message', { signal: this.#ended.signal }))[0];
     if ('error' in reply) throw new SqliteError(reply.error);
     return reply.rows;
   }
@@ -153,7 +180,28 @@ export class SqliteThread {
 
   /** Rolls back an open transaction. */
   close(): Promise<void> {
-    this.#worker.postMessage('close');
-    return this.#exited;
+    this.#closing ??= this.#release();
+    return this.#closing;
+  }
+
+  async #release(): Promise<void> {
+    const { signal } = this.#ended;
+    this.#port.postMessage('close');
+    try {
+      // The channel closes after the reply to a pending statement, but also if the thread fails.
+      await Promise.all([once(this.#port, 'close', { signal }), this.#untilConfirmed(signal)]);
+    } catch (error) {
+      if (signal.aborted) return; // the connection has ended with its thread
+      throw error;
+    }
+    this.#ended.abort();
+    this.#worker.off('error', this.#fail).unref();
+    idleWorkers.add(this.#worker);
+  }
+
+  async #untilConfirmed(signal: AbortSignal): Promise<void> {
+    for await (const [state] of on(this.#worker, 'message', { signal })) {
+      if (state === 'closed') return;
+    }
   }
 }
