@@ -2,10 +2,16 @@
  * Finds out whether a file is open for writing. A slow export may pause for any time, and its file then looks like a
  * shorter table. Only Linux shows this, and only for the processes that this one may inspect.
  */
+import { readlinkSync } from 'node:fs';
 import { lstat, readdir, readlink, realpath } from 'node:fs/promises';
 
 /** The mode of a descriptor's link has this bit if it was opened for writing. */
 const WRITABLE = 0o200;
+/**
+ * Reading a link in `/proc` touches no disk, and costs much less than a trip through the thread pool. Only one read in so
+ * many takes that trip, which lets other work run.
+ */
+const LINKS_PER_TURN = 256;
 
 export async function isOpenForWriting(paths: readonly string[]): Promise<boolean> {
   if (paths.length === 0) return false;
@@ -23,7 +29,12 @@ export class OpenFiles {
     const processes = (await orNull(readdir('/proc'))) ?? [];
     for (const pid of processes.filter((name) => /^\d+$/.test(name))) {
       const descriptors = (await orNull(readdir(`/proc/${pid}/fd`))) ?? [];
-      await Promise.all(descriptors.map((fd) => files.#add(`/proc/${pid}/fd/${fd}`)));
+      for (const [i, fd] of descriptors.entries()) {
+        const link = `/proc/${pid}/fd/${fd}`;
+        const endsTurn = (i + 1) % LINKS_PER_TURN === 0;
+        const target = endsTurn ? await orNull(readlink(link)) : targetOrNull(link);
+        if (target !== null) files.#add(link, target);
+      }
     }
     return files;
   }
@@ -37,9 +48,7 @@ export class OpenFiles {
     return false;
   }
 
-  async #add(link: string): Promise<void> {
-    const target = await orNull(readlink(link));
-    if (target === null) return;
+  #add(link: string, target: string): void {
     const links = this.#links.get(target);
     if (links === undefined) this.#links.set(target, [link]);
     else links.push(link);
@@ -49,4 +58,12 @@ export class OpenFiles {
 /** Processes and descriptors come and go, and those of other users are hidden. */
 function orNull<T>(request: Promise<T>): Promise<T | null> {
   return request.catch(() => null);
+}
+
+function targetOrNull(link: string): string | null {
+  try {
+    return readlinkSync(link);
+  } catch {
+    return null;
+  }
 }
