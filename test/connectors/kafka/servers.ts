@@ -1,10 +1,10 @@
 /** Real Kafka brokers (`test/servers/kafka.sh`), and the independent client that talks to them (`client.py`). */
-import { execFile, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { until } from '../../helpers/poll.ts';
+import { type OwnedServer, startServer } from '../../servers/owned-server.ts';
 import { PythonProcess } from '../python-process.ts';
 
 const script = join(import.meta.dirname, '..', '..', 'servers', 'kafka.sh');
@@ -49,6 +49,7 @@ export class Broker {
   readonly dir: string;
   readonly port: number;
   readonly #properties: string;
+  #running: OwnedServer | null = null;
 
   constructor(dir: string, port: number, properties: readonly string[] = []) {
     this.dir = dir;
@@ -61,13 +62,13 @@ export class Broker {
   }
 
   async start(): Promise<void> {
-    const env = { ...process.env, KAFKA_PROPERTIES: this.#properties };
-    await promisify(execFile)(script, ['start', String(this.port), this.dir], { env });
+    const env = { KAFKA_PROPERTIES: this.#properties };
+    this.#running = await startServer(script, { port: this.port, dir: this.dir, env });
   }
 
   /** With SIGKILL. */
   async kill(): Promise<void> {
-    await promisify(execFile)(script, ['stop', this.dir]);
+    await this.#running?.stop();
   }
 
   /** Shuts down in order. Unlike a kill in Kafka 3.9, that always gives its partitions a new leader epoch. */

@@ -10,6 +10,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { type OwnedServer, startServer } from '../../servers/owned-server.ts';
 import { Sessions, sqlOnce } from './sessions.ts';
 
 const SCRIPT = join(import.meta.dirname, '..', '..', 'servers', 'postgres.sh');
@@ -17,12 +18,18 @@ const run = promisify(execFile);
 
 export const PASSWORD = 'test-secret';
 export const postgresMissing =
-  spawnSync(SCRIPT, ['check']).status === 0 ? null : 'PostgreSQL is not installed';
+  spawnSync(SCRIPT, ['bin']).status === 0 ? null : 'PostgreSQL is not installed';
 export const poolerMissing =
   spawnSync(SCRIPT, ['check', 'pool']).status === 0
     ? null
     : (postgresMissing ?? 'PgBouncer is not installed; run apt-get install pgbouncer');
 export const isPooled = process.env.POSTGRES_POOLED === '1';
+
+/** The folder with the programs of the release that has failover slots, or null if it is not installed. */
+export function failoverBin(): string | null {
+  const { status, stdout } = spawnSync(SCRIPT, ['bin', 'failover'], { encoding: 'utf8' });
+  return status === 0 ? stdout.trim() : null;
+}
 
 /** A port of loopback that was free a moment ago. */
 export async function freePort(): Promise<number> {
@@ -40,14 +47,21 @@ function tableUrl(port: number, table: string, user: string): string {
 export class PostgresServer {
   dir = '';
   port = 0;
+  readonly #env: Readonly<Record<string, string>>;
+  #running: OwnedServer | null = null;
   #poolPort = 0;
   #pooling: Promise<unknown> | null = null;
   #sessions: Sessions | null = null;
 
+  /** @param env variables for `postgres.sh` and the server */
+  constructor(env: Readonly<Record<string, string>> = {}) {
+    this.#env = env;
+  }
+
   async start(): Promise<void> {
     this.dir ||= mkdtempSync(join(tmpdir(), 'rainstorm-postgres-'));
     this.port ||= await freePort();
-    await run(SCRIPT, ['start', String(this.port), this.dir]);
+    this.#running = await startServer(SCRIPT, { port: this.port, dir: this.dir, env: this.#env });
     if (isPooled) await this.startPooler();
   }
 
@@ -71,7 +85,7 @@ export class PostgresServer {
   /** Like a crash. */
   async stop(): Promise<void> {
     this.#pooling = null;
-    await run(SCRIPT, ['stop', this.dir]);
+    await this.#running?.stop();
     this.renewSessions();
   }
 

@@ -1,10 +1,10 @@
 /** A real S3 server on loopback, and boto3 as a client that shares no code with the connector. */
-import { execFile, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
+import { type OwnedServer, startServer } from '../../servers/owned-server.ts';
 import { toolsMissing } from '../parquet/tools.ts';
 import { PythonProcess } from '../python-process.ts';
 
@@ -13,7 +13,6 @@ const SCRIPT = join(SERVERS, 's3.sh');
 /** The server takes so many consecutive ports. They are below those that the kernel hands out. */
 const PORTS = 8;
 const PORT_MIN = 20_000;
-const run = promisify(execFile);
 
 export const SECRET = 'test-secret';
 export const s3Missing =
@@ -38,18 +37,19 @@ async function freePorts(): Promise<number> {
 export class S3Server {
   #dir = '';
   #port = 0;
+  #running: OwnedServer | null = null;
   #client: PythonProcess | null = null;
 
   async start(): Promise<void> {
     this.#dir ||= mkdtempSync(join(tmpdir(), 'rainstorm-s3-'));
     this.#port ||= await freePorts();
     writeFileSync(this.secretFile, SECRET);
-    await run(SCRIPT, ['start', String(this.#port), this.#dir]);
+    this.#running = await startServer(SCRIPT, { port: this.#port, dir: this.#dir });
   }
 
   /** Like a crash. */
   async stop(): Promise<void> {
-    await run(SCRIPT, ['stop', this.#dir]);
+    await this.#running?.stop();
   }
 
   async remove(): Promise<void> {
