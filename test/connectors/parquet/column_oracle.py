@@ -163,9 +163,5 @@ def trips(path: str) -> None:
 
 
 if __name__ == '__main__':
-    if sys.argv[1] != 'trips':
-        from oracle import NoPandas
-
-        sys.meta_path.insert(0, NoPandas())  # type: ignore[arg-type]
     commands: dict[str, Callable[..., Any]] = {'write': write, 'compare': compare, 'trips': trips}
     print(json.dumps(commands[sys.argv[1]](*sys.argv[2:])))

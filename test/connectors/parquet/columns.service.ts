@@ -11,7 +11,7 @@ import {
 import { linesOf, Place, same } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
-import { runTool, toolsMissing } from './tools.ts';
+import { runTool, runWithPandas, toolsMissing } from './tools.ts';
 
 const ORACLE = join(import.meta.dirname, 'column_oracle.py');
 const SEED = process.env.SEED ?? '1';
@@ -83,7 +83,7 @@ testUnless(
   'a job reads the index, zones and durations of pandas, also in dead letters',
   async (t) => {
     const place = new Place(t);
-    await runTool(ORACLE, 'trips', place.path('trips.parquet'));
+    await runWithPandas(ORACLE, 'trips', place.path('trips.parquet'));
     const rows = await open(place.path('trips.parquet'));
     t.deepEqual(rows.types, {
       ...{ start: 'timestamptz', took: 'duration(us)', line: 'string', fare: 'decimal(4,2)' },
@@ -136,7 +136,7 @@ testUnless(
   'a typed job resumes inside a row group, and must read its source directly',
   async (t) => {
     const place = new Place(t);
-    await runTool(ORACLE, 'trips', place.path('trips.parquet'));
+    await runWithPandas(ORACLE, 'trips', place.path('trips.parquet'));
     place.write(
       'fares.py',
       `import os, time, rainstorm

@@ -27,14 +27,6 @@ ROWS = 400
 BIG = Decimal('-1234567890123456789012345678.0123456789')
 
 
-class NoPandas:
-    """Hides pandas. PyArrow imports it if it can, which takes longer than any of these commands."""
-
-    def find_spec(self, name: str, *_: object) -> None:
-        if name == 'pandas':
-            raise ModuleNotFoundError(name, name=name)
-
-
 def sample() -> pa.Table:
     rng = random.Random(1)
 
@@ -198,6 +190,5 @@ def read(*paths: str) -> list[dict[str, Any]]:
 
 
 if __name__ == '__main__':
-    sys.meta_path.insert(0, NoPandas())
     commands = {'write': write, 'compare': compare, 'copied': copied, 'orders': orders, 'mixed': mixed, 'read': read}
     print(json.dumps(commands[sys.argv[1]](*sys.argv[2:])))

@@ -13,29 +13,33 @@ def texts(table: object) -> list[tuple[str]]:
     return duckdb.from_arrow(table).select('COLUMNS(*)::VARCHAR').fetchall()
 
 
-def rows_at_bounds(path: str) -> list[int]:
+def rows_at_bounds(path: str, rows: pyarrow.Table) -> list[int]:
     """Wrong statistics would make DuckDB skip the rows with the least or greatest value."""
-    table, counts = duckdb.from_arrow(pyarrow.parquet.read_table(path)), []
-    for name, kind in zip(table.columns, table.types):
-        if kind.id in ('list', 'struct'):
-            continue
-        for bound in table.aggregate(f'min("{name}")::VARCHAR, max("{name}")::VARCHAR').fetchall()[0]:
-            query = f"""SELECT count(*) FROM '{path}' WHERE "{name}" = ?::{kind}"""
+    table, counts = duckdb.from_arrow(rows), []
+    flat = {name: kind for name, kind in zip(table.columns, table.types) if kind.id not in ('list', 'struct')}
+    if not flat:
+        return []
+    extremes = ', '.join(f'[min("{name}")::VARCHAR, max("{name}")::VARCHAR]' for name in flat)
+    for (name, kind), bounds in zip(flat.items(), table.aggregate(extremes).fetchall()[0]):
+        query = f"""SELECT count(*) FROM '{path}' WHERE "{name}" = ?::{kind}"""
+        for bound in bounds:
             counts += duckdb.execute(query, [bound]).fetchall()[0]
     return counts
 
 
 def readings(path: str) -> dict[str, object]:
+    rows = pyarrow.parquet.read_table(path)
     return {
         'schema': duckdb.sql(f"SELECT * EXCLUDE (file_name) FROM parquet_schema('{path}')").fetchall(),
         'metadata': pyarrow.parquet.read_metadata(path).metadata,
         'DuckDB': duckdb.sql(f"SELECT COLUMNS(*)::VARCHAR FROM '{path}'").fetchall(),
-        'PyArrow': texts(pyarrow.parquet.read_table(path)),
+        'PyArrow': texts(rows),
         'Polars': texts(polars.read_parquet(path).to_arrow()),
-        'bounds': rows_at_bounds(path),
+        'bounds': rows_at_bounds(path, rows),
     }
 
 
+duckdb.execute('SET threads = 1')
 differences = []
 for first, second in zip(sys.argv[1::2], sys.argv[2::2]):
     expected, found = readings(first), readings(second)

@@ -2,6 +2,7 @@
 import { execFile, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { PythonProcess } from '../python-process.ts';
 
 const script = join(import.meta.dirname, '..', '..', 'servers', 'lake-tools.sh');
 
@@ -10,12 +11,17 @@ export const toolsMissing =
     ? null
     : 'DuckDB and PyArrow are not installed; run test/servers/lake-tools.sh install';
 
-/** Runs a Python script with these tools, and returns the JSON that it prints. */
+let runner: PythonProcess | null = null;
+
+/** Runs a Python script with these tools, and returns the JSON that it prints. All calls share one process. */
 export async function runTool<T>(path: string, ...args: readonly string[]): Promise<T> {
-  const { stdout } = await promisify(execFile)(script, ['run', path, ...args], {
-    maxBuffer: 256 * 1024 * 1024,
-  });
-  return JSON.parse(stdout) as T;
+  runner ??= new PythonProcess(script, ['run', join(import.meta.dirname, 'tool_runner.py')]);
+  return JSON.parse(await runner.call<string>(path, ...args));
+}
+
+/** Runs a script that needs pandas, which the shared process hides. */
+export async function runWithPandas(path: string, ...args: readonly string[]): Promise<void> {
+  await promisify(execFile)(script, ['run', path, ...args]);
 }
 
 export interface Table {

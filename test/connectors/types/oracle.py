@@ -19,15 +19,6 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 from random_rows import ROWS, row_of
 
-
-class NoPandas:
-    """PyArrow imports pandas if it can, which takes longer than any of these commands."""
-
-    def find_spec(self, name: str, *_: object) -> None:
-        if name == 'pandas':
-            raise ModuleNotFoundError(name, name=name)
-
-
 Table = tuple[dict[str, str], list[dict[str, Any]]]
 
 SCHEMA = pa.schema({
@@ -120,5 +111,4 @@ def compare(seed: str, *targets: str) -> list[dict[str, Any]]:
 
 
 if __name__ == '__main__':
-    sys.meta_path.insert(0, NoPandas())
     print(json.dumps({'write': write, 'compare': compare}[sys.argv[1]](*sys.argv[2:])))
