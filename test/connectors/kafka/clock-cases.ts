@@ -1,8 +1,10 @@
 /** `now()` over topics. */
 import { checkNoFalseAlert, checkSlowPayment, linesOf } from '../../e2e/helpers/unpaid-orders.ts';
+import { scaled } from '../../helpers/soak.ts';
 import { kafkaTest } from './shared-broker.ts';
 
-const BACKLOG = Array.from({ length: 100_000 }, () => 0);
+/** A step of the source has at most 1 MiB, which is about 25,000 of these messages. */
+const BACKLOG = Array.from({ length: scaled(55_000, 100_000) }, () => 0);
 
 kafkaTest('a backlog in a topic raises no false alert', async (t, { client, place, url }) => {
   // The second partition of each topic stays empty.

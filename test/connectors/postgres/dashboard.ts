@@ -6,6 +6,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Random } from '../../../src/core/index.ts';
+import { scaled } from '../../helpers/soak.ts';
 import type { PostgresServer } from './server.ts';
 
 const COUNTRIES = 'SELECT country, count(*) AS orders FROM @orders GROUP BY 1';
@@ -82,7 +83,7 @@ export class Dashboard {
     await this.#sql(`DELETE FROM allowed; INSERT INTO allowed SELECT unnest('{${texts}}'::int[])`);
   }
 
-  /** Polls every 10 ms, and resolves with the number of reads. @throws at the first wrong one */
+  /** Polls many times a second, and resolves with the number of reads. @throws at the first wrong one */
   async read(): Promise<number> {
     const [reads] = await this.#sql(`CREATE PROCEDURE poll(INOUT reads int) LANGUAGE plpgsql AS $$
       DECLARE shown text; texts int[]; is_true boolean;
@@ -97,7 +98,7 @@ export class Dashboard {
           IF NOT is_true THEN RAISE 'never an answer to the texts %: %', texts, shown; END IF;
           reads := reads + 1;
           COMMIT;
-          PERFORM pg_sleep(0.01);
+          PERFORM pg_sleep(${scaled(0.05, 0.01)});
         END LOOP;
       END $$`).then(() => this.#server.sql(`CALL ${this.#schema}.poll(0)`));
     return Number(reads);

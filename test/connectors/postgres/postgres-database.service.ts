@@ -149,10 +149,10 @@ testUnless(postgresMissing, 'a query waits for the snapshot of its table', async
 
 testUnless(
   postgresMissing,
-  'a hundred tables share one slot, and keep their counts',
+  'more than 64 tables share one slot, and keep their counts',
   async (t) => {
     const { place, start, untilLine, url } = placeOf(t);
-    const numbers = range(0, 100);
+    const numbers = range(0, scaled(66, 99));
     const create = (
       n: number,
     ) => `CREATE TABLE many${n} (id int PRIMARY KEY, note text, at timestamptz);
@@ -161,9 +161,9 @@ testUnless(
     const union = numbers.map((n) => `SELECT id FROM '${url(`many${n}`)}'`).join(' UNION ALL ');
     place.write('many.sql', `SELECT count(*) AS n FROM (${union})`);
     start(['run', 'many.sql', '--follow', '--to', 'out.jsonl']);
-    await untilLine('out.jsonl', /"n":99/);
+    await untilLine('out.jsonl', new RegExp(`"n":${numbers.length}`));
     await server.sql(numbers.map((n) => `INSERT INTO many${n} VALUES (0);`).join(''));
-    await untilLine('out.jsonl', /"n":199/);
+    await untilLine('out.jsonl', new RegExp(`"n":${2 * numbers.length}`));
     t.is((await slotsOf('many')).length, 1);
     await place.done(t, ['stop', 'many']);
     t.is(place.lines('out.jsonl').length, 2);

@@ -130,13 +130,13 @@ testUnless(postgresMissing, 'an order gets the price at its own commit', async (
   await shop.matchesTruth();
 });
 
-testUnless(postgresMissing, 'that holds through kills and backlogs', async (t) => {
+testUnless(postgresMissing, 'that holds through a kill and a backlog', async (t) => {
   const shop = await shopOf(t, 'killed');
   const workshop = new Workshop();
   t.teardown(() => workshop.close());
   const program = await workshop.build();
   shop.writeQuery(', inserts := true');
-  const killsMax = scaled(2, 4);
+  const killsMax = scaled(1, 4);
   for (let kills = 0; kills <= killsMax; kills++) {
     const before = shop.results().length;
     const job = start(program, shop.place.dir, ...shop.words);

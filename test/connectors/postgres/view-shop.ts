@@ -3,6 +3,7 @@ import type { ExecutionContext } from 'ava';
 import type { SourceVerdict } from '../../../src/verify/index.ts';
 import { Place, type Running } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
+import { scaled } from '../../helpers/soak.ts';
 import { followedRun } from './followed-run.ts';
 import { PASSWORD, type PostgresServer } from './server.ts';
 
@@ -29,8 +30,6 @@ export class ViewShop {
   static async create(t: ExecutionContext, server: PostgresServer, schema: string, more = '') {
     const shop = new ViewShop(t, server, schema);
     await shop.sql(`CREATE SCHEMA ${schema}; ${TABLES}; ${more}`);
-    // A suspended job keeps its slot, and the server has only a few.
-    t.teardown(() => shop.place.run(['stop', schema]).then(() => undefined));
     return shop;
   }
 
@@ -108,7 +107,7 @@ export class ViewShop {
     return { ...JSON.parse(stdout), code };
   }
 
-  /** Commits small transactions over both tables, about 100 a second, until the function that it returns is called. */
+  /** Commits small transactions over both tables, several a second, until the function that it returns is called. */
   async write(): Promise<() => Promise<void>> {
     await this.sql(
       'CREATE TABLE IF NOT EXISTS writing (); INSERT INTO writing DEFAULT VALUES; CREATE SEQUENCE IF NOT EXISTS ids START 100',
@@ -119,10 +118,10 @@ export class ViewShop {
         n := nextval('${this.schema}.ids');
         INSERT INTO ${orders} VALUES (n, 1 + n % 2, 'paid', n % 7 + 0.25, 1 + n % 3, clock_timestamp());
         UPDATE ${orders} SET status = 'cancelled', total = total + 1 WHERE id = n - 5 AND n % 3 = 0;
-        DELETE FROM ${orders} WHERE id = n - 20 AND n % 2 = 0;
-        UPDATE ${stores} SET city = 'city ' || n % 3 WHERE id = 2 AND n % 25 = 0;
+        DELETE FROM ${orders} WHERE id = n - 8 AND n % 2 = 0;
+        UPDATE ${stores} SET city = 'city ' || n % 3 WHERE id = 2 AND n % 5 = 0;
         COMMIT;
-        PERFORM pg_sleep(0.01);
+        PERFORM pg_sleep(${scaled(0.2, 0.01)});
       END LOOP; END $$`);
     const stop = async (): Promise<void> => {
       await this.sql('DELETE FROM writing');
