@@ -13,4 +13,6 @@ import './clock-cases.ts';
 import './time-cases.ts';
 import './from-now-cases.ts';
 import './freshness-cases.ts';
+import './mirror-cases.ts';
 import '../contract/kafka-cases.ts';
+import './leader-cases.ts';

@@ -56,8 +56,9 @@ test.after.always(async () => {
 export function kafkaTest(
   title: string,
   body: (t: ExecutionContext, kafka: Kafka) => Promise<void>,
+  alsoMissing: string | null = null,
 ): void {
-  testUnless(whyNoKafka, title, (t) => {
+  testUnless(whyNoKafka ?? alsoMissing, title, (t) => {
     const run = turn.then(async () => {
       started ??= start();
       const { broker, client } = await started;

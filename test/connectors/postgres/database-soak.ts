@@ -1,11 +1,11 @@
 /** The soak of a query over several tables; see `npm run soak -- database`. */
-import { match } from 'node:assert';
+import { match, rejects } from 'node:assert';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { reasonOf } from '../../../src/core/index.ts';
 import { type Patch, type Program, Workshop } from '../../crash/program.ts';
 import { runTrial } from './database-trial.ts';
-import { soakFailover } from './failover-soak.ts';
+import { LAGGING_FAILURE, promote } from './failover-trial.ts';
 import { PostgresServer } from './server.ts';
 
 /** Each splits a transaction, and must be noticed. */
@@ -55,7 +55,11 @@ try {
       console.log(`noticed: ${guard} (${outcome})`);
     }
   } else if (words.includes('--failover')) {
-    await soakFailover(await workshop.build());
+    const large = { program: await workshop.build(), orders: 2000 };
+    const { results, commits } = await promote({ ...large, isLagging: false });
+    console.log(`a promotion: each of ${results} results was true at one of ${commits} commits`);
+    await rejects(promote({ ...large, isLagging: true }), LAGGING_FAILURE);
+    console.log('the promotion of a lagging standby fails the job');
   } else {
     const { results, commits } = await trial('shop', await workshop.build(), kills);
     console.log(

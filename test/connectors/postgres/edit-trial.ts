@@ -21,14 +21,20 @@ export interface EditTrial {
   readonly cluster?: Cluster | undefined;
   /** The numbers of the texts, beginning with the one that the job starts with. */
   readonly texts: readonly number[];
+  /** How many orders the table starts with. */
+  readonly orders: number;
   readonly seed: number;
   readonly kills: boolean;
+  /** How long after the start of a phase a kill may come. By default it comes at once. */
+  readonly killDelayMsMax?: number;
   readonly report?: (line: string) => void;
 }
 
 type Process = ReturnType<typeof start>;
 
 const ACCEPTED = /a new version \(/;
+/** The phases of an edit in which the kills come, in turn. */
+const PHASES = ['accepted', 'switched', 'begun', 'accepted'] as const;
 const WAIT_MS = 300_000;
 
 export function randomTexts(edits: number, seed: number): number[] {
@@ -43,7 +49,7 @@ export async function runEdits(trial: EditTrial): Promise<number> {
   const { server, schema, texts, seed } = trial;
   const dashboard = new Dashboard(server, schema, seededRandom(seed));
   const job = new EditedJob(trial, dashboard);
-  await dashboard.create(6000);
+  await dashboard.create(trial.orders);
   const stopChanging = repeat(() => dashboard.change());
   try {
     await job.begin(texts[0]);
@@ -126,17 +132,18 @@ class EditedJob {
   }
 
   async #moment(update: Process, text: number): Promise<string> {
-    const phase = this.#kills++ % 4;
+    const phase = PHASES[this.#kills++ % PHASES.length];
     const hasEnded = () => update.child.exitCode !== null;
-    if (phase > 0) await this.until('a version', () => ACCEPTED.test(update.said()) || hasEnded());
+    if (phase !== 'begun')
+      await this.until('a version', () => ACCEPTED.test(update.said()) || hasEnded());
     if (hasEnded()) await update.ends(0);
-    if (phase === 3) {
+    if (phase === 'switched') {
       await this.until(`text ${text}`, () => this.#dashboard.shows(text));
       return 'at the switch';
     }
-    const ms = between(this.#random, 0, 2500);
+    const ms = between(this.#random, 0, this.#trial.killDelayMsMax ?? 0);
     await pause(ms);
-    return `${ms} ms after ${phase === 0 ? 'the command began' : 'the version was accepted'}`;
+    return `${ms} ms after ${phase === 'begun' ? 'the command began' : 'the version was accepted'}`;
   }
 
   /** Only an edit that was not accepted yet is asked for again. */

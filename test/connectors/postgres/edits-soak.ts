@@ -32,7 +32,7 @@ const workshop = new Workshop();
 let cluster: Cluster | undefined;
 
 function place(schema: string) {
-  return { server, schema, seed, folder: mkdtempSync(join(server.dir, 'job-')) };
+  return { server, schema, seed, orders: 6000, folder: mkdtempSync(join(server.dir, 'job-')) };
 }
 
 try {
@@ -61,6 +61,7 @@ try {
       cluster,
       texts,
       kills: true,
+      killDelayMsMax: 2500,
       report,
     });
     console.log(`seed ${seed}, ${edits} edits and kills: each of ${reads} reads was an answer`);

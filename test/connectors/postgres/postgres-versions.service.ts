@@ -1,4 +1,4 @@
-/** New versions of a query from PostgreSQL to PostgreSQL. `npm run soak -- edits` adds kills. */
+/** New versions of a query from PostgreSQL to PostgreSQL. `npm run soak -- edits` adds edits and kills. */
 import { appendFileSync } from 'node:fs';
 import test from 'ava';
 import type { JobView } from '../../../src/leader/index.ts';
@@ -16,11 +16,11 @@ const server = new PostgresServer();
 test.before(() => (postgresMissing === null ? server.start() : undefined));
 test.after.always(() => server.remove());
 
-serialTest('a reader sees whole tables while types and keys are edited', async (t) => {
+serialTest('a reader sees whole tables through killed edits of types and keys', async (t) => {
   t.timeout(600_000);
   const program = { command: rainstormCommand(), env: {} };
-  const trial = { server, schema: 'edits', program, folder: tmpDir(t), seed: 1, kills: false };
-  t.true((await runEdits({ ...trial, texts: [1, 0, 3] })) > 0);
+  const trial = { server, schema: 'edits', program, folder: tmpDir(t), seed: 1, kills: true };
+  t.true((await runEdits({ ...trial, orders: 400, texts: [1, 0, 3], report: t.log })) > 0);
 });
 
 serialTest(

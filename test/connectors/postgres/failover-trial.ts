@@ -1,37 +1,71 @@
-/** Promotes a standby under a query over the tables of `shop.ts`; see `npm run soak -- database`. */
-import { match, ok } from 'node:assert';
+/** Promotes a standby under a query over the tables of `shop.ts`. */
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { reasonOf, seededRandom } from '../../../src/core/index.ts';
+import { seededRandom } from '../../../src/core/index.ts';
 import type { Program } from '../../crash/program.ts';
 import { until } from '../../helpers/poll.ts';
 import { repeat, start } from './killed-job.ts';
-import { PASSWORD, PostgresServer } from './server.ts';
+import { failoverBin, PASSWORD, PostgresServer } from './server.ts';
 import { resultsIn, Shop } from './shop.ts';
+
+const bin = failoverBin() ?? '';
+
+export const failoverMissing =
+  bin === '' ? 'PostgreSQL 17 is not installed; run test/servers/postgres.sh install' : null;
+export const LAGGING_FAILURE = /promoted or restored without the last transactions/;
+
+interface Promotion {
+  readonly program: Program;
+  /** How many orders the snapshot has. */
+  readonly orders: number;
+  /** The standby misses the last transactions, and the job does not wait for it. */
+  readonly isLagging: boolean;
+}
 
 async function startStandby(primary: PostgresServer, standby: PostgresServer): Promise<void> {
   standby.dir = mkdtempSync(join(tmpdir(), 'rainstorm-postgres-'));
   const data = join(standby.dir, 'data');
   const from = `host=127.0.0.1 port=${primary.port} user=test dbname=postgres password=${PASSWORD}`;
-  const tool = join(process.env.POSTGRES_BIN ?? '', 'pg_basebackup');
-  execFileSync(tool, ['-d', from, '-D', data, '-R', '-C', '-S', 'standby', '-c', 'fast']);
+  const tool = join(bin, 'pg_basebackup');
+  execFileSync(tool, [
+    '-d',
+    from,
+    '-D',
+    data,
+    '-R',
+    '-C',
+    '-S',
+    'standby',
+    '-c',
+    'fast',
+    '--no-sync',
+  ]);
   const settings = 'hot_standby_feedback = on\nsync_replication_slots = on\n';
   appendFileSync(join(data, 'postgresql.auto.conf'), settings);
   if (process.getuid?.() === 0) execFileSync('chown', ['-R', 'postgres', data]);
   await standby.start();
 }
 
-/** @param isLagging the standby misses the last transactions, and the job does not wait for it */
-async function promote(program: Program, isLagging: boolean): Promise<string> {
-  const [primary, standby] = [new PostgresServer(), new PostgresServer()];
+/** Both servers would take these steps by themselves, but only every 15 to 30 seconds. */
+async function syncSlot(primary: PostgresServer, standby: PostgresServer): Promise<boolean> {
+  await primary.sql('SELECT pg_log_standby_snapshot()');
+  await standby.sql('SELECT pg_reload_conf()'); // wakes the worker that copies slots
+  const synced = 'SELECT 1 FROM pg_replication_slots WHERE synced AND NOT temporary';
+  return (await standby.sql(synced)).length > 0;
+}
+
+/** Returns how many results and commits there were. @throws if the job fails, or a result has never been true */
+export async function promote({ program, orders, isLagging }: Promotion) {
+  const env = { POSTGRES_BIN: bin };
+  const [primary, standby] = [new PostgresServer(env), new PostgresServer(env)];
   let job: ReturnType<typeof start> | null = null;
   try {
     await primary.start();
     const [before, after] = [primary, standby].map((one) => new Shop(one, 'shop', seededRandom(1)));
-    await before.create(2000);
+    await before.create(orders);
     await startStandby(primary, standby);
     if (!isLagging) {
       await primary.sql("ALTER SYSTEM SET synchronized_standby_slots = 'standby'");
@@ -51,12 +85,12 @@ async function promote(program: Program, isLagging: boolean): Promise<string> {
       const last = (await shop.history()).at(-1);
       await untilTrue(`the result ${last}`, async () => results().at(-1) === last);
     };
+    await untilCurrent(before);
     const stopChanging = repeat(async () => {
       await before.change(3);
       await pause(50);
     });
-    const synced = 'SELECT 1 FROM pg_replication_slots WHERE synced AND NOT temporary';
-    await untilTrue('the copy of the slot', async () => (await standby.sql(synced)).length > 0);
+    await untilTrue('the copy of the slot', () => syncSlot(primary, standby));
     await untilTrue('some results', async () => results().length > 3);
     if (isLagging) {
       await stopChanging();
@@ -71,20 +105,13 @@ async function promote(program: Program, isLagging: boolean): Promise<string> {
     await standby.sql('SELECT pg_promote()');
     await after.changeMany(2000);
     running.child.kill('SIGCONT');
-    await after.change(50);
+    await after.change(10);
     await untilCurrent(after);
     await after.check(results());
-    return `each of ${results().length} results was true at one of ${(await after.history()).length} commits`;
+    return { results: results().length, commits: (await after.history()).length };
   } finally {
     job?.child.kill('SIGKILL');
+    await job?.closed;
     await Promise.all([primary.remove(), standby.remove()]);
   }
-}
-
-export async function soakFailover(program: Program): Promise<void> {
-  ok(process.env.POSTGRES_BIN, 'set POSTGRES_BIN to the programs of PostgreSQL 17 or later');
-  console.log(`a promotion under load: ${await promote(program, false)}`);
-  const lagging = await promote(program, true).catch(reasonOf);
-  match(lagging, /promoted or restored without the last transactions/);
-  console.log('the promotion of a lagging standby fails the job');
 }
