@@ -320,7 +320,7 @@ test('row groups, pages and dictionaries end where the library ends them, also i
   const nested = { a: 'list<int32>', b: 'list<struct<v:double,is:boolean>>' };
   await compare(t, [{ types: nested, lines: lists }], { kernels });
   for (const [letters, last] of [
-    ['ab', {}],
+    ...scaled([], [['ab', {}]]),
     ['é\n😀', {}],
     ['ab', { late: 1 }],
   ] as const) {
