@@ -56,6 +56,7 @@ CLOSE = {
     'about': ("approx_distinct('t')", 'count(distinct t)', 0.03),
     'median': ("approx_quantile('p', 0.5)", 'quantile_disc(p, 0.5)::double', 0.010001),
 }
+FIELDS = '{' + ', '.join(f'{name!r}: agg.{found[0]}' for name, found in {**EXACT, **CLOSE}.items()) + '}'
 JOB = f"""import os, rainstorm
 from rainstorm import agg
 
@@ -69,7 +70,7 @@ def kills_engine(row):
     return True
 
 rows.timed('t', late='1d')
-fields = {{{', '.join(f'{name!r}: agg.{found[0]}' for name, found in {**EXACT, **CLOSE}.items())}}}
+fields = {FIELDS}
 """
 JOB += ''.join(
     f"rows.branch().aggregate(fields, key='k', name='{n}', {w[0]}).to('{n}.jsonl')\n" for n, w in WINDOWS.items()
@@ -90,10 +91,16 @@ def data(seed):
     return 't,k,u,p,kill,stamp,version\n' + ''.join(line for _, line in sorted(rows))
 
 
-def compare(folder, name, rows):
+def load(path):
+    types = {'t': 'bigint', 'k': 'text', 'u': 'bigint', 'p': 'decimal(12,2)'}
+    types.update(dict.fromkeys(('kill', 'stamp', 'version'), 'text'))
+    duckdb.sql(f"create or replace table data as from read_csv('{path}', columns={types}, header=true)")
+
+
+def compare(name, found):
+    _, rows = WINDOWS[name]
     columns = ', '.join(found[1] for found in {**EXACT, **CLOSE}.values())
     expected = duckdb.sql(f'select k, w, {columns} from {rows} group by k, w order by k, min(t), w').fetchall()
-    found = [json.loads(line) for line in (folder / f'{name}.jsonl').read_text().splitlines()]
     found = sorted(
         (one for one in found if one.get('final', True)), key=lambda one: (one['k'], one['first'], one.get('start'))
     )
@@ -123,12 +130,11 @@ def main(executable, seed='1'):
             while codes[-1] == -9:
                 codes.append(subprocess.run(command, cwd=folder).returncode)
             assert codes[0] == -9 and codes[-1] == 0, codes
-            types = {'t': 'bigint', 'k': 'text', 'u': 'bigint', 'p': 'decimal(12,2)'}
-            types.update(dict.fromkeys(('kill', 'stamp', 'version'), 'text'))
-            duckdb.sql(
-                f"create or replace table data as from read_csv('{folder / 'in.csv'}', columns={types}, header=true)"
-            )
-            results = sum(compare(folder, window, rows) for window, (_, rows) in WINDOWS.items())
+            load(folder / 'in.csv')
+            results = 0
+            for window in WINDOWS:
+                lines = (folder / f'{window}.jsonl').read_text().splitlines()
+                results += compare(window, map(json.loads, lines))
             print(f'{tasks} tasks, {len(codes) - 1} kills: {results:,} results of {len(WINDOWS)} windows equal DuckDB')
 
 

@@ -1,4 +1,4 @@
-/** Runs the tests that need pandas, Polars, PyArrow and orjson. */
+/** Runs the tests that need pandas, Polars, PyArrow, orjson or DuckDB's Python package. */
 import { execFile, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -13,6 +13,8 @@ for (const [file, title] of [
   ['formats/frame_values_test.py', 'a cell has the same value in every library, format and batch'],
   ['formats/library_values_test.py', 'NumPy and pandas scalars follow the rule for values'],
   ['formats/orjson_test.py', 'orjson changes no value and no line of output'],
+  ['graph/aggregations_test.py', 'every aggregation in every kind of window equals DuckDB'],
+  ['sql/nexmark_test.py', "the Nexmark examples in SQL give the oracle's rows"],
 ]) {
   testUnless(missing, title, async (t) => {
     const script = join(import.meta.dirname, file);

@@ -145,6 +145,18 @@ class RandomJoins(unittest.TestCase):
             for seed in range(8):
                 Trial(NOT_IN, ['changing'] * 2, seed).run()
 
+    def test_a_cycle_of_joins_with_correlated_subqueries_as_in_tpc_h(self):
+        sql = (
+            'SELECT a.k, count(*), 100 * sum(b.v * (1 - 0.01 * c.v)) FROM a, b, a c, b d '
+            'WHERE a.k = b.k AND b.id % 2 = c.id % 2 AND c.k = d.k AND d.id % 2 = a.id % 2 '
+            'AND b.v = (SELECT min(v) FROM b e WHERE e.k = a.k) '
+            'AND NOT EXISTS (FROM b f WHERE f.id = c.id AND f.k <> c.k) GROUP BY a.k'
+        )
+        trial = Trial(sql, ['changing'] * 2, 0)
+        trial.run()
+        self.assertFalse(trial.plan.is_whole, trial.plan.warnings)
+        self.assertTrue(trial.result)
+
     def test_all_columns_of_a_changing_table_may_be_joined_with_constants(self):
         Trial('SELECT id, k FROM a JOIN range(3) r(i) ON i = k', ['changing'], 0).run()
 
