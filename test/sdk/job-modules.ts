@@ -1,6 +1,7 @@
 /**
  * The Python modules of the jobs tier, which start processes or run many whole jobs. Each group has a
  * file `python-GROUP.job.ts`, so that groups run side by side. All other modules are in the unit tier.
+ * Split a group that takes much more than 100 s of processor time.
  */
 export const JOB_MODULES = {
   processes: [
@@ -33,16 +34,10 @@ export const JOB_MODULES = {
   inputs: [
     'query/test_query_columns.py',
     'query/test_query_csv.py',
-    'query/test_query_decimals.py',
     'query/test_query_files.py',
     'query/test_query_functions.py',
-    'query/test_query_mixed.py',
     'query/test_query_order.py',
-    'query/test_query_positions.py',
     'query/test_query_refusals.py',
-    'query/test_query_sample.py',
-    'query/test_query_values.py',
-    'query/test_query_widening.py',
     'sql/test_sql_few_rows.py',
     'sql/test_sql_meanings.py',
     'sql/test_sql_speedups.py',
@@ -53,31 +48,38 @@ export const JOB_MODULES = {
     'query/test_query_splits.py',
     'query/test_query_wrong_clocks.py',
     'sql/test_sql_clock.py',
-    'sql/test_sql_over.py',
-    'sql/test_sql_stamps.py',
-    'sql/test_sql_timed_property.py',
-    'sql/test_sql_windows.py',
-    'sql/test_sql_windows_property.py',
   ],
   rules: [
     'query/test_query_merged_keys.py',
     'sql/test_sql_keys.py',
     'sql/test_sql_lookups.py',
     'sql/test_sql_property.py',
-    'sql/test_sql_tiers.py',
-    'sql/test_sql_ties.py',
     'sql/test_sql_unnests.py',
     'sql/test_sql_view.py',
   ],
   state: [
     'query/test_query_applied.py',
-    'query/test_query_edits.py',
-    'query/test_query_edits_property.py',
-    'sql/test_sql_cost.py',
     'sql/test_sql_inspection.py',
-    'sql/test_sql_join_cost.py',
     'sql/test_sql_large_stores.py',
     'sql/test_sql_parts.py',
     'sql/test_sql_table_file.py',
+    'sql/test_sql_tiers.py',
   ],
+  types: [
+    'query/test_query_decimals.py',
+    'query/test_query_mixed.py',
+    'query/test_query_positions.py',
+    'query/test_query_sample.py',
+    'query/test_query_values.py',
+    'query/test_query_widening.py',
+  ],
+  order: ['sql/test_sql_over.py', 'sql/test_sql_ties.py'],
+  windows: [
+    'sql/test_sql_stamps.py',
+    'sql/test_sql_timed_property.py',
+    'sql/test_sql_windows.py',
+    'sql/test_sql_windows_property.py',
+  ],
+  edits: ['query/test_query_edits.py', 'query/test_query_edits_property.py'],
+  costs: ['sql/test_sql_cost.py', 'sql/test_sql_join_cost.py'],
 };

@@ -1,4 +1,4 @@
-/** The Python modules that run many queries to check their state, its cost and edits. */
+/** The Python modules that store, index and inspect the state of queries. */
 import { JOB_MODULES } from './job-modules.ts';
 import { testModules } from './python-modules.ts';
 

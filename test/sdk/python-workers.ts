@@ -4,8 +4,9 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import test from 'ava';
-import { largePages, rainstormCommand } from '../helpers/processes.ts';
+import { rainstormCommand } from '../helpers/processes.ts';
 import type { Outcome, Run } from './cases/case-file.ts';
+import { MALLOC_TUNING } from './malloc-tuning.ts';
 
 export interface ModuleResult {
   readonly code: number;
@@ -17,7 +18,7 @@ class Worker {
   readonly #child = spawn('python3', [join(import.meta.dirname, 'run.py'), '--worker'], {
     env: {
       ...process.env,
-      ...largePages,
+      ...MALLOC_TUNING,
       PYTHONIOENCODING: 'utf-8',
       RAINSTORM_TEST_COMMAND: JSON.stringify(rainstormCommand()),
     },

@@ -23,7 +23,7 @@ from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.read.conversion import converted
 from rainstorm.sql.read.plain_values import is_plain_text
 from rainstorm.sql.run.few_rows import BATCHES_BEFORE_PLANNING
-from soak import scaled
+from soak import covering, scaled
 
 NUMBERS = ['+4915112345', '007', '1e5', '0x1F', '1_000', ' 5', '5\t', '5.0', '.5', '-0', 'inf', 'nan', 'NaN', 'NA']
 DAY = '2026-03-01'
@@ -188,7 +188,8 @@ class PythonReaders(unittest.TestCase):
     def test_no_order_of_rows_gives_a_number_a_second_meaning(self) -> None:
         others = ['2,5', '1,200', '1.5', '31.12.2026', '1,2,3', '1.234.567']
         all_meanings = set()
-        for delimiter, usual, pair in product(';,', ('off', '1,200'), permutations(others, 2)):
+        files = list(product(';,', ('off', '1,200')))
+        for (delimiter, usual), pair in covering(files, list(permutations(others, 2))):
             meanings = set()
             for early in range(3):
                 values = [*pair[:early], *[usual] * 2_100, *pair[early:], '1.234']

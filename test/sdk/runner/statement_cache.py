@@ -11,7 +11,7 @@ from .database_pool import is_pooled
 
 # The answer depends only on the statement.
 PARSING = ('SELECT json_serialize_sql(', 'SELECT json_deserialize_sql(')
-# It also depends on the tables and settings, and so on the earlier statements of the connection.
+# It also depends on the tables and settings, and so on the connection's earlier statements other than queries.
 BINDING = ('SELECT column_name, column_type FROM (DESCRIBE ', 'EXPLAIN (SQL) ')
 ANSWERS_MAX = 20_000
 
@@ -35,7 +35,7 @@ def _cached_rows(database, sql):
         _histories[connection] = None
     elif sql.startswith(BINDING):
         return _answer(database, sql, history)
-    else:
+    elif not sql.startswith('SELECT '):
         _histories[connection] = hash((history, sql))
     return _run(database, sql)
 

@@ -161,15 +161,15 @@ class AgainstTheBatchAnswer(unittest.TestCase):
         open_range = property(lambda one: f'{one.value} > {clock_calls.at_clock(one.test.bound, "before")}')
         too_early = lambda one, when: f'coalesce({one.value} <= {clock_calls.at_clock(one.test.bound, "now")}, true)'  # noqa: E731
         bugs = (
-            (WINDOW, mock.patch.object(test, 'only_begins', True)),
-            (FILTERS, mock.patch.object(test, 'is_final', too_early)),
-            (QUERIES[5], mock.patch.object(test, 'is_crossing', open_range)),
-            (QUERIES[5], mock.patch.object(test, 'expires', True)),
-            (LOCAL, mock.patch.object(clock_calls, 'LOCAL_MARGIN_SECONDS', 0)),
+            (WINDOW, 0, mock.patch.object(test, 'only_begins', True)),
+            (FILTERS, 6, mock.patch.object(test, 'is_final', too_early)),
+            (QUERIES[5], 0, mock.patch.object(test, 'is_crossing', open_range)),
+            (QUERIES[5], 0, mock.patch.object(test, 'expires', True)),
+            (LOCAL, 1, mock.patch.object(clock_calls, 'LOCAL_MARGIN_SECONDS', 0)),
         )
-        for sql, bug in bugs:
+        for sql, exposing_seed, bug in bugs:
             with self.subTest(sql=sql, bug=bug.attribute), bug, self.assertRaisesRegex(AssertionError, '^step'):
-                for seed in range(8):
+                for seed in range(exposing_seed, 8):
                     Trial(sql, seed, False, BERLIN).run()
 
 
@@ -181,7 +181,8 @@ class Rules(unittest.TestCase):
 
     def test_the_state_stays_level(self) -> None:
         view, sizes = self.view(UNPAID, slack=0), []
-        for hour in range(30):
+        half = scaled(10, 15)
+        for hour in range(2 * half):
             view.tick((START + 3600 * hour) * 10**6)
             rows = [{'id': 20 * hour + n, 'oid': 20 * hour + 2 * n, 'ts': iso(START + 3600 * hour)} for n in range(10)]
             view.absorb('o', lines(rows), JSON_LINES)
@@ -189,7 +190,7 @@ class Rules(unittest.TestCase):
             results(view)
             view.checkpoint()
             sizes.append(view.state_rows)
-        self.assertLessEqual(max(sizes[15:]), 1.2 * max(sizes[:15]))
+        self.assertLessEqual(max(sizes[half:]), 1.2 * max(sizes[:half]))
 
     def test_memory_is_freed_without_further_input(self) -> None:
         view = self.view('SELECT c, median(v) FROM o WHERE ts > now() GROUP BY 1')

@@ -17,11 +17,7 @@ from sql_model.trial import COLUMNS, Trial, table
 
 # The text in braces is only in the batch query. The column id rises with arrival, and P stands for a PARTITION BY.
 PEERS, ROWS = 'P ORDER BY ts', 'P ORDER BY ts {, id}'
-BOUNDED_CALLS = (
-    f'lag(v) OVER ({ROWS})',
-    f'lag(v, 3, -id) OVER ({ROWS})',
-    f'lag(v, 2 IGNORE NULLS) OVER ({ROWS})',
-    'lag(id) OVER (P ORDER BY ts, v DESC NULLS FIRST {, id})',
+RUNNING_TOTALS = (
     f'row_number() OVER ({ROWS})',
     f'rank() OVER ({PEERS})',
     f'dense_rank() OVER ({PEERS})',
@@ -39,6 +35,13 @@ BOUNDED_CALLS = (
     f'min(v) OVER ({PEERS}) + 10 * max(v) OVER ({PEERS})',
     f'bool_and(v > 0) OVER ({PEERS})',
     f'bit_xor(v) OVER ({PEERS})',
+)
+BOUNDED_CALLS = (
+    f'lag(v) OVER ({ROWS})',
+    f'lag(v, 3, -id) OVER ({ROWS})',
+    f'lag(v, 2 IGNORE NULLS) OVER ({ROWS})',
+    'lag(id) OVER (P ORDER BY ts, v DESC NULLS FIRST {, id})',
+    *RUNNING_TOTALS,
     f'first_value(v) OVER ({ROWS})',
     f'first_value(v IGNORE NULLS) OVER ({ROWS} ROWS UNBOUNDED PRECEDING)',
     f'last_value(v {{ORDER BY ts, id}} IGNORE NULLS) OVER ({PEERS})',
@@ -122,10 +125,20 @@ class Results(unittest.TestCase):
             with self.subTest(sql=sql, seed=seed):
                 TimedTrial(sql, ['timed'], seed).run()
 
-    def test_each_call_does(self):
+    def check_calls(self, calls, seed):
+        with self.subTest(calls=calls, seed=seed):
+            TimedTrial(keyed(f'SELECT epoch(ts), id, {", ".join(calls)} FROM a'), ['timed'], seed).run()
+
+    def test_each_call_that_keeps_earlier_rows_does(self):
+        """Each runs alone, because the rows that another call keeps could hide a missing one."""
         for seed, call in enumerate(BOUNDED_CALLS + OTHER_CALLS):
-            with self.subTest(call=call, seed=seed):
-                TimedTrial(keyed(f'SELECT epoch(ts), id, {call} FROM a'), ['timed'], seed).run()
+            if call not in RUNNING_TOTALS:
+                self.check_calls([call], seed)
+
+    def test_each_running_total_does(self):
+        queries = scaled(3, len(RUNNING_TOTALS))
+        for seed in range(queries):
+            self.check_calls(RUNNING_TOTALS[seed::queries], seed)
 
     def test_the_first_row_in_event_time_is_final(self):
         for sql in FIRST_IN_TIME:
@@ -189,16 +202,16 @@ class AsOfTrial(TimedTrial):
 
 
 class State(unittest.TestCase):
-    def check_level(self, sql, flushes=(3, 8)):
+    def check_level(self, sql, warm_up=3):
         with self.subTest(sql=sql):
-            counts = stored_rows(keyed(sql), flushes[1])
-            self.assertEqual(counts[flushes[0] - 1], counts[-1])
+            counts = stored_rows(keyed(sql), warm_up + scaled(1, 5))
+            self.assertEqual(counts[warm_up - 1], counts[-1])
 
     def test_it_is_level_for_windows(self):
-        self.check_level(f'SELECT {", ".join(BOUNDED_CALLS[n] for n in (1, 8, -2))} FROM a', (3, 4))
+        self.check_level(f'SELECT {", ".join(BOUNDED_CALLS[n] for n in (1, 8, -2))} FROM a')
 
     def test_it_is_level_for_all_rules(self):
-        self.check_level(f'SELECT {", ".join(BOUNDED_CALLS)} FROM a', (6, 10))
+        self.check_level(f'SELECT {", ".join(BOUNDED_CALLS)} FROM a', warm_up=6)
         for sql in (*FIRST_IN_TIME, *FIRST_TO_ARRIVE, LAST, *PICKS, *AS_OF):
             self.check_level(sql)
 

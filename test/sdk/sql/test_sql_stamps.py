@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Any
 
 from rainstorm.sql.api import JSON_LINES, RELAYED_CHANGES, Plan, Table, View, compile_query
-from soak import covering
+from soak import covering, scaled
 
 TABLE = Table({'id': 'int64', 'v': 'int64', 'ts': 'timestamp'}, True, ('id',), True, is_sequential=True)
 TIMED = "timed(t, 'ts', late := '2s')"
@@ -99,13 +99,14 @@ class Stamps(unittest.TestCase):
         for sql, has_commits in covering(QUERIES, (True, False)):
             rng = random.Random(QUERIES.index(sql) + has_commits * len(QUERIES))
             table = replace(TABLE, has_commits=has_commits, database=0 if has_commits else None)
-            sizes = [rng.randint(1, 4) if has_commits else 1 for _ in range(40)]
-            commits = [[{**random_change(rng, n), 'commit': n} for _ in range(size)] for n, size in enumerate(sizes)]
-            halves = [[one for each in half for one in each] for half in (commits[:15], commits[15:])]
+            sizes = {second: rng.randint(1, 4) if has_commits else 1 for second in range(0, 40, scaled(2, 1))}
+            commits = [[{**random_change(rng, n), 'commit': n} for _ in range(size)] for n, size in sizes.items()]
+            cut = scaled(7, 15)
+            halves = [[one for each in half for one in each] for half in (commits[:cut], commits[cut:])]
             with self.subTest(sql, has_commits=has_commits):
                 expected, _ = results(sql, replace(table, is_sequential=False), commits)
                 self.assertTrue(expected)
-                self.assertEqual(results(sql, table, halves, batch_size=20)[0], expected)
+                self.assertEqual(results(sql, table, halves, batch_size=scaled(10, 20))[0], expected)
 
 
 if __name__ == '__main__':

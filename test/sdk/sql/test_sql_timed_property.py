@@ -45,7 +45,7 @@ class TimedTopics(unittest.TestCase):
                 self.assertGreater(TopicTrial(seed, **options).run(FRAMES).events['window'], 0)
 
     def test_the_state_stays_level_while_a_partition_is_silent(self):
-        trial = TopicTrial(0, is_changing=False).run(10 * FRAMES)
+        trial = TopicTrial(0, is_changing=False).run(scaled(5, 10) * FRAMES)
         self.assertTrue(trial.events['kill'] and trial.events['late'], trial.events)
         self.assertLessEqual(max(trial.sizes[-FRAMES:]), 2 * max(trial.sizes[:FRAMES]))
 

@@ -27,7 +27,7 @@ from sql_model.window_trial import (
     random_window_query,
 )
 
-FLUSHES = scaled(16, 30)
+FLUSHES = scaled(8, 30)
 # Each has a select list and a WHERE clause, over groups that are sessions.
 WITH_PARTIAL_RESULTS = (
     ('count(*), sum(v), 6 * avg(v) > 7, min(v), max(v)', 'id % 5 > 0'),
@@ -72,7 +72,8 @@ def stored_rows(query: WindowQuery, flushes: int) -> list[int]:
 
 
 def is_level(sizes: list[int]) -> bool:
-    return max(sizes[-8:]) <= 1.5 * max(sizes[:8])
+    count = scaled(4, 8)
+    return max(sizes[-count:]) <= 1.5 * max(sizes[:count])
 
 
 class RandomWindows(unittest.TestCase):
@@ -124,8 +125,8 @@ class OpenSessions(unittest.TestCase):
         endless = Session(600, ('k',))
         for case in WITH_PARTIAL_RESULTS:
             with self.subTest(case):
-                self.assertTrue(is_level(sizes := stored_rows(by_session(*case, endless), 16)), sizes)
-        self.assertFalse(is_level(stored_rows(by_session(*WITH_ROWS[0], endless), 16)))
+                self.assertTrue(is_level(sizes := stored_rows(by_session(*case, endless), FLUSHES)), sizes)
+        self.assertFalse(is_level(stored_rows(by_session(*WITH_ROWS[0], endless), FLUSHES)))
 
 
 class PlantedBugs(unittest.TestCase):

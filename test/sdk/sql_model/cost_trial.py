@@ -10,6 +10,7 @@ from sql_model.rows_read import counting
 from sql_model.trial import COLUMNS
 
 SMALL, LARGE = 1000, 8000
+FEW_ROWS = 100
 # The keys are few, so that each has more rows in the larger state. All other values are distinct.
 HOT_KEYS = {'k': 'n % 3', 'v': 'n * 7919 % 1000003'}
 
@@ -28,8 +29,12 @@ class CostTrial:
 
     def run(self, change=None, flushes=3):
         """Fails if eight times the state makes the flushes read more than half as much again, and a few rows."""
-        small, large = (self.rows_read(size, change or self.random_change, flushes) for size in (SMALL, LARGE))
-        assert large <= 1.5 * small + 100, f'the flushes read {small} rows of {SMALL}, and {large} of {LARGE}'
+        change = change or self.random_change
+        large = self.rows_read(LARGE, change, flushes)
+        if large <= FEW_ROWS:  # within the bound, whatever the small state gives
+            return
+        small = self.rows_read(SMALL, change, flushes)
+        assert large <= 1.5 * small + FEW_ROWS, f'the flushes read {small} rows of {SMALL}, and {large} of {LARGE}'
 
     def rows_read(self, size, change, flushes, counted=None):
         """`change(size, number)` gives the table and the rows of a flush. A row with only an id is a delete.
