@@ -4,7 +4,7 @@ import { TIERS, tierOf } from './test-tiers.mjs';
 /** Each of these takes minutes, and must not run alone at the end. They start during the first half of the run. */
 const EARLY = [
   'kafka/kafka.',
-  'views/signatures.',
+  'views/signatures-',
   'manual/examples.',
   'outcomes/outcomes.job',
   'sdk/python',

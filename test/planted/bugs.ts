@@ -112,7 +112,7 @@ const SQL: readonly Bug[] = [
     file: 'src/connectors/postgres/views/signatures/text.ts',
     from: "'trim($1, $2)'",
     to: "'ltrim($1, $2)'",
-    caughtBy: ['test/connectors/postgres/views/signatures.service.ts', 'Text'],
+    caughtBy: ['test/connectors/postgres/views/signatures-text.service.ts', 'Text'],
   },
 ];
 

@@ -2,7 +2,7 @@
  * Compares views with PostgreSQL without starting jobs. The rows go through the source's encoders and the incremental
  * compiler, and the results are read back as the view's own row type.
  */
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import pg from 'pg';
 import type { Connection } from '../../../../src/connectors/postgres/client/connection.ts';
 import { columnMeanings } from '../../../../src/connectors/postgres/source/column-meanings.ts';
@@ -18,6 +18,7 @@ import {
   translateView,
 } from '../../../../src/connectors/postgres/views/translate-view.ts';
 import { identifier } from '../../../../src/connectors/postgres/views/values.ts';
+import { MALLOC_TUNING } from '../../../sdk/malloc-tuning.ts';
 import { PythonProcess } from '../../python-process.ts';
 import { PASSWORD } from '../server.ts';
 
@@ -34,8 +35,8 @@ export interface Answer {
   readonly warnings: string[];
 }
 
-const OPERATORS =
-  process.env.VIEW_OPERATORS ?? join(import.meta.dirname, '..', '..', '..', '..', 'operators');
+const ROOT = join(import.meta.dirname, '../../../..');
+const PYTHONPATH = [join(ROOT, 'operators'), join(ROOT, 'test/sdk')].join(delimiter);
 const SOURCE_FORMATS =
   "SET LOCAL TimeZone = 'UTC'; SET LOCAL IntervalStyle = iso_8601; SET LOCAL DateStyle = ISO";
 const JSON_NULL = '"(the null of JSON)"';
@@ -117,7 +118,8 @@ export class Comparer {
     const script = join(import.meta.dirname, 'view_runner.py');
     runner ??= new PythonProcess('python3', ['-B', script], {
       ...process.env,
-      PYTHONPATH: OPERATORS,
+      ...MALLOC_TUNING,
+      PYTHONPATH,
     });
     return runner.ask(request);
   }

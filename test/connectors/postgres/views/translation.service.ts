@@ -1,4 +1,4 @@
-/** Translated views against a real PostgreSQL. `signatures.service.ts` compares each function and operator. */
+/** Translated views against a real PostgreSQL. `signature-tests.ts` compares each function and operator. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';

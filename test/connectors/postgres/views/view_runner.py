@@ -1,5 +1,6 @@
 """Runs translated views through the incremental compiler, for `comparer.ts`. Requests and answers are JSON Lines."""
 
+import gc
 import json
 import sys
 import traceback
@@ -8,6 +9,7 @@ from contextlib import closing
 
 from rainstorm.runtime.query.followed_views import rows_of_changes
 from rainstorm.sql.api import CHANGES, JSON_LINES, Meaning, SqlError, Table, View, compile_query
+from runner import database_pool, statement_cache
 
 VIEW = 'followed'
 running = {}
@@ -93,6 +95,9 @@ def evaluate(request):
     return {'rows': rows, 'errors': errors, 'isWhole': plan.is_whole, 'warnings': plan.warnings}
 
 
+database_pool.install()
+statement_cache.install()
+gc.freeze()
 for line in sys.stdin:
     asked = json.loads(line)
     try:
