@@ -48,6 +48,8 @@ export const JOB_MODULES = {
     'query/test_query_splits.py',
     'query/test_query_wrong_clocks.py',
     'sql/test_sql_clock.py',
+    'sql/test_sql_stamps.py',
+    'sql/test_sql_timed_property.py',
   ],
   rules: [
     'query/test_query_merged_keys.py',
@@ -74,12 +76,7 @@ export const JOB_MODULES = {
     'query/test_query_widening.py',
   ],
   order: ['sql/test_sql_over.py', 'sql/test_sql_ties.py'],
-  windows: [
-    'sql/test_sql_stamps.py',
-    'sql/test_sql_timed_property.py',
-    'sql/test_sql_windows.py',
-    'sql/test_sql_windows_property.py',
-  ],
+  windows: ['sql/test_sql_windows.py', 'sql/test_sql_windows_property.py'],
   edits: ['query/test_query_edits.py', 'query/test_query_edits_property.py'],
   costs: ['sql/test_sql_cost.py', 'sql/test_sql_join_cost.py'],
 };
