@@ -240,8 +240,9 @@ const SCENARIOS: Readonly<Record<string, (t: ExecutionContext) => Promise<void>>
   },
 };
 
-for (const [title, scenario] of Object.entries(SCENARIOS)) {
-  if (!title.includes(only)) continue;
+const chosen = Object.entries(SCENARIOS).filter(([title]) => title.includes(only));
+assert.notEqual(chosen.length, 0, `no scenario matches ${only}`);
+for (const [title, scenario] of chosen) {
   console.log(title);
   const teardowns: (() => unknown)[] = [];
   // The helpers use nothing else of a test's context.

@@ -44,7 +44,10 @@ export function allCases(): Case[] {
 }
 
 export function parseCases(text: string): Case[] {
-  const blocks = text.trim().split(/\n{2,}/);
+  const blocks = text
+    .replaceAll(/[ \t\r]+$/gm, '')
+    .trim()
+    .split(/\n{2,}/);
   return blocks.map((block) => {
     try {
       return parseCase(block.replaceAll(/\n +/g, ' ').split('\n'));
@@ -60,6 +63,7 @@ function parseCase([heading, ...lines]: string[]): Case {
     throw new Error('a case needs a name and one line of ----');
   }
   const directives = lines.slice(0, divider).map(parseDirective);
+  checkOrder(directives.map(({ word }) => word));
   return {
     name: heading.slice('# '.length),
     runs: runsOf(directives),
@@ -72,6 +76,18 @@ function parseDirective(line: string): Directive {
   const match = DIRECTIVE.exec(line);
   if (match === null) throw new Error(`unknown directive: ${line}`);
   return { word: match[1] ?? match[3], value: match[2] ?? '' };
+}
+
+/** Refuses directives that would be ignored, or would not run in the order in which they are written. */
+function checkOrder(words: string[]): void {
+  for (const word of ['csv', 'types']) {
+    if (words.indexOf(word) !== words.lastIndexOf(word)) throw new Error(`${word} is repeated`);
+  }
+  const firstStep = words.findIndex((word) => word === 'batch' || word === 'restart');
+  const lastSample = words.findLastIndex((word) => word === 'sample' || word === 'anywhere');
+  if (firstStep >= 0 && lastSample > firstStep) {
+    throw new Error(`${words[lastSample]} must come before ${words[firstStep]}`);
+  }
 }
 
 function runsOf(directives: Directive[]): Run[] {

@@ -13,6 +13,7 @@ from rainstorm.hosts import recycling
 from rainstorm.variables import user_code, watch
 
 from . import database_pool, statement_cache
+from .lost_tests import collect_thread_failures, unreachable_tests
 
 TESTS = str(Path(__file__).resolve().parents[1])
 PRELOADED = ('api.query', 'api.script', 'hosts.compiling', 'hosts.standalone', 'hosts.worker', 'runtime.query.step')
@@ -46,9 +47,15 @@ def run_and_exit(file, arguments=()):
     sys.path.insert(0, str(path.parent))
     sys.argv = [str(path)]
     module = import_module(path.stem)
+    unreachable = unreachable_tests(module)
+    if unreachable:
+        sys.exit(f'unittest would not run these tests of {path.name}: {", ".join(unreachable)}')
+    thread_failures = collect_thread_failures()
     result = unittest.main(module, argv=[path.name, *arguments], exit=False, warnings='error').result
     if not result.wasSuccessful():
         sys.exit(1)
+    if thread_failures:
+        sys.exit(f'an assertion of {path.name} failed in a thread')
     if result.skipped or result.expectedFailures:
         sys.exit(f'{path.name} skips a test or expects it to fail')
     if result.testsRun == 0:

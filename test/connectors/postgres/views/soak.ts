@@ -60,6 +60,7 @@ await server.start();
 try {
   if (folder === '--signatures') {
     const cases = CASES.filter(({ signature }) => new RegExp(pattern).test(signature));
+    if (cases.length === 0) throw new Error(`no signature matches ${pattern}`);
     const problems = await trySignatures(server.port, locale, cases, Number(seed), console.log);
     console.log(`${cases.length} cases, ${problems.length} problems`);
     process.exitCode = Number(problems.length > 0);
