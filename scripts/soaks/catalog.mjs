@@ -205,6 +205,17 @@ export const SOAKS = {
     needs: ['services'],
     steps: (args) => [node('test/cluster/operations/soak.ts', sized(args))],
   },
+  maintenance: {
+    usage: '[OPERATIONS [SEED [OLD_EXECUTABLE]]]',
+    about:
+      'Upgrades, reboots, drains and breaks the nodes of a loaded cluster over SSH. Needs root.',
+    needs: ['services'],
+    steps: ([operations = '100', seed = '1', old = buildRelease('30461201')]) => {
+      const args = [resolve(old), resolve('bin/rainstorm'), ...sized([operations, seed])];
+      const { command } = node('test/provision/maintenance/soak.ts', args);
+      return [{ command: ['unshare', '--mount', ...command] }];
+    },
+  },
   upgrade: {
     usage: '[OLD_EXECUTABLE [NEW_EXECUTABLE [SCENARIO]]]',
     about: 'Upgrades a loaded cluster over SSH, from 67db2d49 (the default) or d6f554d.',

@@ -7,7 +7,11 @@ import { SOAKS } from '../../scripts/soaks/catalog.mjs';
 import { usesPackagedExecutable } from '../../scripts/soaks/commands.mjs';
 
 /** Without arguments, these would build earlier releases. */
-const ARGUMENTS = { upgrade: ['old'], versions: ['first', 'second'] };
+const ARGUMENTS = {
+  maintenance: ['1', '1', 'old'],
+  upgrade: ['old'],
+  versions: ['first', 'second'],
+};
 
 test('every soak names scripts and test files that exist', (t) => {
   for (const [name, { steps }] of Object.entries(SOAKS)) {

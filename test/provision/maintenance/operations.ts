@@ -34,11 +34,13 @@ export const OPERATIONS: Record<string, Operation> = {
 
   async 'full disk'(hosts, host, workload) {
     const free = hosts.fillDisk(host);
-    const isReported = async () => {
-      const lines = (await hosts.ask('members')).split('\n');
-      return lines.some((line) => line.includes(hosts.address(host)) && line.includes('full'));
+    const isOffline = async () => {
+      const rows = (await hosts.json('members')).filter(
+        (row) => row.address === hosts.address(host),
+      );
+      return rows.some(({ disk, status }) => disk === 'full' && status !== 'alive');
     };
-    await until(isReported, { what: 'members to report the full disk' });
+    await until(isOffline, { what: 'the node with the full disk to go offline' });
     await workload.checkFiles();
     free();
   },
