@@ -27,9 +27,9 @@ const cluster = await Cluster.make();
 try {
   const times: number[] = [];
   const used: number[] = [];
-  // The first start reads the program from the disk.
+  // The first start reads the program from the disk, and listens for a second before it begins a cluster.
   for (let round = -1; round < ROUNDS; round++) {
-    const node = cluster.start({ place: 1, join: [] });
+    const node = cluster.start({ place: 1, join: [], data: `${cluster.dir}/node` });
     await node.listening();
     const [ms, cpu] = [systemClock.now() - node.startedAt, processorMs(node.pid)];
     await node.kill();

@@ -7,15 +7,16 @@ import { ClusterPlace } from '../../src/page/index.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 
 test('a node that does not answer in time gives way to the next one', async (t) => {
-  const open = async (name: string): Promise<ClusterNode> => {
+  const open = async (name: string, seeds: string[]): Promise<ClusterNode> => {
     const node = await ClusterNode.open({
-      ...{ data: join(tmpDir(t), name), bind: '127.0.0.1', port: 0, join: [], keyFile: null },
+      ...{ data: join(tmpDir(t), name), bind: '127.0.0.1', port: 0, join: seeds, keyFile: null },
       ...{ voters: 1, dropRate: 0, console: silentLog },
     });
     t.teardown(() => node.close());
     return node;
   };
-  const addresses = [(await open('a')).address, (await open('b')).address];
+  const first = await open('a', []);
+  const addresses = [first.address, (await open('b', [first.address])).address];
   const place = new ClusterPlace({ addresses, keyFile: null });
   t.teardown(() => place.close());
   const asked: string[] = [];
