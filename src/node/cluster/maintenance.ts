@@ -113,7 +113,7 @@ export class Maintenance {
     return this.#remaining();
   }
 
-  /** Hands over the tasks and the leadership before this node stops (M3). */
+  /** Hands over the leadership and the tasks before this node stops (M3). */
   async handOver(): Promise<void> {
     const { control, clock, log } = this.#options;
     const { signal } = this.#over;
@@ -121,15 +121,17 @@ export class Maintenance {
     this.#timer?.cancel();
     // A drained node that announced a stop would attract its replicas again.
     if (this.#withdrawals.of(this.#id) === null) this.#withdrawals.set('stopping');
+    if (control.row().leader === null) return;
+    // The leadership goes first, so that no task has to wait for a new leader in the middle of its move.
+    await this.#passLeadership();
     while (tasksOn(control.state, this.#id) > 0 && !signal.aborted) {
-      if (control.row().leader === null || this.#obstacle() !== null) break;
+      if (this.#obstacle() !== null) break;
       if (clock.now() >= deadline) {
         log.warn('stopping with tasks that no other node has taken over');
         break;
       }
       await sleep(clock, STOP_CHECK_MS, signal);
     }
-    await this.#passLeadership();
   }
 
   close(): void {
