@@ -14,6 +14,7 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { recordingInputs } from './lib/packaged.mjs';
 import { Complaint, environment, node24, root, setUp, withComplaints } from './lib/setup.mjs';
 import { warmUp } from './packaging/compiled-code.mjs';
 import { embeddedTexts, WORKER } from './packaging/embedded-texts.mjs';
@@ -30,12 +31,17 @@ await withComplaints(async () => {
   await setUp();
   if (Number(process.versions.node.split('.')[0]) !== NODE_MAJOR) return againOnNode24();
   for (const folder of ['bin', 'dist']) mkdirSync(join(root, folder), { recursive: true });
+  await recordingInputs(makeAll);
+  return 0;
+});
+
+async function makeAll() {
   process.env.RAINSTORM_ASSETS = ASSETS;
   const texts = embeddedTexts();
   const program = await bundleProgram(texts);
   await makeFor(process.arch, 'rainstorm', program, texts.version);
   makeWheel('other systems', []);
-  if (process.argv.includes('--no-arm64')) return 0;
+  if (process.argv.includes('--no-arm64')) return;
   try {
     await makeFor('arm64', 'rainstorm-arm64', program, texts.version);
   } catch (error) {
@@ -43,8 +49,7 @@ await withComplaints(async () => {
     if (!(error instanceof Complaint)) throw error;
     console.log(`skipped bin/rainstorm-arm64: ${error.message}`);
   }
-  return 0;
-});
+}
 
 /** Makes `bin/<name>` for `processor`. */
 async function makeFor(processor, name, program, version) {
