@@ -60,6 +60,6 @@ export { type LeaderStep, step } from './step.ts';
 export { ABSENT_MS, type LeaderOptions, type NodeLink } from './step-driver.ts';
 export { describeUnfitNodes } from './unfit-nodes.ts';
 export type { JobView, StageView, TaskView } from './view-types.ts';
-export { hadOnlyFailed, isResting, viewJob } from './views.ts';
+export { hadOnlyFailed, isResting, isStarting, viewJob } from './views.ts';
 export { WATCH_MS } from './watchers.ts';
 export { describeWatermark, type WatermarkView } from './watermarks.ts';

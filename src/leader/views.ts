@@ -303,3 +303,8 @@ function viewAttempts(state: LeaderState, { record, run, task }: TaskFacts): Tas
     logFile: attempt?.logFile || (past?.logFile ?? ''),
   };
 }
+
+/** Whether a task has an attempt that is about to run, and is not waiting for an external system. */
+export function isStarting({ state, outage }: TaskView): boolean {
+  return ['assigned', 'ordered', 'starting', 'recovering'].includes(state) && outage === undefined;
+}

@@ -1,7 +1,7 @@
 /** `rainstorm drain`: empties a node before maintenance. */
 import type { DrainRow } from '../../api/index.ts';
 import { fault, sleep } from '../../core/index.ts';
-import type { TaskView } from '../../leader/index.ts';
+import { isStarting } from '../../leader/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { type Io, write } from '../io.ts';
@@ -13,12 +13,6 @@ const POLL_MS = 500;
 const PROGRESS_MS = 5000;
 /** A task that can move is reassigned within a second. */
 const STUCK_MS = 30_000;
-const STARTING: ReadonlySet<TaskView['state']> = new Set([
-  'assigned',
-  'ordered',
-  'starting',
-  'recovering',
-]);
 
 async function drain(line: CommandLine, io: Io): Promise<ExitCode> {
   const [, node] = line.words;
@@ -47,7 +41,7 @@ async function untilDrained(line: CommandLine, io: Io, address: string): Promise
     await sleep(io.clock, POLL_MS);
     const row = await askNode(line, io, (cluster) => cluster.drain(address, 'check'));
     const tasks = await ask(line, io, (service) => service.tasks());
-    const starting = tasks.filter(({ state, outage }) => STARTING.has(state) && !outage).length;
+    const starting = tasks.filter(isStarting).length;
     const isMoving = row.points > 0 || row.leads || starting > 0;
     if (!isMoving && row.tasks === 0) return row;
     const now = io.clock.now();

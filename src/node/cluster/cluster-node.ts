@@ -244,7 +244,8 @@ export class ClusterNode implements ClusterService {
     try {
       await this.#maintenance.handOver();
       await this.#control.close();
-      if (!this.#maintenance.areOthersStopping) await this.#membership.leave();
+      if (this.#maintenance.areOthersStopping) return;
+      await this.#maintenance.whileDeparting(() => this.#membership.leave());
     } finally {
       await this.close();
     }

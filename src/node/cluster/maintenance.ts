@@ -5,6 +5,7 @@
  * M2 A withdrawn node passes on the leadership whenever it has it and an available voter exists.
  * M3 A stopping node waits at most `HAND_OVER_MS`, and not at all if no node can take its work.
  *    Whatever remains is recovered as after a crash.
+ * M4 The leadership, the tasks and the replicas leave one after the other, so that their pauses do not add up.
  */
 import {
   type ClusterService,
@@ -15,7 +16,8 @@ import {
   remote,
 } from '../../api/index.ts';
 import type { NodeRecord } from '../../control/index.ts';
-import { fault, type Logger, sleep, type Timer } from '../../core/index.ts';
+import { fault, type Logger, reasonOf, sleep, type Timer } from '../../core/index.ts';
+import { isStarting } from '../../leader/index.ts';
 import type { MembershipDriver, MemberView } from '../../membership/index.ts';
 import type { RpcMethods } from '../../transport/index.ts';
 import { askNode, type NodeAsker } from '../ask-node.ts';
@@ -29,15 +31,16 @@ import { Withdrawals } from './withdrawals.ts';
 
 /** Well below the 10 s after which Docker kills a container. */
 const HAND_OVER_MS = 4000;
+const REMOVAL_MS = 1500;
 const ANSWER_MS = 10_000;
-const STOP_CHECK_MS = 10;
+const STOP_CHECK_MS = 50;
 const DRAIN_CHECK_MS = 500;
 
 export interface MaintenanceOptions extends Pick<NodeAsker, 'transport' | 'clock'> {
   readonly membership: MembershipDriver;
   readonly control: ClusterControl;
   readonly files: Pick<ClusterFileParts, 'setDraining'>;
-  readonly jobs: Pick<JobParts, 'setWithdrawn'>;
+  readonly jobs: Pick<JobParts, 'setWithdrawn' | 'service'>;
   readonly log: Logger;
 }
 
@@ -53,16 +56,15 @@ export class Maintenance {
   readonly #asker: NodeAsker;
   readonly #withdrawals: Withdrawals;
   #timer: Timer | null = null;
+  /** True while a stopping node passes on its leadership (M4). */
+  #keepsOwnTasks = false;
 
   constructor(options: MaintenanceOptions) {
-    const { membership, files, jobs, transport, clock, log } = options;
+    const { membership, transport, clock, log } = options;
     this.#options = options;
     this.#id = membership.self.id;
     this.#asker = { transport, clock, answerMs: ANSWER_MS, over: this.#over.signal };
-    const changed = (): void => {
-      jobs.setWithdrawn(this.#withdrawals.nodes('draining', 'drained', 'stopping'));
-      files.setDraining(this.#withdrawals.nodes('draining', 'drained'));
-    };
+    const changed = (): void => this.#applyWithdrawals();
     this.#withdrawals = new Withdrawals({ membership, asker: this.#asker, log, changed });
   }
 
@@ -89,9 +91,7 @@ export class Maintenance {
       [...control.state.nodes.values()].map((node) => node.address),
     );
     if (address !== control.address) {
-      return askNode(this.#asker, address, (rpc) =>
-        remote<ClusterService>(clusterRequests, rpc).drain(address, action),
-      );
+      return this.#ask(address, (cluster) => cluster.drain(address, action));
     }
     const refusal = (obstacle: Obstacle): Error =>
       fault('DRAIN_IMPOSSIBLE', { address, ...obstacle });
@@ -113,30 +113,77 @@ export class Maintenance {
     return this.#remaining();
   }
 
-  /** Hands over the leadership and the tasks before this node stops (M3). */
+  /** Hands over the leadership and then the tasks, before this node stops (M3, M4). */
   async handOver(): Promise<void> {
-    const { control, clock, log } = this.#options;
-    const { signal } = this.#over;
-    const deadline = clock.now() + HAND_OVER_MS;
+    const { control, jobs, log } = this.#options;
     this.#timer?.cancel();
+    this.#keepsOwnTasks = true;
     // A drained node that announced a stop would attract its replicas again.
     if (this.#withdrawals.of(this.#id) === null) this.#withdrawals.set('stopping');
     if (control.row().leader === null) return;
-    // The leadership goes first, so that no task has to wait for a new leader in the middle of its move.
+    const hadTasks = tasksOn(control.state, this.#id) > 0;
     await this.#passLeadership();
-    while (tasksOn(control.state, this.#id) > 0 && !signal.aborted) {
-      if (this.#obstacle() !== null) break;
-      if (clock.now() >= deadline) {
-        log.warn('stopping with tasks that no other node has taken over');
-        break;
-      }
-      await sleep(clock, STOP_CHECK_MS, signal);
-    }
+    this.#keepsOwnTasks = false;
+    this.#applyWithdrawals();
+    const isDone = await this.#until(HAND_OVER_MS, async () => {
+      if (this.#obstacle() !== null) return true;
+      if (control.row().leader === null || tasksOn(control.state, this.#id) > 0) return false;
+      return !hadTasks || !(await jobs.service.tasks()).some(isStarting);
+    });
+    if (!isDone) log.info('stopping before all tasks are running on other nodes');
+  }
+
+  /**
+   * Runs `depart`, and waits briefly until the leader has removed this node. Its replicas serve until
+   * then, because the others cannot append without them.
+   */
+  async whileDeparting(depart: () => Promise<void>): Promise<void> {
+    const [other] = this.#availableNodes();
+    const { isNeededForQuorum } = this.#remaining();
+    await depart();
+    if (other === undefined || isNeededForQuorum) return;
+    await this.#until(REMOVAL_MS, async () => {
+      const { nodes } = await this.#ask(other.address, (cluster) => cluster.control());
+      return !nodes.includes(this.#id);
+    });
   }
 
   close(): void {
     this.#timer?.cancel();
     this.#over.abort();
+  }
+
+  /** Whether `holds` becomes true within `ms`. A stop never waits longer for a node that does not answer. */
+  async #until(ms: number, holds: () => Promise<boolean>): Promise<boolean> {
+    const { clock, log } = this.#options;
+    const ended = new AbortController();
+    const signal = AbortSignal.any([ended.signal, this.#over.signal]);
+    const poll = async (): Promise<boolean> => {
+      while (!signal.aborted && !(await holds())) await sleep(clock, STOP_CHECK_MS, signal);
+      return !signal.aborted;
+    };
+    try {
+      return await Promise.race([poll(), sleep(clock, ms, signal).then(() => false)]);
+    } catch (error) {
+      log.info('cannot follow the hand-over', { reason: reasonOf(error) });
+      return false;
+    } finally {
+      ended.abort();
+    }
+  }
+
+  #ask<T>(address: string, work: (cluster: ClusterService) => Promise<T>): Promise<T> {
+    return askNode(this.#asker, address, (rpc) =>
+      work(remote<ClusterService>(clusterRequests, rpc)),
+    );
+  }
+
+  #applyWithdrawals(): void {
+    const { jobs, files } = this.#options;
+    const withdrawn = this.#withdrawals.nodes('draining', 'drained', 'stopping');
+    if (this.#keepsOwnTasks) withdrawn.delete(this.#id);
+    jobs.setWithdrawn(withdrawn);
+    files.setDraining(this.#withdrawals.nodes('draining', 'drained'));
   }
 
   #keepDraining(): void {
