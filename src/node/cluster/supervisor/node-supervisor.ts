@@ -83,7 +83,7 @@ export class NodeSupervisor {
         await home.release();
         throw error;
       }
-      options.console.error(supervisor.#fault.message);
+      home.log.error(supervisor.#fault.message);
     }
     return supervisor;
   }
