@@ -168,6 +168,7 @@ export const options = {
     '--stay-member',
     'on Ctrl-C or SIGTERM, keep the vote and the data for a restart',
   ),
+  keepPlacement: flag('--keep-placement', 'move tasks only for a failure, a drain or a stop'),
   undo: flag('--undo', 'let a drained node take work again'),
   self: flag('--self', 'show only the node that you are connected to'),
   ids: flag('--ids', 'show ring ids, in ring order'),

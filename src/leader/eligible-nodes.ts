@@ -23,6 +23,14 @@ export function coresOf(job: JobTurn): Map<string, number> {
   return new Map(capable.map(({ node, cores }) => [node, cores]));
 }
 
+/** The nodes of a cluster that are not connected, and will soon connect or be removed. */
+export function expectedNodes({ control, links }: LeaderState): string[] {
+  const withStore = [...control.nodes.values()].filter(({ store }) => store !== null);
+  const ids = withStore.map(({ node }) => node);
+  const isCluster = ids.some((node) => links.has(node));
+  return isCluster ? ids.filter((node) => !links.has(node)) : [];
+}
+
 /** Tasks per node, over all jobs: attempts, and assignments under way. */
 export function loadOf(state: LeaderState): Map<string, number> {
   const load = new Map<string, number>();

@@ -10,11 +10,12 @@
  * 2. Moves begin once such a move has been possible for `STABLE_MS`, with the same nodes.
  * 3. The next task moves when the last one is running, or after `MOVE_MS_MAX`.
  * 4. Only jobs whose tasks all run, and whose keys are not moving, give up tasks.
- * 5. The task that recovers fastest goes first. An HTTP listener stays, because clients use its address.
+ * 5. The task that recovers fastest goes first. `movable-tasks.ts` says which tasks stay.
  */
 import { isStateful, stageSpecOf } from '../job/index.ts';
 import { targetsFor } from './eligible-nodes.ts';
 import { type JobTurn, jobTurn, jobTurns } from './job-turn.ts';
+import { movesFreely } from './movable-tasks.ts';
 import type { AttemptRecord, Balance } from './state.ts';
 import { allAtWork, moveTask } from './tasks.ts';
 import type { Turn } from './turn.ts';
@@ -73,7 +74,7 @@ function bestMove(turn: Turn): Move | null {
   for (const job of jobTurns(turn).filter(isSteady)) {
     for (const attempt of job.run.attempts.values()) {
       const remaining = fullness(attempt.node, 1);
-      if (remaining <= lowest || !isMovable(job, attempt)) continue;
+      if (remaining <= lowest || !movesFreely(job.plan, attempt)) continue;
       for (const to of targetsFor(job, attempt)) {
         const move = { job, attempt, to, gain: remaining - fullness(to) };
         if (move.gain > 0 && (best === null || isBetter(move, best))) best = move;
@@ -99,12 +100,6 @@ function isSteady(job: JobTurn): boolean {
   if (job.record.state !== 'running' || job.run.moves.size > 0) return false;
   const { links } = job.turn.state;
   return allAtWork(job) && [...job.run.attempts.values()].every(({ node }) => links.has(node));
-}
-
-function isMovable(job: JobTurn, { stage, index, phase, gauge }: AttemptRecord): boolean {
-  const connector = stage === 0 ? job.plan.spec.sources[index].connector : undefined;
-  const isListener = connector?.options.listen === true;
-  return phase === 'running' && gauge.outage === null && !isListener;
 }
 
 function isBetter(move: Move, other: Move): boolean {

@@ -4,8 +4,9 @@
  */
 import { sinksOf, taskName } from '../job/index.ts';
 import { type TaskReport, wireFaultMessage } from '../wire/index.ts';
-import { addRejection, coresOf, rejectionsOf } from './eligible-nodes.ts';
+import { addRejection, coresOf, expectedNodes, rejectionsOf } from './eligible-nodes.ts';
 import type { JobTurn } from './job-turn.ts';
+import { usesLocalDatabase } from './movable-tasks.ts';
 import type { AttemptRecord } from './state.ts';
 import { letGo } from './tasks.ts';
 
@@ -62,11 +63,23 @@ export function recordFailure(job: JobTurn, attempt: AttemptRecord, { fault }: T
   }
   const message = fault === null ? 'failed without reporting an error' : wireFaultMessage(fault);
   const needsTypes = fault?.parameters.wider !== undefined;
-  const mayRunElsewhere = fault !== null && NODE_FAULTS.has(fault.code) && !needsTypes;
+  const isOfLocalDatabase =
+    fault?.code === 'CONNECTOR_FAILED' && usesLocalDatabase(job.plan, attempt);
+  const isFinal = needsTypes || isOfLocalDatabase;
+  const mayRunElsewhere = fault !== null && NODE_FAULTS.has(fault.code) && !isFinal;
   const unfit = [...job.unfitFor(attempt), attempt.node];
-  if (mayRunElsewhere && possibleNodes(job).some((node) => !unfit.includes(node))) {
+  const possible = [...coresOf(job).keys(), ...expectedNodes(job.turn.state)];
+  if (mayRunElsewhere && possible.some((node) => !unfit.includes(node))) {
     const { stage, index, epoch, node } = attempt;
-    addRejection(job, { kind: 'failed', stage, index, epoch, node, cause: message });
+    addRejection(job, {
+      kind: 'failed',
+      stage,
+      index,
+      epoch,
+      node,
+      cause: message,
+      at: job.turn.at,
+    });
     reschedule(job, attempt, `rejected by its node (${message})`, unfit);
     return;
   }
@@ -88,15 +101,6 @@ export function recordFailure(job: JobTurn, attempt: AttemptRecord, { fault }: T
     '\n',
   );
   job.turn.setRun({ ...job.run, fault: { reason, cause } });
-}
-
-/** The nodes that can run the job, and those cluster nodes that will soon connect or be removed. */
-function possibleNodes(job: JobTurn): string[] {
-  const { control, links } = job.turn.state;
-  const clusterNodes = [...control.nodes.values()].filter(({ store }) => store !== null);
-  const hasClusterLink = clusterNodes.some(({ node }) => links.has(node));
-  const expected = hasClusterLink ? clusterNodes.filter(({ node }) => !links.has(node)) : [];
-  return [...coresOf(job).keys(), ...expected.map(({ node }) => node)];
 }
 
 /** A line for each node that has failed in another way, because the last node's error may not be the one to fix. */

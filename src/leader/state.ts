@@ -86,6 +86,7 @@ export interface Rejection extends Omit<Attempt, 'job'> {
   readonly kind: 'failed' | 'unreachable';
   readonly node: string;
   readonly cause: string;
+  readonly at: number;
 }
 
 /** How often a task has moved during an outage, and when it last did (`unreachable.ts`). */

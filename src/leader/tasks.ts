@@ -41,8 +41,16 @@ import {
   type TaskStart,
   type TaskStop,
 } from '../wire/index.ts';
-import { avoidedFor, coresOf, loadOf, rejectionsOf, targetsFor } from './eligible-nodes.ts';
+import {
+  avoidedFor,
+  coresOf,
+  expectedNodes,
+  loadOf,
+  rejectionsOf,
+  targetsFor,
+} from './eligible-nodes.ts';
 import type { JobTurn, TaskPlace } from './job-turn.ts';
+import { usesLocalDatabase } from './movable-tasks.ts';
 import { decideSlots, sendSlots } from './rescale.ts';
 import { TaskPlacement } from './scheduler.ts';
 import type { AttemptPhase, AttemptRecord } from './state.ts';
@@ -110,6 +118,8 @@ function assignTasks(job: JobTurn): void {
     const rejecting = rejectionsOf(job, task).map(({ node }) => node);
     const node = placement.next(job.unfitFor(task), rejecting, [...state.withdrawn]);
     if (node === null) return;
+    const hasJustRejected = rejecting.includes(node) && job.unfitFor(task).includes(node);
+    if (hasJustRejected && expectedNodes(state).length > 0) continue;
     assign(job, task, node);
   }
 }
@@ -136,6 +146,7 @@ function evictTasks(job: JobTurn): void {
   if (state.withdrawn.size === 0) return;
   const evicted = [...job.run.attempts.values()].filter((attempt) => {
     if (!state.withdrawn.has(attempt.node) || attempt.phase === 'finished') return false;
+    if (usesLocalDatabase(job.plan, attempt)) return false;
     return !job.isBeingAssigned(attempt) && targetsFor(job, attempt).length > 0;
   });
   if (evicted.length === 0) return;

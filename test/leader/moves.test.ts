@@ -1,7 +1,9 @@
 /** Tasks that move although their node is alive. */
 import test from 'ava';
 import fc from 'fast-check';
+import { planJob } from '../../src/job/index.ts';
 import { describeUnfitNodes } from '../../src/leader/index.ts';
+import { movesFreely } from '../../src/leader/movable-tasks.ts';
 import { STABLE_MS } from '../../src/leader/rebalance.ts';
 import { UNREACHABLE_MS } from '../../src/leader/unreachable.ts';
 import { Fleet } from './helpers/fleet.ts';
@@ -100,6 +102,28 @@ test('a node that rejects a task is named, and is not offered the other tasks of
   t.is(fleet.view.events.filter(({ text }) => text.includes('rejected')).length, 1);
   fleet.feed({ kind: 'node-dead', node: 'b' });
   t.is(fleet.view.unfitNodes, undefined);
+});
+
+test('tasks that a move would harm stay on an overloaded node', (t) => {
+  const spec = specOf(4, [1]);
+  const withSources = (connector) => ({
+    ...spec,
+    sources: spec.sources.map((source) => ({ ...source, connector })),
+  });
+  const plan = (changed) => planJob('job', changed);
+  const attempt = (stage: number, counts = {}) => ({
+    stage,
+    index: 0,
+    phase: 'running',
+    gauge: { outage: null, counts },
+  });
+  t.true(movesFreely(plan(spec), attempt(0)));
+  t.true(movesFreely(plan(spec), attempt(1, { in: 5, out: 1 })));
+  t.false(movesFreely(plan(spec), attempt(1, { in: 5, out: 0 })));
+  t.false(movesFreely(plan(spec), attempt(0, { copying: 0 })));
+  t.false(movesFreely(plan({ ...spec, exactlyOnce: false }), attempt(0)));
+  t.false(movesFreely(plan(withSources({ kind: 'sqlite', options: {} })), attempt(0)));
+  t.false(movesFreely(plan(withSources({ kind: 'http', options: { listen: true } })), attempt(0)));
 });
 
 function submittedTo(answer: Fleet['answer']) {

@@ -22,7 +22,7 @@ const REWORDINGS: readonly Patch[] = [
   { file: 'leader/causes.ts', from: '`replaced by ', to: '`reworded ' },
   { file: 'leader/only-failed.ts', from: '`nothing got through: ', to: '`reworded: ' },
   {
-    file: 'leader/record-report.ts',
+    file: 'leader/record-failure.ts',
     from: '{ reason, cause }',
     to: "{ reason: 'reworded', cause }",
   },

@@ -71,6 +71,7 @@ function optionsOf(flags: Flags, io: Io): ClusterNodeOptions {
     dropRate: dropRateOf(flags.dropRate),
     sync: syncOf(flags.sync),
     threads: flags.threads,
+    keepsPlacement: flags.keepPlacement,
     console: plainLog(io.stderr, io.clock),
   };
 }
@@ -125,6 +126,7 @@ leaves the cluster. With --stay-member, it keeps its vote instead, as a node tha
     'advertise',
     'keyFile',
     'stayMember',
+    'keepPlacement',
     'voters',
     'copies',
     'replaceAfter',

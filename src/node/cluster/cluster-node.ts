@@ -377,7 +377,14 @@ async function openNode(base: BaseParts): Promise<ClusterNode> {
   closers.push(() => files.close());
   const { fs } = files;
   const checkDisk = base.supervision?.checkDisk;
-  const jobs = new JobParts({ ...shared, dir, fs, threads, checkDisk });
+  const jobs = new JobParts({
+    rebalances: !options.keepsPlacement,
+    ...shared,
+    dir,
+    fs,
+    threads,
+    checkDisk,
+  });
   closers.push(() => jobs.close());
 
   closers.push(watchSeeds({ seeds: options.join, keyed, transport, membership, clock, log }));

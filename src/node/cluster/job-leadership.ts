@@ -23,6 +23,7 @@ export interface JobLeadershipOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
+  readonly rebalances: boolean;
   /** Hears each line of the job logs. */
   readonly noted?: (job: string, event: JobEvent) => void;
   readonly firstLetter: NonNullable<LeaderOptions['firstLetter']>;
@@ -86,7 +87,7 @@ export class JobLeadership {
       random,
       log,
       absentMs: null,
-      rebalances: true,
+      rebalances: this.#options.rebalances,
       firstLetter,
       ...(sampleInput === undefined ? {} : { sampleInput }),
       ...(noted === undefined ? {} : { noted }),

@@ -62,6 +62,8 @@ export interface JobPartsOptions {
   readonly transport: Transport;
   /** threads of the kernel pool; 0 = none */
   readonly threads: number | undefined;
+  /** As in `LeaderOptions`. */
+  readonly rebalances: boolean;
   /** As in `WorkerOptions`. */
   readonly checkDisk?: (() => Promise<void>) | undefined;
   readonly clock: Clock;
@@ -137,6 +139,7 @@ export class JobParts {
       clock,
       random,
       log,
+      rebalances: options.rebalances,
       noted: (job, event) => this.#jobLog.note(job, event),
       firstLetter: (job, stage) => firstDeadLetter(fs, job, stage),
       sampleInput: (job, stage) => sampleInput({ fs, control: control.log }, job, stage),

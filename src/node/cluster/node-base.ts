@@ -45,6 +45,8 @@ export interface ClusterNodeOptions {
   readonly sync?: SyncMode;
   /** The threads of the kernel pool, or 0 for none. `KernelPool` has the default. */
   readonly threads?: number | undefined;
+  /** Running tasks move only off nodes that drain or stop. */
+  readonly keepsPlacement?: boolean;
   readonly clock?: Clock;
   readonly random?: Random;
   /** Gets the same messages as the log file, for the user. */

@@ -1,0 +1,33 @@
+/** Which tasks can leave a healthy node without harm. */
+import { isStateful, type JobPlan, sinksOf, stageSpecOf } from '../job/index.ts';
+import type { TaskPlace } from './job-turn.ts';
+import type { AttemptRecord } from './state.ts';
+
+/** A SQLite database is a file on one machine. A file with its path on another one may have other rows. */
+export function usesLocalDatabase(plan: JobPlan, { stage, index }: TaskPlace): boolean {
+  if (stage === 0) return plan.spec.sources[index].connector?.kind === 'sqlite';
+  return sinksOf(plan).some(
+    (each) => each.stage === stage && each.sink.connector?.kind === 'sqlite',
+  );
+}
+
+/** Whether a task depends on its machine: by a database file, or as an HTTP listener by its address. */
+export function isTiedToHost(plan: JobPlan, task: TaskPlace): boolean {
+  const source = task.stage === 0 ? plan.spec.sources[task.index] : undefined;
+  return source?.connector?.options.listen === true || usesLocalDatabase(plan, task);
+}
+
+/** Whether a move costs no more than a pause, so that an uneven load justifies it. */
+export function movesFreely(plan: JobPlan, attempt: AttemptRecord): boolean {
+  const { phase, gauge } = attempt;
+  if (phase !== 'running' || gauge.outage !== null || isTiedToHost(plan, attempt)) return false;
+  // An at-least-once job would repeat records, and the copy of a table would start over.
+  if (!plan.spec.exactlyOnce || gauge.counts.copying !== undefined) return false;
+  return !mayHoldOutput(plan, attempt);
+}
+
+/** A command such as `sort` prints only at the end. Unless it is an aggregate, it cannot recover its input. */
+function mayHoldOutput(plan: JobPlan, { stage, gauge: { counts } }: AttemptRecord): boolean {
+  if (stage === 0 || isStateful(plan, stage)) return false;
+  return stageSpecOf(plan, stage).protocol !== 'batch' && counts.in > 0 && counts.out === 0;
+}
