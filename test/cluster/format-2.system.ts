@@ -6,7 +6,7 @@ import test from 'ava';
 import { command } from '../cli/helpers.ts';
 import { checkInterruption, checkResults } from '../fixtures/format-2/checks.ts';
 import { ARCHIVES, CLUSTER, CLUSTER_JOBS, nodeArguments } from '../fixtures/format-2/contents.ts';
-import { startRainstorm } from '../helpers/processes.ts';
+import { unpacedStarter } from '../fixtures/stored-rate.ts';
 
 const LONG_MS = 280_000;
 
@@ -16,9 +16,8 @@ test('a cluster of format 2 resumes its Python jobs to their exact results', asy
   const ids = ARCHIVES.cluster.extract();
   const cwd = ARCHIVES.cluster.folder;
   for (const name of CLUSTER_JOBS) checkInterruption(t, cwd, name, ids[name]);
-  const nodes = CLUSTER.map((_, i) =>
-    startRainstorm(t, nodeArguments(i), { cwd, deadlineMs: LONG_MS }),
-  );
+  const start = await unpacedStarter();
+  const nodes = CLUSTER.map((_, i) => start(t, nodeArguments(i), { cwd, deadlineMs: LONG_MS }));
   await Promise.all(nodes.map((node) => node.untilStderr(/listening on/)));
   const ask = async (...args: string[]): Promise<string> => {
     const { code, stdout, stderr } = await command(cwd, [...args, '--data', 'node-0']);

@@ -6,7 +6,7 @@ import test from 'ava';
 import { command } from '../cli/helpers.ts';
 import { checkFinished, checkRecords, recordsIn } from '../fixtures/format-3/checks.ts';
 import { ARCHIVES, CLUSTER, CLUSTER_JOBS, nodeArguments } from '../fixtures/format-3/contents.ts';
-import { startRainstorm } from '../helpers/processes.ts';
+import { unpacedStarter } from '../fixtures/stored-rate.ts';
 
 const LONG_MS = 280_000;
 
@@ -15,8 +15,9 @@ test('a cluster of format 3 resumes its Python graphs to their exact results', a
   t.teardown(await ARCHIVES.cluster.reserve());
   const ids = ARCHIVES.cluster.extract();
   const dir = ARCHIVES.cluster.folder;
+  const start = await unpacedStarter();
   const nodes = CLUSTER.map((_, i) =>
-    startRainstorm(t, nodeArguments(i), { cwd: dir, deadlineMs: LONG_MS }),
+    start(t, nodeArguments(i), { cwd: dir, deadlineMs: LONG_MS }),
   );
   await Promise.all(nodes.map((node) => node.untilStderr(/listening on/)));
   const ask = async (...args: string[]): Promise<string> => {

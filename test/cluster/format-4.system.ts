@@ -19,7 +19,7 @@ import {
   nodeCommands,
   runArguments,
 } from '../fixtures/format-4/contents.ts';
-import { startRainstorm } from '../helpers/processes.ts';
+import { unpacedStarter } from '../fixtures/stored-rate.ts';
 
 const LONG_MS = 280_000;
 
@@ -28,9 +28,8 @@ test('a cluster of format 4 continues its jobs and savepoints to their exact res
   t.teardown(await ARCHIVES.cluster.reserve());
   const ids = ARCHIVES.cluster.extract();
   const dir = ARCHIVES.cluster.folder;
-  const nodes = nodeCommands().map((args) =>
-    startRainstorm(t, args, { cwd: dir, deadlineMs: 2 * LONG_MS }),
-  );
+  const start = await unpacedStarter();
+  const nodes = nodeCommands().map((args) => start(t, args, { cwd: dir, deadlineMs: 2 * LONG_MS }));
   await Promise.all(nodes.map((node) => node.untilStderr(/listening on/)));
   const ask = asking(t, (args) => command(dir, [...args, '--data', 'node-0']));
   for (const name of CLUSTER_JOBS) {

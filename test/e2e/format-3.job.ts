@@ -3,6 +3,9 @@ import test from 'ava';
 import { JOBS } from '../fixtures/format-3/contents.ts';
 import { continueJob } from '../fixtures/format-3/continue-job.ts';
 import { SMOKE_JOBS } from '../fixtures/smoke-jobs.ts';
+import { ignoreStoredRates } from '../fixtures/stored-rate.ts';
+
+ignoreStoredRates();
 
 for (const name of Object.keys(JOBS).filter((each) => !SMOKE_JOBS[3].includes(each))) {
   test.serial(`the stored job ${name} of format 3 continues to its exact result`, (t) =>

@@ -16,6 +16,7 @@ import {
   scriptOf,
 } from '../fixtures/format-4/contents.ts';
 import { readTable } from '../fixtures/format-4-fcae8d84/contents.ts';
+import { unpacedStarter } from '../fixtures/stored-rate.ts';
 import { rainstorm, startRainstorm } from '../helpers/processes.ts';
 import { scaled } from '../helpers/soak.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
@@ -50,10 +51,14 @@ test.serial('such a rewriter resumes and updates a followed query', (t) =>
   continueJob(t, 'followed', { hasOtherSql }),
 );
 
-test.serial('such a rewriter resumes a query in an edited file, and retries dead letters', (t) => {
-  const edit = (dir: string): void => appendFileSync(join(dir, 'dead-letters.py'), '# edited\n');
-  return continueJob(t, 'dead-letters', { hasOtherSql, edit });
-});
+test.serial(
+  'such a rewriter resumes a query in an edited file, and retries dead letters',
+  async (t) => {
+    const edit = (dir: string): void => appendFileSync(join(dir, 'dead-letters.py'), '# edited\n');
+    const startProgram = await unpacedStarter();
+    await continueJob(t, 'dead-letters', { hasOtherSql, startProgram, edit });
+  },
+);
 
 test.serial('an edited query is compiled again, and refused if its plan differs', async (t) => {
   const name = 'simple-savepoint';

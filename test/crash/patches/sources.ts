@@ -8,10 +8,14 @@ const held: Patch = {
   from: 'if (this.#perMs === 0) return Number.MAX_SAFE_INTEGER;',
   to: 'return Math.max(0, 500 - this.#emitted);',
 };
+/** A source that ignores its rate sends this many records at a time. */
+export const UNPACED_RECORDS = 50;
+const unpaced: Patch = { ...held, to: `return ${UNPACED_RECORDS};` };
 /** Fewer open logs than there are, so that they are closed and opened again all the time. */
 const fewOpen = { file: 'connectors/sets/log-set.ts', from: 'OPEN_MAX = 128', to: 'OPEN_MAX = 4' };
 
 export const SOURCE_VARIANTS: Variants = {
+  'no rate limit': [unpaced],
   'small queue': smallQueue,
   'tiny queue': [...smallLimits, ...regularPositions(32 * 1024)],
   'small rounds': [
