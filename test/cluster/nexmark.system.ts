@@ -10,12 +10,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
-import { installTools } from '../../scripts/lib/python-checks.mjs';
 import { command } from '../cli/helpers.ts';
+import { PythonProcess } from '../connectors/python-process.ts';
 import { projectRoot } from '../helpers/processes.ts';
 import { Cluster } from './cluster.ts';
 
 const { RAINSTORM_SOAK_EVENTS: soakEvents, RAINSTORM_SOAK_SEED: seed = '1' } = process.env;
+const LAKE_TOOLS = join(projectRoot, 'test', 'servers', 'lake-tools.sh');
 const folder = join(projectRoot, 'operators', 'examples', 'nexmark');
 const queries = readdirSync(folder).flatMap((name) => /^q\d+(?=\.py$)/.exec(name) ?? []);
 const chosen = (...few: string[]): string[] => (soakEvents === undefined ? few : queries);
@@ -23,10 +24,15 @@ const script = (name: string): string => join(folder, `${name}.py`);
 
 const data = mkdtempSync(join(tmpdir(), 'rainstorm-nexmark-'));
 let inputs: string[] = [];
+let oracle: PythonProcess;
 let cluster: Promise<Cluster> | undefined;
 
-async function python(packages: string, ...args: string[]): Promise<string> {
-  const env = { ...process.env, PYTHONPATH: packages, PYTHONIOENCODING: 'utf-8' };
+async function python(...args: string[]): Promise<string> {
+  const env = {
+    ...process.env,
+    PYTHONPATH: join(projectRoot, 'operators'),
+    PYTHONIOENCODING: 'utf-8',
+  };
   const options = { cwd: data, env, maxBuffer: Infinity };
   return (await promisify(execFile)('python3', ['-B', ...args], options)).stdout;
 }
@@ -39,10 +45,9 @@ async function rainstorm(...words: string[]): Promise<string> {
 
 /** The oracle's report: a summary line, and examples of the rows that differ. */
 function compare(query: string, rows: string): Promise<string> {
-  writeFileSync(join(data, 'result.jsonl'), rows);
-  return python(installTools(), script('oracle'), '.', query, 'result.jsonl').catch(
-    (error: { stdout: string; stderr: string }) => error.stdout + error.stderr,
-  );
+  const path = join(data, 'result.jsonl');
+  writeFileSync(path, rows);
+  return oracle.ask([data, query, path]);
 }
 
 async function isExact(t: ExecutionContext, query: string, rows: string): Promise<void> {
@@ -59,13 +64,17 @@ async function startCluster(): Promise<Cluster> {
 }
 
 test.before(async () => {
-  await python('', script('generate'), '.', '--events', soakEvents ?? '4000', '--seed', seed);
+  await promisify(execFile)(LAKE_TOOLS, ['install']);
+  const server = join(import.meta.dirname, 'nexmark_oracle.py');
+  oracle = new PythonProcess(LAKE_TOOLS, ['run', server, script('oracle')]);
+  await python(script('generate'), '.', '--events', soakEvents ?? '4000', '--seed', seed);
   inputs = readdirSync(data);
-  // In their own folder, each job would package the whole project around them.
+  // In their own folder, they belong to the project of the package, whose imports each run would scan.
   for (const query of queries) copyFileSync(script(query), join(data, `${query}.py`));
 });
 
 test.after.always(async () => {
+  await oracle?.close();
   await (await cluster)?.close();
   rmSync(data, { recursive: true });
 });
@@ -77,7 +86,7 @@ test.serial('there are 16 queries, and the oracle reports a wrong row', async (t
 
 for (const query of queries) {
   test.serial(`${query} under plain Python`, async (t) => {
-    await isExact(t, query, await python(join(projectRoot, 'operators'), script(query)));
+    await isExact(t, query, await python(script(query)));
   });
 }
 
