@@ -9,11 +9,13 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { command } from '../cli/helpers.ts';
 import { linesIn } from '../fixtures/old-release.ts';
 import { CONTAINER, noContainers } from '../helpers/container.ts';
 import { until } from '../helpers/poll.ts';
 import { projectRoot } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
+import { scaled } from '../helpers/soak.ts';
 import { run } from './commands.ts';
 import { Installation } from './installation.ts';
 import { checkDemoResults, RUN_DEMO, writeDemoJob } from './jobs.ts';
@@ -71,7 +73,7 @@ test.serial('the executable runs the demo job with exact results', async (t) => 
 
 test.serial('the executable resumes a killed job with exact results', async (t) => {
   const dir = installation.folder('killed');
-  writeDemoJob(dir, { lines: LINES, rate: 10_000 });
+  writeDemoJob(dir, { lines: scaled(40_000, LINES), rate: 10_000 });
   const first = installation.start(t, dir, RUN_DEMO);
   await until(() => bytesUnder(join(dir, '.rainstorm', 'hydfs')) > KILL_AT_BYTES, {
     what: 'the data directory to grow',
@@ -201,7 +203,8 @@ async function startCluster(t: ExecutionContext) {
   for (const address of addresses) {
     const seesAll = async () => {
       const args = ['members', '--json', '--cluster', address];
-      const { stdout } = await installation.run(t, installation.home, args);
+      const { code, stdout, stderr } = await command(installation.home, args);
+      t.is(code, 0, stderr);
       const members: { status: string }[] = JSON.parse(stdout);
       return members.filter(({ status }) => status === 'alive').length === nodes.length;
     };
