@@ -32,6 +32,8 @@ ROOT = Path(__file__).resolve().parent.parent.parent
 NEXMARK = ROOT / 'operators/examples/nexmark'
 LAKE_TOOLS = ROOT / 'test/servers/lake-tools.sh'
 MASTER = 'local-cluster[2,1,1024]'
+# These JVMs end before an optimizing compiler or a concurrent collector would pay off.
+JAVA_OPTIONS = '-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+UseTransparentHugePages'
 SETTINGS = {
     'spark.ui.enabled': 'false',
     'spark.ui.showConsoleProgress': 'false',
@@ -41,8 +43,8 @@ SETTINGS = {
     'spark.log.level': 'ERROR',
     'spark.sql.files.maxPartitionBytes': '512k',  # so that small files are read in segments
     'spark.sql.files.ignoreCorruptFiles': 'true',  # a job must override this
-    'spark.executor.extraJavaOptions': '-XX:TieredStopAtLevel=1',
-    'spark.driver.extraJavaOptions': '-XX:TieredStopAtLevel=1',
+    'spark.executor.extraJavaOptions': JAVA_OPTIONS,
+    'spark.driver.extraJavaOptions': JAVA_OPTIONS,
 }
 # An order-sensitive fold over CSV, with failures, a class, a module, and a file that is read at import.
 FOLD = """
@@ -382,20 +384,22 @@ def check_cookbook(comparison):
 def check_all(comparison, is_complete):
     subprocess.run([sys.executable, NEXMARK / 'generate.py', '.', '--events', '12000'], check=True)
     assert Path('bid.jsonl').stat().st_size > 512 << 10
+    # In their own folder, they belong to the project of the package, whose imports each run would scan.
+    nexmark = Path(shutil.copytree(NEXMARK, '../nexmark')).resolve()
     check_csv(comparison, name='CSV', failed=3)
     check_parquet_types(comparison)
     if is_complete:
         check_formats(comparison)
         check_tables(comparison)
-    queries = sorted(NEXMARK.glob('q*.py')) if is_complete else [NEXMARK / 'q5.py', NEXMARK / 'q13.py']
+    queries = sorted(nexmark.glob('q*.py')) if is_complete else [nexmark / 'q5.py', nexmark / 'q13.py']
     assert len(queries) in (2, 16)
     for query in queries:
         comparison.check(query.stem, query)
     check_queries(comparison)
-    comparison.check('q4 with an executor killed', NEXMARK / 'q4.py', run=comparison.with_kill)
+    comparison.check('q4 with an executor killed', nexmark / 'q4.py', run=comparison.with_kill)
     if is_complete:
         check_more_queries(comparison)
-        comparison.check('rainstorm run --spark', NEXMARK / 'q11.py', run=comparison.by_command)
+        comparison.check('rainstorm run --spark', nexmark / 'q11.py', run=comparison.by_command)
         check_csv(comparison, name='spark-submit', failed=3, run=comparison.by_submit)
         check_cookbook(comparison)
 
