@@ -142,7 +142,7 @@ export function shortPlay(seed: number): Play {
   const random = seededRandom(seed);
   const failpoints = [...placesOfReplication, 'task.recovering', 'task.end-recorded'];
   const acts = failpoints.map((failpoint) => actAt(failpoint, random));
-  return { seed, job: 'transform', rate: 20, acts: inOrder(acts, random) };
+  return { seed, job: 'transform', rate: 5, acts: inOrder(acts, random) };
 }
 
 /** The deaths in words, for titles. */

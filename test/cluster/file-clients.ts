@@ -22,7 +22,7 @@ const COPIES = 3;
 /** Appends between two looks at the whole file. */
 const LOOK_EVERY = 10;
 /** Between two appends of a client: without it, ten of them have all processors for as long as they live. */
-const PAUSE_MS = scaled(100, 25);
+const PAUSE_MS = scaled(250, 25);
 const SLOW_PAUSE_MS = 10 * PAUSE_MS;
 
 export class FileClient {

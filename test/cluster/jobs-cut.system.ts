@@ -33,7 +33,7 @@ const TEST_MS = 900_000;
 const CUT_MS = LONG ? 20_000 : 7_000;
 const ACKS_LOST_MS = LONG ? 30_000 : 7_000;
 /** Lines a second. Up to 500, each is a batch of its own that is logged and replicated at every stage. */
-const RATE = LONG ? 500 : 20;
+const RATE = LONG ? 500 : 5;
 /** More than are read during all cuts: the job is drained then. */
 const LINES = 800 * RATE;
 

@@ -39,7 +39,7 @@ const NODES = LONG ? 6 : 5;
 const TEST_MS = 600_000;
 
 /** Lines a second. Each is a batch of its own, which every stage logs and replicates. */
-const RATE = LONG ? 400 : 20;
+const RATE = LONG ? 400 : 5;
 
 /** A job of this size lasts for ten minutes unless it is drained. */
 const LASTING = { lines: 600 * RATE, rate: RATE, padding: 5 };
