@@ -226,7 +226,7 @@ const names = {
   gap: 'longest time without output',
 } as const satisfies Record<keyof Recovery, string>;
 
-const cluster = await Cluster.make(['--replace-after', '3s']);
+const cluster = await Cluster.make(['--keep-placement', '--replace-after', '3s']);
 try {
   await cluster.grow(NODES);
   await cluster.voters(5);

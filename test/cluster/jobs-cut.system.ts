@@ -53,7 +53,7 @@ async function makeCutCluster(): Promise<MaybeCut> {
   const network = missing === null ? Network.make(NODES + COMING) : null;
   const key = join(mkdtempSync(join(tmpdir(), 'rainstorm-key-')), 'cluster.key');
   const flags = ['--replace-after', '5s', '--key-file', key];
-  const cluster = await Cluster.make(flags, network);
+  const cluster = await Cluster.make([...flags, '--keep-placement'], network);
   await cluster.run(['keygen', key]);
   await cluster.grow(NODES);
   if ((network?.dropped() ?? 0) > 0) throw new Error('a whole network has dropped packets');

@@ -54,7 +54,7 @@ let lasting: Promise<ClusterJob> | null = null;
 test.before(async () => {
   const patches = SEED > 0 ? smallLimits : []; // some failpoints are passed soon only with them
   const flags = ['--replace-after', '3s', '--voters', '5'];
-  cluster = await Cluster.make(flags, null, { env: armed.env, patches });
+  cluster = await Cluster.make([...flags, '--keep-placement'], null, { env: armed.env, patches });
   await cluster.grow(NODES);
   await cluster.voters(5);
   await cluster.whole();
