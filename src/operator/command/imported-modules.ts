@@ -55,6 +55,7 @@ export async function followImports(
 ): Promise<{ readonly modules: string[]; readonly packages: string[] }> {
   const found = new Set<string>();
   const topLevelPaths = new Set<string>();
+  const visited = new Set<string>();
   const waiting = [...files];
   for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
     const text = await readFile(file, 'utf8').catch(() => ''); // Python reports why
@@ -62,7 +63,7 @@ export async function followImports(
       const [topName = ''] = imported.names;
       if (folders.includes(imported.root) && IDENTIFIER.test(topName))
         topLevelPaths.add(join(imported.root, topName));
-      for (const path of await filesOf(imported)) {
+      for (const path of await newFilesOf(imported, visited)) {
         const isLocal = folders.some((folder) => isInside(folder, path));
         if (!isLocal || files.includes(path)) continue;
         if (found.has(path) || found.size === MODULES_MAX) continue;
@@ -108,13 +109,15 @@ function partsOf(dotted: string): string[] {
   return dotted.split('.').filter((part) => part !== '');
 }
 
-/** The files that Python reads for `a.b.c`: packages on the way, and the module itself. */
-async function filesOf({ root, names }: ModulePath): Promise<string[]> {
+/** The files that Python reads for `a.b.c`: packages on the way, and the module itself, unless they are in `visited`. */
+async function newFilesOf({ root, names }: ModulePath, visited: Set<string>): Promise<string[]> {
   const files: string[] = [];
   let folder = root;
   for (const name of names) {
     if (!IDENTIFIER.test(name)) break; // `import *`
     folder = join(folder, name);
+    if (visited.has(folder)) continue;
+    visited.add(folder);
     for (const path of [join(folder, '__init__.py'), `${folder}.py`]) {
       if (await isFile(path)) files.push(path);
     }
