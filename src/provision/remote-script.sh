@@ -381,7 +381,7 @@ main() {
   find_unit
   case $task in
     state | platform | probe | receive | install | adopt | place_key | start | ask | stop | clean) "$task" "$@" ;;
-    place | place_env | inspect | place_unit | disable_unit | remove_unit) "$task" "$@" ;;
+    place | place_env | inspect | place_unit | enable_unit | disable_unit | remove_unit) "$task" "$@" ;;
     *) fail "unknown task $task" ;;
   esac
 }

@@ -21,6 +21,7 @@ export type RemoteTask =
   | 'place_env'
   | 'inspect'
   | 'place_unit'
+  | 'enable_unit'
   | 'disable_unit'
   | 'remove_unit'
   | 'start'

@@ -71,6 +71,9 @@ start_unit() {
   done
 }
 
+# enable_unit: the node starts at boot.
+enable_unit() { systemctl "--$manager" --quiet is-enabled "$unit" || manage enable "$unit"; }
+
 # disable_unit: the node no longer starts at boot, or after a failure.
 disable_unit() { [ -z "$unit" ] || manage disable --now "$unit"; }
 

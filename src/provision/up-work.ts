@@ -266,6 +266,8 @@ export class UpWork {
     if (this.#context.service === true) {
       checkNotSupervised(this.name, this.#node);
       await this.#setUp(this.#node.isForeign ? this.#program.sha256 : this.#node.version);
+    } else if (this.#node.supervisor?.isOurs === true) {
+      await this.far.task('enable_unit'); // the user may have started it after `down`
     }
     if (this.wantsRestart) return;
     const how = this.difference === null ? '' : ` ${this.difference} (--restart replaces it)`;

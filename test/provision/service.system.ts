@@ -82,7 +82,9 @@ testUnless(
     shell('systemctl start multi-user.target user@$(id -u lab)');
     const hasRestarted = (dir: string) => shell('grep -c "listening on" node.log', dir) === '2';
     await until(() => DIRS.every(hasRestarted), { what: 'the services', deadlineMs: LONG_MS });
+    shell('systemctl --quiet disable rainstorm-a-7070');
     await expectActions('up --bin new --env-file env --restart', /, left running$/);
+    t.is(units('l'), '2', 'both units are enabled');
 
     await expectActions('down', /^stopped$/);
     for (const dir of DIRS) t.is(shell('grep -c "stays a member" node.log', dir), '2');
