@@ -48,7 +48,6 @@ export class FileDirs {
       const dirs = [join(this.#root, 'files'), trash, join(this.#root, 'placing')];
       await Promise.all(dirs.map((dir) => this.#disk.mkdir(dir)));
       await this.#endPlacing();
-      await this.#retired.load();
       for (const name of await this.#disk.list(trash)) await this.#disk.rmdir(join(trash, name));
     } catch (error) {
       throw diskFault(error, 'opening', this.#root);
@@ -178,6 +177,14 @@ export class FileDirs {
     }
     await this.discardPoint(point);
     return outcome;
+  }
+
+  async loadRetired(): Promise<void> {
+    try {
+      await this.#retired.load();
+    } catch (error) {
+      throw diskFault(error, 'listing', this.#root);
+    }
   }
 
   isRetired(point: number): boolean {

@@ -203,6 +203,10 @@ export class FileStore {
     this.#options.log.warn('deleted an outdated replica to make room for a current one', { point });
   }
 
+  loadRetired(): Promise<void> {
+    return this.#dirs.loadRetired();
+  }
+
   isRetired(point: number): boolean {
     return this.#dirs.isRetired(point);
   }

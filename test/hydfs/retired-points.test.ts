@@ -27,6 +27,7 @@ test('a retired point is not served, and survives a power cut and an interrupted
   await storeAndRetire(await open(machine), 'complete');
   machine.crash({ reorder: true });
   const files = await open(machine);
+  await files.loadRetired();
   t.deepEqual(await files.list(), []);
   await storeAndRetire(files, 'partial');
   t.regex(retiredText(machine), /complete/);

@@ -124,6 +124,7 @@ export class Replicas {
     this.#known = options.known === undefined;
     this.#changed([...this.#points.keys()]);
     void options.known?.then(() => this.#begin());
+    void Promise.allSettled([this.#context.occupied.ready]).then(() => this.#reviewRetired());
     void scrub(this.#context, this.#repair, () => this.#points.values());
   }
 
@@ -169,6 +170,14 @@ export class Replicas {
     if (this.#ended.signal.aborted) return;
     this.#known = true;
     this.#changed([...this.#points.keys()]);
+  }
+
+  /** The points that an earlier process has retired may be found only after the configurations are known. */
+  #reviewRetired(): void {
+    if (!this.#known || this.#ended.signal.aborted) return;
+    for (const point of this.#points.keys()) {
+      if (this.#context.files.isRetired(point)) this.#leave(point);
+    }
   }
 
   #changed(points: readonly number[]): void {
@@ -265,7 +274,7 @@ const doneHereSchema = z.object({ kind: z.literal('done') });
 
 function occupiedPoints(files: StoredFiles, log: Logger): OccupiedPoints {
   const points = new Set<number>();
-  const ready = files.pointsWithFiles().then((found) => {
+  const ready = Promise.all([files.pointsWithFiles(), files.loadRetired()]).then(([found]) => {
     for (const point of found) points.add(point);
   });
   ready.catch((error: unknown) => {

@@ -126,6 +126,8 @@ export interface StoredFiles {
   pointsWithFiles(): Promise<readonly number[]>;
   /** Removes every file of a point. */
   wipePoint(point: number): Promise<void>;
+  /** Finds the points that an earlier process has retired. Call it once, before the next three. */
+  loadRetired(): Promise<void>;
   /** Like `wipePoint`, but keeps the files on disk until `discardRetired` (`retired-points.ts`). */
   retirePoint(point: number): Promise<void>;
   isRetired(point: number): boolean;
