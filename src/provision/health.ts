@@ -46,7 +46,7 @@ export function selfOf(view: View): Member | null {
 
 /** The problems of a cluster until each node lists all others as alive and knows the leader. */
 export function troubles(views: readonly View[]): string[] {
-  return views.flatMap((view) => {
+  const problems = views.flatMap((view) => {
     if (view.kind === 'silent') return [`${view.name} does not answer (${view.says})`];
     const alive = new Set(view.members.filter((row) => row.status === 'alive').map(({ id }) => id));
     const missed = views.filter((other) => other !== view && !alive.has(selfOf(other)?.id ?? ''));
@@ -54,4 +54,9 @@ export function troubles(views: readonly View[]): string[] {
     if (unseen.length > 0 || view.leader !== null) return unseen;
     return [`${view.name} has no leader`];
   });
+  const leaders = new Set(views.map((view) => (view.kind === 'answers' ? view.leader : null)));
+  if (problems.length > 0 || leaders.size <= 1) return problems;
+  return [
+    `the nodes have different leaders (${[...leaders].join(' and ')}), as separate clusters would`,
+  ];
 }

@@ -40,7 +40,9 @@ elif [ -n "$seeds" ]; then set -- "$@" --join "$seeds"
 fi
 self="$$ $(start_time $$)"
 [ ! -f node.env ] || echo "$self" >node.env.reader
-printf '%s %s\\n%s\\n' "$self" ${shellCommand([version])} "$boot" >node.pid.new && mv -f node.pid.new node.pid ||
+identify() { printf '%s %s\\n%s\\n' "$self" ${shellCommand([version])} "$boot"; }
+# A full disk has no room for a new file, but the old one can be overwritten.
+identify >node.pid.new && mv -f node.pid.new node.pid || identify 1<>node.pid ||
   { echo "cannot write node.pid"; exit 1; }
 [ ! -f node.env ] || . ./node.env
 exec "$@" >>node.log 2>&1

@@ -22,6 +22,11 @@ test('a cluster is whole when every node lists every other as alive and knows a 
   ]);
 });
 
+test('two clusters whose nodes list each other are not one healthy cluster', (t) => {
+  const both = ['a', 'b'];
+  t.regex(troubles([view('a', both), view('b', both, 'b:1')]).join(), /different leaders/);
+});
+
 test('an earlier start of a node does not stand for the one that runs', (t) => {
   const rows = (boot: string): string =>
     JSON.stringify([
