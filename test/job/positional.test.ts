@@ -126,7 +126,7 @@ const mistakes: readonly (readonly [at: number, text: string, says: string[]])[]
 ];
 
 for (const [at, text, says] of mistakes) {
-  test(`argument ${at} is named when it is '${text}'`, (t) => {
+  test(`argument ${at} is named when it is ${JSON.stringify(text)}`, (t) => {
     const lines = linesOf(GOOD.with(at - 1, text));
     const line = lines.find((l) => says.every((word) => l.includes(word)));
     t.truthy(line, lines.join('\n'));

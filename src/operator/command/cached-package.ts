@@ -5,7 +5,7 @@
  *   C1  The cache holds one copy for each digest of the package, in a folder that only the user can write to.
  *   C2  Its files are not synced, so the first run after each boot compares and repairs them. So does a run
  *       that finds one missing, because cache cleaners delete single files.
- *   C3  The cache may be deleted at any time. Python reaches the package through a link in the data directory, and
+ *   C3  A long run survives the cache's deletion. Python reaches the package through a link in the data directory, and
  *       a run that outlasts `BORROWED_MS` points that link at a copy of its own. It writes one file at a time,
  *       because all of them would hold up its records for a tenth of a second.
  */
