@@ -137,6 +137,11 @@ export const clusterFaults = {
     exit: 3,
     says: 'the cluster of this node was replaced by `rainstorm recover`, so the node cannot run; its data in {dir} is kept; move that directory away, and start the node with --join {address}',
   },
+  CLUSTER_STILL_RUNS: {
+    domain: 'environment',
+    exit: 3,
+    says: 'this recovered node would replace the cluster of {address}, which still has a leader; stop that cluster first, or start this node with another key to keep both',
+  },
   CLUSTER_DUPLICATE: {
     domain: 'environment',
     exit: 3,

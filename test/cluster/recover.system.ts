@@ -66,9 +66,18 @@ test.serial('a survivor continues its job, and fences out the old majority', asy
   const report = await succeeds(t, 'recover', '--data', survivor.data, '--yes');
   t.regex(report, /in\.txt .*: held[\s\S]*copy .*: kept/);
 
-  const returned = await Promise.all(old.map((node) => cluster.restart(node)));
+  await Promise.all(old.map((node) => cluster.restart(node)));
   await cluster.leader();
+  const refused = await cluster.start({ place: 1, data: survivor.data }).ended;
+  t.regex(refused.stderr, /which still has a leader/);
+  await killAll();
+
   const recovered = await cluster.restart(survivor);
+  await recovered.says(/committed: node-admit/);
+  recovered.signal('SIGSTOP');
+  const returned = await Promise.all(old.map((node) => cluster.restart(node)));
+  await cluster.leader(returned);
+  recovered.signal('SIGCONT');
   for (const node of returned) {
     const { code, stderr } = await node.ended;
     t.is(code, 3);

@@ -10,14 +10,18 @@
  * 4. A node of a replaced cluster never runs again. A node of a duplicate joins the original if it
  *    has neither jobs nor files, and otherwise refuses to run while the original answers.
  * 5. A recovered cluster serves no connection of an old node, whatever its release.
+ * 6. A recovered node does not start for the first time while its old cluster has a leader, and
+ *    names no cluster until it has checked that. So a recovered backup cannot stop the original.
  */
 import {
   type ControlState,
+  isRecovered,
+  pointConfigs,
   predatesRecovery,
   replacesCluster,
   StoredLog,
 } from '../../control/index.ts';
-import { type Clock, fault, type Logger, sleep, type Timer } from '../../core/index.ts';
+import { type Clock, fault, type Logger, present, sleep, type Timer } from '../../core/index.ts';
 import type { MembershipDriver } from '../../membership/index.ts';
 import type { DataDir, Disk } from '../../storage/index.ts';
 import { type Connection, dispatch, RpcServer } from '../../transport/index.ts';
@@ -72,6 +76,8 @@ export class ClusterIdentity {
   readonly #callers = new Set<string>();
   #stored: StoredLog | null;
   #cluster: string | null;
+  /** True until a newly recovered node has checked its old cluster (6). */
+  #isUnchecked: boolean;
   #control: Control | null = null;
   #timer: Timer | null = null;
 
@@ -80,6 +86,8 @@ export class ClusterIdentity {
     this.#options = options;
     this.#stored = stored;
     this.#cluster = stored?.cluster() ?? null;
+    const wasRecovered = this.#cluster !== null && isRecovered(this.#cluster);
+    this.#isUnchecked = wasRecovered && stored?.replay().state.nodes.size === 0;
     this.#book = new AddressBook(peers, (next) => writePeers(disk, dir.root, next), log);
     this.#book.merge(stored?.members().map(({ address }) => address) ?? []);
     this.#rollCall = new RollCall((address) => this.#greet(address), clock, log);
@@ -88,7 +96,13 @@ export class ClusterIdentity {
   /** @throws CLUSTER_REPLACED, CONTROL_LOG_INVALID, LOG_CORRUPT, DATA_DIR_UNUSABLE */
   static async open(options: IdentityOptions): Promise<ClusterIdentity> {
     const { disk, dir } = options;
-    const stored = await StoredLog.read(disk, dir.control);
+    let stored = await StoredLog.read(disk, dir.control);
+    if (stored?.term === 0 && stored.members().length === 0) {
+      // No leader has ever reached this log, and it would keep the node from beginning a cluster.
+      await disk.rmdir(dir.control);
+      await disk.syncDir(dir.root);
+      stored = null;
+    }
     const identity = new ClusterIdentity(options, stored, await readPeers(dir.root));
     identity.#refuseIfReplaced();
     return identity;
@@ -117,18 +131,18 @@ export class ClusterIdentity {
     }
     // A cluster of an earlier release sends no greetings, but keeps dialling a missing voter.
     const isEmpty = this.#control === null && this.#cluster === null;
-    if (term > 0 && isEmpty && this.#options.hasFixedPort) this.#callers.add(node.split('#')[0]);
+    if (term > 0 && isEmpty && this.#followsCallers) this.#callers.add(node.split('#')[0]);
     return false;
   }
 
-  /** Determines the node's cluster (1, 2, 4). @throws CLUSTER_REPLACED, CLUSTER_DUPLICATE */
+  /** Determines the node's cluster (1, 2, 4, 6). @throws CLUSTER_STILL_RUNS, CLUSTER_REPLACED, CLUSTER_DUPLICATE */
   async resolve(): Promise<Belonging> {
-    const { seeds, address, hasFixedPort, clock, log } = this.#options;
+    const { clock, log } = this.#options;
+    if (this.#isUnchecked) await this.#checkOldCluster();
     await this.#greetPeers();
     this.#refuseIfReplaced();
     if (this.#book.displacedBy !== null) await this.#leaveDuplicate(this.#book.displacedBy);
-    const hasSeeds = seeds.some((seed) => seed !== address());
-    if (!hasSeeds && this.#stored === null && hasFixedPort) {
+    if (this.#stored === null && this.#followsCallers) {
       for (let call = 0; call < AWAITED_CALLS && this.#callers.size === 0; call++) {
         await sleep(clock, CALL_MS);
       }
@@ -137,7 +151,7 @@ export class ClusterIdentity {
         log.info(`joining the cluster of ${caller}, which knows this address`);
     }
     const mayBegin = this.#stored === null ? this.#callers.size === 0 : this.#isStoredMember();
-    return { first: !hasSeeds && mayBegin, cluster: this.#cluster };
+    return { first: !this.#hasSeeds && mayBegin, cluster: this.#cluster };
   }
 
   /** Starts to record the cluster's addresses, and to call the missing ones. */
@@ -154,6 +168,34 @@ export class ClusterIdentity {
     await this.#book.save();
   }
 
+  get #hasSeeds(): boolean {
+    const { seeds, address } = this.#options;
+    return seeds.some((seed) => seed !== address());
+  }
+
+  /** `--join` takes precedence over a cluster that once had a node at this address. */
+  get #followsCallers(): boolean {
+    return this.#options.hasFixedPort && !this.#hasSeeds;
+  }
+
+  /** @throws CLUSTER_STILL_RUNS if the cluster that this one would replace has a leader (6) */
+  async #checkOldCluster(): Promise<void> {
+    const { greet, seeds } = this.#options;
+    const own = present(this.#cluster, 'a recovered node has a cluster');
+    const peers = [...this.#book.addresses, ...seeds];
+    // Most of them are expected to be gone.
+    const answers = await Promise.allSettled(
+      peers.map((peer) => greet(peer, null, this.#over.signal)),
+    );
+    for (const answer of answers) {
+      if (answer.status === 'rejected') continue;
+      const { address, cluster, hasLeader } = answer.value;
+      const isOld = cluster !== null && replacesCluster(own, cluster);
+      if (isOld && hasLeader) throw fault('CLUSTER_STILL_RUNS', { address });
+    }
+    this.#isUnchecked = false;
+  }
+
   /** False for the log of a node that was stopped while it was waiting to be added. */
   #isStoredMember(): boolean {
     return this.#stored?.members().some(({ id }) => id === this.#stored?.voter) ?? false;
@@ -162,7 +204,7 @@ export class ClusterIdentity {
   #own(): Greeting {
     return {
       address: this.#options.address(),
-      cluster: this.#control?.state.cluster ?? this.#cluster,
+      cluster: this.#isUnchecked ? null : (this.#control?.state.cluster ?? this.#cluster),
       addresses: this.#book.addresses,
       hasLeader: (this.#control?.row().leader ?? null) !== null,
     };
@@ -176,12 +218,12 @@ export class ClusterIdentity {
 
   #hear(other: Greeting): void {
     const { address, cluster } = other;
-    if (cluster === null || this.#book.displacedBy !== null) return;
+    if (cluster === null || this.#isUnchecked || this.#book.displacedBy !== null) return;
     const { hasFixedPort } = this.#options;
     const relation = relationTo(this.#own(), other);
     if (relation === 'same') {
       this.#book.merge(other.addresses);
-    } else if (relation === 'expected' && hasFixedPort) {
+    } else if (relation === 'expected' && this.#followsCallers) {
       this.#callers.add(address);
     } else if (relation === 'replaced' || (relation === 'duplicate' && hasFixedPort)) {
       this.#book.update({ displacedBy: { address, cluster } });
@@ -215,8 +257,8 @@ export class ClusterIdentity {
   /** Discards the log of an unused duplicate, so that this node can join the original (4). */
   async #leaveDuplicate({ address, cluster }: NonNullable<Peers['displacedBy']>): Promise<void> {
     const { disk, dir, hasFiles } = this.#options;
-    const jobs = this.#stored?.replay().state.jobs.size ?? 0;
-    if (jobs > 0 || (await hasFiles()))
+    const state = this.#stored?.replay().state;
+    if ((state !== undefined && wasUsed(state)) || (await hasFiles()))
       throw fault('CLUSTER_DUPLICATE', { address, dir: dir.root });
     await disk.rmdir(dir.control);
     await disk.syncDir(dir.root);
@@ -252,4 +294,11 @@ export class ClusterIdentity {
     missing.delete(self);
     this.#rollCall.look({ self, leader, missing: [...missing] });
   }
+}
+
+/** Whether a cluster has jobs, or has stored a file on any node. */
+function wasUsed({ jobs, hydfs }: ControlState): boolean {
+  return (
+    jobs.size > 0 || [...pointConfigs(hydfs.points)].some(({ point }) => !hydfs.fresh.has(point))
+  );
 }

@@ -1,5 +1,6 @@
 /** How a node starts, with scripted peers. */
 import test, { type ExecutionContext } from 'ava';
+import { RaftStore } from '../../../src/control/raft/index.ts';
 import { fault } from '../../../src/core/index.ts';
 import { ClusterIdentity } from '../../../src/node/identity/cluster-identity.ts';
 import type { Greeting } from '../../../src/node/identity/greeting.ts';
@@ -10,12 +11,12 @@ import { tmpDir } from '../../helpers/tmp-dir.ts';
 import { CLUSTER, HOST, survivor } from '../recovery/survivors.ts';
 
 /** @param cluster what the node at `c:1` belongs to; it is down unless given */
-async function open(t: ExecutionContext, dir: DataDir, cluster?: string) {
+async function open(t: ExecutionContext, dir: DataDir, cluster?: string, seeds = []) {
   const greet = async (address: string): Promise<Greeting> => {
     if (cluster === undefined) throw fault('PEER_UNREACHABLE', { address, reason: 'down' });
     return { address: 'c:1', cluster, addresses: ['a:1', 'b:1', 'c:1'], hasLeader: true };
   };
-  const place = { address: () => 'a:1', hasFixedPort: true, seeds: [] };
+  const place = { address: () => 'a:1', hasFixedPort: true, seeds };
   const hasFiles = async () => false;
   const identity = await ClusterIdentity.open({ ...HOST, ...place, dir, greet, hasFiles });
   t.teardown(() => identity.close());
@@ -48,6 +49,27 @@ test('a recovered node refuses connections of old nodes, but not of empty ones',
   const identity = await open(t, dir);
   t.true(identity.intercept(connectionIn(50)));
   t.false(identity.intercept(connectionIn(0)));
+});
+
+test('a node that no leader has reached can still begin a cluster at its next start', async (t) => {
+  const dir = dataDir(tmpDir(t));
+  const store = await RaftStore.open({ ...HOST, dir: dir.control, sync: 'always', begin: null });
+  await store.close();
+  t.like(await (await open(t, dir)).resolve(), { first: true });
+});
+
+test('a node with seeds ignores another cluster that knows its address', async (t) => {
+  for (const [seeds, expected] of [
+    [[], ['b:1']],
+    [['z:1'], []],
+  ]) {
+    const identity = await open(t, dataDir(tmpDir(t)), undefined, seeds);
+    identity.intercept(connectionIn(3));
+    const called = [];
+    const control = { state: { cluster: null }, row: () => ({ leader: null }) };
+    identity.watch(control, { remember: (addresses) => called.push(...addresses) });
+    t.deepEqual(called, expected);
+  }
 });
 
 test('an empty node that a voter of an earlier release dials begins no cluster', async (t) => {
