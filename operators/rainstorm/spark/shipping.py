@@ -9,6 +9,7 @@ import json
 import os
 import platform
 import sys
+from contextlib import suppress
 from types import ModuleType
 
 from ..variables.user_code import is_user_file, is_user_module
@@ -47,7 +48,9 @@ def note_opened(event: str, arguments: tuple[Any, ...]) -> None:
     """An audit hook, which notes the files that the user's file reads while it loads."""
     is_read = event == 'sqlite3.connect' or (event == 'open' and arguments[2] & os.O_ACCMODE == os.O_RDONLY)
     if is_read and isinstance(arguments[0], (str, os.PathLike)):
-        opened.add(os.path.abspath(arguments[0]))
+        # If the working directory was removed, it has no file to note, and an error here would fail the user's call.
+        with suppress(FileNotFoundError):
+            opened.add(os.path.abspath(arguments[0]))
 
 
 def is_sql_job() -> bool:
