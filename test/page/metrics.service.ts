@@ -50,8 +50,10 @@ const named = [
   'process_resident_memory_bytes',
 ];
 
-/** Only for jobs with a Kafka source, event time, state or a query. */
+/** Only for jobs with a Kafka source, event time, state or a query, or while a node has a fault. */
 const optional = [
+  'rainstorm_disk_failed',
+  'rainstorm_node_unfit',
   'rainstorm_freshness_seconds',
   'rainstorm_consumer_lag_records',
   'rainstorm_watermark_lag_seconds',
