@@ -5,7 +5,7 @@ import { BALANCE_MS } from '../../../src/leader/rebalance.ts';
 import type { TaskReport, TaskStart } from '../../../src/wire/index.ts';
 
 export class Fleet {
-  /** What a node reports about a task that it is told to start. */
+  /** What a node reports in answer to a start order. */
   answer = (_node: string, _task: TaskStart): Partial<TaskReport> => ({});
   /** The assignments so far. */
   assigned = 0;
