@@ -18,6 +18,8 @@ import {
   type DataDir,
   type Disk,
   dataDir,
+  diskFault,
+  errorCode,
   fencedDisk,
   lockDataDir,
   readLock,
@@ -53,8 +55,11 @@ export interface RecoveryReport
 export async function recover(options: RecoverOptions): Promise<RecoveryReport> {
   const { disk, stoppedLast } = options;
   const dir = dataDir(options.data);
-  const hasLog = (await disk.list(dir.control)).length > 0;
-  if (!hasLog) throw fault('NOTHING_TO_RECOVER', { dir: dir.root });
+  const segments = await disk.list(dir.control).catch((error: unknown) => {
+    if (errorCode(error) === 'ENOTDIR') return [];
+    throw diskFault(error, 'listing', dir.control);
+  });
+  if (segments.length === 0) throw fault('NOTHING_TO_RECOVER', { dir: dir.root });
   const owner = await readLock(dir.root);
   if (owner !== null) throw fault('RECOVERY_WHILE_RUNNING', { dir: dir.root, pid: owner.pid });
   if (!options.isConfirmed) {

@@ -111,3 +111,8 @@ test('a recovery that stops at any write is completed by the same command', asyn
     t.is(jobs.get('inside')?.state, 'failed');
   }
 });
+
+test('a file in place of the data directory is refused by name', async (t) => {
+  const options = { ...HOST, data: import.meta.filename, isConfirmed: false, stoppedLast: false };
+  await t.throwsAsync(recover(options), { code: 'NOTHING_TO_RECOVER' });
+});
