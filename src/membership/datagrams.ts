@@ -1,10 +1,10 @@
 /** How datagrams travel. The driver knows nothing else of the network. */
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
-import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { fault, isFault, type Logger, reasonOf } from '../core/index.ts';
 import { formatAddress, isLoopback, parseAddress, type Target } from '../transport/index.ts';
 import { HostNames } from './host-names.ts';
+import { bindIp, mappedIp, peerIp, unmappedIp } from './ip-addresses.ts';
 import { DATAGRAM_BYTES_MAX } from './limits.ts';
 
 /** Called with the address that a datagram came from; `bytes` are the receiver's to keep. */
@@ -29,7 +29,7 @@ export interface UdpOptions {
 }
 
 /**
- * A UDP socket, of IPv4 or IPv6 as the address says.
+ * A UDP socket, of IPv4 or IPv6 as the address says. Like a TCP listener, it serves both at `::`.
  * @throws fault ADDRESS_INVALID, KEY_REQUIRED, PORT_IN_USE, LISTEN_FAILED
  */
 export async function openUdp({ bind, keyed, log }: UdpOptions): Promise<Datagrams> {
@@ -37,10 +37,12 @@ export async function openUdp({ bind, keyed, log }: UdpOptions): Promise<Datagra
   if (target.kind === 'unix')
     throw fault('ADDRESS_INVALID', { address: bind, reason: 'datagrams need host:port' });
   if (!keyed && !isLoopback(target)) throw fault('KEY_REQUIRED', { address: bind });
-  const v6 = isIP(target.host) === 6;
-  const socket = createSocket({ type: v6 ? 'udp6' : 'udp4', ipv6Only: v6 });
+  const ip = await bindIp(target.host).catch((error: unknown) => {
+    throw listenFault(bind, error);
+  });
+  const socket = createSocket(isIP(ip) === 6 ? 'udp6' : 'udp4');
   try {
-    await bound(socket, target.host, target.port);
+    await bound(socket, ip, target.port);
   } catch (error) {
     socket.close();
     throw listenFault(bind, error);
@@ -51,6 +53,7 @@ export async function openUdp({ bind, keyed, log }: UdpOptions): Promise<Datagra
 class UdpDatagrams implements Datagrams {
   readonly address: string;
   readonly #socket: Socket;
+  readonly #ip: string;
   readonly #names: HostNames;
   #receiver: DatagramReceiver | null = null;
   #closed: Promise<void> | null = null;
@@ -58,11 +61,12 @@ class UdpDatagrams implements Datagrams {
   constructor(socket: Socket, log: Logger) {
     this.#socket = socket;
     const { address, port } = socket.address();
-    this.#names = new HostNames(async (host) => (await lookup(host, isIP(address))).address);
+    this.#ip = address;
+    this.#names = new HostNames((host) => peerIp(address, host));
     this.address = formatAddress(address, port);
     socket.on('message', (bytes: Buffer, from: RemoteInfo) => {
       if (bytes.length <= DATAGRAM_BYTES_MAX)
-        this.#receiver?.(formatAddress(from.address, from.port), bytes);
+        this.#receiver?.(formatAddress(unmappedIp(from.address), from.port), bytes);
     });
     socket.on('error', (error) => {
       log.error('the datagram socket failed and is closed', { reason: reasonOf(error) });
@@ -77,7 +81,7 @@ class UdpDatagrams implements Datagrams {
     const sendTo = (host: string | null): void => {
       // An unknown name, an unreachable host and a full buffer all count as packet loss.
       if (host !== null && this.#closed === null)
-        this.#socket.send(bytes, target.port, host, () => undefined);
+        this.#socket.send(bytes, target.port, mappedIp(this.#ip, host), () => undefined);
     };
     if (isIP(target.host) === 0) void this.#names.resolve(target.host).then(sendTo);
     else sendTo(target.host);

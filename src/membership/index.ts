@@ -38,6 +38,7 @@ export {
 } from './driver.ts';
 export type { DeathCause, Effect, MemberEvent, NodeRef } from './effects.ts';
 export { HostNames } from './host-names.ts';
+export { bindIp, mappedIp, peerIp } from './ip-addresses.ts';
 export { DATAGRAM_BYTES_MAX, PACKET_BYTES_MAX, SEAL_BYTES } from './limits.ts';
 export { type LoadFigures, loadFields } from './load.ts';
 export type { Member } from './member.ts';

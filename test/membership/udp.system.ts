@@ -134,6 +134,15 @@ testUnless(hasV6 ? null : 'there is no ::1', 'drivers find each other over IPv6'
   t.regex(drivers[0].self.address, /^\[::1\]:\d+$/);
 });
 
+testUnless(hasV6 ? null : 'there is no ::1', 'a socket at :: talks to IPv4 peers', async (t) => {
+  const [both, four] = await Promise.all([bind('[::]:0'), bind('127.0.0.1:0')]);
+  t.teardown(() => Promise.all([both.close(), four.close()]));
+  four.receive((from, bytes) => four.send(from, bytes));
+  const sender = new Promise((resolve) => both.receive(resolve));
+  both.send(four.address, Buffer.of(1));
+  t.is(await sender, four.address);
+});
+
 test('a port in use, a strange address and a missing key are refused in one sentence', async (t) => {
   const one = await bind('127.0.0.1:0');
   await t.throwsAsync(bind(one.address), {

@@ -10,11 +10,10 @@
  * `node:child_process`, which `node:dgram` does when it binds. So the thread gets signed datagrams,
  * and sends them through the binding beneath `node:dgram`.
  */
-import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { Worker } from 'node:worker_threads';
 import { type Clock, type Logger, reasonOf } from '../../../core/index.ts';
-import { HostNames, reachable } from '../../../membership/index.ts';
+import { bindIp, HostNames, mappedIp, peerIp, reachable } from '../../../membership/index.ts';
 import { DISK_TICK_MS, type DiskFailure } from '../../../storage/index.ts';
 import type { ClusterKeys } from '../../../transport/index.ts';
 import { reportSecrets, signReport } from './disk-reports.ts';
@@ -23,8 +22,7 @@ const PROGRAM = `
 const { UDP, SendWrap } = process.binding('udp_wrap');
 const { writeFile } = require('node:fs');
 const { parentPort, workerData } = require('node:worker_threads');
-const { probe, family, tickMs } = workerData;
-const [bind, send] = family === 6 ? ['bind6', 'send6'] : ['bind', 'send'];
+const { probe, tickMs } = workerData;
 const SILENT_TICKS = 3;
 const PENDING_TICKS = 5;
 let status = null;
@@ -35,6 +33,7 @@ let probedAt = null;
 
 function report(datagram) {
   if (datagram === null || status.from === undefined) return;
+  const [bind, send] = status.from.includes(':') ? ['bind6', 'send6'] : ['bind', 'send'];
   if (socket === null) {
     socket = new UDP();
     const errno = socket[bind](status.from, 0, 0);
@@ -92,12 +91,13 @@ export class DiskBeacon {
   readonly #resolved = new Map<string, string>();
 
   constructor({ bind, probe, keys, clock, log, tickMs = DISK_TICK_MS }: DiskBeaconOptions) {
-    const family = isIP(bind) === 6 ? 6 : 4;
-    const workerData = { probe, family, tickMs };
+    const workerData = { probe, tickMs };
     this.#bind = bind;
     this.#secret = reportSecrets(keys)[0];
     this.#clock = clock;
-    this.#names = new HostNames(async (host) => (await lookup(host, family)).address);
+    this.#names = new HostNames(async (host) =>
+      peerIp(this.#resolved.get(bind) ?? (await bindIp(bind)), host),
+    );
     this.#worker = new Worker(PROGRAM, { eval: true, workerData, execArgv: [] });
     this.#worker.on('error', (error) => {
       log.warn('cannot report disk failures to other nodes', { reason: reasonOf(error) });
@@ -107,16 +107,18 @@ export class DiskBeacon {
 
   /** Call it at every tick. */
   update({ node, failure, peers }: DiskStatus): void {
+    const from = this.#ipOf(this.#bind);
     const targets = peers.flatMap((peer) => {
       const target = reachable(peer);
       if (target === null) return [];
       const host = this.#ipOf(target.host);
-      return host === undefined ? [] : [{ host, port: target.port }];
+      if (from === undefined || host === undefined) return [];
+      return [{ host: mappedIp(from, host), port: target.port }];
     });
     const at = this.#clock.wall();
     const current = failure && signReport({ node, failure, at }, this.#secret);
     const hanging = signReport({ node, failure: 'hanging', at }, this.#secret);
-    this.#worker.postMessage({ current, hanging, targets, from: this.#ipOf(this.#bind) });
+    this.#worker.postMessage({ current, hanging, targets, from });
   }
 
   async close(): Promise<void> {
