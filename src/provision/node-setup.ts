@@ -36,6 +36,7 @@ export async function setUpNode(far: RemoteHost, setup: NodeSetup): Promise<void
     user: facts.get('manager') === 'system' ? 'root' : null,
     // With `dir` here, the unit would require its mount, and a failed requirement is never retried.
     directory: '/',
+    mounts: [],
     env: Object.fromEntries(facts),
     command: ['/bin/sh', `${dir}/node.sh`],
     stopSignal: stopSignalOf(staysMember),

@@ -13,6 +13,8 @@ export interface Unit {
   /** The account of a system unit; null for a unit of the user's own service manager. */
   readonly user: string | null;
   readonly directory: string;
+  /** Absolute paths whose disks must be mounted first. */
+  readonly mounts: readonly string[];
   /** The unit takes `UNIT_VARIABLES` from here. */
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly command: readonly string[];
@@ -20,13 +22,14 @@ export interface Unit {
 }
 
 export function systemdUnit(unit: Unit): string {
-  const { description, user, directory, env, command, stopSignal } = unit;
+  const { description, user, directory, mounts, env, command, stopSignal } = unit;
   const variables = UNIT_VARIABLES.filter((name) => env[name] !== undefined);
   const printableDescription = description.replace(/[\p{Cc}\\]/gu, '?');
   const lines = [
     '[Unit]',
     `Description=${escapePercent(printableDescription)}`,
     ...(user === null ? [] : [`Wants=${TARGETS}`, `After=${TARGETS}`]),
+    ...mounts.map((path) => `RequiresMountsFor=${quote(path)}`),
     'StartLimitIntervalSec=0',
     '',
     '[Service]',
@@ -42,6 +45,8 @@ export function systemdUnit(unit: Unit): string {
     '# Any failure may pass: a missing file can be on a disk that is mounted late.',
     'Restart=on-failure',
     'RestartSec=10',
+    '# systemd would take an end by this signal for a success.',
+    'RestartForceExitStatus=SIGHUP',
     '# 130 means suspended.',
     'SuccessExitStatus=130',
     'LimitNOFILE=65536',

@@ -35,6 +35,8 @@ testUnless(
       t.true(node.includes(setting), setting);
     }
     t.true(node.includes(`WorkingDirectory: ${cwd}\n`));
+    const late = await parsed('node', '--data', 'late disk');
+    t.true(late.includes(`RequiresMountsFor: ${cwd}/late disk (`));
     const sources = ['--source', 'a=1', '--source', 'b=2'];
     const job = await parsed('run', 'job.py', 'a b%n.csv', ';', '$HOME', '--user', ...sources);
     // systemd turns $$ into $ only when it starts the command.
@@ -57,6 +59,7 @@ test('a unit that could not work, or would discard results at each start, is ref
     ['run job.py --restart', /--restart is not an option/],
     ['run job.py --drop-state total', /--drop-state is not an option/],
     ['run absent.py', /absent\.py does not exist/],
+    ['node --data a\nb', /cannot name the data directory/],
     ['node --voters 2', /--voters must be/],
   ];
   for (const [line, wanted] of refusals) {

@@ -42,12 +42,19 @@ async function printUnit(line: CommandLine, io: Io, description: string): Promis
     const problem = 'systemd cannot name the current directory; run this command in another one';
     throw fault('USAGE', { problem });
   }
+  const data = resolve(io.cwd, line.flags.data);
+  if (UNUSABLE_DIRECTORY.test(data)) {
+    const problem = 'systemd cannot name the data directory; choose another one with --data';
+    throw fault('USAGE', { problem });
+  }
   // Unless this is the single executable, Node.js needs the path of the script.
   const script = isSea() ? [] : [process.argv[1]];
   const unit = systemdUnit({
     description,
     user: line.flags.user ? null : userInfo().username,
     directory: io.cwd,
+    // Without its disk, the command would create an empty data directory and start from scratch.
+    mounts: [data],
     env: io.env,
     command: [process.execPath, ...script, ...argumentsOf(line)],
     stopSignal: 'TERM',
