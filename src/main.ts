@@ -14,6 +14,8 @@ const loadCommands = () => import('./cli/index.ts');
 
 function main(): void {
   leaveFirstProcess();
+  // Without a listener, Node.js would open a debugger that every user of the machine can reach.
+  process.on('SIGUSR1', () => undefined);
   tuneGarbageCollector();
   const words = process.argv.slice(2);
   if (words.some((word) => word === 'run' || word === 'sql' || word.endsWith('.py')))

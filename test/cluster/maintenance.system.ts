@@ -28,6 +28,7 @@ test('a job stays exact through a drain and clean stops, after which the last no
 
   const leader = await cluster.leader();
   const other = nodes.find((node) => node !== leader);
+  other.signal('SIGUSR1'); // as scripts for log rotation do
   const drain = ['drain', leader.address, '--cluster', other.address];
   const drained = await cluster.run(drain);
   t.is(drained.code, 0, drained.stderr);
@@ -45,6 +46,7 @@ test('a job stays exact through a drain and clean stops, after which the last no
   await untilSpread(job, cluster);
   await cluster.whole();
 
+  t.notRegex(other.stderr, /debugger|inspector/i);
   for (const node of nodes) {
     node.signal('SIGTERM');
     t.is((await node.ended).code, 0, node.stderr);
