@@ -334,7 +334,7 @@ export const faultTable = {
   CONTROL_UNAVAILABLE: {
     domain: 'environment',
     exit: 3,
-    says: 'this node cannot write to the control log ({reason}); run the command again on the leader',
+    says: 'this node cannot write to the control log ({reason}); repeat the command, and on a cluster check that `rainstorm voters` shows a leader',
   },
   JOB_UNKNOWN: {
     domain: 'user',
