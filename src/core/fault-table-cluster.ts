@@ -147,6 +147,11 @@ export const clusterFaults = {
     exit: 3,
     says: 'this node began a second cluster at an address of the cluster of {address}, and has stored files or jobs in it; to rejoin, move {dir} away and start the node again; to use that data, start it on another port',
   },
+  NODE_COPIED: {
+    domain: 'environment',
+    exit: 3,
+    says: '{address} cannot join while {holder} is running, because one has a copy of the data directory of the other; to add a node, start it with an empty data directory',
+  },
   CLUSTERS_DIFFER: {
     domain: 'environment',
     exit: 3,

@@ -15,6 +15,8 @@
  *       without its data: their logs have nothing in common, and a voter that took entries of both would hold
  *       what was never decided. So the leader names its cluster when it asks, and admits no node that belongs,
  *       or has promised itself, to another.
+ *   A5  A store and its voter are on one node. Of living nodes with copies of one data directory, only one is
+ *       admitted, or they would replace each other for ever, and each would get a part of the appends.
  */
 import type { ControlState, VoterLog } from '../../control/index.ts';
 import { type Clock, fault, type Logger, reasonOf } from '../../core/index.ts';
@@ -42,6 +44,8 @@ export class Admission {
   readonly #known = new Map<string, Omit<Introduction, 'cluster'>>();
   /** Ids of nodes that belong to other clusters. */
   readonly #strangers = new Set<string>();
+  /** Ids of nodes that were reported as copies (A5). */
+  readonly #reported = new Set<string>();
   readonly #asking = new Set<string>();
   readonly #proposing = new Set<string>();
   /** Ids of nodes that have failed to introduce themselves. */
@@ -57,8 +61,9 @@ export class Admission {
     if (this.#options.voter.role.kind !== 'leader') return;
     const members = this.#options.membership.members();
     for (const member of members) this.#introduce(member);
-    this.#noteVoters(members);
-    this.#admit(members);
+    const distinct = this.#withoutCopies(members);
+    this.#noteVoters(distinct);
+    this.#admit(distinct);
     this.#checkUnlisted(members);
   }
 
@@ -119,6 +124,33 @@ export class Admission {
   #avoid({ id, address }: MemberView): void {
     this.#strangers.add(id);
     this.#options.log.error(fault('CLUSTER_OTHER', { address }).message);
+  }
+
+  /** A5. A store stays with this node, else with the admitted one, else with the first to answer. */
+  #withoutCopies(members: readonly MemberView[]): MemberView[] {
+    const candidates = members.filter((member) => this.#mayBeAdmitted(member));
+    const byId = new Map(candidates.map((member) => [member.id, member]));
+    const claims = [this.#options.self, ...this.#state.nodes.values(), ...this.#known.values()];
+    const holders = new Map<string, MemberView>();
+    const copies = new Set<MemberView>();
+    for (const { node, store } of claims) {
+      const member = byId.get(node);
+      if (member === undefined || store === null) continue;
+      const holder = holders.get(store) ?? member;
+      holders.set(store, holder);
+      if (holder.address === member.address) continue;
+      copies.add(member);
+      this.#reportCopy(member, holder);
+    }
+    return members.filter((member) => !copies.has(member));
+  }
+
+  /** Until both have answered, one may be just the former address of the other. */
+  #reportCopy(copy: MemberView, holder: MemberView): void {
+    if (!this.#isMet(copy) || !this.#isMet(holder) || this.#reported.has(copy.id)) return;
+    this.#reported.add(copy.id);
+    const addresses = { address: copy.address, holder: holder.address };
+    this.#options.log.warn(fault('NODE_COPIED', addresses).message);
   }
 
   /** A1. A voter lives when any node with its id does: a restarted node leaves a dead one behind. */

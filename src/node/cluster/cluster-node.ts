@@ -439,6 +439,7 @@ async function openIdentity(
     greet: greeter(keys, clock),
     hasFixedPort: options.port !== 0,
     seeds: options.join,
+    store: store.id,
     hasFiles: async () => (await store.files.pointsWithFiles()).length > 0,
   });
   closers.push(() => identity.close());

@@ -12,6 +12,7 @@
  * 5. A recovered cluster serves no connection of an old node, whatever its release.
  * 6. A recovered node does not start for the first time while its old cluster has a leader, and
  *    names no cluster until it has checked that. So a recovered backup cannot stop the original.
+ * 7. A node does not start while a peer runs with a copy of its data directory.
  */
 import {
   type ControlState,
@@ -47,6 +48,8 @@ export interface IdentityOptions {
   /** With port 0, a cluster can know the address only by coincidence. */
   readonly hasFixedPort: boolean;
   readonly seeds: readonly string[];
+  /** The id of the store of this node's files. */
+  readonly store: string;
   readonly hasFiles: () => Promise<boolean>;
 }
 
@@ -78,6 +81,8 @@ export class ClusterIdentity {
   #cluster: string | null;
   /** True until a newly recovered node has checked its old cluster (6). */
   #isUnchecked: boolean;
+  /** The address of a running peer that has this node's store (7). */
+  #holder: string | null = null;
   #control: Control | null = null;
   #timer: Timer | null = null;
 
@@ -135,12 +140,17 @@ export class ClusterIdentity {
     return false;
   }
 
-  /** Determines the node's cluster (1, 2, 4, 6). @throws CLUSTER_STILL_RUNS, CLUSTER_REPLACED, CLUSTER_DUPLICATE */
+  /**
+   * Determines the node's cluster (1, 2, 4, 6, 7).
+   * @throws CLUSTER_STILL_RUNS, CLUSTER_REPLACED, CLUSTER_DUPLICATE, NODE_COPIED
+   */
   async resolve(): Promise<Belonging> {
     const { clock, log } = this.#options;
     if (this.#isUnchecked) await this.#checkOldCluster();
     await this.#greetPeers();
     this.#refuseIfReplaced();
+    if (this.#holder !== null)
+      throw fault('NODE_COPIED', { address: this.#options.address(), holder: this.#holder });
     if (this.#book.displacedBy !== null) await this.#leaveDuplicate(this.#book.displacedBy);
     if (this.#stored === null && this.#followsCallers) {
       for (let call = 0; call < AWAITED_CALLS && this.#callers.size === 0; call++) {
@@ -207,6 +217,7 @@ export class ClusterIdentity {
       cluster: this.#isUnchecked ? null : (this.#control?.state.cluster ?? this.#cluster),
       addresses: this.#book.addresses,
       hasLeader: (this.#control?.row().leader ?? null) !== null,
+      ...(this.#control === null ? {} : { store: this.#options.store }),
     };
   }
 
@@ -223,6 +234,7 @@ export class ClusterIdentity {
     const relation = relationTo(this.#own(), other);
     if (relation === 'same') {
       this.#book.merge(other.addresses);
+      if (other.store === this.#options.store) this.#holder = address;
     } else if (relation === 'expected' && this.#followsCallers) {
       this.#callers.add(address);
     } else if (relation === 'replaced' || (relation === 'duplicate' && hasFixedPort)) {

@@ -27,6 +27,8 @@ const greetingSchema = z.object({
   /** The addresses at which that cluster has had nodes. */
   addresses: z.array(z.string()).readonly(),
   hasLeader: z.boolean(),
+  /** The id of its store, which a copy of its data directory shares. Absent while it is starting. */
+  store: z.string().optional(),
 });
 
 /** What a node says about itself. */

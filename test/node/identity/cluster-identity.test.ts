@@ -16,7 +16,7 @@ async function open(t: ExecutionContext, dir: DataDir, cluster?: string, seeds =
     if (cluster === undefined) throw fault('PEER_UNREACHABLE', { address, reason: 'down' });
     return { address: 'c:1', cluster, addresses: ['a:1', 'b:1', 'c:1'], hasLeader: true };
   };
-  const place = { address: () => 'a:1', hasFixedPort: true, seeds };
+  const place = { address: () => 'a:1', hasFixedPort: true, seeds, store: 'a' };
   const hasFiles = async () => false;
   const identity = await ClusterIdentity.open({ ...HOST, ...place, dir, greet, hasFiles });
   t.teardown(() => identity.close());
@@ -41,6 +41,18 @@ test('a duplicate with jobs keeps its log, and runs only if the original is gone
   await t.throwsAsync(identity.resolve(), { code: 'CLUSTER_DUPLICATE' });
   await identity.close();
   t.like(await (await open(t, dir)).resolve(), { cluster: CLUSTER });
+});
+
+test('a node does not start while a peer runs with its store', async (t) => {
+  const start = async (store: string) => {
+    const peer = { address: 'c:1', cluster: CLUSTER, addresses: [], hasLeader: true, store };
+    const place = { address: () => 'a:1', hasFixedPort: true, seeds: ['c:1'], store: 'own' };
+    const parts = { dir: await survivor(t), greet: async () => peer };
+    const identity = await ClusterIdentity.open({ ...HOST, ...place, ...parts });
+    return identity.resolve().finally(() => identity.close());
+  };
+  await t.throwsAsync(start('own'), { code: 'NODE_COPIED' });
+  t.like(await start('another'), { cluster: CLUSTER });
 });
 
 test('a recovered node refuses connections of old nodes, but not of empty ones', async (t) => {
