@@ -164,7 +164,7 @@ export class FileDirs {
     }
   }
 
-  /** Like `discardPoint`, but keeps the files as a retired point where possible. */
+  /** Like `discardPoint`, but keeps the files as a retired point. With `no-room`, nothing changes. */
   async retirePoint(point: number): Promise<Retirement> {
     const files = join(this.#root, 'files', pointDir(point));
     const dirs = await this.in(point);
@@ -175,7 +175,7 @@ export class FileDirs {
     } catch (error) {
       throw diskFault(error, 'writing', files);
     }
-    await this.discardPoint(point);
+    if (outcome !== 'no-room') await this.discardPoint(point);
     return outcome;
   }
 

@@ -195,12 +195,11 @@ export class FileStore {
     return this.#withPointClosed(point, () => this.#dirs.discardPoint(point));
   }
 
-  async retirePoint(point: number): Promise<void> {
+  async retirePoint(point: number): Promise<boolean> {
     const outcome = await this.#withPointClosed(point, () =>
       this.#retirements.run(() => this.#dirs.retirePoint(point)),
     );
-    if (outcome !== 'no-room') return;
-    this.#options.log.warn('deleted an outdated replica to make room for a current one', { point });
+    return outcome !== 'no-room';
   }
 
   loadRetired(): Promise<void> {

@@ -6,8 +6,9 @@
  *
  * R1 A point is retired by one rename, so a crash leaves it whole in one of the two places.
  * R2 A retired point is not replaced, because the later files may be those of an incomplete refill.
- * R3 A point is retired only if the disk has room to refill all retired points. Otherwise the
- *    outdated copy would keep this store from ever getting a current one.
+ * R3 A point waits for its turn unless the disk has room to refill it beside the retired points.
+ *    The first one never waits: its files may have shrunk, and if they fill the disk, the node
+ *    reports that like any full disk.
  */
 import { dirname, join } from 'node:path';
 import type { Disk } from '../storage/index.ts';
@@ -29,6 +30,8 @@ export class RetiredPoints {
   readonly #options: RetiredPointsOptions;
   readonly #folder: string;
   readonly #bytesByPoint = new Map<number, number>();
+  /** The sizes of the points that wait (R3), which are offered again every second. */
+  readonly #waitingBytes = new Map<number, number>();
 
   constructor(options: RetiredPointsOptions) {
     this.#options = options;
@@ -51,10 +54,14 @@ export class RetiredPoints {
   async add(point: number, files: string): Promise<Retirement> {
     if (this.has(point)) return 'retired-earlier';
     const { disk, freeBytes } = this.#options;
-    const bytes = await this.#bytesIn(files);
+    const bytes = this.#waitingBytes.get(point) ?? (await this.#bytesIn(files));
     const free = (await freeBytes?.()) ?? Number.POSITIVE_INFINITY;
     const needed = [...this.#bytesByPoint.values()].reduce((sum, each) => sum + each, bytes);
-    if (needed + SPARE_BYTES > free) return 'no-room';
+    if (this.#bytesByPoint.size > 0 && needed + SPARE_BYTES > free) {
+      this.#waitingBytes.set(point, bytes);
+      return 'no-room';
+    }
+    this.#waitingBytes.delete(point);
     this.#bytesByPoint.set(point, bytes);
     try {
       await disk.mkdir(this.#folder);

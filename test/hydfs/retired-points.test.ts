@@ -36,8 +36,14 @@ test('a retired point is not served, and survives a power cut and an interrupted
   t.deepEqual(machine.paths('/hydfs/'), []);
 });
 
-test('an outdated copy gives way if the disk has no room for the current one beside it', async (t) => {
+test('without room for two refills, the second point keeps its files and waits', async (t) => {
   const machine = new SimDisk({ random: seededRandom(1) });
-  await storeAndRetire(await open(machine, 1000), 'complete');
-  t.deepEqual(machine.paths('/hydfs/'), []);
+  const files = await open(machine, 1000);
+  await files.create('other');
+  await storeAndRetire(files, 'complete');
+  t.regex(retiredText(machine), /complete/);
+  t.false(await files.retirePoint(placeOf('other').fileId));
+  t.deepEqual(await files.list(), ['other']);
+  await files.discardRetired(point);
+  t.true(await files.retirePoint(placeOf('other').fileId));
 });

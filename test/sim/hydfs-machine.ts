@@ -44,6 +44,7 @@ export interface Plant {
   readonly methods?: (methods: RpcMethods) => RpcMethods;
   readonly peer?: (peer: ReplicaPeer) => ReplicaPeer;
   readonly core?: LocalFileSystemOptions['core'];
+  readonly freeBytes?: LocalFileSystemOptions['freeBytes'];
   readonly decided?: ControlOptions['plant'];
   readonly asked?: ControlOptions['asked'];
 }
@@ -153,6 +154,7 @@ export class SimMachine {
       log,
       random,
       segmentBytes: SEGMENT_BYTES,
+      freeBytes: plant.freeBytes,
       ...(plant.core === undefined ? {} : { core: plant.core }),
     });
     const node = `${address}#${this.#lives}`;

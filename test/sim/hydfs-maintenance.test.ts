@@ -73,12 +73,21 @@ test.serial('planned operations keep every copy, and leave no outdated one behin
   }
 });
 
+test.serial('nodes with little free space keep every copy, and are refilled', async (t) => {
+  const { machines } = await maintain(3, { freeBytes: async () => 0 });
+  t.deepEqual(
+    machines.flatMap(({ disk }) => disk.paths(`${ROOT}/retired/`)),
+    [],
+  );
+});
+
 const bugs: Record<string, Plant> = {
   'a node deletes its replicas when it leaves': {
     placement: (placement) => overriding(placement, { hasAllCopies: () => true }),
   },
   'a refill begins by deleting the old copy': {
-    files: (files) => overriding(files, { retirePoint: (point) => files.wipePoint(point) }),
+    files: (files) =>
+      overriding(files, { retirePoint: (point) => files.wipePoint(point).then(() => true) }),
   },
 };
 

@@ -14,7 +14,8 @@
  *    its session ends. From the entry that completes it, nothing is acknowledged until the draft
  *    has replaced the old copy.
  * B6 An outdated copy stays on disk until the point has all its copies, or this store has a current
- *    one. A fill therefore retires the old files instead of deleting them.
+ *    one. A fill therefore retires the old files instead of deleting them, and is postponed
+ *    while the disk has no room for both.
  */
 import { failpoint, inOnePiece, isFault, PieceReader, reasonOf } from '../../core/index.ts';
 import { Assembly, type Bundle, entriesOf, undivide } from './bundle.ts';
@@ -86,7 +87,7 @@ export class Backup {
   }
 
   /** Begins a session immediately; resolves with its inventory once that is stable (B3). */
-  begin(start: SessionStart): Promise<readonly FileExtent[] | Refusal> {
+  begin(start: SessionStart): Promise<readonly FileExtent[] | Refusal | 'postponed'> {
     const refusal = this.#refusal(start, true);
     if (refusal !== null) return Promise.resolve(refusal);
     const held = this.#point(start.point);
@@ -102,7 +103,8 @@ export class Backup {
       if (start.fill !== null && start.fill !== held.fill) {
         const late = this.#refusal(start);
         if (late !== null) return late;
-        await this.#clear(start.point, `replica sync ${start.fill} is starting`);
+        const isEmpty = await this.#clear(start.point, `replica sync ${start.fill} is starting`);
+        if (!isEmpty) return 'postponed';
       }
       held.fill = start.fill;
       const { files, occupied } = this.#context;
@@ -308,20 +310,21 @@ export class Backup {
     return this.#files.run(prefixOf(stamp.point) + stamp.name, step);
   }
 
-  /** Empties a point. Its files are deleted only if it is known to have all its copies (B6). */
-  async #clear(point: number, why: string): Promise<void> {
+  /** Empties a point, or returns false. Its files are deleted only if it has all its copies (B6). */
+  async #clear(point: number, why: string): Promise<boolean> {
     const { files, occupied, placement, log } = this.#context;
     await occupied.ready;
-    if (!occupied.points.has(point)) return;
+    if (!occupied.points.has(point)) return true;
     const isCurrent = this.versionOf(point) <= (placement.config(point)?.version ?? 0);
     if (isCurrent && placement.hasAllCopies(point)) {
       log.info('discarding the files of a ring point', { point, why });
       await files.wipePoint(point);
     } else {
-      log.info('retiring the files of a ring point', { point, why });
-      await files.retirePoint(point);
+      if (!(await files.retirePoint(point))) return false;
+      log.info('retired the files of a ring point', { point, why });
     }
     occupied.points.delete(point);
+    return true;
   }
 
   #broken(stamp: FileStamp): Refusal {

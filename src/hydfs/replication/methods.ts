@@ -166,6 +166,7 @@ async function* surveyItems(backup: Backup, params: SurveyParams): AsyncGenerato
   let files = 0;
   for (const { point, found } of begun) {
     const inventory = await found;
+    if (inventory === 'postponed') continue; // the primary asks again after a pause
     if ('kind' in inventory) {
       yield inventory;
       continue;

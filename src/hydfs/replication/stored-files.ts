@@ -128,8 +128,11 @@ export interface StoredFiles {
   wipePoint(point: number): Promise<void>;
   /** Finds the points that an earlier process has retired. Call it once, before the next three. */
   loadRetired(): Promise<void>;
-  /** Like `wipePoint`, but keeps the files on disk until `discardRetired` (`retired-points.ts`). */
-  retirePoint(point: number): Promise<void>;
+  /**
+   * Like `wipePoint`, but keeps the files on disk until `discardRetired` (`retired-points.ts`).
+   * False if the point is unchanged, because the disk has no room for its refill yet.
+   */
+  retirePoint(point: number): Promise<boolean>;
   isRetired(point: number): boolean;
   discardRetired(point: number): Promise<void>;
   /**

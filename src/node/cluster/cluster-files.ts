@@ -30,7 +30,7 @@ export interface NodeStoreOptions {
   /** The directory of the files. */
   readonly root: string;
   readonly sync: SyncMode;
-  /** Delays the deletion of outdated replicas for lack of space: the node may go offline instead. */
+  /** Delays refills on a failed disk: the node may go offline instead. */
   readonly supervision?: Pick<Supervision, 'whenDecided'> | undefined;
   readonly clock: Clock;
   readonly random: Random;

@@ -10,7 +10,7 @@
  * S3 A failure is reported for `NOTICE_TICKS` before the node acts, so that nodes whose disks fill
  *    up together learn of each other, and stay.
  * S4 A failed task is reported only once the node has decided to stay. Otherwise it moves with the
- *    node's other tasks, and its job does not fail. Outdated replicas wait too, before making room.
+ *    node's other tasks, and its job does not fail. The refills of outdated replicas wait too.
  */
 import { type Fault, fault, reasonOf, sleep } from '../../../core/index.ts';
 import {
