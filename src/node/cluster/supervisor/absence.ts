@@ -18,6 +18,7 @@ import { askNode, type NodeAsker } from '../../ask-node.ts';
 import { type ControlPeer, controlPeerRequests } from '../control-peer.ts';
 import type { NodeHome } from '../node-home.ts';
 import { isMissed, type PeerView, type Standing } from './decisions.ts';
+import type { StoreOwner } from './stored-member.ts';
 
 const SURVEY_MS = 3000;
 const ANSWER_MS = 5000;
@@ -32,6 +33,8 @@ export interface AbsenceOptions {
   readonly monitor: DiskMonitor;
   /** Null if the node has not run since the process started. */
   readonly standing: Standing | null;
+  /** Null for a new node. */
+  readonly owner: StoreOwner | null;
   readonly peers: readonly string[];
 }
 
@@ -70,15 +73,15 @@ export class Absence {
   }
 
   async #run(): Promise<void> {
-    const { home, standing } = this.#options;
+    const { home, standing, owner } = this.#options;
     const { signal } = this.#over;
     while (!signal.aborted) {
       const views = await this.#survey();
       if (standing !== null) {
         this.#missedSurveys = isMissed(standing, views) ? this.#missedSurveys + 1 : 0;
-        const leader = views.at(-1)?.control.leader ?? null;
-        if (leader !== null) await this.#freeSpace(leader, standing);
       }
+      const leader = views.at(-1)?.control.leader ?? null;
+      if (leader !== null && owner !== null && home.isLocked) await this.#freeSpace(leader, owner);
       await sleep(home.clock, SURVEY_MS, signal);
     }
   }
@@ -106,7 +109,7 @@ export class Absence {
     return { control: await cluster.control(), points: await cluster.points() };
   }
 
-  async #freeSpace(leader: string, standing: Standing): Promise<void> {
+  async #freeSpace(leader: string, owner: StoreOwner): Promise<void> {
     const { home, monitor } = this.#options;
     const { dir, clock, random, log } = home;
     const startedAt = clock.now();
@@ -115,7 +118,7 @@ export class Absence {
       await askNode({ ...this.#asker, answerMs: DISCARD_MS }, leader, async (rpc) => {
         const peer = remote<ControlPeer>(controlPeerRequests, rpc);
         const cluster = remote<ClusterService>(clusterRequests, rpc);
-        if (!(await isAuthority({ ...peer, ...cluster }, standing))) return;
+        if (!(await isAuthority({ ...peer, ...cluster }, owner))) return;
         const disk = monitor.watch(home.disk, this.#over.signal);
         this.#copies ??= new ObsoleteCopies({ disk, root: dir.hydfs, random });
         const count = await this.#copies.discard(remote<FileService>(fileRequests, rpc));
@@ -134,7 +137,7 @@ export class Absence {
  */
 export async function isAuthority(
   peer: Pick<ControlPeer & ClusterService, 'introduce' | 'control' | 'points'>,
-  { state: { cluster }, store }: Pick<Standing, 'state' | 'store'>,
+  { state: { cluster }, store }: StoreOwner,
 ): Promise<boolean> {
   if (cluster === null || (await peer.control()).role !== 'leader') return false;
   const { stores } = await peer.points();

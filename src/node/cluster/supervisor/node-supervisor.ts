@@ -18,6 +18,7 @@ import {
   type DiskFailure,
   DiskMonitor,
   diskFailureOf,
+  nodeDisk,
   probeDisk,
 } from '../../../storage/index.ts';
 import { formatAddress } from '../../../transport/index.ts';
@@ -28,6 +29,7 @@ import { Absence } from './absence.ts';
 import { nextPauseMs, type Standing, shouldGoOffline, shouldReturn } from './decisions.ts';
 import { DiskBeacon } from './disk-beacon.ts';
 import { refuseCommands } from './refuse-commands.ts';
+import { readStoredMember } from './stored-member.ts';
 
 const NOTICE_TICKS = 2;
 /** The wait for the parts of an offline node to close. A sink may wait for its server for ever. */
@@ -220,7 +222,10 @@ export class NodeSupervisor {
     const monitor = this.#monitor;
     const since = home.clock.now();
     const closed = whenSettled(closing);
-    const absence = new Absence({ home, monitor, standing: this.#standing, peers: this.#peers });
+    const standing = this.#standing;
+    const stored = standing === null ? await readStoredMember(nodeDisk, home.dir) : null;
+    const peers = [...this.#peers, ...(stored?.peers ?? [])];
+    const absence = new Absence({ home, monitor, standing, owner: standing ?? stored, peers });
     const stopRefusing = refuseCommands(home, () => this.#fault);
     try {
       while (await this.#tick(this.#stopping.signal)) {
