@@ -23,11 +23,14 @@ export function movesFreely(plan: JobPlan, attempt: AttemptRecord): boolean {
   if (phase !== 'running' || gauge.outage !== null || isTiedToHost(plan, attempt)) return false;
   // An at-least-once job would repeat records, and the copy of a table would start over.
   if (!plan.spec.exactlyOnce || gauge.counts.copying !== undefined) return false;
-  return !mayHoldOutput(plan, attempt);
+  return keepsFinalOutput(plan, attempt);
 }
 
-/** A command such as `sort` prints only at the end. Unless it is an aggregate, it cannot recover its input. */
-function mayHoldOutput(plan: JobPlan, { stage, gauge: { counts } }: AttemptRecord): boolean {
-  if (stage === 0 || isStateful(plan, stage)) return false;
-  return stageSpecOf(plan, stage).protocol !== 'batch' && counts.in > 0 && counts.out === 0;
+/**
+ * Whether a move is known not to fail the job at the end of its input. A line-protocol script may
+ * print a footer, which is refused after a move unless the stage is an aggregate.
+ */
+export function keepsFinalOutput(plan: JobPlan, { stage, gauge }: AttemptRecord): boolean {
+  if (stage === 0 || isStateful(plan, stage)) return true;
+  return stageSpecOf(plan, stage).protocol !== 'lines' || gauge.isMovable === true;
 }

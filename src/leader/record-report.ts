@@ -6,7 +6,13 @@
  * until the leader releases it with `letGo`.
  */
 import { stageSpecOf } from '../job/index.ts';
-import { splitLag, splitWatermark, type TaskReport, taskStateFromWire } from '../wire/index.ts';
+import {
+  splitLag,
+  splitMovable,
+  splitWatermark,
+  type TaskReport,
+  taskStateFromWire,
+} from '../wire/index.ts';
 import { rejectionsOf, removeRejections } from './eligible-nodes.ts';
 import { measure } from './gauge.ts';
 import { type JobTurn, jobTurn } from './job-turn.ts';
@@ -78,7 +84,8 @@ function updateGauge(
   at: number,
 ): TaskReport['counts'] {
   const { counts: withLag, watermark } = splitWatermark(report.counts);
-  const { counts, lag } = splitLag(withLag);
+  const { counts: withMovable, lag } = splitLag(withLag);
+  const { counts, isMovable } = splitMovable(withMovable);
   // Until an attempt has recovered, its counts are zero, so keep the previous ones.
   const isCounted =
     RECOVERED_STATES.has(taskStateFromWire(report.state)) ||
@@ -89,6 +96,7 @@ function updateGauge(
   }
   gauge.rate = report.rate;
   gauge.lag = lag;
+  gauge.isMovable = isMovable;
   const { fault } = report;
   const isOutage = fault?.code === 'CONNECTOR_WAITING' || fault?.code === 'TABLE_NOT_RELOADED';
   // A failure does not end the outage, or a running command would announce that the connection is back.

@@ -20,7 +20,7 @@ import {
   targetsFor,
 } from './eligible-nodes.ts';
 import type { JobTurn } from './job-turn.ts';
-import { isTiedToHost } from './movable-tasks.ts';
+import { isTiedToHost, keepsFinalOutput } from './movable-tasks.ts';
 import type { AttemptRecord, RouteSearch } from './state.ts';
 import { moveTask } from './tasks.ts';
 
@@ -42,6 +42,8 @@ export function moveUnreachable(job: JobTurn): void {
     const { outage, unreachableSince } = attempt.gauge;
     if (outage === null || unreachableSince === null || job.isBeingAssigned(attempt)) continue;
     if (isTiedToHost(job.plan, attempt)) continue;
+    const mayHaveInput = attempt.phase !== 'starting' && attempt.phase !== 'recovering';
+    if (mayHaveInput && !keepsFinalOutput(job.plan, attempt)) continue;
     tryNextNode(job, attempt, outage, job.turn.at - unreachableSince);
   }
 }

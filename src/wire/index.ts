@@ -73,6 +73,7 @@ export type { Welcome } from './messages/welcome.ts';
 export { splitWatermark, type TaskWatermark, withWatermark } from './reported-watermark.ts';
 export { scanCbor } from './scan.ts';
 export { splitLag, type TaskLag, withLag } from './task-lag.ts';
+export { splitMovable, withMovable } from './task-movable.ts';
 export {
   type StopMode,
   stopModeFromWire,

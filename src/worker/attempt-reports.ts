@@ -2,7 +2,13 @@
 import { type Logger, truncate } from '../core/index.ts';
 import { type Attempt, type JobPlan, taskName } from '../job/index.ts';
 import type { TaskReport } from '../wire/index.ts';
-import { taskStateToWire, toWireFault, withLag, withWatermark } from '../wire/index.ts';
+import {
+  taskStateToWire,
+  toWireFault,
+  withLag,
+  withMovable,
+  withWatermark,
+} from '../wire/index.ts';
 import type { TaskCounts } from './counts.ts';
 import { hasEnded, type Running } from './running.ts';
 import type { TaskServices } from './tasks/task-context.ts';
@@ -18,6 +24,7 @@ export function reportOf(
 ): TaskReport {
   const problem = hasEnded(task) ? task.fault : outage;
   const { job, stage, index, epoch } = attempt;
+  const declared = withMovable({ ...counts }, task.isMovable === true && !hasEnded(task));
   return {
     kind: 'task-report',
     job,
@@ -26,7 +33,7 @@ export function reportOf(
     epoch,
     state: taskStateToWire(task.state),
     fault: problem === null ? null : toWireFault(problem),
-    counts: withWatermark(withLag({ ...counts }, task.lag), task.watermark ?? null),
+    counts: withWatermark(withLag(declared, task.lag), task.watermark ?? null),
     pids: [...task.pids()],
     operator: truncate(task.operator, OPERATOR_CHARS_MAX),
     logFile,

@@ -6,6 +6,7 @@ import { describeUnfitNodes } from '../../src/leader/index.ts';
 import { movesFreely } from '../../src/leader/movable-tasks.ts';
 import { STABLE_MS } from '../../src/leader/rebalance.ts';
 import { UNREACHABLE_MS } from '../../src/leader/unreachable.ts';
+import { isMovableScript } from '../../src/worker/tasks/final-output.ts';
 import { Fleet } from './helpers/fleet.ts';
 import { specOf } from './helpers/specs.ts';
 
@@ -118,12 +119,27 @@ test('tasks that a move would harm stay on an overloaded node', (t) => {
     gauge: { outage: null, counts },
   });
   t.true(movesFreely(plan(spec), attempt(0)));
-  t.true(movesFreely(plan(spec), attempt(1, { in: 5, out: 1 })));
-  t.false(movesFreely(plan(spec), attempt(1, { in: 5, out: 0 })));
+  t.false(movesFreely(plan(spec), attempt(1, { in: 5, out: 5 })));
+  for (const change of [{ type: 'aggregate' }, { protocol: 'text' }]) {
+    t.true(movesFreely(plan({ ...spec, stages: [{ ...spec.stages[0], ...change }] }), attempt(1)));
+  }
   t.false(movesFreely(plan(spec), attempt(0, { copying: 0 })));
   t.false(movesFreely(plan({ ...spec, exactlyOnce: false }), attempt(0)));
   t.false(movesFreely(plan(withSources({ kind: 'sqlite', options: {} })), attempt(0)));
   t.false(movesFreely(plan(withSources({ kind: 'http', options: { listen: true } })), attempt(0)));
+});
+
+test('a script that may print a footer moves neither for balance nor for a route', (t) => {
+  for (const report of [{}, NO_ROUTE]) {
+    const fleet = piledUp((_, { stage }) =>
+      stage === 1 ? { ...report, counts: { in: 5, out: 5 } } : {},
+    );
+    fleet.pass(LONG_MS);
+    t.true(fleet.counts[0] >= 5 && fleet.assigned <= 6 + 1, 'only the source may move');
+  }
+  t.false(isMovableScript({ protocol: 'lines' }, { isFresh: true }));
+  t.true(isMovableScript({ protocol: 'lines' }, { isFresh: false }));
+  t.true(isMovableScript({ protocol: 'lines', bundled: 'filter' }, { isFresh: true }));
 });
 
 function submittedTo(answer: Fleet['answer']) {

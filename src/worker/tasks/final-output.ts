@@ -1,6 +1,7 @@
 /** What an operator emits at the end of its input (T6 and T8 of `stage-task.ts`). */
 import { failpoint, fault } from '../../core/index.ts';
 import { stageSpecOf, taskName } from '../../job/index.ts';
+import type { OperatorCommand } from '../../operator/index.ts';
 import type { Live } from './live-stage.ts';
 import type { TaskContext } from './task-context.ts';
 
@@ -23,4 +24,15 @@ export async function commitFinalOutput(
   failpoint('task.last-answered');
   await pipeline.finish(last);
   failpoint('task.last-committed');
+}
+
+/**
+ * Whether a line-protocol operator has no final output to lose (T6). Bundled operators emit none,
+ * and that of an attempt which has missed input is refused wherever the task runs.
+ */
+export function isMovableScript(
+  { protocol, bundled }: OperatorCommand,
+  { isFresh }: { readonly isFresh: boolean },
+): boolean {
+  return protocol === 'lines' && (bundled !== undefined || !isFresh);
 }

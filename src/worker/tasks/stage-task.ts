@@ -42,7 +42,7 @@ import type { StateMoves } from '../state/state-moves.ts';
 import { Backpressure } from './backpressure.ts';
 import { BatchWork } from './batch-work.ts';
 import { CatchUp } from './catch-up.ts';
-import { commitFinalOutput } from './final-output.ts';
+import { commitFinalOutput, isMovableScript } from './final-output.ts';
 import type { HotKey } from './hot-keys.ts';
 import { LateOperator } from './late-operator.ts';
 import { doingOf, type Live } from './live-stage.ts';
@@ -86,6 +86,7 @@ export class StageTask implements Task {
   #lag: StageLag | null = null;
   readonly queries: QueryMeter;
   operator = '';
+  isMovable = false;
   /** The newest watermark that the operator has reported in this attempt. */
   watermark: Watermark | null = null;
 
@@ -241,6 +242,7 @@ export class StageTask implements Task {
     let inbox: Inbox | null = null;
     let pipeline: Pipeline | null = null;
     const { moves, recovered } = outputs;
+    this.isMovable = isMovableScript(command, recovered);
     const inputLog = await openInputLog(this.#context, outputs, command);
     const operator: Operator = makeStageOperator(this.#context, {
       command,

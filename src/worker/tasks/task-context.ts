@@ -89,6 +89,8 @@ export interface Task {
   readonly state: TaskState;
   readonly fault: Fault | null;
   readonly counts: TaskCounts;
+  /** Whether its line-protocol operator is known to lose nothing in a new attempt. */
+  readonly isMovable?: boolean;
   /** Its progress in event time, if its stage has steps that use that. */
   readonly watermark?: { readonly at: number | null; readonly heldBy: string } | null;
   /** Null unless it is running, and its job follows a source. */

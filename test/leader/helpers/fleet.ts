@@ -2,7 +2,7 @@
 import { apply, emptyState } from '../../../src/control/index.ts';
 import { type Effect, initialState, step, viewJob } from '../../../src/leader/index.ts';
 import { BALANCE_MS } from '../../../src/leader/rebalance.ts';
-import type { TaskReport, TaskStart } from '../../../src/wire/index.ts';
+import { type TaskReport, type TaskStart, withMovable } from '../../../src/wire/index.ts';
 
 export class Fleet {
   /** What a node reports in answer to a start order. */
@@ -63,7 +63,7 @@ export class Fleet {
     const usual = {
       state: 'running',
       fault: null,
-      counts: {},
+      counts: withMovable({}, true),
       pids: [],
       operator: '',
       logFile: '',
