@@ -122,6 +122,11 @@ export const provisionFaults = {
     exit: 3,
     says: 'the nodes have not formed a cluster after {seconds} s: {problems}; check that the network allows TCP and UDP between them',
   },
+  CLUSTER_NOT_BEGUN: {
+    domain: 'environment',
+    exit: 3,
+    says: 'no node was started, because the data of an existing cluster may be on {hosts}; fix the hosts that failed, or leave them out to begin a new cluster',
+  },
   UPGRADE_STOPPED: {
     domain: 'environment',
     exit: 3,

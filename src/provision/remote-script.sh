@@ -269,6 +269,15 @@ inspect() {
   say manager "$manager"
 }
 
+# check_log: whether the stopped node has never been in a cluster. If it has neither peers nor files, a dry run
+# of `recover` decides, which then exits with 2. Earlier releases lack that command.
+check_log() {
+  [ ! -e "$dir/data/peers.json" ] && [ -z "$(ls -A "$dir/data/hydfs/files" 2>/dev/null)" ] || return 0
+  "$dir/current/rainstorm" recover --stopped-last --help >/dev/null 2>&1 </dev/null || return 0
+  "$dir/current/rainstorm" recover --data "$dir/data" >/dev/null 2>&1 </dev/null
+  [ $? != 2 ] || say blank yes
+}
+
 # Sets $detach to the command that starts a process which outlives this login.
 #
 # systemd may end all that a user leaves behind when he logs out (KillUserProcesses in logind.conf), new
@@ -381,7 +390,7 @@ main() {
   find_unit
   case $task in
     state | platform | probe | receive | install | adopt | place_key | start | ask | stop | clean) "$task" "$@" ;;
-    place | place_env | inspect | place_unit | enable_unit | disable_unit | remove_unit) "$task" "$@" ;;
+    place | place_env | inspect | check_log | place_unit | enable_unit | disable_unit | remove_unit) "$task" "$@" ;;
     *) fail "unknown task $task" ;;
   esac
 }

@@ -20,6 +20,7 @@ export type RemoteTask =
   | 'place'
   | 'place_env'
   | 'inspect'
+  | 'check_log'
   | 'place_unit'
   | 'enable_unit'
   | 'disable_unit'

@@ -38,7 +38,7 @@ interface Found {
   readonly address: string;
   readonly compression: Compression;
   readonly installed: boolean;
-  readonly hasData: boolean;
+  readonly hasLog: boolean;
   readonly keyHash: string;
   readonly seeds: readonly string[];
   readonly hasUnit: boolean;
@@ -80,8 +80,8 @@ export class UpWork {
     return this.#found?.address ?? null;
   }
 
-  get hasData(): boolean {
-    return this.#found?.hasData ?? false;
+  get hasLog(): boolean {
+    return this.#found?.hasLog ?? false;
   }
 
   get isRunning(): boolean {
@@ -149,7 +149,7 @@ export class UpWork {
       address: host.advertise ?? formatAddress(bind, host.nodePort),
       compression: compressionFor(facts),
       installed: facts.get('installed') === 'yes',
-      hasData: facts.get('data') === 'yes',
+      hasLog: facts.get('data') === 'yes',
       keyHash: facts.get('key') ?? '',
       seeds: facts.get('seeds')?.match(/[^,]+/g) ?? [],
       hasUnit: Boolean(facts.get('unit')),
@@ -210,6 +210,11 @@ export class UpWork {
     const node = readNodeProcess(await this.far.task('place_env', [script]));
     if (this.#node === null || node === null) this.#node = node;
     else this.#node = { ...this.#node, hasOldEnvironment: node.hasOldEnvironment };
+  }
+
+  /** Whether its control log is that of a node which has only waited to join. Call it after `deploy`. */
+  async isLogBlank(): Promise<boolean> {
+    return (await this.far.task('check_log', [], PROBE_MS)).get('blank') === 'yes';
   }
 
   /** Records the other hosts for the node's next start. An unreachable host's address is null. */

@@ -5,9 +5,9 @@
  *       the others go on.
  *   U2  Everything may be done twice. What is there is left alone: a program with the right SHA-256, a
  *       node that runs. So the same command again repairs what was interrupted.
- *   U3  Every node is given all other hosts to join, so they may start in any order. Only if no host
- *       has a node or data does the first one begin a cluster. The others are started once that one
- *       answers, so that none ever waits for a node that did not come.
+ *   U3  Every node is given all other hosts to join, so they may start in any order. Only if every host
+ *       is known to have neither a node nor data does one begin a cluster. The others are started once
+ *       that one answers, so that none ever waits for a node that did not come.
  *   U4  Outdated nodes are replaced one at a time (`rolling-upgrade.ts`).
  */
 import { type Fault, fault, isFault, sleep } from '../core/index.ts';
@@ -110,11 +110,7 @@ class Up {
       await this.#each((work) => work.deploy(this.#key));
       const addresses = this.#places.map(({ work }) => work.address);
       await this.#each((work) => work.placeSeeds(addresses));
-      await this.#begin();
-      await this.#each((work) => work.start());
-      for (const { work } of this.#good) work.say('joining');
-      await this.#untilWhole();
-      await this.#upgrade();
+      await this.#startNodes();
     } finally {
       for (const { work } of this.#places) work.far.close();
     }
@@ -155,9 +151,34 @@ class Up {
     }
   }
 
-  /** Begins a cluster, unless the hosts have one (U3). */
+  async #startNodes(): Promise<void> {
+    if (await this.#findsNoCluster()) {
+      const unseen = this.#places.filter(({ work }) => work.address === null);
+      if (unseen.length > 0 && this.#good.length > 0) {
+        const hosts = unseen.map(({ work }) => work.name).join(', ');
+        this.#problem = fault('CLUSTER_NOT_BEGUN', { hosts });
+        return;
+      }
+      await this.#begin();
+    }
+    await this.#each((work) => work.start());
+    for (const { work } of this.#good) work.say('joining');
+    await this.#untilWhole();
+    await this.#upgrade();
+  }
+
+  /** Whether none of the hosts that have answered has a node or data (U3). */
+  async #findsNoCluster(): Promise<boolean> {
+    if (this.#places.some(({ work }) => work.isRunning)) return false;
+    for (const place of this.#places.filter(({ work }) => work.hasLog)) {
+      if (place.failure !== null) return false;
+      if (!(await this.#trying(place, (work) => work.isLogBlank()))) return false;
+    }
+    return true;
+  }
+
+  /** Begins a cluster on the first host that can. */
   async #begin(): Promise<void> {
-    if (this.#places.some(({ work }) => work.isRunning || work.hasData)) return;
     for (const place of this.#good) {
       await this.#trying(place, (work) => work.begin());
       if (place.failure === null || this.#request.session.signal.aborted) return;

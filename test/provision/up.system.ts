@@ -4,6 +4,9 @@
  */
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { RaftStore } from '../../src/control/raft/index.ts';
+import { silentLog, systemRandom } from '../../src/core/index.ts';
+import { nodeDisk } from '../../src/storage/index.ts';
 import type { Ended } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
@@ -29,6 +32,12 @@ for line in sys.stdin:
     else:
         print('value: ' + line[7:].rstrip().upper())
 `;
+
+/** The control log of a node that was stopped while it waited to join. */
+async function writeBlankLog(dir: string): Promise<void> {
+  const options = { disk: nodeDisk, dir, log: silentLog, random: systemRandom };
+  await (await RaftStore.open({ ...options, sync: 'os', begin: null })).close();
+}
 
 function rowsOf({ stdout }: Ended): Row[] {
   return JSON.parse(stdout);
@@ -91,7 +100,19 @@ testUnless(
     t.regex(keyless.stderr, /the\.key cannot be read/);
     t.is((await place.run('keygen', 'the.key')).code, 0);
 
-    place.addHost('{ name: lost, host: 127.0.0.1, port: 1 }');
+    const lost = '{ name: lost, host: 127.0.0.1, port: 1 }';
+    place.addHost(lost);
+    const unsure = await place.run('up', '--bin', old);
+    t.is(unsure.code, 3, unsure.stderr);
+    t.regex(unsure.stderr, /the data of an existing cluster may be on lost/);
+    t.deepEqual(place.pids(), [null, null]);
+
+    place.removeHost('lost');
+    await writeBlankLog(join(place.dir(1), 'data', 'control'));
+    const begun = await place.run('up', '--bin', old);
+    t.is(begun.code, 0, begun.stderr);
+
+    place.addHost(lost);
     const first = await place.run('up', '--json', '--bin', old);
     t.is(first.code, 3, first.stderr);
     t.regex(first.stderr, /lost: cannot connect to lost by SSH/);
