@@ -55,6 +55,12 @@ export function avoidedFor(job: JobTurn, task: TaskPlace): string[] {
   return [...job.turn.state.withdrawn, ...rejecting];
 }
 
+/** The nodes that have found the task's SQLite database to be on another host. */
+export function nodesWithoutDatabase(job: JobTurn, task: TaskPlace): string[] {
+  const rejections = rejectionsOf(job, task).filter(({ kind }) => kind === 'elsewhere');
+  return rejections.map(({ node }) => node);
+}
+
 /** The nodes to which a running task may move (2). */
 export function targetsFor(job: JobTurn, task: TaskPlace): string[] {
   const avoided = avoidedFor(job, task);

@@ -4,7 +4,13 @@
  */
 import { sinksOf, taskName } from '../job/index.ts';
 import { type TaskReport, wireFaultMessage } from '../wire/index.ts';
-import { addRejection, coresOf, expectedNodes, rejectionsOf } from './eligible-nodes.ts';
+import {
+  addRejection,
+  coresOf,
+  expectedNodes,
+  nodesWithoutDatabase,
+  rejectionsOf,
+} from './eligible-nodes.ts';
 import type { JobTurn } from './job-turn.ts';
 import { usesLocalDatabase } from './movable-tasks.ts';
 import type { AttemptRecord } from './state.ts';
@@ -69,18 +75,21 @@ export function recordFailure(job: JobTurn, attempt: AttemptRecord, { fault }: T
   const mayRunElsewhere = fault !== null && NODE_FAULTS.has(fault.code) && !isFinal;
   const unfit = [...job.unfitFor(attempt), attempt.node];
   const possible = [...coresOf(job).keys(), ...expectedNodes(job.turn.state)];
-  if (mayRunElsewhere && possible.some((node) => !unfit.includes(node))) {
+  const elsewhere = databaseElsewhere(job, fault);
+  const lacking = [...nodesWithoutDatabase(job, attempt), attempt.node];
+  const awaitsHost = elsewhere !== null && possible.every((node) => lacking.includes(node));
+  if (awaitsHost || (mayRunElsewhere && possible.some((node) => !unfit.includes(node)))) {
     const { stage, index, epoch, node } = attempt;
     addRejection(job, {
-      kind: 'failed',
+      kind: elsewhere === null ? 'failed' : 'elsewhere',
       stage,
       index,
       epoch,
       node,
-      cause: message,
+      cause: elsewhere ?? message,
       at: job.turn.at,
     });
-    reschedule(job, attempt, `rejected by its node (${message})`, unfit);
+    reschedule(job, attempt, `rejected by its node (${elsewhere ?? message})`, unfit);
     return;
   }
   job.noteTask('task-failed', attempt, 'failed', message);
@@ -101,6 +110,13 @@ export function recordFailure(job: JobTurn, attempt: AttemptRecord, { fault }: T
     '\n',
   );
   job.turn.setRun({ ...job.run, fault: { reason, cause } });
+}
+
+/** Names the host of a cluster job's SQLite database, if the attempt has failed on another one. */
+function databaseElsewhere(job: JobTurn, fault: TaskReport['fault']): string | null {
+  if (fault?.code !== 'DATABASE_ELSEWHERE' || job.plan.spec.names !== 'hydfs') return null;
+  const { path, host, here } = fault.parameters;
+  return host === here ? null : `the SQLite database ${path} needs a running node on ${host}`;
 }
 
 /** A line for each node that has failed in another way, because the last node's error may not be the one to fix. */

@@ -83,7 +83,8 @@ export interface PastAttempts {
 
 /** A node could not run an attempt of a task, or could not reach the external system that it needs. */
 export interface Rejection extends Omit<Attempt, 'job'> {
-  readonly kind: 'failed' | 'unreachable';
+  /** `elsewhere`: the task's SQLite database is on another host. */
+  readonly kind: 'failed' | 'unreachable' | 'elsewhere';
   readonly node: string;
   readonly cause: string;
   readonly at: number;

@@ -20,6 +20,7 @@
  * 7. A paused attempt never resumes. A running job may find one, if its node was unreachable while
  *    the job was suspended and resumed, and then replaces it.
  * 8. All tasks leave a node that is draining or stopping at once, so that the job pauses only once.
+ * 9. A task whose SQLite database is on none of the nodes waits until another node joins.
  */
 
 import { storableCounts, taskKey } from '../control/index.ts';
@@ -46,6 +47,7 @@ import {
   coresOf,
   expectedNodes,
   loadOf,
+  nodesWithoutDatabase,
   rejectionsOf,
   targetsFor,
 } from './eligible-nodes.ts';
@@ -169,9 +171,16 @@ function needsAttempt(job: JobTurn, task: TaskPlace): boolean {
   if (job.isBeingAssigned(task)) return false;
   const record = job.taskRecord(task);
   if (record === undefined) return true;
+  if (awaitsDatabaseHost(job, task)) return false;
   const { control, links } = job.turn.state;
   const mayReturn = control.nodes.has(record.node) && !links.has(record.node);
   return !mayReturn; // its node may still be running it (1)
+}
+
+/** Whether every node lacks the task's database (9). */
+function awaitsDatabaseHost(job: JobTurn, task: TaskPlace): boolean {
+  const lacking = nodesWithoutDatabase(job, task);
+  return lacking.length > 0 && [...coresOf(job).keys()].every((node) => lacking.includes(node));
 }
 
 function startTasks(job: JobTurn): void {

@@ -157,6 +157,27 @@ test('a job fails once every node has rejected a task, with the cause of each', 
   for (const node of 'abc') t.true(view.reason.includes(`cause ${node}`), view.reason);
 });
 
+test('a task waits for the host of its SQLite file, and fails if the file is gone there', (t) => {
+  for (const [hasFile, state] of [
+    [true, 'running'],
+    [false, 'failed'],
+  ]) {
+    const fleet = new Fleet();
+    for (const node of 'abc') fleet.join(node);
+    fleet.submit({ ...specOf(1, [1]), names: 'hydfs' });
+    fleet.answer = (here, { stage }) => {
+      if (stage > 0 || (here === 'home' && hasFile)) return {};
+      return refusal('missing', 'DATABASE_ELSEWHERE', { path: '/db', host: 'home', here });
+    };
+    fleet.feed({ kind: 'node-dead', node: fleet.sourceNode });
+    fleet.pass(LONG_MS);
+    t.deepEqual([fleet.view.state, fleet.assigned], ['running', 2 + 2]);
+    t.regex(describeUnfitNodes(fleet.view)[0], /needs a running node on home/);
+    fleet.join('home');
+    t.deepEqual([fleet.view.state, fleet.assigned], [state, 2 + 3]);
+  }
+});
+
 test('a failure that does not depend on the node is not repeated elsewhere', (t) => {
   const needsTypes = refusal('too narrow', 'CONNECTOR_FAILED', { wider: 'n' });
   for (const failure of [refusal('a bug', 'OPERATOR_PROTOCOL'), needsTypes]) {
