@@ -213,10 +213,10 @@ export class VoterLog implements ControlLog {
     await this.#waiting.call({ kind: 'change', change });
   }
 
-  /** Transfers leadership to another voter, if any. Waits up to an election timeout for this one to step down. */
-  async handOver(to?: string): Promise<void> {
+  /** Transfers leadership as `successorOf` chooses. Waits up to an election timeout for this one to step down. */
+  async handOver(among?: readonly string[]): Promise<void> {
     const { state } = this.#runner;
-    const next = successorOf(state, to);
+    const next = successorOf(state, among);
     if (next === null) return;
     this.#runner.take({ kind: 'transfer', to: next });
     await this.#awaitStepDown(state.limits.electionTicks * this.#tickMs);

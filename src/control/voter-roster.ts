@@ -2,7 +2,7 @@
  * Tracks which nodes are alive, according to the failure detector. From that, the Raft leader
  * decides which nodes should vote; the rules are in `voter-keeper.ts`.
  */
-import { type Change, memberOf, type Runner, votersOf } from './raft/index.ts';
+import { type Change, type Runner, votersOf } from './raft/index.ts';
 import { type KeeperView, nextChange, type VoterNode } from './voter-keeper.ts';
 import { FORGET_AFTER_MS, MOVED_MS, REPLACE_AFTER_MS, type VoterOptions } from './voter-options.ts';
 
@@ -63,15 +63,13 @@ export class VoterRoster {
   }
 }
 
-/** The voter to which a leader can hand over: `to`, or else the one with the longest log. */
-export function successorOf(state: RaftState, to?: string): string | null {
+/** The voter to which a leader can hand over: that with the longest log, of all or of `among`. */
+export function successorOf(state: RaftState, among?: readonly string[]): string | null {
   if (state.role.kind !== 'leader') return null;
   const others = votersOf(state.log.members).filter(({ id }) => id !== state.id);
   const { progress } = state.role;
   const best = others.toSorted(
     (a, b) => (progress.get(b.id)?.match ?? 0) - (progress.get(a.id)?.match ?? 0),
   );
-  const next = to ?? best.at(0)?.id;
-  if (next === undefined || memberOf(others, next) === null) return null;
-  return next;
+  return best.find(({ id }) => among?.includes(id) ?? true)?.id ?? null;
 }

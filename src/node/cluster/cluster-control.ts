@@ -198,8 +198,8 @@ export class ClusterControl {
   }
 
   /** As `VoterLog.handOver`. */
-  handOver(to?: string): Promise<void> {
-    return this.#voter.handOver(to);
+  handOver(among?: readonly string[]): Promise<void> {
+    return this.#voter.handOver(among);
   }
 
   /** As `Votes.giveBack`. */

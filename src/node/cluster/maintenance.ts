@@ -202,7 +202,7 @@ export class Maintenance {
       address: control.address,
       tasks: tasksOn(control.state, this.#id),
       points: pointsOn(control.state, this.#id, this.#availableNodes()),
-      leads: role === 'leader' && this.#successor() !== undefined,
+      leads: role === 'leader' && this.#successors().length > 0,
       isNeededForQuorum: others.length <= voters.length / 2,
     };
   }
@@ -218,17 +218,17 @@ export class Maintenance {
     return { problem: `the leader, ${leader}, runs an earlier release`, remedy: 'upgrade it' };
   }
 
-  /** Passes the leadership to an available voter, if this node has it (M2). */
-  async #passLeadership(): Promise<void> {
-    const successor = this.#successor();
-    if (successor !== undefined) await this.#options.control.handOver(successor);
+  /** Passes the leadership, if this node has it, to the available voter with the longest log (M2). */
+  #passLeadership(): Promise<void> {
+    return this.#options.control.handOver(this.#successors());
   }
 
-  /** The id of a voter on an available node. */
-  #successor(): string | undefined {
+  /** The ids of the voters on available nodes. */
+  #successors(): string[] {
     const addresses = this.#availableNodes().map(({ address }) => address);
     const { members = [] } = this.#options.control.log;
-    return members.find(({ votes, address }) => votes && addresses.includes(address))?.id;
+    const voters = members.filter(({ votes, address }) => votes && addresses.includes(address));
+    return voters.map(({ id }) => id);
   }
 
   #availableNodes(): NodeRecord[] {
