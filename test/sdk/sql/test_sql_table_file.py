@@ -12,6 +12,8 @@ from rainstorm.sql.api import View
 from rainstorm.sql.duckdb import kept_plans, table_file
 from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.run import few_rows, hot_keys, indexes, state, stores
+from rainstorm.sql.run.failures import reported
+from rainstorm.state.errors import SpillError
 from runner.database_pool import fresh_instances
 from soak import scaled
 from sql_model import trial
@@ -51,6 +53,12 @@ class TableFile(unittest.TestCase):
                 trial.Trial(sql, modes, seed).run()
                 self.assertTrue(any(view._database.table_file.is_used for view in views))
                 self.assertFalse(os.path.exists(self.folder))
+
+    def test_a_lack_of_disk_space_is_a_fault_of_the_node(self):
+        with closing(Database(1, 8 << 20, self.folder)) as database:
+            database.run("SET max_temp_directory_size = '1MB'")
+            with self.assertRaisesRegex(SpillError, 'failed to offload'), reported():
+                database.run('SELECT 1::BIGINT; CREATE TABLE t AS SELECT hash(range) FROM range(3000000)')
 
     def test_values_keep_their_exact_form(self):
         values = (

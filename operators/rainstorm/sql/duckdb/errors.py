@@ -125,6 +125,11 @@ class DuckError(Exception):
         return str(self).startswith(_DATA_ERRORS)
 
     @property
+    def is_about_disk(self) -> bool:
+        """Whether DuckDB could not spill. It reports its own limit, which is the free space, as a lack of memory."""
+        return str(self).startswith(('IO Error: Could not write file', 'Out of Memory Error: failed to offload'))
+
+    @property
     def summary(self) -> str:
         """The first line, without the generated statement that DuckDB quotes after it."""
         return str(self).partition('\n')[0]
