@@ -18,7 +18,7 @@ import {
   type Upload,
   validateFileName,
 } from '../job/index.ts';
-import { describeClient, type LocalPackage, storePackage } from '../job-manager/index.ts';
+import { describeClient, type LocalPackage, scriptOf, storePackage } from '../job-manager/index.ts';
 import { type NodeAddresses, type ReachedNode, submitToCluster } from '../node/index.ts';
 import { visible } from './format/index.ts';
 import { findLocal, refuseStaleUploads, reportShadowed, upload } from './input-uploads.ts';
@@ -83,7 +83,13 @@ export async function explainOnCluster(
 async function refuseStdin(run: ClusterRun): Promise<void> {
   const { spec } = run;
   if (!spec.sources.some(({ file }) => isPipe(file))) return;
-  if (spec.sources.length > 1 || !(await describeClient(spec)).hasStream) throw stdinFault(run);
+  if (spec.sources.length > 1) throw stdinFault(run);
+  if (!(await describeClient(spec)).hasStream && !(await lacksScript(spec))) throw stdinFault(run);
+}
+
+/** Whether the job's only script is not here. The node then reports that, unless it has the script. */
+async function lacksScript(spec: JobSpec): Promise<boolean> {
+  return spec.stages.length === 1 && (await scriptOf(spec, spec.stages[0].run)) === null;
 }
 
 /** Adds to an error about a source the command that would store it, with this command's options. */

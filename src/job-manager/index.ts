@@ -19,7 +19,7 @@ export {
   pythonEnvironments,
   pythonHere,
 } from './package/operators.ts';
-export { collectPackage } from './package/package-files.ts';
+export { collectPackage, scriptOf } from './package/package-files.ts';
 export { PackagedOperators } from './package/packaged-operators.ts';
 export { installedFile } from './package/python-setup.ts';
 export { CLUSTER_SPEC_BYTES_MAX } from './resolve/check-spec.ts';

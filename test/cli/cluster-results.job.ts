@@ -60,6 +60,8 @@ test('a cluster keeps the last results, goes on with them, replaces them and pri
   t.is((await run('one', "{ file: '-', keep: last }")).stdout, 'a: 1\nb: 2\n');
   const all = await run('one', "{ file: '-' }");
   t.deepEqual(all.stdout.split('\n').sort(), ['', 'a: 1', 'b: 1', 'b: 2']);
+  const missing = await command(cwd, ['run', 'missing.py'], { env });
+  t.regex(missing.stderr, /missing\.py was not found/);
   const piped = await run("'-'", "{ file: '-' }");
   t.is(piped.code, 2);
   t.regex(
