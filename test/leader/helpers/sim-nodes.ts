@@ -146,7 +146,7 @@ export function reportOf(attempt: SimAttempt, over: Partial<TaskReport> = {}): T
     epoch,
     state: attempt.state,
     fault: null,
-    counts: { in: epoch },
+    counts: { in: epoch, '@movable': 1 },
     pids: [epoch],
     operator: 'op',
     logFile: 'log',

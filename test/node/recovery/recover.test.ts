@@ -7,6 +7,7 @@ import { findCopies } from '../../../src/hydfs/index.ts';
 import { decodeJobSpec, planJob } from '../../../src/job/index.ts';
 import { obstacleInLostLogs } from '../../../src/job-manager/decide/lost-logs.ts';
 import type { JobView } from '../../../src/leader/index.ts';
+import { readStoredMember } from '../../../src/node/cluster/supervisor/stored-member.ts';
 import { type RecoverOptions, recover } from '../../../src/node/recovery/recover.ts';
 import { type DataDir, nodeDisk } from '../../../src/storage/index.ts';
 import { interceptedDisk } from '../../../src/storage/intercepted-disk.ts';
@@ -115,4 +116,9 @@ test('a recovery that stops at any write is completed by the same command', asyn
 test('a file in place of the data directory is refused by name', async (t) => {
   const options = { ...HOST, data: import.meta.filename, isConfirmed: false, stoppedLast: false };
   await t.throwsAsync(recover(options), { code: 'NOTHING_TO_RECOVER' });
+});
+
+test('a node that cannot open finds its cluster and peers in its data directory', async (t) => {
+  const member = await readStoredMember(nodeDisk, await survivor(t));
+  t.like(member, { state: { cluster: CLUSTER }, peers: ['b:1'] });
 });
