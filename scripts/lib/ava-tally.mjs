@@ -66,8 +66,9 @@ export function tallyOf(events, ended, expected = []) {
     } else if (event.type === 'test-passed') {
       waiting.delete(name);
       passed += 1;
-      const folder = file.split('/').slice(1, -1)[0] ?? 'rules';
-      folders.set(folder, (folders.get(folder) ?? 0) + 1);
+      countIn(folders, file);
+    } else if (event.type === 'test-failed') {
+      countIn(folders, file);
     } else if (event.type in troubles) {
       failures.push(`${processOf(event, events)}: ${troubles[event.type]}`);
     }
@@ -79,6 +80,12 @@ export function tallyOf(events, ended, expected = []) {
   failures.push(...contradictions(events, ended, passed + skips.length, failures.length));
   const parts = [...folders].sort().map(([folder, count]) => `${folder} ${count}`);
   return { passed, failed: failures.length, failures, skips, summary: parts.join(', ') || 'none' };
+}
+
+/** The summary counts the tests that ran, by their folder. */
+function countIn(folders, file) {
+  const folder = file.split('/').slice(1, -1)[0] ?? 'rules';
+  folders.set(folder, (folders.get(folder) ?? 0) + 1);
 }
 
 /** The last lines of `npm test` and its exit code. With `skipsFail`, a skip counts as a failure. */

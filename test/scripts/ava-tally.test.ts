@@ -24,7 +24,7 @@ test('passed tests are counted by their folder', (t) => {
 
 test('a failed test is counted once and named', (t) => {
   const tally = tallyOf([selected('one'), selected('two'), passed('one'), failed('two'), end], bad);
-  t.is(tally.failed, 1);
+  t.like(tally, { failed: 1, summary: 'wire 2' });
   t.deepEqual(tally.failures, ['test/wire/a.test.ts › two']);
 });
 
