@@ -92,6 +92,11 @@ export const operatorFaults = {
     exit: 2,
     says: 'a script named {file} would shadow the module {module}, which the `rainstorm` package imports; choose another name',
   },
+  PYTHON_PACKAGE_DELETED: {
+    domain: 'environment',
+    exit: 3,
+    says: "RainStorm's Python package in {path} was deleted while the job was using it; run the same command again",
+  },
   OPERATOR_START_FAILED: {
     domain: 'user',
     exit: 1,

@@ -3,6 +3,7 @@
  * parameters, and `supervisorFault` adds the operator's name and the end of its stderr.
  */
 import { type Fault, type FaultCode, type FaultParameters, fault } from '../core/index.ts';
+import { deletedPackageFault } from './command/bundled.ts';
 import { operatorName } from './command/resolve-operator.ts';
 import type { Refusal } from './protocol.ts';
 import { startTrace } from './start-trace.ts';
@@ -80,6 +81,8 @@ export function supervisorFault<C extends SupervisorFault>(
   parameters: SupervisorFaultParameters<C>,
   from: { readonly command: OperatorCommand; readonly stderr: string },
 ): Fault {
+  const deleted = deletedPackageFault(from.command.env);
+  if (deleted !== null) return deleted;
   const operator = operatorName(from.command);
   if (code === 'OPERATOR_GRAPH_REFUSED' && 'reason' in parameters)
     return refusedGraph(operator, String(parameters.reason));

@@ -8,6 +8,7 @@
 import * as z from 'zod';
 import { type Clock, fault, type Timer } from '../../core/index.ts';
 import { valueAt } from '../../job/index.ts';
+import { deletedPackageFault } from '../command/bundled.ts';
 import { queryFault } from '../command/query.ts';
 import { operatorName } from '../command/resolve-operator.ts';
 import { becauseOf } from '../command/why-not-started.ts';
@@ -126,6 +127,7 @@ function startFault(
   const ended = how + becauseOf(command, stderr);
   const why = code === 0 ? 'never called run() and exited' : ended;
   return (
+    deletedPackageFault(command.env) ??
     queryFault(command, code, stderr) ??
     fault('OPERATOR_START_FAILED', { operator, how: why, trace })
   );

@@ -18,9 +18,9 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { embedded, fault } from '../../core/index.ts';
+import { embedded, type Fault, fault } from '../../core/index.ts';
 
 /** Name of the shim among the bundled files. */
 export const SHIM = 'rainstorm_shim.py';
@@ -78,6 +78,16 @@ function linkPackage(target: string, packages: string): void {
   renameSync(fresh, link);
 }
 
+/** The fault of a process with the variables `env`, if the package that it was linked to is gone. */
+export function deletedPackageFault(env: Readonly<Record<string, string>>): Fault | null {
+  for (const folder of env.PYTHONPATH?.split(delimiter) ?? []) {
+    const link = join(folder, PACKAGE);
+    const path = targetOf(link);
+    if (path !== null && !existsSync(link)) return fault('PYTHON_PACKAGE_DELETED', { path });
+  }
+  return null;
+}
+
 function targetOf(link: string): string | null {
   try {
     return readlinkSync(link);
@@ -95,7 +105,7 @@ export function writtenOperators(
   texts: Readonly<Record<string, string>>,
   directory: string,
 ): BundledOperators {
-  const files = operatorFiles(texts).map((name): OperatorFile => [name, texts[PREFIX + name]]);
+  const files = operatorFiles(texts).map((name): OperatorFile => [name, operatorText(texts, name)]);
   writingTo(directory, () => {
     if (existsSync(directory) || !writeAll(files, directory)) {
       for (const [name, text] of files) replace(join(directory, name), text);
@@ -111,7 +121,7 @@ export function writtenFile(
   name: string,
 ): string {
   const path = join(directory, name);
-  writingTo(directory, () => replace(path, texts[PREFIX + name]));
+  writingTo(directory, () => replace(path, operatorText(texts, name)));
   return path;
 }
 
@@ -129,6 +139,10 @@ export function operatorFiles(texts: Readonly<Record<string, string>>): string[]
   return Object.keys(texts)
     .filter((name) => name.startsWith(PREFIX) && name.endsWith('.py') && !name.startsWith(WHEEL))
     .map((name) => name.slice(PREFIX.length));
+}
+
+export function operatorText(texts: Readonly<Record<string, string>>, name: string): string {
+  return texts[PREFIX + name];
 }
 
 /** A path in the folder of the operators, and the text of that file. */

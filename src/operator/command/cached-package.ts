@@ -4,7 +4,7 @@
  *
  *   C1  The cache holds one copy for each digest of the package, in a folder that only the user can write to.
  *   C2  Its files are not synced, so the first run after each boot compares and repairs them. So does a run
- *       that finds one missing, because cache cleaners delete single files.
+ *       that finds one missing or empty, as cache cleaners leave them.
  *   C3  A long run survives the cache's deletion. Python reaches the package through a link in the data directory, and
  *       a run that outlasts `BORROWED_MS` points that link at a copy of its own. It writes one file at a time,
  *       because all of them would hold up its records for a tenth of a second.
@@ -18,6 +18,7 @@ import {
   bundledOperators,
   operatorFiles,
   operatorsIn,
+  operatorText,
   PACKAGES,
   writtenFile,
   writtenOperators,
@@ -96,7 +97,7 @@ function cachedCopy(
     if (cache === null) return null;
     const copy = join(cache, `operators-${texts[DIGEST]}`);
     const marker = join(copy, VERIFIED + bootId());
-    if (existsSync(marker) && hasAll(copy, operatorFiles(texts))) return copy;
+    if (existsSync(marker) && hasAll(copy, texts)) return copy;
     writtenOperators(texts, copy);
     for (const name of readdirSync(copy)) {
       if (name.startsWith(VERIFIED)) rmSync(join(copy, name), { force: true });
@@ -109,15 +110,11 @@ function cachedCopy(
   }
 }
 
-/** Lists each folder once, which is several times as fast as looking for each file. */
-function hasAll(root: string, files: readonly string[]): boolean {
-  const listings = new Map<string, Set<string>>();
-  return files.every((file) => {
-    const cut = file.lastIndexOf('/') + 1;
-    const folder = `${root}/${file.slice(0, cut)}`;
-    const names = listings.get(folder) ?? new Set(existsSync(folder) ? readdirSync(folder) : []);
-    listings.set(folder, names);
-    return names.has(file.slice(cut));
+/** Reads only the texts of empty files, since comparing all would cost what the cache saves. */
+function hasAll(root: string, texts: Readonly<Record<string, string>>): boolean {
+  return operatorFiles(texts).every((name) => {
+    const found = statSync(`${root}/${name}`, { throwIfNoEntry: false });
+    return found !== undefined && (found.size > 0 || operatorText(texts, name) === '');
   });
 }
 

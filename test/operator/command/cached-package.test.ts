@@ -5,12 +5,14 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  truncateSync,
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { silentLog } from '../../../src/core/index.ts';
 import { BORROWED_MS, cachedOperators } from '../../../src/operator/index.ts';
+import { supervisorFault } from '../../../src/operator/supervisor-faults.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
 import { ManualClock } from '../../leader/helpers/manual-clock.ts';
 
@@ -75,11 +77,23 @@ test('a cached file that a power failure has emptied is repaired after the boot'
   t.deepEqual(readdirSync(copy).sort(), ['identity.py', 'rainstorm', 'rainstorm_sql.py', marker]);
 });
 
-test('a cached file that a cleaner has deleted is restored by the next run', (t) => {
+test('a cached file that a cleaner has deleted or emptied is restored by the next run', (t) => {
   const { cache, run } = machine(t);
   run();
-  rmSync(join(cache, 'operators-a', 'rainstorm', '__init__.py'));
-  t.is(imported(run().packages()), 'package a');
+  for (const clean of [rmSync, truncateSync]) {
+    clean(join(cache, 'operators-a', 'rainstorm', '__init__.py'));
+    t.is(imported(run().packages()), 'package a');
+  }
+});
+
+test('a script is not blamed if the cache is deleted early in its run', (t) => {
+  const { cache, run } = machine(t);
+  const command = { name: 'job.py', env: { PYTHONPATH: run().packages() } };
+  const failure = () =>
+    supervisorFault('OPERATOR_START_FAILED', { how: 'exited' }, { command, stderr: '' });
+  t.is(failure().code, 'OPERATOR_START_FAILED');
+  rmSync(cache, { recursive: true });
+  t.is(failure().code, 'PYTHON_PACKAGE_DELETED');
 });
 
 test('a cache that other users can write to is not used', (t) => {
