@@ -122,7 +122,7 @@ export const provisionFaults = {
     exit: 3,
     says: 'the nodes have not formed a cluster after {seconds} s: {problems}; check that the network allows TCP and UDP between them',
   },
-  CLUSTER_NOT_BEGUN: {
+  HOSTS_UNCHECKED: {
     domain: 'environment',
     exit: 3,
     says: 'no node was started, because the data of an existing cluster may be on {hosts}; fix the hosts that failed, or leave them out to begin a new cluster',

@@ -156,7 +156,7 @@ class Up {
       const unseen = this.#places.filter(({ work }) => work.address === null);
       if (unseen.length > 0 && this.#good.length > 0) {
         const hosts = unseen.map(({ work }) => work.name).join(', ');
-        this.#problem = fault('CLUSTER_NOT_BEGUN', { hosts });
+        this.#problem = fault('HOSTS_UNCHECKED', { hosts });
         return;
       }
       await this.#begin();
