@@ -158,10 +158,10 @@ def serve(graph: Graph, caller: FrameType) -> None:
     except (BrokenPipeError, ConnectionResetError):
         sys.exit(0)  # the engine has gone
     with kept_bytecode(), Bundle('worker'):
-        from ._errors import NarrowTypesError
+        from ._errors import NarrowTypesError, SpillError
         from .hosts.worker import Worker
         from .runtime.context import RetryUnsafeError, Rollback, UnsupportedError
-        from .state.errors import SpillError, UnreadableStateError, UnserializableStateError
+        from .state.errors import UnreadableStateError, UnserializableStateError
         from .state.store import IncompatibleJobError, IncompatibleStateError
     if graph.user_steps():
         with kept_bytecode():

@@ -11,3 +11,7 @@ class NarrowTypesError(UnsupportedError):
     def __init__(self, message: str, request: object = None) -> None:
         super().__init__(message)
         self.request = request
+
+
+class SpillError(BaseException):
+    """State cannot spill to disk. No record is at fault, and an `Exception` would become a dead letter."""

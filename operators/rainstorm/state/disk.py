@@ -14,7 +14,7 @@ from collections import deque
 from itertools import compress
 from struct import Struct
 
-from .errors import SpillError
+from .._errors import SpillError
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -41,7 +41,7 @@ class File:
             self.descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600)
             os.unlink(path)
         except OSError as error:
-            raise SpillError(folder, error) from error
+            raise SpillError(f'{folder}: {error.strerror}') from error
 
     def __del__(self, close: Any = os.close) -> None:
         if self.descriptor >= 0:
@@ -54,14 +54,14 @@ class File:
                 written = os.pwrite(self.descriptor, left, self.size)
                 left, self.size = left[written:], self.size + written
         except OSError as error:
-            raise SpillError(self.folder, error) from error
+            raise SpillError(f'{self.folder}: {error.strerror}') from error
         return start
 
     def read(self, start: int, size: int) -> bytes:
         try:
             return os.pread(self.descriptor, size, start)
         except OSError as error:
-            raise SpillError(self.folder, error) from error
+            raise SpillError(f'{self.folder}: {error.strerror}') from error
 
 
 class Block:

@@ -17,8 +17,3 @@ class UnreadableStateError(BaseException):
         self.step, self.is_droppable = step, is_droppable
         self.reason = f'{type(cause).__name__}: {cause}'
         super().__init__(f'the state of {step} cannot be loaded: {self.reason}')
-
-
-class SpillError(BaseException):
-    def __init__(self, folder: str, cause: OSError) -> None:
-        super().__init__(f'{folder}: {cause.strerror}')

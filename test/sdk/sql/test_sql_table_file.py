@@ -8,12 +8,12 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from unittest import mock
 
+from rainstorm._errors import SpillError
 from rainstorm.sql.api import View
 from rainstorm.sql.duckdb import kept_plans, table_file
 from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.run import few_rows, hot_keys, indexes, state, stores
 from rainstorm.sql.run.failures import reported
-from rainstorm.state.errors import SpillError
 from runner.database_pool import fresh_instances
 from soak import scaled
 from sql_model import trial

@@ -14,10 +14,11 @@ from unittest import mock
 
 from fake_engine import FakeEngine, run_job
 from local_process import LocalProcess, small_limits
+from rainstorm._errors import SpillError
 from rainstorm.state import cold, spill
 from rainstorm.state.codec import Codec
 from rainstorm.state.disk import Disk
-from rainstorm.state.errors import SpillError, UnreadableStateError, UnserializableStateError
+from rainstorm.state.errors import UnreadableStateError, UnserializableStateError
 from rainstorm.state.nan_keys import NAN
 from rainstorm.state.spill import CHAIN_FACTOR
 from rainstorm.state.store import Store

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from ..._errors import SpillError
 from ..._patterns import lazy_pattern
-from ...state.errors import SpillError
 from ..duckdb.errors import DataError, DuckError, SqlError
 
 _SUM_OVERFLOW = lazy_pattern('Overflow in (HUGEINT addition|SUM of DECIMAL)')
@@ -23,7 +23,7 @@ def reported() -> Iterator[None]:
         yield
     except DuckError as error:
         if error.is_about_disk:
-            raise SpillError('DuckDB', OSError(None, error.summary.partition(': ')[2].rstrip('.'))) from error
+            raise SpillError(error.summary.partition(': ')[2].rstrip('.')) from error
         remedy = ''
         if _SUM_OVERFLOW.search(error.summary):
             remedy = ' A sum has too many digits. Cast its operand to DOUBLE, or to a DECIMAL with fewer places.'
