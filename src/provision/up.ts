@@ -5,9 +5,9 @@
  *       the others go on.
  *   U2  Everything may be done twice. What is there is left alone: a program with the right SHA-256, a
  *       node that runs. So the same command again repairs what was interrupted.
- *   U3  Every node is given all other hosts to join, so they may start in any order. Only if every host
- *       is known to have neither a node nor data does one begin a cluster. The others are started once
- *       that one answers, so that none ever waits for a node that did not come.
+ *   U3  Every node is given all other hosts to join, so they may start in any order. One begins a cluster
+ *       only if no host has a node or data, and the unreachable ones cannot be a majority. The others are
+ *       started once that one answers, so that none ever waits for a node that did not come.
  *   U4  Outdated nodes are replaced one at a time (`rolling-upgrade.ts`).
  */
 import { type Fault, fault, isFault, sleep } from '../core/index.ts';
@@ -154,7 +154,7 @@ class Up {
   async #startNodes(): Promise<void> {
     if (await this.#findsNoCluster()) {
       const unseen = this.#places.filter(({ work }) => work.address === null);
-      if (unseen.length > 0 && this.#good.length > 0) {
+      if (unseen.length > this.#places.length / 2 && this.#good.length > 0) {
         const hosts = unseen.map(({ work }) => work.name).join(', ');
         this.#problem = fault('HOSTS_UNCHECKED', { hosts });
         return;

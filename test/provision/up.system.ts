@@ -100,19 +100,16 @@ testUnless(
     t.regex(keyless.stderr, /the\.key cannot be read/);
     t.is((await place.run('keygen', 'the.key')).code, 0);
 
-    const lost = '{ name: lost, host: 127.0.0.1, port: 1 }';
-    place.addHost(lost);
+    for (const [i, name] of ['lost', 'gone', 'away'].entries())
+      place.addHost(`{ name: ${name}, host: 127.0.0.${i + 1}, port: 1 }`);
     const unsure = await place.run('up', '--bin', old);
     t.is(unsure.code, 3, unsure.stderr);
     t.regex(unsure.stderr, /the data of an existing cluster may be on lost/);
     t.deepEqual(place.pids(), [null, null]);
 
-    place.removeHost('lost');
+    place.removeHost('gone');
+    place.removeHost('away');
     await writeBlankLog(join(place.dir(1), 'data', 'control'));
-    const begun = await place.run('up', '--bin', old);
-    t.is(begun.code, 0, begun.stderr);
-
-    place.addHost(lost);
     const first = await place.run('up', '--json', '--bin', old);
     t.is(first.code, 3, first.stderr);
     t.regex(first.stderr, /lost: cannot connect to lost by SSH/);
