@@ -120,7 +120,7 @@ export const provisionFaults = {
   CLUSTER_INCOMPLETE: {
     domain: 'environment',
     exit: 3,
-    says: 'the nodes have not formed a cluster after {seconds} s: {problems}; check that the network allows TCP and UDP between them',
+    says: 'the nodes have not formed a cluster after {seconds} s: {problems}; unless a node reports another cause, check that the network allows TCP and UDP between them',
   },
   HOSTS_UNCHECKED: {
     domain: 'environment',

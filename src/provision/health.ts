@@ -49,7 +49,8 @@ export function troubles(views: readonly View[]): string[] {
   const problems = views.flatMap((view) => {
     if (view.kind === 'silent') return [`${view.name} does not answer (${view.says})`];
     const alive = new Set(view.members.filter((row) => row.status === 'alive').map(({ id }) => id));
-    const missed = views.filter((other) => other !== view && !alive.has(selfOf(other)?.id ?? ''));
+    const others = views.filter((other) => other !== view && other.kind === 'answers');
+    const missed = others.filter((other) => !alive.has(selfOf(other)?.id ?? ''));
     const unseen = missed.map((other) => `${view.name} does not list ${other.name} as alive`);
     if (unseen.length > 0 || view.leader !== null) return unseen;
     return [`${view.name} has no leader`];

@@ -129,13 +129,29 @@ is_elsewhere() {
     ! grep -qF "listening on ${address%:*}:" "$base/node.log"
 }
 
+is_mount_point() {
+  if has mountpoint; then mountpoint -q "$1"; else [ "$(stat -c %d "$1")" != "$(stat -c %d "$1/..")" ]; fi
+}
+
+# The names in a directory, apart from the one that a new file system has.
+entries_of() { ls -A "$1" | grep -vxF lost+found; }
+
+# Whether $dir holds nothing of the user's. A new disk may be mounted there, or at $dir/data.
+is_unused() {
+  case $(entries_of "$dir") in
+    '') return 0 ;;
+    data) [ ! -L "$dir/data" ] && [ -r "$dir/data" ] && [ -z "$(entries_of "$dir/data")" ] ;;
+    *) return 1 ;;
+  esac
+}
+
 # Makes $dir, and records that it is this host's. False when another host was faster.
 claim() {
   if ! is_ours; then
     if [ -L "$dir" ] || { [ -e "$dir" ] && [ ! -d "$dir" ]; }; then
       fail "$dir is not a directory; set another dir in the hosts file"
     fi
-    if [ -d "$dir" ] && [ -n "$(ls -A "$dir")" ] && ! is_ours; then
+    if [ -d "$dir" ] && ! is_unused && ! is_ours; then
       fail "the directory $dir contains other files; set another dir in the hosts file"
     fi
     mkdir -p "$dir" && : >"$dir/.rainstorm-node" || fail "cannot create the directory $dir"
@@ -179,6 +195,7 @@ probe() {
   [ "$dir" = "$base" ] || say shared "$base"
   chmod 700 "$dir" && mkdir -p "$dir/incoming" "$dir/versions" || fail "cannot write to $dir"
   say key "$([ -f "$dir/cluster.key" ] && hash_of "$dir/cluster.key")"
+  if [ -f "$dir/node.env" ]; then say variables yes; fi
   say seeds "$([ -f "$dir/node.seeds" ] && cat "$dir/node.seeds")"
   if [ -n "$(ls -A "$dir/data/control" 2>/dev/null)" ]; then say data yes; else say data no; fi
   program="$dir/versions/$1/rainstorm"
@@ -346,17 +363,28 @@ clean() {
   find_node
   [ "$node" != running ] || fail "its node (process $pid) is still running"
   cd "$dir" || fail "cannot change to the directory $dir"
-  rm -rf -- versions incoming data current cluster.key node.pid node.pid.new node.log node.log.1 start.lock \
+  remove_data || fail "cannot remove all files in $dir/data"
+  rm -rf -- versions incoming current cluster.key node.pid node.pid.new node.log node.log.1 start.lock \
     node.sh node.sh.new node.seeds node.seeds.new node.first node.env node.env.new node.env.reader \
     .rainstorm-host .rainstorm-host.* || fail "cannot remove all files in $dir"
-  left=$(ls -A | grep -vx -e '\.rainstorm-node' -e hosts | head -n 3 | tr '\n' ' ')
+  left=$(entries_of . | grep -vx -e '\.rainstorm-node' -e hosts -e data | head -n 3 | tr '\n' ' ')
   say left "$left"
   [ -n "$left" ] && return
   cd /
   if [ "$dir" != "$base" ]; then
-    rm -f -- "$dir/.rainstorm-node" && rmdir -- "$dir" || fail "cannot remove $dir"
+    rm -f -- "$dir/.rainstorm-node" && { [ -n "$(ls -A "$dir")" ] || rmdir -- "$dir"; } || fail "cannot remove $dir"
   fi
   remove_shared
+}
+
+# A disk that is mounted at $dir/data can only be emptied.
+remove_data() {
+  if [ -d "$dir/data" ] && [ ! -L "$dir/data" ] && is_mount_point "$dir/data"; then
+    for each in "$dir"/data/* "$dir"/data/.[!.]*; do
+      [ "$each" = "$dir/data/lost+found" ] || rm -rf -- "$each" || return
+    done
+  else rm -rf -- "$dir/data"
+  fi
 }
 
 # Removes $base once no host has a folder there; hosts that leave at the same time may both try.
@@ -364,7 +392,7 @@ remove_shared() {
   [ ! -d "$base/hosts" ] || rmdir -- "$base/hosts" 2>/dev/null || return 0
   [ "$(ls -A "$base" 2>/dev/null)" = .rainstorm-node ] || return 0
   rm -f -- "$base/.rainstorm-node"
-  rmdir -- "$base" 2>/dev/null || [ ! -d "$base" ] || fail "cannot remove $base"
+  rmdir -- "$base" 2>/dev/null || [ ! -d "$base" ] || is_mount_point "$base" || fail "cannot remove $base"
 }
 
 third() { printf '%s' "${3:-}"; }

@@ -51,12 +51,12 @@ export async function rollingUpgrade(options: UpgradeOptions): Promise<Fault | n
     // the leader goes last, so leadership changes only once (R2)
     const node = left.find(({ address }) => address !== status.voters.leader) ?? left[0];
     left = left.filter((other) => other !== node);
-    node.say(`upgrading (${done + 1} of ${count})`);
+    node.say(`restarting (${done + 1} of ${count})`);
     await node.restart();
     recovery = await untilRecovered(node, status, options);
     if (recovery.kind === 'stopped') break;
     done += 1;
-    node.say(`upgraded (${done} of ${count})`);
+    node.say(`restarted (${done} of ${count})`);
   }
   if (recovery.kind === 'recovered') return null;
   return fault('UPGRADE_STOPPED', { done, count, reason: recovery.reason });

@@ -42,6 +42,7 @@ interface Found {
   readonly keyHash: string;
   readonly seeds: readonly string[];
   readonly hasUnit: boolean;
+  readonly hasVariables: boolean;
 }
 
 export interface UpContext {
@@ -86,6 +87,11 @@ export class UpWork {
 
   get isRunning(): boolean {
     return this.#node !== null;
+  }
+
+  /** Whether this or an earlier `--env-file` gives its node variables. */
+  get hasVariables(): boolean {
+    return this.#context.environment !== undefined || this.#found?.hasVariables === true;
   }
 
   /** True when others can reach what its node listens on. */
@@ -153,6 +159,7 @@ export class UpWork {
       keyHash: facts.get('key') ?? '',
       seeds: facts.get('seeds')?.match(/[^,]+/g) ?? [],
       hasUnit: Boolean(facts.get('unit')),
+      hasVariables: facts.get('variables') === 'yes',
     };
     this.#node = readNodeProcess(facts);
     if (this.#isService && !facts.get('manager')) {

@@ -27,6 +27,7 @@ const HEALTHY_MS = 60_000;
 const POLL_MS = 250;
 /** Problems in the message; there may be many. */
 const TROUBLES_SHOWN = 4;
+const NO_VARIABLES = "lacks the other hosts' variables (pass --env-file and --restart)";
 
 export interface UpRequest {
   readonly hosts: readonly Host[];
@@ -248,7 +249,10 @@ class Up {
 
   #row({ work, failure, startedAt, endedAt, id }: Place): UpRow {
     const state = failure !== null ? 'failed' : this.#problem === null ? 'healthy' : 'incomplete';
-    const { name, address, version, action } = work;
+    const { name, address, version } = work;
+    const usesVariables = this.#places.some((place) => place.work.hasVariables);
+    const lacksVariables = failure === null && usesVariables && !work.hasVariables;
+    const action = lacksVariables ? `${work.action}, ${NO_VARIABLES}` : work.action;
     if (failure === null) this.#request.onProgress({ host: name, step: state, final: true });
     return {
       host: name,

@@ -47,3 +47,10 @@ test('a node whose answer cannot be read is not healthy', (t) => {
   t.regex(troubles([readView('a', 'oops', '{}')]).join(), /a does not answer/);
   t.regex(troubles([readView('a', '[]', '{}')]).join(), /a does not answer/);
 });
+
+test('a node that does not answer is one problem, with its own cause', (t) => {
+  const offline: View = { kind: 'silent', name: 'c', says: 'its disk is full' };
+  t.deepEqual(troubles([view('a', ['a', 'b']), view('b', ['a', 'b']), offline]), [
+    'c does not answer (its disk is full)',
+  ]);
+});

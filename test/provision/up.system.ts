@@ -2,7 +2,7 @@
  * `rainstorm up` and `down` against a real OpenSSH server whose loopback addresses stand for hosts:
  * programs are copied, their nodes run detached and find each other.
  */
-import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { RaftStore } from '../../src/control/raft/index.ts';
 import { silentLog, systemRandom } from '../../src/core/index.ts';
@@ -124,8 +124,14 @@ testUnless(
 
     place.removeHost('lost');
     const pids = place.pids();
+    writeFileSync(join(place.dir(0), 'node.env'), 'export TOKEN=1\n');
     const reported = await place.run('up', '--json', '--bin', fresh);
     t.is(reported.code, 0, reported.stderr);
+    t.deepEqual(
+      rowsOf(reported).map(({ action }) => action.includes('--env-file')),
+      [false, true],
+    );
+    rmSync(join(place.dir(0), 'node.env'));
     for (const { action } of rowsOf(reported)) t.regex(action, /left running another version/);
     t.deepEqual(place.pids(), pids);
 
