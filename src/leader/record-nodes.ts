@@ -94,7 +94,8 @@ function adopt(turn: Turn, node: string, attempt: Attempt): boolean {
   if (known !== undefined) return isSame(attempt, attempt.job, known) && known.node === node;
   const decided = job.record.tasks.get(taskKey(attempt.stage, attempt.index));
   const right = decided?.epoch === attempt.epoch && decided.node === node && decided.done === null;
-  if (right) job.setAttempt({ ...freshAttempt({ ...attempt, node }), phase: 'ordered' });
+  if (right)
+    job.setAttempt({ ...freshAttempt({ ...attempt, node }), phase: 'ordered', isAdopted: true });
   return right;
 }
 

@@ -131,6 +131,8 @@ function completedSlotsIn(counts: TaskReport['counts']): Map<number, number> {
 
 /** Writes the start of a task, or the restart of its operator, to the job's log. */
 function noteProgress(job: JobTurn, before: AttemptRecord, now: AttemptRecord): void {
+  // The first report on an adopted attempt shows where it was, not what has changed.
+  if (before.isAdopted && before.phase === 'ordered') return;
   const began = before.phase !== 'running' && now.phase === 'running' && before.asked === null;
   if (began && now.epoch === 1) job.noteTask('task-started', now, 'started');
   if (began && now.epoch > 1) job.noteTask('task-restarted', now, 'was restarted');

@@ -31,6 +31,8 @@ export interface AttemptRecord {
   readonly epoch: number;
   readonly node: string;
   readonly phase: AttemptPhase;
+  /** An earlier leader has started it. */
+  readonly isAdopted?: boolean;
   /** The stop order that its node has been sent. */
   readonly asked: 'pause' | 'drain' | null;
   /** Identifies the consumers' addresses that its node was last sent; see `routesStamp`. */

@@ -104,6 +104,16 @@ test('the next leader takes over what runs and starts none of it again', (t) => 
   ]);
 });
 
+test('the next leader logs the start of an adopted task only if that was not running yet', (t) => {
+  const leader = new Transcript(killedIn('running'));
+  const starts = () => leader.notes.filter((note) => note.includes('] started'));
+  leader.connect('a#1', ['1/0#1', '0/0#1']);
+  leader.report('a#1 1/0 running', 'a#1 0/0 recovering');
+  t.deepEqual(starts(), []);
+  leader.report('a#1 0/0 running');
+  t.is(starts().length, 1);
+});
+
 test('a task that was assigned and not started gets the next epoch', (t) => {
   const leader = new Transcript(killedIn('starting'));
   t.deepEqual(leader.connect('a#1', ['1/0#1']), ['propose assign 0/0 on a#1']);
