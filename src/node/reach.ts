@@ -29,6 +29,7 @@ import {
   readKeyFile,
   TcpTransport,
 } from '../transport/index.ts';
+import { connectFailure } from './connect-failure.ts';
 import { greeter } from './identity/greeting.ts';
 import { checkOneCluster } from './identity/one-cluster.ts';
 import { Node } from './node.ts';
@@ -159,13 +160,13 @@ export interface ReachedNode {
 /**
  * The first of `addresses` that answers.
  * @throws CLUSTERS_DIFFER unless all that answer belong to one cluster
- * @throws what the last one answered: PEER_UNREACHABLE, KEY_WRONG, ...; KEY_FILE_*, ADDRESS_INVALID
+ * @throws why none has answered: PEER_UNREACHABLE, KEY_WRONG, ...; KEY_FILE_*, ADDRESS_INVALID
  */
 export async function reachNode({ addresses, keyFile }: NodeAddresses): Promise<ReachedNode> {
   const keys = keyFile === null ? null : await readKeyFile(keyFile);
   if (addresses.length > 1)
     await checkOneCluster(addresses, greeter(keys, systemClock), systemClock);
-  let failed: unknown = fault('PEER_UNREACHABLE', { address: '', reason: 'no address was given' });
+  const failures: unknown[] = [];
   for (const address of addresses) {
     try {
       const { rpc, close } = await connect(address, keys);
@@ -176,10 +177,10 @@ export async function reachNode({ addresses, keyFile }: NodeAddresses): Promise<
         close,
       };
     } catch (error) {
-      failed = error;
+      failures.push(error);
     }
   }
-  throw failed;
+  throw connectFailure(failures);
 }
 
 async function connect(
