@@ -35,6 +35,7 @@ export interface MemberRow {
   readonly incarnation: number;
   /** its point on the ring, 0..1023 */
   readonly ringId: number;
+  /** null if it has reported none, or has died or left */
   readonly load: LoadFigures | null;
   /** milliseconds since this node heard that it died or left; older nodes do not say */
   readonly goneMs?: number;

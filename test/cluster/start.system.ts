@@ -146,6 +146,7 @@ test.serial('SIGTERM and `leave` are clean, and the last node still decides alon
     async (node) => (await node.listed('left')).includes(id),
     'a leave',
   );
+  t.is((await stays.members()).find((member) => member.id === id)?.load, null);
   bySignal.signal('SIGTERM');
   t.is((await bySignal.ended).code, 0);
   t.deepEqual(await stays.listed('dead'), []);

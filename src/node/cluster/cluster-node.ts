@@ -178,7 +178,7 @@ export class ClusterNode implements ClusterService {
       isSelf: member.isSelf,
       incarnation: member.incarnation,
       ringId: ringPointOf(member.address),
-      load: member.load,
+      load: member.status === 'dead' || member.status === 'left' ? null : member.load,
       version: this.#releases.of(member.id),
       ...this.#maintenance.availabilityOf(member),
       ...(member.isSelf && disk !== null ? { disk } : {}),
