@@ -265,7 +265,7 @@ export class ReplicaLink {
   }
 
   refused(refusal: Refusal): void {
-    this.#context.log.info('a replica refused a request', {
+    this.#context.log.debug('a replica refused a request', {
       point: refusal.point,
       store: this.store,
       why: refusal.why,

@@ -13,6 +13,7 @@ import {
   closingAfter,
   Fault,
   fault,
+  isFault,
   type Logger,
   orAborted,
   reasonOf,
@@ -138,7 +139,9 @@ export class ResultPublisher {
         await this.#attempt(plan).catch((error: unknown) => this.#failJob(job, error));
       } catch (error) {
         const reason = reasonOf(error);
-        log.warn('cannot write the output file of a job yet; retrying', { job, reason });
+        // Every new leader has to wait until the nodes have connected to it.
+        const level = isFault(error, 'CONTROL_UNAVAILABLE') ? 'debug' : 'warn';
+        log[level]('cannot write the output file of a job yet; retrying', { job, reason });
         await sleep(clock, RETRY_MS, this.#closed.signal);
       }
     }
