@@ -1,10 +1,12 @@
 /** Counts the copies of some stored files by reading the hosts' disks, without asking the cluster. */
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import assert from 'node:assert/strict';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { placeOf } from '../../../src/hydfs/index.ts';
 import type { Hosts } from './hosts.ts';
 
 const NAMES = Array.from({ length: 12 }, (_, index) => `kept/${index}`);
+const PATHS = NAMES.map((name) => placeOf(name).path);
 const CONTENT = 'the content of a kept file\n';
 
 export async function storeKeptFiles(hosts: Hosts) {
@@ -12,16 +14,28 @@ export async function storeKeptFiles(hosts: Hosts) {
   for (const name of NAMES) await hosts.ask('fs', 'create', name, './kept');
 }
 
-/** The lowest number of disks that hold any one of the files. */
-export function fewestCopies(hosts: Hosts) {
-  const holds = (host: number, name: string) =>
-    ['files', 'retired'].some((folder) =>
-      hasContent(join(hosts.data(host), 'hydfs', folder, placeOf(name).path)),
-    );
-  return Math.min(...NAMES.map((name) => hosts.all.filter((host) => holds(host, name)).length));
+/** Asserts that each file is on `least` disks. */
+export function checkCopies(hosts: Hosts, least: number) {
+  for (const path of PATHS) {
+    const first = holdersOf(hosts, path);
+    if (first.length >= least) continue;
+    // A scan is not atomic, so it misses a copy that moves to a disk that it has passed.
+    const holders = new Set([...first, ...holdersOf(hosts, path)]);
+    const names = [...holders].map((host) => `vm${host + 1}`);
+    assert.ok(holders.size >= least, `${path} is only on ${names}`);
+  }
+}
+
+function holdersOf(hosts: Hosts, path: string) {
+  return hosts.all.filter((host) => {
+    const root = `${hosts.data(host)}/hydfs`;
+    return hasContent(`${root}/files/${path}`) || hasContent(`${root}/retired/${path}`);
+  });
 }
 
 function hasContent(dir: string) {
+  // Most folders are absent, and an exception costs far more than this call.
+  if (!existsSync(dir)) return false;
   try {
     return readdirSync(dir).some((segment) => readFileSync(join(dir, segment)).includes(CONTENT));
   } catch (error) {

@@ -1,13 +1,16 @@
 /** Hosts behind a real sshd, each with a small disk of its own. Run this only in a private mount namespace. */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import { readView, troubles, type View } from '../../../src/provision/health.ts';
 import { command } from '../../cli/helpers.ts';
 import { until } from '../../helpers/poll.ts';
 import { signal } from '../../helpers/process-tree.ts';
 import { isRunning, Provisioned } from '../helpers/provisioned.ts';
+import { whyNoSshd } from '../helpers/sshd.ts';
+import { poll } from './poll.ts';
 
 const HOSTS = 5;
 /** Two executables, an upload, and the data. */
@@ -26,6 +29,7 @@ export class Hosts {
   }
 
   static async make(t: ExecutionContext, program: string) {
+    assert.equal(whyNoSshd(), null);
     const hosts = new Hosts(await Provisioned.make(t, HOSTS), program);
     for (const host of hosts.spares) hosts.place.removeHost(`vm${host + 1}`);
     for (const host of hosts.all) {
@@ -77,6 +81,36 @@ export class Hosts {
     return JSON.parse(await this.ask(...args, '--json'));
   }
 
+  /** Starts a node by the script that its service would run at boot. */
+  async boot(host: number) {
+    const node = spawn('sh', ['node.sh'], {
+      cwd: this.place.dir(host),
+      env: { PATH: '/usr/local/bin:/usr/bin:/bin' },
+      stdio: ['ignore', 'inherit', 'inherit'],
+      detached: true,
+    });
+    await until(() => this.place.pids()[host] === node.pid, { what: `the start of vm${host + 1}` });
+  }
+
+  /** Waits, as `up` does, until all nodes list each other as alive and have the same leader. */
+  async untilJoined() {
+    await poll('the nodes to see each other', async () => {
+      const views: View[] = [];
+      for (const host of this.members) {
+        assert.ok(isRunning(this.place.pids()[host]), `vm${host + 1} has exited`);
+        views.push(await this.#view(host));
+      }
+      return troubles(views).length === 0;
+    });
+  }
+
+  async #view(host: number) {
+    const flags = ['--json', `--cluster=${this.address(host)}`];
+    const members = await command(this.place.home, ['members', ...flags]);
+    const voters = await command(this.place.home, ['voters', ...flags]);
+    return readView(`vm${host + 1}`, members.stdout, voters.stdout);
+  }
+
   async stop(host: number, name: NodeJS.Signals) {
     const pid = this.place.pids()[host];
     if (isRunning(pid)) signal(pid, name);
@@ -85,7 +119,7 @@ export class Hosts {
 
   async untilStopped(host: number) {
     const pid = this.place.pids()[host];
-    await until(() => !isRunning(pid), { what: `the end of node ${host}`, deadlineMs: 30_000 });
+    await until(() => !isRunning(pid), { what: `the end of vm${host + 1}`, deadlineMs: 30_000 });
   }
 
   add(host: number) {

@@ -1,8 +1,8 @@
 /** What an administrator, or bad luck, does to a cluster. Each operation ends with all member nodes started. */
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
-import { until } from '../../helpers/poll.ts';
 import type { Hosts } from './hosts.ts';
+import { poll } from './poll.ts';
 import type { Workload } from './workload.ts';
 
 type Operation = (hosts: Hosts, host: number, workload: Workload) => Promise<void>;
@@ -19,12 +19,13 @@ export const OPERATIONS: Record<string, Operation> = {
   async 'reboot of one'(hosts, host, workload) {
     await hosts.stop(host, 'SIGTERM');
     await workload.checkFiles();
-    await hosts.run('up');
+    await hosts.boot(host);
   },
 
   async 'reboot of all'(hosts, first) {
-    for (const host of [first, ...hosts.members]) await hosts.stop(host, 'SIGTERM');
-    await hosts.run('up');
+    const order = new Set([first, ...hosts.members]);
+    for (const host of order) await hosts.stop(host, 'SIGTERM');
+    for (const host of order) await hosts.boot(host);
   },
 
   async 'down and up'(hosts) {
@@ -40,7 +41,7 @@ export const OPERATIONS: Record<string, Operation> = {
       );
       return rows.some(({ disk, status }) => disk === 'full' && status !== 'alive');
     };
-    await until(isOffline, { what: 'the node with the full disk to go offline' });
+    await poll('the node with the full disk to go offline', isOffline);
     await workload.checkFiles();
     free();
   },
@@ -48,7 +49,7 @@ export const OPERATIONS: Record<string, Operation> = {
   async [WIPED_DISK](hosts, host) {
     await hosts.stop(host, 'SIGKILL');
     rmSync(hosts.data(host), { recursive: true });
-    await hosts.run('up');
+    await hosts.boot(host);
   },
 
   async 'drain and undo'(hosts, host) {
@@ -59,7 +60,7 @@ export const OPERATIONS: Record<string, Operation> = {
   async 'drain and reboot'(hosts, host) {
     await drain(hosts, host);
     await hosts.stop(host, 'SIGTERM');
-    await hosts.run('up');
+    await hosts.boot(host);
   },
 
   /** A full cluster loses two nodes instead, so that there is something to join later. */

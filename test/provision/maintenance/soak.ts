@@ -3,41 +3,42 @@
  *
  * The executable OLD starts a cluster and three jobs over SSH. The first operation is the rolling upgrade to NEW,
  * and the others are random. After each one, results are exact and task counts differ by one at most. Only a wiped
- * disk may reduce the copies of a file.
+ * disk may reduce the copies of a file. A signal ends the soak after the current operation.
  */
-import assert from 'node:assert/strict';
-import { cpSync, existsSync, mkdtempSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { between, seededRandom, sleep, systemClock } from '../../../src/core/index.ts';
 import { PostgresServer } from '../../connectors/postgres/server.ts';
-import { until } from '../../helpers/poll.ts';
-import { fewestCopies, storeKeptFiles } from './copies.ts';
+import { checkCopies, storeKeptFiles } from './copies.ts';
 import { Hosts } from './hosts.ts';
 import { OPERATIONS, WIPED_DISK } from './operations.ts';
+import { poll } from './poll.ts';
 import { Workload } from './workload.ts';
 
 const [old, current, operations, seed] = process.argv.slice(2);
 const COPIES = 3;
 const SAMPLE_MS = 50;
-const CHANGE_MS = 1000;
-const POLL_MS = 500;
+const CHANGE_MS = 2000;
+
+// The nodes are detached, so they would outlive a soak that simply exited.
+const interrupted = new AbortController();
+for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => interrupted.abort(name));
 
 async function untilReplicated(hosts: Hosts) {
   const isWhole = async () => {
-    await sleep(systemClock, POLL_MS);
     const { health, stores } = await hosts.json('points');
+    if (health.complete < 1024) return false;
     const { voters } = await hosts.json('voters');
     const primaries = stores.filter(({ address, primary }) => address !== null && primary > 0);
     const hasAllVoters = voters.length === (hosts.members.length < 5 ? 3 : 5);
-    return health.complete === 1024 && primaries.length === hosts.members.length && hasAllVoters;
+    return primaries.length === hosts.members.length && hasAllVoters;
   };
-  await until(isWhole, { what: 'all replicas and voters' });
+  await poll('all replicas and voters', isWhole);
 }
 
 function untilSpread(hosts: Hosts) {
   const spread = async () => {
-    await sleep(systemClock, POLL_MS);
     const tasks = await hosts.json('tasks');
     const counts = hosts.members.map(
       (host) => tasks.filter(({ vm }) => vm === hosts.address(host)).length,
@@ -45,7 +46,7 @@ function untilSpread(hosts: Hosts) {
     const areRunning = tasks.every(({ state }) => state === 'running');
     return areRunning && Math.max(...counts) - Math.min(...counts) <= 1 && counts;
   };
-  return until(spread, { what: 'evenly spread tasks' });
+  return poll('evenly spread tasks', spread);
 }
 
 /** Runs `step` again and again until `signal` aborts. */
@@ -62,29 +63,35 @@ async function perform(
   name: string,
   operation: () => Promise<void>,
 ) {
-  const startedAt = systemClock.now();
+  const times: string[] = [];
+  const timed = async <T>(phase: string, work: () => Promise<T>) => {
+    const startedAt = systemClock.now();
+    const result = await work();
+    times.push(`${phase} ${((systemClock.now() - startedAt) / 1000).toFixed(1)} s`);
+    return result;
+  };
   const over = new AbortController();
   const least = name === WIPED_DISK ? COPIES - 1 : COPIES;
   const settled = async () => {
     await workload.addInput();
-    await operation();
-    await untilReplicated(hosts);
-    return untilSpread(hosts);
+    await timed('operation', operation);
+    await timed('members', () => hosts.untilJoined());
+    await timed('replicas', () => untilReplicated(hosts));
+    return timed('spread', () => untilSpread(hosts));
   };
   const [counts] = await Promise.all(
     [
       settled(),
-      repeat(SAMPLE_MS, over.signal, () =>
-        assert.ok(fewestCopies(hosts) >= least, 'a copy was deleted'),
-      ),
+      repeat(SAMPLE_MS, over.signal, () => checkCopies(hosts, least)),
       repeat(CHANGE_MS, over.signal, () => workload.changeOrders()),
     ].map((part) => part.finally(() => over.abort())),
   );
-  await workload.checkFiles();
-  await workload.checkView();
-  console.log(
-    `    ${Math.round((systemClock.now() - startedAt) / 1000)} s, tasks ${counts.join(' ')}`,
-  );
+  checkCopies(hosts, COPIES);
+  await timed('results', async () => {
+    await workload.checkFiles();
+    await workload.checkView();
+  });
+  console.log(`    ${times.join(', ')}; tasks ${counts.join(' ')}`);
 }
 
 async function soak(hosts: Hosts, workload: Workload) {
@@ -98,23 +105,30 @@ async function soak(hosts: Hosts, workload: Workload) {
   const random = seededRandom(Number(seed));
   const deck: string[] = [];
   for (let number = 2; number <= Number(operations); number++) {
+    interrupted.signal.throwIfAborted();
     // Drawing without replacement lets a short soak cover every kind.
     if (deck.length === 0) deck.push(...Object.keys(OPERATIONS));
     const [name] = deck.splice(between(random, 0, deck.length), 1);
     const host = hosts.members[between(random, 0, hosts.members.length)];
-    console.log(`${number} ${name}, vm${host + 1}`);
+    console.log(`${number} ${name}, vm${host + 1}, at ${new Date().toISOString()}`);
     await perform(hosts, workload, name, () => OPERATIONS[name](hosts, host, workload));
   }
   console.log(await workload.finish());
 }
 
-function keepLogs(hosts: Hosts) {
+async function keepEvidence(hosts: Hosts) {
   const folder = mkdtempSync(join(tmpdir(), 'rainstorm-maintenance-'));
   for (const host of hosts.all) {
     const log = join(hosts.place.dir(host), 'node.log');
     if (existsSync(log)) cpSync(log, join(folder, `vm${host + 1}.log`));
+    const logs = join(hosts.data(host), 'logs');
+    if (existsSync(logs)) cpSync(logs, join(folder, `vm${host + 1}`), { recursive: true });
   }
-  console.log(`the logs of the nodes are in ${folder}`);
+  const reports = ['members', 'voters', 'points', 'jobs', 'tasks'].map(async (name) =>
+    writeFileSync(join(folder, name), await hosts.ask(name).catch(String)),
+  );
+  await Promise.all(reports);
+  console.log(`the logs and the state of the cluster are in ${folder}`);
 }
 
 const teardowns: (() => unknown)[] = [];
@@ -124,9 +138,9 @@ try {
   await server.start();
   // The helpers use nothing else of a test's context.
   const hosts = await Hosts.make({ teardown: (step) => teardowns.unshift(step) }, old);
-  await soak(hosts, new Workload(hosts, server)).catch((error) => {
+  await soak(hosts, new Workload(hosts, server)).catch(async (error) => {
     console.log(error);
-    keepLogs(hosts);
+    await keepEvidence(hosts);
     process.exitCode = 1;
   });
 } finally {

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PASSWORD, type PostgresServer } from '../../connectors/postgres/server.ts';
-import { until } from '../../helpers/poll.ts';
 import type { Hosts } from './hosts.ts';
+import { poll } from './poll.ts';
 
 const KEYS = 7;
-const RATE = 5;
+const RATE = 2;
 /** Enough for five hours. */
 const LINES = RATE * 18_000;
 const TOTALS = `import rainstorm
@@ -31,7 +31,8 @@ export class Workload {
   readonly #totals = Array(KEYS).fill(0);
   /** Each running total that the Python job must write, as `key,total`. */
   readonly #expected: string[] = [];
-  #counted = 0;
+  /** The output of the positional job at the last check. */
+  #counts: string[] = [];
 
   constructor(hosts: Hosts, server: PostgresServer) {
     this.#hosts = hosts;
@@ -71,7 +72,7 @@ export class Workload {
     await hosts.run('sql', `FROM '${view}'`, '--follow', '--to', table, '--name=live', ...submit);
     const hasTable = async () =>
       (await this.#server.sql("SELECT to_regclass('live')"))[0] === 'live';
-    await until(hasTable, { what: 'the table of the view' });
+    await poll('the table of the view', hasTable);
   }
 
   async addInput() {
@@ -95,14 +96,16 @@ export class Workload {
 
   /** Adds input, waits until both file jobs have processed more, and compares their whole output. */
   async checkFiles() {
+    const before = await this.#untilLines('counts', 0);
     await this.addInput();
     const totals = await this.#untilLines('totals', this.#expected.length);
     assert.deepEqual(
       totals.map((line) => line.match(/\d+/g).join()).sort(),
       this.#expected.toSorted(),
     );
-    const counts = await this.#untilLines('counts', this.#counted + 1);
-    this.#counted = counts.length;
+    const counts = await this.#untilLines('counts', before.length + 1);
+    assert.deepEqual(counts.slice(0, this.#counts.length), this.#counts);
+    this.#counts = counts;
     for (const key of range(KEYS)) {
       const ofKey = counts.filter((line) => line.startsWith(`k${key}:`));
       assert.deepEqual(
@@ -116,9 +119,7 @@ export class Workload {
     const rows = (name: string) =>
       this.#server.sql(`SELECT shop, n, total FROM ${name} ORDER BY 1`);
     const expected = String(await rows('revenue'));
-    await until(async () => String(await rows('live')) === expected, {
-      what: 'the table to equal the view',
-    });
+    await poll('the table to equal the view', async () => String(await rows('live')) === expected);
   }
 
   /** Stops the positional job, which must then have counted exactly the lines that it has read. */
@@ -138,7 +139,7 @@ export class Workload {
       const lines = linesOf(await this.#hosts.ask('fs', 'cat', name));
       return lines.length >= count && lines;
     };
-    return until(look, { what: `${count} lines in ${name}` });
+    return poll(`${count} lines in ${name}`, look);
   }
 
   #write(name: string, text: string) {
