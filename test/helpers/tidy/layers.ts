@@ -10,6 +10,7 @@ export const layers: Readonly<Record<string, number>> = {
   job: 2,
   kernels: 3,
   records: 3,
+  views: 3,
   transport: 3,
   storage: 3,
   operator: 3,
@@ -40,9 +41,10 @@ export const innerLayers: Readonly<Record<string, string>> = {
     schemas commit-logs text files sets results parts sql http kafka postgres python s3 sqlite registry.ts
     reread-source.ts endpoints lookup reread-logs.ts open-source.ts relocate.ts index.ts`,
   'src/connectors/kafka': '* client source sink kafka-connector.ts',
-  'src/connectors/postgres': '* client views source sink verify postgres-connector.ts',
+  'src/connectors/postgres': '* client source sink refresh verify postgres-connector.ts',
   'src/job-manager':
     'streams results package resolve stored runs update retry savepoints resume accept versions decide inspect execute *',
+  'src/views': '* definition translation keys readers refresh index.ts',
   'src/node': '* identity recovery hosting node.ts reach.ts guests cluster index.ts',
 };
 

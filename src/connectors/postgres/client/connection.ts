@@ -61,6 +61,7 @@ const library = () => loadLibrary<typeof import('../library.ts')>('postgres');
 export class Connection {
   /** Resolves when the connection is broken or closed. */
   readonly lost: Promise<Fault>;
+  readonly serverError = serverError;
   readonly #context: PostgresContext;
   readonly #login: Login;
   readonly #client: Client;

@@ -5,6 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 import { canonicalJson, type StoredView } from '../../../job/index.ts';
+import { translateView, ViewRefusal } from '../../../views/index.ts';
 import type { FoundView } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
 import { parseAddress, type TableName } from '../client/address.ts';
@@ -15,8 +16,6 @@ import {
   type TableDefinition,
 } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
-import { ViewRefusal } from '../views/refusal.ts';
-import { translateView } from '../views/translate-view.ts';
 import { columnMeanings } from './column-meanings.ts';
 import type { SourceContext } from './source-options.ts';
 

@@ -4,7 +4,7 @@ import {
   SCALARS_BY_TOPIC,
   SET_RETURNING,
   WINDOW_FUNCTIONS,
-} from '../../../../src/connectors/postgres/views/signatures/accepted.ts';
+} from '../../../../src/views/translation/signatures/accepted.ts';
 
 /** The page describes casts in words, and nobody calls the others by these names. */
 const UNLISTED =

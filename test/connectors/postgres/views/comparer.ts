@@ -16,8 +16,8 @@ import { declaredFields } from '../../../../src/connectors/postgres/source/sourc
 import {
   type TranslatedView,
   translateView,
-} from '../../../../src/connectors/postgres/views/translate-view.ts';
-import { identifier } from '../../../../src/connectors/postgres/views/values.ts';
+} from '../../../../src/views/translation/translate-view.ts';
+import { identifier } from '../../../../src/views/translation/values.ts';
 import { MALLOC_TUNING } from '../../../sdk/malloc-tuning.ts';
 import { PythonProcess } from '../../python-process.ts';
 import { PASSWORD } from '../server.ts';

@@ -1,5 +1,5 @@
 /** The tables that the cases of signatures read. Each has the combinations of some samples. */
-import { literal } from '../../../../src/connectors/postgres/views/values.ts';
+import { literal } from '../../../../src/views/translation/values.ts';
 import type { Comparer, Table } from './comparer.ts';
 import { SAMPLES } from './samples.ts';
 import type { Case } from './signature-cases.ts';

@@ -4,9 +4,9 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ViewRefusal } from '../../../../src/connectors/postgres/views/refusal.ts';
-import type { TranslatedView } from '../../../../src/connectors/postgres/views/translate-view.ts';
-import { identifier } from '../../../../src/connectors/postgres/views/values.ts';
+import { ViewRefusal } from '../../../../src/views/translation/refusal.ts';
+import type { TranslatedView } from '../../../../src/views/translation/translate-view.ts';
+import { identifier } from '../../../../src/views/translation/values.ts';
 import {
   type Comparer,
   differences,

@@ -4,8 +4,8 @@ import {
   SCALARS,
   SET_RETURNING,
   WINDOW_FUNCTIONS,
-} from '../../../../src/connectors/postgres/views/signatures/accepted.ts';
-import { literal } from '../../../../src/connectors/postgres/views/values.ts';
+} from '../../../../src/views/translation/signatures/accepted.ts';
+import { literal } from '../../../../src/views/translation/values.ts';
 import { SAMPLES } from './samples.ts';
 
 export interface Case {

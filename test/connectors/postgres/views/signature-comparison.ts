@@ -1,5 +1,5 @@
 /** Compares the view `tried`, which has a column for each of some cases, with PostgreSQL, errors included. */
-import type { TranslatedView } from '../../../../src/connectors/postgres/views/translate-view.ts';
+import type { TranslatedView } from '../../../../src/views/translation/translate-view.ts';
 import { type Comparer, differences, type Row } from './comparer.ts';
 import { type Inputs, idOf } from './sample-tables.ts';
 import type { Case } from './signature-cases.ts';

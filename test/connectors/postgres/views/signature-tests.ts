@@ -1,6 +1,6 @@
 /** Declares the tests that compare every accepted operator, function and cast with a real PostgreSQL. */
 import test from 'ava';
-import { SCALARS_BY_TOPIC } from '../../../../src/connectors/postgres/views/signatures/accepted.ts';
+import { SCALARS_BY_TOPIC } from '../../../../src/views/translation/signatures/accepted.ts';
 import { serialTest } from '../followed-run.ts';
 import { PostgresServer, postgresMissing } from '../server.ts';
 import { stopRunner } from './comparer.ts';

@@ -5,9 +5,9 @@
  * columns of one view, if they have the same input and tolerance. Where that view fails for an extreme row, one column
  * hides the others, so each of its signatures also gets a view of its own.
  */
-import { ViewRefusal } from '../../../../src/connectors/postgres/views/refusal.ts';
-import { SCALARS } from '../../../../src/connectors/postgres/views/signatures/accepted.ts';
-import type { TranslatedView } from '../../../../src/connectors/postgres/views/translate-view.ts';
+import { ViewRefusal } from '../../../../src/views/translation/refusal.ts';
+import { SCALARS } from '../../../../src/views/translation/signatures/accepted.ts';
+import type { TranslatedView } from '../../../../src/views/translation/translate-view.ts';
 import { scaled } from '../../../helpers/soak.ts';
 import type { Comparer } from './comparer.ts';
 import { type Inputs, SampleTables } from './sample-tables.ts';

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { ViewRefusal } from '../../../../src/connectors/postgres/views/refusal.ts';
+import { ViewRefusal } from '../../../../src/views/translation/refusal.ts';
 import { testUnless } from '../../../helpers/skip.ts';
 import { PostgresServer, postgresMissing } from '../server.ts';
 import { acceptedTable } from './accepted-table.ts';

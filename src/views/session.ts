@@ -1,0 +1,31 @@
+/** What this folder needs of a connection to PostgreSQL, and how it spells names in SQL. */
+
+export interface ServerError {
+  /** The SQLSTATE. */
+  readonly code: string;
+  readonly message: string;
+}
+
+export interface Session {
+  readonly isLost: boolean;
+  /** Returns values as text. Without `values`, `sql` may be several statements, of which the last gives the rows. */
+  query<Row = Record<string, string>>(sql: string, values?: readonly unknown[]): Promise<Row[]>;
+  /** The server's error behind a failure of `query`; null for any other failure. */
+  serverError(error: unknown): ServerError | null;
+  close(): void;
+}
+
+export type Catalog = Pick<Session, 'query' | 'serverError'>;
+
+export interface RelationName {
+  readonly schema: string;
+  readonly table: string;
+}
+
+export function quoteName(name: string): string {
+  return `"${name.replaceAll('"', '""')}"`;
+}
+
+export function quoteRelation({ schema, table }: RelationName): string {
+  return `${quoteName(schema)}.${quoteName(table)}`;
+}
