@@ -12,6 +12,10 @@ import { bindBody } from './function-bodies.ts';
 import { type Item, parseNodeTree, walk } from './node-tree.ts';
 import type { PgType } from './pg-type.ts';
 
+/** The major versions whose node trees have been tested. */
+export const VERSION_MIN = 15;
+export const VERSION_MAX = 18;
+
 export interface RelationColumn {
   readonly number: number;
   readonly name: string;
@@ -40,7 +44,15 @@ export interface Routine {
   readonly oid: number;
   /** Such as `round(numeric,int4)`. It has a schema unless it is built in. */
   readonly signature: string;
+  readonly schema: string;
+  readonly name: string;
   readonly language: string;
+  /** `provolatile` */
+  readonly volatility: 'i' | 's' | 'v';
+  /** The functions that an aggregate consists of; null for any other routine. */
+  readonly parts: readonly number[] | null;
+  /** Whether the names in its body are resolved at each call. */
+  readonly hasTextBody: boolean;
   readonly isBuiltIn: boolean;
   readonly isStrict: boolean;
   readonly isSecurityDefiner: boolean;
@@ -107,8 +119,12 @@ const ROUTINES = `SELECT json_build_object(
     SELECT typname FROM unnest(proargtypes) WITH ORDINALITY AS a (type, place) JOIN pg_type t ON t.oid = type
     ORDER BY place), ',')),
   'isSecurityDefiner', prosecdef, 'hasSettings', proconfig IS NOT NULL, 'argumentCount', pronargs,
-  'defaults', proargdefaults::text, 'tree', prosqlbody::text) AS json
-  FROM pg_proc p JOIN pg_namespace n ON n.oid = pronamespace JOIN pg_language l ON l.oid = prolang
+  'schema', nspname, 'name', proname, 'volatility', provolatile, 'hasTextBody', body IS NULL,
+  'parts', (SELECT array_remove(ARRAY[aggtransfn, aggfinalfn, aggcombinefn, aggmtransfn, aggminvtransfn,
+    aggmfinalfn]::oid[]::bigint[], 0::bigint) FROM pg_aggregate WHERE aggfnoid = p.oid),
+  'defaults', proargdefaults::text, 'tree', body) AS json
+  FROM pg_proc p JOIN pg_namespace n ON n.oid = pronamespace JOIN pg_language l ON l.oid = prolang,
+    jsonb_extract_path_text(to_jsonb(p), 'prosqlbody') AS body
   WHERE p.oid = ANY ($1::oid[])`;
 
 const OPERATORS = `SELECT json_build_object('oid', o.oid::bigint,
@@ -144,6 +160,8 @@ const COLLATIONS = `SELECT json_build_object('oid', o.oid::bigint, 'isDeterminis
       CASE WHEN collprovider = 'd' THEN coalesce(d ->> 'datlocale', d ->> 'daticulocale') END) AS locale
   WHERE datname = current_database()`;
 
+/** The fields in which a node has the OID of the function that it calls. */
+export const CALL_FIELDS = ['funcid', 'aggfnoid', 'winfnoid'];
 /** The names of the fields in which a node has the OID of a collation. */
 export const COLLATION_FIELD = /collid$|^collOid$/;
 /** The fields in which the various nodes have the type of their result. */
@@ -165,13 +183,18 @@ interface TypeRow {
   readonly labels: [number, string][] | null;
 }
 
-async function rowsOf<Row>(catalog: Catalog, sql: string, oids: Iterable<number>): Promise<Row[]> {
+/** Runs a query that takes an array of OIDs and returns the column `json`. */
+export async function rowsOf<Row>(
+  catalog: Catalog,
+  sql: string,
+  oids: Iterable<number>,
+): Promise<Row[]> {
   const wanted = [...oids];
   const rows = wanted.length === 0 ? [] : await catalog.query(sql, [`{${wanted.join(',')}}`]);
   return rows.map(({ json }) => JSON.parse(json));
 }
 
-function oidsIn(trees: readonly Item[], fields: readonly string[]): Set<number> {
+export function oidsIn(trees: readonly Item[], fields: readonly string[]): Set<number> {
   const oids = new Set<number>();
   for (const node of walk(trees)) {
     for (const field of fields) if (node.has(field)) oids.add(node.number(field));
@@ -214,8 +237,15 @@ async function readTypes(catalog: Catalog, oids: Iterable<number>): Promise<Map<
   return new Map(rows.map((row) => [row.oid, resolved(row)]));
 }
 
-/** Reads the view, and then each relation and function that the trees so far refer to. */
-async function readReachable(catalog: Catalog, view: number) {
+/**
+ * Reads the view, and then each relation and function that the trees so far refer to.
+ * @param indirectCalls finds further functions to read, such as those behind operators
+ */
+export async function readReachable(
+  catalog: Catalog,
+  view: number,
+  indirectCalls?: (trees: readonly Item[]) => Promise<number[]>,
+) {
   const relations = new Map<number, Relation>();
   const routines = new Map<number, Routine>();
   const trees: Item[] = [];
@@ -223,6 +253,7 @@ async function readReachable(catalog: Catalog, view: number) {
   let newRoutines: number[] = [];
   while (newRelations.length + newRoutines.length > 0) {
     const found: Item[] = [];
+    const called = new Set<number>();
     for (const row of await rowsOf<Relation>(catalog, RELATIONS, newRelations)) {
       const tree = parsed(row.tree);
       relations.set(row.oid, { ...row, tree });
@@ -231,10 +262,12 @@ async function readReachable(catalog: Catalog, view: number) {
     for (const routine of await readRoutines(catalog, newRoutines)) {
       routines.set(routine.oid, routine);
       found.push(routine.tree, routine.defaults);
+      if (!routine.isBuiltIn) for (const part of routine.parts ?? []) called.add(part);
     }
     trees.push(...found);
     newRelations = [...oidsIn(found, ['relid'])].filter((oid) => !relations.has(oid));
-    const called = oidsIn(found, ['funcid', 'aggfnoid', 'winfnoid']);
+    for (const oid of oidsIn(found, CALL_FIELDS)) called.add(oid);
+    for (const oid of (await indirectCalls?.(found)) ?? []) called.add(oid);
     newRoutines = [...called].filter((oid) => !routines.has(oid));
   }
   return { relations, routines, trees };

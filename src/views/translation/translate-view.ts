@@ -11,6 +11,8 @@ import {
   type RelationColumn,
   readDefinitions,
   readSettings,
+  VERSION_MAX,
+  VERSION_MIN,
 } from '../definition/definitions.ts';
 import type { Catalog } from '../session.ts';
 import { formOf, inForm, SCALE_MAX, TEXT_FORM } from './decimals.ts';
@@ -19,10 +21,6 @@ import { translateQuery } from './queries.ts';
 import { ViewRefusal } from './refusal.ts';
 import { type Latitude, type TableSql, Translation } from './scope.ts';
 import { fieldType, heldIn, identifier, type Value, withNumberedVariables } from './values.ts';
-
-/** The major versions whose node trees have been tested. */
-const VERSION_MIN = 15;
-const VERSION_MAX = 18;
 
 export interface ViewColumn extends Omit<RelationColumn, 'number'> {
   /** The engine's type for the column, such as `decimal(38,2)`. */

@@ -1,0 +1,29 @@
+/** Works out how the server can keep a view current. It accepts every view. */
+import { present } from '../../core/index.ts';
+import { readViewSql } from '../definition/view-sql.ts';
+import type { Catalog } from '../session.ts';
+import type { ViewAnalysis } from './analysis.ts';
+import { readFacts } from './facts.ts';
+import { inputsOf, nameOf } from './inputs.ts';
+
+/** The connection must not be in a transaction. */
+export async function analyzeView(catalog: Catalog, oid: number): Promise<ViewAnalysis> {
+  const facts = await readFacts(catalog, oid);
+  const view = present(facts.relations.get(oid), 'the view');
+  const { sql, replaced, kept } = await readViewSql(catalog, view, facts.relations);
+  const inputs = inputsOf(view, kept, facts);
+  const schemas = new Set([...facts.operators.values()].map(({ schema }) => schema));
+  schemas.delete('pg_catalog');
+  return {
+    sql,
+    operatorSchemas: [...schemas],
+    relations: [...facts.relations.keys()],
+    routines: [...facts.routines.keys()],
+    innerMaterializedViews: [...replaced].filter(({ kind }) => kind === 'm').map(nameOf),
+    tables: inputs.tables.map(({ oid, schema, table }) => ({ oid, schema, table, keyQuery: null })),
+    hiddenInputs: inputs.hidden,
+    key: [],
+    keyObstacle: 'no column divides its rows',
+    missingIndexes: [],
+  };
+}
