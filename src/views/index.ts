@@ -2,6 +2,21 @@
  * PostgreSQL's views: their definitions, their translation for the engine, and their refresh by
  * the server. See README.md.
  */
+
+export { ViewProblem } from './refresh/failures.ts';
+export { planRefresh } from './refresh/refresh-method.ts';
+export { Refresher } from './refresh/refresher.ts';
+export { OWN_TABLE_MARK, tableProblem } from './refresh/result-table.ts';
+export type {
+  ChangedRow,
+  ChangeFeed,
+  Publication,
+  RefreshMethod,
+  RefreshOptions,
+  ServerView,
+  ViewStatus,
+} from './refresh/types.ts';
 export type { Catalog, RelationName, Session } from './session.ts';
+export { quoteText } from './session.ts';
 export { ViewRefusal } from './translation/refusal.ts';
 export { translateView } from './translation/translate-view.ts';

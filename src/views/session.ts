@@ -29,3 +29,11 @@ export function quoteName(name: string): string {
 export function quoteRelation({ schema, table }: RelationName): string {
   return `${quoteName(schema)}.${quoteName(table)}`;
 }
+
+/**
+ * A string constant, for a statement that cannot have parameters. It means the same with either
+ * value of `standard_conforming_strings`.
+ */
+export function quoteText(text: string): string {
+  return `E'${text.replace(/['\\]/g, '$&$&')}'`;
+}

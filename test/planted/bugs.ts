@@ -102,14 +102,14 @@ const SQL: readonly Bug[] = [
   },
   {
     name: 'a followed view sorts nulls at the wrong end',
-    file: 'src/connectors/postgres/views/sorting.ts',
+    file: 'src/views/translation/sorting.ts',
     from: "? 'FIRST' : 'LAST'",
     to: "? 'LAST' : 'FIRST'",
     caughtBy: ['test/connectors/postgres/views/translation.service.ts', 'each form of a query'],
   },
   {
     name: 'btrim in a followed view trims only the left side',
-    file: 'src/connectors/postgres/views/signatures/text.ts',
+    file: 'src/views/translation/signatures/text.ts',
     from: "'trim($1, $2)'",
     to: "'ltrim($1, $2)'",
     caughtBy: ['test/connectors/postgres/views/signatures-text.service.ts', 'Text'],

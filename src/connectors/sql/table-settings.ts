@@ -6,7 +6,7 @@ import { invalid } from '../external/errors.ts';
 export const PROGRESS_TABLE = 'rainstorm_progress';
 export const CRASH_MARKER_TABLE = 'rainstorm_crash_markers';
 /** Marks a table that a sink has created. A sink never changes the columns of any other table. */
-export const OWN_TABLE_MARK = 'Created by RainStorm, which adds a column for each new field';
+export { OWN_TABLE_MARK } from '../../views/index.ts';
 
 type TableSink = Endpoint<unknown, SinkSpec>;
 

@@ -44,7 +44,7 @@ export interface ChangedRow {
   /** The low 32 bits of its transaction's id. */
   readonly xid: number;
   /** Null for a null, for a value that the server has left out, and after TRUNCATE. */
-  valueOf(column: string): string | null;
+  textOf(column: string): string | null;
 }
 
 /** A temporary replication slot. */

@@ -6,6 +6,8 @@ import { invalid } from '../../external/errors.ts';
 import { quoteName } from '../../sql/statements.ts';
 import type { ConnectionOptions } from './connection-options.ts';
 
+export { quoteText } from '../../../views/index.ts';
+
 /** PostgreSQL silently truncates longer names. */
 export const NAME_BYTES_MAX = 63;
 
@@ -94,12 +96,4 @@ export function nameProblem(name: string): string | null {
 /** Without a schema, the name is looked up in the search path. */
 export function quoteTable({ schema, table }: TableName): string {
   return schema === '' ? quoteName(table) : `${quoteName(schema)}.${quoteName(table)}`;
-}
-
-/**
- * A string constant, for a statement that cannot have parameters. It means the same with either
- * value of `standard_conforming_strings`.
- */
-export function quoteText(text: string): string {
-  return `E'${text.replace(/['\\]/g, '$&$&')}'`;
 }

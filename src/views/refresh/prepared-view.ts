@@ -1,0 +1,89 @@
+/** Reads what the refresh needs to know about a view, and checks that the user may compute it. */
+import { present } from '../../core/index.ts';
+import type { KeyColumn, ViewAnalysis } from '../keys/analysis.ts';
+import { analyzeView } from '../keys/analyze-view.ts';
+import {
+  type Catalog,
+  quoteName,
+  quoteRelation,
+  quoteText,
+  type RelationName,
+} from '../session.ts';
+import { type Column, readColumns } from './columns.ts';
+import { ViewProblem } from './failures.ts';
+
+/** Below this estimate, the planner scans a table even if it has a suitable index. */
+const SMALL_COST = 10_000;
+
+export interface PreparedView {
+  readonly analysis: ViewAnalysis;
+  readonly columns: readonly Column[];
+  readonly key: readonly (KeyColumn & { readonly column: Column })[];
+  /** Its rows as an item of FROM, under the alias `r`. */
+  readonly rows: string;
+  /** The statement that must precede its SQL in a transaction. */
+  readonly searchPath: string;
+  /** The planner's estimate for all rows. */
+  readonly estimatedCost: number;
+  /** The planner expects one key to cost at least half of that. */
+  readonly isKeyCostly: boolean;
+}
+
+/** The OID of the view that has this name now. @throws ViewProblem */
+export async function findView(catalog: Catalog, name: RelationName): Promise<number> {
+  const [found] = await catalog.query(
+    "SELECT oid FROM pg_class WHERE oid = to_regclass($1) AND relkind IN ('v', 'm')",
+    [quoteRelation(name)],
+  );
+  if (found === undefined) throw new ViewProblem('the view has been dropped or renamed');
+  return Number(found.oid);
+}
+
+/** The session must not be in a transaction. @throws ViewProblem, and the server's errors */
+export async function prepareView(catalog: Catalog, oid: number): Promise<PreparedView> {
+  const analysis = await analyzeView(catalog, oid);
+  const columns = await readColumns(catalog, oid);
+  if (columns.length === 0) throw new ViewProblem('the view has no columns');
+  const key = analysis.key.map((part) => {
+    const column = columns.find(({ name }) => name === part.name);
+    return { ...part, column: present(column, 'a key is among the columns of its view') };
+  });
+  const rows = `(${analysis.sql}\n) AS r (${nameList(columns)})`;
+  const searchPath = searchPathWith(analysis.operatorSchemas);
+  const settings = `SET LOCAL lock_timeout = '500ms'; SET LOCAL row_security = off; SET LOCAL jit = off; ${searchPath};`;
+  const costWhere = (condition: string): Promise<number> =>
+    estimateCost(catalog, { settings, sql: `SELECT * FROM ${rows} WHERE ${condition}` });
+
+  const estimatedCost = await costWhere('true');
+  // The planner treats a subquery as a value that it does not know.
+  const oneKey = key.map(
+    ({ name, equals, type }) => `r.${quoteName(name)} ${equals} (SELECT NULL::${type})`,
+  );
+  const isWorthAsking = key.length > 0 && estimatedCost > SMALL_COST;
+  const isKeyCostly = isWorthAsking && (await costWhere(oneKey.join(' AND '))) > estimatedCost / 2;
+  return { analysis, columns, key, rows, searchPath, estimatedCost, isKeyCostly };
+}
+
+/** The planner's total cost. A query has either `settings` before it or `values`. */
+export async function estimateCost(
+  catalog: Catalog,
+  query: { readonly sql: string; readonly settings?: string; readonly values?: readonly unknown[] },
+): Promise<number> {
+  const { sql, settings = '', values } = query;
+  const [row] = await catalog.query(`${settings} EXPLAIN (FORMAT JSON) ${sql}`, values);
+  return JSON.parse(row['QUERY PLAN'])[0].Plan['Total Cost'];
+}
+
+export function nameList(columns: readonly { readonly name: string }[]): string {
+  return columns.map(({ name }) => quoteName(name)).join(', ');
+}
+
+function searchPathWith(schemas: readonly string[]): string {
+  // pg_catalog comes first unless the path names it.
+  const added = schemas.filter((schema) => schema !== 'pg_catalog');
+  const parts = [
+    "nullif(current_setting('search_path'), '')",
+    ...added.map((schema) => quoteText(quoteName(schema))),
+  ];
+  return `SELECT set_config('search_path', concat_ws(', ', ${parts.join(', ')}), true)`;
+}

@@ -1,0 +1,112 @@
+/**
+ * Finds out which tables can report their changes, and keeps them in the job's publication.
+ *
+ * 1. A table without a replica identity is never published, because PostgreSQL would then refuse
+ *    the application's updates and deletes.
+ * 2. Each partition is published by itself. Publishing its parent would include future partitions,
+ *    which may lack an identity.
+ */
+import { type Catalog, quoteName } from '../session.ts';
+import type { Publication } from './types.ts';
+
+/** A table that holds rows of `root`: that table itself, a partition or an inheritance child. */
+export interface Leaf {
+  readonly root: number;
+  readonly oid: number;
+  /** As SQL. */
+  readonly name: string;
+  /** The table under whose OID the publication reports all its changes; null if it does not. */
+  readonly reportedAs: number | null;
+  /** Why the job may not publish it, as the rest of a sentence. */
+  readonly obstacle: string | null;
+}
+
+const LEAVES = `WITH RECURSIVE tree (root, oid) AS (
+    SELECT oid, oid FROM unnest($1::oid[]) AS oid
+    UNION SELECT root, inhrelid FROM pg_inherits JOIN tree ON inhparent = oid
+  ), published AS MATERIALIZED (
+    SELECT c.oid FROM pg_publication_tables t JOIN pg_publication USING (pubname)
+      JOIN pg_namespace n ON nspname = schemaname
+      JOIN pg_class c ON relname = tablename AND relnamespace = n.oid
+    WHERE pubname = $2 AND pubinsert AND pubupdate AND pubdelete AND to_jsonb(t) ->> 'rowfilter' IS NULL)
+  SELECT json_build_object('root', root::bigint, 'oid', c.oid::bigint, 'name', c.oid::regclass::text,
+    'reportedAs', (SELECT min(p.oid::bigint) FROM published p WHERE relkind = 'r' AND relpersistence = 'p'
+      AND (p.oid = c.oid OR relreplident <> 'i' AND p.oid IN (SELECT pg_partition_ancestors(c.oid)))),
+    'obstacle', CASE
+      WHEN relkind <> 'r' THEN 'is a foreign table'
+      WHEN relpersistence <> 'p' THEN 'is unlogged'
+      WHEN relreplident <> 'f' AND i.indrelid IS NULL THEN 'has no primary key or other replica identity'
+      WHEN current_setting('server_version_num')::int >= 180000 AND EXISTS (
+        SELECT FROM pg_attribute WHERE attrelid = c.oid AND attgenerated <> '' AND NOT attisdropped
+          AND (relreplident = 'f' OR attnum = ANY (indkey))) THEN 'has a generated column in its replica identity'
+      WHEN NOT pg_has_role(relowner, 'USAGE') THEN 'belongs to another role, who alone may publish it'
+    END) AS json
+  FROM tree JOIN pg_class c USING (oid)
+    LEFT JOIN pg_index i ON indrelid = c.oid AND indisvalid AND indimmediate
+      AND CASE relreplident WHEN 'i' THEN indisreplident WHEN 'd' THEN indisprimary ELSE false END
+  WHERE relkind <> 'p'`;
+
+/** Providers such as Amazon RDS grant replication through a role instead of the attribute. */
+const SERVER_OBSTACLE = `SELECT CASE
+    WHEN current_setting('wal_level') <> 'logical' THEN 'the server''s wal_level is not logical'
+    WHEN NOT EXISTS (SELECT FROM pg_roles WHERE rolname = session_user AND (rolreplication OR rolsuper)
+      OR rolname = 'rds_replication' AND pg_has_role(session_user, oid, 'USAGE'))
+      THEN 'the user lacks the REPLICATION attribute'
+    WHEN $1 AND NOT has_database_privilege(current_database(), 'CREATE')
+      THEN 'the user needs CREATE on the database for a publication'
+  END AS obstacle`;
+
+/** Autovacuum gives up its lock after one `deadlock_timeout`. */
+const WAIT_FOR_LOCK = "SET LOCAL lock_timeout = '2s'";
+
+/** Why no table can report its changes; null if nothing is known to prevent that. */
+export async function serverObstacle(
+  catalog: Catalog,
+  { isOwn }: Publication,
+): Promise<string | null> {
+  const [{ obstacle }] = await catalog.query(SERVER_OBSTACLE, [isOwn]);
+  return obstacle;
+}
+
+export async function readLeaves(
+  catalog: Catalog,
+  tables: readonly number[],
+  publication: Publication,
+): Promise<Leaf[]> {
+  const rows = await catalog.query(LEAVES, [tables, publication.name]);
+  return rows.map(({ json }) => JSON.parse(json));
+}
+
+/** Why the leaf cannot report its changes; null if it does, or once the job has published it. */
+export function leafObstacle(leaf: Leaf, publication: Publication): string | null {
+  if (leaf.reportedAs !== null) return null;
+  if (publication.isOwn) return leaf.obstacle && `${leaf.name} ${leaf.obstacle}`;
+  return `the publication ${publication.name} lacks changes of ${leaf.name}`;
+}
+
+/** Makes the job's own publication hold exactly those leaves that it may (1). */
+export async function publish(
+  catalog: Catalog,
+  leaves: readonly Leaf[],
+  name: string,
+): Promise<void> {
+  const allowed = leaves.filter(({ obstacle }) => obstacle === null);
+  const wanted = new Set(allowed.map((leaf) => leaf.name));
+  const rows = await catalog.query<{ name: string | null }>(
+    `SELECT prrelid::regclass AS name FROM pg_publication p
+     LEFT JOIN pg_publication_rel ON prpubid = p.oid WHERE pubname = $1`,
+    [name],
+  );
+  const present = new Set(rows.flatMap((row) => row.name ?? []));
+  const publication = `PUBLICATION ${quoteName(name)}`;
+  if (rows.length === 0 && wanted.size > 0) await catalog.query(`CREATE ${publication}`);
+  const changes = {
+    DROP: [...present].filter((table) => !wanted.has(table)),
+    ADD: [...wanted].filter((table) => !present.has(table)),
+  };
+  // One table at a time, so that we never hold a lock while we wait for another.
+  for (const [action, tables] of Object.entries(changes)) {
+    for (const table of tables)
+      await catalog.query(`${WAIT_FOR_LOCK}; ALTER ${publication} ${action} TABLE ONLY ${table}`);
+  }
+}
