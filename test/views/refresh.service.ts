@@ -1,0 +1,212 @@
+/** The refresh cycle against a real server. The property test covers the key queries. */
+import test, { type ExecutionContext } from 'ava';
+import type { Session } from '../../src/views/index.ts';
+import { serialTest } from '../connectors/postgres/followed-run.ts';
+import { PASSWORD, PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
+import { until } from '../helpers/poll.ts';
+import { Refreshing } from './refreshing.ts';
+
+const server = new PostgresServer();
+const SHOP = `CREATE TABLE sales (id int PRIMARY KEY, shop text, price int);
+  INSERT INTO sales VALUES (1, 'a', 5), (2, 'a', 7), (3, 'b', 3), (4, NULL, 4), (5, 'c', 5);
+  CREATE VIEW totals AS SELECT shop, sum(price) AS total, json_agg(id ORDER BY id) AS ids FROM sales GROUP BY 1;
+  CREATE VIEW dearest AS SELECT price FROM sales ORDER BY 1 DESC LIMIT 4`;
+
+test.before(() => (postgresMissing === null ? server.start() : undefined));
+test.after.always(() => server.remove());
+
+async function shopFor(t: ExecutionContext, schema: string, more = ''): Promise<Refreshing> {
+  const shop = await Refreshing.create(server, schema, `${SHOP}; ${more}`);
+  t.teardown(() => shop.stop());
+  return shop;
+}
+
+serialTest('only the rows that differ are written, also after a restart', async (t) => {
+  const shop = await shopFor(t, 'differing');
+  await shop.start(['totals', 'dearest']);
+  t.like(shop.status('totals'), { method: { kind: 'key', key: ['shop'] }, writtenRows: 4 });
+  t.like(shop.status('dearest'), { method: { kind: 'whole' }, writtenRows: 4 });
+  await shop.change('UPDATE sales SET shop = NULL, price = 7 WHERE id = 1');
+  t.deepEqual([await shop.differences('totals'), await shop.differences('dearest')], [[], []]);
+  t.deepEqual([shop.status('totals').writtenRows, shop.status('dearest').writtenRows], [8, 6]);
+
+  shop.stop();
+  await shop.sql('DELETE FROM sales WHERE id = 3');
+  await shop.start(['totals']);
+  t.deepEqual([await shop.differences('totals'), shop.status('totals').writtenRows], [[], 1]);
+});
+
+serialTest('changes arrive unasked, and a key may be long text', async (t) => {
+  const shop = await shopFor(t, 'unasked');
+  await shop.start(['totals'], { freshnessMs: () => 0 });
+  await shop.sql(
+    "INSERT INTO sales SELECT 6, string_agg(md5(i::text), ''), 1 FROM generate_series(1, 300) i",
+  );
+  await until(async () => (await shop.differences('totals')).length === 0, { what: 'the new row' });
+  await shop.change('DELETE FROM sales WHERE id = 6');
+  t.deepEqual(await shop.differences('totals'), []);
+});
+
+serialTest(
+  'a row with a unique key is updated in place, and unique values may be swapped',
+  async (t) => {
+    const shop = await shopFor(t, 'keyed');
+    await shop.start(['totals']);
+    await shop.change(`CREATE UNIQUE INDEX ON live_totals (shop);
+    CREATE TABLE notes (shop text REFERENCES live_totals (shop) ON DELETE CASCADE); INSERT INTO notes VALUES ('a')`);
+    await shop.change('UPDATE sales SET price = 9 WHERE id = 1');
+    t.deepEqual([await shop.differences('totals'), await shop.sql('TABLE notes')], [[], ['a']]);
+    await shop.change('DROP TABLE notes; CREATE UNIQUE INDEX ON live_totals (total)');
+    await shop.change('UPDATE sales SET price = 8 - price WHERE id IN (3, 5)');
+    t.deepEqual(await shop.differences('totals'), []);
+  },
+);
+
+serialTest('a failing or dropped view keeps its rows, while the others continue', async (t) => {
+  const shop = await shopFor(
+    t,
+    'failing',
+    'CREATE VIEW shares AS SELECT id, 100 / price AS share FROM sales',
+  );
+  await shop.start(['shares', 'totals']);
+  const before = await shop.sql('TABLE live_shares ORDER BY 1');
+  await shop.change('UPDATE sales SET price = price - 3');
+  t.is(shop.status('shares').problem, 'division by zero');
+  t.deepEqual(
+    [await shop.sql('TABLE live_shares ORDER BY 1'), await shop.differences('totals')],
+    [before, []],
+  );
+  await shop.change('DELETE FROM sales WHERE price = 0');
+  t.deepEqual(await shop.differences('shares'), []);
+
+  await shop.change('DROP VIEW shares');
+  t.is(shop.status('shares').problem, 'the view has been dropped or renamed');
+  const { refreshes } = shop.status('totals');
+  const query = 'SELECT id::text COLLATE "C", price AS cost FROM sales';
+  await shop.change(`CREATE MATERIALIZED VIEW shares AS ${query} WITH NO DATA`);
+  t.deepEqual(await shop.differences('shares', query), []);
+  t.deepEqual(
+    await shop.sql('SELECT DISTINCT pg_collation_for(id) FROM live_shares WHERE cost > 0'),
+    ['"C"'],
+  );
+  t.is(shop.status('totals').refreshes, refreshes);
+});
+
+serialTest('changes that the slot does not report reach the table', async (t) => {
+  const shop = await shopFor(
+    t,
+    'unreported',
+    `CREATE TYPE mood AS ENUM ('fine');
+     CREATE TABLE events (id int PRIMARY KEY, n numeric, mood mood DEFAULT 'fine') PARTITION BY RANGE (id);
+     CREATE TABLE early PARTITION OF events FOR VALUES FROM (0) TO (10); INSERT INTO events VALUES (1, 1.5);
+     CREATE TABLE late (LIKE events INCLUDING ALL); INSERT INTO late VALUES (11, 2.5);
+     CREATE FUNCTION taxed(n numeric) RETURNS numeric IMMUTABLE RETURN n * 2;
+     CREATE VIEW listed AS SELECT id, taxed(n), mood::text FROM events`,
+  );
+  await shop.start(['listed']);
+  for (const statement of [
+    'ALTER TABLE events ATTACH PARTITION late FOR VALUES FROM (10) TO (20)',
+    'UPDATE events SET id = 2 WHERE id = 11',
+    "ALTER TYPE mood RENAME VALUE 'fine' TO 'good'",
+    'CREATE OR REPLACE FUNCTION taxed(n numeric) RETURNS numeric IMMUTABLE RETURN n * 3',
+    'ALTER PUBLICATION unreported DROP TABLE late; INSERT INTO late VALUES (12, 1)',
+    'TRUNCATE live_listed',
+    'DROP TABLE live_listed',
+    'ALTER TABLE events DETACH PARTITION early',
+    'TRUNCATE late',
+  ]) {
+    await shop.change(statement);
+    t.deepEqual(await shop.differences('listed'), [], statement);
+  }
+});
+
+serialTest(
+  'a table without a replica identity is not published, and is read on a timer',
+  async (t) => {
+    const shop = await shopFor(t, 'keyless');
+    await shop.start(['totals'], { freshnessMs: () => 0 });
+    await shop.change('ALTER TABLE sales DROP CONSTRAINT sales_pkey');
+    const reason = 'keyless.sales has no primary key or other replica identity';
+    t.like(shop.status('totals').method, { kind: 'timer', reason });
+    await shop.sql('UPDATE sales SET price = 1');
+    await until(async () => (await shop.differences('totals')).length === 0, { what: 'the timer' });
+  },
+);
+
+serialTest('row security makes a view stale instead of hiding rows', async (t) => {
+  const shop = await shopFor(
+    t,
+    'guarded',
+    `CREATE ROLE clerk LOGIN PASSWORD '${PASSWORD}'; GRANT ALL ON SCHEMA guarded TO clerk; GRANT SELECT ON sales TO clerk;
+     CREATE MATERIALIZED VIEW copied AS TABLE sales`,
+  );
+  await shop.start(['copied'], { user: 'clerk' });
+  t.like(shop.status('copied').method, {
+    kind: 'timer',
+    reason: 'the user lacks the REPLICATION attribute',
+  });
+  await shop.change('ALTER TABLE sales ENABLE ROW LEVEL SECURITY');
+  t.regex(shop.status('copied').problem ?? '', /row-level security/);
+  t.deepEqual(await shop.sql('SELECT count(*) FROM live_copied'), ['5']);
+});
+
+serialTest('a table that is reloaded after the snapshot never empties the results', async (t) => {
+  const shop = await shopFor(t, 'reloaded');
+  for (const view of ['totals', 'dearest']) {
+    let isArmed = false;
+    const counts = new Set<string>();
+    const mayWrite = async (session: Session) => {
+      if (isArmed)
+        await shop.sql(
+          'CREATE TABLE kept AS TABLE sales; TRUNCATE sales; INSERT INTO sales TABLE kept; DROP TABLE kept',
+        );
+      if (isArmed || counts.size > 0)
+        counts.add((await session.query(`SELECT count(*) FROM reloaded.live_${view}`))[0].count);
+      isArmed = false;
+      return true;
+    };
+    await shop.start([view], { mayWrite });
+    isArmed = true;
+    await shop.change('UPDATE sales SET price = price + 1');
+    t.deepEqual([[...counts], await shop.differences(view)], [['4'], []]);
+    shop.stop();
+  }
+});
+
+serialTest('a lost snapshot or slot loses no change', async (t) => {
+  const shop = await shopFor(t, 'lost');
+  await shop.start(['totals']);
+  for (const [id, victim] of [
+    "state = 'idle in transaction'",
+    "backend_type = 'walsender'",
+  ].entries()) {
+    await shop.sql(`SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE ${victim}`);
+    // If a cycle was using the session, the engine would open the source again.
+    await shop.change(`DELETE FROM sales WHERE id = ${id + 1}`).catch(() => shop.start(['totals']));
+    t.deepEqual(await shop.differences('totals'), []);
+  }
+});
+
+serialTest(
+  'a commit that the slot reports before it is visible waits for a later cycle',
+  async (t) => {
+    await server.sql('ALTER SYSTEM SET synchronous_commit = local');
+    await server.sql("ALTER SYSTEM SET synchronous_standby_names = 'absent'");
+    await server.stop();
+    await server.start();
+    const shop = await shopFor(t, 'invisible');
+    await shop.start(['totals']);
+    const waiting = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+    const committing = shop.sql(
+      "SET LOCAL synchronous_commit = on; UPDATE sales SET shop = 'd' WHERE id = 1",
+    );
+    await until(async () => (await shop.sql(`SELECT 1 ${waiting}`)).length > 0, {
+      what: 'the commit',
+    });
+    await shop.catchUp();
+    await shop.sql(`SELECT pg_cancel_backend(pid) ${waiting}`);
+    await committing;
+    await shop.catchUp();
+    t.deepEqual(await shop.differences('totals'), []);
+  },
+);
