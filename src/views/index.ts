@@ -3,6 +3,7 @@
  * the server. See README.md.
  */
 
+export { readSteadily } from './definition/steady-read.ts';
 export { ViewProblem } from './refresh/failures.ts';
 export { planRefresh } from './refresh/refresh-method.ts';
 export { Refresher } from './refresh/refresher.ts';

@@ -160,13 +160,16 @@ serialTest('a new definition rebuilds the table, and readers keep the previous r
     INSERT INTO orders VALUES (5, 2, 'paid', 1, 1)`);
   await shop.untilEqual(first, 'live_sales', 'TABLE sales');
   t.deepEqual(await shop.sql('SELECT DISTINCT rows FROM seen'), ['Oslo139.00 Rome36.00']);
+  // The rebuilt job's snapshot waits for this transaction, so it warns before its first change.
+  const commitDrop = await server.begin('DROP MATERIALIZED VIEW migrated.taxes');
   await shop.sql(
     'CREATE OR REPLACE FUNCTION taxed(n numeric) RETURNS numeric LANGUAGE sql IMMUTABLE RETURN n * 3',
   );
+  const copying = "SELECT 1 FROM pg_replication_slots WHERE slot_name ~ 'rainstorm_copy'";
+  await until(async () => (await shop.sql(copying)).length > 0, { what: 'the snapshot' });
+  await commitDrop();
   await shop.untilEqual(first, 'live_taxes', taxes);
-
-  await shop.sql('DROP MATERIALIZED VIEW taxes');
-  await until(() => /has been dropped or renamed/.test(first.stderr()), { what: 'the warning' });
+  await shop.untilSaid(first, /has been dropped or renamed/);
   await shop.sql(
     'CREATE MATERIALIZED VIEW taxes AS SELECT status, total::int AS gross FROM orders',
   );
@@ -183,6 +186,21 @@ serialTest('a new definition rebuilds the table, and readers keep the previous r
   t.deepEqual(await shop.columnsOf('live_sales'), await shop.columnsOf('sales'));
   t.true((await shop.verify()).proved);
   await until(async () => (await shop.slots()).length === 1, { what: 'one slot' });
+});
+
+serialTest('a view may be dropped while the job reads its definition', async (t) => {
+  const shop = await ViewShop.create(t, server, 'torn');
+  const running = shop.start(shop.copying(['baskets']));
+  await shop.untilEqual(running, 'live_baskets', BASKETS);
+  // The job reads the settings after it has found the view, and before it reads the view's query.
+  const commitDrop = await server.begin('LOCK pg_settings; DROP MATERIALIZED VIEW torn.baskets');
+  await shop.sql('CREATE VIEW unrelated AS SELECT 1');
+  const waiting = "SELECT 1 FROM pg_locks WHERE relation = 'pg_settings'::regclass AND NOT granted";
+  await until(async () => (await shop.sql(waiting)).length > 0, { what: 'the check of the view' });
+  await commitDrop();
+  await shop.untilSaid(running, /has been dropped or renamed/);
+  await shop.sql('DELETE FROM orders WHERE id = 1');
+  await t.notThrowsAsync(shop.untilEqual(running, 'live_baskets', BASKETS));
 });
 
 serialTest('a definition that cannot be matched fails the job until it is corrected', async (t) => {

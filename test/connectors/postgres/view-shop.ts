@@ -88,6 +88,21 @@ export class ViewShop {
     );
   }
 
+  /** Waits for a message of a running job, and otherwise fails with all of its messages. */
+  async untilSaid(running: Running, message: RegExp): Promise<void> {
+    let hasEnded = false;
+    void running.ended.then(() => {
+      hasEnded = true;
+    });
+    const isSaid = (): boolean => {
+      if (hasEnded) throw new Error('the job has ended');
+      return message.test(running.stderr());
+    };
+    await until(isSaid, { what: String(message) }).catch((error: Error) => {
+      throw new Error(`${error.message}: ${running.stderr()}`);
+    });
+  }
+
   /** The columns of a table or view with their types. */
   columnsOf(name: string): Promise<string[]> {
     return this.sql(`SELECT attname || ' ' || format_type(atttypid, atttypmod) FROM pg_attribute

@@ -5,7 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 import { canonicalJson, type StoredView } from '../../../job/index.ts';
-import { translateView, ViewRefusal } from '../../../views/index.ts';
+import { readSteadily, translateView, ViewRefusal } from '../../../views/index.ts';
 import type { FoundView } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
 import { parseAddress, type TableName } from '../client/address.ts';
@@ -51,9 +51,11 @@ export async function findView(context: SourceContext): Promise<FoundView | null
 export async function readView(context: SourceContext, name: TableName): Promise<ViewState> {
   const connection = await Connection.open(context);
   try {
-    const relation = await describeTable(connection, name);
-    if (relation === null || !VIEW_KINDS.includes(relation.kind)) return { kind: 'missing' };
-    return await translated(context, connection, relation);
+    return await readSteadily<ViewState>(connection, name, async () => {
+      const relation = await describeTable(connection, name);
+      if (relation === null || !VIEW_KINDS.includes(relation.kind)) return { kind: 'missing' };
+      return translated(context, connection, relation);
+    });
   } catch (error) {
     if (error instanceof ViewRefusal) return { kind: 'refused', problem: error.message };
     throw error;
