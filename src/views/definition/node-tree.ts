@@ -23,9 +23,13 @@ export class TreeNode {
     this.fields = fields;
   }
 
+  get(name: string): Item {
+    return this.fields.get(name) ?? null;
+  }
+
   /** False also for a field that this version of PostgreSQL lacks. */
   has(name: string): boolean {
-    return (this.fields.get(name) ?? null) !== null;
+    return this.get(name) !== null;
   }
 
   text(name: string): string {

@@ -5,6 +5,7 @@ import type { Catalog } from '../session.ts';
 import type { ViewAnalysis } from './analysis.ts';
 import { readFacts } from './facts.ts';
 import { inputsOf, nameOf } from './inputs.ts';
+import { planKeys } from './plan-keys.ts';
 
 /** The connection must not be in a transaction. */
 export async function analyzeView(catalog: Catalog, oid: number): Promise<ViewAnalysis> {
@@ -20,10 +21,7 @@ export async function analyzeView(catalog: Catalog, oid: number): Promise<ViewAn
     relations: [...facts.relations.keys()],
     routines: [...facts.routines.keys()],
     innerMaterializedViews: [...replaced].filter(({ kind }) => kind === 'm').map(nameOf),
-    tables: inputs.tables.map(({ oid, schema, table }) => ({ oid, schema, table, keyQuery: null })),
     hiddenInputs: inputs.hidden,
-    key: [],
-    keyObstacle: 'no column divides its rows',
-    missingIndexes: [],
+    ...planKeys(view, inputs, facts),
   };
 }

@@ -10,14 +10,14 @@ const USES_TODAY = /^(?:age\(timestamp(?:tz)?|timetz\(time|timezone\((?:text,)?t
  * print values of any type. Any other STABLE function may read catalogs or run queries.
  */
 const SETTINGS_ONLY = [
-  /^(?:date|time|timetz|timestamp|timestamptz|interval)(?:_\w+)?$/,
+  /^(?:date|time|timetz|timestamp|timestamptz|interval)(?:_(?!in$)\w+)?$/,
   /^(?:extract|timezone|overlaps|in_range|generate_series|make_timestamptz)$/,
   /^to_(?:char|date|number|timestamp|jsonb?|tsvector)$/,
   /^(?:jsonb?_\w+|array_to_json|row_to_json)$/,
   /^(?:concat|concat_ws|format|array_to_string|anytextcat|textanycat|quote_literal|quote_nullable)$/,
   /^(?:convert|convert_from|convert_to|length|money|numeric|xml|xml_is_well_formed)$/,
   /^(?:\w*to_tsquery|ts_headline|ts_match_t[tq]|get_current_ts_config)$/,
-  /^(?:current_setting|current_database|current_user|session_user|pg_typeof)$/,
+  /^(?:current_setting|current_database|current_user|session_user)$/,
 ];
 
 export function readsClock({ signature }: Routine): boolean {
@@ -28,6 +28,8 @@ export function readsClock({ signature }: Routine): boolean {
 export function isPure(routine: Routine): boolean {
   const { isBuiltIn, language, volatility, name } = routine;
   if (!isBuiltIn) return volatility === 'i' && (language === 'c' || language === 'internal');
+  // This one is declared IMMUTABLE, although it reads the catalogs.
+  if (name === 'pg_partition_root') return false;
   if (volatility === 'v' || readsClock(routine)) return false;
   return volatility === 'i' || SETTINGS_ONLY.some((pattern) => pattern.test(name));
 }

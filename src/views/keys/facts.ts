@@ -32,12 +32,32 @@ export interface TypeFacts {
   readonly equals: number | null;
 }
 
-export interface Indexes {
+/** What the slot reports about the old version of a changed row. */
+export interface ReplicaIdentity {
+  readonly isFull: boolean;
+  /** With REPLICA IDENTITY FULL, those of a unique index, or else all that are NOT NULL. */
+  readonly columns: readonly string[];
+}
+
+export interface Index {
+  /** The numbers of its key columns, with 0 for each of its `expressions`. */
+  readonly columns: readonly number[];
+  readonly expressions: string | null;
+  readonly isUnique: boolean;
+  readonly isPartial: boolean;
+}
+
+export interface TableFacts {
   readonly oid: number;
-  /** The columns by which a change names its row. Empty if there are none, or no index has them. */
-  readonly identity: readonly number[];
-  /** The first column or expression of each index that can find any row by equality. */
-  readonly leading: readonly { readonly column: number; readonly expressions: string | null }[];
+  /** Those of the table and of its partitions or children, as far as they can hold rows. */
+  readonly identities: readonly ReplicaIdentity[];
+  readonly indexes: readonly Index[];
+}
+
+export interface CollationFacts {
+  readonly oid: number;
+  readonly sql: string;
+  readonly isDeterministic: boolean;
 }
 
 export interface Facts {
@@ -46,10 +66,14 @@ export interface Facts {
   readonly routines: ReadonlyMap<number, Routine>;
   readonly operators: ReadonlyMap<number, Operator>;
   readonly types: ReadonlyMap<number, TypeFacts>;
-  readonly indexes: ReadonlyMap<number, Indexes>;
-  /** The collations under which different strings can be equal. */
-  readonly looseCollations: ReadonlySet<number>;
+  readonly tables: ReadonlyMap<number, TableFacts>;
+  readonly collations: ReadonlyMap<number, CollationFacts>;
+  /** Whether the server stores constants as `decodeDatum` expects: little-endian, and in UTF-8. */
+  readonly hasReadableConstants: boolean;
 }
+
+export const BOOLEAN = 16;
+export const DEFAULT_COLLATION = 100;
 
 const OPERATORS = `SELECT json_build_object('oid', o.oid::bigint, 'schema', nspname, 'name', oprname,
     'routine', oprcode::oid::bigint,
@@ -69,19 +93,35 @@ const TYPES = `WITH RECURSIVE found (type, base) AS (
         ELSE base END)) AS json
   FROM found JOIN pg_type t ON t.oid = base JOIN pg_namespace n ON n.oid = typnamespace WHERE typtype <> 'd'`;
 
-/** With REPLICA IDENTITY FULL, a change has all columns, so any unique index without nulls serves. */
-const INDEXES = `SELECT json_build_object('oid', c.oid::bigint,
-    'identity', coalesce((SELECT keys FROM pg_index, LATERAL (SELECT (indkey::int2[])[0:indnkeyatts - 1]) AS k (keys)
-      WHERE indrelid = c.oid AND indisvalid AND CASE relreplident
-        WHEN 'd' THEN indisprimary AND indimmediate WHEN 'i' THEN indisreplident
-        WHEN 'f' THEN indisunique AND indpred IS NULL
-          AND keys <@ ARRAY(SELECT attnum FROM pg_attribute WHERE attrelid = c.oid AND attnotnull) END
-      ORDER BY indisprimary DESC, indexrelid LIMIT 1), '{}'),
-    'leading', ARRAY(SELECT json_build_object('column', indkey[0], 'expressions', indexprs::text)
-      FROM pg_index WHERE indrelid = c.oid AND indisvalid AND indpred IS NULL)) AS json
-  FROM pg_class c WHERE c.oid = ANY ($1::oid[]) AND relkind IN ('r', 'p')`;
+const INDEX_KEYS = '(indkey::int2[])[0:indnkeyatts - 1]';
+const NOT_NULL = `ARRAY(SELECT attnum FROM pg_attribute
+  WHERE attrelid = c.oid AND attnum > 0 AND attnotnull AND attgenerated = '')`;
+const IDENTITY = `coalesce(
+  (SELECT ${INDEX_KEYS} FROM pg_index WHERE indrelid = c.oid AND indisvalid AND CASE relreplident
+      WHEN 'd' THEN indisprimary AND indimmediate WHEN 'i' THEN indisreplident
+      WHEN 'f' THEN indisunique AND indpred IS NULL AND ${INDEX_KEYS} <@ ${NOT_NULL} END
+    ORDER BY indisprimary DESC, indexrelid LIMIT 1),
+  CASE relreplident WHEN 'f' THEN ${NOT_NULL} END)`;
+const TABLES = `WITH RECURSIVE family (root, member) AS (
+    SELECT oid, oid FROM pg_class WHERE oid = ANY ($1::oid[]) AND relkind IN ('r', 'p')
+    UNION SELECT root, inhrelid FROM family JOIN pg_inherits ON inhparent = member)
+  SELECT json_build_object('oid', root::bigint,
+    'identities', coalesce(json_agg(json_build_object('isFull', relreplident = 'f', 'columns', ARRAY(
+        SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (${IDENTITY}) ORDER BY attnum))
+      ORDER BY relreplident = 'f', member) FILTER (WHERE relkind <> 'p' OR NOT relhassubclass), '[]'),
+    'indexes', ARRAY(SELECT json_build_object('columns', ${INDEX_KEYS}, 'expressions', indexprs::text,
+        'isUnique', indisunique, 'isPartial', indpred IS NOT NULL)
+      FROM pg_index WHERE indrelid = root AND indisvalid ORDER BY indexrelid)) AS json
+  FROM family JOIN pg_class c ON c.oid = member GROUP BY root`;
 
-const LOOSE_COLLATIONS = 'SELECT oid FROM pg_collation WHERE NOT collisdeterministic';
+const COLLATIONS = `SELECT json_build_object('oid', c.oid::bigint, 'sql', format('%I.%I', nspname, collname),
+    'isDeterministic', collisdeterministic) AS json
+  FROM pg_collation c JOIN pg_namespace n ON n.oid = collnamespace
+  WHERE c.oid = ANY ($1::oid[]) OR NOT collisdeterministic`;
+
+/** Finds a row if the constant `true`, the default of an argument, begins with its lowest byte. */
+const LITTLE_ENDIAN = `SELECT FROM pg_proc
+  WHERE oid = 'pg_catalog.jsonb_set(jsonb,text[],jsonb,bool)'::regprocedure AND proargdefaults::text LIKE '%[ 1 0 %'`;
 
 export function operatorsIn(trees: readonly Item[]): Set<number> {
   const oids = oidsIn(trees, ['opno', 'eqop', 'sortop']);
@@ -96,7 +136,7 @@ function byOid<Row extends { readonly oid: number }>(rows: readonly Row[]): Map<
 }
 
 export async function readFacts(catalog: Catalog, view: number): Promise<Facts> {
-  const { version } = await readSettings(catalog);
+  const { version, encoding } = await readSettings(catalog);
   const operators = new Map<number, Operator>();
 
   async function readOperators(oids: Iterable<number>): Promise<number[]> {
@@ -109,12 +149,21 @@ export async function readFacts(catalog: Catalog, view: number): Promise<Facts> 
   const { relations, routines, trees } = await readReachable(catalog, view, (found) =>
     readOperators(operatorsIn(found)),
   );
-  const typeOids = oidsIn(trees, TYPE_FIELDS);
+  const typeOids = oidsIn(trees, TYPE_FIELDS).add(BOOLEAN);
   for (const { columns } of relations.values()) for (const { type } of columns) typeOids.add(type);
   const types = await rowsOf<TypeFacts>(catalog, TYPES, typeOids);
   await readOperators(types.flatMap(({ equals }) => equals ?? []));
-  const indexes = byOid(await rowsOf<Indexes>(catalog, INDEXES, relations.keys()));
-  const collations = await catalog.query(LOOSE_COLLATIONS);
-  const looseCollations = new Set(collations.map(({ oid }) => Number(oid)));
-  return { version, relations, routines, operators, types: byOid(types), indexes, looseCollations };
+  const collationOids = oidsIn(trees, ['inputcollid']);
+  return {
+    version,
+    relations,
+    routines,
+    operators,
+    types: byOid(types),
+    tables: byOid(await rowsOf<TableFacts>(catalog, TABLES, relations.keys())),
+    collations: byOid(
+      await rowsOf<CollationFacts>(catalog, COLLATIONS, [DEFAULT_COLLATION, ...collationOids]),
+    ),
+    hasReadableConstants: encoding === 'UTF8' && (await catalog.query(LITTLE_ENDIAN)).length > 0,
+  };
 }

@@ -30,7 +30,7 @@ const CLOCK = 'the current time';
 const FIRST_USER_OID = 16384;
 /** `CMD_SELECT` */
 const SELECT = 1;
-const RELATIVE_TIME = /now|today|tomorrow|yesterday/i;
+const RELATIVE_TIME = /(?<![a-z])(?:now|today|tomorrow|yesterday)(?![a-z])/i;
 /** The `typcategory` of times, and of arrays, rows and ranges, which may hold times. */
 const TIME_CATEGORIES = new Set(['D', 'A', 'C', 'R']);
 /** Types whose values are printed and read by looking names up. */
@@ -75,10 +75,9 @@ function parsesRelativeTime(nodes: readonly TreeNode[], { types }: Facts): boole
   const parsesTime = (node: TreeNode): boolean =>
     node.tag === 'COERCEVIAIO' &&
     TIME_CATEGORIES.has(types.get(node.number('resulttype'))?.category ?? '');
-  const words = (node: TreeNode): string[] =>
-    String(node.fields.get('constvalue') ?? '').match(/[a-z]+/gi) ?? [];
-  const isRelative = (word: string): boolean => RELATIVE_TIME.exec(word)?.[0] === word;
-  return nodes.some(parsesTime) && nodes.flatMap(words).some(isRelative);
+  const isRelative = (node: TreeNode): boolean =>
+    RELATIVE_TIME.test(String(node.fields.get('constvalue')));
+  return nodes.some(parsesTime) && nodes.some(isRelative);
 }
 
 /** What the view runs. It does not look into built-in views and functions. */

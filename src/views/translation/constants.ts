@@ -62,7 +62,7 @@ export function intervalText({ months, days, micros }: Interval): string {
 }
 
 /** The text that DuckDB casts to this value. */
-function spelled(datum: Datum, { name }: PgType): string {
+export function spelled(datum: Datum, { name }: PgType): string {
   if (name === 'jsonb') return jsonbText(datum as Jsonb);
   if (name === 'interval') {
     const interval = datum as Interval;

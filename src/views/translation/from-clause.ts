@@ -8,6 +8,16 @@
  */
 import { present } from '../../core/index.ts';
 import type { Relation } from '../definition/definitions.ts';
+import {
+  CTE,
+  FUNCTION,
+  GROUP,
+  JOIN,
+  RELATION,
+  SUBQUERY,
+  TABLE_FUNCTION,
+  VALUES,
+} from '../definition/entry-kinds.ts';
 import { nodesOf, type TreeNode } from '../definition/node-tree.ts';
 import { implicitCast, listCall, tableCall } from './calls.ts';
 import { nullOf } from './constants.ts';
@@ -27,15 +37,6 @@ import {
   type Value,
 } from './values.ts';
 
-// The values of `RTEKind`.
-const RELATION = 0;
-const SUBQUERY = 1;
-const JOIN = 2;
-const FUNCTION = 3;
-const TABLE_FUNCTION = 4;
-const VALUES = 5;
-const CTE = 6;
-const GROUP = 9;
 /** Indexed by `JoinType`. */
 const JOINS = ['JOIN', 'LEFT JOIN', 'FULL JOIN', 'RIGHT JOIN'];
 
