@@ -212,12 +212,18 @@ export async function readSettings(catalog: Catalog): Promise<Settings> {
   return JSON.parse(json);
 }
 
-async function readRoutines(catalog: Catalog, oids: readonly number[]): Promise<Routine[]> {
+async function readRoutines(
+  catalog: Catalog,
+  oids: readonly number[],
+  settings?: string,
+): Promise<Routine[]> {
   const routines = [];
   for (const row of await rowsOf<Routine>(catalog, ROUTINES, oids)) {
     const routine = { ...row, tree: parsed(row.tree), defaults: parsed(row.defaults) };
     const isUnbound = row.language === 'sql' && row.tree === null && !row.isBuiltIn;
-    routines.push(isUnbound ? { ...routine, ...(await bindBody(catalog, row.oid)) } : routine);
+    routines.push(
+      isUnbound ? { ...routine, ...(await bindBody(catalog, row.oid, settings)) } : routine,
+    );
   }
   return routines;
 }
@@ -237,14 +243,18 @@ async function readTypes(catalog: Catalog, oids: Iterable<number>): Promise<Map<
   return new Map(rows.map((row) => [row.oid, resolved(row)]));
 }
 
-/**
- * Reads the view, and then each relation and function that the trees so far refer to.
- * @param indirectCalls finds further functions to read, such as those behind operators
- */
+interface ReachOptions {
+  /** Finds further functions to read, such as those behind operators. */
+  readonly indirectCalls?: (trees: readonly Item[]) => Promise<number[]>;
+  /** SET LOCAL statements for binding the bodies of functions, which locks their tables. */
+  readonly bindSettings?: string;
+}
+
+/** Reads the view, and then each relation and function that the trees so far refer to. */
 export async function readReachable(
   catalog: Catalog,
   view: number,
-  indirectCalls?: (trees: readonly Item[]) => Promise<number[]>,
+  { indirectCalls, bindSettings }: ReachOptions = {},
 ) {
   const relations = new Map<number, Relation>();
   const routines = new Map<number, Routine>();
@@ -259,7 +269,7 @@ export async function readReachable(
       relations.set(row.oid, { ...row, tree });
       found.push(tree);
     }
-    for (const routine of await readRoutines(catalog, newRoutines)) {
+    for (const routine of await readRoutines(catalog, newRoutines, bindSettings)) {
       routines.set(routine.oid, routine);
       found.push(routine.tree, routine.defaults);
       if (!routine.isBuiltIn) for (const part of routine.parts ?? []) called.add(part);

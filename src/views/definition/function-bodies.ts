@@ -11,16 +11,17 @@ const SOURCE = `SELECT prosrc AS body, pg_get_function_arguments(oid) AS paramet
 const COPY = `SELECT prosqlbody::text AS tree FROM pg_proc
   WHERE pronamespace = pg_my_temp_schema() AND xmin = pg_current_xact_id()::xid`;
 
-/** The connection must not be in a transaction. */
+/** The connection must not be in a transaction. `settings` are SET LOCAL statements. */
 export async function bindBody(
   catalog: Catalog,
   oid: number,
+  settings = '',
 ): Promise<{ readonly tree: Item; readonly obstacle?: string }> {
   const [{ body, parameters, result, name }] = await catalog.query(SOURCE, [oid]);
   const statement = body.replace(/[\s;]+$/, '');
   // Without a semicolon, the body cannot end our statement and begin one of its own.
   if (statement.includes(';')) return { tree: null, obstacle: 'has a semicolon within its body' };
-  await catalog.query('BEGIN READ WRITE');
+  await catalog.query(`BEGIN READ WRITE; ${settings}`);
   try {
     await catalog.query(
       `CREATE FUNCTION pg_temp.${name}(${parameters}) RETURNS ${result} LANGUAGE sql

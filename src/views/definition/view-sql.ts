@@ -18,8 +18,10 @@ export interface ViewSql {
 
 type Relations = ReadonlyMap<number, Relation>;
 
+/** Other views wait while a definition is read, so it does not wait for a migration. */
+export const LOCK_TIMEOUT = "SET LOCAL lock_timeout = '500ms'";
 /** With these, names and constants are printed so that any session reads them alike. */
-const PRINT_SETTINGS = `SET LOCAL search_path = ''; SET LOCAL lock_timeout = '500ms';
+const PRINT_SETTINGS = `SET LOCAL search_path = ''; ${LOCK_TIMEOUT};
   SET LOCAL DateStyle = ISO; SET LOCAL IntervalStyle = postgres; SET LOCAL extra_float_digits = 3`;
 /** The cast to `regclass` raises the usual error for a view that has just been dropped. */
 const TEXTS = `SELECT json_build_array(oid::bigint,

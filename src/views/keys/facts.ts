@@ -9,6 +9,7 @@ import {
   TYPE_FIELDS,
 } from '../definition/definitions.ts';
 import { type Item, walk } from '../definition/node-tree.ts';
+import { LOCK_TIMEOUT } from '../definition/view-sql.ts';
 import type { Catalog } from '../session.ts';
 
 export interface Operator {
@@ -146,9 +147,10 @@ export async function readFacts(catalog: Catalog, view: number): Promise<Facts> 
     return rows.map(({ routine }) => routine);
   }
 
-  const { relations, routines, trees } = await readReachable(catalog, view, (found) =>
-    readOperators(operatorsIn(found)),
-  );
+  const { relations, routines, trees } = await readReachable(catalog, view, {
+    indirectCalls: (found) => readOperators(operatorsIn(found)),
+    bindSettings: LOCK_TIMEOUT,
+  });
   const typeOids = oidsIn(trees, TYPE_FIELDS).add(BOOLEAN);
   for (const { columns } of relations.values()) for (const { type } of columns) typeOids.add(type);
   const types = await rowsOf<TypeFacts>(catalog, TYPES, typeOids);

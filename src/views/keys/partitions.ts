@@ -50,7 +50,15 @@ export function groupsOf(level: Level): Partition | null {
     const isCommon = (clause: TreeNode): boolean =>
       sets.some((set) => isAlwaysGrouped(set, clause.number('tleSortGroupRef')));
     if (!clauses.some(isCommon)) proof.barriers.add('grouping sets without a common column');
-    return partitionBy(clauses.filter(isCommon), level);
+    const common = partitionBy(clauses.filter(isCommon), level);
+    // `x` and `x::bigint` are one term, but a set can have one and replace the other by null.
+    const nulled = partitionBy(
+      clauses.filter((clause) => !isCommon(clause)),
+      level,
+    ).terms;
+    const usesNulled = (term: Term): boolean =>
+      nulled.has(term) || (term.call?.args.some(usesNulled) ?? false);
+    return { ...common, terms: new Set([...common.terms].filter((term) => !usesNulled(term))) };
   }
   if (clauses.length > 0) return { ...partitionBy(clauses, level), fixesColumns: true };
   if (!query.flag('hasAggs') && !query.has('havingQual')) return null;
