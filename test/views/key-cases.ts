@@ -111,4 +111,5 @@ export const HIDDEN_INPUTS: readonly (readonly [string | null, string])[] = [
   ['a system column', 'xmin'],
   ['TABLESAMPLE', '(SELECT count(*) FROM b TABLESAMPLE SYSTEM (50))'],
   ['the stored rows of the materialized view cases.sums', 'size_of_sums()'],
+  ['the stored rows of the materialized view cases.sums', '(SELECT json_agg(r) FROM sums r (k))'],
 ];

@@ -86,7 +86,7 @@ serialTest('inner materialized views are replaced, and nothing that looks like t
     session,
     `SELECT cases.sums, ' FROM cases.sums' AS text, NULL::sums AS nothing, to_jsonb(s) AS json,
        k IS DISTINCT FROM cases.sums AS differs, substring('abc' FROM cases.sums), date '2024-03-01'
-     FROM (SELECT x AS sums FROM ONLY sums) cases, sums s (y) JOIN "odd "" FROM" ON k = y
+     FROM (SELECT x AS sums FROM ONLY sums) cases, sums s JOIN "odd "" FROM" ON k = x
      ORDER BY k, cases.sums`,
   );
   t.deepEqual(analysis.hiddenInputs, []);

@@ -48,6 +48,14 @@ export function relationsBelow(view: Relation, relations: Relations): Relation[]
   return [...found];
 }
 
+/** A subquery cannot be sampled, and its whole row takes the names of any column aliases. */
+function needsRelation(entry: TreeNode, view: Relation): boolean {
+  const isWholeRow = (node: TreeNode): boolean =>
+    node.tag === 'VAR' && node.number('varattno') === 0;
+  const renamesColumns = entry.has('alias') && entry.node('alias').has('colnames');
+  return entry.has('tablesample') || (renamesColumns && [...walk(view.tree)].some(isWholeRow));
+}
+
 async function readTexts(catalog: Catalog, oids: readonly number[]): Promise<Map<number, string>> {
   await catalog.query('BEGIN');
   try {
@@ -81,8 +89,8 @@ export async function readViewSql(
     for (const [inner, entries] of entriesOf(outer, relations)) {
       if (!texts.has(inner.oid)) continue;
       const found = references.filter((name) => quoteRelation(name) === quoteRelation(inner));
-      const isSampled = entries.some((entry) => entry.has('tablesample'));
-      if (found.length !== entries.length || isSampled || path.includes(inner)) {
+      const needsName = entries.some((entry) => needsRelation(entry, outer));
+      if (found.length !== entries.length || needsName || path.includes(inner)) {
         kept.add(inner);
         continue;
       }

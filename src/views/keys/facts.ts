@@ -68,13 +68,14 @@ export interface Facts {
   readonly operators: ReadonlyMap<number, Operator>;
   readonly types: ReadonlyMap<number, TypeFacts>;
   readonly tables: ReadonlyMap<number, TableFacts>;
+  /** The default, those of the view's columns and calls, and all nondeterministic ones. */
   readonly collations: ReadonlyMap<number, CollationFacts>;
   /** Whether the server stores constants as `decodeDatum` expects: little-endian, and in UTF-8. */
   readonly hasReadableConstants: boolean;
 }
 
 export const BOOLEAN = 16;
-export const DEFAULT_COLLATION = 100;
+const DEFAULT_COLLATION = 100;
 
 const OPERATORS = `SELECT json_build_object('oid', o.oid::bigint, 'schema', nspname, 'name', oprname,
     'routine', oprcode::oid::bigint,
@@ -155,7 +156,7 @@ export async function readFacts(catalog: Catalog, view: number): Promise<Facts> 
   for (const { columns } of relations.values()) for (const { type } of columns) typeOids.add(type);
   const types = await rowsOf<TypeFacts>(catalog, TYPES, typeOids);
   await readOperators(types.flatMap(({ equals }) => equals ?? []));
-  const collationOids = oidsIn(trees, ['inputcollid']);
+  const collationOids = oidsIn(trees, ['inputcollid', 'varcollid']);
   return {
     version,
     relations,

@@ -98,6 +98,7 @@ export class Terms {
     for (const name of node.fields.keys()) {
       if (COLLATION_FIELD.test(name) && !this.isDeterministic(node.number(name))) return null;
     }
+    if (node.tag === 'COLLATEEXPR') return this.typeOf(node.node('arg'));
     const field = TYPE_FIELDS.find((name) => node.has(name));
     const type = this.#facts.types.get(field === undefined ? BOOLEAN : node.number(field));
     return type === undefined || UNNAMED_CATEGORIES.includes(type.category) ? null : type;
@@ -108,7 +109,7 @@ export class Terms {
     if (type === null) return null;
     if (node.tag === 'VAR' || node.tag === 'PARAM') return resolve(node);
     if (node.tag === 'CONST') return this.#constant(node, type);
-    if (['RELABELTYPE', 'COERCEVIAIO', 'COERCETODOMAIN'].includes(node.tag)) {
+    if (['RELABELTYPE', 'COERCEVIAIO', 'COERCETODOMAIN', 'COLLATEEXPR'].includes(node.tag)) {
       const term = this.of(node.node('arg'), resolve);
       const from = this.typeOf(node.node('arg'));
       return term && from && this.cast(term, type, from);
@@ -136,9 +137,12 @@ export class Terms {
   #argumentSuffix(arg: TreeNode, call: TreeNode): string {
     const type = this.typeOf(arg);
     if (type === null) return '';
+    const { collations } = this.#facts;
     const isCollated =
-      call.has('inputcollid') && (type.category === 'S' || isOneOf(type, ['_text', '_varchar']));
-    const collation = isCollated && this.#facts.collations.get(call.number('inputcollid'));
+      collations.size > 1 &&
+      call.has('inputcollid') &&
+      (type.category === 'S' || isOneOf(type, ['_text', '_varchar']));
+    const collation = isCollated && collations.get(call.number('inputcollid'));
     return `::${typeSql(type)}${collation ? ` COLLATE ${collation.sql}` : ''}`;
   }
 
