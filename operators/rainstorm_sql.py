@@ -61,6 +61,7 @@ if __name__ == '__main__':
     OPTIONS.update(
         follow='--follow', types='--types', keys='--key', changes='--changes', emit='--emit', time_zone='--time-zone'
     )
+    OPTIONS['refresh'] = '--refresh'
     try:
         stream = _stream(json.loads(os.environ[SPARK_QUERY]) if SPARK_QUERY in os.environ else sys.argv[1:])
     except (SqlError, GraphError) as error:

@@ -102,6 +102,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
     'key',
     'changes',
     'emit',
+    'refresh',
     'timeZone',
     'strict',
     'requireColumns',

@@ -1,9 +1,10 @@
-/** `--args`, `--env` and `--freshness`. */
+/** `--args`, `--env`, `--refresh` and `--freshness`. */
 import { fault } from '../core/index.ts';
 import {
   checkedFreshness,
   type JobSettings,
   NO_ARGUMENTS_VARIABLE,
+  REFRESH_MODES,
   refusePassword,
   splitShellWords,
 } from '../job/index.ts';
@@ -27,6 +28,14 @@ export function settingsOf({ args, env }: Pick<Flags, 'args' | 'env'>): JobSetti
 /** @throws USAGE */
 export function freshnessOf({ freshness }: Pick<Flags, 'freshness'>): { freshnessMs?: number } {
   return freshness === undefined ? {} : { freshnessMs: checkedFreshness(freshness, '--freshness') };
+}
+
+/** @throws USAGE */
+export function refreshOf(flags: Partial<Pick<Flags, 'refresh'>>): Pick<JobSettings, 'refresh'> {
+  if (flags.refresh === undefined) return {};
+  const refresh = REFRESH_MODES.find((mode) => mode === flags.refresh);
+  if (refresh !== undefined) return { refresh };
+  throw usage(`--refresh must be auto, engine or server, not '${flags.refresh}'`);
 }
 
 function argumentsOf(text: string): string[] {

@@ -13,6 +13,7 @@ import {
   type JobSpec,
   refusePassword,
 } from '../job/index.ts';
+import { refreshOf } from './job-settings.ts';
 import type { Flags } from './options.ts';
 import { streamJob } from './stream-job.ts';
 import { parseTypeList } from './type-list.ts';
@@ -31,6 +32,7 @@ export type QueryFlags = Partial<
     | 'follow'
     | 'followed'
     | 'emit'
+    | 'refresh'
     | 'key'
     | 'changes'
     | 'timeZone'
@@ -73,6 +75,7 @@ export function queryJob({ query, data, flags, cwd }: QueryJobOptions): JobSpec 
 /** The keyword arguments of `rainstorm.sql`. */
 export function queryOptions(flags: QueryFlags): object {
   const { follow, followed, types, key = [], changes = [], timeZone, emit } = flags;
+  const { refresh = 'auto' } = refreshOf(flags);
   return {
     ...(follow && { follow: followed ?? follow }),
     ...(types !== undefined && { types: parseTypeList(types) }),
@@ -80,6 +83,7 @@ export function queryOptions(flags: QueryFlags): object {
     ...(changes.length > 0 && { changes }),
     ...(timeZone !== undefined && { time_zone: timeZone }),
     ...(emit !== undefined && { emit }),
+    ...(refresh !== 'auto' && { refresh }),
   };
 }
 

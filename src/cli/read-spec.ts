@@ -103,6 +103,11 @@ function refuseQueryOptions(line: CommandLine): void {
     const problem = `${option} can only be used with a SQL query; in Python, pass ${keyword}= to sql()`;
     throw fault('USAGE', { problem });
   }
+  if (line.given.includes('refresh')) {
+    const problem =
+      '--refresh can only be used with a SQL query; in Python, pass refresh= to sql()';
+    throw fault('USAGE', { problem });
+  }
   if (line.given.includes('timeZone')) {
     const problem =
       '--time-zone can only be used with a SQL query; in Python, pass time_zone= to sql()';

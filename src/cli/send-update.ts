@@ -14,7 +14,7 @@ import type { CommandLine } from './command-line.ts';
 import { visible } from './format/index.ts';
 import { changedUploads } from './input-uploads.ts';
 import { type Io, write } from './io.ts';
-import { freshnessOf, settingsOf } from './job-settings.ts';
+import { freshnessOf, refreshOf, settingsOf } from './job-settings.ts';
 import { packageFor } from './job-upload.ts';
 import { isScript } from './read-spec.ts';
 import { showTransfer } from './transfer.ts';
@@ -44,7 +44,7 @@ export async function sendUpdate(
     if (isScript(line.words[1])) checkScript(stored, file);
     else spec = isCluster ? clusterSpec(file) : file;
   }
-  const settings = spec === null ? settingsOf(line.flags) : null;
+  const settings = spec === null ? changedSettings(line) : null;
   const { dropState = [], quiet } = line.flags;
   const request = {
     job,
@@ -76,6 +76,11 @@ export async function sendUpdate(
     storePackage(service, id, local, onProgress),
   );
   return service.update({ ...request, manifest: local.manifest });
+}
+
+function changedSettings({ flags }: CommandLine): JobSettings | null {
+  const settings = settingsOf(flags);
+  return flags.refresh === undefined ? settings : { ...settings, ...refreshOf(flags) };
 }
 
 /** The boolean options that are set. */

@@ -52,6 +52,8 @@ export interface Connector {
   /** Loads a large client library ahead of `check`, while the job's Python files are starting. */
   readonly preload?: () => unknown;
   readonly source?: SourceConnector;
+  /** Takes the place of `source` for a view that the server computes. */
+  readonly serverView?: SourceConnector;
   readonly sink?: SinkConnector;
 }
 
@@ -242,6 +244,24 @@ export type FoundView = Omit<StoredView, 'path' | 'tables'> & {
   }[];
 };
 
+/** Whom a URL connects to, and as whom. */
+export interface Login {
+  /** Equal for all addresses of a database. */
+  readonly database: string;
+  readonly role: string;
+}
+
+/** The two ways to keep a view current. */
+export interface ViewMethods<View = FoundView> {
+  /** `problem` is a whole message, and `reason` its cause on one line. */
+  readonly engine:
+    | { readonly kind: 'found'; readonly view: View }
+    | { readonly kind: 'refused'; readonly problem: string; readonly reason: string };
+  /** Stands for the view in a query while the server computes it. */
+  readonly placeholder: View;
+  readonly login: Login;
+}
+
 /** One of the sources that a single task reads together; see `groups`. */
 export interface GroupMember<Options = unknown, Checked = unknown> {
   readonly context: CheckedContext<Options, SourceSpec, Checked>;
@@ -267,10 +287,10 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
     context: CheckedContext<Options, SourceSpec, Checked>,
   ): Promise<RegisteredFields | null>;
   /**
-   * For a source that a query follows, before `check`: its definition if it is a view, or else
+   * For a source that a query follows, before `check`: its methods if it is a view, or else
    * null.
    */
-  view?(context: ConnectorContext<Options, SourceSpec>): Promise<FoundView | null>;
+  view?(context: ConnectorContext<Options, SourceSpec>): Promise<ViewMethods | null>;
   /**
    * For `verify --source`: takes a snapshot of these views, and stops the source at that commit.
    */
@@ -397,6 +417,8 @@ export interface SinkConnector<Options = unknown, Checked = unknown>
   };
   /** For `verify --source`: takes a snapshot of a table that holds the rows of a followed view. */
   pinTable?(context: CheckedContext<Options, SinkSpec, Checked>): Promise<PinnedTable>;
+  /** For a table into which the server could compute a view. It is called before `check`. */
+  login?(context: ConnectorContext<Options, SinkSpec>): Promise<Login>;
   /** Default: `DEFAULT_BATCH`. */
   batch?(endpoint: Endpoint<Options, SinkSpec>): BatchLimits;
   /**

@@ -10,7 +10,7 @@
  * wherever their bytes are stored; `results` writes to sinks and handles their existing content.
  */
 
-export type { MirrorFacts } from './connector.ts';
+export type { MirrorFacts, ViewMethods } from './connector.ts';
 export {
   type BatchLimits,
   DEFAULT_BATCH,
@@ -37,6 +37,7 @@ export {
   retainedBy,
   sampleOf,
   savepointTerms,
+  sinkLogin,
   sizeOfExternal,
 } from './endpoints/check-connectors.ts';
 export {

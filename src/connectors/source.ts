@@ -167,6 +167,8 @@ export interface Source {
   readonly owesLastLine?: boolean;
   /** The stream is about to be ended for good. */
   prepareStop?(): void;
+  /** For an external source: completes its work on the server, after its stream has ended. */
+  finish?(): Promise<void>;
   /**
    * True if `position` is inside a transaction that the source has committed. The rest follows
    * without delay.

@@ -20,6 +20,11 @@ export function sinkNumber({ spec, name }: Pick<JobSink, 'spec' | 'name'>): numb
   return spec.sinks?.findIndex((sink) => sink.name === name) ?? 0;
 }
 
+/** Names the sink in its external system. */
+export function sinkId(output: JobSink): string {
+  return `${output.id}_k${sinkNumber(output)}`;
+}
+
 /** The sinks that commit together with `output`, beginning with the lead. None if it commits by itself. */
 export function commitGroupOf(output: JobSink): JobSink[] {
   const { committedBy } = output.sink;

@@ -176,6 +176,8 @@ export interface SourceSpec {
    * step.
    */
   readonly isReread?: boolean | undefined;
+  /** A view that PostgreSQL computes. It has no records, and its task refreshes the view's tables. */
+  readonly isServerView?: true | undefined;
   /** It had been read to its end when the job's savepoint was taken, and is not opened. */
   readonly isExhausted?: boolean | undefined;
   /** How many of its records precede the job's savepoint. They keep their numbers, but the job does not count them. */

@@ -4,6 +4,7 @@
  */
 
 import { type FieldRef, NO_FIELD, type SourceSpec } from './endpoint-specs.ts';
+import { type ExplainedView, explainViews } from './explain-views.ts';
 import { inputNames } from './job-graph.ts';
 import { type JobPlan, planJob, producersOf, stageOf, stageSpecOf } from './job-plan.ts';
 import { sinksOf } from './job-sinks.ts';
@@ -73,6 +74,8 @@ export interface ExplainedPlan {
     readonly reload?: SourceSpec['reload'];
     readonly guarantee: string;
   }[];
+  /** The followed views of PostgreSQL, if there are any. */
+  readonly views?: readonly ExplainedView[];
   readonly stages: readonly ExplainedStage[];
   readonly sinks: readonly ExplainedSink[];
 }
@@ -85,6 +88,7 @@ export interface Guarantees {
 
 export function explainPlan(spec: JobSpec, guarantees: Guarantees): ExplainedPlan {
   const plan = planJob('unsubmitted', spec);
+  const views = explainViews(spec);
   return {
     name: spec.name,
     exactlyOnce: spec.exactlyOnce,
@@ -95,6 +99,7 @@ export function explainPlan(spec: JobSpec, guarantees: Guarantees): ExplainedPla
       ...(reload && { reload }),
       guarantee: guarantees.sources[i],
     })),
+    ...(views.length > 0 && { views }),
     stages: plan.stages.slice(1).map(({ index }) => explainStage(plan, index)),
     sinks: sinksOf(plan).map(({ name, stage, sink: { file, format, keep, keyBy, again } }, i) => {
       return {

@@ -1,5 +1,10 @@
-/** The PostgreSQL views that a job's queries follow through their base tables. */
+/** The PostgreSQL views that a job's queries follow through their base tables, or have the server compute. */
 import * as z from 'zod';
+
+/** Who computes a followed view. With `auto`, the engine does if it can. */
+export const REFRESH_MODES = ['auto', 'engine', 'server'] as const;
+
+export type RefreshMode = (typeof REFRESH_MODES)[number];
 
 /** A view as it was defined when the job was accepted. Every process of the job gets this, and asks no database. */
 export const storedView = z.strictObject({
@@ -29,6 +34,11 @@ export const storedView = z.strictObject({
   latitudes: z.array(z.enum(['quotient', 'float', 'order'])).readonly(),
   /** Equal for all addresses of its database. */
   database: z.string(),
+  /**
+   * Set if the server computes it. The definition is then a placeholder without rows, and its only
+   * table is the view itself. `reason` is why the engine does not; null if the user has chosen this.
+   */
+  server: z.strictObject({ reason: z.string().nullable() }).optional(),
 });
 
 export type StoredView = z.output<typeof storedView>;

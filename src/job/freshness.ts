@@ -26,8 +26,13 @@ export function checkedFreshness(text: string, option: string): number {
 
 /** The freshness of a job that has never been given one. @throws USAGE */
 export function defaultFreshness(env: Readonly<Record<string, string | undefined>>): number {
+  return namedFreshness(env) ?? FRESHNESS_MS_DEFAULT;
+}
+
+/** The freshness that the user has named for all jobs, if any. @throws USAGE */
+export function namedFreshness(env: Readonly<Record<string, string | undefined>>): number | null {
   const { RAINSTORM_FRESHNESS: text = '' } = env;
-  return text === '' ? FRESHNESS_MS_DEFAULT : checkedFreshness(text, 'RAINSTORM_FRESHNESS');
+  return text === '' ? null : checkedFreshness(text, 'RAINSTORM_FRESHNESS');
 }
 
 export function freshnessFileName(job: string): string {
@@ -65,8 +70,8 @@ export function queryStagesOf(spec: JobSpec, reader: number): number[] {
  */
 export function dependsOnArrivalOrder(spec: JobSpec): boolean {
   const changing = [...spec.sources.keys()].filter((source) => {
-    const { follow, reload } = spec.sources[source];
-    return follow || reload !== undefined;
+    const { follow, reload, isServerView } = spec.sources[source];
+    return (follow && !isServerView) || reload !== undefined;
   });
   const readers = new Set(changing.map((source) => readerOfSource(spec, source)));
   if (readers.size < 2) return false;

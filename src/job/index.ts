@@ -8,7 +8,13 @@
 
 export { canonicalJson } from './canonical-json.ts';
 export { clusterName, clusterSpec } from './cluster-spec.ts';
-export { commitGroupOf, sinkNumber, whyCommittedApart, withCommitGroups } from './commit-groups.ts';
+export {
+  commitGroupOf,
+  sinkId,
+  sinkNumber,
+  whyCommittedApart,
+  withCommitGroups,
+} from './commit-groups.ts';
 export {
   COLUMN_TYPES_RULE,
   type DataType,
@@ -78,6 +84,13 @@ export {
   explainPlan,
 } from './explain-plan.ts';
 export {
+  type ExplainedView,
+  explainViews,
+  methodText,
+  notesOnServerViews,
+  type PlannedRefresh,
+} from './explain-views.ts';
+export {
   type ClusterFeature,
   CONTROL_LOG_FEATURE,
   FORMAT_4_FEATURE,
@@ -90,12 +103,19 @@ export {
   usedFeatures,
   withPythonApi,
 } from './features.ts';
-export { type StoredView, toleranceOf, viewsOf } from './followed-views.ts';
+export {
+  REFRESH_MODES,
+  type RefreshMode,
+  type StoredView,
+  toleranceOf,
+  viewsOf,
+} from './followed-views.ts';
 export {
   checkedFreshness,
   defaultFreshness,
   dependsOnArrivalOrder,
   freshnessFileName,
+  namedFreshness,
   queryStagesOf,
   readFreshness,
 } from './freshness.ts';
@@ -289,6 +309,7 @@ export { INLINE_QUERY, isQuery, isQueryJob } from './query-stage.ts';
 export { isReadAsUpserts } from './query-upserts.ts';
 export { type ConsumedLog, type RebuiltJob, readRebuilt, rebuiltFileName } from './rebuilt-job.ts';
 export { recordTypes } from './record-types.ts';
+export { type RefusedViews, refusedViewsOf, refusingViews } from './refused-views.ts';
 export {
   FIRST_RELEASE_FEATURES,
   SECOND_RELEASE_FEATURES,
@@ -318,6 +339,7 @@ export {
   type SinkFeed,
   sinkFeeds,
   sinksByOutput,
+  sinksOfOutput,
   takesControlLines,
 } from './sink-feeds.ts';
 export type { SlotOwner, SourceName } from './slot-owner.ts';

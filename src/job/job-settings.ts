@@ -1,8 +1,9 @@
 /** The arguments and variables that a command line gives to a job. */
 import * as z from 'zod';
 import { fault } from '../core/index.ts';
+import { REFRESH_MODES, type RefreshMode } from './followed-views.ts';
 import type { JobSpec } from './job-spec.ts';
-import { isQueryJob } from './query-stage.ts';
+import { isQuery, isQueryJob } from './query-stage.ts';
 
 /** Set in the `env` of a Python stage that does not get the names of its inputs in place of arguments. */
 export const NO_ARGUMENTS_VARIABLE = 'RAINSTORM_NO_ARGS';
@@ -13,6 +14,7 @@ export const jobSettingsSchema = z.strictObject({
   args: z.array(z.string()).optional(),
   env: z.record(z.string(), z.string()).optional(),
   envFrom: variableNames.optional(),
+  refresh: z.enum(REFRESH_MODES).optional(),
 });
 
 export type JobSettings = z.infer<typeof jobSettingsSchema>;
@@ -29,8 +31,8 @@ export function withSettings(spec: JobSpec, settings: JobSettings | null): JobSp
     const problem = '--args needs a job with one Python file; in a job file, set `args` in a stage';
     throw fault('USAGE', { problem });
   }
-  const stages = spec.stages.map((stage) => {
-    if (!operators.includes(stage)) return stage;
+  const stages = withRefresh(spec.stages, settings.refresh).map((stage) => {
+    if (stage.protocol === 'none') return stage;
     const replaced = args === undefined ? envFrom : [...envFrom, NO_ARGUMENTS_VARIABLE];
     const kept = Object.entries(stage.env).filter(([name]) => !replaced.includes(name));
     return { ...stage, args: args ?? stage.args, env: { ...Object.fromEntries(kept), ...env } };
@@ -38,4 +40,20 @@ export function withSettings(spec: JobSpec, settings: JobSettings | null): JobSp
   const { envFrom: before = [], ...rest } = spec;
   const names = [...new Set([...before, ...envFrom])].filter((name) => !Object.hasOwn(env, name));
   return { ...rest, stages, ...(names.length > 0 && { envFrom: names.sort() }) };
+}
+
+/** Sets the option in the first argument of each query. The default is left out, as on the command line. */
+function withRefresh(stages: JobSpec['stages'], mode: RefreshMode | undefined): JobSpec['stages'] {
+  if (mode === undefined) return stages;
+  if (!stages.some(({ run }) => isQuery(run))) {
+    const problem =
+      '--refresh can only be used with a SQL query; in Python, pass refresh= to sql()';
+    throw fault('USAGE', { problem });
+  }
+  const refresh = mode === 'auto' ? undefined : mode;
+  return stages.map((stage) => {
+    if (!isQuery(stage.run)) return stage;
+    const [options = '{}', ...rest] = stage.args;
+    return { ...stage, args: [JSON.stringify({ ...JSON.parse(options), refresh }), ...rest] };
+  });
 }

@@ -10,6 +10,8 @@ export interface QuerySink {
   readonly isBag?: true | undefined;
   /** The path of the followed view whose rows this table holds. */
   readonly view?: string | undefined;
+  /** The server computes that view into the table. The sink only owns the table, and writes nothing to it. */
+  readonly isServerView?: true | undefined;
   /** That view, while the job is being accepted. */
   readonly resultView?: StoredView | undefined;
   /** The job that this one rebuilds has created the table, and inserted at most so many rows, or it is `ALL_ROWS`. They are deleted first. */

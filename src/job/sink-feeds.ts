@@ -113,6 +113,18 @@ export function sinksByOutput(spec: JobSpec, stageName: string): Record<string, 
   return Object.fromEntries(outputs.map(({ name, sinks }) => [name, sinks?.map(settingsOf) ?? []]));
 }
 
+/** The sinks that one output of a Python file feeds; null if a stage with an operator reads it. */
+export function sinksOfOutput(
+  spec: JobSpec,
+  stageName: string,
+  output: string,
+): readonly JobSink[] | null {
+  const found = outputsOf(spec).find(
+    ({ stage, name }) => name === output && spec.stages[stage - 1].part?.of === stageName,
+  );
+  return found?.sinks ?? null;
+}
+
 function settingsOf({ sink }: JobSink): object {
   const { file, format, columns, keep, keyBy, ofQuery } = sink;
   const hasRegistry = sink.connector?.options.registry === undefined ? undefined : true;

@@ -23,6 +23,8 @@ export interface WiderTypes {
   readonly problem: string;
   /** From a source whose numbers have only widened, the `--types` with which a query may convert its state instead. */
   readonly declaration?: string;
+  /** The followed views that have failed on a new snapshot, by path, each with the digest of its definition. */
+  readonly failedViews?: Readonly<Record<string, string>>;
 }
 
 type Files = { read(name: string): AsyncIterable<Uint8Array> };

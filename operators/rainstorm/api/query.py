@@ -41,6 +41,7 @@ def sql(
     unpinned: Sequence[str] = (),
     time_zone: str = 'UTC',
     emit: str | None = None,
+    refresh: str = 'auto',
     name: str = 'sql',
     **tables: Stream,
 ) -> Stream:
@@ -59,6 +60,7 @@ def sql(
         unpinned: Packages whose upgrades do not affect the functions.
         time_zone: The zone of `current_date`, of calendar days, and of timestamps that have none: 'Europe/Berlin'.
         emit: 'rows' or 'changes', for a followed deduplication or window function, which can give either.
+        refresh: Who computes a followed PostgreSQL view: 'engine', 'server', or with 'auto' the engine if it can.
         name: The name of the step.
         tables: The stream of each table name without quotes.
 
@@ -84,6 +86,9 @@ def sql(
     if isinstance(emit, Stream):
         tables = {**tables, 'emit': emit}
         emit = None
+    if isinstance(refresh, Stream):
+        tables = {**tables, 'refresh': refresh}
+        refresh = 'auto'
     _check_arguments(query, types, keys, time_zone)
     caller = sys._getframe(1)
     file = QueryFile(caller.f_code.co_filename, caller.f_lineno)
@@ -95,7 +100,7 @@ def sql(
         raise GraphError(str(error)) from None
     paths = {table.name: table.name for table in outline.references if table.is_quoted}
     node = query_node(
-        query, outline.references, paths, follow, types, keys, changes, name, tables, time_zone, emit, file
+        query, outline.references, paths, follow, types, keys, changes, name, tables, time_zone, emit, file, refresh
     )
     node.view_text = outline.view_text
     node.is_script = outline.is_script
@@ -144,10 +149,10 @@ def query_node(
     time_zone: str = 'UTC',
     emit: str | None = None,
     file: QueryFile | None = None,
+    refresh: str = 'auto',
 ) -> Query:
     """`paths` has the path or URL of each quoted table. The other arguments are those of `sql`."""
-    if emit not in (None, ROWS, CHANGES):
-        raise GraphError(f"{OPTIONS['emit']} must be 'rows' or 'changes', not {emit!r}")
+    _check_choices(emit, refresh)
     tables = tables or {}
     with about_option(OPTIONS['types']):
         own_types = {table: _parsed(given) for table, given in (types or {}).items() if not isinstance(given, str)}
@@ -195,7 +200,15 @@ def query_node(
     step.time_zone = zone
     step.reads_clock = outline.reads_clock
     step.emit = emit
+    step.refresh = refresh
     return step
+
+
+def _check_choices(emit: str | None, refresh: str) -> None:
+    if emit not in (None, ROWS, CHANGES):
+        raise GraphError(f"{OPTIONS['emit']} must be 'rows' or 'changes', not {emit!r}")
+    if refresh not in ('auto', 'engine', 'server'):
+        raise GraphError(f"{OPTIONS['refresh']} must be 'auto', 'engine' or 'server', not {refresh!r}")
 
 
 def _followed_tables(

@@ -62,6 +62,7 @@ def _source(graph: Graph, source: Source) -> dict[str, Any]:
     optional = {
         'isFollowOptional': source.is_follow_optional,
         'mayBeView': source.may_be_view,
+        'isServerView': source.is_server_view,
         'queriedAs': source.queried_as,
         'queriedColumns': source.queried_columns,
         'takesValues': source.form.takes_values,

@@ -8,6 +8,8 @@ The engine then sends the view's definition in our SQL, and the query becomes a 
 
 The views of one query share their tables. A table that the query also names itself stays a separate input, because
 the user's types, keys and event time for it must not change what a view returns.
+
+A view that the server computes has a placeholder as its definition, which reads one source without records.
 """
 
 from __future__ import annotations
@@ -52,6 +54,7 @@ class Expansion:
         if error.table is not None and error.table in self.views:
             return self._place_of(error.table)
         if error.place and (view := self._view_at(place)):
+            error.refused_views = {view: error.problem}
             error.problem = f'cannot follow the view {self.views[view]["name"]}: {error.problem}'
             error.notes = ''
         return self.as_written(place)
@@ -78,20 +81,36 @@ def use_views(graph: Graph, definitions: Sequence[Definition]) -> None:
         if views == (query.expansion.views if query.expansion else {}):
             continue
         _restore(query)
-        if views:
-            with locating_in(query.text, query.query_file):
-                _expand(query, views)
-        graph.reconnect()
+        try:
+            if views:
+                with locating_in(query.text, query.query_file):
+                    _expand(query, views)
+        finally:
+            graph.reconnect()
 
 
-def _views_of(query: Query, by_path: Mapping[str, Definition]) -> dict[str, Definition]:
-    views = {}
+def refused_paths(graph: Graph, error: SqlError) -> dict[str, str]:
+    """By the path of each view that the error blames, the reason."""
+    paths = {}
+    for node in graph.nodes:
+        if isinstance(node, Query):
+            paths.update(_possible_views(node))
+    return {paths[name]: reason for name, reason in error.refused_views.items()}
+
+
+def _possible_views(query: Query) -> dict[str, str]:
+    """By its name in the query as it was written, the path of each table that may be a view."""
+    paths = {}
     written_tables = query.expansion.tables if query.expansion else query.tables
     for table in written_tables:
         source = table.origin
-        if isinstance(source, Source) and source.may_be_view and source.path and source.path in by_path:
-            views[table.name] = by_path[source.path]
-    return views
+        if isinstance(source, Source) and source.may_be_view and source.path:
+            paths[table.name] = source.path
+    return paths
+
+
+def _views_of(query: Query, by_path: Mapping[str, Definition]) -> dict[str, Definition]:
+    return {name: by_path[path] for name, path in _possible_views(query).items() if path in by_path}
 
 
 def _restore(query: Query) -> None:
@@ -124,7 +143,7 @@ def _expand(query: Query, views: Mapping[str, Definition]) -> None:
     for name, view in views.items():
         for position, base in enumerate(view['tables']):
             if base['name'] not in tables:
-                table = _base_table(base, written[name], outline)
+                table = _base_table(base, written[name], outline, is_server_view='server' in view)
                 # Nodes are ordered by their numbers, and these take the place of the view's source.
                 table.node.number = written[name].origin.number + position / len(view['tables'])
                 tables[base['name']] = table
@@ -144,10 +163,11 @@ def _refuse_options(table: TableInput, view: Definition) -> None:
             raise SqlError(f'{problem}. Remove the option.', table=table.name)
 
 
-def _base_table(base: Mapping[str, str], view: TableInput, outline: Outline) -> TableInput:
+def _base_table(base: Mapping[str, str], view: TableInput, outline: Outline, is_server_view: bool) -> TableInput:
     form = Format('jsonl')
     form.is_log = False
     source = Source(form, base['path'], follow=True, name=base['table'], envelope=True)
+    source.is_server_view = is_server_view
     table = TableInput(base['name'], source, {}, (), CHANGES)
     table.is_looked_up = table.name in outline.looked_up
     table.is_of_view = True

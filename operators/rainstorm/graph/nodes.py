@@ -149,6 +149,7 @@ class Source(Node):
     is_watched = False  # it is such a file in a followed query, so the engine sends each version of it
     is_follow_optional = False  # the engine reads it once if it is a file that cannot grow
     may_be_view = False  # a query follows it in PostgreSQL (`followed_views.py`)
+    is_server_view = False  # it only stands for a view that PostgreSQL computes, and has no records
     keeps_digits = False  # it is parsed by formats/exact_json.py
     function: Callable[..., Any] | None = None  # a generator, which the engine knows as python://NAME
 

@@ -28,7 +28,7 @@ CHANGES = 'changes'  # `op`, `before` and `after`
 MESSAGES = 'messages'  # Kafka envelopes, in which a null value deletes its key
 
 # How messages spell the options of a query. `rainstorm_sql.py` replaces them with those of the command line.
-OPTIONS = {name: f'{name}=' for name in ('follow', 'types', 'keys', 'changes', 'emit', 'time_zone')}
+OPTIONS = {name: f'{name}=' for name in ('follow', 'types', 'keys', 'changes', 'emit', 'time_zone', 'refresh')}
 
 
 class TableClock(Timed):
@@ -170,6 +170,7 @@ class Query(Node):
     reads_clock = False
     time_zone = 'UTC'
     emit: str | None = None  # ROWS or CHANGES, if the user has chosen the form of its results
+    refresh = 'auto'  # who computes the views that it follows, unless a COPY says otherwise
     expansion: Expansion | None = None  # set by the host if it follows views
     result_readers: ResultReaders | None = None  # set by the host that compiles it
     stored_edition: int | None = None  # the edition of the compiler's rules that made its stored plan

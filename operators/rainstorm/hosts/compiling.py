@@ -61,9 +61,13 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
             with locating(node):
                 bindings[node], digests[node] = _bind(graph, node, head, samples, bindings)
         except SqlError as error:
-            refusal = {'queries': [], 'error': str(error)}
+            refusal: Head = {'queries': [], 'error': str(error)}
             if name := unknown_name(error):
                 refusal['unknown'] = name
+            if error.refused_views:
+                from ..graph.followed_views import refused_paths
+
+                refusal['refusedViews'] = refused_paths(graph, error)
             return refusal
     return compiled_frame(graph, head, bindings, digests)
 

@@ -31,14 +31,17 @@ class Planning:
         self.connection = connection
 
     def on_views(self, head: Head, _: bytes) -> None:
-        from ..sql.declaring import SqlError
+        with kept_bytecode():
+            from ..graph.followed_views import refused_paths
+            from ..graph.view_uses import view_uses
+            from ..sql.declaring import SqlError
 
         try:
             self._use_views(head)
+            answer: Head = {'viewUses': view_uses(self.graph)}
         except SqlError as error:
-            self.connection.write('described', **describe(self.graph), error=str(error))
-        else:
-            self.connection.write('described', **describe(self.graph))
+            answer = {'error': str(error), 'refusedViews': refused_paths(self.graph, error)}
+        self.connection.write('described', **describe(self.graph), **answer)
 
     def _use_views(self, head: Head) -> None:
         """Any process may get any frame first, so each one that depends on the followed views lists them."""

@@ -11,9 +11,11 @@ import {
   type ExplainedQuery,
   type ExplainedSink,
   type ExplainedStage,
+  type ExplainedView,
   formatDuration,
   isPipe,
   type JobSpec,
+  methodText,
   type QueryResults,
 } from '../../job/index.ts';
 import { isResting } from '../../leader/index.ts';
@@ -81,10 +83,18 @@ async function effectsOf(
   }
 }
 
-function planLines({ name, exactlyOnce, sources, stages, sinks }: ExplainedPlan): string[] {
+function planLines({
+  name,
+  exactlyOnce,
+  sources,
+  views = [],
+  stages,
+  sinks,
+}: ExplainedPlan): string[] {
   return [
     `job ${name} (${exactlyOnce ? 'exactly-once' : 'at-least-once'})`,
     ...sources.flatMap(sourceLines),
+    ...views.flatMap(viewLines),
     ...stages.flatMap(stageLines),
     ...sinks.flatMap(sinkLines),
   ];
@@ -100,6 +110,20 @@ function sourceLines(source: ExplainedPlan['sources'][number]): string[] {
     lines.push(`  reload    ${period}on update`);
   }
   lines.push(`  guarantee ${guarantee}`);
+  return lines;
+}
+
+function viewLines(view: ExplainedView): string[] {
+  const { name, key, reason, wholeReason, estimatedCost } = view;
+  const lines = [`view ${name}: ${methodText(view)}`];
+  if (key.length > 0) lines.push(`  key       ${key.join(', ')}`);
+  if (reason !== null) lines.push(`  reason    ${reason}`);
+  if (wholeReason !== null) lines.push(`  whole     ${wholeReason}`);
+  if (estimatedCost !== null)
+    lines.push(`  cost      ${Math.round(estimatedCost)}, as PostgreSQL's planner estimates it`);
+  for (const index of view.missingIndexes) lines.push(`  no index  ${index}`);
+  for (const inner of view.innerMaterializedViews)
+    lines.push(`  inner     the materialized view ${inner} stands for its definition`);
   return lines;
 }
 
@@ -219,6 +243,7 @@ they can describe their steps. A Python file takes the same arguments as with \`
 
 For SQL, it reads the column types or a sample of each source, including stdin, and shows each
 operator's rule, key and state, and says where the cost of a change grows with that state.
+For each followed view of PostgreSQL, it shows who computes it, why, and any missing index.
 With --cluster, the leader plans the job, with the cluster's files and secrets.`,
   flags: [
     ...REACH_FLAGS,
@@ -245,6 +270,7 @@ With --cluster, the leader plans the job, with the cluster's files and secrets.`
     'key',
     'changes',
     'emit',
+    'refresh',
     'timeZone',
     'json',
   ],

@@ -46,6 +46,7 @@ const EDIT_FLAGS = [
   'replaceRows',
   'args',
   'env',
+  'refresh',
 ] as const;
 
 async function previewFreshness(line: CommandLine, io: Io, freshnessMs: number): Promise<DryRun> {
@@ -227,7 +228,8 @@ input. Use it when that input cannot be read again; see \`rainstorm help edit-fr
 JOB is a name or an id, or the file that started the job. With a job file, changes
 to \`run\`, \`args\`, \`env\`, \`files\` and \`requirements\` are applied too. --args replaces the
 arguments, and --env adds or replaces a variable. See \`rainstorm help code-changes\` for
-Python, and \`rainstorm help edit-queries\` for SQL.
+Python, and \`rainstorm help edit-queries\` for SQL. --refresh changes who computes the followed
+views of a query.
 
 With a name or an id and no option but --freshness, only the freshness changes: the job does not
 pause, and keeps its code. See \`rainstorm help freshness\`.`,

@@ -23,10 +23,13 @@ import {
 } from '../../job/index.ts';
 import type {
   CheckedContext,
+  FoundView,
+  Login,
   NamedSource,
   RegisteredFields,
   SavepointTerms,
   SourceHistory,
+  ViewMethods,
 } from '../connector.ts';
 import { invalid } from '../external/errors.ts';
 import { retryLimitMs } from '../external/outage.ts';
@@ -180,16 +183,29 @@ export async function findViews(
   job: Job,
   paths: readonly string[],
   host: ConnectorHost,
-): Promise<StoredView[]> {
+): Promise<ViewMethods<StoredView>[]> {
   const found = await inLanes(paths, async (path, i) => {
+    if (paths.indexOf(path) < i) return [];
     const bound = present(boundSource(job, i), 'only a URL may name a view');
-    const view = await limited(bound, host, async (context) => bound.side.view?.(context));
-    if (!view) return [];
+    const methods = await limited(bound, host, async (context) => bound.side.view?.(context));
+    if (!methods) return [];
     const options = path.slice(bound.endpoint.url.length);
-    const tables = view.tables.map(({ url, ...table }) => ({ ...table, path: url + options }));
-    return [{ ...view, path, tables }];
+    const stored = (view: FoundView): StoredView => {
+      const tables = view.tables.map(({ url, ...table }) => ({ ...table, path: url + options }));
+      return { ...view, path, tables };
+    };
+    const { engine, placeholder, login } = methods;
+    const translated = engine.kind === 'found' ? { ...engine, view: stored(engine.view) } : engine;
+    return [{ engine: translated, placeholder: stored(placeholder), login }];
   });
   return found.flat();
+}
+
+/** Null for a sink into which no server computes views. @throws what `checkConnectors` throws */
+export async function sinkLogin(output: JobSink, host: ConnectorHost): Promise<Login | null> {
+  const bound = boundSink(output);
+  if (bound === null) return null;
+  return limited(bound, host, async (context) => bound.side.login?.(context) ?? null);
 }
 
 /** Repeats the check of an external source. @throws what `checkConnectors` throws */

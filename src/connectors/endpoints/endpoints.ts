@@ -18,7 +18,7 @@ import {
   readerOfSource,
   type SinkSpec,
   type SourceSpec,
-  sinkNumber,
+  sinkId,
   sinkSpecs,
   sourceReaders,
 } from '../../job/index.ts';
@@ -80,7 +80,7 @@ export function connectorOf({ file, connector }: SourceSpec | SinkSpec): Connect
 /** Null for a file. */
 export function boundSource(job: Job, index: number): BoundSource | null {
   const spec = job.spec.sources[index];
-  const side = connectorOf(spec)?.source;
+  const side = connectorOf(spec)?.[spec.isServerView ? 'serverView' : 'source'];
   const [stage] = sourceReaders(job.spec.stages, index);
   const id = spec.connector?.owner?.id ?? `${job.id}_s${readerOfSource(job.spec, index)}`;
   return side === undefined ? null : bind(job, { side, spec, stage, id });
@@ -106,7 +106,7 @@ export function boundSink(output: JobSink): BoundSink | null {
     spec: output.sink,
     stage,
     followsQuery: queryBefore(output)?.isDirect === true,
-    id: `${output.id}_k${sinkNumber(output)}`,
+    id: sinkId(output),
   });
 }
 

@@ -141,6 +141,7 @@ export class ExternalSource implements Source {
   /** A rebuild that ended before its snapshot would replace the results with none. */
   get canEnd(): boolean {
     const { plan, index } = this.#task;
+    if (this.#connected?.canEnd === false) return false;
     if (this.#catchesUpInTransaction) return this.#isOver || !isCatchingUp(this.position.at);
     const hasBegun = this.position.at !== null && this.#connected !== null;
     return hasBegun || this.#isOver || plan.spec.sources[index].isReread !== true;
@@ -208,6 +209,7 @@ export class ExternalSource implements Source {
   async confirm(): Promise<void> {
     await this.#whenDurable();
     await this.#writeLetters();
+    await this.#connected?.finish?.();
     await this.#disconnect();
     const warning = await release(this.#bound, this.#host);
     if (warning !== null) await this.#task.warn?.({ topic: this.#bound.id, message: warning });

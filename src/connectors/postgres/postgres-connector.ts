@@ -1,6 +1,7 @@
 /**
  * The connector for PostgreSQL tables, `postgres://USER@HOST/DATABASE/TABLE`. It only connects the
- * hooks that `connector.ts` describes to their implementations in `source/`, `sink/` and `verify/`.
+ * hooks that `connector.ts` describes to their implementations in `source/`, `sink/`,
+ * `refresh/` and `verify/`.
  */
 import type { Connector, SourceConnector } from '../connector.ts';
 import { failed, invalid } from '../external/errors.ts';
@@ -8,13 +9,14 @@ import { parseAddress, quoteTable, tableTarget } from './client/address.ts';
 import { databaseIdentity, describeTable } from './client/catalog.ts';
 import { Connection } from './client/connection.ts';
 import { lastingLock } from './client/lasting-lock.ts';
+import { findView } from './refresh/find-view.ts';
+import { serverViewConnector } from './refresh/server-view-connector.ts';
 import { mirrorFacts } from './sink/mirror-table.ts';
 import { postgresSink } from './sink/postgres-sink.ts';
 import { checkFollowing } from './source/check-following.ts';
-import { checkAccess, ungrantedColumns } from './source/column-access.ts';
+import { ungrantedColumns } from './source/column-access.ts';
 import { columnMeanings } from './source/column-meanings.ts';
 import { DatabaseSource } from './source/database-source.ts';
-import { findView } from './source/followed-view.ts';
 import { needOfHistory, needsOnlyCurrentRows } from './source/need-of-history.ts';
 import { handedOverSlot, releaseSlot, slotNote } from './source/replication-slot.ts';
 import { handoverProblem } from './source/slot-handover.ts';
@@ -27,7 +29,7 @@ import {
 import { declaredFields } from './source/source-types.ts';
 import { groupKeys, parentsOf } from './source/table-groups.ts';
 import type { FoundTable } from './source/table-state.ts';
-import { checkViewTables } from './source/view-tables.ts';
+import { checkTableUse } from './source/view-tables.ts';
 import { pinCommit } from './verify/pinned-commit.ts';
 import { pinTable } from './verify/pinned-table.ts';
 
@@ -84,10 +86,7 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
 
   pinCommit,
 
-  checkUse(source, job, index) {
-    checkAccess(source, job, index);
-    checkViewTables(source, job, index);
-  },
+  checkUse: checkTableUse,
 
   mirrorFacts: ({ mirror }) => mirror,
 
@@ -131,5 +130,6 @@ export const postgresConnector: Connector = {
   schemes: ['postgres', 'postgresql'],
   secretVariables: ['PGPASSWORD'],
   source,
+  serverView: serverViewConnector,
   sink: { ...postgresSink, pinTable },
 };

@@ -21,6 +21,7 @@
  * 10. The transaction that replaces the rows also changes the key and the columns, if the table is the sink's own.
  *     The first transaction of a query ends by adding the columns that no result has brought.
  * 11. A job does not write to a table that another has taken over (`table-owner.ts`).
+ * 12. If the server computes a view into the table, the sink only takes the table over, and changes nothing in it.
  */
 import { ALL_ROWS, ownsRows, type SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';

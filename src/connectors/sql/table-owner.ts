@@ -17,7 +17,7 @@ import { failed } from '../external/errors.ts';
 import type { SqlTable } from './sql-table.ts';
 import type { TableFindings } from './table-findings.ts';
 
-type Context = ConnectorContext<unknown, SinkSpec>;
+type Context = Pick<ConnectorContext<unknown, SinkSpec>, 'id' | 'jobName' | 'url' | 'spec'>;
 type Owner = NonNullable<TableFindings['owner']>;
 
 const REPLACED = -1;
@@ -100,14 +100,42 @@ export async function checkFoundOwner(
   job: string,
   { mayInherit = false } = {},
 ): Promise<void> {
-  const { id, name, restoredAs } = parseOwner(job);
-  const isOwner = restoredAs === undefined ? id === ownId(context) : restoredAs === jobId(context);
-  const willInherit = mayInherit && context.spec.previousOwners?.includes(id);
-  if (isOwner || willInherit) return;
+  const owner = parseOwner(job);
+  const willInherit = mayInherit && context.spec.previousOwners?.includes(owner.id);
+  if (isOwner(context, owner) || willInherit) return;
   await table.query('ROLLBACK');
+  throw takenOver(context, owner);
+}
+
+/**
+ * For another session that writes on behalf of the sink: locks the owner's row (2), and returns whether the job has
+ * taken the table over yet.
+ * @throws CONNECTOR_FAILED if it has lost the table
+ */
+export async function holdsTable(
+  context: Context,
+  table: Pick<SqlTable, 'id' | 'progress' | 'forShare' | 'query'>,
+): Promise<boolean> {
+  const [row] = await table.query(
+    `SELECT job, (SELECT delivered FROM ${table.progress} WHERE writer = $2) AS delivered
+     FROM ${table.progress} WHERE writer = $1 ${table.forShare}`,
+    [rowOf(table), context.id],
+  );
+  if (row === undefined || row.delivered === null) return false; // the sink has not opened yet
+  const owner = parseOwner(String(row.job));
+  if (isOwner(context, owner)) return true;
+  if (Number(row.delivered) === 0 && context.spec.previousOwners?.includes(owner.id)) return false;
+  throw takenOver(context, owner);
+}
+
+function isOwner(context: Context, { id, restoredAs }: Owner): boolean {
+  return restoredAs === undefined ? id === ownId(context) : restoredAs === jobId(context);
+}
+
+function takenOver(context: Context, { id, name, restoredAs }: Owner): Error {
   const { apply, isMaintained } = context.spec;
   const options = apply || isMaintained ? TAKE_BACK : '--restart --replace-rows, without --from';
-  throw failed(
+  return failed(
     context,
     `the job ${name} (${(restoredAs ?? id).slice(0, 8)}) has taken over this table; write to another table, or take it back with ${options}`,
   );

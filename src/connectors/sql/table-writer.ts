@@ -142,6 +142,7 @@ export class TableWriter {
   async prepare({ from, parts }: Pick<DeliveryBatch, 'from' | 'parts'>): Promise<void> {
     const { table, context } = this;
     this.deletions = new Deletions(table, this.keys);
+    if (context.spec.isServerView) return; // the server writes this table (12)
     await table.alterations?.apply();
     await table.describe();
     if (!table.exists && this.#memory.facts?.hasTable) {
@@ -161,6 +162,7 @@ export class TableWriter {
 
   /** Writes the rows that the table accepts. @throws TransactionRejected, or BeginAgain */
   async write(batch: DeliveryBatch): Promise<Rejection[]> {
+    if (this.context.spec.isServerView) return [];
     const isSmall = batch.parts === undefined && sizeOf(batch) < LOADED_ROWS_MIN;
     const needsSavepoints = !this.table.exists || batch.from === this.#doubtfulFrom;
     if (isSmall && !needsSavepoints) return this.#writeWithoutSavepoints(batch);

@@ -22,6 +22,7 @@ import { connectorHost } from '../resolve/external-systems.ts';
 import { type ResolvedJob, runPasses } from '../resolve/passes.ts';
 import { type ResolveJobOptions, resolveJob } from '../resolve/resolve-job.ts';
 import { measureInput } from '../resolve/resolve-order.ts';
+import { withServerFallback } from '../resolve/server-fallback.ts';
 import { type DescribedJob, describeJob } from '../streams/describe-job.ts';
 import { withFilePositions } from '../streams/file-positions.ts';
 import { isQueried } from '../streams/limit-tasks.ts';
@@ -70,12 +71,12 @@ export async function previewJob(
     if (hasQuery && canSampleAll) {
       const stdinFile = join(dir.root, 'stdin');
       if (stdinSample !== null) await writeFile(stdinFile, stdinSample);
+      const options = { operators, fs, clock };
+      const resolve = (tried: DescribedJob): Promise<ResolvedJob> =>
+        withFilePositions(tried, () => resolveFromSamples(tried, stdinFile, options));
       return await closingAfter(
         () => fs.close(),
-        () =>
-          withFilePositions(job, () =>
-            resolveFromSamples(job, stdinFile, { operators, fs, clock }),
-          ),
+        () => withServerFallback(ID, job, options, resolve),
       );
     }
     const facts = await closingAfter(

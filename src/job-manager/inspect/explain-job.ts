@@ -7,6 +7,7 @@ import { guaranteesOf, resolveInputLists, tagConnectors } from '../../connectors
 import { explainPlan } from '../../job/index.ts';
 import type { Facts } from '../decide/facts.ts';
 import { resolveJob } from '../resolve/resolve-job.ts';
+import { withServerFallback } from '../resolve/server-fallback.ts';
 import { withFilePositions } from '../streams/file-positions.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
 import { openNewJob } from './new-job.ts';
@@ -27,15 +28,17 @@ export async function explainJob(
     rivals: [],
     sparesWorking: false,
   };
-  const { job } = await openNewJob(options, {
+  const opened = await openNewJob(options, {
     command: { ...request, verb: 'run', id },
     facts,
     role: { kind: 'run', rebuilt: null, discardsWork: false },
   });
-  const { spec, notes } = await withFilePositions(job, async () => {
-    const preview = await withCompleteFiles({ ...job, isPreview: true }, fs);
-    const listed = await resolveInputLists(fs, id, preview.spec, null);
-    return resolveJob(id, preview, listed.spec.sources, options);
-  });
+  const { spec, notes } = await withServerFallback(id, opened.job, options, (job) =>
+    withFilePositions(job, async () => {
+      const preview = await withCompleteFiles({ ...job, isPreview: true }, fs);
+      const listed = await resolveInputLists(fs, id, preview.spec, null);
+      return resolveJob(id, preview, listed.spec.sources, options);
+    }),
+  );
   return { plan: explainPlan(spec, guaranteesOf(spec)), notes };
 }

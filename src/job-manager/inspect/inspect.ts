@@ -3,6 +3,7 @@ import { present } from '../../core/index.ts';
 import type { Context } from '../decide/command.ts';
 import type { Facts } from '../decide/facts.ts';
 import type { Question } from '../decide/plan.ts';
+import { withServerFallback } from '../resolve/server-fallback.ts';
 import { inspectEdit, inspectEditFromNow, inspectScripts, inspectState } from './edit.ts';
 import { findEmptiedLoad } from './emptied-load.ts';
 import { inspectInput } from './input.ts';
@@ -41,9 +42,25 @@ export async function inspect(
       return { ...facts, savepoint: await inspectSavepoint(options, { command, facts }) };
     case 'outputs':
       return { ...facts, outputs: await inspectOutput(options, question, { command, facts }) };
-    case 'accepted': {
-      const next = { command, facts, role: question.role };
-      return { ...facts, accepted: await acceptNewJob(options, next, question.start) };
-    }
+    case 'accepted':
+      return inspectAccepted(options, question, { command, facts });
   }
+}
+
+/** The opened job gets other sources if one of its views turns out to need the server. */
+async function inspectAccepted(
+  options: InspectOptions,
+  { role, start }: Extract<Question, { topic: 'accepted' }>,
+  { command, facts }: Context,
+): Promise<Facts> {
+  const accept = async (known: Facts): Promise<Facts> => {
+    const accepted = await acceptNewJob(options, { command, facts: known, role }, start);
+    return { ...known, accepted };
+  };
+  const { opened } = facts;
+  // A savepoint and a rerun fix the sources.
+  if (opened === undefined || start.kind !== 'fresh') return accept(facts);
+  return withServerFallback(command.id, opened.job, options, (job) =>
+    accept({ ...facts, opened: { ...opened, job } }),
+  );
 }

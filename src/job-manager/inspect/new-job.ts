@@ -11,7 +11,14 @@
  */
 import { makePipedFiles, resolveInputLists } from '../../connectors/index.ts';
 import { fault, present } from '../../core/index.ts';
-import { isPipe, type JobSpec, nextCode, withPythonApi } from '../../job/index.ts';
+import {
+  isPipe,
+  type JobSpec,
+  nextCode,
+  readWiderTypes,
+  viewsOf,
+  withPythonApi,
+} from '../../job/index.ts';
 import { checkLaterTitles } from '../accept/later-titles.ts';
 import { inheritHistory, warningsOfNewFiles } from '../accept/new-files.ts';
 import { checkPartialJoins } from '../accept/partial-joins.ts';
@@ -26,17 +33,18 @@ import { checkClient, withDataFormat } from '../package/client-versions.ts';
 import { adoptPackage, copyPackage } from '../package/job-package.ts';
 import { checkSpec } from '../resolve/check-spec.ts';
 import { checkSources } from '../resolve/checks.ts';
-import { deliveredUrls } from '../resolve/external-systems.ts';
+import { connectorHost, deliveredUrls } from '../resolve/external-systems.ts';
 import { type OpenedJob, openJob, resolveJob } from '../resolve/resolve-job.ts';
 import { acceptRerun, copyInputs } from '../retry/rerun.ts';
 import { type AcceptedSinks, fitSinks } from '../runs/accept-sinks.ts';
 import { withFirstFiles } from '../runs/consumed-input.ts';
 import { inheritInput, withoutPredecessors } from '../runs/rebuild.ts';
 import { storeScripts } from '../runs/script-versions.ts';
-import { openSavepoint, type SavepointFacts } from '../savepoints/open-savepoint.ts';
+import { openSavepoint, readSavedJob, type SavepointFacts } from '../savepoints/open-savepoint.ts';
 import { Restore } from '../savepoints/restore.ts';
 import type { RestoredSink } from '../savepoints/restore-sinks.ts';
 import { positionSuffix, withFilePositions } from '../streams/file-positions.ts';
+import type { ViewOrigin } from '../streams/followed-views.ts';
 import { refusePartialTables } from '../streams/lookup-tables.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
@@ -66,7 +74,7 @@ export async function openNewJob(options: InspectOptions, next: NewJob): Promise
     await checkSources(written, fs);
   }
   if (command.manifest) await adoptPackage(fs, id, { from: id, manifest: command.manifest });
-  const opened = await openJob(id, written, options);
+  const opened = await openJob(id, written, options, await viewOrigin(options, next));
   const codeDeclaresSources = opened.spec.sources !== written.sources;
   if (codeDeclaresSources || role.kind === 'version') {
     const positionOf = (file: string): string => positionSuffix([file], opened);
@@ -86,6 +94,15 @@ export async function openNewJob(options: InspectOptions, next: NewJob): Promise
     newest: await inspectNewestRun(options, { id, spec }),
     delivered: isRestore(command, role) ? [] : await deliveredUrls(fs, known.newest(spec.name)),
   };
+}
+
+/** The definitions of views come from the database, but the job that this one continues may have moved some to the server. */
+async function viewOrigin(options: InspectOptions, { command, role }: NewJob): Promise<ViewOrigin> {
+  const { id } = command;
+  const requests = role.rebuilt === null ? [] : await readWiderTypes(options.fs, id);
+  const saved = isRestore(command, role) ? await readSavedJob(options.fs, id) : null;
+  const chosen = viewsOf(saved?.plan.spec.queries);
+  return { kind: 'database', id, host: connectorHost(options, id), requests, chosen };
 }
 
 /**

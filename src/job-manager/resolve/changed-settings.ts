@@ -54,7 +54,7 @@ export async function changedSetting(
     id,
     { ...written, ...(dataFormat && { dataFormat }), ...(uploads && { uploads }) },
     options,
-    stored,
+    { kind: 'job', spec: stored },
   );
   const job = await withCompleteFiles(opened, options.fs, stored);
   const moved = changedFiles(stored, job.spec);
@@ -101,7 +101,11 @@ export function changedFiles(stored: JobSpec, spec: JobSpec): ChangedSetting | n
 }
 
 function listSources({ sources }: JobSpec): string {
-  return sources.map(({ file, follow }) => (follow ? `${file} (followed)` : file)).join(', ');
+  const names = sources.map(({ file, follow, isServerView }) => {
+    if (isServerView) return `${file} (refreshed by the server)`;
+    return follow ? `${file} (followed)` : file;
+  });
+  return names.join(', ');
 }
 
 function listSinks(spec: JobSpec): string {

@@ -20,6 +20,7 @@ import {
   type FieldTypes,
   type JobSpec,
   notesOnLostTypes,
+  notesOnServerViews,
   resolveDelivery,
   resolveKeys,
   type StageSpec,
@@ -109,6 +110,7 @@ const PASSES: readonly Pass[] = [
     notes: [...notesOnSeparateCommits({ id, spec }), ...warningsOfCascades({ id, spec })],
   })),
   reading(({ spec }) => ({ notes: [...notesOnMirrors(spec), ...notesOnLostTypes(spec)] })),
+  reading(({ spec }) => ({ notes: notesOnServerViews(spec) })),
 ];
 
 const QUERY_PASSES: readonly Pass[] = [

@@ -23,15 +23,14 @@ import { checkArchivedQuery, refusesChanges } from './check-archive.ts';
 /** What the check of an output table needs to know about the results. */
 function resultShape(spec: JobSpec, sink: SinkSpec, plan: QueryResults) {
   const types = plan.types?.map((type, i) => [plan.columns[i], type]);
+  const view = viewsOf(spec.queries).find(({ path }) => path === plan.view);
   return {
     resultColumns: sink.columns.length > 0 ? sink.columns : plan.columns,
     ...(types && { resultTypes: Object.fromEntries(types) }),
     ...(plan.neverNull && { neverNull: plan.neverNull }),
     ...(spec.replaces && { isOfNewVersion: true }),
-    ...(plan.view !== undefined && {
-      view: plan.view,
-      resultView: viewsOf(spec.queries).find(({ path }) => path === plan.view),
-    }),
+    ...(view && { view: view.path, resultView: view }),
+    ...(view?.server && { isServerView: true as const }),
   };
 }
 

@@ -42,18 +42,15 @@ export interface OpenedJob extends DescribedJob {
 
 /**
  * Finds all sources and sinks of `written`.
- * @param stored the job that it continues, whose views keep their definitions
+ * @param views where the definitions of its followed views come from
  * @throws what `JobOperators` and `describeJob` throw
  */
 export function openJob(
   id: string,
   written: JobSpec,
   options: ResolveJobOptions,
-  stored?: JobSpec,
+  views: ViewOrigin = { kind: 'database', id, host: connectorHost(options, id) },
 ): Promise<OpenedJob> {
-  const views: ViewOrigin = stored
-    ? { kind: 'job', spec: stored }
-    : { kind: 'database', id, host: connectorHost(options, id) };
   return withDefaultArguments(written, (spec) => open(id, spec, options, views));
 }
 

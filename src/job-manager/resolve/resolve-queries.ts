@@ -14,6 +14,7 @@ import {
   type JobSpec,
   namesTable,
   readWiderTypes,
+  refusingViews,
   type SinkSpec,
   type SourceSpec,
   SQL_VERSION,
@@ -97,7 +98,8 @@ export async function withQueries(
     if (answer.error !== undefined) {
       // The client then stores more of stdin, and submits the job again.
       const late = answer.unknown && facts.hasPipedJson && { lateField: answer.unknown };
-      throw fault('GRAPH_UNSUPPORTED', { name: spec.name, problem: answer.error, ...late });
+      const parameters = { name: spec.name, problem: answer.error, ...late };
+      throw refusingViews(fault('GRAPH_UNSUPPORTED', parameters), answer.refusedViews);
     }
     facts.nameFiles(answer.namedFiles);
     spec = withResultTypes(facts.spec, answer.resultTypes);

@@ -44,7 +44,9 @@ function isChangingTable(sink: SinkSpec): boolean {
 /** The sinks in which a followed query keeps its current results. */
 export function changingSinks(plan: JobPlan): JobSink[] {
   if (!isFollowed(plan)) return [];
-  return sinksOf(plan).filter(
+  // The server refreshes the table of its view whole at each start, whatever that holds.
+  const written = sinksOf(plan).filter(({ sink }) => !sink.isServerView);
+  return written.filter(
     (output) => isChangingTable(output.sink) || (isUpsert(output.sink) && changingQueryOf(output)),
   );
 }

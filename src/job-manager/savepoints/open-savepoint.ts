@@ -31,10 +31,18 @@ export async function openSavepoint(
   fs: FileSystem,
   { id, spec }: Pick<JobPlan, 'id' | 'spec'>,
 ): Promise<SavepointFacts> {
+  const saved = await readSavedJob(fs, id);
+  return { ...saved, origins: originsOf(saved.plan.spec, spec) };
+}
+
+/** @throws SAVEPOINT_UNREADABLE */
+export async function readSavedJob(
+  fs: FileSystem,
+  id: string,
+): Promise<Omit<SavepointFacts, 'origins'>> {
   const name = savepointFileName(id, 'from');
   const header = await savepointHeader(fs.read(name), name);
-  const plan = planJob(header.job, decodeJobSpec(header.spec));
-  return { header, plan, origins: originsOf(plan.spec, spec) };
+  return { header, plan: planJob(header.job, decodeJobSpec(header.spec)) };
 }
 
 export async function* framesAfterHeader(

@@ -95,6 +95,7 @@ function pairOf({ spec }: JobPlan, output: JobSink): Pair | Skipped {
   const view = viewsOf(spec.queries).find((known) => known.path === path);
   if (view === undefined || boundSink(output)?.side.pinTable === undefined)
     return skipped("it is no PostgreSQL table that holds a followed view, as after FROM 'URL'");
+  if (view.server !== undefined) return skipped('the server computes its view');
   if (columns.length > 0 || again === 'append')
     return skipped('it has only some columns of its view, or other rows too');
   const [url] = view.tables[0].path.split('?');

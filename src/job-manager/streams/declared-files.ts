@@ -69,12 +69,20 @@ export function checkSourcePaths(
  */
 export function declaredSource(
   stage: string,
-  { name, follow }: DescribedSource,
+  { name, follow, isServerView }: DescribedSource,
   file: string,
 ): SourceSpec {
   parseLocation(file);
   const named = NAME_FORM.test(name) ? { name } : {};
-  return { ...WRITTEN.source, ...named, file, follow, rate: 0, declaredBy: stage };
+  return {
+    ...WRITTEN.source,
+    ...named,
+    file,
+    follow,
+    rate: 0,
+    declaredBy: stage,
+    ...(isServerView && { isServerView }),
+  };
 }
 
 /** Makes a source wait for more data at its end. Stdin is unchanged, because it waits anyway. */

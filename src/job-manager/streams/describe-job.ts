@@ -1,6 +1,12 @@
 /** Asks the Python files of a written job what they read, do and write. Each is started once for that. */
 import { about, type Clock } from '../../core/index.ts';
-import { type JobSpec, readsNewFiles, type StageSpec, writtenStage } from '../../job/index.ts';
+import {
+  type JobSpec,
+  readsNewFiles,
+  type StageSpec,
+  sinksOfOutput,
+  writtenStage,
+} from '../../job/index.ts';
 import {
   type DescribedCommands,
   describeStream,
@@ -38,20 +44,24 @@ export async function describeJob(
   { clock, describedCommands }: DescribeOptions,
   origin: ViewOrigin,
 ): Promise<DescribedJob> {
-  const streams = await Promise.all(
+  const declared = await Promise.all(
     commands.map(async (command, i) => {
       if (command.protocol !== 'batch') return null;
       const inspects = rulesOutOwnState(written.stages[i], written);
-      const stream = await describeStream(command, clock, inspects, describedCommands);
+      return describeStream(command, clock, inspects, describedCommands);
+    }),
+  );
+  const streams = await Promise.all(
+    declared.map(async (stream, i) => {
+      if (stream === null) return null;
+      const sinksAt = (sink: number) =>
+        sinksOfOutput(expand(written, declared), written.stages[i].name, stream.sinks[sink].name);
       return withFilePositions({ written, streams: [stream] }, () =>
-        withFollowedViews(stream, { written, command, clock, origin }),
+        withFollowedViews(stream, { written, command: commands[i], clock, origin, sinksAt }),
       );
     }),
   );
-  const plans = streams.map((stream) => stream && singlePartPlan(stream));
-  const expanded = await withFilePositions({ written, streams }, () =>
-    expandStreams(written, plans),
-  );
+  const expanded = await withFilePositions({ written, streams }, () => expand(written, streams));
   const spec = withLookupTables(expanded, streams);
   const followed = spec.sources.find(({ follow }) => follow);
   if (followed !== undefined && readsNewFiles(spec)) {
@@ -59,6 +69,11 @@ export async function describeJob(
     throw located(about(followed.file, unsupported(spec, problem)), { written, streams });
   }
   return { written, commands, streams, spec };
+}
+
+function expand(written: JobSpec, streams: DescribedJob['streams']): JobSpec {
+  const plans = streams.map((stream) => stream && singlePartPlan(stream));
+  return expandStreams(written, plans);
 }
 
 /** By stage, the name of its bundled operator. */

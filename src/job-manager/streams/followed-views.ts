@@ -1,12 +1,25 @@
 /**
- * Has the queries of a Python file read the base tables of each view that they follow (`graph/followed_views.py`).
+ * Gives the queries of a Python file the definition of each view that they follow (`graph/followed_views.py`). That
+ * reads the view's base tables, or is a placeholder if the server computes the view (`view-methods.ts`).
  *
  * A new job asks the database which of its sources are views. An existing one keeps the definitions that it has stored,
  * so it resumes while the database is down, and its source finds out whether they still hold.
  */
-import { type ConnectorHost, findViews, tagConnectors } from '../../connectors/index.ts';
+import {
+  type ConnectorHost,
+  findViews,
+  tagConnectors,
+  type ViewMethods,
+} from '../../connectors/index.ts';
 import type { Clock } from '../../core/index.ts';
-import { type JobSpec, type StoredView, viewsOf } from '../../job/index.ts';
+import {
+  type JobSink,
+  type JobSpec,
+  type RefusedViews,
+  type StoredView,
+  viewsOf,
+  type WiderTypes,
+} from '../../job/index.ts';
 import {
   describeWithViews,
   type OperatorCommand,
@@ -14,46 +27,136 @@ import {
 } from '../../operator/index.ts';
 import { unsupported } from './connect-streams.ts';
 import { declaredSource, pathOf } from './declared-files.ts';
+import { type Candidate, chooseMethod, keepsMethod, type ViewUse } from './view-methods.ts';
+
+export interface DatabaseOrigin {
+  readonly kind: 'database';
+  readonly id: string;
+  readonly host: ConnectorHost;
+  /** The views that a check of the compiled job has refused. */
+  readonly refused?: RefusedViews;
+  /** The requests of the jobs that this one rebuilds, in which views may have failed. */
+  readonly requests?: readonly WiderTypes[];
+  /** The views of a savepoint, or of an earlier try. Those of the server stay there. */
+  readonly chosen?: readonly StoredView[];
+}
 
 /** Where the definitions of views come from. */
-export type ViewOrigin =
-  | { readonly kind: 'database'; readonly id: string; readonly host: ConnectorHost }
-  | { readonly kind: 'job'; readonly spec: JobSpec };
+export type ViewOrigin = DatabaseOrigin | { readonly kind: 'job'; readonly spec: JobSpec };
 
 interface Describing {
   readonly written: JobSpec;
   readonly command: OperatorCommand;
   readonly clock: Clock;
   readonly origin: ViewOrigin;
+  /** The job's sinks behind the file's sink with this number; null if another stage reads that. */
+  sinksAt(sink: number): readonly JobSink[] | null;
 }
+
+type Answer = Awaited<ReturnType<typeof describeWithViews>> & {
+  readonly views: readonly StoredView[];
+};
 
 /** @throws GRAPH_UNSUPPORTED, and what the check of a source throws */
 export async function withFollowedViews<Stream extends StreamDescription>(
   stream: Stream,
-  { written, command, clock, origin }: Describing,
+  job: Describing,
 ): Promise<Stream & { readonly views?: readonly StoredView[] }> {
-  const views = await viewsAmongSources(stream, written, origin);
-  if (views.length === 0) return stream;
-  const { error, ...described } = await describeWithViews(command, clock, views);
-  if (error !== undefined) throw unsupported(written, error);
+  const answer = await describeViews(stream, job);
+  if (answer === null) return stream;
+  const { error, refusedViews, viewUses, ...described } = answer;
+  if (error !== undefined) throw unsupported(job.written, error);
   const { clocks: _, fused: __, ...unchanged } = stream;
-  return { ...(unchanged as Stream), ...described, views };
+  return { ...(unchanged as Stream), ...described };
 }
 
-async function viewsAmongSources(
+/** Null if the file follows no view. */
+async function describeViews(
   { sources }: StreamDescription,
-  written: JobSpec,
-  origin: ViewOrigin,
-): Promise<StoredView[]> {
+  job: Describing,
+): Promise<Answer | null> {
+  const { written, origin } = job;
   // A source that `--source` has given another path is read as a table.
   const candidates = sources.filter(
     (source) => source.mayBeView && pathOf(written, source) === source.path,
   );
   const paths = candidates.flatMap(({ path }) => path ?? []);
-  if (paths.length === 0) return [];
-  if (origin.kind === 'job')
-    return viewsOf(origin.spec.queries).filter(({ path }) => paths.includes(path));
+  if (paths.length === 0) return null;
+  if (origin.kind === 'job') {
+    const stored = viewsOf(origin.spec.queries).filter(({ path }) => paths.includes(path));
+    return stored.length === 0 ? null : describeStored(stored, job);
+  }
   const declared = candidates.map((source, i) => declaredSource('', source, paths[i]));
   const spec = tagConnectors({ ...written, sources: declared });
-  return viewsOf([{ views: await findViews({ id: origin.id, spec }, paths, origin.host) }]);
+  const found = await findViews({ id: origin.id, spec }, paths, origin.host);
+  const views = found.map((methods) => withHistory(methods, origin));
+  return views.length === 0 ? null : describeNew(views, job, origin.host);
+}
+
+/** A view that needs another method stays unexpanded. The job then has other sources, so the edit rebuilds it. */
+async function describeStored(views: readonly StoredView[], job: Describing): Promise<Answer> {
+  const answer = await describe(views, job);
+  if (answer.error !== undefined) return answer;
+  const kept = views.filter((view) => keepsMethod(view, usesOf(view, answer, job)));
+  return kept.length === views.length ? answer : describe(kept, job);
+}
+
+/** The file reports how it uses the views only once it has their definitions, so it gets the likely ones first. */
+async function describeNew(
+  found: readonly Candidate[],
+  job: Describing,
+  host: ConnectorHost,
+): Promise<Answer> {
+  const likely = found.map(({ engine, placeholder }) =>
+    engine.kind === 'found' ? engine.view : placeholder,
+  );
+  const answer = await describe(likely, job);
+  if (answer.error !== undefined) {
+    const left = found.map((view) => refused(view, answer.refusedViews?.[view.placeholder.path]));
+    return isSame(left, found) ? answer : describeNew(left, job, host);
+  }
+  const chosen: StoredView[] = [];
+  for (const methods of found)
+    chosen.push(await chooseMethod(methods, usesOf(methods.placeholder, answer, job), host));
+  return isSame(chosen, likely) ? answer : describe(chosen, job);
+}
+
+async function describe(views: readonly StoredView[], job: Describing): Promise<Answer> {
+  return { ...(await describeWithViews(job.command, job.clock, views)), views };
+}
+
+function usesOf(view: StoredView, { viewUses = [] }: Answer, job: Describing): ViewUse[] {
+  const sinksOf = (numbers: readonly number[] | null): JobSink[] | null => {
+    const fed = numbers?.map(job.sinksAt);
+    return fed?.every((sinks) => sinks !== null) ? fed.flat() : null;
+  };
+  return viewUses
+    .filter(({ path }) => path === view.path)
+    .map(({ refresh, sinks }) => ({ refresh, sinks: () => sinksOf(sinks) }));
+}
+
+/** Adds what is known of a view beyond its definition. A failure counts until the view is redefined. */
+function withHistory(methods: ViewMethods<StoredView>, origin: DatabaseOrigin): Candidate {
+  const { engine, placeholder } = methods;
+  const { path } = placeholder;
+  const earlier = origin.chosen?.find((view) => view.path === path && view.server);
+  const request = origin.requests?.findLast(
+    ({ failedViews }) => engine.kind === 'found' && failedViews?.[path] === engine.view.digest,
+  );
+  const failure = earlier?.server?.reason ?? request?.problem ?? null;
+  return refused(
+    { ...methods, placeholder: earlier ?? placeholder, failure },
+    origin.refused?.[path],
+  );
+}
+
+function refused(view: Candidate, reason: string | undefined): Candidate {
+  if (reason === undefined || view.engine.kind === 'refused') return view;
+  const { schema, name } = view.placeholder;
+  const problem = `cannot follow the view ${schema}.${name}: ${reason}`;
+  return { ...view, engine: { kind: 'refused', problem, reason } };
+}
+
+function isSame<T>(items: readonly T[], others: readonly T[]): boolean {
+  return items.every((item, i) => item === others[i]);
 }

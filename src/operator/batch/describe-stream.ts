@@ -148,7 +148,7 @@ export async function describeWithViews(
   command: OperatorCommand,
   clock: Clock,
   views: readonly StoredView[],
-): Promise<Omit<StreamDescription, 'version'> & { readonly error?: string | undefined }> {
+): Promise<Omit<Extract<ProcessMessage, { kind: 'described' }>, 'kind'>> {
   const answer = await ask(command, clock, { kind: 'views', views });
   assert(answer.kind === 'described', 'a views frame is answered with a description');
   const { kind: _, ...description } = answer;

@@ -6,7 +6,7 @@
  * `native-proto/batch.md` specifies the members.
  */
 import * as z from 'zod';
-import { compiledQuery, PART_MODES, SINK_KEEP } from '../../job/index.ts';
+import { compiledQuery, PART_MODES, REFRESH_MODES, SINK_KEEP } from '../../job/index.ts';
 
 const count = z.number().int().min(0);
 const text = z.string();
@@ -42,6 +42,16 @@ const reading = z.object({
   inOrder: z.boolean().optional(),
 });
 
+/** With an `error`: by the path of each followed view at fault, the reason. */
+const refusedViews = z.record(text, text).optional();
+
+const viewUse = z.object({
+  path: text,
+  refresh: z.enum(REFRESH_MODES),
+  /** The numbers of the file's sinks that get the view unchanged; null if SQL or a step needs its rows. */
+  sinks: z.array(z.int()).nullable(),
+});
+
 const source = z.object({
   name: text,
   /** null: the command line's files, stdin, or the stage's inputs in a job file */
@@ -53,6 +63,8 @@ const source = z.object({
   isFollowOptional: z.boolean().optional(),
   /** A query follows it in a database, where it may turn out to be a view. */
   mayBeView: z.boolean().optional(),
+  /** It stands for a view that the server computes. */
+  isServerView: z.boolean().optional(),
   /** How a query reads it: as a table without a key, with a key, or with a key in `lookup()`. */
   queriedAs: z.enum(['rows', 'keyed', 'looked up']).optional(),
   /** A query names it without a format, so its rows may be any JSON values. */
@@ -170,6 +182,9 @@ export const describedMessage = streamMessage.omit({ version: true }).extend({
   kind: z.literal('described'),
   /** For the user, if a `views` frame does not fit the queries. */
   error: text.optional(),
+  refusedViews,
+  /** After a `views` frame, an entry for each output of a query that reads one of them. */
+  viewUses: z.array(viewUse).optional(),
 });
 
 /** The answer to a `plan` frame: the parts in topological order. */
@@ -182,6 +197,7 @@ export const compiledMessage = z.object({
   error: text.optional(),
   /** With `error`, the column or field that no table has. */
   unknown: text.optional(),
+  refusedViews,
   /** The sources whose records need the field `filename`. */
   namedFiles: z.array(text).default([]),
   /** The column types of the last query's results. */

@@ -59,8 +59,9 @@ class Outline:
     reads_clock: bool = False
     # Every name that may mean a column, in lower case, and '*' if it may read columns without naming them.
     column_names: Sequence[str] = ()
-    # These two are the members of `Script` with the same names.
+    # These three are the members of `Script` with the same names.
     copied_views: Sequence[str | None] = ()
+    read_views: Sequence[Sequence[str]] = ()
     loads: Sequence[Load] = ()
     # By the name of each function that it calls, in lower case, the byte of the first call.
     calls: Mapping[str, int] = field(default_factory=dict)
@@ -102,6 +103,7 @@ def outline_of(sql: str) -> Outline:
         reads_clock=bool(clock_calls(query.node)),
         column_names=column_names(query.node),
         copied_views=script.copied_views,
+        read_views=script.read_views,
         loads=script.loads,
         calls=_calls(query.node),
         late_tables=[table.late_of for table in tables if table.late_of is not None],

@@ -9,7 +9,8 @@ from ..script.statements import NAME, statements_of
 
 
 def check_each_view(sql: str, compile_script: Callable[[str], object]) -> None:
-    """Compiles each followed view of a script that has failed, and raises SqlError for the first that fails alone."""
+    """Compiles each followed view of a script that has failed, and raises SqlError if any of them fails alone."""
+    reasons = {}
     for statement in statements_of(sql):
         keywords, definition = statement.take(r'CREATE FOLLOWED VIEW\b')
         if not keywords:
@@ -20,5 +21,9 @@ def check_each_view(sql: str, compile_script: Callable[[str], object]) -> None:
         except LibraryError:
             raise
         except SqlError as error:
-            reason = str(error).partition('\n')[0]
-            raise SqlError(f'cannot follow the view {name.name}: {reason}', table=name.name) from error
+            reasons[name.name] = str(error).partition('\n')[0]
+    if reasons:
+        first = next(iter(reasons))
+        refusal = SqlError(f'cannot follow the view {first}: {reasons[first]}', table=first)
+        refusal.refused_views = reasons
+        raise refusal

@@ -96,6 +96,7 @@ class SqlError(Exception):
         self.near = near
         self.position = ''  # where the place is in the user's file
         self.notes = ''  # further lines, which follow the place
+        self.refused_views: dict[str, str] = {}  # by the name of each followed view at fault, the reason
         # Repeats the failed work on another script, so that the fault can be located by trying parts of this one.
         self.attempt: Callable[[str], object] | None = None
 

@@ -15,7 +15,11 @@ from ..duckdb.errors import at_place
 from ..duckdb.syntax import Syntax, Tree, arguments, constant_of, function_name
 from .statements import NAME, Span
 
-_CHOICES = {'format': ('json', 'jsonl', 'csv', 'parquet'), 'keep': ('all', 'last')}
+_CHOICES = {
+    'format': ('json', 'jsonl', 'csv', 'parquet'),
+    'keep': ('all', 'last'),
+    'refresh': ('auto', 'engine', 'server'),
+}
 # Each option, with the types that its value may have.
 _KINDS: dict[str, tuple[type, ...]] = {
     'format': (str,),
@@ -25,6 +29,7 @@ _KINDS: dict[str, tuple[type, ...]] = {
     'partition_by': (str, list),
     'types': (dict,),
     'spreadsheet': (bool,),
+    'refresh': (str,),
 }
 _USAGE = "write COPY (SELECT ...) TO 'totals.csv', or COPY view TO 'totals.csv' (keep 'last', key (country, city))"
 
@@ -37,6 +42,8 @@ class Destination:
     options: Mapping[str, Any] = field(default_factory=dict)
     # The byte of the script at which the URL begins.
     place: int = 0
+    # Who computes the followed views that the statement reads, if it says so.
+    refresh: str | None = None
 
 
 def read_copy(syntax: Syntax, copy: Span) -> tuple[Tree, Destination]:
@@ -57,7 +64,8 @@ def read_copy(syntax: Syntax, copy: Span) -> tuple[Tree, Destination]:
     else:
         tree = query.query(syntax)
     place = len(url.sql[: url.start].encode())
-    return tree, Destination(constant_of(url.expression(syntax)), options, place)
+    refresh = options.pop('refresh', None)
+    return tree, Destination(constant_of(url.expression(syntax)), options, place, refresh)
 
 
 def check_key(sql: str, destination: Destination, columns: Sequence[str]) -> None:

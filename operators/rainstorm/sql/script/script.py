@@ -62,6 +62,8 @@ class Script:
     followed_views: Sequence[str] = ()
     # For each output, the followed view that it only copies, if any.
     copied_views: Sequence[str | None] = ()
+    # For each output, all followed views that it reads.
+    read_views: Sequence[Sequence[str]] = ()
     loads: Sequence[Load] = ()
 
 
@@ -88,6 +90,7 @@ def read_script(syntax: Syntax, sql: str) -> Script:
         texts=reader.texts,
         followed_views=reader.followed_views,
         copied_views=reader.copied_views,
+        read_views=[reader.followed_by(output) for output in reader.outputs],
         loads=reader.loads,
     )
 
@@ -180,7 +183,7 @@ class _Reader:
 
     def combined(self) -> Tree:
         """The one query for the whole script. A single output needs no CTE, unless its own would hide a view."""
-        views = self._used_views()
+        views = self._used_views(self.outputs)
         first, *others = self.outputs
         own = first['cte_map']['map']
         hides_view = any(cte['key'].lower() in self._views for cte in own)
@@ -192,15 +195,20 @@ class _Reader:
         product = self._syntax.parse(f'FROM {commas(cte["key"] for cte in outputs)}')
         return {**product, 'cte_map': {'map': [*views, *outputs]}}
 
-    def _used_views(self) -> list[Tree]:
-        """The CTEs of the views that an output needs.
+    def followed_by(self, output: Tree) -> list[str]:
+        """The followed views that an output reads, perhaps through other views."""
+        used = self._used_views([output]) if self.followed_views else []
+        return [cte['key'] for cte in used if cte['key'] in self.followed_views]
+
+    def _used_views(self, outputs: list[Tree]) -> list[Tree]:
+        """The CTEs of the views that these outputs need.
 
         An unused one is left out, because it would open its sources. A shared one is materialized, so that it is
         computed once.
         """
-        readers = _tables_in(self.outputs)
+        readers = _tables_in(outputs)
         used = []
-        copied = _late_views(self.outputs)  # late() needs a view's definition, but does not read its rows
+        copied = _late_views(outputs)  # late() needs a view's definition, but does not read its rows
         for name, cte in reversed(self._views.items()):
             if readers[name] or name in copied:
                 used.append(_materialized(cte) if readers[name] > 1 else cte)

@@ -1,5 +1,7 @@
 /** Reads the definition of a table from the system catalogs. */
+
 import { present } from '../../../core/index.ts';
+import type { Login } from '../../connector.ts';
 import { quoteTable, type TableName } from './address.ts';
 import type { Connection } from './connection.ts';
 
@@ -244,4 +246,9 @@ export async function databaseIdentity(connection: Connection): Promise<string> 
     "SELECT extract(epoch FROM pg_postmaster_start_time()) || ' ' || current_database() AS identity",
   );
   return present(identity, 'the identity of a database');
+}
+
+export async function loginOf(connection: Connection): Promise<Login> {
+  const [{ role }] = await connection.query('SELECT current_user AS role');
+  return { database: await databaseIdentity(connection), role };
 }

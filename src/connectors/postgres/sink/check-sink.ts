@@ -7,7 +7,9 @@
  * and given the key, columns and types of the new results.
  */
 
+import { present } from '../../../core/index.ts';
 import type { FieldTypes, SinkSpec } from '../../../job/index.ts';
+import { tableProblem } from '../../../views/index.ts';
 import type { CheckContext } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
 import { findRepeatGuard } from '../../sql/repeat-guard.ts';
@@ -66,6 +68,7 @@ export async function checkSink(context: Context): Promise<CheckedTarget> {
   try {
     const target = await checkTarget(context, connection);
     const database = await databaseIdentity(connection);
+    if (context.spec.isServerView) return { ...target, database };
     const { resultView } = context.spec;
     const ofView = resultView && { viewTypes: typesOfView(resultView, database) };
     const ofKey = hasNullableKey(context) && { hasNullableKey: true as const };
@@ -173,6 +176,7 @@ async function findingsAbout(
   table: TableDefinition,
 ): Promise<Findings> {
   await checkWritePrivileges(context, connection, table);
+  if (context.spec.isServerView) return findingsForServer(context, connection, table);
   const shape = await checkShape(context, connection, table);
   const inspected = await inspectAtSubmission(context, connection, table);
   const { resultView } = context.spec;
@@ -182,6 +186,21 @@ async function findingsAbout(
   const obstacles = await viewTypeProblems(connection, table, viewTypes);
   obstacles.push(...(inspected.obstacles ?? []));
   return { ...shape, ...inspected, ...(obstacles.length > 0 && { obstacles }) };
+}
+
+/** The refresh gives the job's own table the view's shape, so only a table of the user's has to fit. */
+async function findingsForServer(
+  context: Context,
+  connection: Connection,
+  table: TableDefinition,
+): Promise<Findings> {
+  const { schema, name } = present(context.spec.resultView, 'the table of a view knows that view');
+  const view = await describeTable(connection, { schema, table: name });
+  if (view !== null && !isOwnTable(table)) {
+    const problem = await tableProblem(connection, view.oid, table);
+    if (problem !== null) throw failed(context, problem);
+  }
+  return inspectAtSubmission(context, connection, table);
 }
 
 function repeatGuardOf(

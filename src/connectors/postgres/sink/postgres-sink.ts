@@ -12,6 +12,7 @@ import { openTableGroup } from '../../sql/table-group.ts';
 import { checkTableSink, keyColumns, PROGRESS_TABLE } from '../../sql/table-settings.ts';
 import type { TableSink } from '../../sql/table-writer.ts';
 import { parseAddress, type TableName, tableTarget } from '../client/address.ts';
+import { loginOf } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
 import { type ConnectionOptions, connectionOptions } from '../client/connection-options.ts';
 import { Alterations } from './alterations.ts';
@@ -41,6 +42,11 @@ export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
   },
 
   check: checkSink,
+
+  async login(context) {
+    const connection = await Connection.open(context);
+    return loginOf(connection).finally(() => connection.close());
+  },
 
   async open(context, writer) {
     const [sink] = await connectTables([{ context, writer }]);

@@ -6,9 +6,8 @@
 import { createHash } from 'node:crypto';
 import { canonicalJson, type StoredView } from '../../../job/index.ts';
 import { readSteadily, translateView, ViewRefusal } from '../../../views/index.ts';
-import type { FoundView } from '../../connector.ts';
-import { failed } from '../../external/errors.ts';
-import { parseAddress, type TableName } from '../client/address.ts';
+import type { FoundView, ViewMethods } from '../../connector.ts';
+import type { TableName } from '../client/address.ts';
 import {
   databaseIdentity,
   describeTable,
@@ -32,17 +31,9 @@ const ENUM_COLUMNS = `SELECT attname AS name,
   WHERE attrelid = $1 AND attnum > 0 AND e.typtype = 'e'`;
 
 export type ViewState =
-  | { readonly kind: 'found'; readonly view: FoundView }
-  | { readonly kind: 'refused'; readonly problem: string }
+  | ViewMethods['engine']
   /** The name does not exist, or belongs to a table. */
   | { readonly kind: 'missing' };
-
-/** The view that the URL of a source names; null for a table. @throws CONNECTOR_FAILED */
-export async function findView(context: SourceContext): Promise<FoundView | null> {
-  const state = await readView(context, parseAddress(context));
-  if (state.kind === 'refused') throw failed(context, state.problem);
-  return state.kind === 'found' ? state.view : null;
-}
 
 /**
  * Translates the view in a new session, because only a new one has the present settings of the
@@ -57,8 +48,9 @@ export async function readView(context: SourceContext, name: TableName): Promise
       return translated(context, connection, relation);
     });
   } catch (error) {
-    if (error instanceof ViewRefusal) return { kind: 'refused', problem: error.message };
-    throw error;
+    if (!(error instanceof ViewRefusal)) throw error;
+    const causes = new Set(error.problems.map(({ what }) => what));
+    return { kind: 'refused', problem: error.message, reason: [...causes].join('; ') };
   } finally {
     connection.close();
   }
@@ -78,7 +70,7 @@ async function translated(
   );
   if (tables.length === 0) {
     const problem = 'the view reads no table, so there are no changes to follow';
-    return { kind: 'refused', problem: `${problem}; read it without \`follow\`` };
+    return { kind: 'refused', problem, reason: 'it reads no table' };
   }
   const sqlTypes = await sqlTypesOf(connection, relation);
   const view = {
@@ -115,7 +107,7 @@ async function sqlTypesOf(
  * The name ends with a hash of any connection options. Two views thus share a source only if their
  * options are equal, because only then are all their tables read at the same commit.
  */
-function baseTable(
+export function baseTable(
   { url, options }: SourceContext,
   { schema, table }: TableName,
 ): FoundView['tables'][number] {

@@ -11,7 +11,7 @@ type Table = Endpoint<PostgresSourceOptions, SourceSpec> & { readonly checked: F
 /**
  * Tables have the same key if they have the same connection options, and are all followed or all
  * bounded. A publication reports a change under only one name, so a partition is kept apart from
- * its own table.
+ * its own table. The views that the server computes form a group of their own.
  */
 export function groupKeys(tables: readonly Table[]): string[] {
   const keys = tables.map(connectionKey);
@@ -26,7 +26,8 @@ export function groupKeys(tables: readonly Table[]): string[] {
 function connectionKey(table: Table): string {
   const { user, host, port, database } = parseAddress(table);
   const { envelope: _, decimals: __, schema: ___, ...options } = table.options;
-  return canonicalJson([user, host, port, database, options, table.spec.follow]);
+  const { follow, isServerView = false } = table.spec;
+  return canonicalJson([user, host, port, database, options, follow, isServerView]);
 }
 
 export async function parentsOf(

@@ -1,43 +1,70 @@
 /**
- * Refuses a followed view that reads a generated column, or whose tables would be read through
- * different replication slots. Both show only once the job is compiled.
+ * Checks that a table gives a compiled job what it reads. For a base table, the refusal names the
+ * followed views that the engine therefore cannot maintain.
  */
-import { type JobPlan, viewsOf } from '../../../job/index.ts';
+import { isFault } from '../../../core/index.ts';
+import { type JobPlan, refusingViews, type StoredView, viewsOf } from '../../../job/index.ts';
 import { failed } from '../../external/errors.ts';
+import { quoteName } from '../../sql/statements.ts';
+import { checkAccess } from './column-access.ts';
 import { downstreamOf } from './downstream.ts';
-import type { FoundTable } from './table-state.ts';
+import type { CheckedSource } from './source-options.ts';
+
+type Table = Pick<CheckedSource, 'url' | 'options' | 'checked'>;
+type Job = Pick<JobPlan, 'id' | 'spec'>;
 
 /** @throws CONNECTOR_FAILED */
-export function checkViewTables(
-  { url, checked }: { readonly url: string; readonly checked: FoundTable },
-  job: Pick<JobPlan, 'id' | 'spec'>,
-  index: number,
-): void {
-  const { sources, queries } = job.spec;
-  const views = viewsOf(queries).filter(({ tables }) =>
-    tables.some(({ path }) => urlOf(path) === url),
+export function checkTableUse(source: Table, job: Job, index: number): void {
+  const views = viewsOf(job.spec.queries).filter(({ tables }) =>
+    tables.some(({ path }) => urlOf(path) === source.url),
   );
-  if (views.length === 0) return;
-  const table = `${checked.schema}.${checked.table}`;
-  const read = Object.keys(downstreamOf(job, index).queriedColumns ?? {});
-  const generated = checked.mirror?.omitted.find((name) => read.includes(name));
-  if (generated !== undefined) {
-    // The job does not know which of them reads the column.
-    const names = views.map(({ schema, name }) => `${schema}.${name}`).join(' or ');
-    const problem = `cannot follow the view ${names}: it reads the generated column ${generated} of ${table}, which PostgreSQL does not replicate`;
-    throw failed({ url }, `${problem}; repeat the column's expression in the view`);
+  try {
+    checkAccess(source, job, index);
+  } catch (error) {
+    if (views.length === 0 || !isFault(error, 'CONNECTOR_FAILED')) throw error;
+    throw refusal(source, views, `in ${nameOf(source)}, ${error.parameters.problem}`);
   }
-  // A partition is read on another slot than its own table (`table-groups.ts`), and so at other
-  // commits.
-  for (const view of checked.parents === undefined ? [] : views) {
+  if (views.length === 0) return;
+  const read = Object.keys(downstreamOf(job, index).queriedColumns ?? {});
+  checkGeneratedColumns(source, views, read);
+  if (source.checked.parents !== undefined) checkSlots(source, views, job);
+}
+
+function checkGeneratedColumns(
+  source: Table,
+  views: readonly StoredView[],
+  read: readonly string[],
+): void {
+  const generated = source.checked.mirror?.omitted.find((name) => read.includes(name));
+  if (generated === undefined) return;
+  // The plan does not say which view reads the column, but a translation names all that it reads.
+  const readers = views.filter(({ sql }) => sql.includes(quoteName(generated)));
+  if (readers.length === 0) return;
+  const problem = `it reads the generated column ${generated} of ${nameOf(source)}, which PostgreSQL does not replicate`;
+  throw refusal(source, readers, `${problem}; repeat the column's expression in the view`);
+}
+
+/** A partition is read on another slot than its own table (`table-groups.ts`), and so at other commits. */
+function checkSlots(source: Table, views: readonly StoredView[], { spec }: Job): void {
+  for (const view of views) {
     const urls = view.tables.map(({ path }) => urlOf(path));
     const slots = new Set<number>();
-    for (const [number, { file, readBy, follow }] of sources.entries())
+    for (const [number, { file, readBy, follow }] of spec.sources.entries())
       if (follow && urls.includes(urlOf(file))) slots.add(readBy ?? number);
     if (slots.size <= 1) continue;
-    const problem = `cannot follow the view ${view.schema}.${view.name}: it joins the partition ${table} with other tables, while the job also follows that partition's own table`;
-    throw failed({ url }, `${problem}; follow this view in a job of its own`);
+    const problem = `it joins the partition ${nameOf(source)} with other tables, while the job also follows that partition's own table`;
+    throw refusal(source, [view], `${problem}; follow this view in a job of its own`);
   }
+}
+
+function refusal(source: Table, views: readonly StoredView[], reason: string): Error {
+  const names = views.map(({ schema, name }) => `${schema}.${name}`).join(' or ');
+  const reasons = Object.fromEntries(views.map(({ path }) => [path, reason]));
+  return refusingViews(failed(source, `cannot follow the view ${names}: ${reason}`), reasons);
+}
+
+function nameOf({ checked }: Table): string {
+  return `${checked.schema}.${checked.table}`;
 }
 
 function urlOf(path: string): string {

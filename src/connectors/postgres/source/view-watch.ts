@@ -4,7 +4,7 @@
  * 1. Whenever the catalog has changed, the view is translated again. So an inner view or a function
  *    counts too, and a statement that leaves the meaning as it was does not.
  * 2. A new definition asks for a rebuild, in which the query starts again from a new snapshot. If
- *    it cannot be translated, the job fails until the user has corrected it.
+ *    it cannot be translated, the rebuild gives the view to the server, or is refused.
  * 3. A missing view keeps its last definition, because a materialized view is changed by dropping
  *    and creating it.
  */
@@ -73,11 +73,9 @@ async function checkView({ view, table }: Watched, version: string): Promise<voi
   const state = await readView(table.context, { schema: view.schema, table: view.name });
   const [url] = view.path.split('?');
   if (state.kind === 'missing') return table.warn(missing(view), url);
-  if (state.kind === 'refused')
-    throw needsRebuild({ url }, [], `the view has a new definition: ${state.problem}`);
   // The engine rebuilds only for a request that differs from the previous one, and a change may be
   // undone and repeated.
-  if (state.view.digest !== view.digest)
+  if (state.kind === 'refused' || state.view.digest !== view.digest)
     throw needsRebuild({ url }, [[view.name, version]], 'the view has a new definition');
 }
 

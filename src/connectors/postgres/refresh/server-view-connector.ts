@@ -1,0 +1,53 @@
+/** The connector's hooks for a source that stands for a view which the server computes. */
+import type { PlannedRefresh } from '../../../job/index.ts';
+import { planRefresh } from '../../../views/index.ts';
+import type { SourceConnector } from '../../connector.ts';
+import { failed } from '../../external/errors.ts';
+import { parseAddress, tableTarget } from '../client/address.ts';
+import { databaseIdentity, describeTable } from '../client/catalog.ts';
+import { Connection } from '../client/connection.ts';
+import { ownPublication } from '../source/slot-names.ts';
+import { type PostgresSourceOptions, sourceOptions } from '../source/source-options.ts';
+import type { FoundTable } from '../source/table-state.ts';
+import { PLACEHOLDER_FIELDS } from './placeholder.ts';
+import { publicationOf, RefreshSource } from './refresh-source.ts';
+
+interface CheckedView extends FoundTable {
+  /** The method at submission. A running job plans it again. */
+  readonly refresh: PlannedRefresh;
+}
+
+export const serverViewConnector: SourceConnector<PostgresSourceOptions, CheckedView> = {
+  options: sourceOptions,
+  isTable: true,
+  target: tableTarget,
+  guarantee: () => 'exactly-once',
+
+  async check(context) {
+    const connection = await Connection.open(context);
+    try {
+      const view = await describeTable(connection, parseAddress(context));
+      if (view === null) throw failed(context, 'the view has been dropped; create it again');
+      const { schema, table, oid } = view;
+      const refresh = await planRefresh(connection, oid, publicationOf(context));
+      return { schema, table, oid, database: await databaseIdentity(connection), refresh };
+    } finally {
+      connection.close();
+    }
+  },
+
+  declare: async () => PLACEHOLDER_FIELDS,
+
+  open: (context, task, others = []) => RefreshSource.open([{ context, task }, ...others]),
+
+  /** Its replication slot is temporary, and ends with its session. */
+  async release(context) {
+    const connection = await Connection.open(context);
+    try {
+      await connection.endOlderSessions();
+      await connection.query(`DROP PUBLICATION IF EXISTS ${ownPublication(context)}`);
+    } finally {
+      connection.close();
+    }
+  },
+};
