@@ -1,6 +1,7 @@
 /** Describes how a resolved job keeps each followed view current, for `rainstorm plan` and for notices. */
 import { type StoredView, viewsOf } from './followed-views.ts';
 import type { JobSpec } from './job-spec.ts';
+import type { QueryResults } from './queries.ts';
 
 /** What the check of a source with `isServerView` stores as `refresh`. */
 export interface PlannedRefresh {
@@ -65,7 +66,7 @@ function explainServerView(view: StoredView, refresh: PlannedRefresh): Explained
 
 /** The key of an output that copies the view, if there is one. */
 function resultKey({ queries = [] }: JobSpec, { path }: StoredView): readonly string[] {
-  const outputs = queries.flatMap(({ plan }) => plan?.outputs ?? plan ?? []);
+  const outputs = queries.flatMap<QueryResults>(({ plan }) => plan?.outputs ?? plan ?? []);
   return outputs.find(({ view, isBag }) => view === path && !isBag)?.key ?? [];
 }
 

@@ -59,6 +59,10 @@ class Expansion:
             error.notes = ''
         return self.as_written(place)
 
+    def script_of(self, name: str) -> str:
+        """A query for one of the views alone."""
+        return f'{_statement(name, self.views[name])}FROM {_quoted(name)}'
+
     def _view_at(self, place: Place) -> str | None:
         end = 0
         for name, view in self.views.items():
@@ -123,8 +127,11 @@ def _restore(query: Query) -> None:
 
 
 def _statement(name: str, view: Definition) -> str:
-    quoted = name.replace('"', '""')
-    return f'CREATE FOLLOWED VIEW "{quoted}" AS {view["sql"]};\n'
+    return f'CREATE FOLLOWED VIEW {_quoted(name)} AS {view["sql"]};\n'
+
+
+def _quoted(name: str) -> str:
+    return '"' + name.replace('"', '""') + '"'
 
 
 def _expand(query: Query, views: Mapping[str, Definition]) -> None:

@@ -69,7 +69,14 @@ from .read.wider_types import common_type, is_number, with_text_for_null
 from .script.loads import Load
 
 if TYPE_CHECKING:
-    from .compile.views import ShownOperator, ShownStore, ShownView, describe_views, uncompiled_views
+    from .compile.views import (
+        ShownOperator,
+        ShownStore,
+        ShownView,
+        describe_views,
+        outputs_of_statement,
+        uncompiled_views,
+    )
     from .edit.transition import AT_POSITION, DROPPED, KEEP_STATE, UNDO, Edit, Obstacle, Transition, plan_transition
     from .parts.part_plans import KEYED, MERGE, READ
     from .parts.part_view import PartView
@@ -92,7 +99,14 @@ else:
 
 # A new job waits for the compiler, which needs none of these. They explain, edit or run a plan.
 _IMPORTED_ON_USE = {
-    '.compile.views': ['ShownOperator', 'ShownStore', 'ShownView', 'describe_views', 'uncompiled_views'],
+    '.compile.views': [
+        'ShownOperator',
+        'ShownStore',
+        'ShownView',
+        'describe_views',
+        'outputs_of_statement',
+        'uncompiled_views',
+    ],
     '.edit.transition': [
         'AT_POSITION',
         'DROPPED',

@@ -60,14 +60,21 @@ export async function inheritDelivered(
   await writer.append({ seq: 1, parts: [Buffer.from(lines.join(''))] });
 }
 
-/** Releases what a job holds in external systems (2). Returns a warning for each failure. */
+/**
+ * Releases what a job holds in external systems (2). Returns a warning for each failure.
+ * @param what the sources of server views hand nothing over to a restored job, so they go with the sinks too
+ */
 export async function releaseJob(
   job: Job,
-  what: 'sources' | 'sinks' | 'all',
+  what: 'sources' | 'server views' | 'sinks' | 'all',
   host: ConnectorHost,
 ): Promise<string[]> {
-  const sources = what === 'sinks' ? [] : job.spec.sources.map((_, i) => boundReader(job, i));
-  const all = [...sources, ...(what === 'sources' ? [] : sinksOf(job).map(boundSink))];
+  const hasSources = what === 'sources' || what === 'all';
+  const hasSinks = what === 'sinks' || what === 'all';
+  const sources = job.spec.sources.map(({ isServerView }, i) =>
+    hasSources || isServerView ? boundReader(job, i) : null,
+  );
+  const all = [...sources, ...(hasSinks ? sinksOf(job).map(boundSink) : [])];
   const warnings = await Promise.all(all.map((bound) => bound && release(bound, host)));
   return warnings.filter((warning) => warning !== null);
 }

@@ -39,7 +39,7 @@ import {
 } from '../../job/index.ts';
 import { AT_SAVEPOINT, endedAtSavepoint, isResting, type Leader } from '../../leader/index.ts';
 import type { JobOperators } from '../package/operators.ts';
-import { connectorHost } from '../resolve/external-systems.ts';
+import { connectorHost, releaseJob } from '../resolve/external-systems.ts';
 import { openResults } from '../results/open-results.ts';
 import type { LetterRetry } from '../retry/letter-retry.ts';
 import { isRereading } from '../runs/consumed-input.ts';
@@ -309,6 +309,14 @@ class SavepointWriter {
     const notes = plan.spec.sources.flatMap(
       (_, i) => savepointTerms(plan, i, null).handsOver?.note ?? [],
     );
+    if (isFinal) {
+      const problems = await releaseJob(
+        plan,
+        'server views',
+        connectorHost(this.#options, plan.id),
+      );
+      notes.push(...problems.map((problem) => `warning: ${problem}`));
+    }
     const open = await this.#options.letters.countOpen(plan.id);
     if (open > 0) {
       const subject = open === 1 ? '1 dead letter is' : `${open} dead letters are`;

@@ -1,16 +1,14 @@
 """Helpers for a query that reads a PostgreSQL view and keeps it up to date.
 
 The view is *expanded*: its definition becomes part of the query, which then follows the tables behind it
-(`graph/followed_views.py`). Its results must equal PostgreSQL's, so no row may be rejected. They may also have no key,
-in which case the sink deletes old rows by all their values.
+(`graph/followed_views.py`). Its results may have no key, in which case the sink deletes old rows by all their
+values.
 """
 
 from __future__ import annotations
 
 import json
-from time import time_ns
 
-from ..._errors import NarrowTypesError
 from ...sql.api import Meaning, Table
 
 TYPE_CHECKING = False
@@ -34,23 +32,6 @@ def view_tables(node: Query) -> dict[str, Table]:
             meanings[column] = Meaning.from_json(fields).of_column(columns[column])
         tables[name] = Table(columns, followed=True, meanings=meanings)
     return tables
-
-
-def view_failure(node: Query, cause: str, has_flushed: bool) -> NarrowTypesError:
-    """The error that fails the job when a row of a view would be rejected.
-
-    A resumed job would meet the same change again, so this asks for a rebuild from a new snapshot. After the first
-    flush that happens at once, because a later change, even in the same transaction, may have corrected the row.
-    """
-    assert node.expansion is not None
-    names = ', '.join(dict.fromkeys(view['name'] for view in node.expansion.views.values()))
-    problem = f'a row makes the query fail: {cause.rstrip(".")}'
-    # This reuses the request for wider types. The engine rebuilds automatically only if that names a column and differs
-    # from the previous request, so it gets a dummy column with the current time.
-    columns = [('row', str(time_ns()))] if has_flushed else []
-    request = {'problem': problem, 'table': names, 'columns': columns}
-    advice = 'correct the row or the view, and run the same command again to rebuild the results'
-    return NarrowTypesError(f'{names}: {problem}; {advice}', request)
 
 
 def rows_of_changes(changes: bytes) -> tuple[list[bytes], list[bytes]]:

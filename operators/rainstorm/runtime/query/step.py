@@ -307,12 +307,8 @@ class QueryOperator(QueryTables):
         self._due_with_backlog_at = began + backlog_rest
 
     def _flush_view(self, in_parts: bool = True) -> None:
-        try:
+        with self._blaming_views():
             self.state.flush(in_parts and self.context.commits_parts)
-        except DataError as error:
-            if self.node.expansion is None:
-                raise
-            raise self._view_failure(error.cause) from None
         if late := self.state.view.take_late_changes():
             if refusal := self._stray_refusal():
                 raise UnsupportedError(refusal)
@@ -355,7 +351,7 @@ class QueryOperator(QueryTables):
         is_first = 'has flushed' not in self.state.task.data
         for sink in self.applied:
             sink.begin(binding.plan.each_output()[sink.output], is_first)
-        with refusing():
+        with refusing(), self._blaming_views():
             self.count(self.node, 0, results.drain(self.state.view, is_first))
         if self.has_parts:
             return

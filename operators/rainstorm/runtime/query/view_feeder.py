@@ -6,6 +6,8 @@ query's operator: `TypedTables` below it widens the column types, and `QueryTabl
 
 from __future__ import annotations
 
+from contextlib import contextmanager
+
 from ..._dataclass import replace
 from ...graph.nodes import Source
 from ...graph.query import MESSAGES, ROWS, Query
@@ -15,6 +17,7 @@ from ...sql.api import (
     JSON_LINES,
     NOT_GIVEN,
     RELAYED_CHANGES,
+    DataError,
     Format,
     Guesses,
     Split,
@@ -23,11 +26,11 @@ from ...sql.api import (
 from ..chunk import FOREVER
 from ..context import UnsupportedError
 from ..wrong_clocks import SplitCheck, WrongClocks
-from .followed_views import view_failure
 from .typed_tables import TypedTables
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Iterator
 
     from ...formats.data_types import DataType
     from ...sql.api import Absorbed, Horizon
@@ -98,14 +101,19 @@ class ViewFeeder(TypedTables):
 
         def absorb(guesses: Guesses) -> Absorbed:
             spelled = [self.spelled(side, block, guesses) for block in blocks]
-            return self.state.view.absorb(
-                table.name, spelled, layout, self._split, is_ordered, repairs, may_reorder, guesses, horizon
-            )
+            try:
+                return self.state.view.absorb(
+                    table.name, spelled, layout, self._split, is_ordered, repairs, may_reorder, guesses, horizon
+                )
+            except DataError as error:
+                if not table.is_of_view:
+                    raise
+                raise self._batch_failure(table.name, blocks, layout, error.cause) from None
 
         absorbed = self.widening(side, absorb, given)
         if absorbed.rejected and table.is_of_view:
             _, problem = absorbed.rejected[0]
-            raise self._view_failure(f'{problem} (in {table.name})')
+            raise self._batch_failure(table.name, blocks, layout, f'{problem} (in {table.name})')
         self.state.note_respelled(table.name, absorbed.respelled)
         if absorbed.is_truncating and self.state.binding.schemas[side].is_partitioned:
             raise UnsupportedError(
@@ -123,8 +131,27 @@ class ViewFeeder(TypedTables):
         """For a table whose watermark the view keeps."""
         return WrongClocks(self.context, self.state, self.node.label, self.node.tables[side].ahead)
 
-    def _view_failure(self, cause: str) -> UnsupportedError:
-        return view_failure(self.node, cause, 'has flushed' in self.state.task.data)
+    def _batch_failure(self, table: str, blocks: list[bytes], layout: Format, cause: str) -> UnsupportedError:
+        """The error for a batch of a followed view's table that has a failing row."""
+        from .failed_views import view_failure, views_failing_batch
+
+        with self.context.unhurried:
+            views = views_failing_batch(self.node, self.state.binding, table, blocks, layout)
+        return view_failure(self.context.graph, self.node, views, cause, 'has flushed' in self.state.task.data)
+
+    @contextmanager
+    def _blaming_views(self) -> Iterator[None]:
+        """Turns a value that fails a flush into the failure of the followed views that need it, if there are any."""
+        try:
+            yield
+        except DataError as error:
+            if self.node.expansion is None:
+                raise
+            from .failed_views import view_failure, views_of_statement
+
+            views = views_of_statement(self.node, self.state.binding, error.statement)
+            has_flushed = 'has flushed' in self.state.task.data
+            raise view_failure(self.context.graph, self.node, views, error.cause, has_flushed) from None
 
     def _is_satisfied(self, side: int) -> bool:
         """Whether the rest of a bounded table can be skipped."""

@@ -282,6 +282,20 @@ def _assign_statements(noted: NotedPlan, layout: _Layout, views: Sequence[ShownV
         owner.statements.append(position)
 
 
+def outputs_of_statement(plan: Plan, position: int) -> set[int]:
+    """The outputs whose results depend on a statement. The store that one fills is a cause of later ones."""
+    outputs = set()
+    filled: set[str] = set()
+    for number, statement in enumerate(plan.statements):
+        if number != position and filled.isdisjoint(statement.causes):
+            continue
+        if statement.store == RESULT:
+            outputs.add(_output_number(plan, statement.query))
+        else:
+            filled.add(statement.store)
+    return outputs if outputs and not plan.is_whole else set(range(len(plan.each_output())))
+
+
 def _output_number(plan: Plan, query: str) -> int:
     """The output to which a statement adds results. Its number is the last column (`outputs.py`)."""
     tag = re.search(rf'\b(\d+)::INTEGER AS c{len(plan.stores[-1].types) - 1}\b', query) if plan.outputs else None

@@ -108,9 +108,10 @@ class SqlError(Exception):
 class DataError(SqlError):
     """A value has failed a running query. `cause` is DuckDB's message, without a remedy."""
 
-    def __init__(self, message: str, cause: str) -> None:
+    def __init__(self, message: str, cause: str, statement: int | None = None) -> None:
         super().__init__(message)
         self.cause = cause
+        self.statement = statement  # its position in the plan, if one of a flush has failed
 
 
 class LibraryError(SqlError):

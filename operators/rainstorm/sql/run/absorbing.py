@@ -14,7 +14,7 @@ from functools import cached_property
 
 from ..._patterns import lazy_pattern
 from ..duckdb.database import Database
-from ..duckdb.errors import DuckError, SqlError
+from ..duckdb.errors import DataError, DuckError
 from ..duckdb.text import bind
 from ..plan import Input
 from ..read.postgres_values import requests_after_overflow
@@ -133,4 +133,4 @@ class Insertion:
         problem = f'a result from {self._spec.name} has too many digits ({error.summary.partition(". ")[0]})'
         if can_repeat and (requests := requests_after_overflow(self._spec.meanings)):
             raise NarrowTypes(requests, problem) from None
-        raise SqlError(f'{problem}; cast an operand to DOUBLE, and start over with --restart') from None
+        raise DataError(f'{problem}; cast an operand to DOUBLE, and start over with --restart', problem) from None

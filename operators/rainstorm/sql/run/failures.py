@@ -18,7 +18,7 @@ _USE_TRY = (
 
 
 @contextmanager
-def reported() -> Iterator[None]:
+def reported(statement: int | None = None) -> Iterator[None]:
     try:
         yield
     except DuckError as error:
@@ -32,4 +32,4 @@ def reported() -> Iterator[None]:
         elif str(error).startswith('Out of Memory'):
             remedy = ' Allow the job more memory.'
         message = f'the query failed: {error.summary.rstrip(".")}.{remedy}'
-        raise DataError(message, error.summary) if error.is_about_data else SqlError(message) from error
+        raise DataError(message, error.summary, statement) if error.is_about_data else SqlError(message) from error

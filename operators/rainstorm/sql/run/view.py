@@ -164,7 +164,7 @@ class View(ViewInput):
             if is_bulk:
                 statement = replace(statement, query=first_query(self._database, self._plan, state.stores, n))
             timing = self.timings.charging(self.timings.statements, n)
-            with timing, nullcontext() if is_bulk else state.keeping_plans():
+            with reported(n), timing, nullcontext() if is_bulk else state.keeping_plans():
                 self._run(statement, values, stored_rows)
         if is_bulk:
             allow_optimizers(self._database, FOR_CHANGES)

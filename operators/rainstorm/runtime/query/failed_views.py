@@ -1,0 +1,74 @@
+"""Fails a query when a row fails one of its PostgreSQL views, and says which views are at fault.
+
+Their results must equal PostgreSQL's, so no row may be rejected. A resumed job would meet the same change again, so the
+error asks for a rebuild from a new snapshot. A later change, even in the same transaction, may have corrected the row.
+If a view fails on a snapshot too, the rebuild gives it to the server where it can.
+"""
+
+from __future__ import annotations
+
+from contextlib import closing
+from time import time_ns
+
+from ..._errors import NarrowTypesError
+from ...graph.view_uses import view_uses
+from ...sql.api import DataError, NarrowTypes, View, compile_query, outline_of, outputs_of_statement
+from .planning import tables_of
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from ...graph.graph import Graph
+    from ...graph.query import Query
+    from ...sql.api import Format
+    from .binding import Binding
+
+
+def view_failure(graph: Graph, node: Query, names: Sequence[str], cause: str, has_flushed: bool) -> NarrowTypesError:
+    """The error for the views with these names in the query."""
+    assert node.expansion is not None
+    views = [node.expansion.views[name] for name in names]
+    subject = ', '.join(dict.fromkeys(view['name'] for view in views)) or node.label
+    problem = f'a row makes the query fail: {cause.rstrip(".")}'
+    # This reuses the request for wider types. The engine rebuilds automatically only if that names a column and differs
+    # from the previous request.
+    request: dict[str, object] = {'problem': problem, 'table': subject}
+    if has_flushed:
+        request['columns'] = [('row', str(time_ns()))]
+    else:
+        needs_engine = {use['path'] for use in view_uses(graph) if use['refresh'] == 'engine' or use['sinks'] is None}
+        movable = {view['path']: view['digest'] for view in views if view['path'] not in needs_engine}
+        request.update(columns=list(movable.items()), failedViews=movable)
+    advice = 'correct the row or the view, and run the same command again to rebuild the results'
+    return NarrowTypesError(f'{subject}: {problem}; {advice}', request)
+
+
+def views_of_statement(node: Query, binding: Binding, statement: int | None) -> list[str]:
+    """The engine's views whose outputs need this statement of the plan. Without one, any of them may have failed."""
+    assert node.expansion is not None and binding.plan is not None
+    names = [name for name, view in node.expansion.views.items() if 'server' not in view]
+    if statement is None:
+        return names
+    read = outline_of(node.text).read_views
+    outputs = outputs_of_statement(binding.plan, statement)
+    return [name for name in names if any(name in read[output] for output in outputs)]
+
+
+def views_failing_batch(node: Query, binding: Binding, table: str, blocks: list[bytes], layout: Format) -> list[str]:
+    """A plan checks a table's rows for all of its readers at once, so this tries the batch on each view alone."""
+    assert node.expansion is not None
+    expansion = node.expansion
+    readers = [name for name, view in expansion.views.items() if any(base['name'] == table for base in view['tables'])]
+    if len(readers) == 1:
+        return readers
+    tables = tables_of(node, binding.schemas)
+
+    def fails(name: str) -> bool:
+        with closing(View(compile_query(expansion.script_of(name), tables, (), node.time_zone))) as view:
+            try:
+                return bool(view.absorb(table, blocks, layout).rejected)
+            except (DataError, NarrowTypes):
+                return True
+
+    return [name for name in readers if fails(name)] or readers

@@ -1,0 +1,130 @@
+/** Jobs with views that PostgreSQL computes. The refresh cycle has tests of its own. */
+
+import test from 'ava';
+import type { ExplainedView } from '../../../src/job/index.ts';
+import { until } from '../../helpers/poll.ts';
+import { serialTest } from './followed-run.ts';
+import { PostgresServer, postgresMissing } from './server.ts';
+import { ViewShop } from './view-shop.ts';
+
+const server = new PostgresServer();
+const LISTS =
+  'CREATE VIEW lists AS SELECT store, json_agg(id ORDER BY id) AS ids FROM orders GROUP BY 1';
+
+test.before(() => (postgresMissing === null ? server.start() : undefined));
+test.after.always(() => server.remove());
+
+function publications(shop: ViewShop): Promise<string[]> {
+  return shop.sql(
+    `SELECT pubname FROM pg_publication WHERE pubname ~ '^rainstorm_${shop.schema}_'`,
+  );
+}
+
+/** The views of which the job has said that the server computes them. */
+function announced(stderr: string): string[] {
+  const notices = stderr
+    .replace(/\s+/g, ' ')
+    .matchAll(/the view \w+\.(\w+) is (?:now )?refreshed/g);
+  return [...notices].map(([, view]) => view);
+}
+
+serialTest(
+  'the server gets each view that the engine refuses, and a stop catches up',
+  async (t) => {
+    const more = `${LISTS}; CREATE VIEW odd AS SELECT 1 AS n, point(1, 2) AS "N", 3 AS __w, 4 AS "a""b'", 5 AS rowid;
+    CREATE TABLE notes (body text); CREATE VIEW keyless AS TABLE notes;
+    CREATE TABLE hits (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (2 * id) STORED);
+    CREATE VIEW doubled AS TABLE hits; CREATE VIEW counted AS SELECT count(*) AS n FROM hits`;
+    const shop = await ViewShop.create(t, server, 'mixed', more);
+    const views = ['lists', 'counted', 'odd', 'keyless', 'doubled'];
+    const running = shop.start(shop.copying(views, '--freshness', '1min'));
+    for (const view of views) await shop.untilEqual(running, `live_${view}`, `TABLE ${view}`);
+    t.deepEqual(announced(running.stderr()), ['lists', 'odd', 'keyless', 'doubled']);
+    t.deepEqual(await shop.columnsOf('live_odd'), await shop.columnsOf('odd'));
+
+    await shop.sql(`INSERT INTO notes VALUES ('a'); UPDATE notes SET body = 'b';
+    INSERT INTO hits VALUES (4); DELETE FROM orders WHERE store = 1`);
+    await shop.place.done(t, ['stop', 'mixed']);
+    t.is((await running.ended).code, 0);
+    t.deepEqual(await shop.sql('SELECT * FROM live_lists, live_keyless, live_doubled'), [
+      '2|[2]|b|4|8',
+    ]);
+    t.deepEqual(await publications(shop), []);
+  },
+);
+
+serialTest('plan shows each method, and other uses of such a view are refused', async (t) => {
+  const shop = await ViewShop.create(t, server, 'planned', LISTS);
+  const [, ...file] =
+    shop.script(`COPY (FROM @lists ORDER BY store) TO @a; COPY (FROM @sales) TO @b;
+    COPY (FROM @paid) TO @c (refresh 'server')`);
+  const { views } = await shop.place.list<{ views: ExplainedView[] }>('plan', ...file);
+  t.like(views, [
+    { name: 'planned.lists', method: 'key', key: ['store'] },
+    { name: 'planned.sales', method: 'engine', key: ['city'], reason: null },
+    { name: 'planned.paid', method: 'key', key: ['id'], reason: null },
+  ]);
+  t.regex(views[0].reason ?? '', /json/);
+  t.regex(views[0].missingIndexes.join(), /orders.*store/);
+
+  await server.sql('CREATE DATABASE other');
+  const elsewhere = shop.url('a').replace(/\w+\/planned\./, 'other/');
+  const refusals = {
+    'COPY (SELECT store FROM @lists) TO @a':
+      /json.* does more with its rows .* follow that table here/,
+    'FROM @lists': /stdout is not one/,
+    [`COPY (FROM @lists) TO '${elsewhere}'`]: /other\/a is in another/,
+  };
+  for (const [script, refusal] of Object.entries(refusals)) {
+    const { code, stderr } = await shop.place.run(shop.script(script));
+    t.not(code, 0);
+    t.regex(stderr.replace(/\s+/g, ' '), refusal);
+  }
+  t.deepEqual(await publications(shop), []);
+});
+
+serialTest('only the views that fail in the engine move, and a savepoint keeps that', async (t) => {
+  const more = `UPDATE orders SET items = 0 WHERE id = 1;
+    CREATE VIEW shares AS SELECT id, 12 / items AS share FROM orders;
+    CREATE VIEW means AS SELECT store, 12 / min(items) AS share FROM orders GROUP BY 1`;
+  const shop = await ViewShop.create(t, server, 'moved', more);
+  const views = ['paid', 'shares', 'means'];
+  const first = shop.start(shop.copying(views));
+  await shop.untilEqual(first, 'live_paid', 'TABLE paid');
+  await until(() => /live_shares is stale/.test(first.stderr()), { what: 'the warning' });
+  await shop.sql('UPDATE orders SET items = 4 WHERE id = 1');
+  await shop.untilEqual(first, 'live_shares', 'TABLE shares');
+  t.deepEqual(announced(first.stderr()), ['shares', 'means'], first.stderr());
+
+  await shop.sql('CREATE OR REPLACE VIEW paid AS SELECT * FROM orders WHERE random() < 2');
+  await shop.untilEqual(first, 'live_paid', 'TABLE paid');
+  await shop.place.done(t, ['savepoint', 'moved', 'point', '--stop']);
+  t.deepEqual(announced((await first.ended).stderr), ['shares', 'means', 'paid']);
+  t.deepEqual(await publications(shop), []);
+  await shop.sql('DELETE FROM orders WHERE id = 2');
+  const second = shop.start(shop.copying(views, '--from', 'point'));
+  for (const view of views) await shop.untilEqual(second, `live_${view}`, `TABLE ${view}`);
+});
+
+serialTest('an update moves a view to the engine and back, until the table is taken', async (t) => {
+  const shop = await ViewShop.create(t, server, 'edited');
+  const running = shop.start(shop.copying(['sales'], '--refresh', 'server'));
+  await shop.untilEqual(running, 'live_sales', 'TABLE sales');
+  const lasting =
+    "SELECT count(*) FROM pg_replication_slots WHERE slot_name ~ 'edited' AND NOT temporary";
+  for (const [mode, slots] of Object.entries({ auto: '1', server: '0' })) {
+    await shop.place.done(t, ['update', 'edited', '--refresh', mode]);
+    await until(async () => (await shop.sql(lasting))[0] === slots, { what: `${slots} slots` });
+    await shop.sql('UPDATE orders SET total = total + 1');
+    await shop.untilEqual(running, 'live_sales', 'TABLE sales');
+  }
+  const before = await shop.sql('TABLE live_sales ORDER BY 1');
+  await shop.sql(
+    "UPDATE rainstorm_progress SET job = 'abc rival' WHERE writer ~ '^owner'; DELETE FROM orders",
+  );
+  t.regex(
+    (await running.ended).stderr.replace(/\s+/g, ' '),
+    /the job rival \(abc\) has taken over/,
+  );
+  t.deepEqual(await shop.sql('TABLE live_sales ORDER BY 1'), before);
+});
