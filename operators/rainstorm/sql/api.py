@@ -265,6 +265,7 @@ __all__ = [
     'needs_text',
     'null_paths',
     'outline_of',
+    'outputs_of_statement',
     'parse_line',
     'parse_sql_type',
     'plan_transition',

@@ -2,9 +2,11 @@
 
 import test from 'ava';
 import type { ExplainedView } from '../../../src/job/index.ts';
+import { present } from '../../../src/core/index.ts';
+import { Cluster } from '../../cluster/cluster.ts';
 import { until } from '../../helpers/poll.ts';
 import { serialTest } from './followed-run.ts';
-import { PostgresServer, postgresMissing } from './server.ts';
+import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
 import { ViewShop } from './view-shop.ts';
 
 const server = new PostgresServer();
@@ -127,4 +129,30 @@ serialTest('an update moves a view to the engine and back, until the table is ta
     /the job rival \(abc\) has taken over/,
   );
   t.deepEqual(await shop.sql('TABLE live_sales ORDER BY 1'), before);
+});
+
+serialTest('a cluster moves a view to the server, and survives the loss of its node', async (t) => {
+  const shop = await ViewShop.create(t, server, 'spread');
+  const cluster = await Cluster.make([], null, { hasConnectors: true, env: { PGPASSWORD: PASSWORD } });
+  t.teardown(() => cluster.close());
+  const nodes = await cluster.grow(3);
+  await cluster.voters(3);
+  await cluster.whole();
+  const [view, table] = ['paid', 'live_paid'].map((name) => server.directUrl(`spread.${name}`));
+  const file = shop.place.write('spread.sql', `COPY (FROM '${view}') TO '${table}'`);
+  const { code, stderr } = await cluster.run(['run', file, '--follow', '--detach', '--cluster', nodes[0].address]);
+  t.is(code, 0, stderr);
+  await shop.untilEqual(null, 'live_paid', 'TABLE paid');
+  await shop.sql("CREATE OR REPLACE VIEW paid AS SELECT * FROM orders WHERE json_typeof(to_json(id)) = 'number'");
+  await shop.untilEqual(null, 'live_paid', 'TABLE paid');
+
+  const service = await nodes[0].serve();
+  const version = (await service.jobs()).findLast(({ replaces }) => replaces !== undefined);
+  const { job } = present(version, 'the job has a new version');
+  t.true((await service.spec(job)).sources[0].isServerView);
+  const tasks = await service.tasks(job).finally(() => service.close());
+  const refresher = tasks.find(({ stage }) => stage === 0);
+  await present(nodes.find(({ address }) => address === refresher?.vm), 'a node runs the source').kill();
+  await shop.sql('DELETE FROM orders WHERE id = 1');
+  await shop.untilEqual(null, 'live_paid', 'TABLE paid');
 });

@@ -23,7 +23,7 @@ from time import monotonic
 from ..._errors import UnsupportedError
 from ..._warnings import warn
 from ...graph.query import Query
-from ...sql.api import MERGE, DataError, read_marks
+from ...sql.api import MERGE, read_marks
 from ..chunk import FOREVER
 from ..sinks import LineSink
 from .consumers import keeps_arrays, output_operators
