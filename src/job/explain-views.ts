@@ -29,6 +29,8 @@ export interface ExplainedView {
   readonly innerMaterializedViews: readonly string[];
 }
 
+type Named = Pick<StoredView, 'schema' | 'name' | 'server'>;
+
 /** A server's view is left out until its source has been checked. */
 export function explainViews(spec: JobSpec): ExplainedView[] {
   return viewsOf(spec.queries).flatMap((view) => {
@@ -40,7 +42,7 @@ export function explainViews(spec: JobSpec): ExplainedView[] {
   });
 }
 
-function explainEngineView(view: StoredView, key: readonly string[]): ExplainedView {
+export function explainEngineView(view: Named, key: readonly string[]): ExplainedView {
   return {
     name: `${view.schema}.${view.name}`,
     method: 'engine',
@@ -53,7 +55,7 @@ function explainEngineView(view: StoredView, key: readonly string[]): ExplainedV
   };
 }
 
-function explainServerView(view: StoredView, refresh: PlannedRefresh): ExplainedView {
+export function explainServerView(view: Named, refresh: PlannedRefresh): ExplainedView {
   const { kind, reason, ...details } = refresh;
   return {
     name: `${view.schema}.${view.name}`,

@@ -85,7 +85,8 @@ export {
 } from './explain-plan.ts';
 export {
   type ExplainedView,
-  explainViews,
+  explainEngineView,
+  explainServerView,
   methodText,
   notesOnServerViews,
   type PlannedRefresh,

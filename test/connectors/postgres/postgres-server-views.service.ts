@@ -39,7 +39,7 @@ serialTest(
     CREATE VIEW doubled AS TABLE hits; CREATE VIEW counted AS SELECT count(*) AS n FROM hits`;
     const shop = await ViewShop.create(t, server, 'mixed', more);
     const views = ['lists', 'counted', 'odd', 'keyless', 'doubled'];
-    const running = shop.start(shop.copying(views, '--freshness', '1min'));
+    const running = shop.start(shop.copying(views, '--freshness', '1h'));
     for (const view of views) await shop.untilEqual(running, `live_${view}`, `TABLE ${view}`);
     t.deepEqual(announced(running.stderr()), ['lists', 'odd', 'keyless', 'doubled']);
     t.deepEqual(await shop.columnsOf('live_odd'), await shop.columnsOf('odd'));

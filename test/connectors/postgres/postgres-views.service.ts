@@ -10,6 +10,7 @@ import { PostgresServer, postgresMissing } from './server.ts';
 import { ViewShop } from './view-shop.ts';
 
 const server = new PostgresServer();
+const IN_ENGINE = ['--refresh', 'engine'];
 const BASKETS = 'SELECT status, total, items FROM orders';
 
 test.before(() => (postgresMissing === null ? server.start() : undefined));
@@ -112,7 +113,7 @@ serialTest('a view is refused at submission, and a dry run changes nothing', asy
   };
   for (const [query, refusal] of Object.entries(refusals)) {
     const words = ['sql', shop.withUrls(query), '--follow', '--to', shop.url('out')];
-    const { code, stderr } = await shop.place.run(words);
+    const { code, stderr } = await shop.place.run([...words, ...IN_ENGINE]);
     t.not(code, 0);
     t.regex(stderr.replace(/\s+/g, ' '), refusal);
   }
@@ -205,7 +206,7 @@ serialTest('a view may be dropped while the job reads its definition', async (t)
 
 serialTest('a definition that cannot be matched fails the job until it is corrected', async (t) => {
   const shop = await ViewShop.create(t, server, 'unmatched');
-  const words = shop.copying(['sales']);
+  const words = shop.copying(['sales'], ...IN_ENGINE);
   const first = shop.start(words);
   await shop.untilEqual(first, 'live_sales', 'TABLE sales');
   const before = await shop.sql('TABLE live_sales ORDER BY 1');
@@ -216,7 +217,7 @@ serialTest('a definition that cannot be matched fails the job until it is correc
   t.is(code, 1);
   t.regex(
     stderr.replace(/\s+/g, ' '),
-    /new definition: cannot follow .* view unmatched.paid: .*random/,
+    /new definition.* cannot follow .* view unmatched.paid: .*random/,
   );
   t.deepEqual(await shop.sql('TABLE live_sales ORDER BY 1'), before);
   t.regex((await shop.place.run(['verify', 'unmatched', '--source'])).stderr, /it is failed/);
@@ -234,7 +235,7 @@ serialTest(
       `CREATE VIEW shares AS SELECT id, 12 / items AS share FROM orders;
      CREATE VIEW means AS SELECT store, 12 / sum(items + 1) AS share FROM orders GROUP BY 1`,
     );
-    const words = shop.copying(['shares', 'means', 'baskets']);
+    const words = shop.copying(['shares', 'means', 'baskets'], ...IN_ENGINE);
     let running = shop.start(words);
     await shop.untilEqual(running, 'live_shares', 'TABLE shares');
     await shop.sql(
@@ -370,7 +371,7 @@ serialTest('a view survives a reattached partition and a swapped table', async (
     CREATE VIEW mixed AS SELECT id, city FROM low JOIN stores USING (id)`;
   const shop = await ViewShop.create(t, server, 'swapped', more);
   const refusalOf = async (views: string[]): Promise<string> =>
-    (await shop.place.run(shop.copying(views, '--dry-run', '--json'))).stdout;
+    (await shop.place.run(shop.copying(views, '--dry-run', '--json', ...IN_ENGINE))).stdout;
   t.regex(
     await refusalOf(['doubled']),
     /view swapped.doubled: it reads the generated column twice/,
