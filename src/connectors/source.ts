@@ -20,6 +20,7 @@ import type { FieldTypes, JobPlan, JobWarning } from '../job/index.ts';
 import type { KernelPool, RoutedBlock, TupleRoutes } from '../kernels/index.ts';
 import type { FunctionProcess } from '../operator/index.ts';
 import type { TableVersion } from '../tuples/index.ts';
+import type { ViewRefresh } from '../wire/index.ts';
 import type { Splits } from './splits.ts';
 
 /**
@@ -193,6 +194,8 @@ export interface Source {
   findEnd?(wall: number): Promise<SourceEnd | null>;
   /** How many rows of a snapshot it has copied, while that copy keeps it from giving any. */
   readonly copying?: number | undefined;
+  /** The views that it has PostgreSQL refresh. */
+  readonly views?: readonly ViewRefresh[] | undefined;
   /** How many records it has rejected since the job began. */
   readonly rejected?: number;
   /** `unreadBytes` in records, for a source that knows it. */

@@ -43,6 +43,7 @@ export { backlogsOf, costOf, describeLimit, type Limit, limitOf, tuplesOfOne } f
 export type { StopMode, SubmitOptions } from './requests.ts';
 export { checkUpdatable } from './requests.ts';
 export { TaskPlacement } from './scheduler.ts';
+export { describeStaleViews } from './server-views.ts';
 export { inputStages, queuedFor, resultCount, sentTo, writingStages } from './stage-graph.ts';
 export {
   type AttemptPhase,

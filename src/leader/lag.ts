@@ -22,6 +22,7 @@ export function viewLag({ plan, attempts }: JobRun): LagView {
   const passedMs = Math.max(0, ...sources.map((gauge) => gauge?.lag?.passedMs ?? 0));
   let lagMs = 0;
   for (const gauge of gauges) {
+    for (const view of gauge.views ?? []) lagMs = Math.max(lagMs, view.lagMs);
     const { waitingMs = 0 } = gauge.lag ?? {};
     if (waitingMs === 0) continue;
     lagMs = Math.max(lagMs, sources.includes(gauge) ? waitingMs : passedMs + waitingMs);

@@ -9,6 +9,7 @@ import { stageSpecOf } from '../job/index.ts';
 import {
   splitLag,
   splitMovable,
+  splitViewRefreshes,
   splitWatermark,
   type TaskReport,
   taskStateFromWire,
@@ -85,7 +86,8 @@ function updateGauge(
 ): TaskReport['counts'] {
   const { counts: withLag, watermark } = splitWatermark(report.counts);
   const { counts: withMovable, lag } = splitLag(withLag);
-  const { counts, isMovable } = splitMovable(withMovable);
+  const { counts: withViews, isMovable } = splitMovable(withMovable);
+  const { counts, views } = splitViewRefreshes(withViews);
   // Until an attempt has recovered, its counts are zero, so keep the previous ones.
   const isCounted =
     RECOVERED_STATES.has(taskStateFromWire(report.state)) ||
@@ -97,6 +99,7 @@ function updateGauge(
   gauge.rate = report.rate;
   gauge.lag = lag;
   gauge.isMovable = isMovable;
+  gauge.views = views;
   const { fault } = report;
   const isOutage = fault?.code === 'CONNECTOR_WAITING' || fault?.code === 'TABLE_NOT_RELOADED';
   // A failure does not end the outage, or a running command would announce that the connection is back.

@@ -7,6 +7,7 @@ import type { Counts, JobCause, JobState } from '../control/index.ts';
 import type { StagePart } from '../job/index.ts';
 import type { TimeShares } from './gauge.ts';
 import type { LagView } from './lag.ts';
+import type { ServerViews } from './server-views.ts';
 import type { AttemptPhase, JobEvent } from './state.ts';
 import type { WatermarkView } from './watermarks.ts';
 
@@ -51,7 +52,7 @@ export interface UnfitNode {
   readonly cause: string;
 }
 
-export interface JobView extends LagView {
+export interface JobView extends LagView, ServerViews {
   readonly job: string;
   readonly name: string;
   readonly state: JobState;

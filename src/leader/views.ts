@@ -29,6 +29,7 @@ import { viewLag } from './lag.ts';
 import { missingFieldRemarks } from './missing-fields.ts';
 import { operatorRemarks } from './operator-remarks.ts';
 import { holdersIn, tasksIn } from './rescale.ts';
+import { viewServerViews } from './server-views.ts';
 import { shareOf } from './shared-counts.ts';
 import type { JobRun, LeaderState } from './state.ts';
 import { viewUnfitNodes } from './unfit-nodes.ts';
@@ -83,6 +84,7 @@ export function viewJob(state: LeaderState, id: string): JobView | null {
     ...(isActive && jobWatermark(run, stages)),
     ...(isActive && viewUnfitNodes(state, run)),
     ...(isActive && viewLag(run)),
+    ...(isActive && viewServerViews(run)),
     ...(run === undefined ? {} : viewLate(run, stages)),
   };
 }

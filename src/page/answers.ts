@@ -6,7 +6,7 @@
  */
 import { humanBytes, humanCount, roughDuration } from '../core/index.ts';
 import { sumOfLate } from '../job/index.ts';
-import { isResting } from '../leader/index.ts';
+import { describeStaleViews, isResting } from '../leader/index.ts';
 import { backlogOf } from './backlog.ts';
 import { type ClusterFacts, deadOf, type Facts, type JobFacts, lateOf } from './facts.ts';
 import { trailingText } from './lag-text.ts';
@@ -142,6 +142,11 @@ function keepingUpReply({ jobs }: Facts): Reply {
     if (outages === undefined) continue;
     const about = { job, tab: 'tasks' } as const;
     return { says: `No, ${name} is paused`, isBad: true, more: outages[0], about };
+  }
+  for (const { view } of live) {
+    const [stale] = describeStaleViews(view);
+    if (stale !== undefined)
+      return { says: `No, ${view.name} has a stale view`, isBad: true, more: stale, about: 'jobs' };
   }
   const behind = live
     .map((facts) => ({ name: facts.view.name, job: facts.view.job, ...backlogOf(facts) }))

@@ -1,5 +1,6 @@
 /** How far behind a job is, and how long it will take, from what its stages count. */
 import { backlogsOf, tuplesOfOne } from '../leader/index.ts';
+import { SERVER_SHARE, TIMER_MS } from '../views/index.ts';
 import type { JobFacts } from './facts.ts';
 
 /** A job counts as behind once its lag exceeds its freshness by this much. */
@@ -37,8 +38,15 @@ export function backlogOf({ view, spec }: JobFacts): Backlog {
   return {
     tuples,
     behindMs,
-    isBehind: behindMs > (view.freshnessMs ?? 0) + BEHIND_MS,
+    isBehind: behindMs > (view.freshnessMs ?? 0) + restOfViews(view) + BEHIND_MS,
     isGrowing: wanted > speed * GROWTH_FACTOR,
     leftMs: isFollowed || !left.every(Number.isFinite) ? null : Math.max(0, ...left),
   };
+}
+
+/** How long the views that the server refreshes may wait by design: for their timer, or to limit the load. */
+function restOfViews({ serverViews = [] }: JobFacts['view']): number {
+  const costMs = serverViews.reduce((sum, view) => sum + view.costMs, 0);
+  const hasTimer = serverViews.some(({ method }) => method === 'timer');
+  return 2 * costMs + Math.max(costMs / SERVER_SHARE, hasTimer ? TIMER_MS : 0);
 }

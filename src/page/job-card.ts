@@ -6,6 +6,7 @@ import { humanCount, humanRate, roughDuration } from '../core/index.ts';
 import { sumOfLate } from '../job/index.ts';
 import {
   describeLimit,
+  describeStaleViews,
   describeUnfitNodes,
   describeWatermark,
   isResting,
@@ -17,6 +18,7 @@ import {
 import { type Backlog, backlogOf } from './backlog.ts';
 import { deadOf, type JobFacts, lateOf } from './facts.ts';
 import { flowRows, percent } from './flow-rows.ts';
+import { followedViewRows } from './followed-view-rows.ts';
 import { trailingText } from './lag-text.ts';
 import { stepGraph } from './step-graph.ts';
 import type { JobCard, TaskRow } from './view.ts';
@@ -27,6 +29,7 @@ export function jobCard(facts: JobFacts, at: number): JobCard {
   const backlog = backlogOf(facts);
   const dead = deadOf(facts);
   const steps = stepGraph(facts);
+  const followedViews = followedViewRows(facts);
   const hasViews = steps?.hasViews || steps?.boxes.some(({ kind }) => kind === 'sql');
   const [flow = [], ...branches] = view.stages.length === 0 ? [] : flowRows(facts, backlog, isLive);
   return {
@@ -43,6 +46,7 @@ export function jobCard(facts: JobFacts, at: number): JobCard {
     ...(branches.length > 0 && { branches }),
     ...(steps !== null && { steps }),
     ...(hasViews && { hasViews }),
+    ...(followedViews.length > 0 && { followedViews }),
     tasks: tasks.map(taskRow),
   };
 }
@@ -56,9 +60,11 @@ function warningOf(facts: JobFacts, backlog: Backlog): string {
   const { state, reason, outages } = facts.view;
   const dead = deadOf(facts);
   const late = sumOfLate(lateOf(facts), 'dropped');
+  const stale = describeStaleViews(facts.view);
   const texts: string[] = [];
   if (state === 'failed') texts.push(reason?.split('\n', 1)[0] ?? 'failed');
   else if (outages !== undefined) texts.push(...outages);
+  else if (stale.length > 0) texts.push(...stale);
   else if (!isResting(state) && backlog.isBehind) {
     const how = backlog.isGrowing ? 'lag increasing' : 'catching up';
     texts.push(`${roughDuration(backlog.behindMs)} behind, ${how}`);
@@ -82,7 +88,9 @@ function liveTexts(facts: JobFacts, backlog: Backlog): string[] {
       ? `, rate-limited to ${humanRate(source.wanted)}`
       : '';
   // If the job is behind or waits for a server, its warning already says so.
-  const isWarned = backlog.isBehind || view.outages !== undefined || view.unfitNodes !== undefined;
+  const isStale = describeStaleViews(view).length > 0;
+  const isWarned =
+    backlog.isBehind || isStale || view.outages !== undefined || view.unfitNodes !== undefined;
   const trailing = isWarned ? null : trailingText(facts, backlog);
   const lag = trailing === null ? [] : [trailing];
   if (bottleneck !== null) return [...lag, ...timeLeftTexts(backlog, ''), bottleneck];

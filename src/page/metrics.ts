@@ -142,6 +142,32 @@ function jobMetrics(jobs: readonly JobView[], nowMs: number): Metric[] {
       '1 for each member that cannot run a task of the job.',
       [...newest.values()].flatMap(unfitSamples),
     ),
+    ...serverViewMetrics([...newest.values()]),
+  ];
+}
+
+function serverViewMetrics(jobs: readonly JobView[]): Metric[] {
+  const views = jobs.flatMap(({ name, serverViews = [] }) =>
+    serverViews.map((view) => ({ ...view, job: name })),
+  );
+  const samples = (figure: (view: (typeof views)[number]) => number): Sample[] =>
+    views.map((view) => [{ job: view.job, table: view.table }, figure(view)]);
+  return [
+    gauge(
+      'rainstorm_view_stale',
+      '1 if PostgreSQL cannot refresh the view of this table, otherwise 0.',
+      samples(({ problem }) => Number(problem !== null)),
+    ),
+    gauge(
+      'rainstorm_view_lag_seconds',
+      'For how long the table may have differed from its view.',
+      samples(({ lagMs }) => lagMs / 1000),
+    ),
+    gauge(
+      'rainstorm_view_refresh_seconds',
+      'Duration of the last refresh of the table.',
+      samples(({ costMs }) => costMs / 1000),
+    ),
   ];
 }
 

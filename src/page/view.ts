@@ -57,7 +57,20 @@ export interface JobCard {
   readonly steps?: StepGraph;
   /** Present for a job with SQL. */
   readonly hasViews?: true;
+  /** Absent for a job that follows no view of PostgreSQL. */
+  readonly followedViews?: readonly FollowedViewRow[];
   readonly tasks: readonly TaskRow[];
+}
+
+/** A string is empty where it does not apply. */
+export interface FollowedViewRow {
+  readonly name: string;
+  readonly method: string;
+  readonly key: string;
+  readonly cost: string;
+  readonly lag: string;
+  readonly notes: readonly string[];
+  readonly problem: string;
 }
 
 /** The graph as the user wrote it: one box for each source, step and sink. */

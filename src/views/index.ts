@@ -5,6 +5,7 @@
 
 export { readSteadily } from './definition/steady-read.ts';
 export { ViewProblem } from './refresh/failures.ts';
+export { SERVER_SHARE } from './refresh/load-budget.ts';
 export { planRefresh } from './refresh/refresh-method.ts';
 export { Refresher } from './refresh/refresher.ts';
 export { OWN_TABLE_MARK, tableProblem } from './refresh/result-table.ts';
@@ -17,6 +18,7 @@ export type {
   ServerView,
   ViewStatus,
 } from './refresh/types.ts';
+export { TIMER_MS } from './refresh/view-state.ts';
 export type { Catalog, RelationName, Session } from './session.ts';
 export { quoteText } from './session.ts';
 export { ViewRefusal } from './translation/refusal.ts';

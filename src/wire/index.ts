@@ -81,3 +81,4 @@ export {
   taskStateFromWire,
   taskStateToWire,
 } from './task-words.ts';
+export { splitViewRefreshes, type ViewRefresh, withViewRefreshes } from './view-refreshes.ts';

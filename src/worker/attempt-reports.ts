@@ -7,6 +7,7 @@ import {
   toWireFault,
   withLag,
   withMovable,
+  withViewRefreshes,
   withWatermark,
 } from '../wire/index.ts';
 import type { TaskCounts } from './counts.ts';
@@ -23,8 +24,9 @@ export function reportOf(
   logFile: string,
 ): TaskReport {
   const problem = hasEnded(task) ? task.fault : outage;
+  const figures = withViewRefreshes({ ...counts }, task.views);
   const { job, stage, index, epoch } = attempt;
-  const declared = withMovable({ ...counts }, task.isMovable === true && !hasEnded(task));
+  const declared = withMovable(figures, task.isMovable === true && !hasEnded(task));
   return {
     kind: 'task-report',
     job,

@@ -131,6 +131,11 @@ const scenarios: readonly Scenario[] = [
     firing: { 0: [], 1: ['NodeUnfit'], 3: [] },
   },
   {
+    name: 'a view fails until a row is corrected',
+    series: { 'rainstorm_view_stale{instance="a",job="j",table="public.live"}': '1 1 1 0' },
+    firing: { 0: [], 1: ['ViewStale'], 3: [] },
+  },
+  {
     name: 'replicas are missing',
     series: { 'rainstorm_points{instance="a",health="short"}': '0 24x12 0' },
     firing: { 10: [], 11: ['CopiesMissing'], 14: [] },

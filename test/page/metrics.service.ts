@@ -54,6 +54,9 @@ const named = [
 const optional = [
   'rainstorm_disk_failed',
   'rainstorm_node_unfit',
+  'rainstorm_view_stale',
+  'rainstorm_view_lag_seconds',
+  'rainstorm_view_refresh_seconds',
   'rainstorm_freshness_seconds',
   'rainstorm_consumer_lag_records',
   'rainstorm_watermark_lag_seconds',

@@ -12,7 +12,7 @@ const BUSY = { freshnessMs: null, hasChanges: true, isAwaited: false };
 function refreshesPerHour(costs: readonly number[], freshnessMs: number | null): number[] {
   const budget = new LoadBudget();
   const views = costs.map((cost) => ({ cost, state: new ViewState(budget, 0) }));
-  for (let now = 0; now < HOUR_MS; now += 100) {
+  for (let now = 0; now < HOUR_MS; now += 250) {
     for (const { cost, state } of views) {
       if (state.isRunning && now >= state.startedAt + cost) state.succeed(1, cost, now);
       state.add('all');

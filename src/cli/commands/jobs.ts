@@ -3,6 +3,7 @@
 import type { Service } from '../../api/index.ts';
 import { humanCount, isFault, sleep } from '../../core/index.ts';
 import {
+  describeStaleViews,
   describeUnfitNodes,
   describeWatermark,
   isResting,
@@ -42,6 +43,7 @@ const jobColumns: readonly Shown<ListedJob>[] = [
     cell: (job) =>
       job.reason?.split('\n', 1)[0] ??
       job.outages?.[0] ??
+      describeStaleViews(job).at(0) ??
       describeUnfitNodes(job).at(0) ??
       buildOf(job) ??
       eventTimeOf(job),

@@ -151,6 +151,10 @@ export class ExternalSource implements Source {
     return this.position.offset;
   }
 
+  get views(): Source['views'] {
+    return this.#connected?.views;
+  }
+
   get copying(): number | undefined {
     return this.#connected?.copying;
   }

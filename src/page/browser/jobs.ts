@@ -2,6 +2,7 @@
 import { type ComponentChild, h } from 'preact';
 import { useState } from 'preact/hooks';
 import type { FlowPart, JobCard, StepGraph } from '../view.ts';
+import { FollowedViews } from './followed-views.ts';
 import type { Show } from './link.ts';
 import { type Stage, Steps } from './steps.ts';
 import { ViewGraph } from './view-graph.ts';
@@ -45,6 +46,7 @@ export function JobSection({ card, show }: JobProps): ComponentChild {
     steps === undefined || showsStages
       ? rows.map((row, number) => h(Row, { key: number, row, card, show }))
       : drawingOf(steps, stages),
+    card.followedViews && h(FollowedViews, { views: card.followedViews }),
   );
 }
 

@@ -130,6 +130,13 @@ groups:
         annotations:
           summary: 'Node {{ $labels.member }} cannot run {{ $labels.job }}: {{ $labels.cause }}'
           description: 'Other nodes run its tasks. Fix the cause, and restart the node.'
+      - alert: RainStormViewStale
+        expr: max by (job, table) (rainstorm_view_stale) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The table {{ $labels.table }} of job {{ $labels.job }} is stale'
+          description: 'PostgreSQL cannot refresh its view. `rainstorm jobs` shows the error.'
       - alert: RainStormNoLeader
         expr: max(rainstorm_has_leader) == 0
         for: 1m

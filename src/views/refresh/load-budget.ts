@@ -5,7 +5,7 @@
  * repays 100 ms, in equal parts for all debtors. So beside a view that takes a minute, a view that
  * takes 10 ms waits 200 ms.
  */
-const SHARE = 0.1;
+export const SERVER_SHARE = 0.1;
 
 export class LoadBudget {
   readonly #debts = new Map<symbol, number>();
@@ -25,11 +25,11 @@ export class LoadBudget {
     const own = this.debtOf(account, now);
     let repaidByThen = 0;
     for (const debt of this.#debts.values()) repaidByThen += Math.min(debt, own);
-    return now + repaidByThen / SHARE;
+    return now + repaidByThen / SERVER_SHARE;
   }
 
   #repay(now: number): void {
-    let available = (now - this.#repaidUntil) * SHARE;
+    let available = (now - this.#repaidUntil) * SERVER_SHARE;
     this.#repaidUntil = now;
     // What a small debt leaves of its part goes to the larger ones.
     const debtors = [...this.#debts].sort(([, a], [, b]) => a - b);

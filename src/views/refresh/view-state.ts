@@ -12,7 +12,7 @@ import type { RefreshMethod, ViewStatus } from './types.ts';
 
 /** The intervals that apply unless the user names a freshness: after a change, and on a timer. */
 export const INTERVAL_MS = 1000;
-const TIMER_MS = 10_000;
+export const TIMER_MS = 10_000;
 /** Cycles are at most this far apart, to notice migrations and to release the old snapshot. */
 export const IDLE_CYCLE_MS = 2000;
 /** A refresh that takes longer runs beside the others. */

@@ -39,7 +39,7 @@
  */
 import { type Fault, failpoint } from '../../core/index.ts';
 import { isHeldBehindStage, isPipe, sourceReaders } from '../../job/index.ts';
-import type { TaskLag } from '../../wire/index.ts';
+import type { TaskLag, ViewRefresh } from '../../wire/index.ts';
 import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
 import { QueuePace, sentTo } from '../channels/queue-pace.ts';
 import { windowScale } from '../channels/window-scale.ts';
@@ -120,6 +120,10 @@ export class SourceTask implements Task {
     const { phase } = this.#life;
     if (phase.kind !== 'running' || phase.live.lag === null) return null;
     return { ...phase.live.lag.current, freshnessMs: phase.live.resting?.watch.freshnessMs };
+  }
+
+  get views(): readonly ViewRefresh[] | undefined {
+    return this.#life.live?.source.views;
   }
 
   #slotVersions({ slots, log }: SourceSide): SlotVersions {
