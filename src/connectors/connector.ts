@@ -33,7 +33,7 @@ import type {
   DestinationOptions,
   GroupDestination,
 } from './destination.ts';
-import type { PinnedCommit, PinnedTable } from './pinned-rows.ts';
+import type { PinnedCommit, PinnedTable, PinnedView, ViewToPin } from './pinned-rows.ts';
 import type { ContentsFound, SavedContents, SinkFingerprint } from './sink-contents.ts';
 import type { Source, SourceOptions, SourcePosition } from './source.ts';
 import type { SourceInput } from './source-input.ts';
@@ -298,6 +298,11 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
     context: ConnectorContext<Options, SourceSpec>,
     views: readonly StoredView[],
   ): Promise<PinnedCommit>;
+  /** The same for a view that the server refreshes. A string is why its table is stale. */
+  pinView?(
+    context: ConnectorContext<Options, SourceSpec>,
+    wanted: ViewToPin,
+  ): Promise<PinnedView | string>;
   /** Whether its records are in order only within each of several partitions. */
   isPartitioned?(checked: Checked): boolean;
   /**

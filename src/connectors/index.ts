@@ -91,7 +91,7 @@ export { isParquetInput } from './parquet/parquet-text.ts';
 export { ParquetRows, parquetFile } from './parquet/read-parquet.ts';
 export { fixedFolder, isPattern, matcherOf } from './paths/file-pattern.ts';
 export { partitionValues } from './paths/partitions.ts';
-export type { CountedRow, PinnedCommit, PinnedTable } from './pinned-rows.ts';
+export type { CountedRow, PinnedCommit, PinnedTable, PinnedView } from './pinned-rows.ts';
 export { forgetPiped, makePipedFiles, PipedInput } from './pipes/piped-input.ts';
 export { changedFile, type RelocateOptions, relocateLogs, restoredPosition } from './relocate.ts';
 export { ConsumedLogs, consumedBytes } from './reread-logs.ts';

@@ -2,7 +2,7 @@
  * The snapshots that `rainstorm verify --source` compares: views at one commit, and the tables that
  * hold their results. Both are closed when their context's signal aborts.
  */
-import type { StoredView } from '../job/index.ts';
+import type { JobSink, StoredView } from '../job/index.ts';
 import type { SourcePosition } from './source.ts';
 
 /** All copies of one row. */
@@ -30,6 +30,28 @@ export interface PinnedCommit {
   release(): Promise<void>;
   /** @throws CONNECTOR_FAILED if the view has another definition by now */
   rows(view: StoredView): AsyncIterable<CountedRow>;
+}
+
+/** A view that the server refreshes into the table of `output`. */
+export interface ViewToPin {
+  readonly view: StoredView;
+  readonly output: JobSink;
+  /** Why the job reports this table as stale, or null. It throws if the job is not running. */
+  problemOf(table: string): string | null;
+}
+
+type Sides = Record<'view' | 'table', AsyncIterable<CountedRow>>;
+
+/** Such a view and its table, as of one refresh. */
+export interface PinnedView {
+  readonly commit: string;
+  /** With its present columns. */
+  readonly view: StoredView;
+  /** What may give the view other rows at the same snapshot, such as `the current time`. */
+  readonly hiddenInputs: readonly string[];
+  rows(): Sides;
+  /** The rows without the order within aggregated values; null if the view lists none. */
+  readonly unorderedRows: (() => Sides) | null;
 }
 
 /** A snapshot of a sink's table. */

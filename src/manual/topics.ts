@@ -69,7 +69,8 @@ export const groups = {
   Reference: {
     'sql-reference': 'statements, table functions, type inference and limits',
     'postgres-reference': 'options, requirements, transactions, migrations, mirrors',
-    'postgres-views': 'the SQL that a followed view may contain, and its digits',
+    'postgres-views': 'the views that the engine computes, and their digits',
+    'server-views': 'the views that PostgreSQL computes: methods, load and failures',
     'changes-reference': 'every rule for reruns, dry runs and edits',
     'release-changes': 'programs that releases read differently; corrected results',
     'cluster-reference': 'hosts files, SSH, size limits, HyDFS and mixed versions',

@@ -6,9 +6,12 @@
 export { readSteadily } from './definition/steady-read.ts';
 export { ViewProblem } from './refresh/failures.ts';
 export { SERVER_SHARE } from './refresh/load-budget.ts';
+export { findPin, requestPin } from './refresh/pins.ts';
+export { findView, type PreparedView, prepareView } from './refresh/prepared-view.ts';
 export { planRefresh } from './refresh/refresh-method.ts';
 export { Refresher } from './refresh/refresher.ts';
 export { OWN_TABLE_MARK, tableProblem } from './refresh/result-table.ts';
+export { beginAt } from './refresh/snapshot.ts';
 export type {
   ChangedRow,
   ChangeFeed,

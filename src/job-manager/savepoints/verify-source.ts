@@ -40,6 +40,7 @@ import { connectorHost } from '../resolve/external-systems.ts';
 import { hasEnded } from '../stored/job-disk.ts';
 import { type Cut, inconsistency, readCut } from './cut.ts';
 import type { SavepointOptions } from './take-savepoint.ts';
+import { verifyServerView } from './verify-server-view.ts';
 
 const POLL_MS = 50;
 /** How long the job may commit nothing on its way to the snapshot. */
@@ -71,12 +72,14 @@ export async function verifySource(
   const comparison = new Comparison(options, plan, whileHeld);
   const pairings = sinksOf(plan).map((output) => pairOf(plan, output));
   const pairs = pairings.filter((pairing) => 'view' in pairing);
-  if (pairs.length === 0) {
-    const [{ output, reason }] = pairings.filter((pairing) => 'reason' in pairing);
-    throw comparison.refused(`${subjectOf(output).id} is not compared: ${reason}`);
-  }
   const checks = new Map<JobSink, TableCheck>();
-  for (const [reader, group] of Map.groupBy(pairs, (pair) => pair.reader)) {
+  for (const pair of pairs.filter(({ view }) => view.server !== undefined))
+    checks.set(
+      pair.output,
+      await verifyServerView(options, pair, subjectOf(pair.output, pair.view)),
+    );
+  const inEngine = pairs.filter(({ view }) => view.server === undefined);
+  for (const [reader, group] of Map.groupBy(inEngine, (pair) => pair.reader)) {
     const results = await comparison.run(reader, group);
     for (const [i, check] of results.entries()) checks.set(group[i].output, check);
   }
@@ -85,6 +88,8 @@ export async function verifySource(
       ? skippedTable(subjectOf(pairing.output), pairing.reason)
       : present(checks.get(pairing.output), 'each pair has been compared'),
   );
+  if (all.every(({ outcome }) => outcome === 'skipped'))
+    throw comparison.refused(`${all[0].id} is not compared: ${all[0].notes[0]}`);
   const { name, state } = options.known.record(job);
   return sourceVerdict({ job, name, state }, all);
 }
@@ -95,14 +100,13 @@ function pairOf({ spec }: JobPlan, output: JobSink): Pair | Skipped {
   const view = viewsOf(spec.queries).find((known) => known.path === path);
   if (view === undefined || boundSink(output)?.side.pinTable === undefined)
     return skipped("it is no PostgreSQL table that holds a followed view, as after FROM 'URL'");
-  if (view.server !== undefined) return skipped('the server computes its view');
   if (columns.length > 0 || again === 'append')
     return skipped('it has only some columns of its view, or other rows too');
   const [url] = view.tables[0].path.split('?');
   const source = spec.sources.findIndex(({ file, follow }) => follow && file === url);
   const reader = readerOfSource(spec, source);
   const hasOtherClock = spec.sources.some(
-    ({ follow }, i) => follow && readerOfSource(spec, i) !== reader,
+    ({ follow, isServerView }, i) => follow && !isServerView && readerOfSource(spec, i) !== reader,
   );
   if (hasOtherClock && /\bnow\(\)/.test(view.sql))
     return skipped("its view reads the current time, which also waits for the job's other sources");

@@ -8,7 +8,7 @@
  */
 import { present } from '../../../core/index.ts';
 import { type JobSink, type StoredView, sinkId, sinksOf, viewsOf } from '../../../job/index.ts';
-import type { ServerView, Session } from '../../../views/index.ts';
+import type { RelationName, ServerView, Session } from '../../../views/index.ts';
 import type { GroupMember } from '../../connector.ts';
 import { failed, fenced } from '../../external/errors.ts';
 import { PROGRESS_COLUMNS } from '../../sql/table-destination.ts';
@@ -42,13 +42,21 @@ export function fencedTables(members: readonly Member[]): FencedTable[] {
   });
 }
 
-function fencedTable(lead: Member, stored: StoredView, output: JobSink): FencedTable {
-  const { file: url, connector } = output.sink;
+export function tableOf({ sink: { file: url, connector } }: JobSink): RelationName {
   const { options, checked } = present(connector, 'a table has a connector');
-  const { schema } = checked as CheckedTarget;
   const address = parseAddress({ url, options: connectionOptions.parse(options) });
-  const table = { schema, table: address.table };
-  const progress = quoteTable({ schema, table: PROGRESS_TABLE });
+  return { schema: (checked as CheckedTarget).schema, table: address.table };
+}
+
+/** As a task reports it. */
+export function nameOf({ schema, table }: RelationName): string {
+  return `${schema}.${table}`;
+}
+
+function fencedTable(lead: Member, stored: StoredView, output: JobSink): FencedTable {
+  const { file: url } = output.sink;
+  const table = tableOf(output);
+  const progress = quoteTable({ ...table, table: PROGRESS_TABLE });
   const sink = { id: sinkId(output), jobName: output.spec.name, url, spec: output.sink };
 
   async function mayWrite(session: Session): Promise<boolean> {

@@ -15,7 +15,13 @@ import { Connection } from '../client/connection.ts';
 import { publicationName } from '../source/slot-names.ts';
 import type { SourceContext } from '../source/source-options.ts';
 import { openChangeFeed } from './change-feed.ts';
-import { type FencedTable, fencedTables, type Member, raiseEpoch } from './fenced-tables.ts';
+import {
+  type FencedTable,
+  fencedTables,
+  type Member,
+  nameOf,
+  raiseEpoch,
+} from './fenced-tables.ts';
 import { warnIfStale, warnOfMovedViews } from './refresh-warnings.ts';
 
 /** `rainstorm update` may change the freshness at any time. */
@@ -33,6 +39,7 @@ export class RefreshSource implements Source {
   /** Whether the empty snapshot has been given, by this attempt or an earlier one. */
   isPastFirstEnd: boolean;
   readonly #members: readonly Member[];
+  readonly #tables: readonly FencedTable[];
   readonly #refresher: Refresher;
   readonly #closed = new AbortController();
   #freshnessMs: number | null = null;
@@ -58,6 +65,7 @@ export class RefreshSource implements Source {
     this.name = context.url;
     this.isPastFirstEnd = task.from !== null;
     this.#members = members;
+    this.#tables = tables;
     this.#refresher = new Refresher({
       views: tables,
       publication,
@@ -73,6 +81,19 @@ export class RefreshSource implements Source {
   /** A new version takes its tables over only after the snapshot, and `finish` waits for that. */
   get canEnd(): boolean {
     return this.isPastFirstEnd;
+  }
+
+  get views(): Source['views'] {
+    return this.#refresher.statuses().map(({ method, costMs, ...figures }, i) => ({
+      ...figures,
+      view: nameOf(this.#tables[i].view),
+      table: nameOf(this.#tables[i].table),
+      method: method?.kind ?? null,
+      key: method?.key ?? [],
+      wholeReason: method?.reason ?? null,
+      missingIndexes: method?.missingIndexes ?? [],
+      costMs: costMs ?? 0,
+    }));
   }
 
   async unreadBytes(): Promise<number> {

@@ -9,6 +9,7 @@ import { Connection } from '../client/connection.ts';
 import { ownPublication } from '../source/slot-names.ts';
 import { type PostgresSourceOptions, sourceOptions } from '../source/source-options.ts';
 import type { FoundTable } from '../source/table-state.ts';
+import { pinView } from './pinned-view.ts';
 import { PLACEHOLDER_FIELDS } from './placeholder.ts';
 import { publicationOf, RefreshSource } from './refresh-source.ts';
 
@@ -37,6 +38,8 @@ export const serverViewConnector: SourceConnector<PostgresSourceOptions, Checked
   },
 
   declare: async () => PLACEHOLDER_FIELDS,
+
+  pinView,
 
   open: (context, task, others = []) => RefreshSource.open([{ context, task }, ...others]),
 
