@@ -1,6 +1,8 @@
 /** The refresh cycle against a real server. The property test covers the key queries. */
 import test, { type ExecutionContext } from 'ava';
-import type { Session } from '../../src/views/index.ts';
+import { Connection } from '../../src/connectors/postgres/client/connection.ts';
+import { findView, prepareView, type Session } from '../../src/views/index.ts';
+import { KeyFilter } from '../../src/views/refresh/key-filter.ts';
 import { serialTest } from '../connectors/postgres/followed-run.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
 import { until } from '../helpers/poll.ts';
@@ -170,6 +172,35 @@ serialTest('a table that is reloaded after the snapshot never empties the result
     await shop.change('UPDATE sales SET price = price + 1');
     t.deepEqual([[...counts], await shop.differences(view)], [['4'], []]);
     shop.stop();
+  }
+});
+
+serialTest('both forms of the key filter select each matching row once', async (t) => {
+  const view = 'CREATE VIEW pairs AS SELECT shop, price, count(*) FROM amounts GROUP BY 1, 2';
+  const shop = await shopFor(
+    t,
+    'forms',
+    `CREATE TABLE amounts (id int PRIMARY KEY, shop text, price numeric); INSERT INTO amounts TABLE sales; ${view}`,
+  );
+  const session = await Connection.open(shop.context());
+  const prepared = await prepareView(
+    session,
+    await findView(session, { schema: 'forms', table: 'pairs' }),
+  );
+  const keys = [
+    ['a', '5'],
+    ['a', '5.0'],
+    ['c', '7'],
+    [null, '4'],
+    [null, null],
+  ];
+  const filter = new KeyFilter(prepared, new Set(keys.map((key) => JSON.stringify(key))));
+  for (const form of ['each', 'list'] as const) {
+    const rows = await session.query(
+      `SELECT shop, price FROM (${filter.ofView(form)}) r ORDER BY 1`,
+      filter.values,
+    );
+    t.deepEqual(rows.map(Object.values), [keys[0], keys[3]], form);
   }
 });
 
