@@ -87,6 +87,7 @@ export {
   type ExplainedView,
   explainEngineView,
   explainServerView,
+  explainViews,
   methodText,
   notesOnServerViews,
   type PlannedRefresh,
