@@ -66,6 +66,18 @@ export const KEYS: readonly (readonly [string, string])[] = [
   ['t', 'SELECT t, sum(x) FROM a GROUP BY 1'],
   ['k', `SELECT coalesce(upper(s), 'it''s \\ é') AS k, sum(x) FROM a GROUP BY 1`],
   ['k', `SELECT to_jsonb(s) #>> '{}' AS k, sum(x) FROM a GROUP BY 1`],
+  [
+    'k',
+    "SELECT CASE s::varchar WHEN 'a' THEN nullif(x, 3) WHEN 'B' THEN -y ELSE least(x, y) END AS k FROM a",
+  ],
+  [
+    'k',
+    "SELECT concat(s::varchar IN ('a', 'b'), x NOT IN (1, 2), NOT x > 4 OR y IS NULL, id) AS k FROM a",
+  ],
+  [
+    'k',
+    'SELECT upper(l.s) || l.id AS k FROM a JOIN (SELECT id, s::text COLLATE "und-x-icu" FROM b) l USING (id)',
+  ],
   ['s', 'SELECT s::char(4), sum(x) FROM a GROUP BY 1'],
   ['s', 'SELECT s, count(*) FROM a JOIN b USING (s) GROUP BY 1'],
   ['s', 'SELECT a.s::text, b.x + 0.5::float AS f FROM a JOIN b USING (s)'],

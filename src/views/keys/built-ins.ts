@@ -18,6 +18,8 @@ const SETTINGS_ONLY = [
   /^(?:convert|convert_from|convert_to|length|money|numeric|xml|xml_is_well_formed)$/,
   /^(?:\w*to_tsquery|ts_headline|ts_match_t[tq]|get_current_ts_config)$/,
   /^(?:current_setting|current_database|current_user|session_user)$/,
+  // A change of an enum counts as a migration.
+  /^enum_(?:first|last|range)$/,
 ];
 
 export function readsClock({ signature }: Routine): boolean {

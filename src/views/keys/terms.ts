@@ -5,64 +5,17 @@
 import { COLLATION_FIELD, TYPE_FIELDS } from '../definition/definitions.ts';
 import type { TreeNode } from '../definition/node-tree.ts';
 import { quoteName } from '../session.ts';
-import { isPure } from './built-ins.ts';
 import { BOOLEAN, type Facts, type TypeFacts } from './facts.ts';
 import type { Call, Term } from './formula.ts';
 import { literalOf } from './literals.ts';
-import { areInterchangeable, isOneOf, operatorSql, typeSql } from './value-types.ts';
+import { templateOf } from './templates.ts';
+import { areInterchangeable, isOneOf, typeSql } from './value-types.ts';
 
 /** Gives the term of a VAR or PARAM node. */
 export type Resolver = (node: TreeNode) => Term | null;
 
-type Template = Omit<Call, 'args'> & { readonly nodes: readonly TreeNode[] };
-
 /** The `typcategory` of pseudo-types and of `unknown`, to which nothing can be cast. */
 const UNNAMED_CATEGORIES = ['P', 'X'];
-
-/** `CASE WHEN`, whose nodes are each condition and its result, and then the default. */
-function caseTemplate(node: TreeNode): Template {
-  const branches = node.nodes('args').map((when) => [when.node('expr'), when.node('result')]);
-  function sql(args: readonly string[]): string {
-    const whens = branches.map((_, place) => `WHEN ${args[2 * place]} THEN ${args[2 * place + 1]}`);
-    return `CASE ${whens.join(' ')} ELSE ${args.at(-1)} END`;
-  }
-  return { nodes: [...branches.flat(), node.node('defresult')], sql };
-}
-
-function syntaxTemplate(node: TreeNode): Template | null {
-  const named = (name: string): Template => ({
-    nodes: node.nodes('args'),
-    sql: (args) => `${name}(${args.join(', ')})`,
-  });
-  if (node.tag === 'COALESCEEXPR') return named('COALESCE');
-  if (node.tag === 'MINMAXEXPR') return named(node.number('op') === 0 ? 'GREATEST' : 'LEAST');
-  if (node.tag === 'CASEEXPR' && !node.has('arg')) return caseTemplate(node);
-  if (node.tag === 'NULLTEST') {
-    const test = node.number('nulltesttype') === 0 ? 'IS NULL' : 'IS NOT NULL';
-    return { nodes: [node.node('arg')], sql: ([arg]) => `${arg} ${test}` };
-  }
-  if (node.tag !== 'BOOLEXPR') return null;
-  const word = node.text('boolop').toUpperCase();
-  if (word === 'NOT') return named(word);
-  return { nodes: node.nodes('args'), sql: (args) => args.join(` ${word} `) };
-}
-
-function callTemplate(node: TreeNode, facts: Facts): Template | null {
-  const operator = node.tag === 'OPEXPR' ? facts.operators.get(node.number('opno')) : undefined;
-  const routine = facts.routines.get(
-    node.has('funcid') ? node.number('funcid') : (operator?.routine ?? 0),
-  );
-  if (routine === undefined || !isPure(routine)) return null;
-  if (node.flag(operator ? 'opretset' : 'funcretset')) return null;
-  if (operator === undefined && node.flag('funcvariadic')) return null;
-  const name = `${quoteName(routine.schema)}.${quoteName(routine.name)}`;
-  const sql = (args: readonly string[]): string =>
-    operator
-      ? [...args.slice(0, -1), operatorSql(operator), args.at(-1)].join(' ')
-      : `${name}(${args.join(', ')})`;
-  const isStable = routine.volatility !== 'i';
-  return { nodes: node.nodes('args'), sql, isStrict: routine.isStrict, isStable };
-}
 
 export class Terms {
   readonly #facts: Facts;
@@ -114,8 +67,7 @@ export class Terms {
       const from = this.typeOf(node.node('arg'));
       return term && from && this.cast(term, type, from);
     }
-    const isCall = node.tag === 'FUNCEXPR' || node.tag === 'OPEXPR';
-    const template = isCall ? callTemplate(node, this.#facts) : syntaxTemplate(node);
+    const template = templateOf(node, this.#facts);
     if (template === null) return null;
     const args = template.nodes.flatMap((arg) => this.of(arg, resolve) ?? []);
     if (args.length < template.nodes.length) return null;
