@@ -17,6 +17,9 @@ export interface CountedRow {
 /** The settings of a session that decide how it spells values. */
 export type TextFormats = Readonly<Record<string, string>>;
 
+/** The columns that list items in any order. A string has the separator between them. */
+export type OpenOrders = ReadonlyMap<string, { readonly separator: string }>;
+
 /**
  * A snapshot of a source's database. The running job reads up to its commit, and no further until
  * `release`.
@@ -25,7 +28,11 @@ export interface PinnedCommit {
   /** For the user, such as an LSN. */
   readonly commit: string;
   readonly formats: TextFormats;
-  /** Whether the source has logged everything up to the commit, and nothing after it. */
+  openOrders(view: StoredView): OpenOrders;
+  /**
+   * Whether the source has logged everything up to the commit, and nothing after it.
+   * @throws CONNECTOR_UNAVAILABLE if the snapshot has been lost
+   */
   isAt(position: SourcePosition | null): boolean;
   release(): Promise<void>;
   /** @throws CONNECTOR_FAILED if the view has another definition by now */
@@ -56,5 +63,5 @@ export interface PinnedView {
 
 /** A snapshot of a sink's table. */
 export interface PinnedTable {
-  rows(view: StoredView, formats: TextFormats): AsyncIterable<CountedRow>;
+  rows(view: StoredView, formats: TextFormats, orders: OpenOrders): AsyncIterable<CountedRow>;
 }

@@ -23,7 +23,7 @@ export const storedView = z.strictObject({
       name: z.string(),
       /** As in `FieldTypes`. */
       type: z.string(),
-      /** The type of such a column in the view's database, and in any other. */
+      /** The type of such a column in the view's database, with any COLLATE clause, and in any other. */
       sqlType: z.string(),
       portableType: z.string(),
     }),

@@ -3,7 +3,15 @@
  * the server. See README.md.
  */
 
+export {
+  definitionNameOf,
+  definitionOf,
+  findDefinition,
+  type NamedView,
+} from './definition/reader-mark.ts';
+export { rowSecurityRows } from './definition/row-security.ts';
 export { readSteadily } from './definition/steady-read.ts';
+export { releaseReaders } from './readers/reader-views.ts';
 export { ViewProblem } from './refresh/failures.ts';
 export { SERVER_SHARE } from './refresh/load-budget.ts';
 export { findPin, requestPin } from './refresh/pins.ts';
@@ -24,5 +32,5 @@ export type {
 export { TIMER_MS } from './refresh/view-state.ts';
 export type { Catalog, RelationName, Session } from './session.ts';
 export { quoteText } from './session.ts';
-export { ViewRefusal } from './translation/refusal.ts';
+export { MissingDefinition, ViewRefusal } from './translation/refusal.ts';
 export { translateView } from './translation/translate-view.ts';

@@ -139,6 +139,8 @@ export interface SqlTable {
   move(from: Row, to: Row): Promise<void>;
   /** @param hasOneRow the server's limit on the time of a statement need not be lifted */
   deleteAll(options?: { readonly hasOneRow: boolean }): Promise<void>;
+  /** Drops the reader views of a followed view's table if they need other columns. Returns the statements that restore them. */
+  releaseReaders?(columns: readonly string[]): Promise<string[]>;
   /** Empties a table that RainStorm created, and drops its old key and all but `columns`. `write` adds what is missing. */
   reshape(columns: readonly string[]): Promise<void>;
   /** Needs a table that exists and has a key. Its methods throw as `write` does. */

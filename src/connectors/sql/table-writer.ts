@@ -143,6 +143,8 @@ export class TableWriter {
     const { table, context } = this;
     this.deletions = new Deletions(table, this.keys);
     if (context.spec.isServerView) return; // the server writes this table (12)
+    const declared = from === 0 ? declaredRow(context.checked) : null;
+    const readers = (declared && (await table.releaseReaders?.([...declared.keys()]))) ?? [];
     await table.alterations?.apply();
     await table.describe();
     if (!table.exists && this.#memory.facts?.hasTable) {
@@ -158,6 +160,9 @@ export class TableWriter {
     // A mirror's constraints are deferred, as those of its source may be (7).
     if (apply) await table.deferConstraints();
     if (from === 0 && table.exists) await this.#preparing(() => this.#prepareRows());
+    if (declared === null || readers.length === 0) return;
+    await this.#preparing(() => table.addColumns(declared));
+    for (const statement of readers) await table.query(statement);
   }
 
   /** Writes the rows that the table accepts. @throws TransactionRejected, or BeginAgain */

@@ -2,8 +2,8 @@
  * Whether the results of a query fit a table that exists already.
  *
  * A job that replaces the rows also changes the key and the columns of a table that RainStorm created. Any other table
- * must fit the results. If a view uses a column that has to go or change its type, a new version is refused. Any other
- * job gets a warning, since earlier releases ran it.
+ * must fit the results. If a view uses a column that has to go or change its type, a new version is refused, and so
+ * is a followed view, whose readers would get nulls. Any other job gets a warning, since earlier releases ran it.
  */
 import { type Fault, fault } from '../../core/index.ts';
 import { isUpsert, type JobSpec, ownsRows, sinkSpecs, withSinks } from '../../job/index.ts';
@@ -25,7 +25,8 @@ export function fitTables(spec: JobSpec): {
       isReplaced && deletionProblem !== undefined ? [...found, deletionProblem] : found;
     for (const problem of refusals) obstacles.push(fault('CONNECTOR_FAILED', { url, problem }));
     for (const problem of isReplaced ? viewProblems : []) {
-      if (spec.replaces === undefined) warnings.push(`warning: in ${url}, ${problem}`);
+      if (spec.replaces === undefined && sink.view === undefined)
+        warnings.push(`warning: in ${url}, ${problem}`);
       else obstacles.push(fault('TABLE_MISFIT', { url, problem }));
     }
     if (isReplaced && misfit?.reshapedTo) return { ...sink, reshapedTo: misfit.reshapedTo };

@@ -10,6 +10,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import {
+  asRetryable,
   boundSink,
   boundSource,
   connectorPosition,
@@ -45,6 +46,8 @@ import { verifyServerView } from './verify-server-view.ts';
 const POLL_MS = 50;
 /** How long the job may commit nothing on its way to the snapshot. */
 const STALLED_MS = 60_000;
+/** A source ends the snapshot's session whenever it connects, which a new copy of a table does up to three times. */
+const SNAPSHOTS_MAX = 5;
 
 /** Holds the job's sources while `work` runs, in turn with savepoints and updates. */
 export type WhileHeld = <T>(work: (checkHeld: () => void) => Promise<T>) => Promise<T>;
@@ -139,6 +142,16 @@ class Comparison {
 
   /** Compares the tables whose views one source task follows. */
   async run(reader: number, pairs: readonly Pair[]): Promise<TableCheck[]> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#compareAtNewCommit(reader, pairs);
+      } catch (error) {
+        if (asRetryable(error) === null || attempt === SNAPSHOTS_MAX) throw error;
+      }
+    }
+  }
+
+  async #compareAtNewCommit(reader: number, pairs: readonly Pair[]): Promise<TableCheck[]> {
     const host = connectorHost(this.#options, this.#plan.id);
     const source = present(boundSource(this.#plan, reader), 'a view is in a database');
     const pinCommit = present(source.side.pinCommit, 'a source with views can pin a commit');
@@ -161,7 +174,10 @@ class Comparison {
       await pinned.release(); // it fails if its session has ended, and the source has continued too early
       const checks: TableCheck[] = [];
       for (const [i, { output, view }] of pairs.entries()) {
-        const sides = { view: pinned.rows(view), table: tables[i].rows(view, pinned.formats) };
+        const sides = {
+          view: pinned.rows(view),
+          table: tables[i].rows(view, pinned.formats, pinned.openOrders(view)),
+        };
         const compared = await compareRows(view, sides);
         checks.push(comparedTable(subjectOf(output, view), pinned.commit, compared, view));
       }

@@ -11,6 +11,8 @@ import type { Catalog } from '../session.ts';
 import { bindBody } from './function-bodies.ts';
 import { type Item, parseNodeTree, walk } from './node-tree.ts';
 import type { PgType } from './pg-type.ts';
+import { definitionNameOf, definitionOf, matchingDefinitionOf } from './reader-mark.ts';
+import { EXEMPT_ROLES } from './row-security.ts';
 
 /** The major versions whose node trees have been tested. */
 export const VERSION_MIN = 15;
@@ -28,13 +30,20 @@ export interface Relation {
   readonly oid: number;
   readonly schema: string;
   readonly table: string;
-  /** `relkind` */
+  /** `relkind`. A reader view counts as a materialized view (`reader-mark.ts`). */
   readonly kind: string;
   /** Inheritance children, other than partitions. */
   readonly hasChildren: boolean;
   /** The OIDs of the partitioned tables above it. */
   readonly ancestors: readonly number[];
-  readonly hasRowSecurity: boolean;
+  /** The roles that see all of its rows; null if it has no row-level security. */
+  readonly exemptRoles: readonly string[] | null;
+  /** The role with whose rights a view reads; null for `security_invoker`. */
+  readonly runsAs: string | null;
+  /** The OID of the view that `tree` comes from, which for a reader view is its definition. */
+  readonly definedBy: number;
+  /** Why a reader view cannot stand for its definition, and counts as a plain view of its table. */
+  readonly readerProblem: 'missing' | 'columns' | null;
   readonly columns: readonly RelationColumn[];
   /** The query of a view. */
   readonly tree: Item;
@@ -56,6 +65,7 @@ export interface Routine {
   readonly isBuiltIn: boolean;
   readonly isStrict: boolean;
   readonly isSecurityDefiner: boolean;
+  readonly owner: string;
   readonly hasSettings: boolean;
   /** `proargdefaults` */
   readonly defaults: Item;
@@ -79,6 +89,7 @@ export interface Collation {
 
 export interface Settings {
   readonly version: number;
+  readonly user: string;
   readonly encoding: string;
   readonly timeZone: string;
   readonly dateStyle: string;
@@ -99,25 +110,36 @@ export interface Definitions {
 const SETTINGS = `SELECT json_build_object(
   'version', current_setting('server_version_num')::int / 10000, 'encoding', current_setting('server_encoding'),
   'timeZone', (SELECT reset_val FROM pg_settings WHERE name = 'TimeZone'),
-  'numberLocale', current_setting('lc_numeric'),
+  'numberLocale', current_setting('lc_numeric'), 'user', current_user,
   'dateStyle', (SELECT reset_val FROM pg_settings WHERE name = 'DateStyle')) AS json`;
 
+/** Before PostgreSQL 16, the tree of a view refers to that view, so a reader view puts its own OID there. */
 const RELATIONS = `SELECT json_build_object(
-  'oid', c.oid::bigint, 'schema', nspname, 'table', relname, 'kind', relkind, 'hasRowSecurity', relrowsecurity,
+  'oid', c.oid::bigint, 'schema', nspname, 'table', relname, 'exemptRoles', ${EXEMPT_ROLES},
+  'kind', CASE WHEN defined_by = c.oid THEN relkind ELSE 'm' END, 'definedBy', defined_by::bigint,
+  'runsAs', (SELECT pg_get_userbyid(relowner) FROM pg_class v WHERE oid = defined_by AND NOT EXISTS (
+    SELECT FROM pg_options_to_table(v.reloptions)
+    WHERE CASE option_name WHEN 'security_invoker' THEN option_value::boolean END)),
+  'readerProblem', CASE WHEN defined_by <> c.oid OR ${definitionNameOf('c.oid')} IS NULL THEN NULL
+    WHEN ${definitionOf('c.oid')} IS NULL THEN 'missing' ELSE 'columns' END,
   'hasChildren', relkind = 'r' AND EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid),
   'ancestors', ARRAY(SELECT relid::oid::bigint FROM pg_partition_ancestors(c.oid) WHERE relid <> c.oid),
   'columns', ARRAY(
     SELECT json_build_object('number', attnum, 'name', attname, 'type', atttypid::bigint, 'modifier', atttypmod,
       'sqlType', format_type(atttypid, atttypmod))
     FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum),
-  'tree', (SELECT ev_action::text FROM pg_rewrite WHERE ev_class = c.oid AND ev_type = '1')) AS json
-  FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = ANY ($1::oid[])`;
+  'tree', (SELECT replace(ev_action::text, format(' :relid %s ', defined_by), format(' :relid %s ', c.oid))
+    FROM pg_rewrite WHERE ev_class = defined_by AND ev_type = '1')) AS json
+  FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace,
+    coalesce(${matchingDefinitionOf('c.oid')}, c.oid) AS defined_by
+  WHERE c.oid = ANY ($1::oid[])`;
 
 const ROUTINES = `SELECT json_build_object(
   'oid', p.oid::bigint, 'language', lanname, 'isBuiltIn', nspname = 'pg_catalog', 'isStrict', proisstrict,
   'signature', format('%s%s(%s)', nullif(nspname, 'pg_catalog') || '.', proname, array_to_string(ARRAY(
     SELECT typname FROM unnest(proargtypes) WITH ORDINALITY AS a (type, place) JOIN pg_type t ON t.oid = type
     ORDER BY place), ',')),
+  'owner', pg_get_userbyid(proowner),
   'isSecurityDefiner', prosecdef, 'hasSettings', proconfig IS NOT NULL, 'argumentCount', pronargs,
   'schema', nspname, 'name', proname, 'volatility', provolatile, 'hasTextBody', body IS NULL,
   'parts', (SELECT array_remove(ARRAY[aggtransfn, aggfinalfn, aggcombinefn, aggmtransfn, aggminvtransfn,

@@ -78,16 +78,16 @@ export async function readViewSql(
     relationsBelow(relation, relations).some(({ kind }) => kind === 'm');
   const oids = relationsBelow(view, relations)
     .filter(readsStoredRows)
-    .map(({ oid }) => oid);
+    .map(({ definedBy }) => definedBy);
   if (oids.length === 0) return { sql: `SELECT * FROM ${quoteRelation(view)}`, replaced, kept };
   const texts = await readTexts(catalog, oids);
 
   function expanded(outer: Relation, path: readonly Relation[]): string {
-    let sql = present(texts.get(outer.oid), 'the text of a view').replace(/;$/, '');
+    let sql = present(texts.get(outer.definedBy), 'the text of a view').replace(/;$/, '');
     const references = relationReferences(sql);
     const edits = [];
     for (const [inner, entries] of entriesOf(outer, relations)) {
-      if (!texts.has(inner.oid)) continue;
+      if (!texts.has(inner.definedBy)) continue;
       const found = references.filter((name) => quoteRelation(name) === quoteRelation(inner));
       const needsName = entries.some((entry) => needsRelation(entry, outer));
       if (found.length !== entries.length || needsName || path.includes(inner)) {

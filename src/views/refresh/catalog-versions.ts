@@ -2,6 +2,8 @@
  * Notices migrations, which PostgreSQL does not report. A *version* is a string that changes when
  * certain rows of the catalog do. It sums their `xmin`, the transaction that last wrote each.
  */
+
+import { definitionOf } from '../definition/reader-mark.ts';
 import { type Catalog, quoteRelation, type RelationName } from '../session.ts';
 
 /** What a view is known to depend on. */
@@ -58,7 +60,8 @@ const VIEW_VERSIONS = `WITH watched AS MATERIALIZED (
         TABLE tree) AS members
     FROM unnest($1::jsonb[]) WITH ORDINALITY AS given (item, place),
       jsonb_to_record(item) AS (view_name text, table_name text, relations oid[], routines oid[]))
-  SELECT concat(view, ${DEFINITION}) AS definition, ${TABLE} AS table FROM watched ORDER BY place`;
+  SELECT concat(view, ${DEFINITION}, ARRAY(SELECT ${definitionOf('id')} FROM unnest(view || members) AS id)) AS definition,
+    ${TABLE} AS table FROM watched ORDER BY place`;
 
 const OF_PUBLICATION = '(SELECT oid FROM pg_publication WHERE pubname = $1)';
 const DATABASE_VERSION = `SELECT

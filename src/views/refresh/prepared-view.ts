@@ -1,14 +1,9 @@
 /** Reads what the refresh needs to know about a view, and checks that the user may compute it. */
 import { present } from '../../core/index.ts';
+import { findDefinition } from '../definition/reader-mark.ts';
 import type { KeyColumn, ViewAnalysis } from '../keys/analysis.ts';
 import { analyzeView } from '../keys/analyze-view.ts';
-import {
-  type Catalog,
-  quoteName,
-  quoteRelation,
-  quoteText,
-  type RelationName,
-} from '../session.ts';
+import { type Catalog, quoteName, quoteText, type RelationName } from '../session.ts';
 import { type Column, readColumns } from './columns.ts';
 import { ViewProblem } from './failures.ts';
 
@@ -29,14 +24,11 @@ export interface PreparedView {
   readonly isKeyCostly: boolean;
 }
 
-/** The OID of the view that has this name now. @throws ViewProblem */
+/** The OID of the view that this name stands for now. @throws ViewProblem */
 export async function findView(catalog: Catalog, name: RelationName): Promise<number> {
-  const [found] = await catalog.query(
-    "SELECT oid FROM pg_class WHERE oid = to_regclass($1) AND relkind IN ('v', 'm')",
-    [quoteRelation(name)],
-  );
-  if (found === undefined) throw new ViewProblem('the view has been dropped or renamed');
-  return Number(found.oid);
+  const found = await findDefinition(catalog, name);
+  if (found === null) throw new ViewProblem('the view has been dropped or renamed');
+  return found.oid;
 }
 
 /** The session must not be in a transaction. @throws ViewProblem, and the server's errors */

@@ -5,6 +5,7 @@
  * that has a default or is generated is the user's, and stays.
  */
 import { createHash } from 'node:crypto';
+import { releaseReaders } from '../readers/reader-views.ts';
 import {
   type Catalog,
   quoteName,
@@ -84,7 +85,23 @@ export async function shapeTable(
   const stored = await readColumns(catalog, table.oid);
   const problem = problemOf(table, stored, view.columns);
   if (problem !== null) throw new ViewProblem(problem);
-  if (!table.isOwn) return;
+  const readers = await releaseReaders(catalog, {
+    table,
+    columns: view.columns.map(({ name }) => name),
+    retyped: mismatches(stored, view.columns).retyped.map(({ name }) => name),
+    lock: (reader) => catalog.query(`LOCK TABLE ${quoteRelation(reader)}`),
+    failure: (message) => new ViewProblem(message),
+  });
+  if (table.isOwn) await alterColumns(catalog, view, table, stored);
+  for (const statement of readers) await catalog.query(statement);
+}
+
+async function alterColumns(
+  catalog: Catalog,
+  view: PreparedView,
+  table: ResultTable,
+  stored: readonly Column[],
+): Promise<void> {
   const isUsed = ({ name }: Column): boolean => view.columns.some((column) => column.name === name);
   const unused = stored.filter((column) => !isUsed(column) && !column.fillsItself);
   const { added, retyped } = mismatches(stored, view.columns);

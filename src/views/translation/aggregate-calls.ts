@@ -18,6 +18,9 @@ import { type AggregateCall, resultOf } from './signatures/rule.ts';
 import { orderBy, type SortKey, sortKeyOf, targetOf } from './sorting.ts';
 import { BIGINT, isCheap, type Value } from './values.ts';
 
+/** The aggregates that list their values. */
+const LISTING = ['array_agg', 'jsonb_agg', 'string_agg'];
+
 /**
  * Returns a key of GROUP BY, DISTINCT or PARTITION BY, and records a problem if DuckDB would group
  * its values differently.
@@ -129,10 +132,14 @@ export function aggregate(node: TreeNode, scope: Scope, layer: Layer): Value {
     return layer.add(`${name}(${distinct}${guardedOperands}${ordered})${filter.clause}`);
   }
 
-  return applyAggregate(node, scope, {
+  const result = applyAggregate(node, scope, {
     args: [...direct, ...args],
     isDistinct,
     aggregate: call,
     sorted,
   });
+  const isSorted = isDistinct || node.has('aggorder');
+  if (isSorted || !LISTING.includes(routineOf(node, scope).name)) return result;
+  const separator = String(args[1]?.constant ?? '');
+  return { ...result, openOrder: { type: result.type.name, separator } };
 }

@@ -200,6 +200,7 @@ function bodyOf(
   if (statements.length !== 1) refuse(`the ${name}, which has several statements`);
   const { translation, expanding } = scope;
   translation.functions.add(routine.oid);
+  if (routine.isSecurityDefiner) translation.runsAs.set(name, routine.owner);
   const inner = {
     translation,
     owner: name,

@@ -88,7 +88,7 @@ export function inForm(value: Value, form: NumericForm): Value {
     return fill(failIf(isLong, TOO_MANY_PLACES, `$1${cast}`), [sql]);
   };
   const sql = value.type.element ? mapList(value.sql, convert) : convert(value.sql);
-  return { sql, type: value.type, form };
+  return { sql, type: value.type, form, openOrder: value.openOrder };
 }
 
 /**

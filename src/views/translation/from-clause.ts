@@ -24,7 +24,7 @@ import { nullOf } from './constants.ts';
 import { storedNumeric } from './decimals.ts';
 import { expression, operand } from './expressions.ts';
 import { unify } from './ordering.ts';
-import { refuse } from './refusal.ts';
+import { MissingDefinition, refuse } from './refusal.ts';
 import { attempt, type Rows, type Scope, scopeAbove } from './scope.ts';
 import {
   BIGINT,
@@ -135,6 +135,7 @@ export function viewRows(
   const owner = `view ${view.schema}.${view.table}`;
   if (expanding.includes(owner)) refuse(`the ${owner}, which reads itself`);
   translation.views.add(view.oid);
+  if (view.runsAs !== null) translation.runsAs.set(owner, view.runsAs);
   const scope = { translation, owner, clause: '', expanding: [...expanding, owner] };
   return translation.query(nodesOf(view.tree)[0], scope);
 }
@@ -147,7 +148,12 @@ function relationEntry(entry: TreeNode, scope: Scope): Entry {
   );
   const name = `${relation.schema}.${relation.table}`;
   if (entry.has('tablesample')) refuse('TABLESAMPLE');
-  if (relation.kind === 'v') return rowsEntry(viewRows(relation, scope), scope);
+  if (relation.readerProblem === 'missing') throw new MissingDefinition();
+  if (relation.readerProblem === 'columns')
+    refuse(`the view ${name}, whose columns differ from those of its definition`);
+  const isView = relation.kind === 'v' || relation.kind === 'm';
+  if (isView) return rowsEntry(viewRows(relation, scope), scope);
+  checkRowSecurity(relation, name, scope);
   checkTable(relation, name, entry.flag('inh'));
   if (relation.columns.length === 0) refuse(`the table ${name}, which has no columns`);
   const read = translation.tables.get(relation.oid) ?? new Set();
@@ -181,19 +187,26 @@ function relationEntry(entry: TreeNode, scope: Scope): Entry {
 }
 
 function checkTable(
-  { kind, schema, hasChildren, hasRowSecurity }: Relation,
+  { kind, schema, hasChildren }: Relation,
   name: string,
   readsChildren: boolean,
 ): void {
-  if (kind === 'm')
-    refuse(`the materialized view ${name}, whose rows are those of its last refresh`);
   if (kind !== 'r' && kind !== 'p') refuse(`${name}, which is not an ordinary table`);
   if (schema === 'pg_catalog' || schema === 'information_schema')
     refuse(`the system catalog ${name}`);
   if (hasChildren) refuse(`the table ${name}, which has inheritance children`);
   if (kind === 'p' && !readsChildren) refuse(`ONLY on the partitioned table ${name}`);
-  // A view applies the policies of its owner, which need not be those of the user that follows it.
-  if (hasRowSecurity) refuse(`the table ${name}, which has row-level security`);
+}
+
+function checkRowSecurity({ exemptRoles }: Relation, name: string, scope: Scope): void {
+  if (exemptRoles === null) return;
+  const { definitions, runsAs } = scope.translation;
+  const owners = scope.expanding.flatMap((outer) => runsAs.get(outer) ?? []);
+  const restricted = [definitions.settings.user, ...owners].find(
+    (role) => !exemptRoles.includes(role),
+  );
+  if (restricted !== undefined)
+    refuse(`the table ${name}, whose row-level security applies to ${restricted}`);
 }
 
 /** A function in FROM, or several side by side in `ROWS FROM (...)`. */

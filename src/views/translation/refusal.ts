@@ -23,3 +23,6 @@ export class Unsupported extends Error {}
 export function refuse(what: string): never {
   throw new Unsupported(what);
 }
+
+/** The view reads a reader view whose definition has been dropped, as in the middle of a migration. */
+export class MissingDefinition extends Error {}

@@ -55,6 +55,8 @@ export class Translation {
   readonly tables = new Map<number, Set<string>>();
   readonly views = new Set<number>();
   readonly functions = new Set<number>();
+  /** The owners of the views and functions that read with their rights, by their names in `expanding`. */
+  readonly runsAs = new Map<string, string>();
   readonly latitudes = new Set<Latitude>();
   usesTimeZone = false;
   isRecursive = false;

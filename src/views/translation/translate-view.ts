@@ -51,6 +51,8 @@ export interface TranslatedView {
   readonly timeZone: string | null;
   /** The ways in which a result may differ from PostgreSQL's without being wrong. */
   readonly latitudes: readonly Latitude[];
+  /** The columns that list items in any order. A string has the separator between them. */
+  readonly openOrders: ReadonlyMap<string, { readonly separator: string }>;
   /** A hash that changes whenever the result may. It does not depend on `tableSql`. */
   readonly digest: string;
 }
@@ -144,7 +146,12 @@ function translated(
   const items = view.columns.map(
     (column, place) => `${values[place].sql} AS ${identifier(column.name)}`,
   );
+  const openOrders = new Map<string, { separator: string }>();
+  for (const [place, { openOrder, type }] of values.entries()) {
+    if (openOrder?.type === type.name) openOrders.set(view.columns[place].name, openOrder);
+  }
   return {
+    openOrders,
     sql: `SELECT ${items.join(', ')} FROM (${sql}) AS __view`,
     columns: view.columns.map(({ name, type, modifier, sqlType }, place) => {
       const held = values[place];

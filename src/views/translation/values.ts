@@ -41,6 +41,8 @@ export interface Value {
   readonly isClock?: boolean;
   /** It is such a value and always the start of a day, so adding months cannot make it decrease. */
   readonly isMidnight?: boolean;
+  /** It is the result of an aggregate without ORDER BY, which lists its items in any order. */
+  readonly openOrder?: { readonly type: string; readonly separator: string } | undefined;
   /** It stands in for an expression that has been refused, so that the rest is still checked. */
   readonly isRefused?: boolean | undefined;
 }
@@ -91,8 +93,8 @@ export function isNumeric(type: PgType): boolean {
 }
 
 /** A value for `sql` that has the type and representation of another value. */
-export function heldIn(sql: string, { type, form, width, isRefused }: Value): Value {
-  return { sql, type, form, width, isRefused };
+export function heldIn(sql: string, { type, form, width, isRefused, openOrder }: Value): Value {
+  return { sql, type, form, width, isRefused, openOrder };
 }
 
 export function elementOf(sql: string, array: Value): Value {

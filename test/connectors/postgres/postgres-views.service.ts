@@ -102,12 +102,12 @@ serialTest('a view is refused at submission, and a dry run changes nothing', asy
     'refused',
     `CREATE VIEW lucky AS SELECT id, random() AS luck FROM orders; CREATE VIEW one AS SELECT 1 AS n;
      CREATE TABLE secrets (id int PRIMARY KEY); ALTER TABLE secrets ENABLE ROW LEVEL SECURITY;
-     CREATE VIEW hidden AS TABLE secrets`,
+     CREATE VIEW hidden AS TABLE secrets; CREATE ROLE clerk; ALTER VIEW hidden OWNER TO clerk`,
   );
   const refusals = {
     'FROM @lucky': /column luck of view refused.lucky: .*random/,
     'FROM @one': /the view reads no table/,
-    'FROM @hidden': /refused.secrets, which has row-level security/,
+    'FROM @hidden': /refused.secrets, whose row-level security applies to clerk/,
     "FROM source(@sales, key := 'city')": /sales is a view, so a key cannot be declared for it/,
     'SELECT city,\n  town FROM @sales': /"town" not found.* LINE 2: town FROM/,
   };
@@ -383,6 +383,8 @@ serialTest('a view survives a reattached partition and a swapped table', async (
   await shop.sql(`ALTER TABLE hits DETACH PARTITION low; UPDATE low SET n = 100;
     ALTER TABLE hits ATTACH PARTITION low FOR VALUES FROM (0) TO (10)`);
   await shop.untilEqual(running, 'live_total', 'SELECT 100');
+  await shop.sql('ALTER TABLE hits DETACH PARTITION low');
+  t.true((await shop.verify()).proved);
   // Only the job's check of a table reads this catalog, so the swap commits just after its check of the view.
   const untilTableCheck = `LOCK pg_publication_rel; DO $$ BEGIN
     WHILE NOT EXISTS (SELECT FROM pg_locks WHERE relation = 'pg_publication_rel'::regclass AND NOT granted)

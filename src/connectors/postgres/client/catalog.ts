@@ -13,6 +13,10 @@ export interface TableColumn {
   readonly typeName: string;
   /** As `format_type` spells it, such as `numeric(9,2)`. */
   readonly sqlType: string;
+  /** Such as ` COLLATE pg_catalog."C"`; empty if it has the collation of its type. */
+  readonly collate?: string;
+  /** The `=` of an extension's type as SQL, if it is outside the search path. */
+  readonly equals?: string | null;
   readonly isArray: boolean;
   /** Its values can be the elements of an array, with commas between them. */
   readonly isElement?: boolean;
@@ -40,6 +44,8 @@ export interface TableDefinition extends TableName {
   readonly hasInsertRules?: boolean;
   /** It has or once had inheritance children, other than partitions. */
   readonly hasChildren?: boolean;
+  /** The name of the index that a sink has put in the place of its key (`long-keys.ts`). */
+  readonly hashedKey?: string | null;
   /** Its primary key and unique constraints. */
   readonly uniqueKeys?: readonly {
     readonly isPrimary: boolean;
@@ -47,6 +53,8 @@ export interface TableDefinition extends TableName {
   }[];
   readonly columns: readonly TableColumn[];
 }
+
+export const HASHED_KEY_PREFIX = 'rainstorm_hashed_';
 
 // The codes that the catalogs use, as SQL literals.
 /** `pg_class.relkind` */
@@ -104,6 +112,19 @@ const ARRAY_TYPE = `
     AND a.typcategory = ${CATEGORY.array} AND a.typtype = ${TYPE.base}
     AND has_schema_privilege(a.typnamespace, 'USAGE')`;
 
+export const COLLATE = `coalesce((
+  SELECT format(' COLLATE %s.%I', collnamespace::regnamespace, collname) FROM pg_collation
+  WHERE oid = attcollation AND oid <> t.typcollation), '')`;
+
+const EQUALS = `
+  SELECT format('OPERATOR(%s.=)', oprnamespace::regnamespace) FROM pg_operator
+  WHERE (oprname, oprleft, oprright, oprnamespace) = ('=', base.oid, base.oid, base.typnamespace)
+    AND NOT pg_operator_is_visible(oid) AND has_schema_privilege(oprnamespace, 'USAGE')`;
+
+const HASHED_KEY = `
+  SELECT min(i.relname::text) FROM pg_index JOIN pg_class i ON i.oid = indexrelid
+  WHERE indrelid = c.oid AND strpos(i.relname, '${HASHED_KEY_PREFIX}') = 1`;
+
 const COLUMNS = `
   SELECT json_build_object(
     'name', attname,
@@ -111,6 +132,8 @@ const COLUMNS = `
     'typeName', base.typname,
     'comment', col_description(c.oid, attnum),
     'sqlType', format_type(atttypid, atttypmod),
+    'collate', ${COLLATE},
+    'equals', (${EQUALS}),
     'holdsEmpty', ${HOLDS_EMPTY},
     'isArray', t.typcategory = ${CATEGORY.array},
     'isGenerated', attgenerated <> '',
@@ -142,6 +165,7 @@ const DESCRIBE_TABLE = `SELECT json_build_object(
     'hasRowSecurity', row_security_active(c.oid),
     'hasInsertRules', EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid AND ev_type = ${ON_INSERT}),
     'hasChildren', c.relkind = ${RELATION.table} AND c.relhassubclass,
+    'hashedKey', (${HASHED_KEY}),
     'uniqueKeys', ARRAY(${UNIQUE_KEYS}),
     'columns', ARRAY(${COLUMNS})
   ) AS json

@@ -1,10 +1,10 @@
 /** The connector's hooks for a source that stands for a view which the server computes. */
 import type { PlannedRefresh } from '../../../job/index.ts';
-import { planRefresh } from '../../../views/index.ts';
+import { findDefinition, planRefresh } from '../../../views/index.ts';
 import type { SourceConnector } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
 import { parseAddress, tableTarget } from '../client/address.ts';
-import { databaseIdentity, describeTable } from '../client/catalog.ts';
+import { databaseIdentity } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
 import { ownPublication } from '../source/slot-names.ts';
 import { type PostgresSourceOptions, sourceOptions } from '../source/source-options.ts';
@@ -27,7 +27,7 @@ export const serverViewConnector: SourceConnector<PostgresSourceOptions, Checked
   async check(context) {
     const connection = await Connection.open(context);
     try {
-      const view = await describeTable(connection, parseAddress(context));
+      const view = await findDefinition(connection, parseAddress(context));
       if (view === null) throw failed(context, 'the view has been dropped; create it again');
       const { schema, table, oid } = view;
       const refresh = await planRefresh(connection, oid, publicationOf(context));

@@ -9,7 +9,7 @@
 
 import { present } from '../../../core/index.ts';
 import type { FieldTypes, SinkSpec } from '../../../job/index.ts';
-import { tableProblem } from '../../../views/index.ts';
+import { findDefinition, tableProblem } from '../../../views/index.ts';
 import type { CheckContext } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
 import { findRepeatGuard } from '../../sql/repeat-guard.ts';
@@ -17,7 +17,6 @@ import { nameList } from '../../sql/statements.ts';
 import {
   declaredColumns,
   findingsOf,
-  isSameSet,
   neededTypes,
   removedColumnProblem,
   type TableFindings,
@@ -30,14 +29,15 @@ import { Connection, serverError } from '../client/connection.ts';
 import type { ConnectionOptions } from '../client/connection-options.ts';
 import { lastingLock } from '../client/lasting-lock.ts';
 import { columnNameProblem } from './column-changes.ts';
-import { changedTypes, typesOfView } from './column-types.ts';
+import { changedTypes, portableTypesOfView, typesOfView } from './column-types.ts';
 import { userOfColumn } from './column-users.ts';
 import { copiedType } from './copied-types.ts';
 import { isUnlogged, mayKeepMarker } from './crash-marker.ts';
 import { foreignKeys, isReferredTo } from './foreign-keys.ts';
+import { hasHashedKey } from './long-keys.ts';
 import { mirrorFacts } from './mirror-table.ts';
 import { isOwnTable, mayAlterOwn } from './own-table.ts';
-import { ownKey } from './reshape-table.ts';
+import { hasOwnKey } from './reshape-table.ts';
 import { inspectAtSubmission, isExact } from './table-inspection.ts';
 import { viewTypeProblems } from './view-types.ts';
 
@@ -51,6 +51,8 @@ export interface CheckedTarget extends TableFindings {
   readonly newTypes?: FieldTypes;
   /** If the table holds a followed view, the SQL type of each column. */
   readonly viewTypes?: readonly (readonly [string, string])[];
+  /** Those types in any database. Earlier releases stored none. */
+  readonly portableViewTypes?: readonly (readonly [string, string])[];
   /** A result may have a null in its key, so a table that the sink creates gets no primary key. */
   readonly hasNullableKey?: true;
 }
@@ -70,7 +72,10 @@ export async function checkSink(context: Context): Promise<CheckedTarget> {
     const database = await databaseIdentity(connection);
     if (context.spec.isServerView) return { ...target, database };
     const { resultView } = context.spec;
-    const ofView = resultView && { viewTypes: typesOfView(resultView, database) };
+    const ofView = resultView && {
+      viewTypes: typesOfView(resultView, database),
+      portableViewTypes: portableTypesOfView(resultView),
+    };
     const ofKey = hasNullableKey(context) && { hasNullableKey: true as const };
     return { ...target, ...declaredColumns(context.spec), ...ofView, ...ofKey, database };
   } finally {
@@ -181,7 +186,7 @@ async function findingsAbout(
   const inspected = await inspectAtSubmission(context, connection, table);
   const { resultView } = context.spec;
   if (resultView === undefined) return { ...shape, ...inspected };
-  const viewTypes = new Map(typesOfView(resultView, await databaseIdentity(connection)));
+  const viewTypes = new Map(portableTypesOfView(resultView));
   for (const retyped of Object.keys(shape.newTypes ?? {})) viewTypes.delete(retyped);
   const obstacles = await viewTypeProblems(connection, table, viewTypes);
   obstacles.push(...(inspected.obstacles ?? []));
@@ -195,7 +200,7 @@ async function findingsForServer(
   table: TableDefinition,
 ): Promise<Findings> {
   const { schema, name } = present(context.spec.resultView, 'the table of a view knows that view');
-  const view = await describeTable(connection, { schema, table: name });
+  const view = await findDefinition(connection, { schema, table: name });
   if (view !== null && !isOwnTable(table)) {
     const problem = await tableProblem(connection, view.oid, table);
     if (problem !== null) throw failed(context, problem);
@@ -261,7 +266,7 @@ async function checkShape(
     notNull: table.columns
       .filter(({ isNotNull }) => isNotNull)
       .map(({ name, hasDefault }) => ({ name, hasDefault })),
-    hasSameKey: mayReshape && isSameSet((await ownKey(connection, table))?.columns ?? [], keys),
+    hasSameKey: mayReshape && (await hasOwnKey(connection, table, keys)),
     keyProblem,
     children: await foreignKeys(connection, table, 'children'),
     parents: await foreignKeys(connection, table, 'parents'),
@@ -274,8 +279,9 @@ async function checkShape(
   if (!mayReshape) return findings;
   // Reshaping drops the columns that the results lack, but a view may still use them.
   const viewProblems: string[] = [];
+  const migratesReaders = context.spec.resultView !== undefined;
   for (const { name } of plain.filter(({ name }) => !resultColumns.includes(name))) {
-    const user = await userOfColumn(connection, quoteTable(table), name);
+    const user = await userOfColumn(connection, quoteTable(table), name, { migratesReaders });
     if (user !== null) viewProblems.push(removedColumnProblem(name, user));
   }
   return withNewTypes(context, connection, table, { ...findings, viewProblems });
@@ -283,7 +289,7 @@ async function checkShape(
 
 /** Adds the columns whose types must change for the results, and asks for a reshape if there are any. */
 async function withNewTypes(
-  { spec }: Context,
+  context: Context,
   connection: Connection,
   table: TableDefinition,
   findings: TableFindings,
@@ -291,13 +297,18 @@ async function withNewTypes(
   // Reshaping deletes all rows, so a table that others refer to only widens its columns.
   if (findings.parentId !== undefined) return findings;
   const viewProblems = [...(findings.viewProblems ?? [])];
+  const { spec, url } = context;
+  const migratesReaders = spec.resultView !== undefined;
   const changed: [string, string][] = [];
   const viewTypes =
     spec.resultView && new Map(typesOfView(spec.resultView, await databaseIdentity(connection)));
   for (const [name, type] of Object.entries(changedTypes(table, spec, viewTypes))) {
-    const user = await userOfColumn(connection, quoteTable(table), name);
+    const user = await userOfColumn(connection, quoteTable(table), name, { migratesReaders });
     const problem = `the column '${name}' must get the type ${viewTypes?.get(name) ?? type}, but ${user} uses it`;
     if (user === null) changed.push([name, type]);
+    // `viewTypeProblems` refuses the old type if it would change a value.
+    else if (viewTypes)
+      context.note(`warning: in ${url}, ${problem}; drop that, and rebuild the job`);
     else viewProblems.push(`${problem}; drop that, or cast the result to the column's type`);
   }
   if (changed.length === 0) return { ...findings, viewProblems };
@@ -317,6 +328,7 @@ async function findKeyProblem(
   const missing = needed.find((name) => !names.includes(name));
   if (missing !== undefined)
     return `the table has no column '${missing}'; choose from ${names.join(', ')}`;
+  if (hasHashedKey(table, keys)) return null;
   const onConflict = keys.length === 0 ? '' : `ON CONFLICT (${nameList(keys)}) DO NOTHING`;
   try {
     await connection.query(

@@ -63,8 +63,9 @@ export function changedTypes(
 }
 
 /** The column's type is spelled without its schema if that is in the search path. */
-function hasType({ sqlType }: TableColumn, type: string): boolean {
-  return type === sqlType || type.endsWith(`.${sqlType}`);
+function hasType({ sqlType, collate = '' }: TableColumn, type: string): boolean {
+  const own = sqlType + collate;
+  return type === own || type.endsWith(`.${own}`);
 }
 
 /** The SQL type of each column of a view, for a table in the database with this `databaseIdentity`. */
@@ -74,6 +75,10 @@ export function typesOfView(view: StoredView, database: string): [string, string
     name,
     isSameDatabase ? sqlType : portableType,
   ]);
+}
+
+export function portableTypesOfView({ columns }: StoredView): [string, string][] {
+  return columns.map(({ name, portableType }) => [name, portableType]);
 }
 
 /** The type that a sink gave the column; null if it shows signs of being the user's. */
@@ -104,7 +109,7 @@ export async function changeTypes(
     const newType = viewType ?? sqlType(type);
     const comment = viewType === undefined ? columnComment(type) : null;
     await lock(before.name);
-    if (before.sqlType !== newType) {
+    if (viewType === undefined ? before.sqlType !== newType : !hasType(before, viewType)) {
       const change = `ALTER COLUMN ${column} TYPE ${newType} USING ${column}::text::${newType}`;
       await alter(`ALTER TABLE ${quoted} ${change}`, before);
     }

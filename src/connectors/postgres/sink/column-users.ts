@@ -4,6 +4,8 @@
  *
  * Throughout, `table` is a quoted name.
  */
+
+import { definitionNameOf } from '../../../views/index.ts';
 import { TableObstacle } from '../../sql/sql-table.ts';
 import { quoteName } from '../../sql/statements.ts';
 import type { Connection } from '../client/connection.ts';
@@ -34,11 +36,15 @@ export async function hasViewOn(
   return (await userOfColumn(connection, table, name)) !== null;
 }
 
-/** An object that keeps the column from changing its type, such as `the view totals`; null if there is none. */
+/**
+ * An object that keeps the column from changing its type, such as `the view totals`; null if there is none.
+ * @param migratesReaders leaves out reader views, which the sink of a followed view creates again
+ */
 export async function userOfColumn(
   connection: Connection,
   table: string,
   name: string,
+  { migratesReaders = false } = {},
 ): Promise<string | null> {
   const [found] = await connection.query(
     `SELECT coalesce('view ' || ev_class::regclass, pg_describe_object(classid, objid, 0)) AS name
@@ -46,6 +52,7 @@ export async function userOfColumn(
        LEFT JOIN pg_rewrite r ON classid = 'pg_rewrite'::regclass AND r.oid = objid AND ev_type = '1'
      WHERE refobjid = $1::regclass AND attname = $2
        AND classid NOT IN ('pg_class'::regclass, 'pg_constraint'::regclass)
+       AND NOT (${migratesReaders} AND ${definitionNameOf('ev_class')} IS NOT NULL)
      ORDER BY 1 LIMIT 1`,
     [table, name],
   );

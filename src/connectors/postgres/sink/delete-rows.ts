@@ -8,6 +8,7 @@ import { quoteName } from '../../sql/statements.ts';
 import type { TableColumn, TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 import { checkInheritedRows } from './inherited-rows.ts';
+import { indexedValue } from './long-keys.ts';
 import { chunksOf, parameters, rowsOf, typedNulls, type Values } from './upsert.ts';
 
 export interface KeyedTable {
@@ -26,7 +27,7 @@ export async function deleteRows(
   for (const key of given) {
     if (key.includes(null)) await deleteByNullKey(connection, { table, keys }, key);
   }
-  const matches = keys.map((key, i) => `t.${quoteName(key)} = given.c${i}`).join(' AND ');
+  const matches = keys.map((key, i) => hasValue(table, key, `given.c${i}`)).join(' AND ');
   for (const chunk of chunksOf(values)) {
     const rows = [typedNulls(table, keys), ...parameters(chunk)].map((row) => `(${row})`);
     await connection.query(
@@ -35,6 +36,16 @@ export async function deleteRows(
       chunk.flat(),
     );
   }
+}
+
+/** The condition that a key column of the row `t` equals `value`, in a form that the key's index serves. */
+function hasValue(table: TableDefinition, key: string, value: string): string {
+  const column = `t.${quoteName(key)}`;
+  const equals = table.columns.find(({ name }) => name === key)?.equals ?? '=';
+  const isEqual = `${column} ${equals} ${value}`;
+  const indexed = table.hashedKey ? indexedValue(table, key, column) : column;
+  if (indexed === column) return isEqual;
+  return `${isEqual} AND ${indexed} = ${indexedValue(table, key, value)}`;
 }
 
 /** A join matches no null, so such a key gets its own statement: `WHERE a = $1 AND b IS NULL`. */
@@ -51,10 +62,12 @@ async function deleteByNullKey(
       tests.push(`${quoteName(name)} IS NULL`);
     } else {
       values.push(value);
-      tests.push(`${quoteName(name)} = $${values.length}`);
+      tests.push(
+        hasValue(table, name, `coalesce($${values.length}, ${typedNulls(table, [name])})`),
+      );
     }
   }
-  await connection.query(`DELETE FROM ${rowsOf(table)} WHERE ${tests.join(' AND ')}`, values);
+  await connection.query(`DELETE FROM ${rowsOf(table)} AS t WHERE ${tests.join(' AND ')}`, values);
 }
 
 /**

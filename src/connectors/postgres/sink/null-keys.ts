@@ -22,17 +22,10 @@ export async function allowNullKeys(
     [table],
   );
   if (primary === undefined) return;
-  const [dependent] = await connection.query(
-    `SELECT coalesce('view ' || ev_class::regclass, pg_describe_object(classid, objid, 0)) AS name
-     FROM pg_constraint k JOIN pg_depend ON deptype = 'n' AND (refclassid, refobjid) IN (
-         ('pg_constraint'::regclass, k.oid), ('pg_class'::regclass, conindid))
-       LEFT JOIN pg_rewrite r ON classid = 'pg_rewrite'::regclass AND r.oid = objid
-     WHERE contype = 'p' AND conrelid = $1::regclass ORDER BY 1 LIMIT 1`,
-    [table],
-  );
-  if (dependent !== undefined) {
+  const dependent = await userOfKey(connection, table, primary.conname);
+  if (dependent !== null) {
     throw new TableObstacle(
-      `a result has a null key, so the primary key must become a unique constraint, but the ${dependent.name} depends on it; drop that`,
+      `a result has a null key, so the primary key must become a unique constraint, but the ${dependent} depends on it; drop that`,
     );
   }
   await lock();
@@ -43,4 +36,21 @@ export async function allowNullKeys(
      ALTER TABLE ${table} ${nullable}, ${addKey({ keys: target.keys, hasNullableKey: true })};
      SET LOCAL statement_timeout TO DEFAULT`,
   );
+}
+
+/** An object that depends on this constraint of a table, such as `view totals`; null if there is none. */
+export async function userOfKey(
+  connection: Connection,
+  table: string,
+  constraint: string,
+): Promise<string | null> {
+  const [dependent] = await connection.query(
+    `SELECT coalesce('view ' || ev_class::regclass, pg_describe_object(classid, objid, 0)) AS name
+     FROM pg_constraint k JOIN pg_depend ON deptype = 'n' AND (refclassid, refobjid) IN (
+         ('pg_constraint'::regclass, k.oid), ('pg_class'::regclass, conindid))
+       LEFT JOIN pg_rewrite r ON classid = 'pg_rewrite'::regclass AND r.oid = objid
+     WHERE conrelid = $1::regclass AND conname = $2 ORDER BY 1 LIMIT 1`,
+    [table, constraint],
+  );
+  return dependent?.name ?? null;
 }

@@ -108,6 +108,7 @@ async function openSession(sinks: readonly Sink[]): Promise<Session> {
 }
 
 function targetOf(context: Sink['context'], name: TableName, others: readonly TableName[]): Target {
+  const { viewTypes, portableViewTypes = viewTypes } = context.checked;
   return {
     ...name,
     context,
@@ -121,7 +122,8 @@ function targetOf(context: Sink['context'], name: TableName, others: readonly Ta
     isReshaped: context.spec.reshapedTo !== undefined,
     isOfNewVersion: context.spec.isOfNewVersion === true,
     newTypes: context.checked.newTypes,
-    viewTypes: context.checked.viewTypes && new Map(context.checked.viewTypes),
+    viewTypes: viewTypes && new Map(viewTypes),
+    portableViewTypes: portableViewTypes && new Map(portableViewTypes),
     kernels: context.kernels,
   };
 }

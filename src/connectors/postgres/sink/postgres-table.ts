@@ -155,7 +155,7 @@ export class PostgresTable implements SqlTable {
   async load(puts: Puts): Promise<number> {
     const { table, keys } = this.#shape.keyed;
     const target = this.#target;
-    if (!takesCopy(table)) return 0;
+    if (!takesCopy(table) || table.hashedKey) return 0;
     await this.#shape.checkViewTypes();
     const { writable, isAlwaysSet, isReplaced } = this.#rows;
     const fields = [...puts.typings.keys()];
@@ -254,6 +254,10 @@ export class PostgresTable implements SqlTable {
 
   retype(mirrored: MirroredColumns): Promise<void> {
     return this.#shape.retype(mirrored);
+  }
+
+  releaseReaders(columns: readonly string[]): Promise<string[]> {
+    return this.#shape.releaseReaders(columns);
   }
 
   async reshape(columns: readonly string[]): Promise<void> {

@@ -11,6 +11,9 @@ import { quoteTable } from '../client/address.ts';
 import type { TableDefinition } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 import { hasViewOn } from './column-users.ts';
+import { runUnlimited } from './delete-rows.ts';
+import { createHashedKey, hasHashedKey } from './long-keys.ts';
+import { userOfKey } from './null-keys.ts';
 import { addKey, type Lock, lockDefinition, type TableKey } from './own-table.ts';
 
 interface Key {
@@ -21,12 +24,43 @@ interface Key {
 }
 
 /** The key that a sink gave the table. A sink sets no defaults, so a key with one is the user's. */
-export async function ownKey(connection: Connection, table: TableDefinition): Promise<Key | null> {
+async function ownKey(connection: Connection, table: TableDefinition): Promise<Key | null> {
   const defaults = table.columns.filter(({ hasDefault }) => hasDefault);
   const key = (await keysOf(connection, table)).find(({ mayBeOwn }) => mayBeOwn);
   if (key === undefined) return null;
   const hasDefault = defaults.some(({ name }) => key.columns.includes(name));
   return hasDefault ? null : key;
+}
+
+export async function hasOwnKey(
+  connection: Connection,
+  table: TableDefinition,
+  keys: readonly string[],
+): Promise<boolean> {
+  if (table.hashedKey) return hasHashedKey(table, keys);
+  return isSameSet((await ownKey(connection, table))?.columns ?? [], keys);
+}
+
+/** Replaces the sink's key with a hashed one (`long-keys.ts`). A key that the user has come to rely on stays. */
+export async function allowLongKeys(
+  connection: Connection,
+  table: TableDefinition,
+  keys: readonly string[],
+  lock: Lock,
+): Promise<void> {
+  const old = await ownKey(connection, table);
+  if (old === null || !isSameSet(old.columns, keys)) return;
+  if ((await userOfKey(connection, quoteTable(table), old.name)) !== null) return;
+  await lock();
+  await dropKey(connection, table, old);
+  await runUnlimited(connection, createHashedKey(table, keys));
+}
+
+async function dropKey(connection: Connection, table: TableDefinition, key: Key): Promise<void> {
+  const alter = `ALTER TABLE ${quoteTable(table)}`;
+  const nullable = key.columns.map((name) => `ALTER COLUMN ${quoteName(name)} DROP NOT NULL`);
+  await connection.query(`${alter} DROP CONSTRAINT ${quoteName(key.name)}`);
+  await connection.query(`${alter} ${nullable}, REPLICA IDENTITY FULL`);
 }
 
 interface Shape {
@@ -50,9 +84,11 @@ export async function dropOldShape(
   const old = await ownKey(connection, table);
   if (old !== null && isOutdated(old, { keys, columns })) {
     await lock();
-    await alter(`DROP CONSTRAINT ${quoteName(old.name)}`);
-    const nullable = old.columns.map((name) => `ALTER COLUMN ${quoteName(name)} DROP NOT NULL`);
-    await alter(`${nullable}, REPLICA IDENTITY FULL`);
+    await dropKey(connection, table, old);
+  }
+  if (table.hashedKey) {
+    await lock();
+    await connection.query(`DROP INDEX ${quoteTable({ ...table, table: table.hashedKey })}`);
   }
   for (const { name, hasDefault, isGenerated } of table.columns) {
     if (columns.includes(name) || hasDefault || isGenerated) continue;
@@ -77,7 +113,7 @@ export async function addMissingKey(
 ): Promise<void> {
   const { keys } = key;
   const isWanted = ({ columns }: Pick<Key, 'columns'>): boolean => isSameSet(columns, keys);
-  if (table.uniqueKeys?.some(isWanted)) return;
+  if (table.uniqueKeys?.some(isWanted) || hasHashedKey(table, keys)) return;
   // This transaction may have added the key after it read the definition.
   const currentKeys = await keysOf(connection, table);
   if (currentKeys.some(isWanted)) return;

@@ -12,6 +12,7 @@ import type { Connection } from '../client/connection.ts';
 import { copyLine, rowInputs } from './column-input.ts';
 import { deleteCopies, deleteRows, type KeyedTable, moveRow } from './delete-rows.ts';
 import { takesCopy } from './load-rows.ts';
+import { hasHashedKey } from './long-keys.ts';
 import { isOwnTable } from './own-table.ts';
 import type { ReadBack } from './read-back.ts';
 import { rowsOf, upsert, type Values } from './upsert.ts';
@@ -49,11 +50,15 @@ export class RowWriter {
     const { writable, isAlwaysSet } = this;
     const latest =
       keys.length === 0 ? rows : latestPerKey(rows, keys, writable.filter(isAlwaysSet));
+    const isHashed = hasHashedKey(table, keys);
     for (const group of groupRows(latest, writable, isAlwaysSet)) {
       const columns = writable.filter(({ name }) => group.columns.includes(name));
       const values = rowInputs(group.rows, columns, this.isReplaced);
       if (columns.length === 0) throw new RowRejected('no field of the record has a column');
-      if (keys.length > 0 || !takesCopy(table)) {
+      if (isHashed) {
+        await deleteRows(this.#connection, this.#keyed, this.keysOf(group.rows));
+        await upsert(this.#connection, { table, columns, keys: [] }, values);
+      } else if (keys.length > 0 || !takesCopy(table)) {
         await upsert(this.#connection, { table, columns, keys }, values);
       } else {
         const sql = `COPY ${quoteTable(table)} (${nameList(group.columns)}) FROM STDIN`;

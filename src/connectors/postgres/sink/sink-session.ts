@@ -32,6 +32,7 @@ export interface Target extends TableName, TableKey, Widening {
   /** The job has dropped the table's old key, and the first rows bring the new one. */
   readonly isReshaped?: boolean;
   readonly isOfNewVersion?: boolean;
+  readonly portableViewTypes?: ReadonlyMap<string, string> | undefined;
   readonly newTypes?: FieldTypes | undefined;
   readonly kernels?: KernelPool | undefined;
 }

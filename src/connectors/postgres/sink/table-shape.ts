@@ -9,6 +9,7 @@
 
 import { present } from '../../../core/index.ts';
 import type { MirroredColumns } from '../../../job/index.ts';
+import { releaseReaders } from '../../../views/index.ts';
 import { failed } from '../../external/errors.ts';
 import { TableObstacle, TransactionRejected } from '../../sql/sql-table.ts';
 import type { Row } from '../../types/row.ts';
@@ -19,6 +20,7 @@ import { type Alterations, awaitsCheck } from './alterations.ts';
 import { changeTypes } from './column-types.ts';
 import { type KeyedTable, runUnlimited } from './delete-rows.ts';
 import { LateKey } from './late-key.ts';
+import { hasLongKey } from './long-keys.ts';
 import { createMirror } from './mirror-table.ts';
 import { allowNullKeys } from './null-keys.ts';
 import { publicationProblem } from './object-problems.ts';
@@ -30,7 +32,7 @@ import {
   mayAlterOwn,
   retypeMirror,
 } from './own-table.ts';
-import { addMissingKey, dropOldShape } from './reshape-table.ts';
+import { addMissingKey, allowLongKeys, dropOldShape } from './reshape-table.ts';
 import { type Session, type Target, throwRejection } from './sink-session.ts';
 import type { TableLocks } from './table-locks.ts';
 import { NO_OBJECTS, readObjects } from './table-objects.ts';
@@ -51,6 +53,7 @@ export class TableShape {
   readonly #session: Session;
   readonly #target: Target;
   readonly #alterations: Alterations;
+  readonly #locks: TableLocks;
   readonly #lock: Lock;
 
   constructor(session: Session, target: Target, alterations: Alterations, locks: TableLocks) {
@@ -58,6 +61,7 @@ export class TableShape {
     this.#session = session;
     this.#target = target;
     this.#alterations = alterations;
+    this.#locks = locks;
     this.#lock = (column) => locks.take(target, column);
   }
 
@@ -160,7 +164,7 @@ export class TableShape {
    */
   async checkViewTypes(): Promise<void> {
     const table = this.definition;
-    const { viewTypes } = this.#target;
+    const viewTypes = this.#target.portableViewTypes;
     if (table === null || viewTypes === undefined) return;
     const [problem] = await this.cached('view types', (connection) =>
       viewTypeProblems(connection, table, viewTypes),
@@ -191,14 +195,38 @@ export class TableShape {
       this.#target.isReshaped || this.definition?.uniqueKeys?.some(({ isPrimary }) => isPrimary);
     if (isOwnTable(this.definition) && hasPrimaryKey && rows.some(hasNullKey))
       await allowNullKeys(this.#connection, this.#target, this.#lock);
+    await this.#makeRoomForKeys(rows);
+  }
+
+  async #makeRoomForKeys(rows: readonly Row[]): Promise<void> {
+    const { table, keys } = this.keyed;
+    if (this.#target.viewTypes === undefined || table.hashedKey) return;
+    if (!rows.some((row) => hasLongKey(row, keys))) return;
+    if (!(await mayAlterOwn(this.#connection, table))) return;
+    await allowLongKeys(this.#connection, table, keys, this.#lock);
+    this.#altered();
+    this.definition = await describeTable(this.#connection, this.#target);
+  }
+
+  async releaseReaders(columns: readonly string[]): Promise<string[]> {
+    const { context, viewTypes, isReshaped, newTypes = {} } = this.#target;
+    if (viewTypes === undefined) return [];
+    return releaseReaders(this.#connection, {
+      table: this.#target,
+      columns,
+      retyped: isReshaped ? Object.keys(newTypes) : [],
+      lock: (view) => this.#locks.take(view),
+      failure: (problem) => failed(context, `${problem}, and run the job again`),
+    });
   }
 
   /** Drops the old key and all but these columns, and changes their types. The table must be empty. */
   async reshape(columns: readonly string[]): Promise<void> {
     const { table, keys } = this.keyed;
     if (!isOwnTable(table)) return;
-    const { isUpsert, isOfNewVersion } = this.#target;
-    const shape = { keys: isUpsert ? keys : null, columns, keepsViewed: !isOfNewVersion };
+    const { isUpsert, isOfNewVersion, viewTypes } = this.#target;
+    const keepsViewed = !isOfNewVersion && viewTypes === undefined;
+    const shape = { keys: isUpsert ? keys : null, columns, keepsViewed };
     await dropOldShape(this.#connection, table, shape, this.#lock);
     const types = this.#target.newTypes ?? {};
     await this.#altering((how) =>

@@ -12,7 +12,7 @@ const NUMERIC = /^numeric(?:\(\d+,(-?\d+)\))?$/;
 
 /**
  * For each column that could change a value, the problem with its remedy.
- * @param viewTypes by the name of each column of the view that the table does not get another type for
+ * @param viewTypes the portable type of each column of the view that the table does not get another type for
  */
 export async function viewTypeProblems(
   connection: Connection,

@@ -32,7 +32,8 @@ import { fieldTypes } from './source-types.ts';
 
 const LOST_VALUES =
   'an update left out large values that it did not change, and the row has since been deleted or given another key, or the column another name';
-const KEEP_VALUES = 'run ALTER TABLE ... REPLICA IDENTITY FULL to receive such values';
+const KEEP_VALUES =
+  'run ALTER TABLE ... REPLICA IDENTITY FULL to receive such values, unless the table has a generated column on PostgreSQL 18 or later';
 /**
  * If a column is converted from one of these SQL types, a mirror can tell from the records' types.
  */

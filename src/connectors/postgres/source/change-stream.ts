@@ -204,7 +204,7 @@ export class ChangeStream {
         beganInTransaction && (!this.#decoder.isInTransaction || this.#decoder.isCopyDue);
     }
     // `verify --source` may stop the stream at a commit (5).
-    const stop = this.#gate?.stopAt(this.#decoder.position);
+    const stop = this.#isGated ? await this.#reachedStop() : undefined;
     const hasStopped = stop !== undefined && stop !== this.#taken.stop;
     const mustLogPosition =
       limit === 0 || hasCommitted || hasStopped || (this.#mayLogEmptyStep && this.#hasMoved);
@@ -296,7 +296,6 @@ export class ChangeStream {
    */
   async #accept(frames: Buffer[]): Promise<void> {
     if (frames.length === 0) return;
-    const { control, watch } = this.#sessions;
     const { clock } = this.#context;
     const beganAt = clock.now();
     const hasChanges = frames.some(isWalData);
@@ -307,19 +306,32 @@ export class ChangeStream {
     this.#unchecked = frames;
     const feedsMirrorOrQuery = this.#tables.some(({ isLoadedWhole }) => isLoadedWhole);
     if (hasChanges && feedsMirrorOrQuery) {
-      const version = await control.run((connection) => watch.version(connection));
-      if (version !== this.#catalogVersion) {
-        await this.#checking; // it may have begun before the migration
-        if (!this.#isChecking) this.#startCheck();
-        await this.#checking;
-        this.#catalogVersion = version;
-      }
+      await this.#checkIfMigrated();
       await this.#gate?.look();
     }
     this.#frames = this.#frames.concat(frames);
     this.#unchecked = [];
     const tookMs = clock.now() - beganAt;
     this.#acceptMoreAt = clock.now() + tookMs;
+  }
+
+  async #checkIfMigrated(): Promise<void> {
+    const { control, watch } = this.#sessions;
+    const version = await control.run((connection) => watch.version(connection));
+    if (version === this.#catalogVersion) return;
+    await this.#checking; // it may have begun before the migration
+    if (!this.#isChecking) this.#startCheck();
+    await this.#checking;
+    this.#catalogVersion = version;
+  }
+
+  /** The gate's stop, if it has been reached and no migration has left a table with outdated rows (5). */
+  async #reachedStop(): Promise<string | undefined> {
+    const stop = this.#gate?.stopAt(this.#decoder.position);
+    if (stop === undefined || stop === this.#taken.stop) return stop;
+    await this.#checkIfMigrated();
+    const isStale = this.#tables.some(({ oid }) => marksOfTable(this.#marks, oid)?.stale);
+    return isStale || this.#hasFailedCheck ? undefined : stop;
   }
 
   /**

@@ -4,34 +4,27 @@
  * definition in DuckDB's SQL, the column types, and a source for each base table.
  */
 import { createHash } from 'node:crypto';
-import { canonicalJson, type StoredView } from '../../../job/index.ts';
-import { readSteadily, translateView, ViewRefusal } from '../../../views/index.ts';
-import type { FoundView, ViewMethods } from '../../connector.ts';
-import type { TableName } from '../client/address.ts';
+import { canonicalJson } from '../../../job/index.ts';
 import {
-  databaseIdentity,
-  describeTable,
-  portableTypes,
-  type TableDefinition,
-} from '../client/catalog.ts';
+  findDefinition,
+  MissingDefinition,
+  type NamedView,
+  readSteadily,
+  translateView,
+  ViewRefusal,
+} from '../../../views/index.ts';
+import type { FoundView } from '../../connector.ts';
+import type { OpenOrders } from '../../pinned-rows.ts';
+import type { TableName } from '../client/address.ts';
+import { databaseIdentity } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
 import { columnMeanings } from './column-meanings.ts';
 import type { SourceContext } from './source-options.ts';
-
-/** `relkind` of a view and of a materialized view. */
-const VIEW_KINDS = ['v', 'm'];
-
-/**
- * Finds the columns of enums and of enum arrays. They keep their type, since text sorts
- * differently.
- */
-const ENUM_COLUMNS = `SELECT attname AS name,
-    format('%s.%I', e.typnamespace::regnamespace, e.typname) || CASE WHEN e.oid <> t.oid THEN '[]' ELSE '' END AS type
-  FROM pg_attribute JOIN pg_type t ON t.oid = atttypid JOIN pg_type e ON e.oid IN (t.oid, t.typelem)
-  WHERE attrelid = $1 AND attnum > 0 AND e.typtype = 'e'`;
+import { viewColumnTypes } from './view-column-types.ts';
 
 export type ViewState =
-  | ViewMethods['engine']
+  | { readonly kind: 'found'; readonly view: FoundView; readonly openOrders: OpenOrders }
+  | { readonly kind: 'refused'; readonly problem: string; readonly reason: string }
   /** The name does not exist, or belongs to a table. */
   | { readonly kind: 'missing' };
 
@@ -43,11 +36,12 @@ export async function readView(context: SourceContext, name: TableName): Promise
   const connection = await Connection.open(context);
   try {
     return await readSteadily<ViewState>(connection, name, async () => {
-      const relation = await describeTable(connection, name);
-      if (relation === null || !VIEW_KINDS.includes(relation.kind)) return { kind: 'missing' };
+      const relation = await findDefinition(connection, name);
+      if (relation === null) return { kind: 'missing' };
       return translated(context, connection, relation);
     });
   } catch (error) {
+    if (error instanceof MissingDefinition) return { kind: 'missing' };
     if (!(error instanceof ViewRefusal)) throw error;
     const causes = new Set(error.problems.map(({ what }) => what));
     return { kind: 'refused', problem: error.message, reason: [...causes].join('; ') };
@@ -59,11 +53,11 @@ export async function readView(context: SourceContext, name: TableName): Promise
 async function translated(
   context: SourceContext,
   connection: Connection,
-  relation: TableDefinition,
+  relation: NamedView,
 ): Promise<ViewState> {
   const inSql = (table: TableName): string =>
     `'${baseTable(context, table).name.replaceAll("'", "''")}'`;
-  const { sql, digest, tables, columns, latitudes } = await translateView(
+  const { sql, digest, tables, columns, latitudes, openOrders } = await translateView(
     connection,
     relation.oid,
     inSql,
@@ -72,7 +66,7 @@ async function translated(
     const problem = 'the view reads no table, so there are no changes to follow';
     return { kind: 'refused', problem, reason: 'it reads no table' };
   }
-  const sqlTypes = await sqlTypesOf(connection, relation);
+  const sqlTypes = await viewColumnTypes(connection, relation.oid);
   const view = {
     schema: relation.schema,
     name: relation.table,
@@ -85,19 +79,7 @@ async function translated(
     meanings: await columnMeanings(connection, relation.oid),
     database: await databaseIdentity(connection),
   };
-  return { kind: 'found', view };
-}
-
-async function sqlTypesOf(
-  connection: Connection,
-  view: TableDefinition,
-): Promise<Pick<StoredView['columns'][number], 'sqlType' | 'portableType'>[]> {
-  const enums = await connection.query(ENUM_COLUMNS, [view.oid]);
-  const portable = await portableTypes(connection, view);
-  return portable.map(([name, portableType]) => {
-    const sqlType = enums.find((column) => column.name === name)?.type ?? portableType;
-    return { sqlType, portableType };
-  });
+  return { kind: 'found', view, openOrders };
 }
 
 /**

@@ -37,11 +37,23 @@ export async function identityProblem(
   if (found === undefined) return null;
   const { name, generated } = found;
   if (generated === null) {
-    const problem = `${name} has no usable replica identity, so publishing it makes UPDATE and DELETE fail; add a primary key, or run ALTER TABLE ${name} REPLICA IDENTITY FULL`;
+    const orFull = (await mayHaveFullIdentity(connection, oid))
+      ? `, or run ALTER TABLE ${name} REPLICA IDENTITY FULL`
+      : '';
+    const problem = `${name} has no usable replica identity, so publishing it makes UPDATE and DELETE fail; add a primary key${orFull}`;
     return { problem, breaksWrites: true };
   }
   const problem = `the replica identity of ${name} includes the generated column ${generated}, which is not replicated; use a key without it as the identity`;
   return { problem, breaksWrites: version >= 18 };
+}
+
+/** Since PostgreSQL 18, an unpublished generated column in the identity makes UPDATE and DELETE fail. */
+function mayHaveFullIdentity(connection: Connection, oid: number): Promise<boolean> {
+  return holds(
+    connection,
+    `current_setting('server_version_num')::int < 180000 OR NOT EXISTS (
+       SELECT FROM pg_attribute WHERE attrelid = ${oid} AND attgenerated <> '' AND NOT attisdropped)`,
+  );
 }
 
 /**

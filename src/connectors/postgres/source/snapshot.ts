@@ -177,6 +177,8 @@ async function copyWithSlot(
   const create = `CREATE_REPLICATION_SLOT ${slot} TEMPORARY LOGICAL pgoutput USE_SNAPSHOT`;
   const reason = 'the replication slot starts once all open transactions have ended';
   const [{ consistent_point: lsn }] = await showingWait(tables[0], data, { sql: create, reason });
+  // If policies have begun to apply to the user, the copy fails instead of leaving rows out.
+  await data.query('SET LOCAL row_security = off');
   for (const context of tables) await lockTable(context, data);
   const copied: CopiedTable[] = [];
   const marks: [number, TableMarks][] = [];

@@ -9,6 +9,7 @@
  *    and creating it.
  */
 import { type JobWarning, type StoredView, viewsOf } from '../../../job/index.ts';
+import { definitionOf, rowSecurityRows } from '../../../views/index.ts';
 import { quoteTable, quoteText } from '../client/address.ts';
 import { readView } from './followed-view.ts';
 import { needsRebuild } from './queried-columns.ts';
@@ -47,9 +48,11 @@ export class ViewWatch {
     this.definitions = this.isNeeded
       ? [
           `pg_class WHERE oid IN (${named})`,
+          `pg_class WHERE oid = ANY (ARRAY(SELECT ${definitionOf('id')} FROM unnest(ARRAY[${named}]) AS id))`,
           `pg_rewrite WHERE oid >= ${FIRST_USER_OID}`,
           `pg_proc WHERE oid >= ${FIRST_USER_OID}`,
           'pg_db_role_setting',
+          rowSecurityRows(`'{${tables.map(({ oid }) => oid)}}'`),
         ]
       : [];
   }

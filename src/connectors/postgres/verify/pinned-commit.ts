@@ -6,17 +6,16 @@
  * then lets the source read exactly up to that snapshot. `release` lets the job continue.
  */
 import type { StoredView } from '../../../job/index.ts';
-import { failed } from '../../external/errors.ts';
+import { failed, temporary } from '../../external/errors.ts';
 import type { CountedRow, PinnedCommit } from '../../pinned-rows.ts';
-import { nameList } from '../../sql/statements.ts';
-import { quoteTable, quoteText } from '../client/address.ts';
 import { Connection, serverError } from '../client/connection.ts';
 import { closeGate, openGate, setStop } from '../source/commit-gate.ts';
-import { readView } from '../source/followed-view.ts';
 import { formatLsn, parseLsn } from '../source/pgoutput.ts';
 import type { SourceContext, TablePosition } from '../source/source-options.ts';
 import { OUTPUT_SETTINGS, serverVersion, withoutTimeouts } from '../source/source-sessions.ts';
 import { countedRows } from './counted-rows.ts';
+import { withSortedItems } from './open-orders.ts';
+import { checkDefinition, readViewQuery, type ViewQuery } from './view-query.ts';
 
 /** The job's results stand still while the snapshot waits for open transactions. */
 const LOCK_TIMEOUT_S = 20;
@@ -28,10 +27,12 @@ export async function pinCommit(
   context: SourceContext,
   views: readonly StoredView[],
 ): Promise<PinnedCommit> {
+  const queries: ViewQuery[] = [];
+  for (const view of views) queries.push(await readViewQuery(context, view));
   // This session keeps the database's own settings, on which the result of a view may depend.
   const connection = await Connection.open(context, { isReplication: true });
   await connection.query(withoutTimeouts('SESSION', await serverVersion(connection)));
-  const { lsn, relations } = await takeSnapshot(context, connection, views).catch((error) => {
+  const lsn = await takeSnapshot(context, connection, queries).catch((error) => {
     if (serverError(error)?.code !== LOCK_NOT_AVAILABLE) throw error;
     const problem = `the snapshot has waited ${LOCK_TIMEOUT_S} s for an open transaction or a lock`;
     throw failed(context, `${problem}; try again once that has ended`, error);
@@ -41,12 +42,15 @@ export async function pinCommit(
 
   async function* rows(view: StoredView): AsyncGenerator<CountedRow> {
     await checkDefinition(context, view);
-    yield* countedRows(connection, relations[views.indexOf(view)], view);
+    const query = queries[views.indexOf(view)];
+    yield* countedRows(connection, withSortedItems(query.rows, view, query.openOrders), view);
   }
   return {
     commit: lsn,
     formats,
+    openOrders: (view) => queries[views.indexOf(view)].openOrders,
     isAt(position) {
+      if (connection.isLost) throw temporary(context, 'the session of the snapshot has ended');
       const at = position as TablePosition | null;
       return at?.kind === 'changes' && at.stop === lsn;
     },
@@ -59,8 +63,8 @@ export async function pinCommit(
 async function takeSnapshot(
   context: SourceContext,
   connection: Connection,
-  views: readonly StoredView[],
-): Promise<{ lsn: string; relations: string[] }> {
+  queries: readonly ViewQuery[],
+): Promise<string> {
   await connection.query(`SET lock_timeout = '${LOCK_TIMEOUT_S}s'`);
   await closeGate(context, connection);
   // The job's clock never goes back, so wait until the server's now() has caught up with it.
@@ -77,41 +81,8 @@ async function takeSnapshot(
   );
   const lsn = parseLsn(point);
   await setStop(context, connection, { lsn, micros: BigInt(micros) });
-  const relations: string[] = [];
-  for (const view of views) {
-    const relation = await relationOf(context, connection, view);
-    // This locks the tables: a later TRUNCATE would empty them for this snapshot too.
-    await connection.query(`SELECT FROM ${relation} LIMIT 0`);
-    relations.push(relation);
-  }
-  return { lsn: formatLsn(lsn), relations };
-}
-
-/**
- * What to select the view's rows from. A materialized view has only the rows of its last refresh,
- * so its query takes its place.
- */
-async function relationOf(
-  context: SourceContext,
-  connection: Connection,
-  view: StoredView,
-): Promise<string> {
-  const name = quoteTable({ schema: view.schema, table: view.name });
-  const [found] = await connection.query(
-    `SELECT relkind, rtrim(pg_get_viewdef(oid), ';') AS query FROM pg_class
-     WHERE oid = to_regclass(${quoteText(name)}) AND relkind IN ('v', 'm')`,
-  );
-  if (found === undefined) throw redefined(context, view);
-  const columns = nameList(view.columns.map((column) => column.name));
-  return found.relkind === 'v' ? name : `(${found.query}) AS definition (${columns})`;
-}
-
-async function checkDefinition(context: SourceContext, view: StoredView): Promise<void> {
-  const state = await readView(context, { schema: view.schema, table: view.name });
-  if (state.kind !== 'found' || state.view.digest !== view.digest) throw redefined(context, view);
-}
-
-function redefined(context: SourceContext, { name }: StoredView): Error {
-  const problem = `the view ${name} no longer has the definition that the job follows`;
-  return failed(context, `${problem}; try again once the job has been rebuilt`);
+  // This locks the tables: a later TRUNCATE would empty them for this snapshot too.
+  for (const { searchPath, rows } of queries)
+    await connection.query(`${searchPath}; SELECT FROM ${rows} LIMIT 0`);
+  return formatLsn(lsn);
 }

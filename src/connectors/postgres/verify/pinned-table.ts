@@ -7,6 +7,7 @@ import { Connection } from '../client/connection.ts';
 import type { ConnectionOptions } from '../client/connection-options.ts';
 import { serverVersion, withoutTimeouts } from '../source/source-sessions.ts';
 import { countedRows } from './counted-rows.ts';
+import { withSortedItems } from './open-orders.ts';
 
 export async function pinTable(
   context: CheckedContext<ConnectionOptions, SinkSpec, { readonly schema: string }>,
@@ -20,10 +21,10 @@ export async function pinTable(
      SELECT FROM ${table} LIMIT 0`,
   );
   return {
-    async *rows(view, formats) {
+    async *rows(view, formats, orders) {
       for (const setting of Object.entries(formats))
         await connection.query('SELECT set_config($1, $2, true)', setting);
-      yield* countedRows(connection, table, view);
+      yield* countedRows(connection, withSortedItems(table, view, orders), view);
     },
   };
 }

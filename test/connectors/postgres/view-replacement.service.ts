@@ -1,0 +1,71 @@
+/** The table of a followed view takes the place of that view. */
+import test from 'ava';
+import { serialTest } from './followed-run.ts';
+import { PostgresServer, postgresMissing } from './server.ts';
+import { ViewShop } from './view-shop.ts';
+
+const server = new PostgresServer();
+const LONG = "(SELECT string_agg(md5(i::text), ' ') FROM generate_series(1, 200) i)";
+
+test.before(() => (postgresMissing === null ? server.start() : undefined));
+test.after.always(() => server.remove());
+
+// The extensions are outside the job's search path.
+const MEMBERS = `CREATE EXTENSION citext; CREATE EXTENSION ltree; CREATE EXTENSION hstore;
+  CREATE DOMAIN price AS numeric(6,2) CHECK (VALUE > 0); CREATE DOMAIN rank AS int NOT NULL;
+  CREATE TYPE pair AS (a int, b text);
+  CREATE TABLE members (path ltree, mail citext, tags hstore, fee price, rank rank, note text COLLATE "POSIX",
+    aliases citext[], pair pair, PRIMARY KEY (path, mail));
+  INSERT INTO members VALUES ('a.b', 'Kim@x', 'k=>v', 1.5, 1, 'z', '{K}', (1, 'x y')),
+    ('a.c', 'Lee@x', '', 2, 1, 'a', NULL, NULL), ('a.d', 'Max@x', NULL, 2, 2, NULL, '{}', NULL);
+  CREATE MATERIALIZED VIEW people AS TABLE members WITH NO DATA;
+  CREATE VIEW notes AS SELECT rank::int, note, count(*) FROM people GROUP BY 1, 2;
+  CREATE VIEW lists AS SELECT coalesce(array_agg(id), '{}') AS ids, string_agg(city, ', ') AS cities,
+    jsonb_agg(id) AS json, array_agg(id ORDER BY id) AS sorted FROM stores`;
+
+serialTest(
+  "a table has its view's types, takes long keys, and may list in any order",
+  async (t) => {
+    const shop = await ViewShop.create(t, server, 'typed', MEMBERS);
+    const running = shop.start(shop.copying(['people', 'notes', 'lists']));
+    const changes = [
+      'SELECT',
+      `UPDATE members SET note = ${LONG}, mail = 'KIM@x' WHERE path = 'a.b'`,
+      `UPDATE members SET note = ${LONG}, rank = 1 WHERE path = 'a.d'; DELETE FROM members WHERE path = 'a.c'`,
+    ];
+    for (const change of changes) {
+      await shop.sql(change);
+      await shop.untilEqual(running, 'live_people', 'TABLE members');
+      await shop.untilEqual(
+        running,
+        'live_notes',
+        'SELECT rank, note, count(*) FROM members GROUP BY 1, 2',
+      );
+    }
+    const columns = await shop.columnsOf('people');
+    t.deepEqual(await shop.columnsOf('live_people'), columns.with(4, 'rank integer'));
+    t.deepEqual(await shop.sql('SELECT DISTINCT COLLATION FOR (note) FROM live_people'), [
+      '"POSIX"',
+    ]);
+
+    const violations = async () => (await shop.verify()).checks.map((check) => check.violations);
+    await shop.sql("UPDATE live_lists SET ids = '{2,1}', cities = 'Rome, Oslo', json = '[2,1]'");
+    t.deepEqual(await violations(), [0, 0, 0]);
+    await shop.sql('UPDATE live_lists SET sorted = ids');
+    t.deepEqual(await violations(), [0, 0, 2]);
+  },
+);
+
+serialTest('a job notices when row-level security begins to apply', async (t) => {
+  const more = `ALTER TABLE orders ENABLE ROW LEVEL SECURITY;
+    CREATE ROLE keeper BYPASSRLS; ALTER MATERIALIZED VIEW baskets OWNER TO keeper`;
+  const shop = await ViewShop.create(t, server, 'secured', more);
+  const running = shop.start(shop.copying(['baskets'], '--refresh', 'engine'));
+  await shop.untilEqual(running, 'live_baskets', 'TABLE baskets');
+  // After a change, the job has finished its first check of the view.
+  await shop.sql('DELETE FROM orders');
+  await shop.untilEqual(running, 'live_baskets', 'TABLE orders');
+  await shop.sql('ALTER ROLE keeper NOBYPASSRLS');
+  const { stderr } = await running.ended;
+  t.regex(stderr.replace(/\s+/g, ' '), /whose row-level security applies to keeper/);
+});
