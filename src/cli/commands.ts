@@ -35,6 +35,7 @@ import { traceCommand } from './commands/trace.ts';
 import { uiCommand } from './commands/ui.ts';
 import { updateCommand } from './commands/update.ts';
 import { verifyCommand } from './commands/verify.ts';
+import { viewsCommand } from './commands/views.ts';
 import { HOSTS_FLAGS } from './provisioning.ts';
 import { run } from './run.ts';
 import { PAGE_FLAGS, withPage } from './serve-page.ts';
@@ -133,6 +134,7 @@ export const commands: Readonly<Record<string, Command>> = {
   run: runCommand,
   sql: sqlCommand(runCommand),
   plan: planCommand,
+  views: viewsCommand,
   'crash-test': crashTestCommand,
   attach: attachCommand,
   jobs: jobsCommand,

@@ -171,6 +171,8 @@ export const options = {
   ),
   keepPlacement: flag('--keep-placement', 'move tasks only for a failure, a drain or a stop'),
   undo: flag('--undo', 'let a drained node take work again'),
+  script: flag('--script', 'print a SQL file that keeps each view NAME in a table live_NAME'),
+  switch: flag('--switch', 'print the SQL that points readers at those tables, and its undo'),
   self: flag('--self', 'show only the node that you are connected to'),
   ids: flag('--ids', 'show ring ids, in ring order'),
   suspects: flag('--suspects', 'show only members that are suspected of having failed'),

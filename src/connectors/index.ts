@@ -62,6 +62,7 @@ export {
 export { connectorPosition } from './endpoints/external-source.ts';
 export { notesOnSeparateCommits, withSharedCommits } from './endpoints/group-sinks.ts';
 export { sharedTargets } from './endpoints/shared-targets.ts';
+export { surveyViews } from './endpoints/survey-views.ts';
 export { tagConnectors } from './endpoints/tag-connectors.ts';
 export { asRetryable, failed } from './external/errors.ts';
 export { type Connection, connect, Outage } from './external/outage.ts';
@@ -93,6 +94,7 @@ export { fixedFolder, isPattern, matcherOf } from './paths/file-pattern.ts';
 export { partitionValues } from './paths/partitions.ts';
 export type { CountedRow, PinnedCommit, PinnedTable, PinnedView } from './pinned-rows.ts';
 export { forgetPiped, makePipedFiles, PipedInput } from './pipes/piped-input.ts';
+export type { SurveyedView, ViewSurvey } from './postgres/refresh/view-survey.ts';
 export { changedFile, type RelocateOptions, relocateLogs, restoredPosition } from './relocate.ts';
 export { ConsumedLogs, consumedBytes } from './reread-logs.ts';
 export { isCatchingUp } from './reread-source.ts';

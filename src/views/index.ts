@@ -11,7 +11,14 @@ export {
 } from './definition/reader-mark.ts';
 export { rowSecurityRows } from './definition/row-security.ts';
 export { readSteadily } from './definition/steady-read.ts';
+export {
+  listMaterializedViews,
+  liveTableOf,
+  type MaterializedView,
+} from './readers/materialized-views.ts';
 export { releaseReaders } from './readers/reader-views.ts';
+export { readSwitchFacts, type SwitchFacts } from './readers/switch-facts.ts';
+export { commentedOut, switchSql, switchWarnings, undoSql } from './readers/switch-sql.ts';
 export { ViewProblem } from './refresh/failures.ts';
 export { SERVER_SHARE } from './refresh/load-budget.ts';
 export { findPin, requestPin } from './refresh/pins.ts';

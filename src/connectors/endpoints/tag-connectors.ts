@@ -53,7 +53,7 @@ function isDeclaredTable({ declaredBy, file }: SourceSpec): boolean {
   return declaredBy !== undefined && namesTable(file);
 }
 
-function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Role): Spec {
+export function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Role): Spec {
   const scheme = urlScheme(spec.file);
   const isFolder = role === 'sink' && namesLocalFolder(spec.file);
   // `--source` may have put a file in the place of a URL.

@@ -1,5 +1,6 @@
 /** The table of a followed view takes the place of that view. */
 import test from 'ava';
+import type { SurveyedView } from '../../../src/connectors/index.ts';
 import { serialTest } from './followed-run.ts';
 import { PostgresServer, postgresMissing } from './server.ts';
 import { ViewShop } from './view-shop.ts';
@@ -68,4 +69,69 @@ serialTest('a job notices when row-level security begins to apply', async (t) =>
   await shop.sql('ALTER ROLE keeper NOBYPASSRLS');
   const { stderr } = await running.ended;
   t.regex(stderr.replace(/\s+/g, ' '), /whose row-level security applies to keeper/);
+});
+
+const totals = (columns: string): string => `SELECT store, ${columns} FROM orders GROUP BY 1`;
+const REPORTS = `CREATE ROLE reader; CREATE ROLE stranger;
+  CREATE MATERIALIZED VIEW sums AS ${totals('max(items) AS n, count(*) AS old')};
+  CREATE MATERIALIZED VIEW bits AS ${totals('bit_or(items) AS n, count(*) AS old')};
+  CREATE VIEW large AS SELECT * FROM sums WHERE n > 2;
+  CREATE MATERIALIZED VIEW top AS SELECT store FROM large;
+  CREATE UNIQUE INDEX by_n ON sums (n); GRANT ALL ON sums TO reader; GRANT SELECT (n) ON bits TO reader;
+  ALTER DEFAULT PRIVILEGES IN SCHEMA switched GRANT ALL ON TABLES TO stranger`;
+const GRANTS = `SELECT table_name, grantee, privilege_type FROM information_schema.column_privileges
+  WHERE table_name IN ('sums', 'bits') AND column_name = 'n' AND grantee <> 'test' ORDER BY 1`;
+
+serialTest('readers keep their names and grants through a switch and a migration', async (t) => {
+  const shop = await ViewShop.create(t, server, 'switched', REPORTS);
+  const command = ['views', shop.url('').replace('/switched.', ''), 'sums', 'bits', 'top'];
+  const views = async (...flags: string[]): Promise<string> => {
+    const { code, stdout, stderr } = await shop.place.run([...command, ...flags]);
+    t.is(code, 0, stderr);
+    return stdout;
+  };
+  const methods = async (): Promise<string[]> =>
+    JSON.parse(await views('--json')).map(
+      (view: SurveyedView) => `${view.method} ${view.isSwitched}`,
+    );
+  t.deepEqual(await methods(), ['engine false', 'key false', 'engine false']);
+  t.regex((await shop.place.run([...command, '--switch'])).stderr, /no table live_sums/);
+  shop.place.write('switched.sql', await views('--script'));
+  const words = ['run', 'switched.sql', '--follow'];
+  const running = shop.start(words);
+  for (const view of ['sums', 'bits'])
+    await shop.untilEqual(running, `live_${view}`, `TABLE ${view}`);
+
+  await server.sql(await views('--switch'));
+  await shop.sql('UPDATE orders SET items = 3');
+  await shop.untilEqual(running, 'large', totals('3, count(*)'));
+  await shop.untilEqual(running, 'bits', totals('3, count(*)'));
+  t.deepEqual(await shop.sql('TABLE top ORDER BY 1'), ['1', '2']);
+  t.deepEqual(await shop.sql("SELECT to_regclass('live_by_n')"), ['live_by_n']);
+  t.deepEqual(await methods(), ['engine true', 'key true', 'engine true']);
+  t.true((await shop.verify()).proved);
+  t.notRegex(running.stderr(), /rebuilding/);
+
+  await shop.sql(`DROP MATERIALIZED VIEW bits_definition;
+    CREATE MATERIALIZED VIEW bits_definition AS ${totals('count(*) AS new, bit_or(items) + 0.5 AS n')}`);
+  await shop.untilEqual(running, 'bits', 'TABLE bits_definition');
+  await shop.sql(`DROP VIEW large CASCADE; DROP MATERIALIZED VIEW sums_definition;
+    CREATE MATERIALIZED VIEW sums_definition AS ${totals('count(*) AS new, sum(items) AS n')};
+    CREATE MATERIALIZED VIEW top_definition AS SELECT store, n FROM sums_definition`);
+  for (const view of ['sums', 'bits', 'top']) {
+    await shop.untilEqual(running, view, `TABLE ${view}_definition`);
+    t.deepEqual(await shop.columnsOf(view), await shop.columnsOf(`${view}_definition`));
+  }
+  t.deepEqual(await shop.sql(GRANTS), ['bits|reader|SELECT', 'sums|reader|SELECT']);
+
+  await shop.sql('DELETE FROM orders WHERE store = 1');
+  await server.sql(await views('--switch', '--undo'));
+  t.deepEqual(await shop.sql('TABLE top'), ['2|3']);
+  await shop.untilEqual(running, 'live_top', 'TABLE top');
+
+  await shop.sql(
+    `CREATE VIEW wrapper AS TABLE live_top; ALTER MATERIALIZED VIEW top RENAME n TO m`,
+  );
+  const { stderr } = await running.ended;
+  t.regex(stderr.replace(/\s+/g, ' '), /no column 'n', but the view switched.wrapper uses it/);
 });

@@ -45,10 +45,11 @@ export class ViewWatch {
       const name = quoteTable({ schema: view.schema, table: view.name });
       return `to_regclass(${quoteText(name)})`;
     });
+    const views = `ARRAY(SELECT unnest(ARRAY[id, ${definitionOf('id')}]) FROM unnest(ARRAY[${named}]::oid[]) AS id)`;
     this.definitions = this.isNeeded
       ? [
-          `pg_class WHERE oid IN (${named})`,
-          `pg_class WHERE oid = ANY (ARRAY(SELECT ${definitionOf('id')} FROM unnest(ARRAY[${named}]) AS id))`,
+          `pg_class WHERE oid = ANY (${views})`,
+          `pg_attribute WHERE attrelid = ANY (${views})`,
           `pg_rewrite WHERE oid >= ${FIRST_USER_OID}`,
           `pg_proc WHERE oid >= ${FIRST_USER_OID}`,
           'pg_db_role_setting',
