@@ -6,6 +6,7 @@ import test from 'ava';
 import { Connection } from '../../src/connectors/postgres/client/connection.ts';
 import { seededRandom } from '../../src/core/index.ts';
 import type { Session } from '../../src/views/index.ts';
+import { analyzeView } from '../../src/views/keys/analyze-view.ts';
 import { serialTest } from '../connectors/postgres/followed-run.ts';
 import { PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
 import { scaled } from '../helpers/soak.ts';
@@ -15,6 +16,7 @@ import { Refreshing } from './refreshing.ts';
 
 const VIEWS = Array.from({ length: 12 }, (_, place) => `v${place}`);
 const ROUNDS = 5;
+const DRAWS_MAX = 4;
 const server = new PostgresServer();
 
 test.before(() => (postgresMissing === null ? server.start() : undefined));
@@ -43,18 +45,31 @@ async function observedSession(tables: Refreshing, observed: Observed[]): Promis
   return session;
 }
 
+/** A round changes most tables, so a view is drawn again if its key does not cover them all. */
+async function createViews(tables: Refreshing, drawer: ViewDrawer): Promise<string[]> {
+  const session = await Connection.open(tables.context());
+  const queries: string[] = [];
+  for (const [place, view] of VIEWS.entries()) {
+    for (let draws = 0; draws < DRAWS_MAX; draws++) {
+      queries[place] = drawer.view();
+      const [oid] = await tables.sql(
+        `DROP VIEW IF EXISTS ${view}; CREATE VIEW ${view} AS ${queries[place]}; SELECT '${view}'::regclass::oid`,
+      );
+      const analysis = await analyzeView(session, Number(oid));
+      if (analysis.tables.every(({ keyQuery }) => keyQuery !== null)) break;
+    }
+  }
+  session.close();
+  return queries;
+}
+
 serialTest('drawn views equal their tables in every cycle, often by key', async (t) => {
   const observed: Observed[] = [];
   for (let seed = 1; seed <= scaled(2, 40); seed++) {
     const random = seededRandom(-seed);
-    const drawer = new ViewDrawer(random);
-    const views = VIEWS.map((view) => `CREATE VIEW ${view} AS ${drawer.view()}`);
     const schema = `seed_${seed}`;
-    const tables = await Refreshing.create(
-      server,
-      schema,
-      [drawTables(random), ...views].join(';'),
-    );
+    const tables = await Refreshing.create(server, schema, drawTables(random));
+    const views = await createViews(tables, new ViewDrawer(random));
     const changesOf = (names: string[]) =>
       [1, 2].map(() => drawChange(random, names).sql).join(';');
     t.teardown(() => tables.stop());
@@ -84,5 +99,5 @@ serialTest('drawn views equal their tables in every cycle, often by key', async 
   }
   const byKey = observed.filter(({ isByKey }) => isByKey).length;
   t.log(`${byKey} of ${observed.length} refreshes were by key`);
-  t.true(byKey > observed.length / 4);
+  t.true(byKey > observed.length / 3);
 });

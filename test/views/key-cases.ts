@@ -6,6 +6,7 @@ export const OBJECTS = `
   CREATE FOREIGN DATA WRAPPER nowhere;
   CREATE SERVER nowhere FOREIGN DATA WRAPPER nowhere;
   CREATE FOREIGN TABLE remote (id int) SERVER nowhere;
+  CREATE VIEW digits AS SELECT generate_series(1, 9) AS k;
   CREATE TABLE heap (id int);
   CREATE TABLE parent (id int PRIMARY KEY);
   CREATE TABLE child (other int PRIMARY KEY) INHERITS (parent);
@@ -50,6 +51,16 @@ export const KEYS: readonly (readonly [string, string])[] = [
   ['x', 'SELECT y, x, count(*) FROM a GROUP BY x, ROLLUP (y)'],
   [NO_COLUMN, 'SELECT x::bigint AS wide, count(*) FROM a GROUP BY x, ROLLUP (x::bigint)'],
   ['x', 'SELECT x FROM a UNION SELECT y FROM b UNION ALL SELECT NULL FROM c'],
+  ['k', 'SELECT r.k FROM digits l LEFT JOIN digits r ON r.k = l.k AND r.k IN (SELECT x FROM c)'],
+  ['k', 'SELECT l.k FROM digits l FULL JOIN digits r ON r.k = l.k AND r.k < 3 JOIN c ON x = r.k'],
+  [
+    'k',
+    'SELECT k FROM (SELECT k AS x, k FROM digits UNION SELECT k, -k FROM digits) u JOIN c USING (x)',
+  ],
+  [
+    'k without c',
+    'SELECT k, count FROM digits, c, LATERAL (SELECT count(*) FROM b WHERE id = k AND x = c.x) l',
+  ],
   ['id', 'SELECT id, total FROM a LEFT JOIN sums USING (x)'],
   ['id without b', 'SELECT a.id, size_of_b() FROM a JOIN b USING (x)'],
   ['id without heap', 'SELECT id FROM a JOIN heap USING (id)'],

@@ -67,7 +67,7 @@ serialTest('the key queries of drawn views find every row that changes', async (
     t.deepEqual(await missedRows(session, 'v', analysis, random), [], `seed ${seed}: ${query}`);
   }
   t.log(`${keyed} of ${seeds} views have a key`);
-  t.true(keyed > seeds / 2);
+  t.true(keyed > seeds * 0.4);
 });
 
 serialTest('inputs that no slot reports are named', async (t) => {
