@@ -125,7 +125,8 @@ export class Deduction {
     const rejectsNull = fact.kind === 'equal' && !value.isNotNull;
     // A lookup by a constant would find the same rows after any change.
     if (this.#exactValues.has(to) || (rejectsNull && value.steps.length === 0)) return;
-    const check = { by: [], isUnique: true, conditions: [`${value.sql} IS NOT NULL`] };
+    // With `k = ANY (...) AND k IS NOT NULL`, PostgreSQL wrongly skips a default range partition.
+    const check = { by: [], isUnique: true, conditions: [`num_nulls(${value.sql}) = 0`] };
     this.#learn(to, {
       sql: value.sql,
       steps: rejectsNull ? [...value.steps, check] : value.steps,
