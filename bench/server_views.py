@@ -58,7 +58,7 @@ class Database:
         self.url = f'{address}/{name}'
         self.peak_bytes = 0
         self._executable = options.executable
-        self._folder = root / name
+        self._folder = root / f'job_{name}'
         self._folder.mkdir()
         self._customers = orders // 10
         self._generator = random.Random(1)
