@@ -204,6 +204,27 @@ serialTest('both forms of the key filter select each matching row once', async (
   }
 });
 
+serialTest('changed schemas, search configurations and row types reach the table', async (t) => {
+  const shop = await shopFor(
+    t,
+    'swapped',
+    `CREATE TYPE size AS (width int); CREATE TEXT SEARCH CONFIGURATION words (COPY = english);
+     CREATE SCHEMA blue; CREATE TABLE blue.items (id int PRIMARY KEY, name text, size size);
+     CREATE SCHEMA green; CREATE TABLE green.items (LIKE blue.items);
+     CREATE VIEW found AS SELECT name, to_tsvector('words', name), jsonb_agg(size) FROM blue.items GROUP BY 1`,
+  );
+  await shop.start(['found']);
+  for (const statement of [
+    `ALTER SCHEMA blue RENAME TO retired; ALTER SCHEMA green RENAME TO blue;
+     INSERT INTO retired.items VALUES (1, 'tables', ROW(80))`,
+    'ALTER TEXT SEARCH CONFIGURATION words ALTER MAPPING FOR asciiword WITH simple',
+    'ALTER TYPE size RENAME ATTRIBUTE width TO depth',
+  ]) {
+    await shop.change(statement);
+    t.deepEqual(await shop.differences('found'), [], statement);
+  }
+});
+
 serialTest('a lost snapshot or slot loses no change', async (t) => {
   const shop = await shopFor(t, 'lost');
   await shop.start(['totals']);

@@ -45,6 +45,11 @@ const DEFINITION = versionOf(
   'pg_inherits WHERE inhparent = ANY (members)',
   'pg_proc WHERE oid = ANY (routines)',
   'pg_enum',
+  'pg_namespace WHERE oid = ANY (ARRAY(SELECT relnamespace FROM pg_class WHERE oid = ANY (members)))',
+  'pg_ts_config_map WHERE mapcfg >= 16384',
+  // The attributes of the composite types that these relations' columns have.
+  `pg_attribute WHERE attrelid = ANY (ARRAY(SELECT (SELECT typrelid FROM pg_type WHERE oid = atttypid)
+    FROM pg_attribute WHERE attrelid = ANY (members) AND atttypid >= 16384))`,
 );
 
 const TABLE = versionOf(
