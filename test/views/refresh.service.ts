@@ -225,6 +225,18 @@ serialTest('changed schemas, search configurations and row types reach the table
   }
 });
 
+serialTest("a view's own lost connection does not stop the others", async (t) => {
+  const shop = await shopFor(
+    t,
+    'linked',
+    `CREATE FUNCTION remote() RETURNS int LANGUAGE plpgsql AS 'BEGIN RAISE connection_failure; END';
+     CREATE VIEW fetched AS SELECT remote()`,
+  );
+  await shop.start(['fetched', 'totals']);
+  t.is(shop.status('fetched').problem, 'connection_failure');
+  t.deepEqual(await shop.differences('totals'), []);
+});
+
 serialTest('a lost snapshot or slot loses no change', async (t) => {
   const shop = await shopFor(t, 'lost');
   await shop.start(['totals']);

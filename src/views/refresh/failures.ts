@@ -2,8 +2,11 @@
 import { isFault, reasonOf } from '../../core/index.ts';
 import type { Session } from '../session.ts';
 
-/** The server is stopping or unreachable, or it has become a standby. */
-const OF_CONNECTION = /^(?:08|57P0[1-5]|25P03|25006|53300)/;
+/**
+ * The server is stopping or unreachable, or it has become a standby. With the other codes of class
+ * 08, a foreign table or `dblink` reports the loss of its own server.
+ */
+const OF_CONNECTION = /^(?:08P01|57P0[1-5]|25P03|25006|53300)/;
 /** A serialization failure, a deadlock or a lock timeout. */
 const OF_CONFLICT = /^(?:40|55P03)/;
 
@@ -27,7 +30,6 @@ export function failureOf(session: Session, error: unknown): Failure {
     if (isFault(error)) throw error;
     return { kind: 'problem', message: reasonOf(error) };
   }
-  // A foreign table reports with 08001 that its own server is down.
-  if (OF_CONNECTION.test(server.code) && server.code !== '08001') throw error;
+  if (OF_CONNECTION.test(server.code)) throw error;
   return { kind: OF_CONFLICT.test(server.code) ? 'conflict' : 'problem', message: server.message };
 }
