@@ -3,6 +3,7 @@ import test, { type ExecutionContext } from 'ava';
 import { Connection } from '../../src/connectors/postgres/client/connection.ts';
 import { findView, prepareView, type Session } from '../../src/views/index.ts';
 import { KeyFilter } from '../../src/views/refresh/key-filter.ts';
+import { readLeaves } from '../../src/views/refresh/publication.ts';
 import { serialTest } from '../connectors/postgres/followed-run.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
 import { until } from '../helpers/poll.ts';
@@ -235,6 +236,38 @@ serialTest("a view's own lost connection does not stop the others", async (t) =>
   await shop.start(['fetched', 'totals']);
   t.is(shop.status('fetched').problem, 'connection_failure');
   t.deepEqual(await shop.differences('totals'), []);
+});
+
+serialTest("a user's publication is understood, even while its tables are locked", async (t) => {
+  const shop = await shopFor(
+    t,
+    'named',
+    `CREATE TABLE top (id int PRIMARY KEY) PARTITION BY RANGE (id);
+     CREATE TABLE middle PARTITION OF top DEFAULT PARTITION BY RANGE (id);
+     CREATE TABLE leaf PARTITION OF middle DEFAULT`,
+  );
+  const session = await Connection.open(shop.context());
+  const oidOf = async (table: string) =>
+    Number((await shop.sql(`SELECT '${table}'::regclass::oid`))[0]);
+  const top = await oidOf('top');
+  const viaRoot = 'WITH (publish_via_partition_root)';
+  for (const [tables, expected] of Object.entries({
+    'TABLE top': 'leaf',
+    'TABLES IN SCHEMA named': 'leaf',
+    [`TABLE middle, leaf ${viaRoot}`]: 'middle',
+    [`ALL TABLES ${viaRoot}`]: 'top',
+    'TABLE sales, TABLES IN SCHEMA public': null,
+    'TABLE top, leaf WHERE (id > 0)': null,
+    [`TABLE leaf, top WHERE (id > 0) ${viaRoot}`]: null,
+    "TABLE top WITH (publish = 'insert')": null,
+  })) {
+    await shop.sql(`CREATE PUBLICATION named FOR ${tables}`);
+    const unlock = await server.begin('LOCK named.top');
+    const [{ reportedAs }] = await readLeaves(session, [top], { name: 'named', isOwn: false });
+    await unlock();
+    t.is(reportedAs, expected === null ? null : await oidOf(expected), tables);
+    await shop.sql('DROP PUBLICATION named');
+  }
 });
 
 serialTest('a lost snapshot or slot loses no change', async (t) => {

@@ -5,6 +5,8 @@
  *    the application's updates and deletes.
  * 2. Each partition is published by itself. Publishing its parent would include future partitions,
  *    which may lack an identity.
+ * 3. `pg_publication_tables` is not used. From PostgreSQL 16 on, it locks every published table, so
+ *    all views would wait for a migration of any.
  */
 import { type Catalog, quoteName } from '../session.ts';
 import type { Publication } from './types.ts';
@@ -21,17 +23,30 @@ export interface Leaf {
   readonly obstacle: string | null;
 }
 
+/** Those of the publication `p`. Older servers lack `pg_publication_namespace`. */
+const PUBLISHED_SCHEMAS = `ARRAY(SELECT s.refobjid FROM pg_depend d JOIN pg_depend s USING (classid, objid)
+  WHERE d.refclassid = 'pg_publication'::regclass AND d.refobjid = p.oid AND s.refclassid = 'pg_namespace'::regclass)`;
+
+/** The table `c` is reported as itself or as its highest published ancestor, if at all (3). */
+const REPORTED = `SELECT id, CASE WHEN is_via_root THEN a.oid ELSE c.oid END AS reported
+  FROM publication, unnest(c.oid || ARRAY(SELECT pg_partition_ancestors(c.oid)::oid))
+    WITH ORDINALITY AS line (oid, height) JOIN pg_class a USING (oid)
+  WHERE puballtables OR a.relnamespace = ANY (schemas)
+    OR EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = id AND prrelid = a.oid)
+  ORDER BY height DESC LIMIT 1`;
+
 const LEAVES = `WITH RECURSIVE tree (root, oid) AS (
     SELECT oid, oid FROM unnest($1::oid[]) AS oid
     UNION SELECT root, inhrelid FROM pg_inherits JOIN tree ON inhparent = oid
-  ), published AS MATERIALIZED (
-    SELECT c.oid FROM pg_publication_tables t JOIN pg_publication USING (pubname)
-      JOIN pg_namespace n ON nspname = schemaname
-      JOIN pg_class c ON relname = tablename AND relnamespace = n.oid
-    WHERE pubname = $2 AND pubinsert AND pubupdate AND pubdelete AND to_jsonb(t) ->> 'rowfilter' IS NULL)
+  ), publication AS (
+    SELECT oid AS id, puballtables, to_jsonb(p) @> '{"pubviaroot": true}' AS is_via_root,
+      ${PUBLISHED_SCHEMAS} AS schemas
+    FROM pg_publication p WHERE pubname = $2 AND pubinsert AND pubupdate AND pubdelete)
   SELECT json_build_object('root', root::bigint, 'oid', c.oid::bigint, 'name', c.oid::regclass::text,
-    'reportedAs', (SELECT min(p.oid::bigint) FROM published p WHERE relkind = 'r' AND relpersistence = 'p'
-      AND (p.oid = c.oid OR relreplident <> 'i' AND p.oid IN (SELECT pg_partition_ancestors(c.oid)))),
+    'reportedAs', (SELECT reported::bigint FROM (${REPORTED}) AS found
+      WHERE relkind = 'r' AND relpersistence = 'p' AND (reported = c.oid OR relreplident <> 'i')
+        AND NOT EXISTS (SELECT FROM pg_publication_rel r
+          WHERE prpubid = id AND prrelid = reported AND to_jsonb(r) ->> 'prqual' IS NOT NULL)),
     'obstacle', CASE
       WHEN relkind <> 'r' THEN 'is a foreign table'
       WHEN relpersistence <> 'p' THEN 'is unlogged'
