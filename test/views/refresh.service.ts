@@ -1,7 +1,9 @@
 /** The refresh cycle against a real server. The property test covers the key queries. */
 import test, { type ExecutionContext } from 'ava';
 import { Connection } from '../../src/connectors/postgres/client/connection.ts';
-import { findView, prepareView, type Session } from '../../src/views/index.ts';
+import { openChangeFeed } from '../../src/connectors/postgres/refresh/change-feed.ts';
+import { type Clock, systemClock } from '../../src/core/index.ts';
+import { findView, prepareView, type RefreshOptions, type Session } from '../../src/views/index.ts';
 import { KeyFilter } from '../../src/views/refresh/key-filter.ts';
 import { readLeaves } from '../../src/views/refresh/publication.ts';
 import { serialTest } from '../connectors/postgres/followed-run.ts';
@@ -268,6 +270,26 @@ serialTest("a user's publication is understood, even while its tables are locked
     t.is(reportedAs, expected === null ? null : await oidOf(expected), tables);
     await shop.sql('DROP PUBLICATION named');
   }
+});
+
+serialTest('a long transaction puts views on a timer, and costs only one slot', async (t) => {
+  const shop = await shopFor(t, 'delayed');
+  const commit = await server.begin('SELECT txid_current()');
+  const clock: Clock = Object.create(systemClock);
+  // This shortens the wait for the slot.
+  clock.timer = (ms, action) => systemClock.timer(Math.min(ms, 100), action);
+  let slots = 0;
+  const openFeed: RefreshOptions['openFeed'] = (onChange) => {
+    slots += 1;
+    return openChangeFeed(shop.context(), { epoch: 0, publication: 'delayed', onChange });
+  };
+  await shop.start(['totals'], { clock, openFeed });
+  await shop.change('CREATE TABLE returns (PRIMARY KEY (id)) INHERITS (sales)');
+  t.deepEqual([shop.status('totals').method?.kind, slots], ['timer', 1]);
+  await commit();
+  await until(() => shop.status('totals').method?.kind !== 'timer', { what: 'the slot' });
+  await shop.change("INSERT INTO returns VALUES (6, 'a', -5)");
+  t.deepEqual(await shop.differences('totals'), []);
 });
 
 serialTest('a lost snapshot or slot loses no change', async (t) => {

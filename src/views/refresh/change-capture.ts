@@ -6,6 +6,7 @@
  * 2. Changes before a new slot are unknown, and `generation` tells the views so.
  * 3. A new slot waits for the server's open transactions. If that takes long, or if the server
  *    refuses, the views are refreshed on a timer meanwhile.
+ * 4. Only one slot is created at a time, or a long transaction would let us use up the server's.
  */
 import { isFault, reasonOf, sleep } from '../../core/index.ts';
 import type { InputTable } from '../keys/analysis.ts';
@@ -42,6 +43,8 @@ export class ChangeCapture {
   readonly #onFirstChange: () => void;
   readonly #pending = new PendingChanges();
   #slot = NO_SLOT;
+  /** The latest call of `#openSlot`, until it ends (4). */
+  #opening: Promise<void> | null = null;
   #leaves = new Map<number, Leaf[]>();
   /** For each table in the feed, the columns by which key queries find its rows. */
   #rowColumns = new Map<number, readonly string[] | null>();
@@ -155,14 +158,22 @@ export class ChangeCapture {
 
   async #awaitSlot(): Promise<void> {
     const opened = new AbortController();
-    void this.#openSlot().then(() => opened.abort());
-    await sleep(this.#options.clock, SLOT_WAIT_MS, opened.signal);
+    const earlier = this.#opening;
+    const opening = this.#openSlot(earlier).then(() => {
+      if (this.#opening === opening) this.#opening = null;
+      opened.abort();
+    });
+    this.#opening = opening;
+    // The views have already waited for the earlier slot in vain.
+    if (earlier === null) await sleep(this.#options.clock, SLOT_WAIT_MS, opened.signal);
   }
 
-  async #openSlot(): Promise<void> {
+  async #openSlot(earlier: Promise<void> | null): Promise<void> {
     const obstacle = "the replication slot is waiting for the server's open transactions";
     const opening: Slot = { kind: 'opening', obstacle };
     this.#slot = opening;
+    await earlier;
+    if (this.#slot !== opening) return;
     const feed = await this.#options.openFeed((row) => this.#add(row)).catch(reasonOf);
     if (this.#slot !== opening) {
       if (typeof feed !== 'string') feed.close();
