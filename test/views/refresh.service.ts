@@ -292,6 +292,23 @@ serialTest('a long transaction puts views on a timer, and costs only one slot', 
   t.deepEqual(await shop.differences('totals'), []);
 });
 
+serialTest('a quick view gets its first refresh while slow ones run', async (t) => {
+  // The planner takes these two for cheap, so they start first. They run until the gate opens.
+  const shop = await shopFor(
+    t,
+    'queued',
+    `CREATE SEQUENCE gate;
+     CREATE FUNCTION pass() RETURNS int LANGUAGE plpgsql AS
+       'BEGIN WHILE NOT (SELECT is_called FROM queued.gate) LOOP PERFORM pg_sleep(0.05); END LOOP; RETURN 1; END';
+     CREATE VIEW slow AS SELECT pass(); CREATE VIEW slower AS SELECT pass(); CREATE VIEW quick AS SELECT max(id) FROM sales`,
+  );
+  const started = shop.start(['slow', 'slower', 'quick']);
+  await until(() => shop.status('quick').refreshes > 0, { what: 'the quick view' });
+  await shop.sql("SELECT nextval('gate')");
+  await started;
+  t.deepEqual([await shop.differences('slow'), await shop.differences('slower')], [[], []]);
+});
+
 serialTest('a lost snapshot or slot loses no change', async (t) => {
   const shop = await shopFor(t, 'lost');
   await shop.start(['totals']);

@@ -7,6 +7,8 @@
  * 4. Starts the refreshes that are due, at the new snapshot, and releases the old one.
  *
  * Refreshes run in two *lanes* beside the cycles, so that quick views do not wait for slow ones.
+ * While the slow lane is busy, a view of unknown or middling cost tries the quick one. A refresh
+ * that overstays there is canceled, and waits for the slow lane.
  */
 import { sleep } from '../../core/index.ts';
 import { affectedKeys } from './affected-keys.ts';
@@ -19,7 +21,7 @@ import { methodOf } from './refresh-method.ts';
 import { SessionPool } from './session-pool.ts';
 import { Snapshot } from './snapshot.ts';
 import type { RefreshOptions, ViewStatus } from './types.ts';
-import { type Cycle, IDLE_CYCLE_MS, INTERVAL_MS, ViewState } from './view-state.ts';
+import { type Cycle, IDLE_CYCLE_MS, INTERVAL_MS, QUICK_LANE_MS_MAX, ViewState } from './view-state.ts';
 import { type Refresh, ViewWriter } from './view-writer.ts';
 
 /** The pause after a cycle that has started nothing, at the least. */
@@ -123,11 +125,16 @@ export class Refresher {
   }
 
   #dueAt({ state, writer, pinRequest }: View, hasChanges: boolean): number {
-    if (writer.isPinned || this.#busyLanes.has(laneOf(state))) return Number.POSITIVE_INFINITY;
+    if (writer.isPinned || this.#busyLanes.has(this.#laneOf(state))) return Number.POSITIVE_INFINITY;
     const mayPin = pinRequest !== undefined && !state.hasFailed;
     const isAwaited = mayPin || this.#waiters.some(({ cycle }) => cycle > state.settledCycle);
     const freshnessMs = this.#options.freshnessMs();
     return state.dueAt({ now: this.#now, freshnessMs, hasChanges, isAwaited });
+  }
+
+  #laneOf(state: ViewState): Lane {
+    const prefersQuick = state.isQuick || this.#busyLanes.has('slow');
+    return prefersQuick && state.mayFitQuickLane ? 'quick' : 'slow';
   }
 
   async #runCycle(): Promise<void> {
@@ -251,13 +258,16 @@ export class Refresher {
     const due = idle
       .filter((view) => !view.isOutdated && this.#dueAt(view, false) <= this.#now)
       .sort((a, b) => a.state.startedAt - b.state.startedAt || estimateOf(a) - estimateOf(b));
-    for (const [lane, views] of Map.groupBy(due, ({ state }) => laneOf(state))) {
+    for (const [lane, views] of Map.groupBy(due, ({ state }) => this.#laneOf(state))) {
       // A second slow view would hold this snapshot while it waits, so it takes a later one.
-      const started = (lane === 'slow' ? views.slice(0, 1) : views).map((view) => {
+      const quick = lane === 'quick' ? views.filter(({ state }) => state.isQuick) : [];
+      const slow = views.filter((view) => !quick.includes(view)).slice(0, 1);
+      const limitMs = lane === 'quick' && this.#views.length > 1 ? QUICK_LANE_MS_MAX : null;
+      const started = [...quick, ...slow].map((view) => {
         const keys = view.state.start(this.#cycle);
         return {
           view,
-          refresh: { keys, snapshot: snapshot.retain(), pinRequest: view.pinRequest },
+          refresh: { keys, snapshot: snapshot.retain(), pinRequest: view.pinRequest, limitMs },
         };
       });
       this.#runLane(lane, started).catch(this.#ended.reject);
@@ -272,6 +282,7 @@ export class Refresher {
       const outcome = await view.writer.refresh(refresh);
       const now = this.#now;
       if (outcome.kind === 'written') view.state.succeed(outcome.rows, now - beganAt, now);
+      else if (outcome.kind === 'canceled') view.state.cancel(now - beganAt, now);
       else view.state.fail(outcome, now - beganAt, now);
       if (view.writer.definition.kind === 'conflict') view.isOutdated = true;
     }
@@ -291,10 +302,6 @@ export class Refresher {
     for (const waiter of this.#waiters) if (waiter.cycle <= settled) waiter.resolve();
     this.#waiters = this.#waiters.filter(({ cycle }) => cycle > settled);
   }
-}
-
-function laneOf(state: ViewState): Lane {
-  return state.isQuick ? 'quick' : 'slow';
 }
 
 function estimateOf({ writer: { definition } }: View): number {

@@ -17,6 +17,8 @@ export const TIMER_MS = 10_000;
 export const IDLE_CYCLE_MS = 2000;
 /** A refresh that takes longer runs beside the others. */
 const QUICK_MS_MAX = 500;
+/** In the quick lane, a statement that takes longer is canceled. */
+export const QUICK_LANE_MS_MAX = 2000;
 const CONFLICT_PAUSE_MS = 200;
 /** After so long, repeated conflicts make the view stale. */
 const CONFLICT_MS_MAX = 30_000;
@@ -44,6 +46,9 @@ export class ViewState {
   /** Separate accounts let changes follow by key while a long whole refresh is being repaid. */
   readonly #accounts = { whole: Symbol('whole'), key: Symbol('key') };
   readonly #costs = { whole: Number.POSITIVE_INFINITY, key: 0 };
+  readonly #exceedsQuickLane = { whole: false, key: false };
+  /** The cost of a canceled refresh. It is charged with the next one, which it must not delay. */
+  #canceledMs = 0;
   #keys: Keys = 'all';
   #running: { readonly keys: Keys; readonly cycle: Cycle } | null = null;
   #startedAt = Number.NEGATIVE_INFINITY;
@@ -72,6 +77,11 @@ export class ViewState {
 
   get isQuick(): boolean {
     return this.#costs[this.#scope] <= QUICK_MS_MAX;
+  }
+
+  /** False once the refresh is known to take longer than `QUICK_LANE_MS_MAX`. */
+  get mayFitQuickLane(): boolean {
+    return !this.#exceedsQuickLane[this.#scope];
   }
 
   get startedAt(): number {
@@ -114,7 +124,7 @@ export class ViewState {
     return Math.max(dueAt, ...accounts.map((account) => this.#budget.freeAt(account, now)));
   }
 
-  /** Returns the keys to refresh. `succeed` or `fail` must follow. */
+  /** Returns the keys to refresh. `succeed`, `fail` or `cancel` must follow. */
   start(cycle: Cycle): Keys {
     const keys = this.#scope === 'whole' ? 'all' : this.#keys;
     this.#running = { keys, cycle };
@@ -125,7 +135,8 @@ export class ViewState {
   }
 
   succeed(writtenRows: number, costMs: number, now: number): void {
-    const { cycle } = this.#finish(costMs, now);
+    const { keys, cycle } = this.#finish(costMs, now);
+    this.#exceedsQuickLane[scopeOf(keys)] = costMs > QUICK_LANE_MS_MAX;
     this.#reflect(cycle);
     this.#conflicts = null;
     this.#figures = {
@@ -156,6 +167,16 @@ export class ViewState {
     this.#figures = { ...this.#figures, problem: message };
   }
 
+  /** The refresh has taken too long for the quick lane, and is due again in the slow one. */
+  cancel(costMs: number, now: number): void {
+    const { keys } = present(this.#running, 'a refresh has started');
+    this.#running = null;
+    this.#exceedsQuickLane[scopeOf(keys)] = true;
+    this.#canceledMs += costMs;
+    this.#conflicts = { since: this.#conflicts?.since ?? now, retryAt: now };
+    this.add(keys);
+  }
+
   status(now: number): ViewStatus {
     const ageMs = now - this.#currentAt;
     const isIdle = this.#isCurrent && ageMs <= 2 * IDLE_CYCLE_MS;
@@ -178,9 +199,14 @@ export class ViewState {
   #finish(costMs: number, now: number): { readonly keys: Keys; readonly cycle: Cycle } {
     const running = present(this.#running, 'a refresh has started');
     this.#running = null;
-    const scope = running.keys === 'all' ? 'whole' : 'key';
+    const scope = scopeOf(running.keys);
     this.#costs[scope] = costMs;
-    this.#budget.charge(this.#accounts[scope], costMs, now);
+    this.#budget.charge(this.#accounts[scope], costMs + this.#canceledMs, now);
+    this.#canceledMs = 0;
     return running;
   }
+}
+
+function scopeOf(keys: Keys): 'whole' | 'key' {
+  return keys === 'all' ? 'whole' : 'key';
 }

@@ -20,15 +20,19 @@ import { beginAt, type Snapshot } from './snapshot.ts';
 import type { ServerView } from './types.ts';
 import { type TableLayout, writeAllKeys, writeKeys } from './write-rows.ts';
 
+const QUERY_CANCELED = '57014';
+
 export type Definition = { readonly kind: 'prepared'; readonly view: PreparedView } | Failure;
 
-export type Outcome = { readonly kind: 'written'; readonly rows: number } | Failure;
+export type Outcome = { readonly kind: 'written'; readonly rows: number } | { readonly kind: 'canceled' } | Failure;
 
 export interface Refresh {
   readonly keys: Keys;
   /** The refresh releases it. */
   readonly snapshot: Snapshot;
   readonly pinRequest: string | undefined;
+  /** A statement that takes longer cancels the refresh. */
+  readonly limitMs: number | null;
 }
 
 export class ViewWriter {
@@ -74,7 +78,7 @@ export class ViewWriter {
     }
   }
 
-  async refresh({ keys, snapshot, pinRequest }: Refresh): Promise<Outcome> {
+  async refresh({ keys, snapshot, pinRequest, limitMs }: Refresh): Promise<Outcome> {
     const { definition } = this;
     if (definition.kind !== 'prepared') {
       await snapshot.release();
@@ -85,7 +89,7 @@ export class ViewWriter {
       await beginAt(session, snapshot.id).finally(() => snapshot.release());
       if (!(await this.target.mayWrite(session)))
         throw new Conflict('the job has yet to take the table over');
-      await session.query(definition.view.searchPath);
+      await session.query(timeoutSql(limitMs) + definition.view.searchPath);
       const rows = await this.#write(session, definition.view, keys);
       await this.#commit(session, pinRequest);
       this.#pool.give(session);
@@ -94,7 +98,8 @@ export class ViewWriter {
       const failure = failureOf(session, error);
       await this.#pool.rollBack(session);
       await this.keepPinFor(undefined);
-      return failure;
+      const isCanceled = limitMs !== null && session.serverError(error)?.code === QUERY_CANCELED;
+      return isCanceled ? { kind: 'canceled' } : failure;
     }
   }
 
@@ -132,6 +137,13 @@ export class ViewWriter {
     await session.query('COMMIT');
     if (this.#pin !== null) await announcePin(this.#pin.session, this.#pin.request);
   }
+}
+
+/** A shorter `statement_timeout` of the user's stays. */
+function timeoutSql(limitMs: number | null): string {
+  if (limitMs === null) return '';
+  return `SELECT set_config('statement_timeout', '${limitMs}', true)
+    WHERE current_setting('statement_timeout')::interval NOT BETWEEN '1 ms' AND '${limitMs} ms';`;
 }
 
 function isSameName(name: ServerView['table'], other: ServerView['table']): boolean {
