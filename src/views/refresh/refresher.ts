@@ -55,6 +55,8 @@ export class Refresher {
   #settings: string | null = null;
   #generation = 0;
   #pausedUntil = 0;
+  /** The number of cycles in a row that have taken none of the slot's pending changes. */
+  #fruitlessCycles = 0;
   #resting = new AbortController();
   #isClosed = false;
 
@@ -114,14 +116,15 @@ export class Refresher {
   }
 
   #nextCycleAt(): number {
-    const dueTimes = this.#views.map((view) => {
-      const hasChanges = view.writer.tables.some(({ oid }) => this.#capture.hasChanges(oid));
-      return this.#dueAt(view, hasChanges);
-    });
+    const dueTimes = this.#views.map((view) => this.#dueAt(view, this.#hasChanges(view)));
     const isLimited = this.#options.freshnessMs() === null && this.#waiters.length === 0;
     const freeAt = isLimited ? this.#budget.freeAt(CYCLES, this.#now) : 0;
     const dueAt = Math.max(Math.min(...dueTimes), this.#pausedUntil, freeAt);
     return Math.min(dueAt, this.#cycle.at + IDLE_CYCLE_MS);
+  }
+
+  #hasChanges({ writer }: View): boolean {
+    return writer.tables.some(({ oid }) => this.#capture.hasChanges(oid));
   }
 
   #dueAt({ state, writer, pinRequest }: View, hasChanges: boolean): number {
@@ -159,6 +162,8 @@ export class Refresher {
     }
     for (const { state } of idle) state.passed(this.#cycle);
     const hasStarted = this.#startRefreshes(idle, snapshot);
+    const isFruitless = changes.length === 0 && this.#views.some((view) => this.#hasChanges(view));
+    this.#fruitlessCycles = isFruitless ? this.#fruitlessCycles + 1 : 0;
     this.#pausedUntil = hasStarted ? 0 : this.#now + this.#pauseMs(changes);
 
     await this.#previous?.release();
@@ -169,7 +174,9 @@ export class Refresher {
 
   /** Changes that have started no refresh must not cause a cycle each. */
   #pauseMs(changes: readonly TableChange[]): number {
-    if (changes.length === 0 || this.#waiters.length > 0) return PAUSE_MS_MIN;
+    if (this.#waiters.length > 0) return PAUSE_MS_MIN;
+    // A commit stays invisible for as long as it waits for a synchronous standby.
+    if (changes.length === 0) return Math.min(PAUSE_MS_MIN * 2 ** this.#fruitlessCycles, INTERVAL_MS);
     return Math.max(
       PAUSE_MS_MIN,
       Math.min(this.#options.freshnessMs() ?? INTERVAL_MS, INTERVAL_MS),
