@@ -1,5 +1,6 @@
 /** When views are refreshed, in virtual time, and which changes a cycle takes. */
 import test from 'ava';
+import { staleWarner } from '../../src/connectors/postgres/refresh/refresh-warnings.ts';
 import { LoadBudget } from '../../src/views/refresh/load-budget.ts';
 import { PENDING_ROWS_MAX, PendingChanges } from '../../src/views/refresh/pending-changes.ts';
 import { visibilityIn } from '../../src/views/refresh/snapshot.ts';
@@ -43,6 +44,16 @@ test('changes follow by key right after a long first refresh', (t) => {
   state.add('all');
   t.is(state.dueAt({ ...BUSY, now: 60_000 }), 660_000);
   t.is(state.status(100_000).lagMs, 100_000);
+});
+
+test('a view that keeps failing stores a limited number of warnings', async (t) => {
+  const topics: string[] = [];
+  const warn = staleWarner({ warn: async ({ topic }) => void topics.push(topic) });
+  const name = { schema: 'public', table: 'totals' };
+  const view = { view: name, table: name, mayWrite: async () => true };
+  const status = new ViewState(new LoadBudget(), 0).status(0);
+  for (let i = 0; i < 100; i++) await warn(view, { ...status, problem: `${Math.floor(i / 2)}` });
+  t.deepEqual([topics.length, new Set(topics).size], [20, 20]);
 });
 
 test('a snapshot judges transaction ids across their wraparound', (t) => {

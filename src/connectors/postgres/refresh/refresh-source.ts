@@ -22,7 +22,7 @@ import {
   nameOf,
   raiseEpoch,
 } from './fenced-tables.ts';
-import { warnIfStale, warnOfMovedViews } from './refresh-warnings.ts';
+import { staleWarner, warnOfMovedViews } from './refresh-warnings.ts';
 
 /** `rainstorm update` may change the freshness at any time. */
 const FRESHNESS_POLL_MS = 1000;
@@ -74,7 +74,7 @@ export class RefreshSource implements Source {
       connect: () => Connection.open(context, { epoch }),
       openFeed: (onChange) =>
         openChangeFeed(context, { epoch, publication: publication.name, onChange }),
-      onStatus: (view, status) => warnIfStale(task, view, status),
+      onStatus: staleWarner(task),
     });
   }
 

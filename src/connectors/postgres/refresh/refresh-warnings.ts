@@ -1,17 +1,23 @@
 /** What a running job tells the user about the views that the server computes. */
 import { readWiderTypes } from '../../../job/index.ts';
-import type { ServerView, ViewStatus } from '../../../views/index.ts';
+import type { RefreshOptions, ServerView } from '../../../views/index.ts';
 import type { SourceOptions } from '../../source.ts';
 import type { FencedTable } from './fenced-tables.ts';
 
-export async function warnIfStale(
-  task: SourceOptions,
-  { view, table }: ServerView,
-  { problem }: ViewStatus,
-): Promise<void> {
-  if (problem === null) return;
-  const message = `${table.schema}.${table.table} is stale, and keeps its last rows until the view ${view.schema}.${view.table} can be refreshed again: ${problem}`;
-  await task.warn?.({ topic: message, message });
+/** Warnings are stored for good, and an error that quotes a value may differ at every try. */
+const WARNINGS_PER_VIEW_MAX = 20;
+
+/** Warns once of each problem of a view. */
+export function staleWarner(task: Pick<SourceOptions, 'warn'>): RefreshOptions['onStatus'] {
+  const warned = new Map<ServerView, readonly string[]>();
+  return async (target, { problem }) => {
+    const known = warned.get(target) ?? [];
+    if (problem === null || known.includes(problem) || known.length >= WARNINGS_PER_VIEW_MAX) return;
+    warned.set(target, [...known, problem]);
+    const { view, table } = target;
+    const message = `${table.schema}.${table.table} is stale, and keeps its last rows until the view ${view.schema}.${view.table} can be refreshed again: ${problem}`;
+    await task.warn?.({ topic: message, message });
+  };
 }
 
 /** A job that has rebuilt itself has no command that prints the notices of its submission. */
