@@ -21,7 +21,13 @@ import { methodOf } from './refresh-method.ts';
 import { SessionPool } from './session-pool.ts';
 import { Snapshot } from './snapshot.ts';
 import type { RefreshOptions, ViewStatus } from './types.ts';
-import { type Cycle, IDLE_CYCLE_MS, INTERVAL_MS, QUICK_LANE_MS_MAX, ViewState } from './view-state.ts';
+import {
+  type Cycle,
+  IDLE_CYCLE_MS,
+  INTERVAL_MS,
+  QUICK_LANE_MS_MAX,
+  ViewState,
+} from './view-state.ts';
 import { type Refresh, ViewWriter } from './view-writer.ts';
 
 /** The pause after a cycle that has started nothing, at the least. */
@@ -128,7 +134,8 @@ export class Refresher {
   }
 
   #dueAt({ state, writer, pinRequest }: View, hasChanges: boolean): number {
-    if (writer.isPinned || this.#busyLanes.has(this.#laneOf(state))) return Number.POSITIVE_INFINITY;
+    if (writer.isPinned || this.#busyLanes.has(this.#laneOf(state)))
+      return Number.POSITIVE_INFINITY;
     const mayPin = pinRequest !== undefined && !state.hasFailed;
     const isAwaited = mayPin || this.#waiters.some(({ cycle }) => cycle > state.settledCycle);
     const freshnessMs = this.#options.freshnessMs();
@@ -176,7 +183,8 @@ export class Refresher {
   #pauseMs(changes: readonly TableChange[]): number {
     if (this.#waiters.length > 0) return PAUSE_MS_MIN;
     // A commit stays invisible for as long as it waits for a synchronous standby.
-    if (changes.length === 0) return Math.min(PAUSE_MS_MIN * 2 ** this.#fruitlessCycles, INTERVAL_MS);
+    if (changes.length === 0)
+      return Math.min(PAUSE_MS_MIN * 2 ** this.#fruitlessCycles, INTERVAL_MS);
     return Math.max(
       PAUSE_MS_MIN,
       Math.min(this.#options.freshnessMs() ?? INTERVAL_MS, INTERVAL_MS),
@@ -289,7 +297,7 @@ export class Refresher {
       const outcome = await view.writer.refresh(refresh);
       const now = this.#now;
       if (outcome.kind === 'written') view.state.succeed(outcome.rows, now - beganAt, now);
-      else if (outcome.kind === 'canceled') view.state.cancel(now - beganAt, now);
+      else if (outcome.kind === 'canceled') view.state.cancel(now - beganAt);
       else view.state.fail(outcome, now - beganAt, now);
       if (view.writer.definition.kind === 'conflict') view.isOutdated = true;
     }

@@ -168,12 +168,12 @@ export class ViewState {
   }
 
   /** The refresh has taken too long for the quick lane, and is due again in the slow one. */
-  cancel(costMs: number, now: number): void {
+  cancel(costMs: number): void {
     const { keys } = present(this.#running, 'a refresh has started');
     this.#running = null;
     this.#exceedsQuickLane[scopeOf(keys)] = true;
     this.#canceledMs += costMs;
-    this.#conflicts = { since: this.#conflicts?.since ?? now, retryAt: now };
+    this.#startedAt = Number.NEGATIVE_INFINITY;
     this.add(keys);
   }
 

@@ -12,7 +12,8 @@ export function staleWarner(task: Pick<SourceOptions, 'warn'>): RefreshOptions['
   const warned = new Map<ServerView, readonly string[]>();
   return async (target, { problem }) => {
     const known = warned.get(target) ?? [];
-    if (problem === null || known.includes(problem) || known.length >= WARNINGS_PER_VIEW_MAX) return;
+    if (problem === null || known.includes(problem) || known.length >= WARNINGS_PER_VIEW_MAX)
+      return;
     warned.set(target, [...known, problem]);
     const { view, table } = target;
     const message = `${table.schema}.${table.table} is stale, and keeps its last rows until the view ${view.schema}.${view.table} can be refreshed again: ${problem}`;
