@@ -1,6 +1,10 @@
 /**
  * PostgreSQL's views: their definitions, their translation for the engine, and their refresh by
  * the server. See README.md.
+ *
+ *   const { sql, tables } = await translateView(session, oid, tableSql);   // for the engine
+ *   const { kind, key } = await planRefresh(session, oid, publication);    // for the server
+ *   await new Refresher({ views, publication, connect, openFeed, ... }).run();
  */
 
 export {

@@ -4,7 +4,7 @@
  */
 
 import { definitionOf } from '../definition/reader-mark.ts';
-import { type Catalog, quoteRelation, type RelationName } from '../session.ts';
+import { type Catalog, quoteRelation, quoteText, type RelationName } from '../session.ts';
 
 /** What a view is known to depend on. */
 export interface Dependencies {
@@ -37,6 +37,13 @@ function oidOf(name: string): string {
     WHERE nspname = (parse_ident(${name}))[1]::name AND relname = (parse_ident(${name}))[2]::name)`;
 }
 
+/** The composite types in the members' columns, also within arrays, domains and each other. */
+const ROW_TYPES = `WITH RECURSIVE used (type) AS (
+    SELECT atttypid FROM pg_attribute WHERE attrelid = ANY (members) AND atttypid >= 16384
+    UNION SELECT unnest((SELECT ARRAY[typelem, typbasetype]
+      || ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = typrelid) FROM pg_type WHERE oid = type)) FROM used)
+  SELECT (SELECT typrelid FROM pg_type WHERE oid = type) FROM used`;
+
 const DEFINITION = versionOf(
   "pg_class WHERE oid = ANY (members) AND relkind <> 'm'",
   'pg_attribute WHERE attrelid = ANY (members) AND attnum > 0',
@@ -47,9 +54,7 @@ const DEFINITION = versionOf(
   'pg_enum',
   'pg_namespace WHERE oid = ANY (ARRAY(SELECT relnamespace FROM pg_class WHERE oid = ANY (members)))',
   'pg_ts_config_map WHERE mapcfg >= 16384',
-  // The attributes of the composite types that these relations' columns have.
-  `pg_attribute WHERE attrelid = ANY (ARRAY(SELECT (SELECT typrelid FROM pg_type WHERE oid = atttypid)
-    FROM pg_attribute WHERE attrelid = ANY (members) AND atttypid >= 16384))`,
+  `pg_attribute WHERE attrelid = ANY (ARRAY(${ROW_TYPES}))`,
 );
 
 const TABLE = versionOf(
@@ -58,12 +63,15 @@ const TABLE = versionOf(
   'pg_index WHERE indrelid = result',
 );
 
-const VIEW_VERSIONS = `WITH watched AS MATERIALIZED (
+/** The planner overestimates the recursions, and compiling them would take far longer than running them. */
+const viewVersionsSql = (
+  items: string,
+): string => `SET LOCAL jit = off; WITH watched AS MATERIALIZED (
     SELECT place, routines, ${oidOf('view_name')} AS view, ${oidOf('table_name')} AS result,
       ARRAY(WITH RECURSIVE tree (id) AS (
         SELECT unnest(relations) UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id)
         TABLE tree) AS members
-    FROM unnest($1::jsonb[]) WITH ORDINALITY AS given (item, place),
+    FROM unnest(${items}::jsonb[]) WITH ORDINALITY AS given (item, place),
       jsonb_to_record(item) AS (view_name text, table_name text, relations oid[], routines oid[]))
   SELECT concat(view, ${DEFINITION}, ARRAY(SELECT ${definitionOf('id')} FROM unnest(view || members) AS id)) AS definition,
     ${TABLE} AS table FROM watched ORDER BY place`;
@@ -92,7 +100,7 @@ export function readViewVersions(
       routines,
     }),
   );
-  return catalog.query<ViewVersion>(VIEW_VERSIONS, [items]);
+  return catalog.query<ViewVersion>(viewVersionsSql(`ARRAY[${items.map(quoteText)}]`));
 }
 
 export async function readDatabaseVersion(

@@ -41,7 +41,7 @@ export const innerLayers: Readonly<Record<string, string>> = {
     schemas commit-logs text files sets results parts sql http kafka postgres python s3 sqlite registry.ts
     reread-source.ts endpoints lookup reread-logs.ts open-source.ts relocate.ts index.ts`,
   'src/connectors/kafka': '* client source sink kafka-connector.ts',
-  'src/connectors/postgres': '* client source sink refresh verify postgres-connector.ts',
+  'src/connectors/postgres': '* client source sink verify refresh postgres-connector.ts',
   'src/job-manager':
     'streams results package resolve stored runs update retry savepoints resume accept versions decide inspect execute *',
   'src/views': '* definition translation keys readers refresh index.ts',

@@ -4,7 +4,6 @@
  * The slot ends with its connection, and each change is confirmed as soon as it has arrived. So the
  * server retains no log for a job that is down, and the next attempt refreshes all keys instead.
  */
-import { randomBytes } from 'node:crypto';
 import { present, sleep, type Timer } from '../../../core/index.ts';
 import type { ChangedRow, ChangeFeed } from '../../../views/index.ts';
 import { temporary } from '../../external/errors.ts';
@@ -43,10 +42,8 @@ export async function openChangeFeed(
     connection = await Connection.open(context, { epoch: options.epoch, isReplication: true });
     await connection.query(readingSettings('SESSION', await serverVersion(connection)));
     // The previous slot may outlive its connection for a moment.
-    const slot = slotName({
-      jobName: context.jobName,
-      id: `views_${randomBytes(8).toString('hex')}`,
-    });
+    const [{ pid }] = await connection.query('SELECT pg_backend_pid() AS pid');
+    const slot = slotName({ jobName: context.jobName, id: `views_${pid}` });
     await connection.query(
       `CREATE_REPLICATION_SLOT ${slot} TEMPORARY LOGICAL pgoutput NOEXPORT_SNAPSHOT`,
     );
