@@ -309,6 +309,24 @@ serialTest('a quick view gets its first refresh while slow ones run', async (t) 
   t.deepEqual([await shop.differences('slow'), await shop.differences('slower')], [[], []]);
 });
 
+serialTest('a list of keys finds the rows of a default partition', async (t) => {
+  const shop = await shopFor(
+    t,
+    'pruned',
+    `CREATE TABLE parts (id int NOT NULL, k int) PARTITION BY RANGE (k);
+     CREATE TABLE low PARTITION OF parts FOR VALUES FROM (0) TO (5); CREATE TABLE rest PARTITION OF parts DEFAULT;
+     INSERT INTO parts VALUES (1, 2), (2, 7), (3, 9);
+     CREATE VIEW counts AS SELECT k, count(*) FROM parts JOIN sales USING (id) WHERE k IS NOT NULL GROUP BY 1`,
+  );
+  const session = await Connection.open(shop.context());
+  const prepared = await prepareView(
+    session,
+    await findView(session, { schema: 'pruned', table: 'counts' }),
+  );
+  const filter = new KeyFilter(prepared, new Set(['["9"]', '["7"]', '["1"]']));
+  t.is((await session.query(filter.ofView('list'), filter.values)).length, 2);
+});
+
 serialTest('a lost snapshot or slot loses no change', async (t) => {
   const shop = await shopFor(t, 'lost');
   await shop.start(['totals']);

@@ -46,8 +46,7 @@ export class KeyFilter {
       const matches = conditions(group, (name) => `k.${name}`);
       if (form === 'each')
         return `SELECT r.* FROM ${keysOf(group)}, LATERAL (SELECT * FROM ${rows} WHERE ${matches} OFFSET 0) AS r`;
-      const isListed = conditions(group, (_, array) => `ANY (${array})`);
-      const listed = `SELECT * FROM ${rows} WHERE ${isListed}`;
+      const listed = `SELECT * FROM ${rows} WHERE ${this.#isListed(group)}`;
       if (group.length === 1) return listed;
       return `SELECT * FROM (${listed} OFFSET 0) AS r WHERE EXISTS (SELECT FROM ${keysOf(group)} WHERE ${matches})`;
     });
@@ -66,6 +65,15 @@ export class KeyFilter {
       }
       return `${select} WHERE EXISTS (SELECT FROM ${keysOf(group)} WHERE ${matches.join(' AND ')})`;
     });
+  }
+
+  #isListed(group: Group): string {
+    const inConstant = conditions(group, (_, array) => `ANY (${array})`);
+    if (!this.#view.readsDefaultPartition) return inConstant;
+    // Given a constant list and the view's own IS NOT NULL, PostgreSQL 15.18 and 17.10 wrongly prune
+    // a default partition. Neither part below prunes: the first is hashed, and the second can use an index.
+    const inSubquery = conditions(group, (_, array) => `ANY (ARRAY(SELECT unnest(${array})))`);
+    return `(${inConstant}) IS TRUE AND ${inSubquery}`;
   }
 
   #union(select: (group: Group) => string): string {

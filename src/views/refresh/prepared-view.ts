@@ -10,6 +10,9 @@ import { ViewProblem } from './failures.ts';
 /** Below this estimate, the planner scans a table even if it has a suitable index. */
 const SMALL_COST = 10_000;
 
+const DEFAULT_PARTITIONS = `SELECT partdefid FROM pg_partitioned_table, pg_partition_ancestors(partrelid)
+  WHERE partdefid <> 0 AND relid = ANY ($1::oid[])`;
+
 export interface PreparedView {
   readonly analysis: ViewAnalysis;
   readonly columns: readonly Column[];
@@ -22,6 +25,7 @@ export interface PreparedView {
   readonly estimatedCost: number;
   /** The planner expects one key to cost at least half of that. */
   readonly isKeyCostly: boolean;
+  readonly readsDefaultPartition: boolean;
 }
 
 /** The OID of the view that this name stands for now. @throws ViewProblem */
@@ -53,7 +57,20 @@ export async function prepareView(catalog: Catalog, oid: number): Promise<Prepar
   );
   const isWorthAsking = key.length > 0 && estimatedCost > SMALL_COST;
   const isKeyCostly = isWorthAsking && (await costWhere(oneKey.join(' AND '))) > estimatedCost / 2;
-  return { analysis, columns, key, rows, searchPath, estimatedCost, isKeyCostly };
+  const defaults = await catalog.query(DEFAULT_PARTITIONS, [
+    analysis.tables.map((table) => table.oid),
+  ]);
+  const readsDefaultPartition = defaults.length > 0;
+  return {
+    analysis,
+    columns,
+    key,
+    rows,
+    searchPath,
+    estimatedCost,
+    isKeyCostly,
+    readsDefaultPartition,
+  };
 }
 
 /** The planner's total cost. A query has either `settings` before it or `values`. */
