@@ -1,6 +1,7 @@
 /** The refresh cycle against a real server. The property test covers the key queries. */
 import test, { type ExecutionContext } from 'ava';
 import { Connection } from '../../src/connectors/postgres/client/connection.ts';
+import { whenUnlocked } from '../../src/connectors/postgres/client/when-unlocked.ts';
 import { openChangeFeed } from '../../src/connectors/postgres/refresh/change-feed.ts';
 import { type Clock, systemClock } from '../../src/core/index.ts';
 import { findView, prepareView, type RefreshOptions, type Session } from '../../src/views/index.ts';
@@ -325,6 +326,19 @@ serialTest('a list of keys finds the rows of a default partition', async (t) => 
   );
   const filter = new KeyFilter(prepared, new Set(['["9"]', '["7"]', '["1"]']));
   t.is((await session.query(filter.ofView('list'), filter.values)).length, 2);
+});
+
+serialTest('a command waits for a scheduled REFRESH to end', async (t) => {
+  const shop = await shopFor(t, 'scheduled', 'CREATE MATERIALIZED VIEW copied AS TABLE sales');
+  const session = await Connection.open(shop.context());
+  const oid = await findView(session, { schema: 'scheduled', table: 'copied' });
+  const commit = await server.begin('REFRESH MATERIALIZED VIEW scheduled.copied');
+  let tries = 0;
+  const { columns } = await whenUnlocked(shop.context(), async () => {
+    if (++tries === 2) await commit();
+    return prepareView(session, oid);
+  });
+  t.deepEqual([tries, columns.length], [2, 3]);
 });
 
 serialTest('a lost snapshot or slot loses no change', async (t) => {

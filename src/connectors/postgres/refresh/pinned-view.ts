@@ -18,6 +18,7 @@ import { quoteName } from '../../sql/statements.ts';
 import { quoteTable } from '../client/address.ts';
 import { holds } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
+import { whenUnlocked } from '../client/when-unlocked.ts';
 import type { SourceContext } from '../source/source-options.ts';
 import { serverVersion, withoutTimeouts } from '../source/source-sessions.ts';
 import { countedRows } from '../verify/counted-rows.ts';
@@ -49,7 +50,8 @@ export async function pinView(
 
   const [ofView, ofTable] = [await Connection.open(context), await Connection.open(context)];
   const name = { schema: wanted.view.schema, table: wanted.view.name };
-  const prepared = await prepareView(ofView, await findView(ofView, name));
+  const oid = await findView(ofView, name);
+  const prepared = await whenUnlocked(context, () => prepareView(ofView, oid));
   // Selecting nothing locks the tables, which a later TRUNCATE would empty for these snapshots too.
   const locking = (from: string): string =>
     `${patient}; ${prepared.searchPath}; SELECT FROM ${from} LIMIT 0`;

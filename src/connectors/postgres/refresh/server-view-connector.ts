@@ -6,6 +6,7 @@ import { failed } from '../../external/errors.ts';
 import { parseAddress, tableTarget } from '../client/address.ts';
 import { databaseIdentity } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
+import { whenUnlocked } from '../client/when-unlocked.ts';
 import { ownPublication } from '../source/slot-names.ts';
 import { type PostgresSourceOptions, sourceOptions } from '../source/source-options.ts';
 import type { FoundTable } from '../source/table-state.ts';
@@ -30,7 +31,9 @@ export const serverViewConnector: SourceConnector<PostgresSourceOptions, Checked
       const view = await findDefinition(connection, parseAddress(context));
       if (view === null) throw failed(context, 'the view has been dropped; create it again');
       const { schema, table, oid } = view;
-      const refresh = await planRefresh(connection, oid, publicationOf(context));
+      const refresh = await whenUnlocked(context, () =>
+        planRefresh(connection, oid, publicationOf(context)),
+      );
       return { schema, table, oid, database: await databaseIdentity(connection), refresh };
     } finally {
       connection.close();

@@ -9,6 +9,7 @@ import {
 import { failed } from '../../external/errors.ts';
 import type { OpenOrders } from '../../pinned-rows.ts';
 import { Connection } from '../client/connection.ts';
+import { whenUnlocked } from '../client/when-unlocked.ts';
 import { readView } from '../source/followed-view.ts';
 import type { SourceContext } from '../source/source-options.ts';
 
@@ -25,7 +26,8 @@ export async function readViewQuery(context: SourceContext, view: StoredView): P
   return readSteadily(connection, name, async () => {
     const found = await findDefinition(connection, name);
     if (found === null) throw redefined(context, view);
-    return { ...(await prepareView(connection, found.oid)), openOrders };
+    const prepared = await whenUnlocked(context, () => prepareView(connection, found.oid));
+    return { ...prepared, openOrders };
   }).finally(() => connection.close());
 }
 
