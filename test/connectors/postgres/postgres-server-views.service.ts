@@ -92,6 +92,8 @@ serialTest('only the views that fail in the engine move, and a savepoint keeps t
   const shop = await ViewShop.create(t, server, 'moved', more);
   const views = ['paid', 'shares', 'means'];
   const first = shop.start(shop.copying(views));
+  for (const view of ['shares', 'means'])
+    await until(() => announced(first.stderr()).includes(view), { what: `${view} to move` });
   await shop.untilEqual(first, 'live_paid', 'TABLE paid');
   await until(() => /live_shares is stale/.test(first.stderr()), { what: 'the warning' });
   await shop.sql('UPDATE orders SET items = 4 WHERE id = 1');

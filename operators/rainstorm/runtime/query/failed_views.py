@@ -30,7 +30,8 @@ def view_failure(graph: Graph, node: Query, names: Sequence[str], cause: str, ha
     assert node.expansion is not None
     views = [node.expansion.views[name] for name in names]
     subject = ', '.join(dict.fromkeys(view['name'] for view in views)) or node.label
-    problem = f'a row makes the query fail: {cause.rstrip(".")}'
+    first_sentence, _, _ = cause.partition('. ')  # DuckDB's advice does not apply to a view in PostgreSQL
+    problem = f'a row makes the query fail: {first_sentence.rstrip(".")}'
     # This reuses the request for wider types. The engine rebuilds automatically only if that names a column and differs
     # from the previous request.
     request: dict[str, object] = {'problem': problem, 'table': subject}

@@ -113,7 +113,7 @@ class ViewFeeder(TypedTables):
         absorbed = self.widening(side, absorb, given)
         if absorbed.rejected and table.is_of_view:
             _, problem = absorbed.rejected[0]
-            raise self._batch_failure(table.name, blocks, layout, f'{problem} (in {table.name})')
+            raise self._batch_failure(table.name, blocks, layout, problem)
         self.state.note_respelled(table.name, absorbed.respelled)
         if absorbed.is_truncating and self.state.binding.schemas[side].is_partitioned:
             raise UnsupportedError(
@@ -137,7 +137,8 @@ class ViewFeeder(TypedTables):
 
         with self.context.unhurried:
             views = views_failing_batch(self.node, self.state.binding, table, blocks, layout)
-        return view_failure(self.context.graph, self.node, views, cause, 'has flushed' in self.state.task.data)
+        has_flushed = 'has flushed' in self.state.task.data
+        return view_failure(self.context.graph, self.node, views, f'in {table}, {cause}', has_flushed)
 
     @contextmanager
     def _blaming_views(self) -> Iterator[None]:
