@@ -157,10 +157,16 @@ function reasonFor(plan: JobPlan, stage: number, from: readonly string[]): strin
 }
 
 function explainQuery(query: StoredQuery): ExplainedQuery {
-  const { step, plan, partitioning, guessedTypes, operatorViews = [] } = query;
+  const { step, plan, partitioning, guessedTypes, operatorViews = [], views = [] } = query;
+  // The placeholder of a server's view has no rows, and so no state.
+  const placeholders = views
+    .filter(({ server }) => server)
+    .map(({ tables }) => `table ${tables[0].name}`);
   const explained = plan && {
     ...plan,
-    operators: plan.operators.map((operator, i) => explainOperator(operator, operatorViews[i])),
+    operators: plan.operators
+      .map((operator, i) => explainOperator(operator, operatorViews[i]))
+      .filter(({ name }) => !placeholders.includes(name)),
   };
   return { step, plan: explained, partitioning, ...(guessedTypes && { guessedTypes }) };
 }

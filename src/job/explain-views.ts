@@ -29,7 +29,7 @@ export interface ExplainedView {
   readonly innerMaterializedViews: readonly string[];
 }
 
-type Named = Pick<StoredView, 'schema' | 'name' | 'server'>;
+type Named = Pick<StoredView, 'schema' | 'name' | 'server' | 'innerMaterializedViews'>;
 
 /** A server's view is left out until its source has been checked. */
 export function explainViews(spec: JobSpec): ExplainedView[] {
@@ -51,7 +51,7 @@ export function explainEngineView(view: Named, key: readonly string[]): Explaine
     wholeReason: null,
     estimatedCost: null,
     missingIndexes: [],
-    innerMaterializedViews: [],
+    innerMaterializedViews: view.innerMaterializedViews ?? [],
   };
 }
 

@@ -32,6 +32,8 @@ export const storedView = z.strictObject({
   meanings: z.record(z.string(), z.unknown()),
   /** Why its result may differ from one that PostgreSQL returns, although both are right. */
   latitudes: z.array(z.enum(['quotient', 'float', 'order'])).readonly(),
+  /** The materialized views within it, which stand for their definitions. */
+  innerMaterializedViews: z.array(z.string()).optional(),
   /** Equal for all addresses of its database. */
   database: z.string(),
   /**

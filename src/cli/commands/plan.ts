@@ -121,7 +121,7 @@ function viewLines(view: ExplainedView): string[] {
   if (wholeReason !== null) lines.push(`  whole     ${wholeReason}`);
   if (estimatedCost !== null)
     lines.push(`  cost      ${Math.round(estimatedCost)}, as PostgreSQL's planner estimates it`);
-  for (const index of view.missingIndexes) lines.push(`  no index  ${index}`);
+  for (const index of view.missingIndexes) lines.push(`  missing   ${index}`);
   for (const inner of view.innerMaterializedViews)
     lines.push(`  inner     the materialized view ${inner} stands for its definition`);
   return lines;

@@ -1,8 +1,8 @@
 /** Jobs with views that PostgreSQL computes. The refresh cycle has tests of its own. */
 
 import test from 'ava';
-import type { ExplainedView } from '../../../src/job/index.ts';
 import { present } from '../../../src/core/index.ts';
+import type { ExplainedView } from '../../../src/job/index.ts';
 import { Cluster } from '../../cluster/cluster.ts';
 import { until } from '../../helpers/poll.ts';
 import { serialTest } from './followed-run.ts';
@@ -12,6 +12,10 @@ import { ViewShop } from './view-shop.ts';
 const server = new PostgresServer();
 const LISTS =
   'CREATE VIEW lists AS SELECT store, json_agg(id ORDER BY id) AS ids FROM orders GROUP BY 1';
+/** It can be translated, and only the compiler refuses it. */
+const UNCOMPILED = `ALTER TABLE orders ADD tags text[];
+  CREATE VIEW firsts AS SELECT id, tag FROM orders, unnest(tags) tag
+  WHERE at < now() ORDER BY at < now(), id LIMIT 3`;
 
 test.before(() => (postgresMissing === null ? server.start() : undefined));
 test.after.always(() => server.remove());
@@ -56,15 +60,17 @@ serialTest(
 );
 
 serialTest('plan shows each method, and other uses of such a view are refused', async (t) => {
-  const shop = await ViewShop.create(t, server, 'planned', LISTS);
+  const more = `${LISTS}; ${UNCOMPILED}; CREATE VIEW states AS SELECT status, count(*) FROM baskets GROUP BY 1`;
+  const shop = await ViewShop.create(t, server, 'planned', more);
   const [, ...file] =
-    shop.script(`COPY (FROM @lists ORDER BY store) TO @a; COPY (FROM @sales) TO @b;
-    COPY (FROM @paid) TO @c (refresh 'server')`);
+    shop.script(`COPY (FROM @lists ORDER BY store) TO @a; COPY (FROM @states) TO @b;
+    COPY (FROM @paid) TO @c (refresh 'server'); COPY (FROM @firsts) TO @d`);
   const { views } = await shop.place.list<{ views: ExplainedView[] }>('plan', ...file);
   t.like(views, [
     { name: 'planned.lists', method: 'key', key: ['store'] },
-    { name: 'planned.sales', method: 'engine', key: ['city'], reason: null },
+    { name: 'planned.states', method: 'engine', innerMaterializedViews: ['planned.baskets'] },
     { name: 'planned.paid', method: 'key', key: ['id'], reason: null },
+    { name: 'planned.firsts', method: 'timer' },
   ]);
   t.regex(views[0].reason ?? '', /json/);
   t.regex(views[0].missingIndexes.join(), /orders.*store/);
@@ -135,17 +141,29 @@ serialTest('an update moves a view to the engine and back, until the table is ta
 
 serialTest('a cluster moves a view to the server, and survives the loss of its node', async (t) => {
   const shop = await ViewShop.create(t, server, 'spread');
-  const cluster = await Cluster.make([], null, { hasConnectors: true, env: { PGPASSWORD: PASSWORD } });
+  const cluster = await Cluster.make([], null, {
+    hasConnectors: true,
+    env: { PGPASSWORD: PASSWORD },
+  });
   t.teardown(() => cluster.close());
   const nodes = await cluster.grow(3);
   await cluster.voters(3);
   await cluster.whole();
   const [view, table] = ['paid', 'live_paid'].map((name) => server.directUrl(`spread.${name}`));
   const file = shop.place.write('spread.sql', `COPY (FROM '${view}') TO '${table}'`);
-  const { code, stderr } = await cluster.run(['run', file, '--follow', '--detach', '--cluster', nodes[0].address]);
+  const { code, stderr } = await cluster.run([
+    'run',
+    file,
+    '--follow',
+    '--detach',
+    '--cluster',
+    nodes[0].address,
+  ]);
   t.is(code, 0, stderr);
   await shop.untilEqual(null, 'live_paid', 'TABLE paid');
-  await shop.sql("CREATE OR REPLACE VIEW paid AS SELECT * FROM orders WHERE json_typeof(to_json(id)) = 'number'");
+  await shop.sql(
+    "CREATE OR REPLACE VIEW paid AS SELECT * FROM orders WHERE json_typeof(to_json(id)) = 'number'",
+  );
   await shop.untilEqual(null, 'live_paid', 'TABLE paid');
 
   const service = await nodes[0].serve();
@@ -154,7 +172,10 @@ serialTest('a cluster moves a view to the server, and survives the loss of its n
   t.true((await service.spec(job)).sources[0].isServerView);
   const tasks = await service.tasks(job).finally(() => service.close());
   const refresher = tasks.find(({ stage }) => stage === 0);
-  await present(nodes.find(({ address }) => address === refresher?.vm), 'a node runs the source').kill();
+  await present(
+    nodes.find(({ address }) => address === refresher?.vm),
+    'a node runs the source',
+  ).kill();
   await shop.sql('DELETE FROM orders WHERE id = 1');
   await shop.untilEqual(null, 'live_paid', 'TABLE paid');
 });

@@ -22,6 +22,9 @@ import { columnMeanings } from './column-meanings.ts';
 import type { SourceContext } from './source-options.ts';
 import { viewColumnTypes } from './view-column-types.ts';
 
+const INNER_MATERIALIZED_VIEWS = `SELECT format('%s.%I', relnamespace::regnamespace, relname) AS name
+  FROM pg_class WHERE oid = ANY ($1::oid[]) AND oid <> $2 AND relkind = 'm' ORDER BY 1`;
+
 export type ViewState =
   | { readonly kind: 'found'; readonly view: FoundView; readonly openOrders: OpenOrders }
   | { readonly kind: 'refused'; readonly problem: string; readonly reason: string }
@@ -57,7 +60,7 @@ async function translated(
 ): Promise<ViewState> {
   const inSql = (table: TableName): string =>
     `'${baseTable(context, table).name.replaceAll("'", "''")}'`;
-  const { sql, digest, tables, columns, latitudes, openOrders } = await translateView(
+  const { sql, digest, tables, views, columns, latitudes, openOrders } = await translateView(
     connection,
     relation.oid,
     inSql,
@@ -67,6 +70,7 @@ async function translated(
     return { kind: 'refused', problem, reason: 'it reads no table' };
   }
   const sqlTypes = await viewColumnTypes(connection, relation.oid);
+  const inner = await connection.query(INNER_MATERIALIZED_VIEWS, [views, relation.oid]);
   const view = {
     schema: relation.schema,
     name: relation.table,
@@ -77,6 +81,7 @@ async function translated(
     tables: tables.map((table) => baseTable(context, table)),
     columns: columns.map(({ name, fieldType }, i) => ({ name, type: fieldType, ...sqlTypes[i] })),
     meanings: await columnMeanings(connection, relation.oid),
+    ...(inner.length > 0 && { innerMaterializedViews: inner.map(({ name }) => name) }),
     database: await databaseIdentity(connection),
   };
   return { kind: 'found', view, openOrders };
