@@ -51,7 +51,7 @@ export class ViewShop {
 
   /** With the URL of each `@name`, in quotes. */
   withUrls(text: string): string {
-    return text.replace(/@(\w+)/g, (_, name) => `'${this.url(name)}'`);
+    return text.replace(/\B@(\w+)/g, (_, name) => `'${this.url(name)}'`);
   }
 
   /** The words that run these statements as a file. */
