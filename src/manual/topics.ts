@@ -70,7 +70,7 @@ export const groups = {
     'sql-reference': 'statements, table functions, type inference and limits',
     'postgres-reference': 'options, requirements, transactions, migrations, mirrors',
     'postgres-views': 'the views that the engine computes, and their digits',
-    'server-views': 'the views that PostgreSQL computes: methods, load and failures',
+    'server-views': 'the views that PostgreSQL computes, and their load',
     'changes-reference': 'every rule for reruns, dry runs and edits',
     'release-changes': 'programs that releases read differently; corrected results',
     'cluster-reference': 'hosts files, SSH, size limits, HyDFS and mixed versions',

@@ -154,6 +154,11 @@ serialTest('row security makes a view stale instead of hiding rows', async (t) =
   await shop.change('ALTER TABLE sales ENABLE ROW LEVEL SECURITY');
   t.regex(shop.status('copied').problem ?? '', /row-level security/);
   t.deepEqual(await shop.sql('SELECT count(*) FROM live_copied'), ['5']);
+
+  shop.stop();
+  await shop.sql('ALTER MATERIALIZED VIEW copied OWNER TO clerk');
+  await shop.start(['copied']);
+  t.regex(shop.status('copied').problem ?? '', /applies to clerk, who owns guarded.copied/);
 });
 
 serialTest('a table that is reloaded after the snapshot never empties the results', async (t) => {

@@ -13,6 +13,8 @@ export interface ViewAnalysis {
   readonly relations: readonly number[];
   readonly routines: readonly number[];
   readonly innerMaterializedViews: readonly string[];
+  /** Why `sql` would show rows that row-level security hides from a view's owner; null if not. */
+  readonly restriction: string | null;
   /** The ordinary and partitioned tables that it is known to read. */
   readonly tables: readonly InputTable[];
   /** What else can change its result, such as `the current time`. With any, it has no key. */

@@ -1,9 +1,10 @@
 /** Works out how the server can keep a view current. It accepts every view. */
 import { present } from '../../core/index.ts';
-import { readViewSql } from '../definition/view-sql.ts';
+import type { Relation } from '../definition/definitions.ts';
+import { readViewSql, relationsBelow } from '../definition/view-sql.ts';
 import type { Catalog } from '../session.ts';
 import type { ViewAnalysis } from './analysis.ts';
-import { readFacts } from './facts.ts';
+import { type Facts, readFacts } from './facts.ts';
 import { inputsOf, nameOf } from './inputs.ts';
 import { planKeys } from './plan-keys.ts';
 
@@ -21,7 +22,22 @@ export async function analyzeView(catalog: Catalog, oid: number): Promise<ViewAn
     relations: [...facts.relations.keys()],
     routines: [...facts.routines.keys()],
     innerMaterializedViews: [...replaced].filter(({ kind }) => kind === 'm').map(nameOf),
+    restriction: restrictionOf([view, ...replaced], facts),
     hiddenInputs: inputs.hidden,
     ...planKeys(view, inputs, facts),
   };
+}
+
+/** A definition runs with the rights of the job's user, and no longer with those of its owner. */
+function restrictionOf(views: readonly Relation[], { relations }: Facts): string | null {
+  for (const view of views) {
+    const { runsAs } = view;
+    if (runsAs === null) continue;
+    const table = relationsBelow(view, relations).find(
+      ({ exemptRoles }) => exemptRoles?.includes(runsAs) === false,
+    );
+    if (table !== undefined)
+      return `the row-level security of ${nameOf(table)} applies to ${runsAs}, who owns ${nameOf(view)}`;
+  }
+  return null;
 }

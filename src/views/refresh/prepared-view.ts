@@ -38,6 +38,8 @@ export async function findView(catalog: Catalog, name: RelationName): Promise<nu
 /** The session must not be in a transaction. @throws ViewProblem, and the server's errors */
 export async function prepareView(catalog: Catalog, oid: number): Promise<PreparedView> {
   const analysis = await analyzeView(catalog, oid);
+  if (analysis.restriction !== null)
+    throw new ViewProblem(`${analysis.restriction}; give the view an owner who sees all rows`);
   const columns = await readColumns(catalog, oid);
   if (columns.length === 0) throw new ViewProblem('the view has no columns');
   const key = analysis.key.map((part) => {

@@ -1,4 +1,5 @@
 /** Reading a view's definition gives way to locks, as to that of a scheduled REFRESH. A command waits for it. */
+import { ViewProblem } from '../../../views/index.ts';
 import { failed } from '../../external/errors.ts';
 import { serverError } from './connection-errors.ts';
 import type { PostgresContext } from './connection-options.ts';
@@ -17,6 +18,7 @@ export async function whenUnlocked<T>(
     try {
       return await read();
     } catch (error) {
+      if (error instanceof ViewProblem) throw failed(context, error.message);
       if (serverError(error)?.code !== LOCK_NOT_AVAILABLE) throw error;
     }
   }
