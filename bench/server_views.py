@@ -27,7 +27,7 @@ from functools import partial
 from pathlib import Path
 from statistics import median
 
-import psycopg
+import psycopg  # type: ignore[import-not-found]
 from process_usage import cpu_seconds_of, process_tree, resident_bytes_of
 from tables import server
 from timed_jobs import parser_with_executable
@@ -74,7 +74,7 @@ class Database:
         self._session.execute(statement.encode())
 
     def holds(self, condition: str) -> bool:
-        return self._session.execute(f'SELECT {condition}'.encode()).fetchone() == (True,)
+        return bool(self._session.execute(f'SELECT {condition}'.encode()).fetchone() == (True,))
 
     def add_view(self, clause: str = '') -> None:
         name = f'sales_{self._views}'
