@@ -10,6 +10,7 @@
  */
 import { type JobWarning, type StoredView, viewsOf } from '../../../job/index.ts';
 import { definitionOf, rowSecurityRows } from '../../../views/index.ts';
+import type { ColumnMeanings, FoundView } from '../../connector.ts';
 import { quoteTable, quoteText } from '../client/address.ts';
 import { readView } from './followed-view.ts';
 import { needsRebuild } from './queried-columns.ts';
@@ -79,8 +80,18 @@ async function checkView({ view, table }: Watched, version: string): Promise<voi
   if (state.kind === 'missing') return table.warn(missing(view), url);
   // The engine rebuilds only for a request that differs from the previous one, and a change may be
   // undone and repeated.
-  if (state.kind === 'refused' || state.view.digest !== view.digest)
+  if (state.kind === 'refused' || isRedefined(view, state.view))
     throw needsRebuild({ url }, [[view.name, version]], 'the view has a new definition');
+}
+
+/** The digest leaves out the collations of the result, and stored jobs depend on its value. */
+function isRedefined(before: StoredView, now: FoundView): boolean {
+  if (now.digest !== before.digest) return true;
+  return now.columns.some(({ name }) => collationOf(now, name) !== collationOf(before, name));
+}
+
+function collationOf({ meanings }: StoredView | FoundView, column: string): string | undefined {
+  return (meanings as ColumnMeanings)[column]?.collation;
 }
 
 function missing({ schema, name }: StoredView): JobWarning {
