@@ -253,10 +253,10 @@ export interface Login {
 
 /** The two ways to keep a view current. */
 export interface ViewMethods<View = FoundView> {
-  /** `problem` is a whole message, and `reason` its cause on one line. */
+  /** `problem` is a whole message, and `reason` its cause on one line. The server can wait for a `missing` view. */
   readonly engine:
     | { readonly kind: 'found'; readonly view: View }
-    | { readonly kind: 'refused'; readonly problem: string; readonly reason: string };
+    | { readonly kind: 'refused' | 'missing'; readonly problem: string; readonly reason: string };
   /** Stands for the view in a query while the server computes it. */
   readonly placeholder: View;
   readonly login: Login;
@@ -289,8 +289,12 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
   /**
    * For a source that a query follows, before `check`: its methods if it is a view, or else
    * null.
+   * @param followed the view as the job has followed it so far, in case it is missing now
    */
-  view?(context: ConnectorContext<Options, SourceSpec>): Promise<ViewMethods | null>;
+  view?(
+    context: ConnectorContext<Options, SourceSpec>,
+    followed?: StoredView,
+  ): Promise<ViewMethods | null>;
   /**
    * For `verify --source`: takes a snapshot of these views, and stops the source at that commit.
    */

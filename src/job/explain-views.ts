@@ -8,7 +8,7 @@ export interface PlannedRefresh {
   readonly kind: 'key' | 'whole' | 'timer';
   readonly key: readonly string[];
   readonly reason: string | null;
-  readonly estimatedCost: number;
+  readonly estimatedCost: number | null;
   readonly missingIndexes: readonly string[];
   readonly innerMaterializedViews: readonly string[];
 }
@@ -23,7 +23,7 @@ export interface ExplainedView {
   readonly reason: string | null;
   /** Why the server refreshes it whole, always or after changes of some tables. */
   readonly wholeReason: string | null;
-  /** In the units of PostgreSQL's planner; null for the engine. */
+  /** In the units of PostgreSQL's planner; null for the engine, and for a missing view. */
   readonly estimatedCost: number | null;
   readonly missingIndexes: readonly string[];
   readonly innerMaterializedViews: readonly string[];

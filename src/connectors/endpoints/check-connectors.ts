@@ -177,17 +177,22 @@ function inLanes<T, R>(
 /**
  * The views among the sources of a tagged job.
  * @param paths the sources as they were written, with their options
+ * @param followed the views that count as such even if they are missing
  * @throws what `checkConnectors` throws
  */
 export async function findViews(
   job: Job,
   paths: readonly string[],
   host: ConnectorHost,
+  followed: readonly StoredView[] = [],
 ): Promise<ViewMethods<StoredView>[]> {
   const found = await inLanes(paths, async (path, i) => {
     if (paths.indexOf(path) < i) return [];
     const bound = present(boundSource(job, i), 'only a URL may name a view');
-    const methods = await limited(bound, host, async (context) => bound.side.view?.(context));
+    const known = followed.find((view) => view.path === path);
+    const methods = await limited(bound, host, async (context) =>
+      bound.side.view?.(context, known),
+    );
     if (!methods) return [];
     const options = path.slice(bound.endpoint.url.length);
     const stored = (view: FoundView): StoredView => {

@@ -97,12 +97,16 @@ export async function openNewJob(options: InspectOptions, next: NewJob): Promise
 }
 
 /** The definitions of views come from the database, but the job that this one continues may have moved some to the server. */
-async function viewOrigin(options: InspectOptions, { command, role }: NewJob): Promise<ViewOrigin> {
+async function viewOrigin(
+  options: InspectOptions,
+  { command, facts, role }: NewJob,
+): Promise<ViewOrigin> {
   const { id } = command;
   const requests = role.rebuilt === null ? [] : await readWiderTypes(options.fs, id);
   const saved = isRestore(command, role) ? await readSavedJob(options.fs, id) : null;
   const chosen = viewsOf(saved?.plan.spec.queries);
-  return { kind: 'database', id, host: connectorHost(options, id), requests, chosen };
+  const followed = role.rebuilt === null ? [] : viewsOf(facts.earlier?.plan.spec.queries);
+  return { kind: 'database', id, host: connectorHost(options, id), requests, chosen, followed };
 }
 
 /**

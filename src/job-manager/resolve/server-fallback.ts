@@ -32,7 +32,7 @@ export async function withServerFallback<Job extends DescribedJob, Result>(
       if (!files.includes(file)) await fs.remove(file);
     }
     const host = connectorHost(options, id);
-    const origin = { kind: 'database', id, host, refused, chosen } as const;
+    const origin = { kind: 'database', id, host, refused, chosen, followed: chosen } as const;
     const { streams, spec } = await describeJob(job.written, job.commands, { clock }, origin);
     const next = { ...job, streams, spec: { ...job.spec, ...spec } };
     return withServerFallback(id, next, options, resolve);

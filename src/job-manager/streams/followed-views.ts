@@ -39,6 +39,8 @@ export interface DatabaseOrigin {
   readonly requests?: readonly WiderTypes[];
   /** The views of a savepoint, or of an earlier try. Those of the server stay there. */
   readonly chosen?: readonly StoredView[];
+  /** The views of the job that this one rebuilds, or of an earlier try. A missing one goes to the server. */
+  readonly followed?: readonly StoredView[];
 }
 
 /** Where the definitions of views come from. */
@@ -88,7 +90,7 @@ async function describeViews(
   }
   const declared = candidates.map((source, i) => declaredSource('', source, paths[i]));
   const spec = tagConnectors({ ...written, sources: declared });
-  const found = await findViews({ id: origin.id, spec }, paths, origin.host);
+  const found = await findViews({ id: origin.id, spec }, paths, origin.host, origin.followed);
   const views = found.map((methods) => withHistory(methods, origin));
   return views.length === 0 ? null : describeNew(views, job, origin.host);
 }
@@ -151,7 +153,7 @@ function withHistory(methods: ViewMethods<StoredView>, origin: DatabaseOrigin): 
 }
 
 function refused(view: Candidate, reason: string | undefined): Candidate {
-  if (reason === undefined || view.engine.kind === 'refused') return view;
+  if (reason === undefined || view.engine.kind !== 'found') return view;
   const { schema, name } = view.placeholder;
   const problem = `cannot follow the view ${schema}.${name}: ${reason}`;
   return { ...view, engine: { kind: 'refused', problem, reason } };

@@ -31,12 +31,13 @@ export async function chooseMethod(
   if (engine.kind === 'found' && isEngineWanted) return engine.view;
   const obstacle = obstacleInUses(uses) ?? (await obstacleInLogins(uses, login, host));
   if (obstacle === null && mode !== 'engine') {
-    const reason = engine.kind === 'refused' ? engine.reason : failure;
+    const reason = engine.kind === 'found' ? failure : engine.reason;
     return { ...placeholder, server: { reason: mode === 'server' ? null : reason } };
   }
   if (engine.kind === 'found' && mode === 'auto') return engine.view;
 
   const url = urlOf(placeholder);
+  if (engine.kind === 'missing') throw fault('CONNECTOR_FAILED', { url, problem: engine.problem });
   const advice =
     obstacle === null
       ? "PostgreSQL can compute it instead; set refresh to 'auto' or 'server'"

@@ -3,6 +3,7 @@
 import test from 'ava';
 import { present } from '../../../src/core/index.ts';
 import type { ExplainedView } from '../../../src/job/index.ts';
+import { READER_MARK } from '../../../src/views/definition/reader-mark.ts';
 import { Cluster } from '../../cluster/cluster.ts';
 import { until } from '../../helpers/poll.ts';
 import { serialTest } from './followed-run.ts';
@@ -115,6 +116,44 @@ serialTest('only the views that fail in the engine move, and a savepoint keeps t
   const second = shop.start(shop.copying(views, '--from', 'point'));
   for (const view of views) await shop.untilEqual(second, `live_${view}`, `TABLE ${view}`);
 });
+
+serialTest(
+  'a rebuild for a new collation continues without the views that are missing',
+  async (t) => {
+    const more = `${LISTS}; CREATE VIEW cities AS SELECT id, city FROM stores;
+    CREATE VIEW totals_definition AS SELECT id, total FROM orders;
+    CREATE VIEW totals AS SELECT id, total FROM orders LIMIT 0;
+    COMMENT ON VIEW totals IS '${READER_MARK}totals_definition'`;
+    const shop = await ViewShop.create(t, server, 'halfway', more);
+    const dropped = { sales: 'sales', lists: 'lists', totals: 'totals_definition' };
+    const views = Object.keys(dropped);
+    const running = shop.start(shop.copying(['cities', ...views]));
+    for (const [view, definition] of Object.entries(dropped))
+      await shop.untilEqual(running, `live_${view}`, `TABLE ${definition}`);
+    const allRows =
+      'SELECT t::text FROM (SELECT * FROM live_sales, live_lists, live_totals) t ORDER BY 1';
+    const before = await shop.sql(allRows);
+
+    await shop.sql(`DROP VIEW cities, ${Object.values(dropped)};
+    CREATE VIEW cities AS SELECT id, city COLLATE "sv-x-icu" AS city FROM stores`);
+    for (const view of views) await shop.untilSaid(running, new RegExp(`live_${view} is stale`));
+    await shop.sql("UPDATE stores SET city = 'Lund' WHERE id = 1");
+    await shop.untilEqual(running, 'live_cities', 'TABLE cities');
+    t.deepEqual(await shop.sql('SELECT DISTINCT pg_collation_for(city) FROM live_cities'), [
+      '"sv-x-icu"',
+    ]);
+    t.deepEqual(await shop.sql(allRows), before);
+
+    shop.copying(['cities', ...views, 'unknown']);
+    const { stderr } = await shop.place.run(['update', 'halfway']);
+    t.regex(stderr.replace(/\s+/g, ' '), /halfway\.unknown.* does not exist/);
+
+    for (const definition of Object.values(dropped))
+      await shop.sql(`CREATE VIEW ${definition} AS SELECT id FROM orders`);
+    for (const view of views)
+      await shop.untilEqual(running, `live_${view}`, 'SELECT id FROM orders');
+  },
+);
 
 serialTest('an update moves a view to the engine and back, until the table is taken', async (t) => {
   const shop = await ViewShop.create(t, server, 'edited');

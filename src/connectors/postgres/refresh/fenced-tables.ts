@@ -14,17 +14,16 @@ import { failed, fenced } from '../../external/errors.ts';
 import { PROGRESS_COLUMNS } from '../../sql/table-destination.ts';
 import { holdsTable } from '../../sql/table-owner.ts';
 import { PROGRESS_TABLE } from '../../sql/table-settings.ts';
-import { parseAddress, quoteTable } from '../client/address.ts';
+import { parseAddress, quoteTable, type TableName } from '../client/address.ts';
 import { Connection } from '../client/connection.ts';
 import { connectionOptions } from '../client/connection-options.ts';
 import type { CheckedTarget } from '../sink/check-sink.ts';
 import { createSharedTable } from '../sink/own-table.ts';
 import { baseTable } from '../source/followed-view.ts';
 import type { PostgresSourceOptions } from '../source/source-options.ts';
-import type { FoundTable } from '../source/table-state.ts';
 
 /** One of the sources of the task. The first stands for all of them. */
-export type Member = GroupMember<PostgresSourceOptions, FoundTable>;
+export type Member = GroupMember<PostgresSourceOptions, TableName>;
 
 export interface FencedTable extends ServerView {
   readonly stored: StoredView;

@@ -1,5 +1,6 @@
 /** Finds out, without changing anything, how a view can be kept current. */
 import { isFault } from '../../../core/index.ts';
+import type { StoredView } from '../../../job/index.ts';
 import type { FoundView, ViewMethods } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
 import { parseAddress } from '../client/address.ts';
@@ -10,19 +11,38 @@ import { readView } from '../source/followed-view.ts';
 import type { SourceContext } from '../source/source-options.ts';
 import { placeholderOf } from './placeholder.ts';
 
+const MISSING: ViewMethods['engine'] = {
+  kind: 'missing',
+  problem: 'the view or its definition has been dropped or renamed; create it again',
+  reason: 'it was missing when the job was rebuilt',
+};
+
 /**
  * The methods for the view that the URL of a source names; null for a table. The engine may still
- * refuse the view when it compiles the job.
+ * refuse the view when it compiles the job. A missing view has methods only if the job has `followed` it.
  */
-export async function findView(context: SourceContext): Promise<ViewMethods | null> {
+export async function findView(
+  context: SourceContext,
+  followed?: StoredView,
+): Promise<ViewMethods | null> {
   const name = parseAddress(context);
   const state = await readView(context, name);
-  if (state.kind === 'missing') return null;
+  if (state.kind === 'missing' && followed === undefined) return null;
   const connection = await Connection.open(context);
   try {
     const relation = await describeTable(connection, name);
-    if (relation === null) return null;
+    const isTable = relation !== null && !['v', 'm'].includes(relation.kind);
+    if (isTable) return null;
     const login = await loginOf(connection);
+    if (state.kind === 'missing' || relation === null) {
+      if (followed === undefined) return null;
+      const outline = { schema: followed.schema, table: followed.name, columns: followed.columns };
+      return {
+        engine: MISSING,
+        placeholder: placeholderOf(context, outline, login.database),
+        login,
+      };
+    }
     const engine =
       state.kind === 'found' ? await ifFollowable(context, connection, state.view) : state;
     return { engine, placeholder: placeholderOf(context, relation, login.database), login };

@@ -4,7 +4,7 @@
  */
 import type { DeclaredFields, FoundView } from '../../connector.ts';
 import { quoteName } from '../../sql/statements.ts';
-import type { TableDefinition } from '../client/catalog.ts';
+import type { TableName } from '../client/address.ts';
 import { baseTable } from '../source/followed-view.ts';
 import type { SourceContext } from '../source/source-options.ts';
 
@@ -16,9 +16,13 @@ export const PLACEHOLDER_FIELDS: DeclaredFields = {
 
 const TYPES = { type: 'int32', sqlType: 'integer', portableType: 'integer' };
 
+interface ViewOutline extends TableName {
+  readonly columns: readonly { readonly name: string }[];
+}
+
 export function placeholderOf(
   context: SourceContext,
-  view: TableDefinition,
+  view: ViewOutline,
   database: string,
 ): FoundView {
   const source = baseTable(context, view);
@@ -42,7 +46,7 @@ export function placeholderOf(
  * The view's names, which `ORDER BY` and a sink's key may use. A query needs at least one, ignores
  * their case, and reserves those that begin with two underscores.
  */
-function columnNames({ columns }: TableDefinition): string[] {
+function columnNames({ columns }: ViewOutline): string[] {
   const allowed = columns.map(({ name }) => name).filter((name) => !name.startsWith('__'));
   const distinct = new Map(allowed.map((name) => [name.toLowerCase(), name]));
   return distinct.size === 0 ? ['cell'] : [...distinct.values()];

@@ -2,22 +2,32 @@
 import type { PlannedRefresh } from '../../../job/index.ts';
 import { findDefinition, planRefresh } from '../../../views/index.ts';
 import type { SourceConnector } from '../../connector.ts';
-import { failed } from '../../external/errors.ts';
-import { parseAddress, tableTarget } from '../client/address.ts';
+import { parseAddress, type TableName, tableTarget } from '../client/address.ts';
 import { databaseIdentity } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
 import { whenUnlocked } from '../client/when-unlocked.ts';
 import { ownPublication } from '../source/slot-names.ts';
 import { type PostgresSourceOptions, sourceOptions } from '../source/source-options.ts';
-import type { FoundTable } from '../source/table-state.ts';
 import { pinView } from './pinned-view.ts';
 import { PLACEHOLDER_FIELDS } from './placeholder.ts';
 import { publicationOf, RefreshSource } from './refresh-source.ts';
 
-interface CheckedView extends FoundTable {
+interface CheckedView extends TableName {
+  /** Its `databaseIdentity`. */
+  readonly database: string;
   /** The method at submission. A running job plans it again. */
   readonly refresh: PlannedRefresh;
 }
+
+/** The job looks for a missing view until it returns. `findView` keeps a new job from naming one. */
+const WHILE_MISSING: PlannedRefresh = {
+  kind: 'timer',
+  key: [],
+  reason: 'the view has been dropped or renamed',
+  estimatedCost: null,
+  missingIndexes: [],
+  innerMaterializedViews: [],
+};
 
 export const serverViewConnector: SourceConnector<PostgresSourceOptions, CheckedView> = {
   options: sourceOptions,
@@ -28,13 +38,15 @@ export const serverViewConnector: SourceConnector<PostgresSourceOptions, Checked
   async check(context) {
     const connection = await Connection.open(context);
     try {
-      const view = await findDefinition(connection, parseAddress(context));
-      if (view === null) throw failed(context, 'the view has been dropped; create it again');
-      const { schema, table, oid } = view;
+      const name = parseAddress(context);
+      const view = await findDefinition(connection, name);
+      const { schema, table } = view ?? name;
+      const database = await databaseIdentity(connection);
+      if (view === null) return { schema, table, database, refresh: WHILE_MISSING };
       const refresh = await whenUnlocked(context, () =>
-        planRefresh(connection, oid, publicationOf(context)),
+        planRefresh(connection, view.oid, publicationOf(context)),
       );
-      return { schema, table, oid, database: await databaseIdentity(connection), refresh };
+      return { schema, table, database, refresh };
     } finally {
       connection.close();
     }
