@@ -32,7 +32,7 @@ from process_usage import cpu_seconds_of, process_tree, resident_bytes_of
 from tables import server
 from timed_jobs import parser_with_executable
 
-POLL_SECONDS = 0.02
+POLL_SECONDS = 0.05
 TRANSACTIONS_PER_ROUND = 20
 COMMITS_PER_SECOND = 10
 SCHEMA = """
@@ -132,10 +132,12 @@ class Database:
 
     def _await(self, condition: str) -> None:
         assert self._job is not None
-        while not self.holds(condition):
+        while True:
+            self.peak_bytes = max(self.peak_bytes, resident_bytes_of(process_tree(self._job.pid)))
+            if self.holds(condition):
+                return
             if self._job.poll() is not None:
                 raise SystemExit(f'the job has ended:\n{(self._folder / "log").read_text()}')
-            self.peak_bytes = max(self.peak_bytes, resident_bytes_of(process_tree(self._job.pid)))
             time.sleep(POLL_SECONDS)
 
     def _check(self) -> None:
@@ -205,8 +207,9 @@ def memory(options: argparse.Namespace, root: Path) -> None:
     for _ in range(10):
         database.add_view()
     with database.following('--refresh', 'server'):
+        starting_bytes, database.peak_bytes = database.peak_bytes, 0
         database.trickle(options.seconds)
-    print(f'ten views: at most {database.peak_bytes / 1e6:.0f} MB', flush=True)
+    print(f'ten views: {database.peak_bytes / 1e6:.0f} MB, and {starting_bytes / 1e6:.0f} MB at the start', flush=True)
 
 
 CASES = {'keys': keys, 'trickle': trickle, 'whole': whole, 'memory': memory}
