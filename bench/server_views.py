@@ -98,9 +98,8 @@ class Database:
         return customers[0]
 
     def await_customer(self, customer: int) -> None:
-        expected = f'(SELECT sum(total) FROM orders WHERE customer = {customer})'
         for view in range(self._views):
-            self._await(f'(SELECT revenue FROM live_{view} WHERE id = {customer}) = {expected}')
+            self._await(_is_current(view, customer))
 
     def change_ten_keys(self, times: int = 1) -> None:
         for _ in range(times):
@@ -108,9 +107,13 @@ class Database:
 
     def trickle(self, seconds: int) -> None:
         began = time.monotonic()
+        customers = []
         for number in range(1, seconds * COMMITS_PER_SECOND):
-            self.change(1)
+            customers.append(self.change(1))
             time.sleep(max(0, began + number / COMMITS_PER_SECOND - time.monotonic()))
+        # A job that waited for the end of the writes would look cheap.
+        if self._views == 1 and not self.holds(_is_current(0, customers[len(customers) // 2])):
+            raise SystemExit('the table has fallen behind during the writes')
         self.await_customer(self.change(1))
 
     @contextmanager
@@ -145,6 +148,11 @@ class Database:
         stored = ', '.join(digest.format(f'live_{view}') for view in range(self._views))
         if not self.holds(f'{digest.format(f"({QUERY})")} = ALL (ARRAY[{stored}])'):
             raise SystemExit('a table differs from its view')
+
+
+def _is_current(view: int, customer: int) -> str:
+    expected = f'(SELECT sum(total) FROM orders WHERE customer = {customer})'
+    return f'(SELECT revenue FROM live_{view} WHERE id = {customer}) = {expected}'
 
 
 def report(title: str, ours: list[float], other: str, others: list[float]) -> None:

@@ -56,6 +56,16 @@ test('a view that keeps failing stores a limited number of warnings', async (t) 
   t.deepEqual([topics.length, new Set(topics).size], [20, 20]);
 });
 
+test("a cycle's key queries delay only later cycles", (t) => {
+  const state = new ViewState(new LoadBudget(), 0);
+  state.start({ number: 1, at: 0 });
+  state.succeed(1, 0, 0);
+  state.noteKeyQueries(5);
+  t.is(state.dueAt({ ...BUSY, now: 1000 }), 1000);
+  state.endCycle(1000);
+  t.is(state.dueAt({ ...BUSY, now: 1000 }), 1050);
+});
+
 test('a snapshot judges transaction ids across their wraparound', (t) => {
   const epoch = 2 ** 32;
   const sees = visibilityIn(`${epoch - 2}:${epoch + 6}:${epoch - 2},${epoch + 4}`);

@@ -169,6 +169,7 @@ export class Refresher {
     }
     for (const { state } of idle) state.passed(this.#cycle);
     const hasStarted = this.#startRefreshes(idle, snapshot);
+    for (const { state } of this.#views) state.endCycle(this.#now);
     const isFruitless = changes.length === 0 && this.#views.some((view) => this.#hasChanges(view));
     this.#fruitlessCycles = isFruitless ? this.#fruitlessCycles + 1 : 0;
     this.#pausedUntil = hasStarted ? 0 : this.#now + this.#pauseMs(changes);
@@ -264,7 +265,7 @@ export class Refresher {
       )
         return state.add('all');
       state.add(await affectedKeys(view, keyQuery, own, [this.#previous, snapshot]));
-      state.chargeKeyQueries(this.#now - beganAt, this.#now);
+      state.noteKeyQueries(this.#now - beganAt);
     }
   }
 

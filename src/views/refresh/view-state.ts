@@ -49,6 +49,7 @@ export class ViewState {
   readonly #exceedsQuickLane = { whole: false, key: false };
   /** The cost of a canceled refresh. It is charged with the next one, which it must not delay. */
   #canceledMs = 0;
+  #keyQueriesMs = 0;
   #keys: Keys = 'all';
   #running: { readonly keys: Keys; readonly cycle: Cycle } | null = null;
   #startedAt = Number.NEGATIVE_INFINITY;
@@ -100,8 +101,14 @@ export class ViewState {
     this.#hasChangedSinceStart = true;
   }
 
-  chargeKeyQueries(workMs: number, now: number): void {
-    this.#budget.charge(this.#accounts.key, workMs, now);
+  /** The debt arises only with `endCycle`, or a view that changes in every cycle would never be due. */
+  noteKeyQueries(workMs: number): void {
+    this.#keyQueriesMs += workMs;
+  }
+
+  endCycle(now: number): void {
+    this.#budget.charge(this.#accounts.key, this.#keyQueriesMs, now);
+    this.#keyQueriesMs = 0;
   }
 
   /** Call it once all changes that the cycle sees have been added. */
