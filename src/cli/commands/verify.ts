@@ -28,7 +28,8 @@ async function verifySource(line: CommandLine, io: Io): Promise<ExitCode> {
 function renderSourceVerdict(verdict: SourceVerdict, terminal: Terminal): string {
   const columns = ['TABLE', 'VIEW', 'OUTCOME', 'ROWS', 'DIFFERING'].map((title) => ({ title }));
   const rows = verdict.checks.map(({ id, view, outcome, examined, violations }) => {
-    const counts = outcome === 'skipped' ? ['', ''] : [examined.tableRows, violations].map(String);
+    const counts =
+      examined.tableRows === undefined ? ['', ''] : [examined.tableRows, violations].map(String);
     return [id, view ?? '', outcome, ...counts];
   });
   const paint = verdict.proved ? terminal.style.green : terminal.style.red;
