@@ -13,7 +13,7 @@
 import type { Connection } from '../client/connection.ts';
 
 /** Objects from this oid on were created by users. */
-const FIRST_USER_OID = 16384;
+export const FIRST_USER_OID = 16384;
 
 /**
  * Reads the stamp of each table in $1. Partitions and inheritance children count as part of a table.

@@ -63,7 +63,7 @@ export function changedTypes(
 }
 
 /** The column's type is spelled without its schema if that is in the search path. */
-function hasType({ sqlType, collate = '' }: TableColumn, type: string): boolean {
+export function hasType({ sqlType, collate = '' }: TableColumn, type: string): boolean {
   const own = sqlType + collate;
   return type === own || type.endsWith(`.${own}`);
 }

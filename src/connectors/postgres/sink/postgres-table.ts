@@ -199,7 +199,7 @@ export class PostgresTable implements SqlTable {
     // A reshaped table gets its key columns with its first rows, so it has nothing to delete yet.
     if (this.#target.isReshaped && awaitsKey) return;
     await this.#shape.allowDeletions();
-    await this.#rows.delete(rows).catch(throwRejection);
+    await this.#rows.delete(rows).catch((error: unknown) => this.#shape.rejectValues(error));
   }
 
   async move(from: Row, to: Row): Promise<void> {
@@ -207,7 +207,7 @@ export class PostgresTable implements SqlTable {
     // The new key may be the first value of a wider type.
     if (isOwnTable(this.#shape.definition))
       await this.#shape.adapt([to]).catch((error: unknown) => this.#shape.reject(error));
-    await this.#rows.move(from, to).catch(throwRejection);
+    await this.#rows.move(from, to).catch((error: unknown) => this.#shape.rejectValues(error));
   }
 
   get name(): string {
@@ -227,7 +227,9 @@ export class PostgresTable implements SqlTable {
 
   get pending(): PendingDeletions {
     const run = <T>(action: (keys: PendingKeys) => Promise<T>): Promise<T> =>
-      PendingKeys.open(this.#connection, this.#shape.keyed).then(action).catch(throwRejection);
+      PendingKeys.open(this.#connection, this.#shape.keyed)
+        .then(action)
+        .catch((error: unknown) => this.#shape.rejectValues(error));
     return {
       add: (rows) => run((keys) => keys.add(this.#rows.keysOf(rows))),
       addAll: () => run((keys) => keys.addAll()),

@@ -32,6 +32,7 @@ import {
   mayAlterOwn,
   retypeMirror,
 } from './own-table.ts';
+import { renamedLabel } from './renamed-labels.ts';
 import { addMissingKey, allowLongKeys, dropOldShape } from './reshape-table.ts';
 import { type Session, type Target, throwRejection } from './sink-session.ts';
 import type { TableLocks } from './table-locks.ts';
@@ -150,12 +151,20 @@ export class TableShape {
       await this.#connection.query('ROLLBACK');
       throw failed(this.#target.context, `${error.message}, and run the job again`);
     }
-    if (!awaitsCheck(error)) throwRejection(error);
+    if (!awaitsCheck(error)) return this.rejectValues(error);
     // The server calls a deferred check a temporary obstacle, but a retry would meet it again.
     await this.#connection.query('ROLLBACK');
     throw new TransactionRejected(
       `the table cannot be altered while its rows await a deferred constraint (${serverError(error)?.message})`,
     );
+  }
+
+  /** Like `throwRejection`, but a renamed label of a view's enum asks for a rebuild. */
+  async rejectValues(error: unknown): Promise<never> {
+    const request = renamedLabel(error, this.definition, this.#target);
+    if (request === null) throwRejection(error);
+    await this.#connection.query('ROLLBACK');
+    throw request;
   }
 
   /**
