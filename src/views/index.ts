@@ -22,7 +22,13 @@ export {
 } from './readers/materialized-views.ts';
 export { releaseReaders } from './readers/reader-views.ts';
 export { readSwitchFacts, type SwitchFacts } from './readers/switch-facts.ts';
-export { commentedOut, switchSql, switchWarnings, undoSql } from './readers/switch-sql.ts';
+export {
+  commentedOut,
+  switchSql,
+  switchWarnings,
+  undoProblem,
+  undoSql,
+} from './readers/switch-sql.ts';
 export { ViewProblem } from './refresh/failures.ts';
 export { SERVER_SHARE } from './refresh/load-budget.ts';
 export { findPin, requestPin } from './refresh/pins.ts';

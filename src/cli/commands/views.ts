@@ -9,6 +9,7 @@ import {
   type SwitchFacts,
   switchSql,
   switchWarnings,
+  undoProblem,
   undoSql,
 } from '../../views/index.ts';
 import type { Command, ExitCode } from '../command.ts';
@@ -107,6 +108,8 @@ async function printSwitch(
     const problem = isUndo ? 'no view has been switched' : 'no view is left to switch';
     throw usage(`${problem}; leave out --switch to list the views`);
   }
+  const obstacle = isUndo ? undoProblem(facts) : null;
+  if (obstacle !== null) throw usage(obstacle);
   const undo = undoSql(facts);
   if (isUndo) return printResult(line, io, { text: undo, json: { undo } });
 

@@ -37,6 +37,17 @@ export function switchWarnings(
   return warnings;
 }
 
+/** Why the undo could not drop the reader view of one of these switched views; null if it can. */
+export function undoProblem(views: readonly SwitchFacts[]): string | null {
+  for (const { view, definition, dependents } of views) {
+    const bound = dependents.find(({ rebinding }) => rebinding === null);
+    if (bound === undefined) continue;
+    const problem = `the ${bound.name} uses the reader view ${view.table}, which the undo drops`;
+    return `${problem}; first drop it, or create it again over ${definition}`;
+  }
+  return null;
+}
+
 /** An inner view has fewer inputs than one that reads it, and is refreshed first. */
 export function undoSql(views: readonly SwitchFacts[]): string {
   const ordered = views.toSorted((a, b) => a.view.inputs.length - b.view.inputs.length);
