@@ -2,7 +2,7 @@
 
 import test from 'ava';
 import { present } from '../../../src/core/index.ts';
-import type { ExplainedView } from '../../../src/job/index.ts';
+import type { ExplainedPlan } from '../../../src/job/index.ts';
 import { READER_MARK } from '../../../src/views/definition/reader-mark.ts';
 import { Cluster } from '../../cluster/cluster.ts';
 import { until } from '../../helpers/poll.ts';
@@ -66,7 +66,9 @@ serialTest('plan shows each method, and other uses of such a view are refused', 
   const [, ...file] =
     shop.script(`COPY (FROM @lists ORDER BY store) TO @a; COPY (FROM @states) TO @b;
     COPY (FROM @paid) TO @c (refresh 'server'); COPY (FROM @firsts) TO @d`);
-  const { views } = await shop.place.list<{ views: ExplainedView[] }>('plan', ...file);
+  const { views, stages } = await shop.place.list<Required<ExplainedPlan>>('plan', ...file);
+  const operators = stages[0].queries?.[0].plan?.operators.map(({ name }) => name);
+  t.regex(String(operators), /^table \S+planned\.orders#\w+,aggregate$/);
   t.like(views, [
     { name: 'planned.lists', method: 'key', key: ['store'] },
     { name: 'planned.states', method: 'engine', innerMaterializedViews: ['planned.baskets'] },

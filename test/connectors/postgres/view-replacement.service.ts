@@ -1,6 +1,7 @@
 /** The table of a followed view takes the place of that view. */
 import test from 'ava';
 import type { SurveyedView } from '../../../src/connectors/index.ts';
+import { until } from '../../helpers/poll.ts';
 import { serialTest } from './followed-run.ts';
 import { PostgresServer, postgresMissing } from './server.ts';
 import { ViewShop } from './view-shop.ts';
@@ -71,6 +72,37 @@ serialTest('a job notices when row-level security begins to apply', async (t) =>
   t.regex(stderr.replace(/\s+/g, ' '), /whose row-level security applies to keeper/);
 });
 
+serialTest('a renamed enum value rebuilds a view, and an added one does not', async (t) => {
+  const more = 'CREATE VIEW states AS SELECT status, count(*) FROM orders GROUP BY 1';
+  const shop = await ViewShop.create(t, server, 'relabeled', more);
+  const running = shop.start(shop.copying(['states'], '--refresh', 'engine'));
+  const change = async (sql: string): Promise<void> => {
+    await shop.sql(sql);
+    await shop.untilEqual(running, 'live_states', 'TABLE states');
+  };
+  await change('SELECT');
+  await change("ALTER TYPE status ADD VALUE 'held'");
+  await change("INSERT INTO orders VALUES (5, 1, 'held')");
+  t.notRegex(running.stderr(), /rebuilding/);
+
+  await change(`ALTER TYPE status RENAME VALUE 'held' TO 'kept'; DELETE FROM orders WHERE id = 1`);
+  await shop.untilSaid(running, /"held".*rebuilding/s);
+
+  // The table's trigger holds back a result with the old value until the rename has committed.
+  await shop.sql(`CREATE SEQUENCE attempts;
+    CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+      PERFORM nextval('relabeled.attempts');
+      IF EXISTS (SELECT FROM pg_enum WHERE enumlabel = 'kept') THEN RAISE serialization_failure; END IF;
+      RETURN NULL; END $$;
+    CREATE TRIGGER hold BEFORE INSERT ON live_states EXECUTE FUNCTION hold();
+    INSERT INTO orders VALUES (6, 1, 'kept')`);
+  await until(async () => (await shop.sql('SELECT is_called FROM attempts'))[0] === 't', {
+    what: 'the first attempt to write',
+  });
+  await change("ALTER TYPE status RENAME VALUE 'kept' TO 'saved'");
+  await shop.untilSaid(running, /"kept".*rebuilding/s);
+});
+
 const totals = (columns: string): string => `SELECT store, ${columns} FROM orders GROUP BY 1`;
 const REPORTS = `CREATE ROLE reader; CREATE ROLE stranger;
   CREATE MATERIALIZED VIEW sums AS ${totals('max(items) AS n, count(*) AS old')};
@@ -123,6 +155,13 @@ serialTest('readers keep their names and grants through a switch and a migration
     t.deepEqual(await shop.columnsOf(view), await shop.columnsOf(`${view}_definition`));
   }
   t.deepEqual(await shop.sql(GRANTS), ['bits|reader|SELECT', 'sums|reader|SELECT']);
+
+  await shop.sql('CREATE MATERIALIZED VIEW later AS TABLE sums');
+  const refused = await shop.place.run([...command, '--switch', '--undo']);
+  t.like(refused, { code: 2, stdout: '' });
+  t.regex(refused.stderr.replace(/\s+/g, ' '), /switched.later uses .* over sums_definition/);
+  await shop.sql(`DROP MATERIALIZED VIEW later;
+    CREATE MATERIALIZED VIEW later AS TABLE sums_definition`);
 
   await shop.sql('DELETE FROM orders WHERE store = 1');
   await server.sql(await views('--switch', '--undo'));
