@@ -22,7 +22,7 @@ const TABLES = `CREATE TABLE people (id serial PRIMARY KEY, name text);
 
 testUnless(
   missing,
-  'a view has the case and numbers of en_US, whose order is refused',
+  'a view has the case and numbers of en_US, whose order the engine refuses',
   async (t) => {
     // The locale is compiled for this server alone, so the machine need not have it.
     const locales = tmpDir(t);
@@ -43,7 +43,15 @@ testUnless(
     const url = (name: string) =>
       `postgres://test@127.0.0.1:${server.port}/english/${name}?${secret}`;
     const follow = (view: string) =>
-      followedRun(t, place, ['sql', `FROM '${url(view)}'`, '--follow', '--to', url('live')]);
+      followedRun(t, place, [
+        'sql',
+        `FROM '${url(view)}'`,
+        '--follow',
+        '--refresh',
+        'engine',
+        '--to',
+        url('live'),
+      ]);
     const { stderr } = await follow('earliest').ended;
     t.regex(stderr.replace(/\s+/g, ' '), /the order of text in the collation en_US\.UTF-8/);
 
