@@ -19,7 +19,7 @@ export interface Leaf {
   readonly name: string;
   /** The table under whose OID the publication reports all its changes; null if it does not. */
   readonly reportedAs: number | null;
-  /** Why the job may not publish it, as the rest of a sentence. */
+  /** Why the job may not publish it, such as `is unlogged`. */
   readonly obstacle: string | null;
 }
 

@@ -8,7 +8,7 @@ import { type FilterForm, KeyFilter } from './key-filter.ts';
 import { estimateCost, type PreparedView } from './prepared-view.ts';
 import { createTable, findTable, indexKey, rowKeyOf, shapeTable } from './result-table.ts';
 
-/** What a whole refresh has found out about the table, for the refreshes by key after it. */
+/** The layout of the table as a whole refresh has read it, for the refreshes by key after it. */
 export interface TableLayout {
   readonly table: string;
   readonly rowKey: readonly Column[];
