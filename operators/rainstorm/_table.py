@@ -61,6 +61,7 @@ class Dialect:
         self.decimal = decimal
         self.refuses_mixed_decimals = False  # set by `rainstorm.csv()`, except in a job of an earlier release
         self.decimal_problems: dict[tuple[str, str], str] = {}  # by column and use; see `chosen_decimals.py`
+        self.keeps_empty_strings = False  # a query has `allow_quoted_nulls := false`
         self.quote, self.comment = quote, comment or None
         self.needed: dict[str, str] = {}  # columns, and which step cannot do without
         self.found: tuple[str, ...] = ()  # names in the first file that has any, for parts without a header
@@ -78,6 +79,7 @@ class Dialect:
     def afresh(self, names: Sequence[str] | None) -> Dialect:
         dialect = Dialect(self.delimiter, names or self.header, self.decimal, self.quote, self.comment)
         dialect.needed = self.needed
+        dialect.keeps_empty_strings = self.keeps_empty_strings
         dialect.refuses_mixed_decimals = self.refuses_mixed_decimals
         dialect.decimal_problems = self.decimal_problems
         return dialect
@@ -168,6 +170,10 @@ class TableReader:
             self.mixed_decimals.check(self.names, self.decimals, rows, self.delimiter)
         for place in self.decimals:
             with_points(rows, place)
+        if self.dialect.keeps_empty_strings and '""' in text:
+            from .formats.empty_strings import mark_empty_strings
+
+            mark_empty_strings(rows, text, self.delimiter, range(len(self.names)))
         made: Callable[[Iterator[Any]], Iterator[Any]] = partial(map, partial(tuple.__new__, row_type(self.names)))
         is_usual = not has_blank and set(map(len, rows)) <= {len(self.names)}
         blanks: frozenset[int] = frozenset()

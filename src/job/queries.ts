@@ -89,6 +89,8 @@ export const compiledQuery = z.strictObject({
   callsFunctions: z.literal(true).optional(),
   /** By the name of each source whose rows only this query reads, the columns that it needs. */
   projections: z.record(z.string(), texts),
+  /** It loads a CSV file that quotes every field, so it needs to know its sinks' `NOT NULL` columns. Never stored. */
+  hasQuotedNulls: z.literal(true).optional(),
   /** Its tables with `decimal := ','`, and their `DecimalColumns`. */
   decimalColumns: z
     .array(

@@ -243,6 +243,7 @@ def _apply_written_options(table: TableInput, reference: Reference, outline: Out
     source_options = reference.source or {}
     table.spelling = spelling_of(csv_options)
     table.declares_quote = 'quote' in csv_options
+    table.allows_quoted_nulls = csv_options.get('allow_quoted_nulls')
     table.is_looked_up = table.name in outline.looked_up
     table.takes_inserts = source_options.get('inserts', False)
     table.migration = source_options.get('migration')

@@ -63,6 +63,7 @@ class TableInput:
         self.has_late_reader = False  # the query reads late() of it
         self.spelling: Spelling = {}
         self.declares_quote = False
+        self.allows_quoted_nulls: bool | None = None  # as in csv(); None if the query does not say
         self.is_looked_up = False  # the query reads it within lookup()
         self.takes_inserts = False  # its updates and deletes are ignored
         self.migration: str | None = None  # 'old' or 'new': the version that lookup() gives around a migration

@@ -65,6 +65,7 @@ def _described(graph: Graph, node: Query, binding: Binding, digest: str, head: H
     optional = {
         'declaredNumbers': _declared_numbers(graph, node, binding),
         'decimalColumns': _decimal_columns(graph, node, with_earlier_columns(binding)),
+        'hasQuotedNulls': any(schema.quoted_nulls for schema in binding.schemas),
         'identities': _identities(graph, node, binding),
         'changesOf': _steps_with_changes(graph, node, binding),
         'hasChangesFromSteps': _has_changes_from_steps(graph, node, binding, head),

@@ -33,10 +33,11 @@ from ..sql.api import (
 from .clock_checks import check_clock, check_idle, check_watermarks
 from .compiled_frame import compiled_frame
 from .folders import add_filename, warnings_of_missing
+from .loaded_columns import decide_quoted_nulls, quoted_null_warnings
 from .lookup_tables import add_lookup_facts
 from .new_tables import NewTable
 from .query_edits import as_next_revision, is_same_edit
-from .sink_types import apply_sink_types, find_loaded_columns, keep_sink_types
+from .sink_types import apply_sink_types, keep_sink_types
 from .source_tables import apply_registered_types
 from .timed_changes import add_order_facts
 
@@ -154,7 +155,7 @@ def _schemas(
     add_order_facts(graph, node, schemas, sources)
     apply_registered_types(graph, node, schemas, sources)
     apply_sink_types(graph, node, schemas, head.get('sinkTypes', {}))
-    find_loaded_columns(graph, node, schemas)
+    decide_quoted_nulls(graph, node, new_tables, samples, head.get('notNull', {}))
     return schemas, new_tables
 
 
@@ -176,8 +177,11 @@ def _add_later_fields(graph: Graph, node: Query, schemas: list[Schema], sources:
 
 def _compile(node: Query, schemas: list[Schema], tables: list[NewTable], later: LaterQueries) -> Plan | None:
     plan = compile_choosing(node, schemas, lambda: _compile_with_filename(node, schemas, tables), later)
+    if plan is None:
+        return None
     for new in tables:
-        if plan is not None and len(new.fields) > 1:
+        plan.warnings += quoted_null_warnings(new, plan)
+        if len(new.fields) > 1:
             virtual = {FILENAME, *(partition['name'] for partition in new.facts['partitions'])}
             read = [name for name in plan.used[new.table.name] if name not in virtual]
             plan.warnings += warnings_of_missing(new.fields, read)

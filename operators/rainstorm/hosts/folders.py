@@ -104,7 +104,8 @@ def _add_choice_of_text(node: Query, schema: Schema, facts: Facts, name: str) ->
     sorts_alike = kind in ('date', 'timestamp') and len(spellings) == 1
     is_declared = any(column['name'] == name for column in facts.get('logged', ()))
     text_gives_same_values = sorts_alike or (uses.is_only_copied and not uses.strings)
-    if uses.misfits or (text_gives_same_values and not is_declared):
+    is_stored_as_time = kind != 'double' and node.result_readers and node.result_readers.write_parquet()
+    if uses.misfits or (text_gives_same_values and not (is_declared or is_stored_as_time)):
         schema.columns[name] = 'string'
         other_kind = kind
     else:

@@ -50,6 +50,7 @@ class NewTable:
         self.table = table
         self.facts = sources.get(graph.names[table.origin], {})
         self.fields: dict[str, set[str]] = {}  # by sampled file, where the engine does not warn of missing ones
+        self.has_quoted_empties = False  # it quotes every field, and may have empty ones (`loaded_columns.py`)
         with about_table(table.name):
             self.schema = _schema(graph, node, table, sources, samples, self.fields)
         if not table.has_lines:

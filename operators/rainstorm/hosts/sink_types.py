@@ -6,10 +6,11 @@ other rows.
 
 from __future__ import annotations
 
-from ..graph.nodes import Sink, Source
+from ..graph.nodes import Sink
 from ..graph.query import ROWS
 from ..runtime.query.schema import DIGITS
-from ..sql.api import copied_columns, loaded_columns
+from ..sql.api import copied_columns
+from .loaded_columns import find_loaded_columns
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -27,19 +28,6 @@ def apply_sink_types(graph: Graph, node: Query, schemas: Sequence[Schema], types
         has_other_marks = column in (*schema.ambiguous, *(schema.commas or ()))
         if result in types and not (types[result] == DIGITS and has_other_marks):
             schema.copied[column] = types[result]
-
-
-def find_loaded_columns(graph: Graph, node: Query, schemas: Sequence[Schema]) -> None:
-    """Sets `Schema.loaded`, for `runtime/query/empty_strings.py`."""
-    files = {}
-    for table, schema in zip(node.tables, schemas):
-        is_direct = isinstance(table.node, Source) and graph.sole_consumer(table.node) is node
-        if schema.is_csv and schema.form == ROWS and is_direct and not (table.key or table.time or table.clock):
-            files[table.name] = list(schema.columns or ())
-    outputs = node.result_readers.table_outputs() if files and node.result_readers else ()
-    loaded = loaded_columns(node.text, files, outputs) if outputs else {}
-    for table, schema in zip(node.tables, schemas):
-        schema.loaded = loaded.get(table.name, [])
 
 
 def keep_sink_types(graph: Graph, node: Query, schemas: Sequence[Schema]) -> None:

@@ -17,7 +17,6 @@ import type { Clock } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   checkStorable,
-  type FieldTypes,
   type JobSpec,
   notesOnLostTypes,
   notesOnServerViews,
@@ -45,8 +44,8 @@ import { readColumns } from './read-columns.ts';
 import { notesOnMirrors } from './resolve-mirror.ts';
 import { resolveParquetSinks } from './resolve-parquet.ts';
 import {
+  dependsOnTables,
   type EditFacts,
-  sinkTypesOf,
   withoutResultShapes,
   withQueries,
 } from './resolve-queries.ts';
@@ -86,7 +85,7 @@ export interface Resolving {
 }
 
 /** The spec and the notes so far, and what one pass hands to a later one. */
-type Draft = PlannedJob & { readonly headersOf?: HeadersOf; readonly sinkTypes?: FieldTypes };
+type Draft = PlannedJob & { readonly headersOf?: HeadersOf; readonly checked?: JobSpec };
 type Change = Partial<Draft> | Promise<Partial<Draft>>;
 type Pass = (job: Draft & Resolving) => Change;
 type Reading = Draft & Resolving & { readonly input: InputAccess };
@@ -203,19 +202,19 @@ function takesColumns({ keyBy }: StageSpec, bundled: string | null): boolean {
   return keyBy.some((field) => typeof field === 'number');
 }
 
-/** A sink can be checked only with a plan. If its table then declares types, the query is compiled again. */
+/** A sink can be checked only with a plan. If its table then affects the plan, the query is compiled again. */
 async function resolveQueries(draft: Draft & Resolving): Promise<Draft> {
   const guessed = await runInTurn(QUERY_PASSES, draft);
-  const sinkTypes = sinkTypesOf(guessed.spec);
-  return sinkTypes === undefined ? guessed : runInTurn(QUERY_PASSES, { ...draft, sinkTypes });
+  if (!dependsOnTables(guessed.spec)) return guessed;
+  return runInTurn(QUERY_PASSES, { ...draft, checked: guessed.spec });
 }
 
 async function compileQueries(draft: Draft & Resolving): Promise<Partial<Draft>> {
-  const { job, facts, clock, input, sinkTypes, edit } = draft;
+  const { job, facts, clock, input, checked, edit } = draft;
   const options = {
     clock,
     stored: facts.queries,
-    sinkTypes,
+    checked,
     edit,
     ...(input && { sampled: input }),
   };

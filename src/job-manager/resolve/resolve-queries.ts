@@ -21,6 +21,7 @@ import {
   type StoredQuery,
   sinkSpecs,
   sinksByOutput,
+  sinksOfOutput,
   withSinks,
 } from '../../job/index.ts';
 import { compileQueries } from '../../operator/index.ts';
@@ -43,7 +44,8 @@ export interface CompileOptions {
   readonly stored?: readonly StoredQuery[] | undefined;
   /** Access to the input. Without it, no source is read. */
   readonly sampled?: QueryInput;
-  readonly sinkTypes?: FieldTypes | undefined;
+  /** The same job after the check of its sinks, if the queries depend on the findings. */
+  readonly checked?: JobSpec | undefined;
   readonly edit?: EditFacts | undefined;
 }
 
@@ -54,7 +56,7 @@ export interface CompileOptions {
 export async function withQueries(
   planned: JobSpec,
   { written, streams, commands }: DescribedJob,
-  { clock, stored = [], sampled, sinkTypes, edit }: CompileOptions,
+  { clock, stored = [], sampled, checked, edit }: CompileOptions,
 ): Promise<JobSpec> {
   const queries: StoredQuery[] = [];
   let spec = planned;
@@ -80,7 +82,7 @@ export async function withQueries(
         views: stream.views,
         wider,
         sinks: sinksByOutput(planned, script),
-        ...(sinkTypes && { sinkTypes }),
+        ...(checked && tableFacts(checked, script)),
         ...(sampled?.isPreview && { isPreview: true }),
         ...(edit && { edit: { dropped: edit.dropped } }),
       };
@@ -121,11 +123,37 @@ export async function withQueries(
   return queries.length === 0 ? spec : { ...spec, queries, sqlVersion: SQL_VERSION };
 }
 
+/** Whether the queries must be compiled again with what the check of the sinks has found. */
+export function dependsOnTables(checked: JobSpec): boolean {
+  if (sinkTypesOf(checked) !== undefined) return true;
+  const hasNotNull = sinkSpecs(checked).some((sink) => notNullOf(sink).length > 0);
+  return hasNotNull && (checked.queries ?? []).some(({ hasQuotedNulls }) => hasQuotedNulls);
+}
+
+/** The members of the `compile` frame that describe the tables which a script writes. */
+function tableFacts(
+  checked: JobSpec,
+  script: string,
+): { sinkTypes?: FieldTypes; notNull: Record<string, string[]> } {
+  const sinkTypes = sinkTypesOf(checked);
+  const notNull = Object.keys(sinksByOutput(checked, script)).map((output) => {
+    const sinks = sinksOfOutput(checked, script, output) ?? [];
+    return [output, sinks.flatMap(({ sink }) => notNullOf(sink))];
+  });
+  return { ...(sinkTypes && { sinkTypes }), notNull: Object.fromEntries(notNull) };
+}
+
+/** The key counts too, because a new table gets it as its primary key. */
+function notNullOf({ connector, keyBy }: SinkSpec): string[] {
+  const { notNull = [] } = (connector?.checked ?? {}) as TableFindings;
+  return [...notNull.map(({ name }) => name), ...keyBy].map((name) => String(name).toLowerCase());
+}
+
 /**
  * The column types of the output table, if the job is a single stateless query that loads one sink from
  * sources other than tables. Those types are more reliable than the ones inferred from samples.
  */
-export function sinkTypesOf(spec: JobSpec): FieldTypes | undefined {
+function sinkTypesOf(spec: JobSpec): FieldTypes | undefined {
   const sinks = sinkSpecs(spec);
   if (sinks.length !== 1 || spec.queries?.length !== 1) return undefined;
   if (!spec.queries[0].plan?.operators.every(({ state }) => state === 'none')) return undefined;
@@ -139,7 +167,7 @@ export function withoutResultShapes(spec: JobSpec): JobSpec {
     const { resultColumns, resultTypes, isOfNewVersion, resultView, neverNull, ...stored } = sink;
     return stored;
   });
-  const queries = spec.queries?.map((query) => {
+  const queries = spec.queries?.map(({ hasQuotedNulls, ...query }) => {
     if (query.plan === null) return query;
     const { types, neverNull, ...plan } = query.plan;
     const outputs = plan.outputs?.map(({ neverNull, ...output }) => output);

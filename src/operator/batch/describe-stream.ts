@@ -58,6 +58,8 @@ interface CompileRequest extends QuerySteps {
   readonly sinks?: Readonly<Record<string, readonly object[]>>;
   /** For `update --from-now`: the views and outputs whose state is dropped. */
   readonly edit?: { readonly dropped: readonly string[] };
+  /** By output, the columns that forbid nulls, in lower case. */
+  readonly notNull?: Readonly<Record<string, readonly string[]>>;
   /** See `TableFindings`. */
   readonly sinkTypes?: Readonly<Record<string, string>>;
   /**

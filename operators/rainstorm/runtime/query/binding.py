@@ -44,6 +44,7 @@ _OPTIONAL_MEMBERS = ('is_versioned', 'database', 'is_sequential', 'is_one_file',
 _SEPARATE_MEMBERS = (
     'copied',
     'loaded',
+    'quoted_nulls',
     'narrowings',
     'plain',
     'kept_texts',

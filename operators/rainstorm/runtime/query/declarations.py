@@ -87,8 +87,10 @@ def columns_with_empty_strings(
 ) -> frozenset[str]:
     """The CSV columns in which a quoted empty field is an empty string instead of null.
 
-    A column that has had no value so far is left out, because it may still turn out to hold numbers.
+    In a load, a column that has had no value so far is left out, because it may still turn out to hold numbers.
     """
+    if table.allows_quoted_nulls is False:
+        return frozenset(name for name, kind in types.items() if kind == 'string')
     if not schema.loaded:
         return frozenset()
     undecided = set(schema.empty).difference(declared_types(node, table, schema))

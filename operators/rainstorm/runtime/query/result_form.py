@@ -125,14 +125,20 @@ class ResultReaders:
             return TYPED
         return 'csv' if found == {'csv'} else ''
 
-    def table_outputs(self) -> set[int]:
-        """The positions of the outputs that go straight to tables, and nowhere else."""
-        consumers = self._graph.consumers
-        positions = set()
+    def table_outputs(self) -> dict[int, list[str]]:
+        """By position, the outputs that go straight to tables and nowhere else, with the names of their sinks."""
+        found = {}
         for position, output in self._outputs().items():
-            if all(self._is_table(reader) for reader, _ in consumers[output]):
-                positions.add(position)
-        return positions
+            readers = [reader for reader, _ in self._graph.consumers[output]]
+            if all(map(self._is_table, readers)):
+                found[position] = [self._graph.names[reader] for reader in readers]
+        return found
+
+    def write_parquet(self) -> bool:
+        """Whether an output goes straight to Parquet."""
+        readers = [reader for output in self._outputs().values() for reader, _ in self._graph.consumers[output]]
+        sinks = [sink for reader in readers if isinstance(reader, Sink) for sink in self._facts(reader)]
+        return any(sink.get('format') == 'parquet' for sink in sinks)
 
     def _outputs(self) -> Mapping[int, Node]:
         """The node of each output, by position. A single output has no node apart from the query."""

@@ -16,6 +16,7 @@ from math import isfinite
 from ..._results import DICTIONARIES, lines_of
 from ..._rows import Row
 from ...formats.connect import PLACEHOLDER_MARKS, Envelopes, decode_exactly
+from ...formats.empty_strings import QuotedEmpty
 from ...formats.fast_json import flat_lines
 from ...formats.uniform_json import uniform_lines
 from ...formats.values import Digits
@@ -24,7 +25,6 @@ from ...graph.query import CHANGES, MESSAGES, ROWS
 from ...sql.api import NOT_GIVEN, contains, parse_line
 from .change_records import change_of, message_change
 from .csv_checks import check_row, is_fence
-from .empty_strings import QUOTED_EMPTY
 from .python_values import given_type
 
 TYPE_CHECKING = False
@@ -200,7 +200,9 @@ def _fields_of(record: Any, is_csv: bool, columns: tuple[str, ...]) -> Any:
     """The record as an object with named fields, or None for a blank line."""
     if isinstance(record, Row):
         fields = zip(as_columns(record._names, columns), record)
-        return {name: None if is_csv and value == '' and value is not QUOTED_EMPTY else value for name, value in fields}
+        return {
+            name: None if is_csv and value == '' and type(value) is not QuotedEmpty else value for name, value in fields
+        }
     if isinstance(record, str):
         if not record.strip():
             return None

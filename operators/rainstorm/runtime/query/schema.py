@@ -119,6 +119,7 @@ class Schema:
     choices: dict[str, Choice] | None = None  # by column, until the query has been compiled
     copied: dict[str, str] = field(default_factory=dict)  # the types that the sink declares (`hosts/sink_types.py`)
     loaded: list[str] = field(default_factory=list)  # the CSV columns that are only copied into tables
+    quoted_nulls: list[str] = field(default_factory=list)  # never in `loaded`, because their file quotes every field
     # The columns whose types were inferred from their spelling, which later rows are checked for too.
     # A job of an earlier release has none, and keeps reading its values as it did.
     plain: list[str] = field(default_factory=list)

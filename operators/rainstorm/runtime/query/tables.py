@@ -20,6 +20,7 @@ from typing import cast
 from ..._rows import Row
 from ..._warnings import warn
 from ...formats.copy_text import json_lines
+from ...formats.empty_strings import mark_empty_strings
 from ...graph.nodes import Source
 from ...graph.query import ROWS, Query
 from ...graph.refusals import locating
@@ -37,14 +38,13 @@ from ..chunk import FOREVER, Chunk
 from ..context import Failure
 from .chosen_decimals import check_decimals, comma_dialect
 from .csv_checks import may_have_stray_quote, retried_row
-from .empty_strings import mark_empty_strings
 from .held_batches import HeldBatch, held_sizes, joined
 from .held_sample import sample_held
 from .later_queries import LaterQueries
 from .marked_records import marked_records
 from .plain_csv import csv_format, plain_csv
 from .queue import Queue, QueuedBatch
-from .rows import Rows, is_plain_json, rows_of, values_of
+from .rows import Rows, as_columns, is_plain_json, rows_of, values_of
 from .schema import SAMPLE_BYTES
 from .state import ViewState
 from .type_choices import compile_sampled
@@ -157,7 +157,9 @@ class QueryTables(ViewFeeder):
         """Tell quoted empty fields from missing ones, in a batch of a source whose records are read one by one."""
         csv = _csv_layout(form)
         if csv and b'""' in data and (kept := self._empty_strings(side)):
-            mark_empty_strings(piece, data, csv['delimiter'], csv_format(csv, self.columns(side), True, kept))
+            names = as_columns(tuple(csv['names']), self.columns(side))
+            places = [place for place, name in enumerate(names) if name in kept]
+            mark_empty_strings(piece.origins, str(data, 'utf-8', 'surrogateescape'), csv['delimiter'], places)
         return piece
 
     @contextmanager

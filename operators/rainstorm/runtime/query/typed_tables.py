@@ -34,7 +34,7 @@ from .column_history import check_columns, extended
 from .declarations import columns_with_empty_strings, guessed_columns
 from .planning import compile_known
 from .python_values import PLACES_MAX, spelled_lines
-from .result_form import ResultReaders
+from .result_form import TYPED, ResultReaders
 from .schema import Schema, detects_decimals
 from .state import ViewState
 
@@ -138,7 +138,7 @@ class TypedTables(StatefulOperator):
     def _empty_strings(self, side: int) -> frozenset[str]:
         table = self.node.tables[side]
         schema = self.state.binding.schemas[side]
-        types = self._types(side) if schema.loaded and self.state.binding.plan else {}
+        types = self._types(side) if self.state.binding.plan else {}
         return columns_with_empty_strings(self.node, table, schema, types)
 
     def _check_schemas(self, side: int, versions: list[Version]) -> None:
@@ -217,6 +217,7 @@ class TypedTables(StatefulOperator):
             are_commas_usual=schema.are_commas_usual,
             named=schema.named,
             is_sampled=schema.is_inferred,
+            casts_quoted=TYPED in schema.output_formats,
             as_written=self.state.as_written(side, table.name),
             given=given,
             accepts=partial(self._accepted.accepts, side),

@@ -22,10 +22,12 @@ from ...sql.api import (
     Guesses,
     Split,
     as_column,
+    outline_of,
 )
 from ..chunk import FOREVER
 from ..context import UnsupportedError
 from ..wrong_clocks import SplitCheck, WrongClocks
+from .key_spellings import KeySpellings
 from .typed_tables import TypedTables
 
 TYPE_CHECKING = False
@@ -50,6 +52,7 @@ class ViewFeeder(TypedTables):
         self._split: Split | None = None  # see `QueryTables.absorbing`
         self._horizon: Horizon | None = None  # of that split
         self._absorbed_bytes = 0  # since a flush was last considered
+        self._key_spellings: dict[int, KeySpellings] = {}
 
     def keeps_late(self, side: int) -> bool:
         return self._spec(side).keeps_late
@@ -114,6 +117,8 @@ class ViewFeeder(TypedTables):
         if absorbed.rejected and table.is_of_view:
             _, problem = absorbed.rejected[0]
             raise self._batch_failure(table.name, blocks, layout, problem)
+        if layout in (JSON_LINES, CHANGES, RELAYED_CHANGES):
+            self._check_key_spellings(side, blocks)
         self.state.note_respelled(table.name, absorbed.respelled)
         if absorbed.is_truncating and self.state.binding.schemas[side].is_partitioned:
             raise UnsupportedError(
@@ -126,6 +131,16 @@ class ViewFeeder(TypedTables):
             self._wrong_clocks(side).refuse_strays(is_sql=True)
             self.context.late[self.node] += absorbed.late
         return [(index, RowError(message)) for index, message in absorbed.rejected]
+
+    def _check_key_spellings(self, side: int, blocks: list[bytes]) -> None:
+        schema = self.state.binding.schemas[side]
+        if schema.columns is not None and not schema.is_inferred:
+            return  # the source has declared its columns
+        spec = self._spec(side)
+        if side not in self._key_spellings or self._key_spellings[side].columns != spec.columns:
+            named = outline_of(self.node.text).column_names
+            self._key_spellings[side] = KeySpellings(spec.name, spec.columns, named, schema.form != ROWS)
+        self._key_spellings[side].check(blocks)
 
     def _wrong_clocks(self, side: int) -> WrongClocks:
         """For a table whose watermark the view keeps."""

@@ -28,8 +28,10 @@ def copied_columns(sql: str, columns: Collection[str]) -> dict[str, str]:
     return _copies(query.node, columns)
 
 
-def loaded_columns(sql: str, tables: Mapping[str, Sequence[str]], outputs: Collection[int]) -> dict[str, list[str]]:
-    """The same for a script: for each table, the columns that all its readers only copy.
+def loaded_columns(
+    sql: str, tables: Mapping[str, Sequence[str]], outputs: Collection[int]
+) -> dict[str, dict[str, dict[int, str]]]:
+    """The same for a script: for each table, the columns that all its readers only copy, with their names by output.
 
     A table is included only if each of its readers is a plain row-by-row SELECT, and is among the numbered `outputs`.
     """
@@ -40,18 +42,17 @@ def loaded_columns(sql: str, tables: Mapping[str, Sequence[str]], outputs: Colle
         nodes = [cte['value']['query_node'] for cte in ctes_of(query.node)[-count:]]
     else:
         nodes = [query.node]
-    loads = [node for position, node in enumerate(nodes) if position in outputs and query.is_row_by_row(node)]
+    loads = {n: node for n, node in enumerate(nodes) if n in outputs and query.is_row_by_row(node)}
     scans = [node['table_name'] for node in walk(query.node) if node.get('type') == 'BASE_TABLE']
     loaded = {}
     for number, name in enumerate(query.references):
-        readers = [node for node in loads if node['from_table']['table_name'] == input_name(number)]
+        readers = {n: node for n, node in loads.items() if node['from_table']['table_name'] == input_name(number)}
         has_other_readers = len(readers) != scans.count(input_name(number))
         if name not in tables or has_other_readers:
             continue
-        loaded[name] = list(tables[name])
-        for reader in readers:
-            copied = _copies(reader, tables[name])
-            loaded[name] = [column for column in loaded[name] if column in copied]
+        copies = {n: _copies(reader, tables[name]) for n, reader in readers.items()}
+        shared = [column for column in tables[name] if all(column in copied for copied in copies.values())]
+        loaded[name] = {column: {n: copied[column] for n, copied in copies.items()} for column in shared}
     return loaded
 
 

@@ -14,6 +14,7 @@ _OPTIONS: dict[str, tuple[type, ...]] = {
     'encoding': (str,),
     'quote': (str,),
     'comment': (str,),
+    'allow_quoted_nulls': (bool,),
     'thousands': (str,),
     'dateformat': (str, list),
 }

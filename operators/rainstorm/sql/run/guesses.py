@@ -44,6 +44,7 @@ class Guesses:
         are_commas_usual: Whether the file has semicolons or decimal commas. None unless the latter are to be detected.
         named: The columns with members that only the query has named (`read/empty_objects.py`).
         is_sampled: False if a first file has declared the types. Its decimals are exact, and never become doubles.
+        casts_quoted: Whether JSON's "5" counts as 5, because a sink has typed columns, such as those of Parquet.
         as_written: The columns whose text can be restored from their values, because none was spelled like +7 or NA.
         given: The type of the Python values in the rows of the batch (`read/given_types.py`).
         accepts: Whether the query is valid if a column has another type.
@@ -67,6 +68,7 @@ class Guesses:
     are_commas_usual: bool | None = None
     named: Collection[str] = ()
     is_sampled: bool = True
+    casts_quoted: bool = False
     as_written: Collection[str] = ()
     given: DataType = NOT_GIVEN
     accepts: Callable[[str, str], bool] = field(default=lambda column, kind: True)

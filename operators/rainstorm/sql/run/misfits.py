@@ -116,12 +116,13 @@ class Misfits:
         (counts,) = self._database.rows(f'SELECT {commas(f"count({odd})" for odd in odd_columns.values())} {rows}')
         columns = {}
         problem = ''
+        are_quotes_odd = has_bare_values(self._batch.format) and not self._guesses.casts_quoted
         for name, odd in compress(odd_columns.items(), counts):
             distinct_values = f'SELECT {odd} {rows} AND {odd} IS NOT NULL GROUP BY 1 ORDER BY min(rowid)'
             values = self._batch.json_values(distinct_values)
             known = self._batch.known_type(name)
             usable_types = self._candidates.usable_types(name, known)
-            wider = usable_types.for_odd_values(values, has_bare_values(self._batch.format))
+            wider = usable_types.for_odd_values(values, are_quotes_odd)
             if wider != known:
                 columns[name] = format_type(wider)
                 problem = problem or misfit_of_guess(name, values[0], self._spec.columns[name])
