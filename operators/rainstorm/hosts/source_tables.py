@@ -28,6 +28,7 @@ from ..graph.query import CHANGES, MESSAGES, ROWS, Query, TableClock
 from ..runtime.query.declarations import declared_types
 from ..runtime.query.planning import compile_known
 from ..runtime.query.schema import Choice
+from ..sql.api import index_of
 from ..sql.api import SqlError
 
 TYPE_CHECKING = False
@@ -172,7 +173,7 @@ def _time_counts(schemas: Sequence[Schema], plain: PlainTypes) -> PlainTypes:
 def _expected_plain_types(node: Query, schemas: Sequence[Schema], plain: PlainTypes) -> PlainTypes:
     """The plain types that the query is written for (3)."""
     counts = _time_counts(schemas, plain)
-    if counts and re.search(r'\bepoch_ms\b', node.text, re.IGNORECASE):
+    if counts and 'epoch_ms' in index_of(node.text).functions:
         needed = {**counts, **_fewest_needed(node, schemas, plain, given=counts)}
         if _is_valid(node, schemas, needed):
             return needed

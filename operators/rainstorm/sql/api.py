@@ -15,15 +15,14 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from .compile.awaited import awaited_tables
-from .compile.column_uses import reads_only_members, text_uses
+from .uses.column_uses import TableUses, Uses, cast_columns, text_uses
+from .uses.query_index import QueryIndex, index_of
 from .compile.compiler import compile_query
 from .compile.conversions import can_convert, can_give_types, needed_spellings, needs_text
 from .compile.copied_columns import copied_columns, loaded_columns
 from .compile.doubts import LATER_VALUE, late_order_warnings, remedy_for
 from .compile.filenames import FILENAME
-from .compile.limits import deep_recursion
-from .compile.mixed_uses import MixedUses
-from .compile.number_casts import cast_columns
+from .script.limits import deep_recursion
 from .compile.outline import Outline, find_tables, is_row_by_row, outline_of
 from .compile.partitioning import SLOTS
 from .compile.references import Reference
@@ -49,7 +48,7 @@ from .read.json_lines import parse_line
 from .read.json_types import NESTING_MAX
 from .read.maps import FIELDS_MAX, has_known_keys
 from .read.marked_values import read_marks
-from .read.members import PATH_SEPARATOR, Uses, collections_around, column_of_path, paths_to, type_at_path, with_members
+from .read.members import PATH_SEPARATOR, collections_around, column_of_path, paths_to, type_at_path, with_members
 from .read.mixed_values import Narrowing, narrowings, type_at, with_type_at
 from .read.ordered_values import (
     FEW_NUMBERS,
@@ -131,7 +130,7 @@ _IMPORTED_ON_USE = {
 
 __all__ = [
     'MixedPaths',
-    'MixedUses',
+    'TableUses',
     'Narrowing',
     'collections_around',
     'sampled_values',
@@ -253,7 +252,8 @@ __all__ = [
     'FIELDS_MAX',
     'has_known_keys',
     'holds_calls',
-    'reads_only_members',
+    'QueryIndex',
+    'index_of',
     'text_uses',
     'is_number',
     'is_row_by_row',

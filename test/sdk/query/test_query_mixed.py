@@ -13,7 +13,7 @@ from query_task import Task
 from rainstorm.formats.data_types import parse_type
 from rainstorm.runtime.query import late_objects
 from rainstorm.runtime.query.result_form import TYPED, ResultReaders
-from rainstorm.sql.api import JSON_LINES, MixedUses, Table, View, compile_query
+from rainstorm.sql.api import JSON_LINES, TableUses, Table, View, compile_query
 from rainstorm.sql.run import batch
 from rainstorm.sql.run.few_rows import BATCHES_BEFORE_PLANNING
 from soak import scaled
@@ -130,11 +130,13 @@ class MixedValues(unittest.TestCase):
 
 
 class Uses(unittest.TestCase):
+    ANSWERS = 'as_text may_need_text as_json expects_json as_list members_as_text trips_over_quotes'.split()
+
     def check(self, expected, *queries, kind='json'):
         for query in queries:
-            uses = MixedUses([query], 't').of(parse_type(kind), ('v',))
-            found = {name for name, is_found in uses._asdict().items() if is_found}
-            self.assertEqual(found - {'is_united', 'relies_on_spelling'}, expected, query)
+            uses = TableUses([query], 't').of(parse_type(kind), ('v',))
+            found = {name for name in self.ANSWERS if getattr(uses, name)}
+            self.assertEqual(found, expected, query)
 
     def test_copying_and_grouping_accept_either_type(self):
         self.check(
@@ -184,7 +186,7 @@ class Uses(unittest.TestCase):
             'SELECT v.name, count(*) FROM t GROUP BY 1 ORDER BY 1',
             "SELECT v[-1] FROM t WHERE json_type(v) = 'ARRAY'",
         ):
-            uses = MixedUses([query], 't').of(('json',), ('v',))
+            uses = TableUses([query], 't').of(('json',), ('v',))
             self.assertFalse(uses.only_as_text or uses.as_list or uses.members_as_text or uses.trips_over_quotes, query)
 
     def test_text_is_kept_if_json_could_change_other_rows(self):
@@ -197,7 +199,7 @@ class Uses(unittest.TestCase):
             ('FROM t ORDER BY ALL LIMIT 1', True),
             ('FROM t ORDER BY 1', False),
         ):
-            uses = MixedUses([query], 't').of(('string',), ('v',))
+            uses = TableUses([query], 't').of(('string',), ('v',))
             self.assertEqual(uses.is_united or uses.relies_on_spelling, expected, query)
 
     def test_parsing_needs_json(self):

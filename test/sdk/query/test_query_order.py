@@ -11,9 +11,10 @@ from test_query_sample import rebuilt
 
 from query_task import Task
 from rainstorm._errors import UnsupportedError
-from rainstorm.sql.api import MixedUses
+from rainstorm.sql.api import TableUses
 from rainstorm.sql.compile import compiler, mixed_rewrites
-from rainstorm.sql.read.ordered_values import ISO_TIMES, NUMBERS, OrderUses
+from rainstorm.sql.read.ordered_values import ISO_TIMES, NUMBERS
+from rainstorm.sql.uses.orders import OrderUses
 from rainstorm.sql.run import late_numbers
 from soak import scaled
 
@@ -114,7 +115,7 @@ class FoldedFilters(unittest.TestCase):
 class Orders(unittest.TestCase):
     def check(self, kind, expected, *queries, path=('v',), column_type=('string',)):
         for query in queries:
-            self.assertEqual(MixedUses([query], 't').order_of(column_type, path).misread(kind), expected, query)
+            self.assertEqual(TableUses([query], 't').order_of(column_type, path).misread(kind), expected, query)
 
     def test_picking_comparing_and_sorting_depend_on_the_order(self):
         self.check(

@@ -16,7 +16,7 @@ import re
 from ..._patterns import lazy_pattern
 from ..._warnings import warn
 from ...formats.data_types import format_type, parse_type
-from ...sql.api import PATH_SEPARATOR, NarrowTypes, with_members, with_nulls
+from ...sql.api import PATH_SEPARATOR, NarrowTypes, index_of, with_members, with_nulls
 from .empty_columns import EmptyColumns
 from .result_form import TYPED
 
@@ -28,8 +28,6 @@ if TYPE_CHECKING:
 
     Path = tuple[str, ...]
 
-# These give JSON for text and for JSON, so the types of the results do not show the difference.
-_BUILDS_JSON = lazy_pattern(r'(to_json|json_object|json_array|json_group_\w+)\s*\(', re.IGNORECASE)
 
 
 class LateObjects(EmptyColumns):
@@ -79,7 +77,7 @@ class LateObjects(EmptyColumns):
             if can_rebuild:
                 return TYPED not in formats or PATH_SEPARATOR.join(path) not in schema.kept_texts
             return TYPED not in formats and formats != {'csv'}
-        if uses.as_json or _BUILDS_JSON.search(self._node.text):
+        if uses.as_json or index_of(self._node.text).builds_json:
             return True
         return can_rebuild and not uses.may_need_text
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ..._dataclass import replace
 from ...graph.query import Query
-from ...sql.api import MixedUses, SqlError
+from ...sql.api import TableUses, SqlError
 from .binding import Binding
 from .planning import compile_known
 from .schema import Schema
@@ -44,10 +44,10 @@ class LaterQueries:
 
         return LaterQueries(context.graph, node, schemas_of)
 
-    def mixed_uses(self) -> list[MixedUses]:
+    def mixed_uses(self) -> list[TableUses]:
         """For each table, how the query and its readers use values that are text or JSON."""
         texts = [query.text for query in (self._node, *self.readers)]
-        return [MixedUses(texts, table.name) for table in self._node.tables]
+        return [TableUses(texts, table.name) for table in self._node.tables]
 
     def check(self, plan: Plan) -> None:
         """Raises SqlError if one of them is invalid after this plan."""

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from ...formats.data_types import DataType
-    from ...sql.api import MixedUses, Plan
+    from ...sql.api import TableUses, Plan
     from .schema import Schema
 
 # 1,200.50 and $5 are no words, so it would be wrong to count them as larger than any number.
@@ -50,7 +50,7 @@ class TextOrderError(SqlError):
 
 
 def check_wider_types(
-    uses: MixedUses, schema: Schema, wider: Mapping[str, str], can_rebuild: bool, problem: str = ''
+    uses: TableUses, schema: Schema, wider: Mapping[str, str], can_rebuild: bool, problem: str = ''
 ) -> None:
     """Raises SqlError if the query would misread columns with these types. `problem` quotes a value that needs them."""
     # A corrected query needs new state. A followed job that cannot rebuild it rejects the odd row, and keeps running.
@@ -72,7 +72,7 @@ def check_wider_types(
                 raise SqlError(f'the query uses {".".join(path)} both as text and as JSON')
 
 
-def check_sampled_type(uses: MixedUses, name: str, sampled: str, chosen: str, sample: str) -> None:
+def check_sampled_type(uses: TableUses, name: str, sampled: str, chosen: str, sample: str) -> None:
     """Raises SqlError if the query would misread a column. It had the type `sampled` in the JSON Lines of `sample`."""
     if 'json' not in sampled:
         return
@@ -88,7 +88,7 @@ def check_sampled_type(uses: MixedUses, name: str, sampled: str, chosen: str, sa
             raise _lost_list(path)
 
 
-def check_order(uses: MixedUses, schema: Schema, name: str, column_type: DataType, may_correct: bool = True) -> None:
+def check_order(uses: TableUses, schema: Schema, name: str, column_type: DataType, may_correct: bool = True) -> None:
     """Raises SqlError if the query would compare the numbers or times in a column of this type as text."""
     for path in (*paths_to(column_type, 'string', (name,)), *paths_to(column_type, 'json', (name,))):
         key = PATH_SEPARATOR.join(path)
@@ -117,7 +117,7 @@ def check_order(uses: MixedUses, schema: Schema, name: str, column_type: DataTyp
         )
 
 
-def check_edited_types(uses: MixedUses, schema: Schema, columns: Mapping[str, str]) -> None:
+def check_edited_types(uses: TableUses, schema: Schema, columns: Mapping[str, str]) -> None:
     """Raises SqlError if an edited query needs text where the job has stored strings as JSON, with their quotes."""
     for name, kind in columns.items():
         column_type = parse_type(kind)
@@ -128,7 +128,7 @@ def check_edited_types(uses: MixedUses, schema: Schema, columns: Mapping[str, st
                 raise SqlError(f"the job reads {shown} as JSON, so the query needs {shown}->>'$' to use it as text.")
 
 
-def prefers_text(uses: MixedUses, column_type: DataType, path: tuple[str, ...], sample: str) -> bool:
+def prefers_text(uses: TableUses, column_type: DataType, path: tuple[str, ...], sample: str) -> bool:
     """Whether sampled JSON should be text. JSON's functions parse text, but find no members in a JSON string."""
     found = uses.of(column_type, path)
     if not found.as_json:
@@ -139,7 +139,7 @@ def prefers_text(uses: MixedUses, column_type: DataType, path: tuple[str, ...], 
     return _are_half_true(are_strings) and hold_objects and not found.expects_json
 
 
-def is_united_with_text(uses: MixedUses, column_type: DataType, path: tuple[str, ...], plan: Plan) -> bool:
+def is_united_with_text(uses: TableUses, column_type: DataType, path: tuple[str, ...], plan: Plan) -> bool:
     """Whether a set operation combines sampled JSON with another table's text, which DuckDB would try to parse."""
     found = uses.of(column_type, path)
     if not found.is_united or found.as_json:
@@ -152,7 +152,7 @@ def _are_half_true(outcomes: list[bool]) -> bool:
     return any(outcomes) and 2 * sum(outcomes) >= len(outcomes)
 
 
-def _check_members(uses: MixedUses, name: str, column_type: DataType) -> None:
+def _check_members(uses: TableUses, name: str, column_type: DataType) -> None:
     for path in paths_to(column_type, 'json', (name,)):
         if uses.of(column_type, path).members_as_text:
             shown = '.'.join(path)

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from ..._patterns import lazy_pattern
 from ...formats.data_types import parse_type
-from ...sql.api import FEW_NUMBERS, PATH_SEPARATOR, ordered_values, paths_to, sampled_values
+from ...sql.api import FEW_NUMBERS, PATH_SEPARATOR, index_of, ordered_values, paths_to, sampled_values
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -16,7 +16,6 @@ if TYPE_CHECKING:
 
     Path = tuple[str, ...]
 
-_MAY_PARSE_JSON = lazy_pattern(r'->|json_|_json\b|(::|\bAS)\s*json', re.IGNORECASE)
 
 
 def text_paths(columns: Mapping[str, str], empty: Collection[str]) -> list[str]:
@@ -27,11 +26,10 @@ def text_paths(columns: Mapping[str, str], empty: Collection[str]) -> list[str]:
 
 def word_paths(sample: str, columns: Mapping[str, str], sql: str) -> list[str]:
     """The text paths that have words instead of JSON documents, if the query may parse them."""
-    if not _MAY_PARSE_JSON.search(sql):
-        return []
+    query = index_of(sql)
     found = []
     for path in _paths(columns, 'string'):
-        if path[-1].lower() not in sql.lower():
+        if not (query.parses_json and query.mentions(path[-1])):
             continue
         values = sampled_values(sample, parse_type(columns[path[0]]), path)
         if values and not any(map(_holds_document, values)):

@@ -46,7 +46,8 @@ from ...sql.api import (
     null_paths,
     ordered_kind,
     paths_to,
-    reads_only_members,
+    Uses,
+    index_of,
     type_at_path,
     with_members,
     with_points,
@@ -68,8 +69,6 @@ SAMPLE_BYTES = 256 * 1024
 # In `Schema.copied`: a number that is passed on as text, so that it keeps all its digits.
 DIGITS = 'digits'
 NUMBER_TYPES = lazy_pattern(r'(list<)*(u?int\d+|float|double|decimal\(([12]?\d|3[0-8]),\d+\))>*')
-_PARSES_JSON = lazy_pattern(r"'\$'|\bjson_type\b", re.IGNORECASE)
-_LISTS_KEYS = lazy_pattern(r'\bjson_(keys|exists|structure|each|tree)\b', re.IGNORECASE)
 
 
 class Choice(NamedTuple):
@@ -185,13 +184,13 @@ class Schema:
             for name in maps:
                 if structs[name] == inferred[name]:
                     continue
-                reads_by_name = bool(sql) and reads_only_members(sql, name, inferred[name])
+                reads_by_name = bool(sql) and Uses(index_of(sql), (name,), parse_type(inferred[name])).reads_only_members
                 shows = 'never' if reads_by_name else 'always'
                 as_map = Choice(inferred[name], _doubts_of(name, doubts), shows)
                 as_struct = Choice(structs[name], _doubts_of(name, struct_doubts), shows)
                 alternative = as_struct
                 # In a struct, a string would be text, which JSON's functions fail to parse.
-                parses_values = inferred[name] == 'map<string,json>' and _PARSES_JSON.search(sql)
+                parses_values = inferred[name] == 'map<string,json>' and index_of(sql).inspects_json
                 if not parses_values and (reads_by_name or _is_struct_safe(data, name, is_whole, sql)):
                     inferred[name] = as_struct.kind
                     doubts = _doubts_outside([name], doubts) | as_struct.doubts
@@ -341,7 +340,7 @@ class Schema:
 
 def _is_struct_safe(sample: bytes, column: str, is_whole: bool, sql: str) -> bool:
     """A struct would drop the keys that the sample lacks, and give each object the keys of the others."""
-    return has_known_keys(sample, column, is_whole) and not _LISTS_KEYS.search(sql)
+    return has_known_keys(sample, column, is_whole) and not index_of(sql).lists_keys
 
 
 def _doubts_of(column: str, doubts: Mapping[str, str]) -> dict[str, str]:

@@ -8,7 +8,7 @@ member, at the cost of rejecting the values that do not fit. This module tries n
 3. Only a followed query rejects rows for it. A bounded one fails, because its user can correct it and run it again.
 4. DuckDB rounds JSON to compare it with 30. So numbers beside an object stay JSON only if the query accepts text too.
 5. The queries that read its results must accept the type as well, unless they are invalid anyway.
-6. Scalars beside objects are text instead of JSON if the query computes with them as text (`compile/mixed_uses.py`).
+6. Scalars beside objects are text instead of JSON if the query computes with them as text (`uses/column_uses.py`).
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from ...formats.data_types import format_type, parse_type
 from ...graph.query import OPTIONS
 from ...sql.api import (
     PATH_SEPARATOR,
-    MixedUses,
+    TableUses,
     Narrowing,
     SqlError,
     default_alias,
@@ -54,7 +54,6 @@ if TYPE_CHECKING:
 
 # An invalid query is compiled with so many sets of narrower types at most.
 _ATTEMPTS_MAX = 200
-_USES_UNNAMED_COLUMNS = lazy_pattern(r'columns|union|order\s+by\s+\d')
 
 
 class SampleNarrowing:
@@ -66,16 +65,14 @@ class SampleNarrowing:
         self._sampled = [_copy_of(schema) for schema in schemas]
         self._compile_alone = compile_plan
         self._later: LaterQueries | None = None
-        self._later_text = ''
         self._is_narrowed = False  # whether the schemas have a type other than text in place of a sampled one
         self._sampled_plan: Plan | None = None
-        self._uses: list[MixedUses] = []
+        self._uses: list[TableUses] = []
         self._samples = [schema.sampled_lines for schema in schemas]
         self._is_followed = any(schema.followed for schema in schemas)
 
     def compile(self, later: LaterQueries) -> Plan | None:
         """Prefers types that the later queries accept too, and otherwise considers only this one. Raises SqlError."""
-        self._later_text = ' '.join(reader.text for reader in later.readers)
         self._uses = later.mixed_uses()
         if later.readers and self._candidates():  # (5)
             self._later = later
@@ -170,9 +167,7 @@ class SampleNarrowing:
         schema = self._sampled[side]
         if schema.sampled_lines and schema.is_inferred:
             guessed = guessed_columns(self._node, table, schema).difference(schema.wider)
-            text = f'{self._node.text} {self._later_text}'.lower()
-            if not _USES_UNNAMED_COLUMNS.search(text):
-                guessed = {name for name in guessed if name.lower() in text or name == table.time}
+            guessed &= {table.time, *self._uses[side].query.computed_among(schema.columns or ())}
             columns = {name: kind for name, kind in (schema.columns or {}).items() if name in guessed}
             found = narrowings(schema.sampled_lines, columns, schema.is_csv, schema.spelling(table.spelling))
             schema.narrowings = [narrowing for narrowing in found if self._is_followed or not narrowing.misfit]  # (3)

@@ -29,14 +29,15 @@ from .aliases import place_of_duplicate
 from .doubts import TYPES_TO_TRY, doubts_in, explain_doubt, remedy_for
 from .filenames import with_filenames
 from .late_rows import late_name, late_table, obstacle_to_late_rows
-from .limits import check_width
+from ..script.limits import check_width
 from .lists import as_text, numbers_of, with_numbers
 from .mixed_rewrites import with_mixed_values
 from .outputs import output_columns
 from .references import Query, Reference, input_name
 from .suspects import is_about_text, with_owners, with_type
 from .timed_tables import check_passed_time, check_time_type, spell_view_times, with_time
-from .whole_uses import reads_whole_values
+from ..uses.query_index import QueryIndex
+from ..uses.objects import reads_whole_values
 
 if TYPE_CHECKING:
     from ..translate.translation import Translation
@@ -53,7 +54,7 @@ class BoundQuery:
 
     Attributes:
         query, tables, text: The query, its tables and its SQL, after all rewriting.
-        written, declared_tables: The syntax tree and the tables before that.
+        written, index, declared_tables: The syntax tree, its index and the tables before that.
         translation: The rewriting for PostgreSQL's values, if any table has those.
         warnings: What the user should know about the rewriting.
         described: The name and DuckDB type of each result column.
@@ -66,12 +67,13 @@ class BoundQuery:
         self.query = Query(self.syntax, sql)
         self.tables = {name: self._table(reference, tables) for name, reference in self.query.references.items()}
         self.written = self.query.node
+        self.index = QueryIndex(self.written)
         self.declared_tables = list(self.tables.values())
         self.is_followed = any(table.followed for table in self.tables.values())
         for name, table in self.tables.items():
-            self._declare(name, with_numbers(self.query.node, table, self.tables))
+            self._declare(name, with_numbers(self.index, table, self.tables))
 
-        self.query.node, self.warnings = with_mixed_values(Trees(database, self.syntax), self.query.node, self.tables)
+        self.query.node, self.warnings = with_mixed_values(Trees(database, self.syntax), self.index, self.tables)
         self.query.node = with_filenames(self.syntax, self.query.node, self.tables)
         spell_view_times(database, self.syntax, self.query)
         views = {name: tables[name] for name in self.query.script.followed_views if name in tables}
@@ -204,7 +206,7 @@ class BoundQuery:
             except DuckError:
                 is_same = False  # A UNION of two stars, for example, no longer binds.
             self._create(name)
-            if not is_same or reads_whole_values(self.query.node, table, self.tables.values()):
+            if not is_same or reads_whole_values(self.index, table, self.tables.values()):
                 found.add(name)
         return found
 

@@ -39,13 +39,13 @@ from .doubts import cast_warnings, text_order_warnings
 from .folded_columns import folded_columns
 from .inputs import inputs_of
 from .join_order import is_lateral
-from .limits import deep_recursion
+from ..script.limits import deep_recursion
 from .lists import list_warnings
 from .lookups import ChangingStream, Lookups, refuse_recomputing
 from .maintained import ALL_RULES, LaterRules, with_kept_sinks
 from .money import trying_money_as_text
 from .notes import Notes
-from .number_casts import cast_texts
+from ..uses.column_uses import Uses
 from .outputs import cte_columns
 from .passed_time import compile_passing_time, result_floors, timed_like
 from .places import repeatable
@@ -57,7 +57,7 @@ from .result_store import result_rows
 from .sessions import with_session_markers
 from .sorted_rows import Sorted
 from .sources import source
-from .unread_columns import readable_columns
+from ..uses.query_index import QueryIndex
 
 
 @deep_recursion()
@@ -129,14 +129,15 @@ def _complete(plan: Plan, compiler: _Compiler, watched: Collection[str]) -> None
     plan.meanings = json_meanings(plan.columns)
     plan.warnings += compiler.warnings
     plan.warnings += list_warnings(compiler.tables, plan)
-    plan.warnings += text_order_warnings(compiler.query.node, compiler.tables, plan)
-    plan.warnings += cast_warnings(compiler.query.node, compiler.tables)
+    plan.warnings += text_order_warnings(compiler.index, compiler.tables, plan)
+    plan.warnings += cast_warnings(compiler.index, compiler.tables)
     for spec in plan.inputs:
         table = compiler.tables[spec.name]
         spec.known_fields = known_fields(table) if spec.name in watched else {}
         spec.spelling = table.spelling.copy()
         if 'cast' in spec.spelling:
-            spec.spelling['cast'] = [name for name in cast_texts(compiler.query.node, table) if name in spec.columns]
+            texts = [name for name, kind in table.columns.items() if kind == 'string' and name in spec.columns]
+            spec.spelling['cast'] = [name for name in texts if Uses(compiler.index, (name,)).is_cast_to_number]
     if compiler.translation is not None:
         compiler.translation.complete(plan)
 
@@ -363,11 +364,12 @@ class _Compiler(BoundQuery):
 
     def _as_a_whole(self, reason: str | None) -> Plan:
         """The whole query as one operator without a key. `reason` is what no rule covers."""
-        from .whole_query import recomputed_outputs
+        from .whole_query import recomputed_outputs, stored_columns
 
         tables = list(self.tables.values())
         static = [not table.followed for table in tables]
-        builder, sources = self._sources([readable_columns(self.query.node, table) for table in tables], static)
+        query = QueryIndex(self.query.node)
+        builder, sources = self._sources([stored_columns(query, table) for table in tables], static)
         outputs = recomputed_outputs(self, builder, sources, self.has_clock)
         when = 'after each change' if self.is_followed else 'from all its stored input at the end'
         warning = f'the whole query is recomputed {when}, which is slow on large input: no rule covers {reason}'

@@ -19,9 +19,9 @@ from ..plan import RESULT, Input, Plan
 from ..read.members import paths_to, with_members
 from ..read.wider_types import common_type, is_number
 from ..script.script import read_script
-from .dependent_nodes import is_joined_by_name, uses_of
+from ..uses.query_index import index_of
 from .tiers import has_tiers
-from .value_flow import ValueFlow
+from ..uses.value_flow import ValueFlow, dependent_nodes, is_joined_by_name
 
 # Functions that only count values or pass them on.
 _OF_ANY_TYPE = frozenset('count first last any_value lag lead first_value last_value'.split())
@@ -66,11 +66,11 @@ def can_convert(sql: str, old: Plan, new: Plan, only_numbers: bool) -> bool:
     if widened is None:
         return False
     numbers, others = widened
+    query = index_of(sql)
     with scratch_database() as database:
         syntax = Syntax(database)
-        query = read_script(syntax, sql).node
-        is_numeric = all(_is_numeric(use, syntax) for use in uses_of(query, numbers))
-    return is_numeric and all(map(_ignores_type, uses_of(query, others)))
+        is_numeric = all(_is_numeric(use, syntax) for use in dependent_nodes(query, numbers))
+    return is_numeric and all(map(_ignores_type, dependent_nodes(query, others)))
 
 
 def _texts_becoming_json(old: Plan, new: Plan) -> set[str]:
@@ -91,9 +91,8 @@ def _only_passes_on(sql: str, plan: Plan, names: Collection[str]) -> bool:
     """Whether no stored value is compared with a later one. The number 5 has been stored like the string "5"."""
     if has_tiers(plan) or any(table.changing and not _are_outside_key(table, names) for table in plan.inputs):
         return False
-    with scratch_database() as database:
-        query = read_script(Syntax(database), sql).node
-    return not any(ValueFlow(query, names, has_maps=False).readers())
+    query = index_of(sql)
+    return not any(ValueFlow(query, names).readers())
 
 
 def _are_outside_key(table: Input, names: Collection[str]) -> bool:
@@ -149,9 +148,9 @@ def can_give_types(sql: str, old: Plan, new: Plan) -> bool:
     if _shape(old) != _shape(new):
         return False
     changed = _changed_types(old, new)
+    uses = dependent_nodes(index_of(sql), {change.name for change in changed})
     with scratch_database() as database:
         syntax = Syntax(database)
-        uses = list(uses_of(read_script(syntax, sql).node, {change.name for change in changed}))
         dependent = set(map(id, uses))
         if not any(_has_default(use, dependent) for use in uses):
             return True
@@ -173,13 +172,12 @@ def needs_text(sql: str, old: Plan, new: Plan, empty: Collection[str]) -> bool:
     texts: set[str] = set()
     for table in new.inputs:
         texts.update(name.lower() for name, kind in table.columns.items() if kind == 'string' and name not in empty)
-    with scratch_database() as database:
-        query = read_script(Syntax(database), sql).node
+    query = index_of(sql)
     # A name in both sets belongs to two tables, whose columns a join may compare without naming both.
     if any(is_joined_by_name(query, name) for name in were_text & texts):
         return True
 
-    for use in uses_of(query, were_text):
+    for use in dependent_nodes(query, were_text):
         for operand in _operands_cast_together(use):
             is_literal = operand.get('literal', {}).get('kind') == 'STRING'
             # A query that is recomputed whole has not been planned, so `_failing_casts` has not seen its literals.

@@ -10,10 +10,8 @@ from collections.abc import Collection, Mapping, Sequence
 
 from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, ctes_of, walk
+from ..uses.copies import copied_by
 from .references import Query, input_name
-
-# The members of a star's node that make it more than `*` or `* EXCLUDE (name)`.
-_STAR_OPTIONS = ('columns', 'expr', 'replace_list', 'rename_list', 'qualified_exclude_list')
 
 
 def copied_columns(sql: str, columns: Collection[str]) -> dict[str, str]:
@@ -25,7 +23,7 @@ def copied_columns(sql: str, columns: Collection[str]) -> dict[str, str]:
         query = Query(Syntax(database), sql)
         if not query.is_row_by_row():
             return {}
-    return _copies(query.node, columns)
+    return copied_by(query.node, columns)
 
 
 def loaded_columns(
@@ -50,51 +48,7 @@ def loaded_columns(
         has_other_readers = len(readers) != scans.count(input_name(number))
         if name not in tables or has_other_readers:
             continue
-        copies = {n: _copies(reader, tables[name]) for n, reader in readers.items()}
+        copies = {n: copied_by(reader, tables[name]) for n, reader in readers.items()}
         shared = [column for column in tables[name] if all(column in copied for copied in copies.values())]
         loaded[name] = {column: {n: copied[column] for n, copied in copies.items()} for column in shared}
     return loaded
-
-
-def _split_select(node: Tree, columns: Collection[str]) -> tuple[list[tuple[str, str]], list[Tree]]:
-    """The plain columns of a SELECT, each with its name in the result, and all its other expressions."""
-    by_name = {name.lower(): name for name in columns}
-    table = node['from_table']['alias'].lower()
-    pairs: list[tuple[str, str]] = []
-    expressions: list[Tree] = [node['where_clause']]
-    for item in node['select_list']:
-        # `t.price` has the path ['t', 'price'], `t.*` has ['t', '*'], and `*` has ['', '*'].
-        path = item.get('column_names', [item.get('relation_name', ''), '*'])
-        *owners, name = [part.lower() for part in path]
-        is_of_table = owners in ([], [''], [table])
-        if is_of_table and item['class'] == 'STAR' and not any(map(item.get, _STAR_OPTIONS)):
-            excluded = {column.lower() for column in item['exclude_list']}
-            pairs += [(column, column) for column in columns if column.lower() not in excluded]
-        elif is_of_table and item['class'] == 'COLUMN_REF' and name in by_name:
-            pairs.append((by_name[name], item['alias'] or by_name[name]))
-        else:
-            expressions.append(item)
-    return pairs, expressions
-
-
-def _copies(node: Tree, columns: Collection[str]) -> dict[str, str]:
-    """`copied_columns` for one SELECT: the columns that it selects once, and that no expression reads."""
-    differ_only_in_case = len({name.lower() for name in columns}) < len(columns)
-    if differ_only_in_case or node['from_table']['column_name_alias']:
-        return {}
-    table = node['from_table']['alias'].lower()
-    pairs, expressions = _split_select(node, columns)
-    used: set[str] = set()
-    for expression in walk(expressions):
-        names = [name.lower() for name in expression.get('column_names', ())]
-        may_read_any_column = expression.get('class') in ('STAR', 'POSITIONAL_REFERENCE') or names == [table]
-        if may_read_any_column:
-            return {}
-        used.update(names)
-    sources = [column for column, _ in pairs]
-    copies = {}
-    for column, result in pairs:
-        is_used = column.lower() in used or result.lower() in used  # an expression can also name its alias
-        if sources.count(column) == 1 and not is_used:
-            copies[column] = result
-    return copies

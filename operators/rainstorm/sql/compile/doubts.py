@@ -18,14 +18,14 @@ from ..duckdb.text import distinct_names
 from ..plan import Plan, Table
 from ..read.members import PATH_SEPARATOR, column_of_path
 from ..read.spellings import AMBIGUOUS
-from ..script.script import read_script
+from ...formats.data_types import parse_type
+from ..read.members import type_at_path
+from ..read.ordered_values import NUMBER_KINDS
+from ..uses.column_uses import Uses
+from ..uses.orders import correctable_nodes, sorted_results
+from ..uses.query_index import QueryIndex, index_of
+from .references import input_name
 
-# The functions that order their arguments, each with the position of the first argument that it compares.
-ORDERING_FUNCTIONS = {
-    **dict.fromkeys(('min', 'max', 'least', 'greatest', 'median', 'quantile', 'quantile_disc'), 0),
-    **dict.fromkeys(('list_min', 'list_max', 'list_sort', 'list_reverse_sort', 'array_sort'), 0),
-    **dict.fromkeys(('arg_min', 'arg_max', 'argmin', 'argmax', 'min_by', 'max_by'), 1),
-}
 _SHORT_DATE = r'\d\d?([/.-])\d\d?\1\d\d'  # 05/01/26
 _DECIMAL_COMMA = r'-?\d+,\d\d?'  # 12,50
 _THOUSANDS_COMMA = r'\d,\d{3}\b'  # 1,200
@@ -72,20 +72,14 @@ def _is_ambiguous(table: Table, column: str) -> bool:
     return column in table.spelling.get('ambiguous', ()) and bool(re.fullmatch(AMBIGUOUS, table.doubts[column]))
 
 
-def cast_warnings(query: Tree, tables: Mapping[str, Table]) -> list[str]:
+def cast_warnings(query: QueryIndex, tables: Mapping[str, Table]) -> list[str]:
     """Warns about casts of ambiguous numbers and dates. Columns are matched by name, in any scope."""
-    cast_names = set()
-    for node in walk(query):
-        if node.get('class') != 'CAST':
-            continue
-        is_to_text = 'VARCHAR' in json.dumps({**node, 'child': None}).upper()
-        if not is_to_text:
-            cast_names.add(_name(node['child']))
     warnings = []
     for name, column, spelled in _doubts(tables):
         table = tables[name]
         example = table.doubts[column]
-        if spelled in cast_names and (_is_ambiguous(table, column) or re.match(_SHORT_DATE, example)):
+        has_two_readings = _is_ambiguous(table, column) or re.match(_SHORT_DATE, example)
+        if has_two_readings and Uses(query, (spelled,)).is_cast:
             problem = f'{explain_doubt(name, column, example)}, which a cast may misread'
             warnings.append(f'{problem}. {remedy_for(table, column)}')
     return warnings
@@ -93,59 +87,42 @@ def cast_warnings(query: Tree, tables: Mapping[str, Table]) -> list[str]:
 
 def doubts_in(tree: Tree | list[Tree], tables: Mapping[str, Table]) -> list[tuple[str, str]]:
     """The table and column of each doubt that an expression names."""
-    names = {_name(node) for node in walk(tree)}
+    names = set(map(member_name, walk(tree)))
     return [(name, column) for name, column, spelled in _doubts(tables) if spelled in names]
 
 
-def text_order_warnings(query: Tree, tables: Mapping[str, Table], plan: Plan) -> list[str]:
+def text_order_warnings(query: QueryIndex, tables: Mapping[str, Table], plan: Plan) -> Iterator[str]:
     """Warns about doubts that the query orders. It skips those without values, which may still get another type."""
-    with_values = {}
-    for name, table in tables.items():
+    for number, (name, table) in enumerate(tables.items()):
         doubts = {path: example for path, example in table.doubts.items() if example}
-        with_values[name] = replace(table, doubts=doubts)
-    return _order_warnings(query, with_values, plan)
+        yield from _order_warnings(query, input_name(number), name, replace(table, doubts=doubts), plan)
 
 
 def late_order_warnings(sql: str, name: str, table: Table, plan: Plan) -> list[str]:
     """`text_order_warnings` for a running query, once columns without values have got some and stayed text."""
-    with scratch_database() as database:
-        return _order_warnings(read_script(Syntax(database), sql).node, {name: table}, plan)
+    return list(_order_warnings(index_of(sql), name, name, table, plan))
 
 
-def _order_warnings(query: Tree, tables: Mapping[str, Table], plan: Plan) -> list[str]:
-    if not any(table.doubts for table in tables.values()):
-        return []
-    ordered = ordered_names(query, plan)
-    warnings = []
-    for name, column, spelled in _doubts(tables):
-        if spelled in ordered and column_of_path(column) in plan.used[name]:
-            table = tables[name]
-            problem = f'{explain_doubt(name, column, table.doubts[column])}, and the query compares it alphabetically'
-            warnings.append(f'{problem}. {remedy_for(table, column)} Declare VARCHAR to keep the text.')
-    return warnings
-
-
-def ordered_names(query: Tree, plan: Plan) -> set[str]:
-    """The columns whose order matters. They are recognized by name, without regard to the scope."""
-    computed = set()  # the aliases of computed values
-    ordered_within: set[str] = set()  # the names whose order those computations depend on
-    renamings = []  # the alias and the name of each `name AS alias`
-    for node in walk(query):
-        if not node.get('alias'):
+def _order_warnings(query: QueryIndex, name_in_query: str, name: str, table: Table, plan: Plan) -> Iterator[str]:
+    for _, key, spelled in _doubts({name: table}):
+        column = column_of_path(key)
+        if column not in plan.used[name]:
             continue
-        if name := _name(node):
-            renamings.append((node['alias'].lower(), name))
-        elif node.get('class'):
-            computed.add(node['alias'].lower())
-            ordered_within.update(_ordered(node, ()))
-    # After `replace(fee, ',', '')::DOUBLE AS fee`, the name means a number. `max(fee) AS fee` has ordered the text.
-    hidden = computed - ordered_within
-    ordered = set(_ordered(query, list(plan.columns))) - hidden
-    while True:  # Follow each chain of aliases back to its column.
-        originals = {name for alias, name in renamings if alias in ordered}
-        if originals <= ordered:
-            return ordered
-        ordered |= originals
+        column_type = parse_type(table.columns[column])
+        path = (spelled,) if key == column else tuple(key.split(PATH_SEPARATOR))
+        if type_at_path(column_type, path[1:]) is None:
+            continue  # the column has been given a type without this member
+        if _is_alphabetical(Uses(query, path, column_type, name_in_query), table.ordered.get(key, ''), plan):
+            problem = f'{explain_doubt(name, key, table.doubts[key])}, and the query compares it alphabetically'
+            yield f'{problem}. {remedy_for(table, key)} Declare VARCHAR to keep the text.'
+
+
+def _is_alphabetical(uses: Uses, kind: str, plan: Plan) -> bool:
+    """Whether the query orders the values as text. The mixed order has its own warning (`mixed_rewrites.py`)."""
+    if uses.order.is_ordered:
+        return not (kind in NUMBER_KINDS and correctable_nodes(uses.flow, kind))
+    results = sorted_results(uses.query.queries[0], list(plan.columns))
+    return any(plan.columns[name] == 'string' and name.lower() in uses.flow.names for name in results)
 
 
 def _doubts(tables: Mapping[str, Table]) -> Iterator[tuple[str, str, str]]:
@@ -154,33 +131,3 @@ def _doubts(tables: Mapping[str, Table]) -> Iterator[tuple[str, str, str]]:
         spelled = dict(zip(table.columns, distinct_names(table.columns)))
         for path in table.doubts:
             yield name, path, spelled.get(path, path.rpartition(PATH_SEPARATOR)[2]).lower()
-
-
-def _name(node: Tree) -> str:
-    """The name of a column or field, '*' for a star, and '' for any other node."""
-    return '*' if node.get('class') == 'STAR' else member_name(node)
-
-
-def _ordered(query: Tree, result: Sequence[str]) -> Iterator[str]:
-    """The names that a tree sorts by or compares. `result` names its output columns, for `ORDER BY 1`."""
-    for node in walk(query):
-        function = str(node.get('function_name')).lower()
-        if function in ORDERING_FUNCTIONS:
-            yield from map(_name, arguments(node)[ORDERING_FUNCTIONS[function] :])
-        elif node.get('class') == 'COMPARISON' and 'THAN' in node['type']:
-            yield from map(_name, (node['left'], node['right']))
-        elif node.get('class') == 'BETWEEN':
-            yield _name(node['input'])
-        for clause in ('orders', 'arg_orders'):
-            for order in node.get(clause) or ():
-                yield _name(order['expression'])
-        # ORDER BY may also mean selected columns without naming them.
-        selected = [_name(item) for item in node.get('select_list', ())]
-        if node is query and (not selected or '*' in selected):
-            selected = [name.lower() for name in result]
-        for key in order_keys(node):
-            if key['class'] == 'STAR':  # ORDER BY ALL
-                yield from selected
-            elif key.get('literal', {}).get('kind') == 'INTEGER':
-                position = int(key['literal']['text'])
-                yield from selected[position - 1 : position]

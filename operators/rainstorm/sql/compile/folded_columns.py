@@ -15,7 +15,7 @@ from ..duckdb.syntax import Tree, function_name, walk
 from ..duckdb.text import distinct_names
 from ..plan import Table
 from .bound_query import BoundQuery
-from .column_uses import column_names
+from ..uses.query_index import QueryIndex
 from .reader import used_columns
 from .references import input_name
 
@@ -25,10 +25,11 @@ Optimize = Callable[[str, Sequence[str]], Tree]
 
 def folded_columns(bound: BoundQuery, optimized: Tree, optimize: Optimize) -> list[set[int]]:
     """For each table, the positions of the inferred columns that the query needs, but `optimized` does not read."""
-    names = column_names(bound.query.node)
+    query = QueryIndex(bound.query.node)
     suspects = []
     for number, table in enumerate(bound.tables.values()):
-        named = _inferred_positions(table, names)
+        inferred = query.read_among(table.columns).intersection(table.mixable)
+        named = {position for position, column in enumerate(table.columns) if column in inferred}
         suspects.append(named - used_columns(optimized, input_name(number)) if named else named)
     if not any(suspects):
         return suspects
@@ -41,15 +42,6 @@ def folded_columns(bound: BoundQuery, optimized: Tree, optimize: Optimize) -> li
     finally:
         allow_optimizers(bound.database, FOR_PLANNING)
     return [positions & used_columns(unfolded, input_name(number)) for number, positions in enumerate(suspects)]
-
-
-def _inferred_positions(table: Table, names: Sequence[str]) -> set[int]:
-    inferred = set(table.mixable)
-    positions = set()
-    for position, (column, spelled) in enumerate(zip(table.columns, distinct_names(table.columns))):
-        if column in inferred and (spelled.lower() in names or '*' in names):
-            positions.add(position)
-    return positions
 
 
 def _without_typeof(query: Tree) -> Tree:

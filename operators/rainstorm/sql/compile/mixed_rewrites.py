@@ -1,7 +1,7 @@
 """Rewrites the expressions that would misread an inferred column with values of several kinds.
 
 A key/value table may have 9, 100 and "open" in `v`, which is therefore text. `max(v) FILTER (key = 'temp')` must still
-give 100. `order_uses.py` chooses the comparisons that can be corrected like this, and the job refuses the others.
+give 100. `uses/orders.py` chooses the comparisons that can be corrected like this, and the job refuses the others.
 
 Names are matched without their types, so each replacement is valid for an operand of any type, and keeps that type.
 """
@@ -19,11 +19,12 @@ from ..read.conversion import Path
 from ..read.members import PATH_SEPARATOR, collections_around, paths_to
 from ..read.ordered_values import ISO_TIMES, SPACED_TIMES
 from ..translate.trees import GROUP_BY_ALL, Trees
-from .doubts import ORDERING_FUNCTIONS
-from .named_flow import NamedFlow
-from .order_uses import EXTREMES, correctable_nodes
+from ..uses.column_uses import Uses
+from ..uses.named_flow import NamedFlow
+from ..uses.operands import ORDERING_FUNCTIONS, called_name, order_items, sort_keys
+from ..uses.orders import EXTREMES, correctable_nodes
+from ..uses.query_index import QueryIndex
 from .references import input_name
-from .value_flow import called_name, sort_keys
 
 _NUMBER = 'CASE WHEN isfinite(try_cast(c0::VARCHAR AS DOUBLE)) THEN try_cast(c0::VARCHAR AS DOUBLE) END'
 # Sorts numbers by value. Other text keeps its side of them, so 'open' follows all numbers, and '' precedes them.
@@ -42,14 +43,15 @@ _SEARCH_PATTERN = lazy_pattern(r'%[^"\\]*%')
 Rewrite = Callable[[Trees, Tree, Tree], Tree]
 
 
-def with_mixed_values(trees: Trees, query: Tree, tables: Mapping[str, Table]) -> tuple[Tree, list[str]]:
+def with_mixed_values(trees: Trees, index: QueryIndex, tables: Mapping[str, Table]) -> tuple[Tree, list[str]]:
     """Returns the rewritten query, and warnings about it."""
+    (query,) = index.queries
     rewrites: dict[int, Rewrite] = {}  # by the id of the node
     number_flows: list[NamedFlow] = []  # one node may sort by several such columns
     warnings = []
     for number, (name, table) in enumerate(tables.items()):
         for path, kind in _mixed_paths(table).items():
-            flow = _flow(query, number, table, path)
+            flow = Uses(index, path, parse_type(table.columns[path[0]]), input_name(number)).flow
             nodes = correctable_nodes(flow, kind)
             if kind in (ISO_TIMES, SPACED_TIMES):
                 rewrites.update(dict.fromkeys(map(id, nodes), _without_words))
@@ -61,9 +63,9 @@ def with_mixed_values(trees: Trees, query: Tree, tables: Mapping[str, Table]) ->
                     'To leave the words out, use try_cast(). To compare all values as text, declare VARCHAR.'
                 )
         json_paths = _inferred_paths(table, 'json')
-        searches = list(filter(_is_search, walk(query))) if json_paths else []
+        searches = list(filter(_is_search, index.nodes)) if json_paths else []
         for path in json_paths if searches else ():
-            flow = _flow(query, number, table, path)
+            flow = Uses(index, path, parse_type(table.columns[path[0]]), input_name(number)).flow
             rewrites.update({id(node): _unescaped for node in searches if flow.carries(arguments(node)[0])})
     return (_rewritten(trees, query, rewrites) if rewrites else query), warnings
 
@@ -80,11 +82,6 @@ def _mixed_paths(table: Table) -> dict[Path, str]:
     """The columns and members that have numbers or times as text or JSON, each with the kind of those values."""
     paths = [*_inferred_paths(table, 'string'), *_inferred_paths(table, 'json')] if table.ordered else []
     return {path: kind for path in paths if (kind := table.ordered.get(PATH_SEPARATOR.join(path)))}
-
-
-def _flow(query: Tree, number: int, table: Table, path: Path) -> NamedFlow:
-    has_maps = 'map' in collections_around(parse_type(table.columns[path[0]]), path[1:])
-    return NamedFlow([query], input_name(number), path, has_maps)
 
 
 def _is_search(node: Tree) -> bool:
@@ -121,7 +118,7 @@ def _by_value(flows: Sequence[NamedFlow], trees: Trees, original: Tree, node: Tr
     if node.get('class') in ('COMPARISON', 'BETWEEN'):
         return _compared_by_value(trees, node, is_mixed)
     _expand_order_by_all(trees, node)
-    for order, key in zip(_orders(node), sort_keys(original)):
+    for order, key in zip(order_items(node), sort_keys(original)):
         if is_mixed(key):
             order['expression'] = trees.expression(_SORT_KEY, _sortable(trees, node, order['expression']))
     position = ORDERING_FUNCTIONS.get(called_name(node))
@@ -139,14 +136,6 @@ def _compared_by_value(trees: Trees, node: Tree, is_mixed: Callable[[Tree], bool
     # A bound such as '2026' may also be meant for the dates among the words, so those are still compared as text.
     numbers = node | {side: trees.expression(_NUMBER, node[side]) for side in sides}
     return trees.expression('coalesce(c0, c1)', numbers, node)
-
-
-def _orders(node: Tree) -> list[Tree]:
-    """The items of the ORDER BY clauses of a query, an aggregate or a window function, in the order of `sort_keys`."""
-    orders = [*node.get('orders', ()), *node.get('arg_orders', ()), *node.get('order_bys', {}).get('orders', ())]
-    for modifier in node.get('modifiers', ()):
-        orders += modifier.get('orders', ())
-    return orders
 
 
 def _expand_order_by_all(trees: Trees, query: Tree) -> None:

@@ -20,8 +20,8 @@ from ..script.copies import Destination
 from ..script.loads import Load
 from ..script.statements import statements_of
 from .clock_calls import clock_calls
-from .column_uses import column_names
-from .limits import deep_recursion
+from ..uses.query_index import QueryIndex
+from ..script.limits import deep_recursion
 from .places import repeatable
 from .references import Query, Reference
 from .select_kinds import depends_on_order
@@ -101,7 +101,7 @@ def outline_of(sql: str) -> Outline:
         looked_up=query.looked_up,
         read_directly=query.read_directly,
         reads_clock=bool(clock_calls(query.node)),
-        column_names=column_names(query.node),
+        column_names=sorted(QueryIndex(query.node).column_names),
         copied_views=script.copied_views,
         read_views=script.read_views,
         loads=script.loads,

@@ -23,7 +23,7 @@ from ..script.script import read_script
 from .clock_calls import clock_calls
 from .csv_options import SOURCE_USAGE, csv_arguments, lines_arguments, source_options
 from .late_rows import LATE_USAGE, LateView, late_name
-from .limits import check_size, check_tree
+from ..script.limits import check_size, check_tree
 from .timed_views import TimedViews
 
 _QUERY_NODES = ('SELECT_NODE', 'SET_OPERATION_NODE', 'RECURSIVE_CTE_NODE', 'CTE_NODE')

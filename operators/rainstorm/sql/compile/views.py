@@ -25,7 +25,7 @@ from ..duckdb.text import commas, distinct_names
 from ..plan import RESULT, Operator, Plan, Table
 from ..script.script import output_name
 from .compiler import NotedPlan, compile_with_notes
-from .limits import deep_recursion
+from ..script.limits import deep_recursion
 from .notes import StoreNote
 from .references import Query, input_name
 from .timed_views import TIMED_CTE

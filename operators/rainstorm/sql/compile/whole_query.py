@@ -22,7 +22,9 @@ from .general_rule import Recomputation, recompute
 from .outputs import tagged_query, untagged
 from .references import input_name
 from .relation import Relation
-from .unread_columns import with_unread_columns
+from ...formats.data_types import parse_type
+from ..duckdb.types import to_duck
+from ..uses.query_index import QueryIndex, is_unnamed
 
 
 def recomputed_outputs(
@@ -55,7 +57,7 @@ def recomputed_outputs(
 
 def _table_cte(number: int, table: Table, kept: Sequence[int], rows: str) -> str:
     names = commas(identifier(name) for name in distinct_names(table.columns))
-    values = commas(with_unread_columns(table, kept))
+    values = commas(_with_unread_columns(table, kept))
     return f'{input_name(number)}({names}) AS (SELECT {values} FROM ({rows}))'
 
 
@@ -66,3 +68,20 @@ def _without_collations(query: str, types: Sequence[str]) -> str:
     for name, kind in zip(names, types):
         selected.append(f'{name} COLLATE "binary" AS {name}' if kind == 'VARCHAR' else name)
     return f'SELECT {commas(selected)} FROM ({query}) AS q({commas(names)})'
+
+
+def stored_columns(query: QueryIndex, table: Table) -> set[int]:
+    """The positions of all columns but the unread ones of a PostgreSQL type that DuckDB lacks. There is at least one."""
+    read = table.columns if any(map(is_unnamed, query.nodes)) else query.read_among(table.columns)
+    return {n for n, column in enumerate(table.columns) if column in read or column not in table.meanings} or {0}
+
+
+def _with_unread_columns(table: Table, kept: Sequence[int]) -> list[str]:
+    """An expression for each column, from rows that have only those at the positions `kept`."""
+    expressions = []
+    for position, kind in enumerate(table.columns.values()):
+        if position in kept:
+            expressions.append(f'c{kept.index(position)}')
+        else:
+            expressions.append(f'NULL::{to_duck(parse_type(kind))}')
+    return expressions

@@ -18,7 +18,7 @@ from collections.abc import Collection, Sequence
 from ..._dataclass import dataclass, field, replace
 from ..._time import iso
 from ...formats.data_types import parse_type
-from ..compile.limits import deep_recursion
+from ..script.limits import deep_recursion
 from ..duckdb.database import UTC
 from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax

@@ -1,7 +1,7 @@
 """Finds the decimal commas that the CSV reader has left: those after its first rows, and those that may be lists.
 
 The rules are the reader's (`_decimals.py`). The query decides on a possible list (`compile/lists.py`), and on commas
-among words (`compile/number_casts.py`).
+among words (`uses/column_uses.py`).
 """
 
 from __future__ import annotations

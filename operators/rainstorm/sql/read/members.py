@@ -21,25 +21,6 @@ from .conversion import Path
 PATH_SEPARATOR = '\0'
 
 
-class Uses(NamedTuple):
-    """What a query does with a column or member `v`, apart from copying, counting and grouping it."""
-
-    as_text: bool = False  # `v LIKE 'a%'`, `ORDER BY v`
-    may_need_text: bool = False  # also where the query does not show it, as in `SELECT * FROM t UNION ALL ...`
-    as_json: bool = False  # `v->>'name'`, `v.name`
-    expects_json: bool = False  # the query was written for mixed JSON, as `json_type(v)` and `v[0]` show
-    relies_on_spelling: bool = False  # JSON in place of text may change more than the order of the results
-    is_united: bool = False  # a set operation may put other text into its column, which would be parsed as JSON
-    # JSON would give a wrong result for these, and so would text.
-    as_list: bool = False  # `v[1]`, `len(v)`
-    members_as_text: bool = False  # `v.name LIKE 'a%'`
-    trips_over_quotes: bool = False  # `v LIKE 'a%' OR v->>'name' = 'ann'`
-
-    @property
-    def only_as_text(self) -> bool:
-        return self.as_text and not self.as_json
-
-
 def column_of_path(key: str) -> str:
     return key.partition(PATH_SEPARATOR)[0]
 

@@ -2,7 +2,7 @@
 
 As text, 10 comes before 9, so `max(temp)` would be wrong even for the sensors that never sent a word. A query that
 depends on their order therefore gets sort keys (`compile/mixed_rewrites.py`). Where those do not apply, it does not
-accept text for them (`compile/order_uses.py`).
+accept text for them (`uses/orders.py`).
 
 Whole numbers in CSV are left out. Nothing in such a file tells them from codes, as in the invoices 536365 and C536379.
 """
@@ -29,23 +29,6 @@ UNSORTED_TIMES = 'times'  # those with UTC offsets, or of unknown spelling
 _OFFSET = lazy_pattern(r':\d\d(\.\d+)? ?[+-](?!00)\d\d')
 # A zero before another digit, as in the code 038.9.
 _LEADING_ZERO = lazy_pattern(r'0\d')
-
-
-class OrderUses(NamedTuple):
-    """How the results of a query depend on the order of a column or member `v`."""
-
-    misread_kinds: frozenset[str] = frozenset()
-    corrected_kinds: frozenset[str] = frozenset()  # those for which `compile/mixed_rewrites.py` corrects every use
-    only_orders: bool = False  # it does nothing else with the values, apart from copying them
-    pivots: bool = False  # `max(CASE WHEN key = 'state' THEN v END)`, which may be meant to return the words too
-    picks: bool = False  # the order decides values or rows, as in max(v), `v < w` or `ORDER BY v LIMIT 3`
-    sorts: bool = False  # it compares the values with anything but constants
-    bounds: tuple[str, ...] = ()  # the constants that it compares them with
-    null_wins: bool = False  # one null decides the result for good, as in `SELECT max(coalesce(v, 'none')) FROM t`
-
-    def misread(self, kind: str) -> bool:
-        """Whether text would give other results for values of a kind such as NUMBERS."""
-        return kind in self.misread_kinds
 
 
 class OrderedValues(NamedTuple):

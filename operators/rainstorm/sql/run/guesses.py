@@ -13,8 +13,8 @@ from ..._dataclass import dataclass, field
 from ..duckdb.types import DataType
 from ..read.conversion import Path
 from ..read.given_types import NOT_GIVEN
-from ..read.members import Uses
-from ..read.ordered_values import OrderUses
+from ..uses.column_uses import Uses
+from ..uses.orders import OrderUses
 
 
 class MixedPaths:
@@ -51,7 +51,7 @@ class Guesses:
         rejects_unusable: Whether a value that needs a type which the query does not accept is rejected.
         plain: Those of `columns` whose types were inferred from the spelling of their values (`read/plain_values.py`).
         typed_later: The guessed columns that were empty in the sample, or have widened since.
-        uses: How the query uses the values at a path, given the type of their column (`compile/mixed_uses.py`).
+        uses: How the query uses the values at a path, given the type of their column (`uses/column_uses.py`).
         order: Likewise, how its results depend on their order.
         ordered: By path, the kind of the numbers or times that are known to be in text (`read/ordered_values.py`).
         word_counts: For each path that has mostly words in the sample, how many different ones.

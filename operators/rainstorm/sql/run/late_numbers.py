@@ -24,7 +24,8 @@ from ..read.conversion import Path, converted, naming
 from ..read.empty_objects import sampled_values
 from ..read.input_formats import has_bare_values
 from ..read.members import PATH_SEPARATOR, any_member, paths_to, with_members
-from ..read.ordered_values import FEW_NUMBERS, OrderUses
+from ..read.ordered_values import FEW_NUMBERS
+from ..uses.orders import OrderUses
 from .guesses import Guesses, NarrowTypes
 from .mixed_columns import is_searchable
 from .raw_batch import RawBatch

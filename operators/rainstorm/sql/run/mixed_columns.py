@@ -1,6 +1,6 @@
 """Notices when a column or member gets both scalars and objects, and gives it the type that a sample would have.
 
-That type is text if the query computes with the values as text, and otherwise JSON (`compile/mixed_uses.py`). Whether
+That type is text if the query computes with the values as text, and otherwise JSON (`uses/column_uses.py`). Whether
 text can still become JSON also depends on the job, so the caller decides that (`runtime/query/late_objects.py`).
 A query that needs JSON, but would trip over the quotes of a string, is refused.
 
@@ -27,7 +27,8 @@ from ..plan import Input
 from ..read.conversion import Path, converted, is_nested, naming
 from ..read.empty_columns import with_nulls
 from ..read.input_formats import Blocks, Format, has_bare_values
-from ..read.members import Uses, any_member, collections_around, paths_to, type_at_path, with_members
+from ..uses.column_uses import Uses
+from ..read.members import any_member, collections_around, paths_to, type_at_path, with_members
 from .guesses import Guesses, NarrowTypes, ObjectsInText
 
 # No writer escapes a character in such a key, so it can be found in the bytes of a batch.

@@ -11,33 +11,32 @@ from functools import cached_property
 
 from ..duckdb.syntax import Tree, ctes_of, member_name, walk
 from ..read.conversion import Path
-from .dependent_nodes import row_names
-from .value_flow import ValueFlow, called_name, sort_keys
+from .operands import called_name, sort_keys
+from .query_index import QueryIndex, column_aliases, row_names
+from .value_flow import ValueFlow
 
 
 class NamedFlow(ValueFlow):
-    """The first of the `queries` reads the `table`, and the others read its results."""
+    """The first of the queries reads the `table`, and the others read its results."""
 
-    def __init__(self, queries: list[Tree], table: str, path: Path, has_maps: bool) -> None:
-        nodes = list(walk(queries))
-        self._queries = queries
-        self.first_query = queries[0]
+    def __init__(self, query: QueryIndex, table: str, path: Path, has_maps: bool) -> None:
+        nodes = query.nodes
         self._table = table
         self._name = path[-1].lower()
-        self._tables = row_names(nodes)
-        self._own_tables = _own_tables(nodes, table) if len(queries) == 1 else None
+        self._tables = query.row_names
+        self._own_tables = _own_tables(nodes, table) if len(query.queries) == 1 else None
         other_tables = _other_tables(nodes, self._own_tables) if self._own_tables else set()
         # What may precede the name in a reference: its own parent, or a name that the query has introduced.
         self._qualifiers = (self._tables - other_tables) | _value_aliases(nodes) | set(map(str.lower, path[-2:-1]))
         self._has_bare_name = len(path) == 1 or any(_exposes_member(node, self._name) for node in nodes)
-        super().__init__(queries, [self._name], has_maps)
+        super().__init__(query, [self._name], has_maps)
 
     @cached_property
     def certain_nodes(self) -> list[Tree]:
         """The nodes in which the names cannot mean a computed value, or a column of another table."""
         views = self._redefining_views()
         found: list[Tree] = []
-        for query in self._queries:
+        for query in self.query.queries:
             for node in walk(query):
                 if 'modifiers' in node and not self._reads_only_other_tables(node):
                     found += self._certain_in(node, views)
@@ -69,7 +68,7 @@ class NamedFlow(ValueFlow):
     def _redefining_views(self) -> set[str]:
         """The views and CTEs in whose results a name may mean something else. Each follows those that it reads."""
         views: set[str] = set()
-        for node in self.nodes:
+        for node in self.query.nodes:
             for cte in ctes_of(node):
                 if self._hides_name(cte, views):
                     views.add(cte['key'].lower())
@@ -79,7 +78,7 @@ class NamedFlow(ValueFlow):
         return any(self._redefines_name(node) or node.get('table_name', '').lower() in views for node in walk(tree))
 
     def _redefines_name(self, node: Tree) -> bool:
-        if names := node.get('column_name_alias') or node.get('aliases'):
+        if names := column_aliases(node):
             return self._names_any(set(names).difference(self._column_aliases(node, names)))
         for item in walk(node.get('select_list', [])):
             for replaced in item.get('replace_list', ()):
@@ -142,7 +141,7 @@ def _value_aliases(nodes: list[Tree]) -> set[str]:
     """The names that a query gives to values, including the parameters of lambdas."""
     names = ['unnest']
     for node in nodes:
-        names += node.get('column_name_alias') or node.get('aliases') or ()
+        names += column_aliases(node)
         if 'class' in node:
             names.append(node.get('alias', ''))
         if node.get('class') == 'LAMBDA':

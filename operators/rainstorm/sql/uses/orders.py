@@ -9,7 +9,8 @@ The answer can refuse a query, so this leaves out every use in which the name ma
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from ..duckdb.syntax import Tree, arguments, constant_of, ctes_of, member_name, order_keys, walk
 from ..read.ordered_values import (
@@ -18,12 +19,9 @@ from ..read.ordered_values import (
     NUMBERS,
     SPACED_TIMES,
     SQLITE_NUMBERS,
-    UNSORTED_TIMES,
-    OrderUses,
-)
-from .doubts import ORDERING_FUNCTIONS
+    UNSORTED_TIMES)
 from .named_flow import NamedFlow
-from .value_flow import EXTRACTIONS, called_name, grouping_keys, operands_of, sort_keys
+from .operands import ORDERING_FUNCTIONS, is_inequality, ordered_arguments, EXTRACTIONS, called_name, grouping_keys, operands_of, sort_keys
 
 _DATE = r'\d{4}(-\d\d){0,2}'  # or its beginning, such as 2026-03
 # For each kind of times, the constants that compare with them alike as text and as times.
@@ -33,6 +31,24 @@ _RETURNING_SORT_KEY = ('mode', 'quantile_disc', 'percentile_disc')  # as in `mod
 _CONSTRUCTORS = ('list_value', 'list', 'array_agg', 'struct_pack', 'row')
 _LOWER = 'lower'
 _UPPER = 'upper'
+
+
+class OrderUses(NamedTuple):
+    """How the results of a query depend on the order of a column or member `v`."""
+
+    misread_kinds: frozenset[str] = frozenset()
+    corrected_kinds: frozenset[str] = frozenset()  # those for which `compile/mixed_rewrites.py` corrects every use
+    only_orders: bool = False  # it does nothing else with the values, apart from copying them
+    pivots: bool = False  # `max(CASE WHEN key = 'state' THEN v END)`, which may be meant to return the words too
+    picks: bool = False  # the order decides values or rows, as in max(v), `v < w` or `ORDER BY v LIMIT 3`
+    sorts: bool = False  # it compares the values with anything but constants
+    bounds: tuple[str, ...] = ()  # the constants that it compares them with
+    null_wins: bool = False  # one null decides the result for good, as in `SELECT max(coalesce(v, 'none')) FROM t`
+    is_ordered: bool = False  # it sorts or compares them at all, if only as labels or to break ties
+
+    def misread(self, kind: str) -> bool:
+        """Whether text would give other results for values of a kind such as NUMBERS."""
+        return kind in self.misread_kinds
 
 
 def order_uses(flow: NamedFlow) -> OrderUses:
@@ -52,7 +68,7 @@ def order_uses(flow: NamedFlow) -> OrderUses:
 
     corrected = set()
     for kind in misread:
-        misreading = list(filter(_is_inequality, ordering)) if kind in _BOUNDS_FOR_TEXT else ordering
+        misreading = list(filter(is_inequality, ordering)) if kind in _BOUNDS_FOR_TEXT else ordering
         if set(map(id, misreading)) <= set(map(id, correctable_nodes(flow, kind))):
             corrected.add(kind)
     only_orders = bool(ordering) and not (has_other_uses or _is_grouped(flow))
@@ -65,15 +81,16 @@ def order_uses(flow: NamedFlow) -> OrderUses:
         only_orders,
         pivots,
         picks,
-        sorts=picks or not all(map(_is_inequality, ordering)),
+        sorts=picks or not all(map(is_inequality, ordering)),
         bounds=tuple(str(constant) for constant in constants if constant is not None),
-        null_wins=all(_picks_default(node, flow.first_query) for node in ordering),
+        null_wins=all(_picks_default(node, flow.query.queries[0]) for node in ordering),
+        is_ordered=any(_orders(node, flow) for node in flow.certain_nodes),
     )
 
 
 def correctable_nodes(flow: NamedFlow, kind: str) -> list[Tree]:
-    """The comparisons that have a clear meaning beside words, so that `mixed_rewrites.py` can correct them."""
-    own_nodes = set(map(id, walk(flow.first_query)))  # a later query only knows that the column is text
+    """The comparisons that have a clear meaning beside words, so that `compile/mixed_rewrites.py` can correct them."""
+    own_nodes = set(map(id, walk(flow.query.queries[0])))  # a later query only knows that the column is text
     nodes = [node for node in _ordering_nodes(flow) if id(node) in own_nodes]
     if kind in _BOUNDS_FOR_TEXT:
         return [node for node in nodes if _is_upper_bound(node, flow, kind)]
@@ -83,16 +100,16 @@ def correctable_nodes(flow: NamedFlow, kind: str) -> list[Tree]:
         return []  # the values are only labels
     found = [node for node in flow.certain_nodes if id(node) in own_nodes and _takes_sort_keys(node, flow)]
     # A filter such as `temp > '30'` would let ERR pass, and the results would not show that.
-    filters = [node for node in found if _is_inequality(node) and not _forms_pairs(node, flow)]
+    filters = [node for node in found if is_inequality(node) and not _forms_pairs(node, flow)]
     return [] if filters and kind == NUMBERS else found
 
 
 def _takes_sort_keys(node: Tree, flow: NamedFlow) -> bool:
     """Whether a node compares the values, and would work with a key in place of each."""
-    if _is_inequality(node):
+    if is_inequality(node):
         return any(_bounds(node, flow))
-    picked = list(filter(flow.carries, _ordered_arguments(node)))
-    if picked and not (called_name(node) in EXTREMES and len(_ordered_arguments(node)) == 1):
+    picked = list(filter(flow.carries, ordered_arguments(node)))
+    if picked and not (called_name(node) in EXTREMES and len(ordered_arguments(node)) == 1):
         return False
     if node.get('type') == 'SET_OPERATION_NODE':  # it can sort only by its result columns
         return False
@@ -116,9 +133,13 @@ def _ordering_nodes(flow: NamedFlow) -> list[Tree]:
         if called_name(node) == 'mode':  # its ORDER BY only names the values to count
             continue
         keys = _deciding_keys(node) if is_grouped else _named_sort_keys(node, flow)
-        if any(map(flow.carries, keys + _ordered_arguments(node))) or any(_bounds(node, flow)):
+        if any(map(flow.carries, keys + ordered_arguments(node))) or any(_bounds(node, flow)):
             found.append(node)
     return found
+
+
+def _orders(node: Tree, flow: NamedFlow) -> bool:
+    return any(map(flow.carries, sort_keys(node) + ordered_arguments(node))) or any(_bounds(node, flow))
 
 
 def _is_grouped(flow: NamedFlow) -> bool:
@@ -126,7 +147,7 @@ def _is_grouped(flow: NamedFlow) -> bool:
 
 
 def _picks(node: Tree, flow: NamedFlow) -> bool:
-    return any(map(flow.carries, _ordered_arguments(node) + _deciding_keys(node)))
+    return any(map(flow.carries, ordered_arguments(node) + _deciding_keys(node)))
 
 
 def _picks_default(node: Tree, query: Tree) -> bool:
@@ -146,7 +167,7 @@ def _picks_default(node: Tree, query: Tree) -> bool:
 
 def _pivots(node: Tree, flow: NamedFlow) -> bool:
     """Whether an aggregate picks among only some rows, such as those with one key."""
-    picked = list(filter(flow.carries, _ordered_arguments(node)))
+    picked = list(filter(flow.carries, ordered_arguments(node)))
     if not picked:
         return False
     has_condition = any(value['class'] == 'CASE' or called_name(value) == 'if' for value in picked)
@@ -181,9 +202,18 @@ def star_sort_positions(node: Tree, table: str) -> list[object]:
     return list(map(constant_of, order_keys(node)))
 
 
+def sorted_results(query: Tree, results: Sequence[str]) -> list[str]:
+    """Those of a query's result columns by which it sorts without naming them, with ALL or a position."""
+    keys = order_keys(query)
+    if any(key['class'] == 'STAR' for key in keys):
+        return list(results)
+    positions = list(map(constant_of, keys))
+    return [name for position, name in enumerate(results, 1) if position in positions]
+
+
 def _only_orders(reader: Tree, flow: NamedFlow) -> bool:
     """Whether a node does no more than order, group or extract the values."""
-    if 'modifiers' in reader or reader.get('type') in EXTRACTIONS or _is_inequality(reader):
+    if 'modifiers' in reader or reader.get('type') in EXTRACTIONS or is_inequality(reader):
         return True
     if function := called_name(reader):
         return function in ORDERING_FUNCTIONS or not any(map(flow.carries, arguments(reader)))
@@ -196,13 +226,9 @@ def _groups(node: Tree, flow: NamedFlow) -> bool:
     return any(flow.carries(key) for key in keys if called_name(key) not in ORDERING_FUNCTIONS)
 
 
-def _is_inequality(node: Tree) -> bool:
-    return node.get('class') == 'BETWEEN' or (node.get('class') == 'COMPARISON' and 'THAN' in node['type'])
-
-
 def _bounds(node: Tree, flow: NamedFlow) -> Iterator[tuple[str, Tree]]:
     """Yields each expression that a node compares with the values, after _LOWER or _UPPER."""
-    if not _is_inequality(node):
+    if not is_inequality(node):
         return
     if node['class'] == 'BETWEEN':
         ascending = [node['lower'], node['input'], node['upper']]
@@ -215,11 +241,6 @@ def _bounds(node: Tree, flow: NamedFlow) -> Iterator[tuple[str, Tree]]:
             yield _LOWER, smaller
         if flow.carries(smaller):
             yield _UPPER, larger
-
-
-def _ordered_arguments(node: Tree) -> list[Tree]:
-    function = called_name(node)
-    return arguments(node)[ORDERING_FUNCTIONS[function] :] if function in ORDERING_FUNCTIONS else []
 
 
 def _named_sort_keys(node: Tree, flow: NamedFlow) -> list[Tree]:
