@@ -50,7 +50,13 @@ from .read.maps import FIELDS_MAX, has_known_keys
 from .read.marked_values import read_marks
 from .read.members import PATH_SEPARATOR, collections_around, column_of_path, paths_to, type_at_path, with_members
 from .read.mixed_values import Narrowing, narrowings, type_at, with_type_at
+from .read.problems import misfit_value
 from .read.ordered_values import (
+    CODES,
+    are_signed_numbers,
+    is_date_code,
+    is_version,
+    is_word,
     FEW_NUMBERS,
     NUMBER_KINDS,
     NUMBERS,
@@ -172,6 +178,12 @@ __all__ = [
     'UNSORTED_TIMES',
     'ordered_kind',
     'ordered_values',
+    'CODES',
+    'are_signed_numbers',
+    'is_date_code',
+    'is_version',
+    'is_word',
+    'misfit_value',
     'remedy_for',
     'LATEST_EDITION',
     'LIBRARY_VARIABLE',

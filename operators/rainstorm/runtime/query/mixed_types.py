@@ -24,6 +24,10 @@ from ...sql.api import (
     Table,
     collections_around,
     paths_to,
+    is_date_code,
+    is_version,
+    is_word,
+    misfit_value,
     remedy_for,
     sampled_values,
     type_at_path,
@@ -62,7 +66,9 @@ def check_wider_types(
         before = parse_type((schema.columns or {})[name])
         after = parse_type(kind)
         _check_members(uses, name, after)
-        check_order(uses, replace(schema, ordered=schema.ordered_after(name, after)), name, after, may_correct)
+        misfit = misfit_value(problem, name)
+        if not is_version(misfit):
+            check_order(uses, replace(schema, ordered=schema.ordered_after(name, after)), name, after, may_correct, misfit)
         for path in (*paths_to(after, 'json', (name,)), *paths_to(after, 'string', (name,))):
             if _list_depth(before, path) > _list_depth(after, path) and uses.of(after, path).as_list:
                 raise _lost_list(path)
@@ -88,7 +94,7 @@ def check_sampled_type(uses: TableUses, name: str, sampled: str, chosen: str, sa
             raise _lost_list(path)
 
 
-def check_order(uses: TableUses, schema: Schema, name: str, column_type: DataType, may_correct: bool = True) -> None:
+def check_order(uses: TableUses, schema: Schema, name: str, column_type: DataType, may_correct: bool = True, misfit: str = '') -> None:
     """Raises SqlError if the query would compare the numbers or times in a column of this type as text."""
     for path in (*paths_to(column_type, 'string', (name,)), *paths_to(column_type, 'json', (name,))):
         key = PATH_SEPARATOR.join(path)
@@ -102,6 +108,10 @@ def check_order(uses: TableUses, schema: Schema, name: str, column_type: DataTyp
         is_corrected = (
             kind in order.corrected_kinds and (may_correct or was_mixed) and not _FORMATTED_NUMBER.search(example)
         )
+        if kind in order.tolerated_kinds and type_at_path(column_type, path[1:]) == ('string',):
+            other = misfit or example
+            is_admitted = other == LATER_VALUE or is_word(other)
+            is_corrected |= is_date_code(other) or (is_admitted and not schema.followed)
         if kind not in NUMBER_KINDS and type_at_path(column_type, path[1:]) == ('json',):
             is_corrected = False  # the times would have quotes
         if not ((order.misread(kind) and not is_corrected) or (is_sorted and kind in (*NUMBER_KINDS, UNSORTED_TIMES))):

@@ -18,6 +18,7 @@ from ...formats.data_types import format_type, parse_type
 from ...graph.nodes import Source
 from ...graph.query import CHANGES, ROWS
 from ...sql.api import (
+    CODES,
     COMMA_KINDS,
     COMMAS_IN_TEXT,
     CSV_OBJECTS,
@@ -241,8 +242,9 @@ class Schema:
         self.choices = {name: other for name, other in (self.choices or {}).items() if name not in columns} or None
         with_numbers = [key.removesuffix(PATH_SEPARATOR) for key, kind in columns.items() if kind == FEW_NUMBERS]
         self.ordered = dict.fromkeys(with_numbers, FEW_NUMBERS) | self.ordered
+        self.ordered |= {key.removesuffix(PATH_SEPARATOR): CODES for key, kind in columns.items() if kind == CODES}
         # A request changes how the query computes with a PostgreSQL value, but not the column's type.
-        columns = {name: kind for name, kind in columns.items() if not kind.startswith(REQUEST) and kind != FEW_NUMBERS}
+        columns = {name: kind for name, kind in columns.items() if not kind.startswith((REQUEST, FEW_NUMBERS, CODES))}
         for name, kind in columns.items():
             had = {kind, *self.tried.get(name, ())}
             if name not in map(column_of_path, self.empty):  # text has only stood in for the type of an empty member

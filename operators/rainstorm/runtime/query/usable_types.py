@@ -9,6 +9,7 @@ member, at the cost of rejecting the values that do not fit. This module tries n
 4. DuckDB rounds JSON to compare it with 30. So numbers beside an object stay JSON only if the query accepts text too.
 5. The queries that read its results must accept the type as well, unless they are invalid anyway.
 6. Scalars beside objects are text instead of JSON if the query computes with them as text (`uses/column_uses.py`).
+7. CSV numbers beside `+5` are numbers instead of text if the query orders them.
 """
 
 from __future__ import annotations
@@ -25,6 +26,8 @@ from ...sql.api import (
     Narrowing,
     SqlError,
     default_alias,
+    are_signed_numbers,
+    sampled_values,
     is_number,
     narrowings,
     needs_text,
@@ -116,9 +119,9 @@ class SampleNarrowing:
         if plan is not None and (numbers := self._numbers_in_json(plan, chosen)) is not None:
             chosen += numbers
             plan = self._compile_with(chosen)
-        if plan is not None and (texts := self._texts_in_json(plan)):
-            are_all_valid = self._is_valid([*chosen, *texts])
-            for candidate in texts:
+        if plan is not None and (preferred := self._texts_in_json(plan) + self._signed_numbers()):
+            are_all_valid = self._is_valid([*chosen, *preferred])
+            for candidate in preferred:
                 if are_all_valid or self._is_valid([*chosen, candidate]):
                     chosen.append(candidate)
             plan = self._compile_with(chosen)
@@ -243,6 +246,17 @@ class SampleNarrowing:
             for narrowing in self._narrowings(side):
                 if narrowing.kind == 'string' and narrowing.path in used_as_text:
                     found.append((side, narrowing))
+        return found
+
+    def _signed_numbers(self) -> list[Candidate]:
+        """The candidates that make numbers of ordered CSV columns with plus signs (7)."""
+        found = []
+        for side, schema in enumerate(self._schemas):
+            for name in schema.doubts if schema.is_csv and '"+' in self._samples[side] else ():
+                values = sampled_values(self._samples[side], ('string',), (name,))
+                if are_signed_numbers(values) and self._uses[side].order_of(('string',), (name,)).is_ordered:
+                    lossless = [narrowing for narrowing in self._narrowings(side) if not narrowing.misfit]
+                    found += [(side, narrowing) for narrowing in lossless if narrowing.column == name]
         return found
 
     def _is_valid(self, chosen: list[Candidate]) -> bool:

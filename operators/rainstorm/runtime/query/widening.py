@@ -19,6 +19,9 @@ from ...graph.graph import reachable
 from ...graph.query import OPTIONS, Query
 from ...sql.api import (
     ALL_PLACES,
+    CODES,
+    is_version,
+    misfit_value,
     COMMA_KINDS,
     COMMAS,
     COMMAS_IN_TEXT,
@@ -127,7 +130,7 @@ class Widening:
                 return
             if self._is_followed:  # advise the types with which the job can resume
                 columns = decimals
-        raise self._failure(side, found, self._advice(side, columns), found.columns)
+        raise self._failure(side, found, self._advice(side, columns, found.problem), found.columns)
 
     def _widen_meanings(self, side: int, found: NarrowTypes) -> None:
         """Handles a PostgreSQL enum with a new label, or a numeric with too many digits before the point.
@@ -155,9 +158,9 @@ class Widening:
         advice = f'cast the column in the query, as in {cast}, and start over with --restart'
         raise self._failure(side, found, advice, found.columns)
 
-    def _advice(self, side: int, columns: Mapping[str, str]) -> str:
+    def _advice(self, side: int, columns: Mapping[str, str], problem: str = '') -> str:
         """Recommends resuming only if `apply_declared` would accept these types."""
-        declared = self._binding(side, columns)
+        declared = self._binding(side, columns, problem)
         assert declared.plan is not None
         commas = [name for name, kind in columns.items() if kind in COMMA_KINDS]
         for table in declared.plan.inputs:
@@ -284,6 +287,8 @@ class Widening:
             # The new job's sample does not show that a column which has got its type later has had numbers.
             if name in schema.wider and kind == 'string' and schema.ordered_after(name, (kind,)).get(name) == NUMBERS:
                 learned[name + PATH_SEPARATOR] = FEW_NUMBERS
+            if kind == 'string' and not schema.is_sqlite and is_version(misfit_value(found.problem, name)):
+                learned[name + PATH_SEPARATOR] = CODES
         # A column keeps its decimal commas when it widens further.
         commas = [(name, kind) for name, kind in (schema.commas or {}).items() if learned.get(name, kind) != kind]
         problem = f'{"stdin" if table == "-" else table}: {found.problem}'

@@ -23,12 +23,17 @@ NUMBERS = 'numbers'
 FEW_NUMBERS = 'few numbers'  # the film 1917 among other titles; these never cause a refusal by themselves
 SQLITE_NUMBERS = 'SQLite numbers'  # SQLite defines their order: they precede all words
 NUMBER_KINDS = (NUMBERS, FEW_NUMBERS, SQLITE_NUMBERS)
+CODES = 'codes'  # the version 2.1 beside 2.0.1; text is their order
 ISO_TIMES = 'ISO times'  # 2026-03-01 and 2026-03-01T10:00:00Z, which sort well as text
 SPACED_TIMES = 'spaced times'  # 2026-03-01 10:00:00, likewise
 UNSORTED_TIMES = 'times'  # those with UTC offsets, or of unknown spelling
 _OFFSET = lazy_pattern(r':\d\d(\.\d+)? ?[+-](?!00)\d\d')
 # A zero before another digit, as in the code 038.9.
 _LEADING_ZERO = lazy_pattern(r'0\d')
+_VERSION = lazy_pattern(r'\d+\.\d+(\.\w|-[a-z]|(a|b|rc)\d)')  # 2.0.1, 2.1-beta, 2.1rc1
+# With more digits, it may be a phone number.
+_SIGNED_NUMBER = lazy_pattern(r'\+(0|[1-9]\d{0,6}|(0|[1-9]\d*)\.\d+)')
+_DATE_CODE = lazy_pattern(r'\d{4}-(00-\d\d|\d\d-00)')  # MySQL writes zeros for the unknown parts of a date
 
 
 class OrderedValues(NamedTuple):
@@ -51,11 +56,35 @@ def ordered_values(values: Sequence[Any], is_csv: bool) -> OrderedValues | None:
     # A broken sensor may send ERR most of the time, so the different values are counted too.
     are_varied = 2 * len(set(numbers)) > len(set(map(repr, present))) if numbers else False
     if numbers and (are_varied or 2 * len(numbers) >= len(present)):
-        return OrderedValues(NUMBERS, numbers)
+        return OrderedValues(CODES if any(map(is_version, texts)) else NUMBERS, numbers)
     times = [text for text in texts if re.fullmatch(TIME_PATTERNS['timestamptz'], text)]
     if times and 2 * len(times) >= len(present):
         return OrderedValues(_kind_of_times(times), times)
     return None
+
+
+def is_version(text: str) -> bool:
+    return _VERSION.match(text) is not None
+
+
+def is_date_code(text: str) -> bool:
+    return _DATE_CODE.match(text) is not None
+
+
+def is_word(text: str) -> bool:
+    """Whether it is no number or time in any spelling."""
+    return bool(text) and not any(map(str.isdigit, text))
+
+
+def is_signed_number(text: str) -> bool:
+    return _SIGNED_NUMBER.fullmatch(text) is not None
+
+
+def are_signed_numbers(fields: Sequence[Any]) -> bool:
+    """Whether only values such as +5 keep some CSV fields from being read as numbers."""
+    texts = [str(field) for field in fields if field not in (None, '', *MISSING)]
+    odd = [text for text in texts if _LEADING_ZERO.match(text) or not is_plain_text(text, ('double',))]
+    return bool(odd) and all(map(is_signed_number, odd))
 
 
 def _kind_of_times(times: Sequence[str]) -> str:

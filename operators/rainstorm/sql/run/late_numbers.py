@@ -24,7 +24,7 @@ from ..read.conversion import Path, converted, naming
 from ..read.empty_objects import sampled_values
 from ..read.input_formats import has_bare_values
 from ..read.members import PATH_SEPARATOR, any_member, paths_to, with_members
-from ..read.ordered_values import FEW_NUMBERS
+from ..read.ordered_values import CODES, FEW_NUMBERS
 from ..uses.orders import OrderUses
 from .guesses import Guesses, NarrowTypes
 from .mixed_columns import is_searchable
@@ -89,7 +89,7 @@ def _ordered_texts(batch: RawBatch) -> list[Path]:
         column_type = parse_type(batch.spec.columns[name])
         for path in paths_to(column_type, 'string', (name,)):
             key = PATH_SEPARATOR.join(path)
-            if key not in guesses.word_counts:
+            if key not in guesses.word_counts or guesses.ordered.get(key) == CODES:
                 continue
             order = guesses.order(column_type, path)
             if order.misread(FEW_NUMBERS) and guesses.ordered.get(key) not in order.corrected_kinds:

@@ -21,6 +21,7 @@ from ..read.empty_objects import sampled_values
 from ..read.input_formats import has_bare_values
 from ..read.members import paths_to
 from ..read.mixed_values import may_fit
+from ..read.ordered_values import is_signed_number
 from ..read.postgres_values import request_for
 from ..read.problems import is_ambiguity, is_misfit, misfit_column, misfit_of_guess, misfit_value
 from ..read.typed_rows import TypedRows
@@ -121,6 +122,8 @@ class Misfits:
             distinct_values = f'SELECT {odd} {rows} AND {odd} IS NOT NULL GROUP BY 1 ORDER BY min(rowid)'
             values = self._batch.json_values(distinct_values)
             known = self._batch.known_type(name)
+            if self._guesses.is_csv and self._guesses.order(known, (name,)).is_ordered:
+                values = [value for value in values if not is_signed_number(str(value))]
             usable_types = self._candidates.usable_types(name, known)
             wider = usable_types.for_odd_values(values, are_quotes_odd)
             if wider != known:

@@ -45,6 +45,8 @@ class OrderUses(NamedTuple):
     bounds: tuple[str, ...] = ()  # the constants that it compares them with
     null_wins: bool = False  # one null decides the result for good, as in `SELECT max(coalesce(v, 'none')) FROM t`
     is_ordered: bool = False  # it sorts or compares them at all, if only as labels or to break ties
+    # The kinds that text compares correctly with each other, so that only the place of the other values is in doubt.
+    tolerated_kinds: frozenset[str] = frozenset()
 
     def misread(self, kind: str) -> bool:
         """Whether text would give other results for values of a kind such as NUMBERS."""
@@ -61,16 +63,24 @@ def order_uses(flow: NamedFlow) -> OrderUses:
     # As text, a word lies outside any range of times. With one bound, another condition has to exclude it.
     excludes_words = has_other_uses or {side for side, _ in bounds} == {_LOWER, _UPPER}
     misread = {*NUMBER_KINDS, UNSORTED_TIMES} if ordering else set()
+    tolerated = set()
     for kind in _BOUNDS_FOR_TEXT:
         are_spelled_alike = all(_is_spelled_as(kind, bound) for _, bound in bounds)
         if bounds and not (are_spelled_alike and excludes_words):
             misread.add(kind)
+        if are_spelled_alike:
+            tolerated.add(kind)
 
     corrected = set()
     for kind in misread:
         misreading = list(filter(is_inequality, ordering)) if kind in _BOUNDS_FOR_TEXT else ordering
         if set(map(id, misreading)) <= set(map(id, correctable_nodes(flow, kind))):
             corrected.add(kind)
+    if NUMBERS in corrected and any(is_inequality(node) and not _forms_pairs(node, flow) for node in ordering):
+        corrected.remove(NUMBERS)
+        # Alone, a filter such as `temp > '30'` would let ERR pass, and the results would not show that.
+        if has_other_uses or any(side == _UPPER for side, _ in bounds):
+            tolerated.add(NUMBERS)
     only_orders = bool(ordering) and not (has_other_uses or _is_grouped(flow))
     pivots = any(_pivots(node, flow) for node in ordering)
     constants = [constant_of(bound) for _, bound in bounds]
@@ -85,6 +95,7 @@ def order_uses(flow: NamedFlow) -> OrderUses:
         bounds=tuple(str(constant) for constant in constants if constant is not None),
         null_wins=all(_picks_default(node, flow.query.queries[0]) for node in ordering),
         is_ordered=any(_orders(node, flow) for node in flow.certain_nodes),
+        tolerated_kinds=frozenset(tolerated),
     )
 
 
@@ -98,10 +109,7 @@ def correctable_nodes(flow: NamedFlow, kind: str) -> list[Tree]:
         return []
     if not nodes and kind != SQLITE_NUMBERS:
         return []  # the values are only labels
-    found = [node for node in flow.certain_nodes if id(node) in own_nodes and _takes_sort_keys(node, flow)]
-    # A filter such as `temp > '30'` would let ERR pass, and the results would not show that.
-    filters = [node for node in found if is_inequality(node) and not _forms_pairs(node, flow)]
-    return [] if filters and kind == NUMBERS else found
+    return [node for node in flow.certain_nodes if id(node) in own_nodes and _takes_sort_keys(node, flow)]
 
 
 def _takes_sort_keys(node: Tree, flow: NamedFlow) -> bool:
