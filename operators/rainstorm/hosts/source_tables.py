@@ -18,8 +18,6 @@ A *guessed* column is one whose type may widen while the job runs.
 
 from __future__ import annotations
 
-import re
-
 from .._dataclass import replace
 from .._patterns import lazy_pattern
 from ..formats.data_types import format_type, parse_type
@@ -28,8 +26,7 @@ from ..graph.query import CHANGES, MESSAGES, ROWS, Query, TableClock
 from ..runtime.query.declarations import declared_types
 from ..runtime.query.planning import compile_known
 from ..runtime.query.schema import Choice
-from ..sql.api import index_of
-from ..sql.api import SqlError
+from ..sql.api import SqlError, index_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

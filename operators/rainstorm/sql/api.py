@@ -15,14 +15,11 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 from .compile.awaited import awaited_tables
-from .uses.column_uses import TableUses, Uses, cast_columns, text_uses
-from .uses.query_index import QueryIndex, index_of
 from .compile.compiler import compile_query
 from .compile.conversions import can_convert, can_give_types, needed_spellings, needs_text
 from .compile.copied_columns import copied_columns, loaded_columns
 from .compile.doubts import LATER_VALUE, late_order_warnings, remedy_for
 from .compile.filenames import FILENAME
-from .script.limits import deep_recursion
 from .compile.outline import Outline, find_tables, is_row_by_row, outline_of
 from .compile.partitioning import SLOTS
 from .compile.references import Reference
@@ -50,28 +47,31 @@ from .read.maps import FIELDS_MAX, has_known_keys
 from .read.marked_values import read_marks
 from .read.members import PATH_SEPARATOR, collections_around, column_of_path, paths_to, type_at_path, with_members
 from .read.mixed_values import Narrowing, narrowings, type_at, with_type_at
-from .read.problems import misfit_value
 from .read.ordered_values import (
     CODES,
-    are_signed_numbers,
-    is_date_code,
-    is_version,
-    is_word,
     FEW_NUMBERS,
     NUMBER_KINDS,
     NUMBERS,
     SQLITE_NUMBERS,
     UNSORTED_TIMES,
+    are_signed_numbers,
+    is_date_code,
+    is_version,
+    is_word,
     ordered_kind,
     ordered_values,
 )
 from .read.postgres_values import ALL_PLACES, FEWER_PLACES
+from .read.problems import misfit_value
 from .read.results import Lines, ResultForm
 from .read.spellings import ambiguous_columns
 from .read.watched_values import watchable_columns
 from .read.whole_values import are_maps, as_column
 from .read.wider_types import common_type, is_number, with_text_for_null
+from .script.limits import deep_recursion
 from .script.loads import Load
+from .uses.column_uses import TableUses, Uses, cast_columns, text_uses
+from .uses.query_index import QueryIndex, index_of
 
 if TYPE_CHECKING:
     from .compile.views import (

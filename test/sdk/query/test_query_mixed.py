@@ -13,7 +13,7 @@ from query_task import Task
 from rainstorm.formats.data_types import parse_type
 from rainstorm.runtime.query import late_objects
 from rainstorm.runtime.query.result_form import TYPED, ResultReaders
-from rainstorm.sql.api import JSON_LINES, TableUses, Table, View, compile_query
+from rainstorm.sql.api import JSON_LINES, Table, TableUses, View, compile_query
 from rainstorm.sql.run import batch
 from rainstorm.sql.run.few_rows import BATCHES_BEFORE_PLANNING
 from soak import scaled

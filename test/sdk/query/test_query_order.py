@@ -14,8 +14,8 @@ from rainstorm._errors import UnsupportedError
 from rainstorm.sql.api import TableUses
 from rainstorm.sql.compile import compiler, mixed_rewrites
 from rainstorm.sql.read.ordered_values import ISO_TIMES, NUMBERS
-from rainstorm.sql.uses.orders import OrderUses
 from rainstorm.sql.run import late_numbers
+from rainstorm.sql.uses.orders import OrderUses
 from soak import scaled
 
 FILTER = "SELECT v AS r FROM t WHERE v > '50'"
@@ -27,9 +27,9 @@ def splits(table):
 
 
 class OddValues(unittest.TestCase):
-    def test_without_the_check_nine_is_above_fifty(self):
+    def test_without_the_check_a_word_is_above_fifty(self):
         with mock.patch.object(OrderUses, 'misread', return_value=False):
-            self.assertEqual(column(rebuilt(FILTER, table_of(9, 100, 'ERR'))), ['9', 'ERR'])
+            self.assertEqual(column(rebuilt(FILTER, table_of(9, 100, 'ERR'))), ['100', 'ERR'])
 
 
 class Corrections(unittest.TestCase):

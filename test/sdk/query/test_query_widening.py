@@ -16,8 +16,8 @@ from rainstorm.runtime.query import widening
 from rainstorm.runtime.query.binding import Binding
 from rainstorm.runtime.query.state import ViewState
 from rainstorm.sql.api import JSON_LINES, Csv, Guesses, NarrowTypes, Plan, Table, View, compile_query
-from rainstorm.sql.uses.orders import OrderUses
 from rainstorm.sql.read.wider_types import common_type
+from rainstorm.sql.uses.orders import OrderUses
 from rainstorm.state.store import IncompatibleStateError
 
 

@@ -11,9 +11,6 @@ In the sample, that value would have made it JSON. The first of these rules that
 
 from __future__ import annotations
 
-import re
-
-from ..._patterns import lazy_pattern
 from ..._warnings import warn
 from ...formats.data_types import format_type, parse_type
 from ...sql.api import PATH_SEPARATOR, NarrowTypes, index_of, with_members, with_nulls
@@ -27,7 +24,6 @@ if TYPE_CHECKING:
     from ...sql.api import Guesses, Uses
 
     Path = tuple[str, ...]
-
 
 
 class LateObjects(EmptyColumns):

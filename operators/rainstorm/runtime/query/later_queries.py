@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ..._dataclass import replace
 from ...graph.query import Query
-from ...sql.api import TableUses, SqlError
+from ...sql.api import SqlError, TableUses
 from .binding import Binding
 from .planning import compile_known
 from .schema import Schema

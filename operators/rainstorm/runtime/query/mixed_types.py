@@ -23,11 +23,11 @@ from ...sql.api import (
     SqlError,
     Table,
     collections_around,
-    paths_to,
     is_date_code,
     is_version,
     is_word,
     misfit_value,
+    paths_to,
     remedy_for,
     sampled_values,
     type_at_path,
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from ...formats.data_types import DataType
-    from ...sql.api import TableUses, Plan
+    from ...sql.api import Plan, TableUses
     from .schema import Schema
 
 # 1,200.50 and $5 are no words, so it would be wrong to count them as larger than any number.
@@ -68,7 +68,9 @@ def check_wider_types(
         _check_members(uses, name, after)
         misfit = misfit_value(problem, name)
         if not is_version(misfit):
-            check_order(uses, replace(schema, ordered=schema.ordered_after(name, after)), name, after, may_correct, misfit)
+            check_order(
+                uses, replace(schema, ordered=schema.ordered_after(name, after)), name, after, may_correct, misfit
+            )
         for path in (*paths_to(after, 'json', (name,)), *paths_to(after, 'string', (name,))):
             if _list_depth(before, path) > _list_depth(after, path) and uses.of(after, path).as_list:
                 raise _lost_list(path)
@@ -94,7 +96,9 @@ def check_sampled_type(uses: TableUses, name: str, sampled: str, chosen: str, sa
             raise _lost_list(path)
 
 
-def check_order(uses: TableUses, schema: Schema, name: str, column_type: DataType, may_correct: bool = True, misfit: str = '') -> None:
+def check_order(
+    uses: TableUses, schema: Schema, name: str, column_type: DataType, may_correct: bool = True, misfit: str = ''
+) -> None:
     """Raises SqlError if the query would compare the numbers or times in a column of this type as text."""
     for path in (*paths_to(column_type, 'string', (name,)), *paths_to(column_type, 'json', (name,))):
         key = PATH_SEPARATOR.join(path)

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import json
-import re
 from typing import NamedTuple
 
-from ..._patterns import lazy_pattern
 from ...formats.data_types import parse_type
 from ...sql.api import FEW_NUMBERS, PATH_SEPARATOR, index_of, ordered_values, paths_to, sampled_values
 
@@ -15,7 +13,6 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping
 
     Path = tuple[str, ...]
-
 
 
 def text_paths(columns: Mapping[str, str], empty: Collection[str]) -> list[str]:

@@ -9,7 +9,6 @@ an example such as '$1,200.50', or '' if the path has had no value.
 
 from __future__ import annotations
 
-import re
 from typing import NamedTuple
 
 from ..._dataclass import asdict, dataclass, field, replace
@@ -35,20 +34,20 @@ from ...sql.api import (
     Narrowing,
     Plan,
     Spelling,
+    Uses,
     ambiguous_columns,
     are_maps,
     as_column,
     column_of_path,
     deep_recursion,
     has_known_keys,
+    index_of,
     infer_columns,
     is_number,
     named_objects,
     null_paths,
     ordered_kind,
     paths_to,
-    Uses,
-    index_of,
     type_at_path,
     with_members,
     with_points,
@@ -185,7 +184,9 @@ class Schema:
             for name in maps:
                 if structs[name] == inferred[name]:
                     continue
-                reads_by_name = bool(sql) and Uses(index_of(sql), (name,), parse_type(inferred[name])).reads_only_members
+                reads_by_name = (
+                    bool(sql) and Uses(index_of(sql), (name,), parse_type(inferred[name])).reads_only_members
+                )
                 shows = 'never' if reads_by_name else 'always'
                 as_map = Choice(inferred[name], _doubts_of(name, doubts), shows)
                 as_struct = Choice(structs[name], _doubts_of(name, struct_doubts), shows)

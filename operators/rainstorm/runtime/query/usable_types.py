@@ -17,21 +17,20 @@ from __future__ import annotations
 from contextlib import suppress
 
 from ..._dataclass import replace
-from ..._patterns import lazy_pattern
 from ...formats.data_types import format_type, parse_type
 from ...graph.query import OPTIONS
 from ...sql.api import (
     PATH_SEPARATOR,
-    TableUses,
     Narrowing,
     SqlError,
-    default_alias,
+    TableUses,
     are_signed_numbers,
-    sampled_values,
+    default_alias,
     is_number,
     narrowings,
     needs_text,
     paths_to,
+    sampled_values,
     sql_type,
     type_at,
     unknown_name,

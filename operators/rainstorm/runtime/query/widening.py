@@ -20,8 +20,6 @@ from ...graph.query import OPTIONS, Query
 from ...sql.api import (
     ALL_PLACES,
     CODES,
-    is_version,
-    misfit_value,
     COMMA_KINDS,
     COMMAS,
     COMMAS_IN_TEXT,
@@ -36,6 +34,8 @@ from ...sql.api import (
     SqlError,
     can_convert,
     default_alias,
+    is_version,
+    misfit_value,
     needed_spellings,
     sql_type,
 )

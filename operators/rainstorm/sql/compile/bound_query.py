@@ -23,21 +23,21 @@ from ..duckdb.text import commas, distinct_names, identifier
 from ..duckdb.types import DataType, to_duck
 from ..plan import Table
 from ..read.new_fields import widened
+from ..script.limits import check_width
 from ..script.window_calls import explained
 from ..translate.trees import Trees
+from ..uses.objects import reads_whole_values
+from ..uses.query_index import QueryIndex
 from .aliases import place_of_duplicate
 from .doubts import TYPES_TO_TRY, doubts_in, explain_doubt, remedy_for
 from .filenames import with_filenames
 from .late_rows import late_name, late_table, obstacle_to_late_rows
-from ..script.limits import check_width
 from .lists import as_text, numbers_of, with_numbers
 from .mixed_rewrites import with_mixed_values
 from .outputs import output_columns
 from .references import Query, Reference, input_name
 from .suspects import is_about_text, with_owners, with_type
 from .timed_tables import check_passed_time, check_time_type, spell_view_times, with_time
-from ..uses.query_index import QueryIndex
-from ..uses.objects import reads_whole_values
 
 if TYPE_CHECKING:
     from ..translate.translation import Translation

@@ -27,9 +27,12 @@ from ..meaning import json_meanings
 from ..plan import LATEST_EDITION, LEVEL_COST, RESULT, Output, Plan, Table
 from ..read.new_fields import known_fields
 from ..script.copies import check_key
+from ..script.limits import deep_recursion
 from ..script.script import output_name, with_materialized_views
 from ..translate.nullability import Nullability
 from ..translate.trees import Trees
+from ..uses.column_uses import Uses
+from ..uses.query_index import QueryIndex
 from .bound_query import BoundQuery
 from .builder import Builder
 from .clock import check_no_marker
@@ -39,13 +42,11 @@ from .doubts import cast_warnings, text_order_warnings
 from .folded_columns import folded_columns
 from .inputs import inputs_of
 from .join_order import is_lateral
-from ..script.limits import deep_recursion
 from .lists import list_warnings
 from .lookups import ChangingStream, Lookups, refuse_recomputing
 from .maintained import ALL_RULES, LaterRules, with_kept_sinks
 from .money import trying_money_as_text
 from .notes import Notes
-from ..uses.column_uses import Uses
 from .outputs import cte_columns
 from .passed_time import compile_passing_time, result_floors, timed_like
 from .places import repeatable
@@ -57,7 +58,6 @@ from .result_store import result_rows
 from .sessions import with_session_markers
 from .sorted_rows import Sorted
 from .sources import source
-from ..uses.query_index import QueryIndex
 
 
 @deep_recursion()

@@ -18,10 +18,9 @@ from ..duckdb.types import DataType
 from ..plan import RESULT, Input, Plan
 from ..read.members import paths_to, with_members
 from ..read.wider_types import common_type, is_number
-from ..script.script import read_script
 from ..uses.query_index import index_of
-from .tiers import has_tiers
 from ..uses.value_flow import ValueFlow, dependent_nodes, is_joined_by_name
+from .tiers import has_tiers
 
 # Functions that only count values or pass them on.
 _OF_ANY_TYPE = frozenset('count first last any_value lag lead first_value last_value'.split())

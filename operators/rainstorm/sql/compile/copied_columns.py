@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 
 from ..duckdb.scratch import scratch_database
-from ..duckdb.syntax import Syntax, Tree, ctes_of, walk
+from ..duckdb.syntax import Syntax, ctes_of, walk
 from ..uses.copies import copied_by
 from .references import Query, input_name
 

@@ -9,18 +9,16 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 
 from ..._dataclass import replace
-from ..duckdb.scratch import scratch_database
-from ..duckdb.syntax import Syntax, Tree, arguments, member_name, order_keys, walk
+from ...formats.data_types import parse_type
+from ..duckdb.syntax import Tree, member_name, walk
 from ..duckdb.text import distinct_names
 from ..plan import Plan, Table
-from ..read.members import PATH_SEPARATOR, column_of_path
-from ..read.spellings import AMBIGUOUS
-from ...formats.data_types import parse_type
-from ..read.members import type_at_path
+from ..read.members import PATH_SEPARATOR, column_of_path, type_at_path
 from ..read.ordered_values import NUMBER_KINDS
+from ..read.spellings import AMBIGUOUS
 from ..uses.column_uses import Uses
 from ..uses.orders import correctable_nodes, sorted_results
 from ..uses.query_index import QueryIndex, index_of

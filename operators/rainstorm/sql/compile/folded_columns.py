@@ -12,10 +12,8 @@ from copy import deepcopy
 from ..duckdb.errors import DuckError, UnreadablePlan
 from ..duckdb.optimizers import FOR_PLANNING, WITHOUT_FOLDING, allow_optimizers
 from ..duckdb.syntax import Tree, function_name, walk
-from ..duckdb.text import distinct_names
-from ..plan import Table
-from .bound_query import BoundQuery
 from ..uses.query_index import QueryIndex
+from .bound_query import BoundQuery
 from .reader import used_columns
 from .references import input_name
 

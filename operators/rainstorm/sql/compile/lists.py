@@ -10,8 +10,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from ..._dataclass import replace
-from ..._patterns import lazy_pattern
-from ..duckdb.syntax import Tree, arguments, case_results, constant_of, function_name, order_keys, walk
 from ..plan import Plan, Table
 from ..uses.column_uses import Uses
 from ..uses.query_index import QueryIndex

@@ -16,7 +16,7 @@ from ...formats.data_types import parse_type
 from ..duckdb.syntax import Tree, arguments, constant_of, walk
 from ..plan import Table
 from ..read.conversion import Path
-from ..read.members import PATH_SEPARATOR, collections_around, paths_to
+from ..read.members import PATH_SEPARATOR, paths_to
 from ..read.ordered_values import ISO_TIMES, SPACED_TIMES
 from ..translate.trees import GROUP_BY_ALL, Trees
 from ..uses.column_uses import Uses

@@ -17,11 +17,11 @@ from ..duckdb.functions import AGGREGATE_MACROS
 from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, function_name, walk
 from ..script.copies import Destination
+from ..script.limits import deep_recursion
 from ..script.loads import Load
 from ..script.statements import statements_of
-from .clock_calls import clock_calls
 from ..uses.query_index import QueryIndex
-from ..script.limits import deep_recursion
+from .clock_calls import clock_calls
 from .places import repeatable
 from .references import Query, Reference
 from .select_kinds import depends_on_order

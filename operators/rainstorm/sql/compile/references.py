@@ -18,12 +18,12 @@ from ..duckdb.errors import DuckError, SqlError, at_place
 from ..duckdb.functions import AGGREGATE_MACROS, AGGREGATES, CLOCK_KEYWORDS, TABLE_FUNCTIONS, VOLATILE
 from ..duckdb.syntax import Syntax, Tree, arguments, columns_in, constant_of, function_name, is_constant, walk
 from ..duckdb.text import default_alias, literal
+from ..script.limits import check_size, check_tree
 from ..script.lookups import tables_by_side
 from ..script.script import read_script
 from .clock_calls import clock_calls
 from .csv_options import SOURCE_USAGE, csv_arguments, lines_arguments, source_options
 from .late_rows import LATE_USAGE, LateView, late_name
-from ..script.limits import check_size, check_tree
 from .timed_views import TimedViews
 
 _QUERY_NODES = ('SELECT_NODE', 'SET_OPERATION_NODE', 'RECURSIVE_CTE_NODE', 'CTE_NODE')

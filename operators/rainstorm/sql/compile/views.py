@@ -23,9 +23,9 @@ from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, walk
 from ..duckdb.text import commas, distinct_names
 from ..plan import RESULT, Operator, Plan, Table
+from ..script.limits import deep_recursion
 from ..script.script import output_name
 from .compiler import NotedPlan, compile_with_notes
-from ..script.limits import deep_recursion
 from .notes import StoreNote
 from .references import Query, input_name
 from .timed_views import TIMED_CTE

@@ -12,8 +12,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import chain
 
+from ...formats.data_types import parse_type
 from ..duckdb.text import columns, commas, distinct_names, identifier
+from ..duckdb.types import to_duck
 from ..plan import Table
+from ..uses.query_index import QueryIndex, is_unnamed
 from .bound_query import BoundQuery
 from .builder import Builder
 from .clock_calls import at_clock
@@ -22,9 +25,6 @@ from .general_rule import Recomputation, recompute
 from .outputs import tagged_query, untagged
 from .references import input_name
 from .relation import Relation
-from ...formats.data_types import parse_type
-from ..duckdb.types import to_duck
-from ..uses.query_index import QueryIndex, is_unnamed
 
 
 def recomputed_outputs(
@@ -71,7 +71,7 @@ def _without_collations(query: str, types: Sequence[str]) -> str:
 
 
 def stored_columns(query: QueryIndex, table: Table) -> set[int]:
-    """The positions of all columns but the unread ones of a PostgreSQL type that DuckDB lacks. There is at least one."""
+    """The positions of all columns but unread ones of a PostgreSQL type that DuckDB lacks. There is at least one."""
     read = table.columns if any(map(is_unnamed, query.nodes)) else query.read_among(table.columns)
     return {n for n, column in enumerate(table.columns) if column in read or column not in table.meanings} or {0}
 

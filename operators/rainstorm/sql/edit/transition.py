@@ -18,12 +18,12 @@ from collections.abc import Collection, Sequence
 from ..._dataclass import dataclass, field, replace
 from ..._time import iso
 from ...formats.data_types import parse_type
-from ..script.limits import deep_recursion
 from ..duckdb.database import UTC
 from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax
 from ..plan import TIME, Plan
 from ..read.wider_types import common_type, is_number
+from ..script.limits import deep_recursion
 from .handover import Handover
 from .kept_stores import KeptStores
 from .old_versions import Inexact, OldVersions

@@ -27,8 +27,8 @@ from ..plan import Input
 from ..read.conversion import Path, converted, is_nested, naming
 from ..read.empty_columns import with_nulls
 from ..read.input_formats import Blocks, Format, has_bare_values
-from ..uses.column_uses import Uses
 from ..read.members import any_member, collections_around, paths_to, type_at_path, with_members
+from ..uses.column_uses import Uses
 from .guesses import Guesses, NarrowTypes, ObjectsInText
 
 # No writer escapes a character in such a key, so it can be found in the bytes of a batch.

@@ -153,7 +153,8 @@ class Uses:
     @deep_recursion()
     def is_only_copied(self, known: Collection[str]) -> bool:
         """Whether no use may need a number or a time. `known` has the names of the input columns."""
-        return not is_joined_by_name(self.query, self._name) and only_copies(DerivedFlow(self.query, [self._name], known))
+        flow = DerivedFlow(self.query, [self._name], known)
+        return only_copies(flow) and not is_joined_by_name(self.query, self._name)
 
     @deep_recursion()
     def strings_beside(self, known: Collection[str]) -> list[str]:

@@ -18,7 +18,14 @@ from .value_flow import DerivedFlow
 _COPYING = frozenset('count first last any_value lag lead list array_agg string_agg concat ||'.split())
 _NUMBER = lazy_pattern(r'[-+.\d]*\d')
 _COPYING_TYPES = ('COLUMN_REF', 'STAR', 'OPERATOR_IS_NULL', 'OPERATOR_IS_NOT_NULL')
-_MATCHING_TYPES = ('COMPARE_EQUAL', 'COMPARE_NOTEQUAL', 'COMPARE_IN', 'COMPARE_NOT_IN', 'OPERATOR_COALESCE', 'CASE_EXPR')
+_MATCHING_TYPES = (
+    'COMPARE_EQUAL',
+    'COMPARE_NOTEQUAL',
+    'COMPARE_IN',
+    'COMPARE_NOT_IN',
+    'OPERATOR_COALESCE',
+    'CASE_EXPR',
+)
 _MATCHING_FUNCTIONS = ('nullif', 'ifnull', 'if')
 TEXT_TYPES = frozenset(('varchar', 'text', 'string'))
 # The members of a star's node that make it more than `*` or `* EXCLUDE (name)`.

@@ -7,7 +7,16 @@ from enum import Enum, auto
 
 from ..._patterns import lazy_pattern
 from ..duckdb.syntax import Tree, arguments, constant_of, is_constant
-from .operands import EXTRACTIONS, LENGTH_FUNCTIONS, alternatives, called_name, cast_types, compares_rows, operands_of, sort_keys
+from .operands import (
+    EXTRACTIONS,
+    LENGTH_FUNCTIONS,
+    alternatives,
+    called_name,
+    cast_types,
+    compares_rows,
+    operands_of,
+    sort_keys,
+)
 from .query_index import takes_json
 from .value_flow import ValueFlow
 

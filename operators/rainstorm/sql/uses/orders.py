@@ -13,15 +13,18 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from ..duckdb.syntax import Tree, arguments, constant_of, ctes_of, member_name, order_keys, walk
-from ..read.ordered_values import (
-    ISO_TIMES,
-    NUMBER_KINDS,
-    NUMBERS,
-    SPACED_TIMES,
-    SQLITE_NUMBERS,
-    UNSORTED_TIMES)
+from ..read.ordered_values import ISO_TIMES, NUMBER_KINDS, NUMBERS, SPACED_TIMES, SQLITE_NUMBERS, UNSORTED_TIMES
 from .named_flow import NamedFlow
-from .operands import ORDERING_FUNCTIONS, is_inequality, ordered_arguments, EXTRACTIONS, called_name, grouping_keys, operands_of, sort_keys
+from .operands import (
+    EXTRACTIONS,
+    ORDERING_FUNCTIONS,
+    called_name,
+    grouping_keys,
+    is_inequality,
+    operands_of,
+    ordered_arguments,
+    sort_keys,
+)
 
 _DATE = r'\d{4}(-\d\d){0,2}'  # or its beginning, such as 2026-03
 # For each kind of times, the constants that compare with them alike as text and as times.

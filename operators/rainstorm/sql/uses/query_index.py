@@ -11,7 +11,15 @@ from ..duckdb.syntax import Syntax, Tree, arguments, constant_of, is_constant, m
 from ..duckdb.text import distinct_names
 from ..script.limits import deep_recursion
 from ..script.script import read_script
-from .operands import called_name, cast_types, is_inequality, order_items, ordered_arguments, reads_all_columns, united_columns
+from .operands import (
+    called_name,
+    cast_types,
+    is_inequality,
+    order_items,
+    ordered_arguments,
+    reads_all_columns,
+    united_columns,
+)
 
 # Stands for the columns that a node uses without naming them.
 ANY_NAME = '*'

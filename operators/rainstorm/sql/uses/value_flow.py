@@ -11,7 +11,15 @@ from collections.abc import Collection, Iterator
 
 from ..duckdb.syntax import Tree, arguments, function_name, member_name, walk
 from ..script.windows import HAS_SAME_NAMES
-from .operands import EXTRACTIONS, called_name, passed_operands, read_operands, reads_all_columns, select_lists, united_columns
+from .operands import (
+    EXTRACTIONS,
+    called_name,
+    passed_operands,
+    read_operands,
+    reads_all_columns,
+    select_lists,
+    united_columns,
+)
 from .query_index import QueryIndex, column_aliases, is_unnamed
 
 # These return their first argument, but only after comparing its values.
