@@ -13,6 +13,7 @@ import {
   type JobSpec,
   jobSettingsSchema,
   type LetterRanges,
+  type SchemaDraft,
   storedSpec,
   type Upload,
   uploadSchema,
@@ -218,6 +219,8 @@ export interface RetryRequest {
 
 export interface ExplainedJob {
   readonly plan: ExplainedPlan;
+  /** Only for `plan --write-schema`. */
+  readonly schema?: SchemaDraft;
   readonly notes: readonly string[];
 }
 

@@ -105,6 +105,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
     'emit',
     'refresh',
     'timeZone',
+    'schema',
     'strict',
     'requireColumns',
     'requireUnchanged',

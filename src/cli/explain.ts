@@ -50,10 +50,10 @@ function expectedFault(error: unknown): Fault {
 
 async function explainHere(own: JobSpec, { flags }: CommandLine, io: Io): Promise<ExplainedJob> {
   const written = withSourcePaths(own, flags.source ?? [], io.cwd);
-  const { spec, notes } = await previewJob(written, io.clock, () =>
+  const { spec, notes, schema } = await previewJob(written, io.clock, () =>
     io.stdin.isTTY ? null : io.stdin,
   );
-  return { plan: explainPlan(spec, guaranteesOf(spec)), notes };
+  return { plan: explainPlan(spec, guaranteesOf(spec)), notes, ...(schema && { schema }) };
 }
 
 async function explainThere(

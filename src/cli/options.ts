@@ -93,6 +93,14 @@ export const options = {
     '--types LIST',
     "types of a query's input columns (zip=VARCHAR), or of a Python file's Parquet output (id=int64)",
   ),
+  schema: text(
+    '--schema FILE',
+    'take the formats and types of the sources from FILE, and infer none',
+  ),
+  writeSchema: text(
+    '--write-schema FILE',
+    'write the formats and types of the sources to FILE, for --schema',
+  ),
   spreadsheet: flag('--spreadsheet', 'write CSV cells that look like formulas as text'),
   tasks: count(
     '--tasks N',

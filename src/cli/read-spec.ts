@@ -20,13 +20,15 @@ import {
   refusePassword,
   sinkSpecs,
   suggest,
+  withSchema,
   withSettings,
 } from '../job/index.ts';
 import { isStream } from '../operator/index.ts';
-import type { CommandLine } from './command-line.ts';
+import { type CommandLine, kebabCase } from './command-line.ts';
 import { type Io, write } from './io.ts';
 import { settingsOf } from './job-settings.ts';
 import { queryJob } from './query-job.ts';
+import { readSchema } from './schema-files.ts';
 import { outputNameWarning, streamJob } from './stream-job.ts';
 
 /** Names that a job file is never given. */
@@ -39,6 +41,8 @@ const SCRIPT_OPTIONS = [
   'format',
   'columns',
   'types',
+  'schema',
+  'writeSchema',
   'spreadsheet',
   'tasks',
   'follow',
@@ -52,7 +56,8 @@ export function isScript(file: string): boolean {
 /** The job that `line` names. */
 export async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
   for (const word of [...line.words, line.flags.to ?? '']) refusePassword(word);
-  return tagConnectors(withSettings(await writtenSpec(line, io), settingsOf(line.flags)));
+  const spec = withSettings(await writtenSpec(line, io), settingsOf(line.flags));
+  return tagConnectors(withSchema(spec, await readSchema(line.flags, io.cwd)));
 }
 
 async function writtenSpec(line: CommandLine, io: Io): Promise<JobSpec> {
@@ -125,7 +130,7 @@ function refuseScriptArguments(line: CommandLine, io: Io): void {
   const option = SCRIPT_OPTIONS.find((name) => line.given.includes(name));
   if (data.length > 0 || option !== undefined) {
     if (!existsSync(resolve(io.cwd, job))) throw fault('USAGE', { problem: noFile(job, io.cwd) });
-    const given = option === undefined ? data[0] : `--${option}`;
+    const given = option === undefined ? data[0] : `--${kebabCase(option)}`;
     throw fault('USAGE', {
       problem: `${given} can only be used with a Python file, not with a job file`,
     });

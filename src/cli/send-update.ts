@@ -17,6 +17,7 @@ import { type Io, write } from './io.ts';
 import { freshnessOf, refreshOf, settingsOf } from './job-settings.ts';
 import { packageFor } from './job-upload.ts';
 import { isScript } from './read-spec.ts';
+import { readSchema } from './schema-files.ts';
 import { showTransfer } from './transfer.ts';
 
 export interface Change {
@@ -44,7 +45,7 @@ export async function sendUpdate(
     if (isScript(line.words[1])) checkScript(stored, file);
     else spec = isCluster ? clusterSpec(file) : file;
   }
-  const settings = spec === null ? changedSettings(line) : null;
+  const settings = spec === null ? await changedSettings(line, io) : null;
   const { dropState = [], quiet } = line.flags;
   const request = {
     job,
@@ -78,9 +79,10 @@ export async function sendUpdate(
   return service.update({ ...request, manifest: local.manifest });
 }
 
-function changedSettings({ flags }: CommandLine): JobSettings | null {
-  const settings = settingsOf(flags);
-  return flags.refresh === undefined ? settings : { ...settings, ...refreshOf(flags) };
+async function changedSettings({ flags }: CommandLine, io: Io): Promise<JobSettings | null> {
+  const schema = await readSchema(flags, io.cwd);
+  const settings = { ...settingsOf(flags), ...refreshOf(flags), ...(schema && { schema }) };
+  return Object.keys(settings).length === 0 ? null : settings;
 }
 
 /** The boolean options that are set. */

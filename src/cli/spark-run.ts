@@ -20,6 +20,8 @@ import {
   QUERY_SCRIPT,
   queryExitCode,
   queryVariables,
+  SCHEMA_MISMATCH_EXIT,
+  schemaVariable,
   sqlEnvironment,
   startsStream,
   withStartup,
@@ -30,6 +32,7 @@ import type { Io } from './io.ts';
 import { settingsOf } from './job-settings.ts';
 import type { FlagName } from './options.ts';
 import { queryOptions } from './query-job.ts';
+import { readSchema } from './schema-files.ts';
 
 /** The options that the driver takes; it has the same ones under `spark-submit`. */
 const DRIVER_OPTIONS: readonly FlagName[] = [
@@ -76,13 +79,21 @@ export async function runOnSpark(line: CommandLine, io: Io): Promise<ExitCode> {
   await checkJob(job, line);
   const file = job.isFile ? relative(io.cwd, job.path) : null;
   const queryEnv = job.isSql ? queryEnvironment(line, file) : {};
+  const schema = await readSchema(line.flags, io.cwd);
 
   const folder = await mkdtemp(join(tmpdir(), 'rainstorm-spark-'));
   try {
     const driver = await prepareDriver(job, folder, io);
     const args = ['-B', driver.script, ...options, '--', ...job.inputs];
-    const env = { ...io.env, ...queryEnv, ...driver.env, RAINSTORM_SPARK: master };
+    const env = {
+      ...io.env,
+      ...queryEnv,
+      ...schemaVariable(schema),
+      ...driver.env,
+      RAINSTORM_SPARK: master,
+    };
     const code = await runProcess(driver.python, args, env, io);
+    if (schema !== undefined && code === SCHEMA_MISMATCH_EXIT) return 2;
     return job.isSql ? queryExitCode(code) : code;
   } finally {
     await rm(folder, { recursive: true, force: true });
@@ -159,7 +170,7 @@ function queryEnvironment(
 function driverOptions({ flags, given }: CommandLine, skipped: readonly FlagName[]): string[] {
   const args: string[] = [];
   for (const name of new Set(given)) {
-    if (name === 'spark' || skipped.includes(name)) continue;
+    if (name === 'spark' || name === 'schema' || skipped.includes(name)) continue;
     const option = `--${kebabCase(name)}`;
     if (!DRIVER_OPTIONS.includes(name))
       throw usage(`${option} does not apply to --spark; leave it out`);

@@ -148,6 +148,11 @@ export const faultTable = {
     exit: 2,
     says: 'the job file {path} is invalid: {problems}',
   },
+  SCHEMA_FILE_INVALID: {
+    domain: 'user',
+    exit: 2,
+    says: 'the schema file {path} is invalid; correct line {line}: {problem}',
+  },
   JOB_SPEC_INVALID: {
     domain: 'internal',
     exit: 1,

@@ -37,7 +37,8 @@ const location = z
   .min(1)
   .refine((text) => locationProblem(text) === null);
 
-function isEncoding(label: string): boolean {
+export function isEncoding(label: string): boolean {
+  if (label === 'auto' || label === 'bytes') return true;
   try {
     return new TextDecoder(label).encoding !== '';
   } catch {
@@ -90,10 +91,7 @@ export function sourceList<T extends z.core.$ZodLooseShape>(
         'true (the first row is the header), false, or a list of column names (default: detected from the file)',
       ),
       encoding: field(
-        z
-          .string()
-          .refine((label) => label === 'auto' || label === 'bytes' || isEncoding(label))
-          .default(defaults.encoding),
+        z.string().refine(isEncoding).default(defaults.encoding),
         'The character encoding',
         'an encoding such as utf-8, utf-16le, windows-1252 or macintosh (default: detected from the file)',
       ),

@@ -207,9 +207,11 @@ export {
   TASKS_MAX,
 } from './job-schema.ts';
 export {
+  draftsSchema,
   type JobSettings,
   jobSettingsSchema,
   NO_ARGUMENTS_VARIABLE,
+  withSchema,
   withSettings,
 } from './job-settings.ts';
 export {
@@ -332,6 +334,15 @@ export {
   TaskRetries,
 } from './retries.ts';
 export { COLUMNS_MAX, NAME_FORM, NAME_MAX } from './schema-fields.ts';
+export {
+  type DraftEntry,
+  type SchemaDraft,
+  type SchemaEntry,
+  type StageSchema,
+  schemaOption,
+  type TableDraft,
+} from './schema-file.ts';
+export { formatSchemaFile, parseSchemaFile } from './schema-text.ts';
 export { readerOfSource, sendingSources, sourcesReadBy, withGroups } from './shared-sources.ts';
 export { joinShellWords, type ShellWords, splitShellWords } from './shell-words.ts';
 export {

@@ -1,9 +1,10 @@
-/** The arguments and variables that a command line gives to a job. */
+/** The arguments, variables and schema that a command line gives to a job. */
 import * as z from 'zod';
 import { fault } from '../core/index.ts';
 import { REFRESH_MODES, type RefreshMode } from './followed-views.ts';
 import type { JobSpec } from './job-spec.ts';
 import { isQuery, isQueryJob } from './query-stage.ts';
+import { type StageSchema, stageSchema } from './schema-file.ts';
 
 /** Set in the `env` of a Python stage that does not get the names of its inputs in place of arguments. */
 export const NO_ARGUMENTS_VARIABLE = 'RAINSTORM_NO_ARGS';
@@ -15,6 +16,7 @@ export const jobSettingsSchema = z.strictObject({
   env: z.record(z.string(), z.string()).optional(),
   envFrom: variableNames.optional(),
   refresh: z.enum(REFRESH_MODES).optional(),
+  schema: stageSchema.optional(),
 });
 
 export type JobSettings = z.infer<typeof jobSettingsSchema>;
@@ -39,7 +41,23 @@ export function withSettings(spec: JobSpec, settings: JobSettings | null): JobSp
   });
   const { envFrom: before = [], ...rest } = spec;
   const names = [...new Set([...before, ...envFrom])].filter((name) => !Object.hasOwn(env, name));
-  return { ...rest, stages, ...(names.length > 0 && { envFrom: names.sort() }) };
+  const changed = { ...rest, stages, ...(names.length > 0 && { envFrom: names.sort() }) };
+  return withSchema(changed, settings.schema);
+}
+
+/** Gives a job, as the user wrote it, this schema in place of any other. @throws USAGE */
+export function withSchema(spec: JobSpec, schema: StageSchema | undefined): JobSpec {
+  if (schema === undefined) return spec;
+  if (spec.stages.length > 1) {
+    const problem =
+      'a schema file needs a job with one query or Python file; in a job file, set the options of each source';
+    throw fault('USAGE', { problem });
+  }
+  return { ...spec, stages: [{ ...spec.stages[0], schema }] };
+}
+
+export function draftsSchema({ stages }: JobSpec): boolean {
+  return stages.some(({ schema }) => schema === 'draft');
 }
 
 /** Sets the option in the first argument of each query. The default is left out, as on the command line. */

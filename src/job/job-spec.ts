@@ -12,6 +12,7 @@ import { isAbsolute, join } from 'node:path';
 import type { FieldRef, NamedSink, SinkSpec, SourceSpec } from './endpoint-specs.ts';
 import type { JobCode } from './job-code.ts';
 import type { StoredQuery } from './queries.ts';
+import type { StageSchema } from './schema-file.ts';
 import type { StagePart } from './stage-part.ts';
 import type { Upload } from './uploads.ts';
 
@@ -59,6 +60,8 @@ export interface StageSpec {
   readonly shim: boolean;
   /** Added to the operator's environment. */
   readonly env: Readonly<Record<string, string>>;
+  /** The entries of the file that `--schema` names. */
+  readonly schema?: StageSchema | undefined;
   /** Files and folders beside the script that it needs, relative to `baseDir`. */
   readonly files: readonly string[];
   /** The names of its input stages, or `source`. If empty, it reads the previous stage. */

@@ -8,6 +8,7 @@
  */
 import * as z from 'zod';
 import { storedView } from './followed-views.ts';
+import { tableDraft } from './schema-file.ts';
 import type { StagePart } from './stage-part.ts';
 
 const texts = z.array(z.string()).readonly();
@@ -112,6 +113,8 @@ export const compiledQuery = z.strictObject({
   migrations: z.record(z.string(), z.enum(['old', 'new'])).optional(),
   /** The columns whose types come from a sample, as `--types` names them, with those types. Only in a preview. */
   guessedTypes: z.array(z.tuple([z.string(), z.string()])).optional(),
+  /** How it reads its tables. Only for `plan --write-schema`. */
+  tableDrafts: z.array(tableDraft).optional(),
   /** For each operator of the plan, the view or output that has it. Only in a preview of a script whose cost grows. */
   operatorViews: z.array(z.string().nullable()).optional(),
   /** Null if the columns of a table are known only from its first records. */

@@ -24,6 +24,7 @@ import { variableNames } from './job-settings.ts';
 import type { JobSpec } from './job-spec.ts';
 import { storedQuery } from './queries.ts';
 import { NAME_FORM, nulFree } from './schema-fields.ts';
+import { stageSchema } from './schema-file.ts';
 import { STORED } from './spec-defaults.ts';
 import { stagePartSchema } from './stage-part.ts';
 import { uploadSchema } from './uploads.ts';
@@ -170,6 +171,7 @@ const storedJob = z.strictObject({
       times: z.enum(['own', 'given', 'taken']).default(STORED.stage.times),
       anyOrder: z.boolean().default(STORED.stage.anyOrder),
       part: stagePartSchema.optional(),
+      schema: stageSchema.optional(),
     },
     STORED_STAGES_MAX,
   ),

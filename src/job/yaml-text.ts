@@ -12,6 +12,7 @@ import {
   type Node,
   type Pair,
   parseDocument,
+  stringify,
   visit,
   type YAMLMap,
 } from 'yaml';
@@ -40,17 +41,28 @@ export interface YamlText {
   textOf(path: KeyPath): string | null;
   /** The position of the value at `path`, or of its `key`. For a missing one, that of the nearest ancestor. */
   placeOf(path: KeyPath, key?: string): Place;
+  /** The keys of the map at `path` in their written order, which `value` loses for those that look like numbers. */
+  keysOf(path: KeyPath): string[];
+}
+
+/** A scalar or a list as YAML on one line. Only a string that is not a plain name gets quotes. */
+export function yamlValue(value: string | number | boolean | readonly string[]): string {
+  if (typeof value === 'object') return `[${value.map(yamlValue).join(', ')}]`;
+  if (typeof value !== 'string') return String(value);
+  if (/\p{C}/u.test(value)) return JSON.stringify(value);
+  const isPlain = /^[\p{L}_][\p{L}\w-]*$/u.test(value) && stringify(value).trimEnd() === value;
+  return isPlain ? value : `'${value.replaceAll("'", "''")}'`;
 }
 
 /** Reads `text` as one YAML 1.2 document; never throws for what is written in it. */
-export function openYaml(text: string): YamlText {
+export function openYaml(text: string, ifEmpty = EMPTY): YamlText {
   const lines = new LineCounter();
   const placeAt = (offset: number): Place => {
     const { line, col } = lines.linePos(offset);
     return { line: Math.max(1, line), column: Math.max(1, col) };
   };
   const broken = (mistakes: YamlMistake[]): YamlText => {
-    const nowhere = { textOf: () => null, placeOf: () => placeAt(0) };
+    const nowhere = { textOf: () => null, placeOf: () => placeAt(0), keysOf: () => [] };
     return { broken: true, mistakes, value: null, ...nowhere };
   };
   try {
@@ -66,11 +78,16 @@ export function openYaml(text: string): YamlText {
     if (aliases.length > 0) return broken(aliases);
     const { contents } = document;
     const empty = contents === null || (isScalar(contents) && contents.value === null);
-    if (empty) return broken([{ ...placeAt(0), says: EMPTY }]);
+    if (empty) return broken([{ ...placeAt(0), says: ifEmpty }]);
     const value: unknown = document.toJS({ maxAliasCount: ALIASES_MAX });
     const placeOf = (path: KeyPath, key?: string): Place => placeAt(offsetOf(document, path, key));
     const textOf = (path: KeyPath): string | null => sourceOf(document, path);
-    return { broken: false, mistakes: repeatedKeys(document, placeAt), value, textOf, placeOf };
+    const keysOf = (path: KeyPath): string[] => {
+      const map = nodeAt(document, path);
+      return isMap(map) ? [...pairsOf(map).keys()].map(String) : [];
+    };
+    const mistakes = repeatedKeys(document, placeAt);
+    return { broken: false, mistakes, value, textOf, placeOf, keysOf };
   } catch (error) {
     return broken([
       { line: 1, column: 1, says: plainWords({ code: '', message: reasonOf(error) }) },
@@ -163,10 +180,14 @@ function offsetOf(document: Document.Parsed, path: KeyPath, key?: string): numbe
   return rangeStart(keyNode(follow(document, node), key)) ?? rangeStart(node) ?? offset;
 }
 
-function sourceOf(document: Document.Parsed, path: KeyPath): string | null {
+function nodeAt(document: Document.Parsed, path: KeyPath): unknown {
   let node: unknown = document.contents;
   for (const part of path) node = childOf(follow(document, node), part);
-  const scalar = follow(document, node);
+  return follow(document, node);
+}
+
+function sourceOf(document: Document.Parsed, path: KeyPath): string | null {
+  const scalar = nodeAt(document, path);
   return isScalar(scalar) ? (scalar.source ?? null) : null;
 }
 

@@ -23,6 +23,7 @@ export const groups = {
     'sql-time': 'windows, deduplication, now() and lookup joins',
     telemetry: 'wrong clocks, bad values and late readings from devices',
     'column-types': 'see, declare and widen the types of columns',
+    'schema-files': 'fix the formats and types of a job that runs unattended',
     'sql-python': 'Python functions and steps around a query',
   },
   'Python guides': {

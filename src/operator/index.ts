@@ -95,6 +95,7 @@ export { pythonPackage } from './command/python-package.ts';
 export { QUERY_SCRIPT, queryExitCode, queryVariables } from './command/query.ts';
 export { PythonEnvironments, type Requirements } from './command/requirements.ts';
 export { operatorName, type ResolveOptions, resolveOperator } from './command/resolve-operator.ts';
+export { SCHEMA_MISMATCH_EXIT, schemaVariable } from './command/schema-variable.ts';
 export { pythonOf } from './command/shebang.ts';
 export { sqlEnvironment, sqlLibrary } from './command/sql-library.ts';
 export { isStream, runsPythonStream, startsStream } from './command/streams.ts';

@@ -38,6 +38,9 @@ export interface DetectedCsv {
   readonly warnings: readonly string[];
   /** the first rows, for `checkTitle` */
   readonly rows: Rows;
+  readonly hasHeader: boolean;
+  /** the lines before the header, or before the first record if there is none */
+  readonly linesAbove: number;
 }
 
 /** What a Python file says about the table that it reads. */
@@ -106,7 +109,13 @@ export function detectCsv(
     ...(skipsHeaders && { skipsHeaders }),
     ...(skipsHeaders && headerRow.join('\n') !== names.join('\n') && { headerRow }),
   };
-  if (rows.length === 0) return { fields, found: ['the file is empty'], warnings: [], rows: [] };
+  const headerLines = rows.find((row) => row.fields === columns.headerRow)?.lines ?? 0;
+  const layout = {
+    fields,
+    hasHeader: columns.hasHeader,
+    linesAbove: given + columns.skip - headerLines,
+  };
+  if (rows.length === 0) return { ...layout, found: ['the file is empty'], warnings: [], rows: [] };
   const isUndeclared = stream !== null && !stream.saysDecimal && source.decimal === '.';
   const warnings = isUndeclared ? decimalWarnings(records, names, delimiter) : [];
   const option = stream === null ? jobFileOption : stream.isQuery ? queryOption : pythonOption;
@@ -119,7 +128,7 @@ export function detectCsv(
     ...decimals.found,
     ...warnings,
   ];
-  return { fields, found, warnings, rows: tableRows(columns, below) };
+  return { ...layout, found, warnings, rows: tableRows(columns, below) };
 }
 
 /** Spells a setting the way the user would write it. */

@@ -20,7 +20,7 @@ for required, optional in window_calls._PARAMETERS.values():
 options = {
     'COPY': copies._KINDS,
     'source()': csv_options._SOURCE_OPTIONS,
-    'csv()': csv_options._OPTIONS,
+    'csv()': csv_options.CSV_OPTIONS,
     'lines()': csv_options._LINES_OPTIONS,
     'timed()': references._TIMED_ARGUMENTS,
     'Window tables': window_arguments,

@@ -11,6 +11,7 @@ from types import SimpleNamespace
 from unittest import mock
 
 from rainstorm.api import running
+from rainstorm.api.schema_file import apply_schema
 from rainstorm.graph.graph import Graph
 from rainstorm.graph.nodes import Sink
 from rainstorm.hosts.tables import with_partitions
@@ -86,9 +87,11 @@ class Storage:
         return Rdd([[row for rows in segments[first::2] for row in rows] for first in range(2)], self.random)
 
 
-def run_job(script, files, random, segment_lines, partitions=3, is_short=True):
-    """Run a script on `files`, as `Storage` takes them."""
+def run_job(script, files, random, segment_lines, partitions=3, is_short=True, schema=None):
+    """Run a script on `files`, as `Storage` takes them. `schema` has the entries of a schema file."""
     graph = graph_of(script)
+    if schema is not None:
+        apply_schema(graph, schema)
     watch = Watch(fn for node in graph.nodes for fn in node.functions())
     job, storage = Job(lambda: (graph, watch), partitions), Storage(files, random, segment_lines)
     job.is_short = is_short

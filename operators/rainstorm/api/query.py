@@ -18,8 +18,9 @@ from ..graph.time import microseconds
 from ..sql.declaring import SqlError, at_place, default_alias, outline_of, time_zone_named
 from .arguments import names_in, require
 from .functions import source
-from .query_sources import declare_source, is_file, may_grow, scheme_of, spelling_of
+from .query_sources import declare_source, is_file, may_grow, scheme_of
 from .stream import Stream, node_of
+from .table_options import apply_csv_options, not_overridden
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -184,7 +185,7 @@ def query_node(
         else:
             node = _stream_node(table, tables)
         written_types = _parsed(options.get('types', {}))
-        declared = {**_not_overridden(table, written_types, shared_types), **own_types.get(table, {})}
+        declared = {**not_overridden(table, written_types, shared_types), **own_types.get(table, {})}
         return TableInput(table, node, declared, key, CHANGES if is_changes else ROWS)
 
     inputs = []
@@ -239,11 +240,8 @@ def _quoted_source(
 
 def _apply_written_options(table: TableInput, reference: Reference, outline: Outline) -> None:
     """Applies what csv(), source(), lookup(), late() and timed() say about a table."""
-    csv_options = reference.csv or {}
     source_options = reference.source or {}
-    table.spelling = spelling_of(csv_options)
-    table.declares_quote = 'quote' in csv_options
-    table.allows_quoted_nulls = csv_options.get('allow_quoted_nulls')
+    apply_csv_options(table, reference.csv or {})
     table.is_looked_up = table.name in outline.looked_up
     table.takes_inserts = source_options.get('inserts', False)
     table.migration = source_options.get('migration')
@@ -252,17 +250,6 @@ def _apply_written_options(table: TableInput, reference: Reference, outline: Out
     _settle_form(table)
     table.has_late_reader = table.name in outline.late_tables
     _add_clock(table, reference)
-
-
-def _not_overridden(table: str, written: Mapping[str, str], shared: Mapping[str, str]) -> dict[str, str]:
-    """The types of `source()` for the columns that the option `types` does not name."""
-    overridden = {name.lower() for name in shared}
-    kept = {}
-    for column, kind in written.items():
-        spellings = column, f'{table}.{column}', f'{default_alias(table)}.{column}'
-        if overridden.isdisjoint(map(str.lower, spellings)):
-            kept[column] = kind
-    return kept
 
 
 def _no_table(position: int = 0) -> Iterator[Any]:

@@ -12,14 +12,13 @@ from .._bytecode import IS_STARTED
 from .._files import Format
 from .._table import Dialect
 from .._warnings import warn
-from ..graph.nodes import GraphError, Source
-from ..sql.declaring import Spelling
+from ..graph.nodes import Source
 from .running import declare, is_on_spark
+from .table_options import csv_format
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-    from typing import Any
+    from collections.abc import Sequence
 
     from ..sql.api import Reference
 
@@ -58,38 +57,18 @@ def declare_source(
     if reference.lines is not None:
         form = Format('lines', **reference.lines)
     elif reference.csv is not None:
-        form = _csv_format(**reference.csv)
+        form = csv_format(**reference.csv)
     else:
         form = _format_of(path, columns)
     form.is_log = form.kind == 'lines'
     node = Source(form, None if path == '-' else path, follow, None, envelope)
     node.is_named = True
+    node.is_quoted = True
+    node.csv_options = dict(reference.csv or {})
     node.queried_columns = columns if form.is_detected else ()
     node.may_be_view = scheme in POSTGRES and follow
     declare(node)
     return node
-
-
-def spelling_of(options: Mapping[str, Any]) -> Spelling:
-    """The options of csv() that say how values are written. The query applies these, not the reader."""
-    spelling = Spelling()
-    if 'thousands' in options:
-        spelling['thousands'] = options['thousands']
-    if options.get('dateformat'):
-        spelling['date_formats'] = options['dateformat']
-    return spelling
-
-
-def _csv_format(encoding: str | None = None, skip: int = 0, allow_quoted_nulls: bool = True, **options: Any) -> Format:
-    if encoding == 'bytes' and options.keys() & {'quote', 'comment'}:
-        raise GraphError("csv(): quote and comment need decoded text; remove encoding := 'bytes'")
-    given = {name: value for name, value in options.items() if name not in ('thousands', 'dateformat')}
-    try:
-        dialect = Dialect(**{'decimal': 'auto', **given})
-        dialect.keeps_empty_strings = not allow_quoted_nulls
-        return Format('csv', encoding, skip, dialect)
-    except ValueError as error:
-        raise GraphError(f'csv(): {error}') from None
 
 
 def _format_of(path: str, columns: Sequence[str]) -> Format:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 
-from .._bytecode import IS_STARTED
+from .._bytecode import IS_STARTED, kept_bytecode
 from ..graph.graph import Graph, reachable
 from ..graph.nodes import GraphError, Sink
 from . import unused
@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
     from ..graph.nodes import Node
 
+# Has the entries of the file that `--schema` names.
+SCHEMA = 'RAINSTORM_SCHEMA'
 # All sinks, and the sources of the main program. An imported file may have a stream that is not meant to run.
 declared: list[Node] = []
 _completed: set[Node] = set()  # the sinks that a run in this process has written
@@ -101,6 +103,13 @@ def _connected(nodes: Sequence[Node]) -> list[Node]:
 
 
 def _run_program(graph: Graph, caller: FrameType, files: Sequence[str]) -> None:
+    # Spark's executors need the variable too. Under the engine, the programs that a step starts must not inherit it.
+    schema = os.environ.pop(SCHEMA, None) if IS_STARTED else is_on_spark() and os.environ.get(SCHEMA)
+    if schema:
+        with kept_bytecode():
+            from .schema_file import use_schema
+
+            use_schema(graph, schema)
     if IS_STARTED:
         from .._connection import serve
 

@@ -22,12 +22,14 @@ if TYPE_CHECKING:
 def describe(graph: Graph) -> dict[str, Any]:
     timed = graph.timed_tables()
     clocks = [[graph.names[query], side] for query, side in timed if query.tables[side].has_own_clock]
+    entries = [{**entry, 'origin': graph.names[origin]} for origin, entry in graph.schema_entries.items()]
     return {
         'source': graph.sources[0].form.described(),
         'sources': [_source(graph, source) for source in graph.sources],
         'steps': [_step(graph, node) for node in graph.steps],
         'sinks': [_sink(graph, sink) for sink in graph.sinks],
         'plan': describe_parts(graph, plan(graph)),
+        **({'schemaEntries': entries} if entries else {}),
         **({'clocks': clocks} if timed else {}),
         **({'fused': graph.fusions.names} if graph.fusions else {}),
     }

@@ -25,6 +25,7 @@ class Graph:
     def __init__(self, sinks: Sequence[Sink], variables: Mapping[str, object] | None = None) -> None:
         self.is_per_file = True  # False for a job that was stored when only direct routes were tracked
         self.fusions: Fusions | None = None  # of its queries, under the engine
+        self.schema_entries: dict[Node, dict[str, Any]] = {}  # only for `plan --write-schema`
         self._connect(sinks, variables or {})
 
     def reconnect(self) -> None:

@@ -145,6 +145,7 @@ class Source(Node):
     is_hidden = True
     queried_as: str | None = None  # 'rows' or 'keyed', if its records are the rows of a query's table
     queried_columns: Sequence[str] = ()  # what a query that gives it no format may mean by its columns
+    is_quoted = False  # a query names it in quotes
     is_looked_up = False  # a query reads it only within lookup(), and does not follow it as a log
     is_watched = False  # it is such a file in a followed query, so the engine sends each version of it
     is_follow_optional = False  # the engine reads it once if it is a file that cannot grow
@@ -163,6 +164,7 @@ class Source(Node):
         self.envelope = envelope
         self.is_named = name is not None
         self.stream: object = None
+        self.csv_options: dict[str, Any] = {}  # those of csv() in a query
 
     def is_held_by(self, value: object) -> bool:
         """Whether a variable with this value names the source."""

@@ -70,6 +70,10 @@ class TableInput:
         self.is_of_view = False  # the query reads it only through followed views
         self.is_log = False  # the engine has found that its source, whose format is not declared, is a log
         self.not_null: tuple[str, ...] = ()  # the columns that its database declares NOT NULL
+        # From a schema file. A table with such columns is *closed* (`runtime/query/closed_tables.py`).
+        self.listed_format: str | None = None
+        self.listed_columns: dict[str, str] = {}
+        self.quotes_all: bool | None = None  # whether its CSV files quote every field; None if a sample decides
 
     @property
     def has_own_clock(self) -> bool:
@@ -125,7 +129,7 @@ class TableInput:
 
     @property
     def has_values(self) -> bool:
-        """Whether plain Python has found that the records are JSON values other than objects."""
+        """Whether a schema file says, or plain Python has found, that the records are JSON values but no objects."""
         return self.form == ROWS and isinstance(self.origin, Source) and self.origin.form.has_values
 
     @property
@@ -205,6 +209,9 @@ class Query(Node):
             code = code, self.emit
         if self.time_zone != 'UTC':
             code = code, self.time_zone
+        for table in self.tables:
+            if table.listed_columns:
+                code = code, list(table.listed_columns), table.spelling
         return code
 
     @property

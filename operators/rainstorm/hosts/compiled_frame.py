@@ -30,6 +30,8 @@ if TYPE_CHECKING:
     from typing import Any
 
     from ..graph.graph import Graph
+    from ..graph.query import TableInput
+    from ..runtime.query.schema import Schema
 
     Head = dict[str, Any]
 
@@ -83,6 +85,10 @@ def _described(graph: Graph, node: Query, binding: Binding, digest: str, head: H
         from ..runtime.query.preview import preview_members
 
         members.update(preview_members(node, binding, outputs))
+    if graph.schema_entries:
+        from .schema_drafts import table_drafts
+
+        members['tableDrafts'] = table_drafts(graph, node, binding, head['sources'])
     return members
 
 
@@ -127,12 +133,18 @@ def _may_change(node: Query, binding: Binding) -> bool:
     return not is_row_by_row(node.text)
 
 
+def _has_own_types(table: TableInput, schema: Schema) -> bool:
+    """Whether the table's types are those that its source declares."""
+    is_listed = table.listed_format in ('csv', 'json', 'sqlite')
+    return isinstance(table.origin, Source) and not (schema.is_inferred or is_listed)
+
+
 def _reads(graph: Graph, node: Query, binding: Binding) -> dict[str, dict[str, str]]:
     """For each source, the declared columns that the query reads, with their types. Without a plan, all of them."""
     sources = [step for step in graph.upstream(node) if isinstance(step, Source)]
     reads: dict[str, dict[str, str]] = {graph.names[source]: {} for source in sources}
     for table, schema in zip(node.tables, binding.schemas):
-        if isinstance(table.origin, Source) and schema.columns and not schema.is_inferred:
+        if schema.columns and _has_own_types(table, schema):
             used = binding.plan.used[table.name] if binding.plan else schema.columns
             reads[graph.names[table.origin]].update(item for item in schema.columns.items() if item[0] in used)
     return reads
@@ -142,7 +154,7 @@ def _declared_numbers(graph: Graph, node: Query, binding: Binding) -> dict[str, 
     """For each followed source of changes, the columns that are declared as another number than it has."""
     found: dict[str, dict[str, str]] = {}
     for table, schema in zip(node.tables, binding.schemas):
-        if isinstance(table.origin, Source) and schema.followed and schema.form == CHANGES and not schema.is_inferred:
+        if schema.followed and schema.form == CHANGES and _has_own_types(table, schema):
             for name, kind in declared_types(node, table, schema).items():
                 if (schema.columns or {}).get(name, kind) != kind and is_number(parse_type(kind)):
                     found.setdefault(graph.names[table.origin], {})[name] = kind

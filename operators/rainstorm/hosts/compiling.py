@@ -16,6 +16,7 @@ from ..graph.nodes import Map
 from ..graph.query import Query
 from ..graph.refusals import locating
 from ..runtime.query.binding import Binding
+from ..runtime.query.closed_tables import closed_schema
 from ..runtime.query.declarations import guessed_columns, types_of_unguessed
 from ..runtime.query.later_queries import LaterQueries
 from ..runtime.query.mixed_types import check_edited_types
@@ -39,6 +40,7 @@ from .new_tables import NewTable
 from .query_edits import as_next_revision, is_same_edit
 from .sink_types import apply_sink_types, keep_sink_types
 from .source_tables import apply_registered_types
+from .stale_schemas import check_columns
 from .timed_changes import add_order_facts
 
 TYPE_CHECKING = False
@@ -47,6 +49,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from ..graph.graph import Graph
+    from ..graph.query import TableInput
 
     Head = dict[str, Any]
 
@@ -63,7 +66,10 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
                 bindings[node], digests[node] = _bind(graph, node, head, samples, bindings)
         except SqlError as error:
             refusal: Head = {'queries': [], 'error': str(error)}
-            if name := unknown_name(error):
+            name = unknown_name(error)
+            if name and any(table.listed_columns for table in node.tables):
+                refusal['error'] += f'\nIf a source has the column {name}, add it to the schema file.'
+            if name.lower() == FILENAME or (name and not all(table.listed_columns for table in node.tables)):
                 refusal['unknown'] = name
             if error.refused_views:
                 from ..graph.followed_views import refused_paths
@@ -90,7 +96,8 @@ def _bind(
 
     schemas, new_tables = _schemas(graph, node, stored, head, samples)
     for table, schema in zip(node.tables, schemas):
-        _widen(schema, name, table.name, head)
+        if not table.listed_columns:
+            _widen(schema, name, table.name, head)
         if isinstance(table.origin, Query) and (plan := earlier[table.origin].plan):
             schema.follow(plan)
     check_watermarks(node, schemas)
@@ -142,7 +149,7 @@ def _schemas(
     """A schema for each table of the query, and the tables that the job has not stored."""
     sources = head['sources']
     if stored and _has_tables(node, stored):
-        schemas = [replace(schema) for schema in stored.schemas]
+        schemas = [_continued(table, schema) for table, schema in zip(node.tables, stored.schemas)]
         keep_sink_types(graph, node, schemas)
         if 'edit' in head:
             _add_later_fields(graph, node, schemas, sources, samples)
@@ -157,6 +164,11 @@ def _schemas(
     apply_sink_types(graph, node, schemas, head.get('sinkTypes', {}))
     decide_quoted_nulls(graph, node, new_tables, samples, head.get('notNull', {}))
     return schemas, new_tables
+
+
+def _continued(table: TableInput, stored: Schema) -> Schema:
+    """A copy of a stored schema. The job may since have got a schema file, or an edited one."""
+    return closed_schema(table, stored, stored.columns or {}) if table.listed_columns else replace(stored)
 
 
 def _has_tables(node: Query, stored: Binding) -> bool:
@@ -181,6 +193,8 @@ def _compile(node: Query, schemas: list[Schema], tables: list[NewTable], later: 
         return None
     for new in tables:
         plan.warnings += quoted_null_warnings(new, plan)
+        if new.table.listed_columns and new.facts:
+            plan.warnings += check_columns(new.table, new.facts, plan.used[new.table.name])
         if len(new.fields) > 1:
             virtual = {FILENAME, *(partition['name'] for partition in new.facts['partitions'])}
             read = [name for name in plan.used[new.table.name] if name not in virtual]

@@ -52,7 +52,10 @@ def decide_quoted_nulls(
     """For a new job. `not_null` has the columns of each sink that forbid nulls, in lower case."""
     for new, targets in zip(tables, find_loaded_columns(graph, node, [new.schema for new in tables])):
         texts = _sampled_texts(new.facts, samples) if targets else []
-        if not texts or not all(quotes_every_field(text, delimiter) for text, delimiter in texts):
+        quotes_all = new.table.quotes_all
+        if quotes_all is None:
+            quotes_all = bool(texts) and all(quotes_every_field(text, delimiter) for text, delimiter in texts)
+        if not (targets and quotes_all):
             continue
         schema = new.schema
         schema.loaded = [
@@ -76,7 +79,7 @@ def _sampled_texts(facts: Mapping[str, Any], samples: bytes) -> list[tuple[str, 
 
 def quoted_null_warnings(new: NewTable, plan: Plan) -> list[str]:
     has_text = any('string' in spec.columns.values() for spec in plan.inputs if spec.name == new.table.name)
-    if not (new.has_quoted_empties and has_text):
+    if new.table.quotes_all or not (new.has_quoted_empties and has_text):
         return []
     return [
         f'{new.table.name} quotes every field, so "" is loaded as null unless the column forbids nulls; choose with '

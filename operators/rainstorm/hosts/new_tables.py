@@ -18,6 +18,7 @@ from .._table import Dialect, TableReader
 from ..graph.nodes import Source
 from ..graph.query import CHANGES, OPTIONS, ROWS, Query
 from ..graph.refusals import about_table
+from ..runtime.query.closed_tables import closed_schema
 from ..runtime.query.rows import as_columns, sample_of, values_of
 from ..runtime.query.schema import SAMPLE_BYTES, Schema
 from ..sql.api import (
@@ -26,6 +27,7 @@ from ..sql.api import (
 )
 from .folders import add_logged_columns, add_partitions, unite_schemas
 from .source_tables import row_types
+from .stale_schemas import check_format
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -52,7 +54,12 @@ class NewTable:
         self.fields: dict[str, set[str]] = {}  # by sampled file, where the engine does not warn of missing ones
         self.has_quoted_empties = False  # it quotes every field, and may have empty ones (`loaded_columns.py`)
         with about_table(table.name):
+            if table.listed_format:
+                check_format(table, self.facts, samples)
             self.schema = _schema(graph, node, table, sources, samples, self.fields)
+        if table.listed_columns:
+            self.schema = closed_schema(table, self.schema, self.schema.columns or {})
+            return
         if not table.has_lines:
             add_logged_columns(self.schema, self.facts)
         if isinstance(table.origin, Source):
@@ -90,6 +97,9 @@ def _schema(
         schema.columns = {'line': 'string'}
     elif declared and facts.get('connector') != 'sqlite':  # in which a column need not have a type
         _take_declared(table, schema, facts, declared)
+    elif 'sample' in facts and table.listed_columns:
+        _, types = _sample(table, schema, facts, samples, fields)
+        schema.columns = declared or types
     elif 'sample' in facts:
         data, types = _sample(table, schema, facts, samples, fields)
         schema.detect_maps(node, table, data)

@@ -43,6 +43,7 @@ def _copies(graph: Graph, node: Query, schemas: Sequence[Schema]) -> dict[str, s
     if len(schemas) != 1 or not isinstance(graph.sole_consumer(node), Sink):
         return {}
     (table,), (schema,) = node.tables, schemas
-    if not schema.is_inferred or schema.form != ROWS or table.key or table.time or table.clock:
+    is_text = schema.is_inferred or table.listed_format in ('csv', 'json')
+    if not is_text or schema.form != ROWS or table.key or table.time or table.clock:
         return {}
     return copied_columns(node.text, schema.columns or {})

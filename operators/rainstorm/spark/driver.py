@@ -229,7 +229,7 @@ def list_inputs(graph: Graph, job: Job, storage: Storage, paths: Mapping[str, Se
         for uri, number in Counter(file.uri for file in files).most_common(1):
             if number > 1:
                 raise RefusedError(f'{uri} is listed twice; list each input file once')
-        if form.takes_values:  # a query names the source without a format
+        if form.takes_values and not form.has_values:  # a query names the source without a format
             from .samples import detected_format
 
             form = detected_format(source, files, storage)

@@ -30,6 +30,8 @@ LOADING = 'executor'
 QUERY = 'RAINSTORM_SPARK_QUERY'
 # Lists the variables that a query may use in its paths.
 QUERY_VARIABLES = 'RAINSTORM_SQL_VARIABLES'
+# Has the entries of the file that `--schema` names.
+SCHEMA = 'RAINSTORM_SCHEMA'
 PACKAGE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
 opened: set[str] = set()  # the paths that `note_opened` has seen
@@ -95,7 +97,7 @@ class Shipment:
         self.folders = [os.path.relpath(folder, root) for folder in (home, *folders)]
         self.arguments = sys.argv[1:]
         self.name = f'rainstorm-job-{os.urandom(8).hex()}.zip'
-        names = [QUERY, QUERY_VARIABLES, *os.environ.get(QUERY_VARIABLES, '').split()]
+        names = [QUERY, SCHEMA, QUERY_VARIABLES, *os.environ.get(QUERY_VARIABLES, '').split()]
         self.variables = {name: os.environ[name] for name in names if name in os.environ}
         self.library: str | None = None
         self.platform = sys.platform, platform.machine()

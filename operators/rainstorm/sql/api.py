@@ -47,6 +47,7 @@ from .read.maps import FIELDS_MAX, has_known_keys
 from .read.marked_values import read_marks
 from .read.members import PATH_SEPARATOR, collections_around, column_of_path, paths_to, type_at_path, with_members
 from .read.mixed_values import Narrowing, narrowings, type_at, with_type_at
+from .read.new_fields import unlisted_field
 from .read.ordered_values import (
     CODES,
     FEW_NUMBERS,
@@ -146,6 +147,7 @@ __all__ = [
     'narrowings',
     'type_at',
     'unknown_name',
+    'unlisted_field',
     'with_type_at',
     'ALL_PLACES',
     'AT_POSITION',

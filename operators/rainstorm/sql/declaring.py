@@ -3,6 +3,7 @@
 The engine inspects a job's sources once the program has declared them, and the compiler loads meanwhile.
 """
 
+from .compile.csv_options import CSV_OPTIONS, check_date_formats, settled_csv_options
 from .compile.outline import Outline, is_row_by_row, outline_of
 from .compile.places import find_place
 from .compile.time_zones import time_zone_named
@@ -12,6 +13,7 @@ from .plan import Spelling
 from .script.loads import Load
 
 __all__ = [
+    'CSV_OPTIONS',
     'LibraryError',
     'Load',
     'Outline',
@@ -19,9 +21,11 @@ __all__ = [
     'Spelling',
     'SqlError',
     'at_place',
+    'check_date_formats',
     'default_alias',
     'find_place',
     'is_row_by_row',
     'outline_of',
+    'settled_csv_options',
     'time_zone_named',
 ]

@@ -45,6 +45,7 @@ LEVEL_COST = 1  # the cost of a change does not grow with the state
 LATEST_EDITION = LEVEL_COST
 # The members that are stored only if they are set.
 _OPTIONAL_OF_INPUTS = (
+    'is_closed',
     'has_null_keys',
     'computed_time',
     'keeps_late',

@@ -9,7 +9,11 @@ from collections.abc import Mapping
 from typing import Any, TypedDict
 
 from .._dataclass import dataclass, field, replace
+from .._patterns import lazy_pattern
 from .meaning import Meaning
+
+# Also within a nested type, where a word before a colon is the name of a member.
+_FLOATS = lazy_pattern(r'\b(float|double)\b(?!:)')
 
 
 class Spelling(TypedDict, total=False):
@@ -155,6 +159,12 @@ class Input:
     late_of: str = ''
     # As in `Table`, for the columns that the query reads (`compile/passed_time.py`).
     floors: dict[str, list[str]] = field(default_factory=dict)
+    # Whether a schema file lists all its columns, which are then its `known_fields`.
+    is_closed: bool = False
+
+    def keeps_digits(self, column: str) -> bool:
+        """Whether a number fits the column only with all its digits. Otherwise a declared DOUBLE or FLOAT may round."""
+        return column in self.inferred or (self.is_closed and bool(_FLOATS.search(self.columns.get(column, ''))))
 
     def take_traits(self, table: Table) -> None:
         """Sets the members that follow from the kind of table."""

@@ -10,7 +10,18 @@ differs and the likely cause, and exits with 1. All sinks are replaced by tempor
 effects inside steps are repeated. See \`rainstorm help debugging\`.
 
   rainstorm crash-test revenue.py orders.csv`,
-  flags: ['tasks', 'source', 'args', 'env', 'types', 'key', 'changes', 'timeZone', 'json'],
+  flags: [
+    'tasks',
+    'source',
+    'args',
+    'env',
+    'types',
+    'schema',
+    'key',
+    'changes',
+    'timeZone',
+    'json',
+  ],
   optionTexts: {
     tasks: { form: '--tasks N', says: 'compare 1 task with N tasks, instead of with 2 and 4' },
   },

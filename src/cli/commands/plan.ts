@@ -5,7 +5,7 @@
  */
 
 import type { DryRun } from '../../api/index.ts';
-import { isFault } from '../../core/index.ts';
+import { fault, isFault } from '../../core/index.ts';
 import {
   type ExplainedPlan,
   type ExplainedQuery,
@@ -17,6 +17,7 @@ import {
   type JobSpec,
   methodText,
   type QueryResults,
+  withSchema,
 } from '../../job/index.ts';
 import { isResting } from '../../leader/index.ts';
 import type { Command, ExitCode } from '../command.ts';
@@ -24,15 +25,17 @@ import type { CommandLine } from '../command-line.ts';
 import { dryRunLines, noteLine } from '../dry-run.ts';
 import { explain, hasImplicitCluster } from '../explain.ts';
 import { renderTable, visibleLines } from '../format/index.ts';
-import type { Io } from '../io.ts';
+import { type Io, write } from '../io.ts';
 import { previewRun } from '../preview-run.ts';
 import { withJob } from '../run.ts';
+import { writeSchema } from '../schema-files.ts';
 import { typesOption } from '../type-list.ts';
 import { printResult } from './print.ts';
 import { REACH_FLAGS } from './reach.ts';
 import { previewUpdate } from './update.ts';
 
 function plan(line: CommandLine, io: Io): Promise<ExitCode> {
+  if (line.flags.writeSchema !== undefined) return planSchema(line.flags.writeSchema, line, io);
   return withJob(line, io, async (own) => {
     const { plan: explained, notes } = await explain(own, line, io);
     const effects = await effectsOf(own, explained, { line, io });
@@ -48,6 +51,23 @@ function plan(line: CommandLine, io: Io): Promise<ExitCode> {
     }
     const text = visibleLines(lines.join('\n'));
     await printResult(line, io, { text, json: { ...explained, notes, next } });
+    return 0;
+  });
+}
+
+/** Plans the job as a new one, and writes what that has detected instead of the plan. */
+function planSchema(path: string, line: CommandLine, io: Io): Promise<ExitCode> {
+  const other = (['schema', 'json'] as const).find((flag) => line.given.includes(flag));
+  if (other) throw fault('USAGE', { problem: `pass either --write-schema or --${other}` });
+  return withJob(line, io, async (own) => {
+    const { schema, notes } = await explain(withSchema(own, 'draft'), line, io);
+    if (schema === undefined) {
+      const problem =
+        '--write-schema needs input to examine; name the files, or pipe some rows to it';
+      throw fault('USAGE', { problem });
+    }
+    for (const note of notes) await write(io.stderr, `${visibleLines(noteLine(note))}\n`);
+    await writeSchema(schema, { path, overwrite: line.flags.overwrite }, io);
     return 0;
   });
 }
@@ -244,7 +264,10 @@ they can describe their steps. A Python file takes the same arguments as with \`
 For SQL, it reads the column types or a sample of each source, including stdin, and shows each
 operator's rule, key and state, and says where the cost of a change grows with that state.
 For each followed view of PostgreSQL, it shows who computes it, why, and any missing index.
-With --cluster, the leader plans the job, with the cluster's files and secrets.`,
+With --cluster, the leader plans the job, with the cluster's files and secrets.
+
+With --write-schema, it instead writes the format and the column types of each source to a file that
+you can edit and commit. See \`rainstorm help schema-files\`.`,
   flags: [
     ...REACH_FLAGS,
     'name',
@@ -261,6 +284,8 @@ With --cluster, the leader plans the job, with the cluster's files and secrets.`
     'format',
     'columns',
     'types',
+    'schema',
+    'writeSchema',
     'tasks',
     'spreadsheet',
     'source',

@@ -47,6 +47,7 @@ const EDIT_FLAGS = [
   'args',
   'env',
   'refresh',
+  'schema',
 ] as const;
 
 async function previewFreshness(line: CommandLine, io: Io, freshnessMs: number): Promise<DryRun> {
@@ -229,7 +230,7 @@ JOB is a name or an id, or the file that started the job. With a job file, chang
 to \`run\`, \`args\`, \`env\`, \`files\` and \`requirements\` are applied too. --args replaces the
 arguments, and --env adds or replaces a variable. See \`rainstorm help code-changes\` for
 Python, and \`rainstorm help edit-queries\` for SQL. --refresh changes who computes the followed
-views of a query.
+views of a query. --schema gives the job a new or edited schema file.
 
 With a name or an id and no option but --freshness, only the freshness changes: the job does not
 pause, and keeps its code. See \`rainstorm help freshness\`.`,

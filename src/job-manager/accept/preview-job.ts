@@ -2,8 +2,9 @@
  * Resolves the stages of a job for `rainstorm plan`, in a temporary data directory and without opening any
  * sink.
  *
- * A query can be compiled only once its columns are known, so its sources are sampled. Any other job is
- * planned from the names and sizes of its input files, which need not exist yet.
+ * A query can be compiled only once its columns are known, so its sources are sampled, as they are for
+ * `--write-schema`. Any other job is planned from the names and sizes of its input files, which need not
+ * exist yet.
  */
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -12,7 +13,7 @@ import { join } from 'node:path';
 import { listFiles, locate, resolveInputLists } from '../../connectors/index.ts';
 import { type Clock, closingAfter, isFault, silentLog } from '../../core/index.ts';
 import { type FileSystem, LocalFileSystem } from '../../hydfs/index.ts';
-import { isPipe, type JobSpec } from '../../job/index.ts';
+import { draftsSchema, isPipe, type JobSpec } from '../../job/index.ts';
 import { bundledOperators, type OperatorCommand } from '../../operator/index.ts';
 import { dataDir, nodeDisk } from '../../storage/index.ts';
 import { withDefaultArguments } from '../package/default-arguments.ts';
@@ -54,8 +55,8 @@ export async function previewJob(
       const host = connectorHost({ operators, clock }, ID);
       return describeJob(spec, commands, { clock }, { kind: 'database', id: ID, host });
     });
-    const hasQuery = isQueried(described);
-    const job: DescribedJob = hasQuery
+    const isSampled = isQueried(described) || draftsSchema(spec);
+    const job: DescribedJob = isSampled
       ? { ...described, spec: { ...described.spec, dataFormat: 4 } }
       : described;
     const fs = await LocalFileSystem.open({
@@ -66,9 +67,9 @@ export async function previewJob(
       sync: 'os',
     });
     const readsStdin = job.spec.sources.some(({ file }) => isPipe(file));
-    const stdinSample = hasQuery && readsStdin ? await beginningOf(stdin()) : null;
+    const stdinSample = isSampled && readsStdin ? await beginningOf(stdin()) : null;
     const canSampleAll = !readsStdin || stdinSample !== null;
-    if (hasQuery && canSampleAll) {
+    if (isSampled && canSampleAll) {
       const stdinFile = join(dir.root, 'stdin');
       if (stdinSample !== null) await writeFile(stdinFile, stdinSample);
       const options = { operators, fs, clock };
@@ -94,7 +95,7 @@ export async function previewJob(
 }
 
 /**
- * Resolves a job with queries. If it reads stdin, `stdinFile` stands in for that, but is not shown to the
+ * Resolves a job from its input. If it reads stdin, `stdinFile` stands in for that, but is not shown to the
  * user.
  */
 async function resolveFromSamples(

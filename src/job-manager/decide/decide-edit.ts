@@ -84,8 +84,12 @@ function decideVersionForMisfit(
  * A `run` of a job that is already running only attaches to it, and warns of edits. The code changes only
  * by `update`, which switches all tasks together.
  */
-function decideAttach(facts: Facts, { dropState }: Permissions, { view }: EarlierJob): Decision {
-  const command = `rainstorm update ${view.name}`;
+function decideAttach(
+  facts: Facts,
+  { dropState }: Permissions,
+  { view, hasOtherSchema }: EarlierJob,
+): Decision {
+  const command = `rainstorm update ${view.name}${hasOtherSchema ? ' --schema FILE' : ''}`;
   if (dropState !== undefined) {
     const problem = `${view.name} is running; pass --drop-state to \`${command}\``;
     return refuse(fault('USAGE', { problem }));

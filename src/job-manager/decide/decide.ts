@@ -67,7 +67,7 @@ function decideRun(facts: Facts, permissions: Permissions): Decision {
 
   if (!earlier.isSame && !earlier.needsTypes) {
     if (overwrite || earlier.leftNothing) return decideStart(facts, permissions, newRun);
-    return refuse(unfinishedJob(earlier));
+    if (!earlier.hasOtherSchema) return refuse(unfinishedJob(earlier));
   }
   if (savepoint !== undefined && savepoint !== earlier.savepoint) {
     const problem = `the unfinished job ${earlier.view.job.slice(0, 8)} did not start from it; resume that job without --from, or discard it with --restart`;

@@ -65,6 +65,8 @@ export interface EarlierJob {
   readonly difference: string | null;
   /** The job waits for wider column types, and the command differs from it in nothing but types. */
   readonly needsTypes: boolean;
+  /** The command differs from it only by a new or edited schema file, which counts as an edit of its scripts. */
+  readonly hasOtherSchema?: true;
   /** The new version that it is building. */
   readonly building: JobView | null;
   /** That version has the settings and scripts of the command. */

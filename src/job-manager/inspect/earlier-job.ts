@@ -10,7 +10,14 @@
 import { startsWithSnapshot } from '../../connectors/index.ts';
 import { isLive } from '../../control/index.ts';
 import { lengthOf } from '../../hydfs/index.ts';
-import { INLINE_QUERY, type JobSpec, widerTypesFileName, withSettings } from '../../job/index.ts';
+import {
+  INLINE_QUERY,
+  type JobSpec,
+  specFingerprint,
+  widerTypesFileName,
+  withSchema,
+  withSettings,
+} from '../../job/index.ts';
 import { isResting, type JobView, wasReplaced } from '../../leader/index.ts';
 import type { Command } from '../decide/command.ts';
 import type { EarlierJob, Facts } from '../decide/facts.ts';
@@ -96,6 +103,9 @@ async function describe(
       written &&
       differingSetting({ ...written.spec, retentionMs: definition?.retentionMs }, definition),
     needsTypes: false,
+    ...(written &&
+      definition &&
+      differsInSchema(written.spec, definition) && { hasOtherSchema: true }),
     building,
     isBuildingSame:
       mayBeSame && isSameJob(building, definition) && (await hasSameScripts(building)),
@@ -106,6 +116,13 @@ async function describe(
     savepoint: await namedSavepoint(fs, plan),
     canBeSaved: savepointObstacle(plan, null, true) === null,
   };
+}
+
+/** Whether `now` brings a schema file, and has all other settings of `before`. */
+function differsInSchema(before: JobSpec, now: JobSpec): boolean {
+  const [{ schema }] = now.stages;
+  if (schema === undefined || before.stages.length > 1) return false;
+  return specFingerprint(withSchema(before, schema)) === specFingerprint(now);
 }
 
 /**

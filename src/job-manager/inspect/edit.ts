@@ -49,7 +49,7 @@ const MISFITS = [
 export async function inspectScripts(
   { fs, known }: InspectOptions,
   { verb, manifest, client }: Command,
-  { view, plan }: EarlierJob,
+  { view, plan, hasOtherSchema }: EarlierJob,
 ): Promise<ScriptFacts> {
   const { id, spec } = plan;
   if (verb === 'run') checkClient(client, spec);
@@ -58,9 +58,10 @@ export async function inspectScripts(
     known.pending(id).map(({ job }) => switchProgress(fs, known.planOf(job))),
   );
   const mayStartOver = verb === 'run' && spec.savepoint === undefined;
+  const edited = await editedScripts(fs, id, { spec, manifest, judged });
   return {
     judged,
-    edited: await editedScripts(fs, id, { spec, manifest, judged }),
+    edited: hasOtherSchema ? [...edited, 'the schema file'] : edited,
     isOutdated: await isOutdated(fs, id),
     hasMadeNothing: await hasMadeNothing(fs, plan),
     hasLostSource: mayStartOver && (await hasLostSource(fs, view, plan)),
@@ -160,7 +161,7 @@ async function codeOfRun(
   if (!needsNewPlan) return null;
   return planUpdate(options, known.record(plan.id), {
     ...changeOf(command),
-    spec: isSame ? undefined : written, // only its types can differ
+    spec: isSame ? undefined : written, // only its types or its schema can differ
     hasSameParsing: !plan.spec.sources.some(mayChange),
   });
 }

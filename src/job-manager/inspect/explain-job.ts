@@ -33,12 +33,12 @@ export async function explainJob(
     facts,
     role: { kind: 'run', rebuilt: null, discardsWork: false },
   });
-  const { spec, notes } = await withServerFallback(id, opened.job, options, (job) =>
+  const { spec, notes, schema } = await withServerFallback(id, opened.job, options, (job) =>
     withFilePositions(job, async () => {
       const preview = await withCompleteFiles({ ...job, isPreview: true }, fs);
       const listed = await resolveInputLists(fs, id, preview.spec, null);
       return resolveJob(id, preview, listed.spec.sources, options);
     }),
   );
-  return { plan: explainPlan(spec, guaranteesOf(spec)), notes };
+  return { plan: explainPlan(spec, guaranteesOf(spec)), notes, ...(schema && { schema }) };
 }

@@ -191,6 +191,7 @@ export class OperatorCommands implements JobOperators {
         bundled: this.#bundled,
         env,
         secrets: spec.envFrom,
+        schema: own.schema,
         shim,
         protocol,
         type,

@@ -108,6 +108,7 @@ export class PackagedOperators implements JobOperators {
       bundled,
       env,
       secrets: spec.envFrom,
+      schema: spec.stages[stage - 1].schema,
       shim,
       protocol,
       type,

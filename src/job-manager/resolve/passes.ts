@@ -17,12 +17,16 @@ import type { Clock } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   checkStorable,
+  draftsSchema,
   type JobSpec,
+  namesTable,
   notesOnLostTypes,
   notesOnServerViews,
   resolveDelivery,
   resolveKeys,
+  type SchemaDraft,
   type StageSpec,
+  sinkSpecs,
   sourceReaders,
   sourcesOfStage,
   sourcesReaching,
@@ -37,6 +41,7 @@ import { withoutPartitions } from '../streams/source-readers.ts';
 import { checkFields } from './check-fields.ts';
 import { checkSystems } from './check-systems.ts';
 import { refuseCutJson } from './cut-json.ts';
+import { draftSchema } from './draft-schema.ts';
 import { checkUnits } from './mixed-units.ts';
 import { withPartitionedQueries } from './partition-queries.ts';
 import { withDetectedFormats } from './query-formats.ts';
@@ -46,6 +51,7 @@ import { resolveParquetSinks } from './resolve-parquet.ts';
 import {
   dependsOnTables,
   type EditFacts,
+  isLoad,
   withoutResultShapes,
   withQueries,
 } from './resolve-queries.ts';
@@ -61,6 +67,8 @@ export interface ResolvedJob {
   readonly spec: JobSpec;
   /** What was detected or decided for the user, one message each. */
   readonly notes: readonly string[];
+  /** Only for `plan --write-schema`. */
+  readonly schema?: SchemaDraft;
 }
 
 export interface InputAccess {
@@ -122,8 +130,12 @@ const QUERY_PASSES: readonly Pass[] = [
 export async function runPasses(given: Resolving): Promise<ResolvedJob> {
   const resolving = { ...given, job: await withTableClocks(given.job, given.facts, given.clock) };
   const first = { ...resolving, spec: resolving.job.spec, readers: [], notes: [] };
-  const { spec, notes } = await withFilePositions(given.job, () => runInTurn(PASSES, first));
-  return { spec, notes };
+  const { spec, notes, readers } = await withFilePositions(given.job, () =>
+    runInTurn(PASSES, first),
+  );
+  if (given.input === undefined || !draftsSchema(spec)) return { spec, notes };
+  const { streams } = resolving.job;
+  return { spec, notes, schema: await draftSchema({ ...given.input, spec, streams, readers }) };
 }
 
 /** Applies `passes` in order. The result has only their notes, and not those of `first`. */
@@ -149,7 +161,8 @@ async function planStages({ job, facts, clock }: Resolving): Promise<PlannedJob>
 
 /** Contacts the sources and sinks. The sinks of a query are checked later, when its plan gives their keys. */
 function checkExternalSystems({ spec, job, input }: Reading): Change {
-  return checkSystems(spec, job.streams, input, isQueried(job) ? 'sources' : undefined);
+  const only = isQueried(job) || draftsSchema(spec) ? 'sources' : undefined;
+  return checkSystems(spec, job.streams, input, only);
 }
 
 async function findPartitions({ spec, input }: Reading): Promise<Partial<Draft>> {
@@ -229,7 +242,10 @@ function checkWhatIsRead({ spec, input }: Reading): Change {
 }
 
 function checkSinksOfQueries({ spec, job, input }: Reading): Change {
-  return isQueried(job) && !input.isPreview ? checkSystems(spec, job.streams, input, 'sinks') : {};
+  // A schema file must have the types that a run would take from the table that it loads.
+  const needsSinkTypes = draftsSchema(spec) && isLoad(spec) && namesTable(sinkSpecs(spec)[0].file);
+  const opensSinks = isQueried(job) && (!input.isPreview || needsSinkTypes);
+  return opensSinks ? checkSystems(spec, job.streams, input, 'sinks') : {};
 }
 
 async function completeSinks({ spec, job, headersOf }: Draft & Resolving): Promise<Partial<Draft>> {

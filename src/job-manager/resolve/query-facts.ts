@@ -188,7 +188,7 @@ function distinctPartitionValues(pattern: string, files: readonly string[]): Par
   return [...pairs.values()];
 }
 
-async function filesOf(job: SampledJob, index: number): Promise<string[]> {
+export async function filesOf(job: SampledJob, index: number): Promise<string[]> {
   const { file, pattern, connector } = job.spec.sources[index];
   if (connector !== undefined || isPipe(file)) return [];
   if (pattern !== true) return [file];

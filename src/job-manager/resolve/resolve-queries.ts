@@ -149,16 +149,17 @@ function notNullOf({ connector, keyBy }: SinkSpec): string[] {
   return [...notNull.map(({ name }) => name), ...keyBy].map((name) => String(name).toLowerCase());
 }
 
-/**
- * The column types of the output table, if the job is a single stateless query that loads one sink from
- * sources other than tables. Those types are more reliable than the ones inferred from samples.
- */
+/** Whether the job is a single stateless query that loads one sink from sources other than tables. */
+export function isLoad(spec: JobSpec): boolean {
+  if (sinkSpecs(spec).length !== 1 || spec.queries?.length !== 1) return false;
+  if (!spec.queries[0].plan?.operators.every(({ state }) => state === 'none')) return false;
+  return !spec.sources.some(({ file }) => namesTable(file));
+}
+
+/** The column types of the table that such a job loads. They are more reliable than those from samples. */
 function sinkTypesOf(spec: JobSpec): FieldTypes | undefined {
-  const sinks = sinkSpecs(spec);
-  if (sinks.length !== 1 || spec.queries?.length !== 1) return undefined;
-  if (!spec.queries[0].plan?.operators.every(({ state }) => state === 'none')) return undefined;
-  if (spec.sources.some(({ file }) => namesTable(file))) return undefined;
-  return (sinks[0].connector?.checked as TableFindings | undefined)?.sinkTypes;
+  if (!isLoad(spec)) return undefined;
+  return (sinkSpecs(spec)[0].connector?.checked as TableFindings | undefined)?.sinkTypes;
 }
 
 /** Removes the descriptions of results that only the checks of the sinks needed, so that they are not stored. */

@@ -19,6 +19,9 @@ import { type ViewOrigin, withFollowedViews } from './followed-views.ts';
 import { withLookupTables } from './lookup-tables.ts';
 import { isParallel } from './part-settings.ts';
 
+const NEEDS_STREAM =
+  'a schema file needs a query, or a Python file that uses the rainstorm package; for other operators, set the options of each source in a job file';
+
 export type InspectedStream = Awaited<ReturnType<typeof describeStream>>;
 
 export interface DescribeOptions {
@@ -46,6 +49,8 @@ export async function describeJob(
 ): Promise<DescribedJob> {
   const declared = await Promise.all(
     commands.map(async (command, i) => {
+      if (command.protocol !== 'batch' && written.stages[i].schema !== undefined)
+        throw unsupported(written, NEEDS_STREAM);
       if (command.protocol !== 'batch') return null;
       const inspects = rulesOutOwnState(written.stages[i], written);
       return describeStream(command, clock, inspects, describedCommands);

@@ -24,11 +24,12 @@ import { ambiguousColumns, keepsRecords } from '../resolve/source-types.ts';
 import { bundledOf, type DescribedJob } from '../streams/describe-job.ts';
 import { oneTask } from '../streams/part-settings.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
+import { confirmsDetected } from './detected-parsing.ts';
 import { differingSetting, type WrittenJob, writtenOf } from './written-job.ts';
 
 /** What belongs to the code of a stage. A job file may change these too. */
-export function codeOf({ run, args, env, files }: StageSpec): Partial<StageSpec> {
-  return { run, args, env, files };
+export function codeOf({ run, args, env, files, schema }: StageSpec): Partial<StageSpec> {
+  return { run, args, env, files, ...(schema && { schema }) };
 }
 
 const CHANGED_QUERY = 'its query would keep other state or give other results';
@@ -76,7 +77,7 @@ export async function replan(
   });
   const moved = changedFiles(stored, job.spec);
   if (moved) return unfit(`${moved.setting} were ${moved.before} and are now ${moved.now}`);
-  const parsingMisfit = parsing && changedParsing(stored, parsing, writtenOf(job).parsing);
+  const parsingMisfit = parsing && changedParsing(stored, parsing, job);
   if (parsingMisfit) return unfit(parsingMisfit);
   const facts = {
     sources: job.spec.sources.map((source, i) => ({
@@ -150,12 +151,16 @@ function keepingOneTask(written: JobSpec, stored: JobSpec): JobSpec {
 function changedParsing(
   { sources }: JobSpec,
   before: WrittenJob['parsing'],
-  now: WrittenJob['parsing'],
+  job: DescribedJob,
 ): string | null {
+  const now = writtenOf(job).parsing;
+  const hasSchema = job.written.stages.some(({ schema }) => schema !== undefined);
   // The engine reads lines and JSON Lines in the same way.
   const asRead = (options: WrittenJob['parsing'][number]): unknown =>
     options?.format === 'jsonl' ? { ...options, format: 'lines' } : options;
   for (const [i, { file }] of sources.entries()) {
+    if (hasSchema && before[i] && now[i] && confirmsDetected(sources[i], before[i], now[i]))
+      continue;
     const setting = differingSetting(asRead(before[i]), asRead(now[i]));
     if (setting !== null) return `${file} would be parsed differently (${setting.trim()})`;
   }

@@ -6,7 +6,13 @@
  * `native-proto/batch.md` specifies the members.
  */
 import * as z from 'zod';
-import { compiledQuery, PART_MODES, REFRESH_MODES, SINK_KEEP } from '../../job/index.ts';
+import {
+  compiledQuery,
+  PART_MODES,
+  REFRESH_MODES,
+  SINK_KEEP,
+  schemaOption,
+} from '../../job/index.ts';
 
 const count = z.number().int().min(0);
 const text = z.string();
@@ -172,6 +178,10 @@ export const streamMessage = z.object({
   clocks: z.array(z.tuple([text, count])).optional(),
   /** Present if queries read each other directly: the steps that each run several of them as one. */
   fused: texts.optional(),
+  /** For `plan --write-schema`: each entry, with its source or step, and the options that the file sets itself. */
+  schemaEntries: z
+    .array(z.object({ name: text, origin: text, options: z.record(text, schemaOption) }))
+    .optional(),
 });
 
 /**

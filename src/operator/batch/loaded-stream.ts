@@ -11,6 +11,7 @@ import { valueAt } from '../../job/index.ts';
 import { deletedPackageFault } from '../command/bundled.ts';
 import { queryFault } from '../command/query.ts';
 import { operatorName } from '../command/resolve-operator.ts';
+import { schemaFault } from '../command/schema-variable.ts';
 import { becauseOf } from '../command/why-not-started.ts';
 import { type Exit, OperatorProcess } from '../operator-process.ts';
 import { GroupsFile } from '../process-groups.ts';
@@ -129,6 +130,7 @@ function startFault(
   return (
     deletedPackageFault(command.env) ??
     queryFault(command, code, stderr) ??
+    schemaFault(command.env, code, stderr) ??
     fault('OPERATOR_START_FAILED', { operator, how: why, trace })
   );
 }

@@ -17,7 +17,12 @@
 import { accessSync, constants, type Stats, statSync } from 'node:fs';
 import { basename, delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
 import { fault, present } from '../../core/index.ts';
-import { INLINE_QUERY, type StageProtocol, type StageType } from '../../job/index.ts';
+import {
+  INLINE_QUERY,
+  type StageProtocol,
+  type StageSchema,
+  type StageType,
+} from '../../job/index.ts';
 import { PASS_THROUGH } from '../pass-through.ts';
 import { neededArgs, takesOnlyText, textEnvironment } from '../text/programs.ts';
 import type { OperatorCommand } from '../types.ts';
@@ -34,6 +39,7 @@ import {
   queryArguments,
   queryVariables,
 } from './query.ts';
+import { schemaVariable } from './schema-variable.ts';
 import { hasWindowsLineEnds, pythonOf, shebangOf } from './shebang.ts';
 import { startsStream, streamEnvironment } from './streams.ts';
 import { becauseOf } from './why-not-started.ts';
@@ -47,6 +53,7 @@ const SEVERAL_WORDS = /^\S+\s+\S/;
 export interface ResolveOptions {
   readonly run: string;
   readonly args: readonly string[];
+  readonly schema?: StageSchema | undefined;
   /**
    * What the job reads: a stream without arguments finds it in `sys.argv`, as under Python.
    * Default: nothing.
@@ -124,7 +131,7 @@ export async function resolveOperator(options: ResolveOptions): Promise<Operator
   const script = [path, ...options.args];
   if (isBatch) {
     const plain = streamEnvironment(common.env, options.bundled, options.hostEnv);
-    const env = await inProject(plain, path, options);
+    const env = { ...(await inProject(plain, path, options)), ...schemaVariable(options.schema) };
     const data = options.args.length === 0 ? (options.data ?? []) : [];
     const argv = [python.path, '-B', ...script, ...data];
     return { ...common, protocol: 'batch', env, argv, kind: 'python', shim: false };
@@ -154,7 +161,12 @@ async function resolveQuery(path: string, options: ResolveOptions): Promise<Oper
     protocol: 'batch',
     name: basename(path),
     cwd: options.cwd ?? baseDirs[0] ?? dirname(path),
-    env: { ...QUERY_ALLOCATORS, ...env, ...queryVariables(options) },
+    env: {
+      ...QUERY_ALLOCATORS,
+      ...env,
+      ...queryVariables(options),
+      ...schemaVariable(options.schema),
+    },
     argv: [python.path, '-B', script, ...queryArguments(path), ...args],
     kind: 'python',
     shim: false,

@@ -31,6 +31,7 @@ from ...sql.api import (
     json_meanings,
     outline_of,
 )
+from .closed_tables import close_inputs
 from .declarations import declared_column, declared_types, spelled_column, table_columns
 from .followed_views import view_tables
 from .passed_time import lost_time_warnings, passed_floors
@@ -132,6 +133,7 @@ def _compile(node: Query, schemas: Sequence[Schema], extra: dict[str, str], like
     if any(schema.followed for schema in schemas):
         plan.warnings += lost_time_warnings(node, tables, plan)
         check_form(node, plan)
+    close_inputs(node, schemas, plan)
     clocked = {table.name for table in node.tables if table.has_own_clock}
     for table_input in plan.inputs:
         if table_input.name in clocked:
@@ -161,7 +163,7 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
         time=table.time if has_event_time else None,
         inferred=guessed,
         doubts={path: example for path, example in schema.doubts.items() if column_of_path(path) in inferred},
-        is_open=schema.columns is not None,
+        is_open=schema.columns is not None and not table.listed_columns,
         filename=schema.filename,
         spelling=_spelling(table, schema, columns, commas),
         lists={name: columns[name] for name in lists},

@@ -37,6 +37,7 @@ from ...sql.api import (
 from ..chunk import FOREVER, Chunk
 from ..context import Failure
 from .chosen_decimals import check_decimals, comma_dialect
+from .closed_tables import check_header
 from .csv_checks import may_have_stray_quote, retried_row
 from .held_batches import HeldBatch, held_sizes, joined
 from .held_sample import sample_held
@@ -107,6 +108,8 @@ class QueryTables(ViewFeeder):
     def _take_csv(self, side: int, data: bytes, count: int, form: Mapping[str, Any], read: Callable[[], Piece]) -> bool:
         csv = _csv_layout(form)
         assert csv is not None
+        if count:
+            check_header(self.node.tables[side], csv['names'])
         if self.state.binding.schemas[side].form != ROWS:
             return False
         plain = plain_csv(data, csv)
@@ -291,7 +294,8 @@ class QueryTables(ViewFeeder):
         table = self.node.tables[side]
         schema = self.state.binding.schemas[side]
         records = chunk.values
-        if schema.columns is None and records:
+        is_listed_step = table.listed_columns and not isinstance(table.origin, Source)
+        if (schema.columns is None or is_listed_step) and records:
             source_format = getattr(table.origin, 'form', None)
             schema.is_csv = isinstance(records[0], Row) and not getattr(source_format, 'typed', False)
         if self.context.is_retried and schema.is_csv:

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
-from ..duckdb.syntax import Tree, constant_of, function_name
+from ..duckdb.errors import DuckError
+from ..duckdb.scratch import scratch_database
+from ..duckdb.syntax import Syntax, Tree, constant_of, function_name
+from ..duckdb.text import literal
 
-_OPTIONS: dict[str, tuple[type, ...]] = {
+CSV_OPTIONS: dict[str, tuple[type, ...]] = {
     'delimiter': (str,),
     'header': (bool, list),
     'skip': (int,),
@@ -18,7 +22,7 @@ _OPTIONS: dict[str, tuple[type, ...]] = {
     'thousands': (str,),
     'dateformat': (str, list),
 }
-_LINES_OPTIONS = {name: _OPTIONS[name] for name in ('skip', 'encoding')}
+_LINES_OPTIONS = {name: CSV_OPTIONS[name] for name in ('skip', 'encoding')}
 _SOURCE_OPTIONS: dict[str, tuple[type, ...]] = {
     'key': (str, list),
     'changes': (bool,),
@@ -72,14 +76,32 @@ def _options(call: Tree, known: dict[str, tuple[type, ...]], usage: str) -> dict
 
 def csv_arguments(call: Tree) -> tuple[str, dict[str, Any]]:
     """The path, and the options by name. Raises ValueError."""
-    path, options = _arguments(call, _OPTIONS, _USAGE)
+    path, options = _arguments(call, CSV_OPTIONS, _USAGE)
+    return path, settled_csv_options(options)
+
+
+def check_date_formats(date_formats: Sequence[str], syntax: Syntax | None = None) -> None:
+    """Raises ValueError for a pattern that `strptime` does not accept."""
+    if syntax is None:
+        with scratch_database() as database:
+            check_date_formats(date_formats, Syntax(database))
+        return
+    for date_format in date_formats:
+        try:
+            syntax.evaluate(f"try_strptime('', {literal(date_format)})")
+        except DuckError as error:
+            raise ValueError(f'dateformat of csv() is invalid: {error.summary}') from None
+
+
+def settled_csv_options(options: dict[str, Any]) -> dict[str, Any]:
+    """Checks the values of the options, and adds what they imply. Raises ValueError."""
     if isinstance(options.get('decimal'), str) and options['decimal'] not in (',', '.'):
         raise ValueError("decimal of csv() must be ',', '.' or a list of the columns with a decimal comma")
     if 'thousands' in options:
         _settle_decimal(options)
     if isinstance(options.get('dateformat'), str):
         options['dateformat'] = [options['dateformat']]
-    return path, options
+    return options
 
 
 def _settle_decimal(options: dict[str, Any]) -> None:

@@ -14,15 +14,15 @@ from typing import Any
 
 from ..._dataclass import dataclass, replace
 from ..._time import duration
-from ..duckdb.errors import DuckError, SqlError, at_place
+from ..duckdb.errors import SqlError, at_place
 from ..duckdb.functions import AGGREGATE_MACROS, AGGREGATES, CLOCK_KEYWORDS, TABLE_FUNCTIONS, VOLATILE
 from ..duckdb.syntax import Syntax, Tree, arguments, columns_in, constant_of, function_name, is_constant, walk
-from ..duckdb.text import default_alias, literal
+from ..duckdb.text import default_alias
 from ..script.limits import check_size, check_tree
 from ..script.lookups import tables_by_side
 from ..script.script import read_script
 from .clock_calls import clock_calls
-from .csv_options import SOURCE_USAGE, csv_arguments, lines_arguments, source_options
+from .csv_options import SOURCE_USAGE, check_date_formats, csv_arguments, lines_arguments, source_options
 from .late_rows import LATE_USAGE, LateView, late_name
 from .timed_views import TimedViews
 
@@ -282,13 +282,9 @@ class Query:
     def _csv(self, call: Tree, table: Tree) -> Reference:
         try:
             path, options = csv_arguments(call)
+            check_date_formats(options.get('dateformat', ()), self._syntax)
         except ValueError as error:
             raise self.error(str(error), table) from None
-        for date_format in options.get('dateformat', ()):
-            try:
-                self._syntax.evaluate(f"try_strptime('', {literal(date_format)})")
-            except DuckError as error:
-                raise self.error(f'dateformat of csv() is invalid: {error.summary}', table) from None
         return Reference(path, is_quoted=True, csv=options)
 
     def _source(self, call: Tree, table: Tree) -> Reference:

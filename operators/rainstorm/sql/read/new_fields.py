@@ -50,11 +50,15 @@ def warn_of_new_fields(database: Database, spec: Input, input_format: Format) ->
         remedy = f'{path[0]}=JSON' if len(path) > 1 else f'{spec.name}.{path[0]}=VARCHAR'
         if len(_reported) < REPORTED_MAX:
             _reported.add(field)
-            warn(
-                f'new field {field}',
+            unsampled = (
                 f'the results lack the field {field}, because its first rows did not have it. '
-                f'To read it, declare a type such as {remedy}',
+                f'To read it, declare a type such as {remedy}'
             )
+            warn(f'new field {field}', unlisted_field(field) if spec.is_closed else unsampled)
+
+
+def unlisted_field(field: str) -> str:
+    return f'the field {field} is not in the schema file, and is ignored; add it there to read it'
 
 
 def new_fields(database: Database, spec: Input, input_format: Format, limit: int) -> list[list[str]]:

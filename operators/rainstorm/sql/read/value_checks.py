@@ -61,13 +61,12 @@ class ValueChecks:
     def typed(self, name: str, raw: str) -> str:
         """An expression for the converted value. A strict query only casts, and leaves the check to `unusual`."""
         data_type = self.types[name]
-        is_inferred = name in self._spec.inferred
         if name in self._spec.meanings and (value := typed_value(raw, data_type, self._spec.meanings[name])):
             return value
         if self._is_strict and is_read_by_cast(data_type):
             return f'TRY_CAST({raw} AS {to_duck(data_type)})'
         only_plain = name in self._plain and is_nested(data_type) and not self._has_odd_members
-        return converted(raw, data_type, is_inferred, only_plain=only_plain)
+        return converted(raw, data_type, self._spec.keeps_digits(name), only_plain=only_plain)
 
     def misfit(self, name: str, raw: str, value: str) -> str:
         """A WHEN clause for the problem of a value that does not fit, or nothing if all values do."""
@@ -114,7 +113,7 @@ class ValueChecks:
         is_money = name in self._spec.meanings and self._spec.meanings[name].kind == 'money'
         is_exact = 'true'
         if is_read_by_cast(data_type) and not is_money:
-            is_exact = is_surely_exact(raw, value, data_type, name in self._spec.inferred)
+            is_exact = is_surely_exact(raw, value, data_type, self._spec.keeps_digits(name))
         # The check of an integer allows only one spelling, and every number in JSON's syntax is plain.
         is_plain_anyway = to_duck(data_type) in INTEGERS or (self._has_bare_values and is_number(data_type))
         if name in self._plain and not is_plain_anyway:

@@ -1,0 +1,94 @@
+"""Describes the tables of a compiled query for `plan --write-schema` (`tableDraft` in `src/job/schema-file.ts`)."""
+
+from __future__ import annotations
+
+from ..formats.data_types import parse_type
+from ..runtime.query.chosen_decimals import comma_dialect, decimal_uses
+from ..runtime.query.declarations import declared_types, table_columns
+from ..sql.api import FILENAME, column_of_path, is_number, sql_type
+from .stale_schemas import typed_format
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from typing import Any
+
+    from ..graph.graph import Graph
+    from ..graph.query import Query
+    from ..runtime.query.binding import Binding
+
+    Facts = Mapping[str, Any]
+
+
+def table_drafts(graph: Graph, node: Query, binding: Binding, sources: Facts) -> list[dict[str, Any]]:
+    drafts = []
+    for side, table in enumerate(node.tables):
+        if table.origin not in graph.schema_entries:
+            continue
+        facts = sources.get(graph.names[table.origin], {})
+        columns = _columns(node, binding, side)
+        drafts.append(
+            {
+                'entry': graph.schema_entries[table.origin]['name'],
+                'format': typed_format(facts),
+                'hasValues': binding.schemas[side].has_values,
+                'quotesAll': bool(binding.schemas[side].quoted_nulls),
+                'columns': _described(node, binding, side, columns),
+                'commas': _comma_columns(node, binding, side, columns, facts['csv']) if 'csv' in facts else [],
+            }
+        )
+    return drafts
+
+
+def _columns(node: Query, binding: Binding, side: int) -> dict[str, str]:
+    """The types with which the plan reads a table. There are none if it has to wait for rows."""
+    table = node.tables[side]
+    schema = binding.schemas[side]
+    if schema.columns is None and binding.plan is None:
+        return {}
+    columns = table_columns(node, table, schema)
+    for spec in binding.plan.inputs if binding.plan else ():
+        if spec.name == table.name:
+            columns.update(spec.columns)
+    if schema.filename is not None:
+        columns.pop(FILENAME, None)
+    if schema.is_csv and schema.columns:  # a column that only the query declares is not expected in the header
+        return {name: kind for name, kind in columns.items() if name in schema.columns}
+    return columns
+
+
+def _described(node: Query, binding: Binding, side: int, columns: Mapping[str, str]) -> list[dict[str, Any]]:
+    table = node.tables[side]
+    schema = binding.schemas[side]
+    declared = declared_types(node, table, schema)
+    rules = {name: 'declared' if name in declared else 'inferred' for name in columns}
+    used = binding.plan.used.get(table.name, ()) if binding.plan else ()
+    mixed = set(map(column_of_path, schema.ordered)).difference(declared)
+    return [
+        {
+            'name': name,
+            'type': sql_type(kind),
+            'rule': rules[name],
+            'isRelied': name in used and name not in declared,
+            'isMixed': name in mixed and ('string' in kind or 'json' in kind),
+        }
+        for name, kind in columns.items()
+    ]
+
+
+def _comma_columns(node: Query, binding: Binding, side: int, columns: Mapping[str, str], layout: Facts) -> list[str]:
+    """The columns whose decimal commas the reader or the plan converts."""
+    table = node.tables[side]
+    schema = binding.schemas[side]
+    numbers = {name for name, kind in columns.items() if is_number(parse_type(kind))}
+    commas = {layout['names'][place] for place in layout['decimals']}
+    if comma_dialect(table):  # the reader then lists columns of words too
+        uses = decimal_uses(node, binding, side)
+        commas = {name for name in commas if name in numbers or uses.get(name.lower()) == 'number'}
+    commas |= numbers.intersection(schema.commas or ())
+    for spec in binding.plan.inputs if binding.plan else ():
+        if spec.name == table.name:
+            commas.update(spec.spelling.get('commas', ()))
+    if commas:  # in such a file, a later 1.000 among whole numbers is a thousand
+        commas |= numbers.intersection(schema.ambiguous)
+    return [name for name in columns if name in commas]

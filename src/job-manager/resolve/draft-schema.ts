@@ -1,0 +1,103 @@
+/**
+ * Turns what was detected and inferred for a job into the entries of a schema file, for `plan --write-schema`.
+ *
+ * An entry has no URL and no value from the data, so the file can be committed. Whatever cannot be declared
+ * is written as `auto`, with a warning.
+ */
+
+import type { DraftEntry, SchemaDraft, SourceSpec, TableDraft } from '../../job/index.ts';
+import { namesTable } from '../../job/index.ts';
+import type { DescribedSource } from '../../operator/index.ts';
+import type { DescribedJob } from '../streams/describe-job.ts';
+import { readingSources, type SourceReader } from '../streams/source-readers.ts';
+import { detectedOptions } from './draft-options.ts';
+import type { SampledJob } from './source-sample.ts';
+
+interface Drafting extends SampledJob {
+  readonly streams: DescribedJob['streams'];
+  readonly readers: readonly SourceReader[];
+}
+
+type Needed = Pick<DraftEntry, 'name' | 'options'> & { readonly origin: string };
+
+export async function draftSchema(job: Drafting): Promise<SchemaDraft> {
+  const tables = (job.spec.queries ?? []).flatMap(({ tableDrafts = [] }) => tableDrafts);
+  const entries: DraftEntry[] = [];
+  const warnings: string[] = [];
+  for (const needed of job.streams[0]?.schemaEntries ?? []) {
+    const own = tables.filter(({ entry }) => entry === needed.name);
+    const reading = await readingOf(job, needed, own);
+    const hasColumns = own.length > 0 && reading.format !== 'lines' && reading.format !== 'native';
+    const entry = { name: needed.name, ...reading, ...(hasColumns && { columns: columnsOf(own) }) };
+    entries.push(entry);
+    warnings.push(...warningsOf(entry, own));
+  }
+  return { entries, warnings };
+}
+
+async function readingOf(
+  job: Drafting,
+  { origin, options: written }: Needed,
+  tables: readonly TableDraft[],
+): Promise<Pick<DraftEntry, 'format' | 'options'>> {
+  const { spec, streams, readers } = job;
+  const readerOf = (index: number): DescribedSource | undefined =>
+    readingSources(spec, streams, index).find(({ name }) => name === origin);
+  const numbers = [...spec.sources.keys()].filter(readerOf);
+  const described = numbers.length === 0 ? undefined : readerOf(numbers[0]);
+  const source = spec.sources[numbers[0]];
+  if (described === undefined || source.connector?.kind === 'python') return { options: {} };
+  const typed = tables.at(0)?.format ?? typedFormat(source);
+  if (typed !== null) return { format: typed, options: {} };
+
+  const { table, readsJson } = readers[numbers[0]];
+  const detected = await detectedOptions(job, numbers, { wanted: described.options, table });
+  const options = { ...detected, ...written };
+  if (tables.some(({ hasValues }) => hasValues)) options.values = true;
+  if (table === null) return { format: readsJson ? 'json' : 'lines', options };
+  if (tables.some(({ quotesAll }) => quotesAll)) options.quote_all = true;
+  // The plan of a query knows best which columns have decimal commas.
+  if (tables.length > 0 && options.decimal !== 'auto' && !Array.isArray(written.decimal)) {
+    const commas = [...new Set(tables.flatMap((draft) => draft.commas))];
+    if (commas.length > 0 || written.decimal === ',') options.decimal = commas;
+  }
+  return { format: 'csv', options };
+}
+
+function typedFormat({ file, connector, types }: SourceSpec): TableDraft['format'] {
+  if (namesTable(file)) return connector?.kind === 'sqlite' ? 'sqlite' : 'native';
+  if (types === undefined) return null;
+  return connector?.kind === 'kafka' ? 'native' : 'parquet';
+}
+
+/** If several queries read a source, a column gets its type from the first that relies on it. */
+function columnsOf(tables: readonly TableDraft[]): NonNullable<DraftEntry['columns']> {
+  if (tables.some(({ columns }) => columns.length === 0)) return 'auto';
+  const chosen = new Map<string, TableDraft['columns'][number]>();
+  for (const column of tables.flatMap(({ columns }) => columns)) {
+    if (chosen.get(column.name)?.isRelied !== true) chosen.set(column.name, column);
+  }
+  return [...chosen.values()];
+}
+
+function* warningsOf(
+  { name, options, columns }: DraftEntry,
+  tables: readonly TableDraft[],
+): Generator<string> {
+  for (const option of Object.keys(options).filter((option) => options[option] === 'auto'))
+    yield `the files of ${name} differ, so it has \`${option}: auto\`, which is detected for each file`;
+  if (columns === undefined) return;
+  if (columns === 'auto') {
+    yield `the columns of ${name} are unknown until rows arrive; list them in place of \`columns: auto\`, or they are still inferred`;
+    return;
+  }
+  const types = new Map(columns.map((column) => [column.name, column.type]));
+  for (const column of tables
+    .flatMap((table) => table.columns)
+    .filter(({ isRelied }) => isRelied)) {
+    if (column.type !== types.get(column.name))
+      yield `one query reads ${column.name} of ${name} as ${types.get(column.name)}, and another as ${column.type}; declare the latter with types= in its query`;
+    else if (column.isMixed)
+      yield `${column.name} of ${name} has numbers or times beside words, and declared text sorts alphabetically; to sort by value, change its type or use try_cast()`;
+  }
+}

@@ -1,0 +1,130 @@
+"""The rules of a schema file. The jobs run on the stand-in for Spark, which needs no process."""
+
+import io
+import random
+import unittest
+from contextlib import redirect_stderr
+from unittest import mock
+
+from fake_spark import graph_of, run_job
+from rainstorm import _warnings
+from rainstorm.graph.nodes import GraphError
+from rainstorm.graph.schema_entries import entry_names
+from rainstorm.spark import RefusedError
+from rainstorm.sql.read import new_fields
+
+
+def entry(kind, columns=None, name='in', **options):
+    return {'name': name, 'format': kind, 'options': options, 'columns': columns and list(columns.items())}
+
+
+def script(query):
+    return f'import rainstorm\nrainstorm.sql({query!r}).to("out")'
+
+
+def run(query, files, *schema):
+    """The results, the number of dead letters, and the messages."""
+    files = {'in': files} if isinstance(files, str) else files
+    encoded = {name: text.encode() for name, text in files.items()}
+    with mock.patch.object(_warnings, '_reported', set()), mock.patch.object(new_fields, '_reported', set()):
+        with redirect_stderr(io.StringIO()) as said:
+            ran = run_job(script(query), encoded, random.Random(1), 1000, schema=schema)
+    return ran.sinks['out'], len(ran.letters), said.getvalue()
+
+
+class Values(unittest.TestCase):
+    def test_a_value_that_does_not_fit_is_a_dead_letter_and_is_never_rounded(self):
+        misfits = {
+            'BIGINT': ['2.5', '"ERR"', '9223372036854775808', '{"a": 1}'],
+            'DECIMAL(4,2)': ['0.125', '100'],
+            'DOUBLE': ['9007199254740993', '1e999'],
+            'FLOAT': ['16777217'],
+            'DATE': ['"2026-03-01T10:00:00"', '"05/01/26"'],
+            'TIMESTAMP': ['"2026-03-01T10:00:00.123456789"'],
+            'STRUCT(a DOUBLE[])': ['{"a": [9007199254740993]}', '"text"'],
+        }
+        columns = {f'c{n}': kind for n, kind in enumerate(misfits)}
+        rows = [f'{{"{name}": {value}}}\n' for name, kind in columns.items() for value in misfits[kind]]
+        results, rejected, _ = run("FROM 'in'", ''.join(rows) + '{"c2": 0.1}\n', entry('json', columns))
+        self.assertEqual((results, rejected), ([{**dict.fromkeys(columns), 'c2': 0.1}], len(rows)))
+
+    def test_a_double_does_not_round_in_an_otherwise_clean_batch(self):
+        for kind, text in ('csv', 'n\n1\n9007199254740993\n'), ('json', '{"n":1}\n{"n":9007199254740993}\n'):
+            self.assertEqual(run("FROM 'in'", text, entry(kind, {'n': 'DOUBLE'}))[:2], ([{'n': 1}], 1))
+
+    def test_an_unknown_field_gets_one_warning_whatever_the_query_reads(self):
+        rows = '{"n": 1, "new": 1, "user": {"id": 1, "age": 2}}\n' * 3
+        listed = entry('json', {'n': 'BIGINT', 'user': 'STRUCT(id BIGINT)'})
+        results, rejected, said = run("SELECT sum(n) AS n FROM 'in'", rows, listed)
+        self.assertEqual((results, rejected), ([{'n': 3}], 0))
+        for field in 'new', 'user.age':
+            self.assertEqual(said.count(f'the field {field} of in is not in the schema file'), 1, said)
+
+    def test_a_decimal_comma_applies_to_the_columns_of_numbers(self):
+        listed = entry('csv', {'n': 'BIGINT', 'host': 'VARCHAR'}, delimiter=';', decimal=',')
+        results, _, _ = run("FROM 'in'", 'host;n\n192.168.178.101;1.000\n', listed)
+        self.assertEqual(results, [{'n': 1000, 'host': '192.168.178.101'}])
+
+    def test_nothing_is_detected_for_an_option_that_is_left_out(self):
+        self.assertEqual(run("FROM 'in'", '1\n"2,50"\n3\n', entry('csv', {'1': 'DOUBLE'}))[:2], ([{'1': 3}], 1))
+
+    def test_a_type_in_the_query_wins_with_a_warning(self):
+        query = "FROM source('in', types := {N: 'VARCHAR'})"
+        results, _, said = run(query, 'n\n1\n', entry('csv', {'n': 'BIGINT'}))
+        self.assertEqual(results, [{'n': '1'}])
+        self.assertIn('n of in is BIGINT in the schema file, but the job declares it as VARCHAR', said)
+
+
+class Mistakes(unittest.TestCase):
+    def test_an_entry_that_does_not_fit_the_program_is_refused(self):
+        columns = {'n': 'BIGINT'}
+        for schema, message in (
+            ([], 'no entry for in'),
+            ([entry('csv', columns), entry('csv', name='old')], 'does not need the entry old'),
+            ([entry('csv')], 'it has no columns'),
+            ([entry(None, columns)], 'it has no format'),
+            ([entry('json', columns)], 'the job reads it as csv'),
+            ([entry('csv', {'n': 'BIGNIT'})], "column n, 'BIGNIT' is not a type"),
+            ([entry('csv', columns, delimeter=';')], 'no option delimeter'),
+            ([entry('csv', columns, header='yes')], 'header cannot be "yes"'),
+            ([entry('csv', columns, delimiter=';;')], 'must be one character'),
+            ([entry('csv', columns, skip=2)], 'skip is 2, but the job sets it to 1'),
+            ([entry('csv', columns, decimal=['m'])], 'decimal names m'),
+            ([entry('csv', columns, dateformat='%Q')], 'dateformat .* is invalid'),
+        ):
+            with self.subTest(message), self.assertRaisesRegex(GraphError, message):
+                run("FROM csv('in', skip := 1)", '', *schema)
+
+    def test_an_entry_that_does_not_fit_the_input_is_refused(self):
+        columns = {'id': 'BIGINT', 'n': 'BIGINT'}
+        for query, text, kind, message in (
+            ("FROM 'in'", 'id;n\n1;2\n', 'csv', 'none of the columns in the schema file'),
+            ("FROM 'in'", 'id,count\n1,2\n', 'csv', 'lists n, but the columns of in are id, count'),
+            ("FROM 'in'", 'id,n\n1,2\n', 'json', 'has the format json in the schema file, but'),
+            ("FROM 'in'", '{"id": 1}\n', 'parquet', 'has the format parquet in the schema file, but is text'),
+            ("SELECT m FROM 'in'", 'id,n,m\n1,2,3\n', 'csv', 'the column m, add it to the schema file'),
+        ):
+            with self.subTest(message), self.assertRaisesRegex(RefusedError, message):
+                run(query, text, entry(kind, columns))
+
+    def test_a_file_after_the_sample_with_another_delimiter_fails_the_job(self):
+        files = {'in/a': 'id,text\n' + f'1,{"x" * 10_000}\n' * 30, 'in/b': 'id;text\n2;y\n'}
+        with self.assertRaisesRegex(Exception, 'a file of in has none of the columns'):
+            run("SELECT id FROM 'in'", files, entry('csv', {'id': 'BIGINT', 'text': 'VARCHAR'}))
+
+
+class Names(unittest.TestCase):
+    def test_an_entry_is_named_without_the_user_host_or_parameters_of_its_url(self):
+        names = {
+            'data/orders.csv': 'orders',
+            'https://ann@files.invalid/a/items.csv?sig=SECRET': 'a/items.csv',
+            'https://ann@files.invalid/a/items.csv?sig=OTHER': 'a/items.csv 2',
+            'https://ann@files.invalid?sig=SECRET': 'https',
+            's3://bucket/logs/*.csv': 'logs/*.csv',
+        }
+        graph = graph_of(script(' UNION ALL '.join(f"FROM '{path}'" for path in names)))
+        self.assertEqual({source.path: name for source, name in entry_names(graph).items()}, names)
+
+
+if __name__ == '__main__':
+    unittest.main()
