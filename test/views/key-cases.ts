@@ -19,6 +19,7 @@ export const OBJECTS = `
   CREATE FUNCTION size_of_b() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM b';
   CREATE FUNCTION elsewhere() RETURNS bigint LANGUAGE sql SET search_path FROM CURRENT AS 'SELECT count(*) FROM b';
   CREATE FUNCTION size_of_sums() RETURNS bigint RETURN (SELECT count(*) FROM sums);
+  CREATE FUNCTION in_tokyo() RETURNS date SET timezone = 'Asia/Tokyo' RETURN current_date;
   CREATE FUNCTION as_of(day date = current_date) RETURNS date IMMUTABLE RETURN day`;
 
 const NO_COLUMN = 'none of its columns can be found from a changed row';
@@ -116,10 +117,17 @@ export const HIDDEN_INPUTS: readonly (readonly [string | null, string])[] = [
   [null, "max(s) || max(age(t, t))::text || 'now'"],
   ['the current time', 'now()'],
   ['the current time', 'localtime'],
-  ['the current time', "'now'::text::date"],
-  ['the current time', "coalesce(part, 'Today')::timestamp"],
-  ['the current time', 'age(t)'],
-  ['the current time', 'as_of()'],
+  ['the date', "'now'::text::date"],
+  ['the date', "coalesce(part, 'Today')::timestamp"],
+  ['the date', 'age(t)'],
+  ['the date', 'as_of()'],
+  ['the date', 'now()::date - current_timestamp::date'],
+  ['the current time', 'now()::date - now()'],
+  ['the current time', "(now() AT TIME ZONE 'Asia/Tokyo')::date"],
+  ['the current time', 'current_timestamp(0)::date'],
+  ['the current time', 'clock_timestamp()::date'],
+  ['the current time', "'now'::text::timestamp"],
+  ['the current time', 'in_tokyo()'],
   ['the function random()', 'random()'],
   ['the function pg_get_userbyid(oid)', 'pg_get_userbyid(x)'],
   ['the function schema_to_xml(name,bool,bool,text)', "schema_to_xml('public', true, true, '')"],

@@ -73,8 +73,13 @@ serialTest('the key queries of drawn views find every row that changes', async (
 serialTest('inputs that no slot reports are named', async (t) => {
   const session = await sessionFor(t);
   for (const [input, expression] of HIDDEN_INPUTS) {
-    const { hiddenInputs, key } = await analyze(session, `SELECT ${expression} AS value FROM a`);
-    t.deepEqual([hiddenInputs, key], [input === null ? [] : [input], []], expression);
+    const { hiddenInputs, readsDate, key } = await analyze(
+      session,
+      `SELECT ${expression} AS value FROM a`,
+    );
+    const inputs = readsDate ? [...hiddenInputs, 'the date'] : hiddenInputs;
+    t.deepEqual(inputs, input === null ? [] : [input], expression);
+    if (!readsDate) t.deepEqual(key, [], expression);
   }
 });
 

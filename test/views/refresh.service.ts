@@ -6,6 +6,7 @@ import { openChangeFeed } from '../../src/connectors/postgres/refresh/change-fee
 import { type Clock, systemClock } from '../../src/core/index.ts';
 import { findView, prepareView, type RefreshOptions, type Session } from '../../src/views/index.ts';
 import { KeyFilter } from '../../src/views/refresh/key-filter.ts';
+import { POLLED_ROWS_MAX } from '../../src/views/refresh/polled-tables.ts';
 import { readLeaves } from '../../src/views/refresh/publication.ts';
 import { serialTest } from '../connectors/postgres/followed-run.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
@@ -127,15 +128,71 @@ serialTest('changes that the slot does not report reach the table', async (t) =>
 });
 
 serialTest(
-  'a table without a replica identity is not published, and is read on a timer',
+  'a table without a replica identity is not published, and a large one is read on a timer',
   async (t) => {
     const shop = await shopFor(t, 'keyless');
     await shop.start(['totals'], { freshnessMs: () => 0 });
     await shop.change('ALTER TABLE sales DROP CONSTRAINT sales_pkey');
+    t.is(shop.status('totals').method?.kind, 'whole');
+    await shop.change(`INSERT INTO sales SELECT generate_series(1, ${POLLED_ROWS_MAX})`);
     const reason = 'keyless.sales has no primary key or other replica identity';
     t.like(shop.status('totals').method, { kind: 'timer', reason });
     await shop.sql('UPDATE sales SET price = 1');
     await until(async () => (await shop.differences('totals')).length === 0, { what: 'the timer' });
+  },
+);
+
+serialTest(
+  'a small table that cannot be published is polled, and the others keep their key',
+  async (t) => {
+    const shop = await shopFor(
+      t,
+      'polled',
+      `CREATE UNLOGGED TABLE cities (shop text, city text);
+     INSERT INTO cities VALUES ('a', 'Lund'), ('b', 'Graz');
+     CREATE VIEW placed AS SELECT id, price, city FROM sales LEFT JOIN cities USING (shop)`,
+    );
+    await shop.start(['placed']);
+    t.like(shop.status('placed').method, { kind: 'key', key: ['id'] });
+    for (const statement of [
+      "UPDATE cities SET city = 'Linz' WHERE shop = 'b'; UPDATE sales SET shop = 'b' WHERE id = 1",
+      "DELETE FROM cities WHERE shop = 'a'; INSERT INTO cities VALUES ('c', 'Lund')",
+      'ALTER TABLE cities RENAME TO towns',
+      'DELETE FROM towns',
+    ]) {
+      await shop.change(statement);
+      t.deepEqual(await shop.differences('placed'), [], statement);
+    }
+    const { refreshes } = shop.status('placed');
+    await shop.catchUp();
+    t.like(shop.status('placed'), { refreshes, method: { kind: 'key' } });
+  },
+);
+
+serialTest(
+  'a view that reads the date has a key, and is refreshed whole at midnight',
+  async (t) => {
+    const shop = await shopFor(
+      t,
+      'daily',
+      'CREATE VIEW dated AS SELECT id, current_date AS day FROM sales',
+    );
+    // In this time zone, midnight is three seconds away.
+    const [offset] = await shop.sql("SELECT time '23:59:57' - (now() AT TIME ZONE 'UTC')::time(0)");
+    const zone = `SET timezone = 'interval ''${offset}'''`;
+    async function connect(): Promise<Session> {
+      const session = await Connection.open(shop.context());
+      await session.query(zone);
+      return session;
+    }
+    await shop.start(['dated'], { connect });
+    t.like(shop.status('dated').method, { kind: 'key', key: ['id'] });
+    const session = await connect();
+    await until(async () => (await session.query("SELECT WHERE localtime < '12:00'")).length > 0, {
+      what: 'midnight',
+    });
+    await shop.change('INSERT INTO sales VALUES (6)');
+    t.deepEqual(await session.query('TABLE daily.dated EXCEPT TABLE daily.live_dated'), []);
   },
 );
 

@@ -43,7 +43,7 @@ const jobColumns: readonly Shown<ListedJob>[] = [
     cell: (job) =>
       job.reason?.split('\n', 1)[0] ??
       job.outages?.[0] ??
-      describeStaleViews(job).at(0) ??
+      staleViewsOf(job) ??
       describeUnfitNodes(job).at(0) ??
       buildOf(job) ??
       eventTimeOf(job),
@@ -113,4 +113,9 @@ export const jobsCommand: Command = {
 function resultsOf({ stages }: JobView): string | null {
   const count = resultCount(stages);
   return count === undefined ? null : humanCount(count);
+}
+
+function staleViewsOf(job: JobView): string | undefined {
+  const stale = describeStaleViews(job);
+  return stale.length === 0 ? undefined : stale.join('; ');
 }

@@ -19,6 +19,8 @@ export interface ViewAnalysis {
   readonly tables: readonly InputTable[];
   /** What else can change its result, such as `the current time`. With any, it has no key. */
   readonly hiddenInputs: readonly string[];
+  /** It depends on the current date, but not on the time of day. Its key holds within a day. */
+  readonly readsDate: boolean;
   /** The output columns by which it can be computed piece by piece; empty if none are proved. */
   readonly key: readonly KeyColumn[];
   /** Why it has no key, such as `it has a LIMIT`. */

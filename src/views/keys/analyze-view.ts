@@ -24,6 +24,7 @@ export async function analyzeView(catalog: Catalog, oid: number): Promise<ViewAn
     innerMaterializedViews: [...replaced].filter(({ kind }) => kind === 'm').map(nameOf),
     restriction: restrictionOf([view, ...replaced], facts),
     hiddenInputs: inputs.hidden,
+    readsDate: inputs.readsDate,
     ...planKeys(view, inputs, facts),
   };
 }

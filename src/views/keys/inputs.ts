@@ -16,6 +16,7 @@ import { type Item, type TreeNode, walk } from '../definition/node-tree.ts';
 import { relationsBelow } from '../definition/view-sql.ts';
 import type { RelationName } from '../session.ts';
 import { isPure, readsClock } from './built-ins.ts';
+import { clockUseOf } from './clock-use.ts';
 import { type Facts, operatorsIn } from './facts.ts';
 
 export interface Inputs {
@@ -23,16 +24,13 @@ export interface Inputs {
   /** The relations that the bodies of functions read. */
   readonly readByFunctions: ReadonlySet<Relation>;
   readonly hidden: readonly string[];
+  readonly readsDate: boolean;
 }
 
-const CLOCK = 'the current time';
 /** `FirstNormalObjectId` */
 const FIRST_USER_OID = 16384;
 /** `CMD_SELECT` */
 const SELECT = 1;
-const RELATIVE_TIME = /(?<![a-z])(?:now|today|tomorrow|yesterday)(?![a-z])/i;
-/** The `typcategory` of times, and of arrays, rows and ranges, which may hold times. */
-const TIME_CATEGORIES = new Set(['D', 'A', 'C', 'R']);
 /** Types whose values are printed and read by looking names up. */
 const OBJECT_NAME = /^_?reg(?:class|collation|namespace|oper|operator|proc|procedure|role|type)$/;
 
@@ -57,7 +55,7 @@ function isTransparent(routine: Routine): boolean {
 
 function hiddenRoutine(routine: Routine): string | null {
   if (routine.parts !== null || isPure(routine) || isTransparent(routine)) return null;
-  return readsClock(routine) ? CLOCK : `the function ${routine.signature}`;
+  return readsClock(routine) ? null : `the function ${routine.signature}`;
 }
 
 function hiddenNode(node: TreeNode, { types }: Facts): string | null {
@@ -66,18 +64,7 @@ function hiddenNode(node: TreeNode, { types }: Facts): string | null {
   if (node.tag === 'VAR' && node.number('varattno') < 0) return 'a system column';
   const field = TYPE_FIELDS.find((name) => node.has(name));
   const type = field === undefined ? undefined : types.get(node.number(field));
-  if (node.tag === 'SQLVALUEFUNCTION' && type?.category === 'D') return CLOCK;
   return type !== undefined && OBJECT_NAME.test(type.name) ? 'the system catalogs' : null;
-}
-
-/** As in `'now'::text::date`, where the word may also reach the cast through other expressions. */
-function parsesRelativeTime(nodes: readonly TreeNode[], { types }: Facts): boolean {
-  const parsesTime = (node: TreeNode): boolean =>
-    node.tag === 'COERCEVIAIO' &&
-    TIME_CATEGORIES.has(types.get(node.number('resulttype'))?.category ?? '');
-  const isRelative = (node: TreeNode): boolean =>
-    RELATIVE_TIME.test(String(node.fields.get('constvalue')));
-  return nodes.some(parsesTime) && nodes.some(isRelative);
 }
 
 /** What the view runs. It does not look into built-in views and functions. */
@@ -122,9 +109,10 @@ export function inputsOf(view: Relation, kept: Iterable<Relation>, facts: Facts)
     ({ kind }) => kind === 'm',
   );
   const isTested = facts.version >= VERSION_MIN && facts.version <= VERSION_MAX;
+  const clockUse = clockUseOf(nodes, routines, facts);
   const hidden = new Set([
     isTested ? null : `inputs that we cannot list on PostgreSQL ${facts.version}`,
-    parsesRelativeTime(nodes, facts) ? CLOCK : null,
+    clockUse === 'time' ? 'the current time' : null,
     ...relations.map(hiddenRelation),
     ...routines.map(hiddenRoutine),
     ...nodes.map((node) => hiddenNode(node, facts)),
@@ -134,5 +122,6 @@ export function inputsOf(view: Relation, kept: Iterable<Relation>, facts: Facts)
     tables: relations.filter(({ oid, kind }) => oid >= FIRST_USER_OID && ['r', 'p'].includes(kind)),
     readByFunctions: new Set(readByFunctions),
     hidden: [...hidden].filter((input) => input !== null),
+    readsDate: clockUse === 'date',
   };
 }

@@ -12,10 +12,11 @@ export interface Dependencies {
   readonly table: RelationName;
   readonly relations: readonly number[];
   readonly routines: readonly number[];
+  readonly readsDate: boolean;
 }
 
 export interface ViewVersion {
-  /** Of the view and all that it reads. A TRUNCATE changes it, but a REFRESH does not. */
+  /** Of the view and all that it reads, such as the date. A TRUNCATE changes it, but a REFRESH does not. */
   readonly definition: string;
   /** Of the result table. */
   readonly table: string;
@@ -67,13 +68,14 @@ const TABLE = versionOf(
 const viewVersionsSql = (
   items: string,
 ): string => `SET LOCAL jit = off; WITH watched AS MATERIALIZED (
-    SELECT place, routines, ${oidOf('view_name')} AS view, ${oidOf('table_name')} AS result,
+    SELECT place, routines, CASE WHEN reads_date THEN current_date END AS today,
+      ${oidOf('view_name')} AS view, ${oidOf('table_name')} AS result,
       ARRAY(WITH RECURSIVE tree (id) AS (
         SELECT unnest(relations) UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id)
         TABLE tree) AS members
     FROM unnest(${items}::jsonb[]) WITH ORDINALITY AS given (item, place),
-      jsonb_to_record(item) AS (view_name text, table_name text, relations oid[], routines oid[]))
-  SELECT concat(view, ${DEFINITION}, ARRAY(SELECT ${definitionOf('id')} FROM unnest(view || members) AS id)) AS definition,
+      jsonb_to_record(item) AS (view_name text, table_name text, relations oid[], routines oid[], reads_date bool))
+  SELECT concat(view, today, ${DEFINITION}, ARRAY(SELECT ${definitionOf('id')} FROM unnest(view || members) AS id)) AS definition,
     ${TABLE} AS table FROM watched ORDER BY place`;
 
 const OF_PUBLICATION = '(SELECT oid FROM pg_publication WHERE pubname = $1)';
@@ -92,12 +94,13 @@ export function readViewVersions(
   catalog: Catalog,
   views: readonly Dependencies[],
 ): Promise<ViewVersion[]> {
-  const items = views.map(({ view, table, relations, routines }) =>
+  const items = views.map(({ view, table, relations, routines, readsDate }) =>
     JSON.stringify({
       view_name: quoteRelation(view),
       table_name: quoteRelation(table),
       relations,
       routines,
+      reads_date: readsDate,
     }),
   );
   return catalog.query<ViewVersion>(viewVersionsSql(`ARRAY[${items.map(quoteText)}]`));

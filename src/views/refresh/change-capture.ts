@@ -14,10 +14,18 @@ import type { Session } from '../session.ts';
 import { readDatabaseVersion } from './catalog-versions.ts';
 import { failureOf } from './failures.ts';
 import { PendingChanges, type TableChange } from './pending-changes.ts';
-import { type Leaf, leafObstacle, publish, readLeaves, serverObstacle } from './publication.ts';
+import { PolledTables } from './polled-tables.ts';
+import {
+  type Leaf,
+  needsPolling,
+  publish,
+  readLeaves,
+  serverObstacle,
+  tableObstacle,
+} from './publication.ts';
 import type { SessionPool } from './session-pool.ts';
 import type { Snapshot } from './snapshot.ts';
-import type { ChangedRow, ChangeFeed, RefreshOptions } from './types.ts';
+import type { ChangedRow, ChangeFeed, RefreshOptions, Tracking } from './types.ts';
 
 /** How long the views wait for a new slot (3). */
 const SLOT_WAIT_MS = 10_000;
@@ -38,6 +46,7 @@ export class ChangeCapture {
   generation = 0;
   /** When `update` should try again to overcome an obstacle. */
   retryAt = Number.POSITIVE_INFINITY;
+  readonly polled = new PolledTables();
   readonly #options: RefreshOptions;
   readonly #pool: SessionPool;
   readonly #onFirstChange: () => void;
@@ -71,14 +80,17 @@ export class ChangeCapture {
     this.retryAt = Number.NEGATIVE_INFINITY;
   }
 
-  /** Why changes of the table may go unnoticed; null if they cannot. */
-  obstacleOf(table: number): string | null {
+  trackingOf(table: number): Tracking {
+    return { obstacle: this.#obstacleOf(table), isPolled: this.polled.has(table) };
+  }
+
+  #obstacleOf(table: number): string | null {
     if (this.#serverObstacle !== null) return this.#serverObstacle;
     const leaves = this.#leaves.get(table) ?? [];
     const silent = leaves.find(({ reportedAs }) => reportedAs === null);
     if (silent !== undefined) {
       const failure = `${silent.name} is not published yet (${this.#publishingFailure})`;
-      return leafObstacle(silent, this.#options.publication) ?? failure;
+      return tableObstacle(leaves, this.#options.publication) ?? failure;
     }
     return this.#slot.kind === 'open' || leaves.length === 0 ? null : this.#slot.obstacle;
   }
@@ -97,6 +109,10 @@ export class ChangeCapture {
     const oids = tables.map(({ oid }) => oid);
     const leaves = await this.#pool.use((session) => this.#publish(session, oids));
     this.#leaves = Map.groupBy(leaves, ({ root }) => root);
+    const { publication } = this.#options;
+    this.polled.watch(
+      tables.filter(({ oid }) => needsPolling(this.#leaves.get(oid) ?? [], publication)),
+    );
     const before = this.#rowColumns;
     this.#rowColumns = new Map();
     for (const { oid, keyQuery } of tables) {

@@ -19,6 +19,8 @@ export interface Leaf {
   readonly name: string;
   /** The table under whose OID the publication reports all its changes; null if it does not. */
   readonly reportedAs: number | null;
+  /** It is an ordinary table, and the user may select its rows through `root`. */
+  readonly isReadable: boolean;
   /** Why the job may not publish it, such as `is unlogged`. */
   readonly obstacle: string | null;
 }
@@ -47,6 +49,8 @@ const LEAVES = `WITH RECURSIVE tree (root, oid) AS (
       WHERE relkind = 'r' AND relpersistence = 'p' AND (reported = c.oid OR relreplident <> 'i')
         AND NOT EXISTS (SELECT FROM pg_publication_rel r
           WHERE prpubid = id AND prrelid = reported AND to_jsonb(r) ->> 'prqual' IS NOT NULL)),
+    'isReadable', relkind = 'r' AND has_table_privilege(root, 'SELECT') AND NOT row_security_active(root)
+      AND has_schema_privilege((SELECT relnamespace FROM pg_class WHERE oid = root), 'USAGE'),
     'obstacle', CASE
       WHEN relkind <> 'r' THEN 'is a foreign table'
       WHEN relpersistence <> 'p' THEN 'is unlogged'
@@ -92,11 +96,19 @@ export async function readLeaves(
   return rows.map(({ json }) => JSON.parse(json));
 }
 
-/** Why the leaf cannot report its changes; null if it does, or once the job has published it. */
-export function leafObstacle(leaf: Leaf, publication: Publication): string | null {
-  if (leaf.reportedAs !== null) return null;
-  if (publication.isOwn) return leaf.obstacle && `${leaf.name} ${leaf.obstacle}`;
-  return `the publication ${publication.name} lacks changes of ${leaf.name}`;
+/** Why a table with these leaves cannot report its changes; null if it does, or once the job has published it. */
+export function tableObstacle(leaves: readonly Leaf[], publication: Publication): string | null {
+  for (const { name, reportedAs, obstacle } of leaves) {
+    if (reportedAs !== null) continue;
+    if (!publication.isOwn) return `the publication ${publication.name} lacks changes of ${name}`;
+    if (obstacle !== null) return `${name} ${obstacle}`;
+  }
+  return null;
+}
+
+/** Whether the job polls a table with these leaves, provided that it is small. */
+export function needsPolling(leaves: readonly Leaf[], publication: Publication): boolean {
+  return tableObstacle(leaves, publication) !== null && leaves.every((leaf) => leaf.isReadable);
 }
 
 /** Makes the job's own publication hold exactly those leaves that it may (1). */

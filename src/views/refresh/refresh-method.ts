@@ -1,25 +1,33 @@
 /** Chooses between a refresh by key, a whole refresh after each change, and one on a timer. */
 import type { Catalog } from '../session.ts';
+import { isSmallEnough } from './polled-tables.ts';
 import { type PreparedView, prepareView } from './prepared-view.ts';
-import { leafObstacle, readLeaves, serverObstacle } from './publication.ts';
-import type { Publication, RefreshMethod } from './types.ts';
+import { needsPolling, readLeaves, serverObstacle, tableObstacle } from './publication.ts';
+import type { Publication, RefreshMethod, Tracking } from './types.ts';
 
-/** @param obstacles for each table, why its changes may go unnoticed, or null */
+/** @param trackings one for each of the view's tables */
 export function methodOf(
   { analysis, isKeyCostly }: PreparedView,
-  obstacles: readonly (string | null)[],
+  trackings: readonly Tracking[],
 ): RefreshMethod {
   const { hiddenInputs, tables, key, keyObstacle, missingIndexes, innerMaterializedViews } =
     analysis;
   const whole = { key: [], missingIndexes: [], innerMaterializedViews };
-  const unnoticed = new Set(obstacles.filter((obstacle) => obstacle !== null));
+  const obstaclesOf = (some: readonly Tracking[]): string[] =>
+    some.flatMap(({ obstacle }) => obstacle ?? []);
+  const unnoticed = new Set(obstaclesOf(trackings.filter(({ isPolled }) => !isPolled)));
   if (hiddenInputs.length > 0) unnoticed.add(`it depends on ${hiddenInputs.join(', ')}`);
   if (unnoticed.size > 0) return { ...whole, kind: 'timer', reason: [...unnoticed].join('; ') };
   if (key.length === 0) return { ...whole, kind: 'whole', reason: keyObstacle };
 
-  const reasons: string[] = [];
-  const unkeyed = tables.filter(({ keyQuery }) => keyQuery === null).map(({ table }) => table);
+  const reasons = obstaclesOf(trackings);
+  const unkeyed = tables
+    .filter(({ keyQuery }, i) => keyQuery === null || trackings[i].isPolled)
+    .map(({ table }) => table);
+  if (unkeyed.length === tables.length)
+    return { ...whole, kind: 'whole', reason: reasons.join('; ') };
   if (unkeyed.length > 0) reasons.push(`a change of ${unkeyed.join(' or ')} refreshes all keys`);
+  if (analysis.readsDate) reasons.push('a new day refreshes all keys');
   if (isKeyCostly) reasons.push('the planner expects one key to cost at least half as much as all');
   return {
     kind: 'key',
@@ -43,6 +51,14 @@ export async function planRefresh(
   const tables = view.analysis.tables.map((table) => table.oid);
   const ofServer = await serverObstacle(catalog, publication);
   const leaves = await readLeaves(catalog, tables, publication);
-  const obstacles = leaves.map((leaf) => ofServer ?? leafObstacle(leaf, publication));
-  return { ...methodOf(view, obstacles), estimatedCost: view.estimatedCost };
+  const trackings: Tracking[] = [];
+  for (const table of view.analysis.tables) {
+    const own = leaves.filter(({ root }) => root === table.oid);
+    const mayPoll = ofServer === null && needsPolling(own, publication);
+    trackings.push({
+      obstacle: ofServer ?? tableObstacle(own, publication),
+      isPolled: mayPoll && (await isSmallEnough(catalog, table)),
+    });
+  }
+  return { ...methodOf(view, trackings), estimatedCost: view.estimatedCost };
 }

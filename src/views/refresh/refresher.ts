@@ -161,6 +161,7 @@ export class Refresher {
     const snapshot = await Snapshot.take(this.#pool);
     await this.#noticeMigrations(snapshot, idle);
     await this.#noticePinRequests(snapshot, idle);
+    await this.#pollTables(snapshot);
     this.#budget.charge(CYCLES, this.#now - beganAt, this.#now);
     const changes = await this.#capture.takeVisible(snapshot);
     for (const view of this.#views) {
@@ -240,6 +241,12 @@ export class Refresher {
     }
   }
 
+  async #pollTables(snapshot: Snapshot): Promise<void> {
+    const changed = await this.#capture.polled.poll(snapshot);
+    for (const { state, writer } of this.#views)
+      if (writer.tables.some(({ oid }) => changed.has(oid))) state.add('all');
+  }
+
   async #addKeys(
     { state, writer }: View,
     changes: readonly TableChange[],
@@ -249,7 +256,7 @@ export class Refresher {
     const { view } = writer.definition;
     const method = methodOf(
       view,
-      writer.tables.map(({ oid }) => this.#capture.obstacleOf(oid)),
+      writer.tables.map(({ oid }) => this.#capture.trackingOf(oid)),
     );
     if (method.kind !== state.method?.kind) state.add('all');
     if (!this.#capture.isRestarting) state.method = method;

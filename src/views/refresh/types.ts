@@ -25,6 +25,13 @@ export interface RefreshMethod {
   readonly innerMaterializedViews: readonly string[];
 }
 
+/** How the job notices the changes of one table. */
+export interface Tracking {
+  /** Why the slot does not report them; null if it does. */
+  readonly obstacle: string | null;
+  readonly isPolled: boolean;
+}
+
 export interface ViewStatus {
   /** Null until the definition has been read. */
   readonly method: RefreshMethod | null;

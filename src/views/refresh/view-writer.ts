@@ -54,7 +54,13 @@ export class ViewWriter {
   constructor(target: ServerView, pool: SessionPool) {
     this.target = target;
     this.#pool = pool;
-    this.dependencies = { view: target.view, table: target.table, relations: [], routines: [] };
+    this.dependencies = {
+      view: target.view,
+      table: target.table,
+      relations: [],
+      routines: [],
+      readsDate: false,
+    };
   }
 
   get isPinned(): boolean {
@@ -67,8 +73,8 @@ export class ViewWriter {
     this.definitionVersion = definition;
     try {
       const view = await prepareView(session, await findView(session, this.target.view));
-      const { relations, routines, tables } = view.analysis;
-      const dependencies = { ...this.dependencies, relations, routines };
+      const { relations, routines, readsDate, tables } = view.analysis;
+      const dependencies = { ...this.dependencies, relations, routines, readsDate };
       // The version has not covered a new dependency (1).
       if (!isDeepStrictEqual(dependencies, this.dependencies)) this.definitionVersion = null;
       this.dependencies = dependencies;

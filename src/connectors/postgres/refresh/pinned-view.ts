@@ -25,6 +25,7 @@ import { countedRows } from '../verify/counted-rows.ts';
 import { nameOf, tableOf } from './fenced-tables.ts';
 
 const POLL_MS = 100;
+const DAY = "to_char(now(), 'YYYY-MM-DD')";
 const FLOAT = /^(?:real|double precision)$/;
 const LISTING = /^(?:text|character varying|jsonb?|xml|tsvector)|\[\]$/;
 const HAS_LISTING_AGGREGATE = `EXISTS (SELECT FROM pg_proc WHERE oid = ANY ($1::oid[]) AND proname IN
@@ -39,6 +40,7 @@ export async function pinView(
   const asking = await Connection.open(context);
   const patient = withoutTimeouts('LOCAL', await serverVersion(asking));
   await asking.query(`BEGIN; ${patient}`);
+  const [{ today }] = await asking.query(`SELECT ${DAY} AS today`);
   const request = await requestPin(asking, table);
   let snapshot: string | null = null;
   while (snapshot === null) {
@@ -68,10 +70,14 @@ export async function pinView(
     table: countedRows(ofTable, wrap(quoteTable(table)), view),
   });
   const hasLists = await holds(ofView, HAS_LISTING_AGGREGATE, [prepared.analysis.routines]);
+  const hasPassedMidnight =
+    prepared.analysis.readsDate && (await holds(ofView, `(${DAY} <> $1)`, [today]));
   return {
     commit: `snapshot ${snapshot}`,
     view,
-    hiddenInputs: prepared.analysis.hiddenInputs,
+    hiddenInputs: hasPassedMidnight
+      ? ['the date, which has just changed']
+      : prepared.analysis.hiddenInputs,
     rows: () => sides((from) => from),
     unorderedRows: hasLists ? () => sides((from) => withSortedCharacters(from, prepared)) : null,
   };
