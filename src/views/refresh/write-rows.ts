@@ -4,8 +4,9 @@ import { type Catalog, quoteRelation, type RelationName } from '../session.ts';
 import type { Column } from './columns.ts';
 import { type Comparison, differencesSql } from './differences.ts';
 import { Conflict, ViewProblem } from './failures.ts';
-import { type FilterForm, KeyFilter } from './key-filter.ts';
-import { estimateCost, type PreparedView } from './prepared-view.ts';
+import { FilterForms } from './filter-forms.ts';
+import { KeyFilter } from './key-filter.ts';
+import type { PreparedView } from './prepared-view.ts';
 import { createTable, findTable, indexKey, rowKeyOf, shapeTable } from './result-table.ts';
 
 /** The layout of the table as a whole refresh has read it, for the refreshes by key after it. */
@@ -13,6 +14,7 @@ export interface TableLayout {
   readonly table: string;
   readonly rowKey: readonly Column[];
   readonly hasKeyIndex: boolean;
+  readonly forms: FilterForms;
 }
 
 /**
@@ -50,7 +52,7 @@ export async function writeAllKeys(
   const [rewritten] = await catalog.query(REWRITTEN);
   if (rewritten !== undefined)
     throw new Conflict(`${rewritten.name} was rewritten during the refresh`);
-  return { written, layout: { table, rowKey, hasKeyIndex } };
+  return { written, layout: { table, rowKey, hasKeyIndex, forms: new FilterForms() } };
 }
 
 /** Returns the number of written rows. @throws ViewProblem */
@@ -61,10 +63,7 @@ export async function writeKeys(
   keys: ReadonlySet<string>,
 ): Promise<number> {
   const filter = new KeyFilter(view, keys);
-  const costOf = (form: FilterForm) =>
-    estimateCost(catalog, { sql: filter.ofView(form), values: filter.values });
-  const form =
-    keys.size === 1 || (await costOf('each')) <= (await costOf('list')) ? 'each' : 'list';
+  const form = await layout.forms.choose(catalog, filter, keys.size);
   const restrict = (select: string): string => filter.ofTable(select, layout);
   const comparison = { ...layout, columns: view.columns, viewRows: filter.ofView(form), restrict };
   return write(catalog, comparison, filter.values);
