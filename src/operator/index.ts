@@ -92,7 +92,7 @@ export {
 } from './command/project.ts';
 export { findPython, findPythonAhead, type Python } from './command/python.ts';
 export { pythonPackage } from './command/python-package.ts';
-export { QUERY_SCRIPT, queryExitCode, queryVariables } from './command/query.ts';
+export { QUERY_SCRIPT, queryExitCode, queryFileOf, queryVariables } from './command/query.ts';
 export { PythonEnvironments, type Requirements } from './command/requirements.ts';
 export { operatorName, type ResolveOptions, resolveOperator } from './command/resolve-operator.ts';
 export { SCHEMA_MISMATCH_EXIT, schemaVariable } from './command/schema-variable.ts';

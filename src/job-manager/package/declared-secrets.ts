@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { usualSecretVariables } from '../../connectors/index.ts';
 import { isFault } from '../../core/index.ts';
-import type { OperatorCommand, StreamDescription } from '../../operator/index.ts';
+import { type OperatorCommand, queryFileOf, type StreamDescription } from '../../operator/index.ts';
 
 /** Captures NAME in a URL option such as `?password.env=NAME`. */
 const REFERENCE = /[?&][\w.-]+\.env=(\w+)/g;
@@ -35,7 +35,11 @@ export async function withoutDeclaredSecrets(
     const kept = Object.entries(command.env).filter(([name]) => !names.includes(name));
     return { ...command, env: Object.fromEntries(kept) };
   };
-  const suspected = usualSecretVariables(text).filter(isInherited);
+  // A SQL file has its URLs in its own text, or in the variables that it expands.
+  const queryFile = queryFileOf(command);
+  const ofQuery =
+    queryFile === null ? [] : [readFileSync(queryFile, 'utf8'), ...Object.values(given)];
+  const suspected = usualSecretVariables([text, ...ofQuery].join('\n')).filter(isInherited);
   if (suspected.length === 0) return without([]);
   try {
     const { sources, sinks } = await describe(without(suspected));

@@ -8,6 +8,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { isAbsolute, join, resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { secretVariables } from '../../connectors/index.ts';
 import { type Clock, type Logger, reasonOf } from '../../core/index.ts';
 import {
@@ -88,10 +89,16 @@ export class OperatorCommands implements JobOperators {
   of(plan: Pick<JobPlan, 'id' | 'spec'>, stage: number): Promise<OperatorCommand> {
     // A Python file may declare connectors, whose secrets are known only once it has described itself.
     const { spec } = plan;
-    const key = `${plan.id}/${writtenStage(spec.stages, stage)}/${secretVariables(spec)}/${spec.code?.id}/${hasNoArguments(spec, stage)}`;
+    const prefix = `${plan.id}/${writtenStage(spec.stages, stage)}/${spec.code?.id}/${hasNoArguments(spec, stage)}/`;
+    const key = prefix + secretVariables(spec).join();
     const known = this.#made.get(key);
     if (known !== undefined) return known;
-    const made = this.make(plan.spec, stage, this.#hosts.get(plan.id));
+    const earlier = [...this.#made]
+      .filter(([other]) => other.startsWith(prefix))
+      .map(([, command]) => command);
+    const made = this.make(plan.spec, stage, this.#hosts.get(plan.id)).then((command) =>
+      reuseEqual(command, earlier),
+    );
     this.#made.set(key, made);
     made.catch(() => this.#made.delete(key));
     return made;
@@ -237,6 +244,17 @@ export class OperatorCommands implements JobOperators {
     this.#ahead.push(command);
     return describeAhead(command, clock);
   }
+}
+
+/** A loaded process waits for its own command object, so reusing that saves starting another. */
+async function reuseEqual(
+  command: OperatorCommand,
+  earlier: readonly Promise<OperatorCommand>[],
+): Promise<OperatorCommand> {
+  for (const other of await Promise.allSettled(earlier)) {
+    if (other.status === 'fulfilled' && isDeepStrictEqual(other.value, command)) return other.value;
+  }
+  return command;
 }
 
 function processesOf({ protocol, type, tasks, processes }: StageSpec): number {

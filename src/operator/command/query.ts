@@ -46,6 +46,12 @@ export function queryArguments(path: string): string[] {
   return path === INLINE_QUERY ? ['--text'] : ['--file', path];
 }
 
+/** The path of the SQL file that a command runs, if any. */
+export function queryFileOf({ argv }: OperatorCommand): string | null {
+  const [, , script = '', option, path] = argv;
+  return script.endsWith(QUERY_SCRIPT) && option === '--file' ? path : null;
+}
+
 /** Lists the variables that the script may use in URLs, which are stored with the job. */
 export function queryVariables({
   env = {},
