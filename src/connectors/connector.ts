@@ -79,6 +79,8 @@ export interface ConnectorContext<Options, Spec> extends Endpoint<Options, Spec>
   readonly isOnCluster?: boolean;
   /** True in a dry run, which waits for no lock. */
   readonly isDryRun?: boolean | undefined;
+  /** True during the checks of a job that rebuilds an earlier one. */
+  readonly isRebuild?: boolean | undefined;
   /** True for the sink of a SQL query, whose types may widen while it runs. */
   readonly isOfQuery?: boolean;
   /**

@@ -9,7 +9,7 @@ import { inputNames } from './job-graph.ts';
 import { type JobPlan, planJob, producersOf, stageOf, stageSpecOf } from './job-plan.ts';
 import { sinksOf } from './job-sinks.ts';
 import type { JobSpec } from './job-spec.ts';
-import { isMainPart, queriesOf, type StoredQuery } from './queries.ts';
+import { isMainPart, type QueryResults, queriesOf, type StoredQuery } from './queries.ts';
 import type { StagePart } from './stage-part.ts';
 
 type QueryPlan = NonNullable<StoredQuery['plan']>;
@@ -162,8 +162,11 @@ function explainQuery(query: StoredQuery): ExplainedQuery {
   const placeholders = views
     .filter(({ server }) => server)
     .map(({ tables }) => `table ${tables[0].name}`);
+  const isOfEngine = ({ view }: QueryResults): boolean =>
+    !views.some(({ path, server }) => server && path === view);
   const explained = plan && {
     ...plan,
+    ...(plan.outputs && { outputs: plan.outputs.filter(isOfEngine) }),
     operators: plan.operators
       .map((operator, i) => explainOperator(operator, operatorViews[i]))
       .filter(({ name }) => !placeholders.includes(name)),

@@ -53,7 +53,7 @@ export function stepGraph(facts: JobFacts): StepGraph | null {
 }
 
 function sourceBoxes(spec: JobSpec, { tasks }: JobFacts): Linked[] {
-  return spec.sources.map(({ file }, i) => {
+  return spec.sources.map(({ file, isServerView }, i) => {
     const task = tasks.find(({ stage, index }) => stage === 0 && index === i);
     return {
       warning: '',
@@ -61,14 +61,14 @@ function sourceBoxes(spec: JobSpec, { tasks }: JobFacts): Linked[] {
       id: sourceId(i),
       name: isPipe(file) ? 'stdin' : shortName(file),
       kind: 'source',
-      counts: `${shortCount(task?.counts.in ?? 0)} read`,
+      counts: isServerView ? '' : `${shortCount(task?.counts.in ?? 0)} read`,
       from: [],
     };
   });
 }
 
 function sinkBoxes(spec: JobSpec, { view }: JobFacts): Linked[] {
-  return sinksOf({ id: view.job, spec }).map(({ sink: { file }, stage }) => {
+  return sinksOf({ id: view.job, spec }).map(({ sink: { file, isServerView }, stage }) => {
     const isPassThrough = spec.stages[stage - 1].protocol === 'none';
     return {
       warning: '',
@@ -76,7 +76,9 @@ function sinkBoxes(spec: JobSpec, { view }: JobFacts): Linked[] {
       id: `sink ${stage}`,
       name: isPipe(file) ? 'stdout' : shortName(file),
       kind: 'sink',
-      counts: `${shortCount(recordsOut(view.stages[stage].counts))} written`,
+      counts: isServerView
+        ? 'by the server'
+        : `${shortCount(recordsOut(view.stages[stage].counts))} written`,
       from: isPassThrough ? producerIds(spec, stage) : outputIds(spec, stage, null),
       aliases: sinkNames(spec, stage),
     };

@@ -42,6 +42,7 @@ export interface ConnectorHost {
   readonly clock: Clock;
   readonly log: Logger;
   readonly isDryRun?: boolean | undefined;
+  readonly isRebuild?: boolean | undefined;
   /** Only in a running task. */
   readonly waitsFor?: ((reason: Fault | null) => void) | undefined;
   /** Only outside of tasks. */
@@ -234,7 +235,18 @@ function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceS
   function context(host: ConnectorHost, signal: AbortSignal) {
     // Callers pass larger objects as the host, so only its own fields are copied.
     const { env, clock, log, isDryRun, waitsFor, onAnswer, warn, kernels, startScript } = host;
-    const ofHost = { env, clock, log, signal, isDryRun, waitsFor, onAnswer, warn, kernels };
+    const ofHost = {
+      env,
+      clock,
+      log,
+      signal,
+      isDryRun,
+      isRebuild: host.isRebuild,
+      waitsFor,
+      onAnswer,
+      warn,
+      kernels,
+    };
     const startOwnScript = startScript && (() => startScript(stage));
     return { ...endpoint, ...ofHost, startScript: startOwnScript, ...ofJob, id, checked };
   }

@@ -1,5 +1,5 @@
 /** Opens the URL of a PostgreSQL database, which unlike that of a source names no table. */
-import { fault } from '../../core/index.ts';
+import { Fault, fault, isFault } from '../../core/index.ts';
 import { type SourceSpec, WRITTEN } from '../../job/index.ts';
 import { ViewSurvey } from '../postgres/refresh/view-survey.ts';
 import { sourceOptions } from '../postgres/source/source-options.ts';
@@ -30,6 +30,11 @@ export async function surveyViews<T>(
   const source = { url: spec.file, options, spec, id: NO_SOURCE, jobName: 'views' };
   try {
     return await work(await ViewSurvey.open({ ...host, ...source, signal: ended.signal }));
+  } catch (error) {
+    if (!isFault(error) || error.parameters.url !== spec.file) throw error;
+    // The user has named no table.
+    const shown = spec.file.slice(0, spec.file.lastIndexOf('/'));
+    throw new Fault(error.code, { ...error.parameters, url: shown }, error.cause);
   } finally {
     ended.abort();
   }

@@ -221,7 +221,8 @@ async function acceptFresh(
   const listed = await resolveInputLists(fs, id, spec, seen);
   if (seen !== null) await refusePartialTables({ id, spec: listed.spec }, job.streams, fs);
   const stdinBytes = client?.stdinBytes;
-  const resolved = await resolveJob(id, { ...job, stdinBytes }, listed.spec.sources, options);
+  const resolving = { ...options, isRebuild: role.rebuilt !== null };
+  const resolved = await resolveJob(id, { ...job, stdinBytes }, listed.spec.sources, resolving);
   checkClient(client, resolved.spec);
   await checkLaterTitles({ id, spec: resolved.spec, fs });
   if (command.requireUnchanged) await requireUnchanged({ id, spec: resolved.spec }, fs);

@@ -22,11 +22,17 @@ export function connectorHost(
     operators,
     clock,
     isDryRun,
-  }: { readonly operators: JobOperators; readonly clock: Clock; readonly isDryRun?: boolean },
+    isRebuild,
+  }: {
+    readonly operators: JobOperators;
+    readonly clock: Clock;
+    readonly isDryRun?: boolean;
+    readonly isRebuild?: boolean;
+  },
   job: string,
 ): ConnectorHost {
   const env = operators.environmentOf?.(job) ?? processEnvironment();
-  return { env, clock, log: silentLog, isDryRun };
+  return { env, clock, log: silentLog, isDryRun, isRebuild };
 }
 
 /** The URLs that `job`, or an earlier run of its name, may have delivered results to. */

@@ -24,6 +24,7 @@ import { measureInput } from './resolve-order.ts';
 import { lookAhead } from './resolve-source.ts';
 
 export interface ResolveJobOptions extends DescribeOptions {
+  readonly isRebuild?: boolean;
   readonly operators: JobOperators;
   readonly fs: FileSystem;
 }

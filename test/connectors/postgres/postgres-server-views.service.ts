@@ -120,7 +120,7 @@ serialTest('only the views that fail in the engine move, and a savepoint keeps t
 });
 
 serialTest(
-  'a rebuild for a new collation continues without the views that are missing',
+  'a rebuild for a new collation continues without the views that are missing or fail',
   async (t) => {
     const more = `${LISTS}; CREATE VIEW cities AS SELECT id, city FROM stores;
     CREATE VIEW totals_definition AS SELECT id, total FROM orders;
@@ -137,6 +137,7 @@ serialTest(
     const before = await shop.sql(allRows);
 
     await shop.sql(`DROP VIEW cities, ${Object.values(dropped)};
+    CREATE VIEW lists AS SELECT json_agg(id), 1 / 0 AS never FROM orders;
     CREATE VIEW cities AS SELECT id, city COLLATE "sv-x-icu" AS city FROM stores`);
     for (const view of views) await shop.untilSaid(running, new RegExp(`live_${view} is stale`));
     await shop.sql("UPDATE stores SET city = 'Lund' WHERE id = 1");
@@ -150,6 +151,7 @@ serialTest(
     const { stderr } = await shop.place.run(['update', 'halfway']);
     t.regex(stderr.replace(/\s+/g, ' '), /halfway\.unknown.* does not exist/);
 
+    await shop.sql('DROP VIEW lists');
     for (const definition of Object.values(dropped))
       await shop.sql(`CREATE VIEW ${definition} AS SELECT id FROM orders`);
     for (const view of views)

@@ -1,4 +1,5 @@
 /** The connector's hooks for a source that stands for a view which the server computes. */
+import { isFault } from '../../../core/index.ts';
 import type { PlannedRefresh } from '../../../job/index.ts';
 import { findDefinition, planRefresh } from '../../../views/index.ts';
 import type { SourceConnector } from '../../connector.ts';
@@ -45,7 +46,11 @@ export const serverViewConnector: SourceConnector<PostgresSourceOptions, Checked
       if (view === null) return { schema, table, database, refresh: WHILE_MISSING };
       const refresh = await whenUnlocked(context, () =>
         planRefresh(connection, view.oid, publicationOf(context)),
-      );
+      ).catch((error: unknown) => {
+        if (!context.isRebuild || !isFault(error, 'CONNECTOR_FAILED')) throw error;
+        // The other views continue, and the running job reports this one as stale.
+        return { ...WHILE_MISSING, reason: String(error.parameters.problem) };
+      });
       return { schema, table, database, refresh };
     } finally {
       connection.close();
