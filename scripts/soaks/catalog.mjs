@@ -216,6 +216,18 @@ export const SOAKS = {
       return [{ command: ['unshare', '--mount', ...command] }];
     },
   },
+  releases: {
+    usage: '[EXECUTABLE [--seed=N] [--match=REGEX] [--RELEASE=EXECUTABLE]...]',
+    about: 'Compares generated files and queries with fcae8d84, 30461201 and DuckDB.',
+    needs: ['services'],
+    steps: ([current = 'bin/rainstorm', ...options]) => {
+      const built = ['fcae8d84', '30461201']
+        .filter((release) => !options.some((option) => option.startsWith(`--${release}`)))
+        .map((release) => `--${release}=${buildRelease(release)}`);
+      const args = [current, ...built, ...options];
+      return [withTools('lake-tools.sh', 'test/releases/generated/compare.py', args)];
+    },
+  },
   upgrade: {
     usage: '[OLD_EXECUTABLE [NEW_EXECUTABLE [SCENARIO]]]',
     about: 'Upgrades a loaded cluster over SSH, from 67db2d49 (the default) or d6f554d.',

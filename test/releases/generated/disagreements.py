@@ -1,0 +1,8 @@
+"""The programs on which the two releases disagree, and the current build follows the one that the judge does not."""
+
+# Maps a pattern for the names of programs to that release.
+FOLLOWED_RELEASES = {
+    # The judge compares all values as text, and so puts 9 above 100.
+    'readings/*/extremes': '30461201',
+    'readings/*/above': '30461201',
+}
