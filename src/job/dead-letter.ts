@@ -17,6 +17,8 @@ import type { StageSpec } from './job-spec.ts';
 export interface DeadLetterLine {
   /** The id of the record; see `formatTupleId`. */
   readonly id: string;
+  /** For a record from Kafka, its topic, partition and offset: `orders/3@1234`. */
+  readonly offset?: string;
   /** name of the stage */
   readonly stage: string;
   /** index of the task in its stage */
@@ -226,6 +228,7 @@ function originOfRejected({ id, stage }: DeadLetterLine): string {
 }
 
 function originOfFailed(letter: DeadLetterLine, { sources, stages }: InputNaming): string {
+  if (letter.offset !== undefined) return letter.offset;
   if (isOfEnd(letter)) return 'a result at the end of the input';
   const [, file, number, derivation] = RECORD_ID.exec(letter.id) ?? [];
   const isTaskLetter = file === `${letter.stage}[${letter.task}]`; // see `taskLetterId`

@@ -46,7 +46,7 @@ const CLUSTER_FEATURES = [
 export type ClusterFeature = (typeof CLUSTER_FEATURES)[number];
 
 /** The version of the Python package that is embedded in this release. */
-export const PYTHON_API = 6;
+export const PYTHON_API = 7;
 
 /** The version of DuckDB in this release. Stored statements and hashes work only with the one that made them. */
 export const SQL_VERSION = '2.0.0';

@@ -147,7 +147,7 @@ const storedJob = z.strictObject({
   code: jobCodeSchema.optional(),
   replaces: z.string().optional(),
   tableGeneration: z.int().min(1).optional(),
-  pythonApi: z.literal([2, 3, 4, 5, 6]).optional(),
+  pythonApi: z.literal([2, 3, 4, 5, 6, 7]).optional(),
   sqlVersion: z.string().optional(),
   dataFormat: z.literal(4).optional(),
   savepoint: z.strictObject({ id: z.string(), generation: z.int().min(1) }).optional(),

@@ -21,6 +21,7 @@ export const recordHeader = z.object({
       trace: z.string(),
       at: z.number().optional(),
       step: z.string().optional(),
+      offset: z.string().optional(),
       resend: z
         .object({
           input: uint,

@@ -5,7 +5,7 @@
  * A producer is an upstream task, a part is a stage of a Python file, and a split is one file or
  * partition of a source.
  */
-import type { RecordLayout, SplitNotice } from '../tuples/index.ts';
+import type { OffsetRun, RecordLayout, SplitNotice } from '../tuples/index.ts';
 
 /** By part name, how the keys of a keyed part are divided among its tasks. */
 export type PartSlots = Readonly<
@@ -20,6 +20,10 @@ export interface BatchTags {
   readonly position?: number;
   /** The source's number of the first record, if the records are consecutive. */
   readonly line?: number;
+  /** The number of each retried record, if they are not consecutive. */
+  readonly lines?: readonly number[];
+  /** Where the records with those numbers are in their topic. */
+  readonly offsets?: readonly OffsetRun[];
   readonly notice?: SplitNotice;
   /** How the records are read, if that is not the same for all batches of their producer. */
   readonly layout?: RecordLayout;
@@ -55,11 +59,12 @@ export interface BatchTags {
 /** The tags of a batch without its first `skipped` records. */
 export function tagsAfter(tags: BatchTags | undefined, skipped: number): BatchTags | undefined {
   if (tags === undefined || skipped === 0) return tags;
-  const { position, line } = tags;
+  const { position, line, lines } = tags;
   return {
     ...tags,
     ...(position !== undefined && { position: position + skipped }),
     ...(line !== undefined && { line: line + skipped }),
+    ...(lines !== undefined && { lines: lines.slice(skipped) }),
   };
 }
 

@@ -125,6 +125,7 @@ export interface DetachedFailure {
   readonly origin?: {
     readonly input: number;
     readonly line: number | null;
+    readonly offset?: string | undefined;
     readonly layout?: Resend['layout'];
   };
   /** An opaque line that retries what failed. */

@@ -42,7 +42,11 @@ export async function lettersOf(service: Service, name: string): Promise<Letters
       continue;
     }
     const key = JSON.stringify([letter.stage, kindOf(causeOf(letter))]);
-    const group = withLetter(groups.get(key), letter, resultNameOf(letter, stages));
+    const group = withLetter(
+      groups.get(key),
+      letter,
+      letter.offset ?? resultNameOf(letter, stages),
+    );
     groups.delete(key); // the newest group comes last
     groups.set(key, group);
   }

@@ -50,7 +50,8 @@ export {
   withNotice,
   withoutNotice,
 } from './notice.ts';
-export type { CopyColumns, CsvLayout, RecordLayout } from './record-layout.ts';
+export { addOffset, offsetOf, runAt, runsOfBlock, sortedRuns } from './offsets.ts';
+export type { CopyColumns, CsvLayout, OffsetRun, RecordLayout } from './record-layout.ts';
 export { encodeRowBlock, isRowBlock, RowBlock } from './row-block.ts';
 export { skipLines } from './skip-lines.ts';
 export {

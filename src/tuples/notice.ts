@@ -11,7 +11,7 @@
  */
 import { fault, unsetBytes } from '../core/index.ts';
 import { BlockReader } from './block-reader.ts';
-import type { RecordLayout } from './record-layout.ts';
+import type { OffsetRun, RecordLayout } from './record-layout.ts';
 import { encodeTextBlock } from './text-block.ts';
 
 /** A version of a lookup table that is reloaded. */
@@ -66,6 +66,8 @@ export interface SplitNotice {
   readonly types?: Readonly<Record<string, string>> | undefined;
   /** How Python reads the records. */
   readonly layout?: RecordLayout;
+  /** Where the records are in their topic. */
+  readonly offsets?: readonly OffsetRun[];
 }
 
 const VERSION = 3;

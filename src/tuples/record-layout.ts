@@ -15,6 +15,9 @@ export interface CsvLayout {
 /** The name and the type of each cell in a row of PostgreSQL's COPY. */
 export type CopyColumns = readonly (readonly [string, string])[];
 
+/** Where consecutive records are in a topic (`offsets.ts`). */
+export type OffsetRun = readonly [record: number, partition: string, offset: number];
+
 export interface RecordLayout {
   /** The records are a table's snapshot in the text of COPY. Each stands for a row as JSON, or for a change. */
   readonly copy?: { readonly columns: CopyColumns; readonly envelope: boolean };

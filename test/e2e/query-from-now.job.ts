@@ -1,5 +1,5 @@
 /** `update --from-now` on one machine. `test_query_edits.py` has the rules for each kind of query. */
-import { writeFileSync } from 'node:fs';
+import { appendFileSync, writeFileSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import type { DryRun } from '../../src/api/index.ts';
 import { sqlite } from '../connectors/sqlite/python-client.ts';
@@ -308,23 +308,35 @@ def fee(n: int) -> int:
   t.like(rowsIn(place, 'minutes.jsonl'), [{ n: 4 }]);
 });
 
-test('try() repairs a job whose function has failed after a lookup', async (t) => {
+test('a corrected function continues a failed job with its total and its dead letters', async (t) => {
   const place = new Place(t);
-  const script = (fee: string): string => `LOAD 'tariff.py'; ${READINGS}
-    COPY (SELECT id, ${fee} AS fee FROM readings JOIN lookup('rates.csv') USING (room)) TO 'plain.jsonl';`;
-  place.write('tariff.py', 'def fee(n: int, rate: int) -> int: return rate // (n - 1)');
+  const write = (divisor: string): string =>
+    place.write('tariff.py', `def fee(n: int, rate: int) -> int: return rate // ${divisor}`);
+  const totalIs = (total: number): Promise<unknown> =>
+    until(() => place.lines('total.csv').at(-1) === `${total}`, { what: `the total ${total}` });
+  place.write(
+    'q.sql',
+    `LOAD 'tariff.py';
+    CREATE VIEW fees AS SELECT room, fee(n, rate) AS fee FROM 'in.csv' JOIN lookup('rates.csv') USING (room);
+    CREATE VIEW rooms AS SELECT sum(fee)::BIGINT AS fees FROM fees GROUP BY room;
+    COPY (SELECT sum(fees + fee(fees - 30, 0)) AS total FROM rooms) TO 'total.csv' (keep 'last');`,
+  );
+  write('n');
   place.write('rates.csv', 'room,rate\nlab,10\nhall,20\n');
-  place.write('q.sql', script('fee(id, rate)'));
-  addReadings(place, 0, 3);
-  const { stderr } = await follow(t, place, 'q.sql', '--follow').ended;
-  t.regex(stderr, /fee\(1, 20\) raised ZeroDivisionError.*try\(.*--from-now/);
-  place.write('q.sql', script('try(fee(id, rate))'));
-  await place.done(t, ['update', 'q', '--from-now']);
+  place.write('in.csv', 'room,n\nlab,1\nlab,0\nhall,1\n');
+  const job = follow(t, place, 'q.sql', '--follow');
+  await place.untilLines(2, 'total.csv');
+  await totalIs(30);
+  appendFileSync(place.path('in.csv'), 'hall,2\n');
+  t.regex(
+    (await job.ended).stderr,
+    /fee\(0, 0\) raised ZeroDivisionError.*--from-now --keep-state/,
+  );
+  t.regex((await place.run(['dlq', 'ls', 'q'])).stdout, /record 2 of in.csv: .*lab.*fee\(0, 10\)/);
+  write('(n or 1)');
+  await place.done(t, ['update', 'q', '--from-now', '--keep-state']);
   follow(t, place, 'q.sql', '--follow');
-  await place.untilLines(3, 'plain.jsonl');
-  t.deepEqual(place.lines('plain.jsonl').sort(), [
-    '{"id":0,"fee":-10}',
-    '{"id":1,"fee":null}',
-    '{"id":2,"fee":10}',
-  ]);
+  await totalIs(40);
+  await place.done(t, ['dlq', 'retry', 'q']);
+  await totalIs(50);
 });

@@ -75,9 +75,9 @@ class EditedJob:
         self._process.ask({'kind': 'confirm', 'last': True})
         self._snapshot = None
 
-    def edit(self, sql, drop=()):
+    def edit(self, sql, drop=(), repair=''):
         """Returns the action for each view and output, and sets `details`. Raises Refused, and then changes nothing."""
-        queries = self._compile(sql, self._queries, {'dropped': list(drop)})
+        queries = self._compile(sql, self._queries, {'dropped': list(drop), 'repair': repair})
         process, opening = self._opened(sql, queries)
         check = {'kind': 'check', 'open': opening, 'sizes': [*map(len, self.log)], 'last': True, 'reportsEdits': True}
         checked, _ = process.ask(check, b''.join(self.log))[-1]

@@ -106,7 +106,10 @@ def _bind(
     if stored and stored_digest == node.digest_with({}, types_of_unguessed(node, stored)):
         stored.untyped = node.untyped_digest  # which earlier releases did not store
     dropped = head.get('edit', {}).get('dropped', ())
+    repair = head.get('edit', {}).get('repair', '')
     if stored and stored_digest == node.digest and stored.has_schemas(schemas) and not dropped:
+        if repair and stored.revision:  # the task may not have switched to it yet
+            stored.repair = repair
         return stored, node.digest
 
     lateness = {table.name: table.clock.late for table in node.tables if table.clock and table.has_own_clock}
@@ -124,6 +127,7 @@ def _bind(
         return stored, stored_digest
     if stored and ('edit' in head or is_same_edit(stored, binding)):
         binding = as_next_revision(stored, binding, stored_digest, dropped)
+        binding.repair = stored.repair if is_same_edit(stored, binding) and not repair else repair
     return binding, node.digest
 
 

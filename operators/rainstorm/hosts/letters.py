@@ -34,10 +34,12 @@ class Letters:
         letter: dict[str, Any] = {'record': record, 'step': place.role, 'reason': cause_of(failure)}
         letter.update(trace=place.trace(), value=shown(failure.record))
         if origin is not None:
-            index, line, raw = origin
+            index, line, raw, *offsets = origin
             raw, layout = raw if type(raw) is tuple else (raw, None)
-            text = _source_text(raw, delimiters.get(index, ','))
+            text = _source_text(failure.record if raw is None else raw, delimiters.get(index, ','))
             letter['origin'] = {'input': index, 'line': line, 'text': text, **({'layout': layout} if layout else {})}
+            if offsets:
+                letter['origin']['offsets'] = offsets
         elif record is None or is_opaque:
             letter['text'] = _readable(failure.record)
         if record is not None or origin is not None:

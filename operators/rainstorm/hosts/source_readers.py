@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sys
+from bisect import bisect_left
 from functools import partial
 
 from .._batch import lines_in
@@ -134,13 +136,22 @@ class LayoutReader:
         return piece
 
 
-def origins_in(index: int, first_line: int | None, piece: Piece) -> Callable[[int], tuple[int, int, Any] | None]:
-    """What names a record of input `index` for a failure after its batch. Each record that is stored needs a call."""
-    if first_line is None:
+def origins_in(head: dict[str, Any], piece: Piece) -> Callable[[int], tuple[Any, ...] | None]:
+    """What names a record of the batch `head` for a failure after it. Each record that is stored needs a call."""
+    index = head.get('input', 0)
+    lines = range(head['line'], sys.maxsize) if 'line' in head else head.get('lines')
+    if lines is None:
         return lambda at: None
     line_of, is_plain = piece.line_of, not piece.layout and type(piece) is Piece
     original = piece.origins.__getitem__ if is_plain else partial(_original, piece)
-    return lambda at: None if at < 0 else (index, first_line + line_of(at), original(at))
+    if offsets := head.get('offsets'):
+        return lambda at: None if at < 0 else _with_offsets((index, lines[line_of(at)], original(at)), offsets)
+    return lambda at: None if at < 0 else (index, lines[line_of(at)], original(at))
+
+
+def _with_offsets(origin: tuple[int, int, Any], runs: list[list[Any]]) -> tuple[Any, ...]:
+    """Adds the run of offsets that has the record. Each run begins with the number of its first record."""
+    return (*origin, runs[bisect_left(runs, [origin[1] + 1]) - 1])
 
 
 def _original(piece: Piece, at: int) -> Any:

@@ -345,6 +345,7 @@ class Worker(Answering):
     def _take(self, index: int, head: Head, data: bytes) -> None:
         producer = head.get('input', 0)
         records = head['records']
+        self.context.origins_in = lambda piece: origins_in(head, piece)
         if copy := head.get('layout', {}).get('copy'):
             if self.runner.take_copy(index, data, records, copy):
                 return
@@ -376,7 +377,7 @@ class Worker(Answering):
         while left:
             self._locate(head, records - left)
             piece = batch.next_piece()
-            self.context.detach = origins_in(index, head.get('line'), piece)
+            self.context.detach = origins_in(head, piece)
             size = min(left, max(self._slice_records, self.context.least_records))
             if self._is_opaque:
                 self._marks += self.runner.receive(index, piece, size, head.get('retried', False))

@@ -138,6 +138,8 @@ class Context:
         self.parse_json: Callable[[str], Any] | None = None  # a faster parser that suits the current lines
         self.taken: Piece | None = None  # the source's records that are passing through the steps
         self.detach: Callable[[int], Any] = lambda index: None
+        # Gives `detach` for a batch that a query takes as text.
+        self.origins_in: Callable[[Piece], Callable[[int], Any]] = lambda piece: lambda index: None
         self.active = Chunk(())
         self.beats = 0  # rises during work that belongs to no record
 

@@ -34,7 +34,7 @@ from .duckdb.types import DECIMAL_DIGITS_MAX
 from .edit.handover import Handover
 from .edit.held_calls import holds_calls
 from .meaning import LABELS_REQUEST, REQUEST, Meaning, json_meanings
-from .plan import FIRST_EDITION, LATEST_EDITION, RESULT, SKIP, Input, Operator, Plan, Spelling, Table
+from .plan import FIRST_EDITION, GUARDED_ROWS, LATEST_EDITION, RESULT, SKIP, Input, Operator, Plan, Spelling, Table
 from .read.decimal_commas import COMMA_KINDS, COMMAS, COMMAS_IN_TEXT, COMMAS_OR_LISTS, with_points
 from .read.empty_columns import null_paths, with_nulls
 from .read.empty_objects import named_objects, sampled_values
@@ -83,11 +83,13 @@ if TYPE_CHECKING:
         outputs_of_statement,
         uncompiled_views,
     )
+    from .edit.repair import repair_or_switch
     from .edit.transition import AT_POSITION, DROPPED, KEEP_STATE, UNDO, Edit, Obstacle, Transition, plan_transition
     from .parts.part_plans import KEYED, MERGE, READ
     from .parts.part_view import PartView
     from .read.column_blocks import ColumnBlocks
     from .read.row_groups import RowGroups
+    from .run.deferred_rows import Admitted, DeferredBatch
     from .run.event_times import undeclared_times
     from .run.guesses import FirstValues, Guesses, MixedPaths, NarrowTypes, ObjectsInText
     from .run.late_rows import Horizon, Split
@@ -113,6 +115,7 @@ _IMPORTED_ON_USE = {
         'outputs_of_statement',
         'uncompiled_views',
     ],
+    '.edit.repair': ['repair_or_switch'],
     '.edit.transition': [
         'AT_POSITION',
         'DROPPED',
@@ -127,6 +130,7 @@ _IMPORTED_ON_USE = {
     '.parts.part_view': ['PartView'],
     '.read.column_blocks': ['ColumnBlocks'],
     '.read.row_groups': ['RowGroups'],
+    '.run.deferred_rows': ['Admitted', 'DeferredBatch'],
     '.run.event_times': ['undeclared_times'],
     '.run.guesses': ['FirstValues', 'Guesses', 'MixedPaths', 'NarrowTypes', 'ObjectsInText'],
     '.run.late_rows': ['Horizon', 'Split'],
@@ -165,6 +169,7 @@ __all__ = [
     'FILENAME',
     'FIRST_EDITION',
     'GROUP_FILES',
+    'GUARDED_ROWS',
     'JSON_LINES',
     'KEEP_STATE',
     'KEYED',
@@ -207,6 +212,8 @@ __all__ = [
     'TEXT_BYTES',
     'UNDO',
     'Absorbed',
+    'Admitted',
+    'DeferredBatch',
     'ColumnBlocks',
     'CopyText',
     'Csv',
@@ -283,6 +290,7 @@ __all__ = [
     'parse_line',
     'parse_sql_type',
     'plan_transition',
+    'repair_or_switch',
     'rounds_given',
     'sql_type',
     'uncompiled_views',

@@ -16,8 +16,11 @@ from typing import Any
 
 from .._dataclass import asdict, dataclass, field, replace
 from .._sha256 import sha256
+from ..formats.data_types import parse_type
+from .duckdb.types import to_duck
 from .meaning import Meaning
 from .plan_inputs import ComputedTime as ComputedTime
+from .plan_inputs import Guard as Guard
 from .plan_inputs import Input as Input
 from .plan_inputs import Spelling as Spelling
 from .plan_inputs import Table as Table
@@ -42,7 +45,8 @@ FAIL, SKIP = 'fail', 'skip'
 # is compiled again, as for an edit or for wider types. A rule that generates other statements needs a new edition.
 FIRST_EDITION = 0
 LEVEL_COST = 1  # the cost of a change does not grow with the state
-LATEST_EDITION = LEVEL_COST
+GUARDED_ROWS = 2  # a row that fails after a deduplication or a lookup is rejected
+LATEST_EDITION = GUARDED_ROWS
 # The members that are stored only if they are set.
 _OPTIONAL_OF_INPUTS = (
     'is_closed',
@@ -56,6 +60,8 @@ _OPTIONAL_OF_INPUTS = (
     'is_stamped',
     'rises',
     'late_of',
+    'guards',
+    'looks_up',
     'floors',
 )
 _OPTIONAL_OF_PLANS = (
@@ -221,6 +227,15 @@ class Plan:
     # For each output, the columns that cannot be null under the present constraints of its tables.
     never_null: list[list[str]] = field(default_factory=list, compare=False)
 
+    def running_stores(self) -> list[StoreLayout]:
+        """`stores`, after those of `run/deferred_rows.py`. A deferred row also has its batch, number and commit."""
+        layouts = []
+        for table, spec in enumerate(self.inputs):
+            if spec.looks_up:
+                types = [to_duck(parse_type(kind)) for kind in spec.columns.values()] + ['BIGINT'] * 3
+                layouts.append(StoreLayout(deferred_store(table), types, merge=None, dead='true', is_sorted=False))
+        return layouts + self.stores
+
     def each_output(self) -> list[Plan]:
         """For each output, a plan that describes its results as if they were the only ones. It cannot run."""
         return [self._of_output(output) for output in self.outputs] or [self]
@@ -329,6 +344,10 @@ class Plan:
             'meanings': stored_meanings(data),
         }
         return Plan(**{**data, **parts})
+
+
+def deferred_store(table: int) -> str:
+    return f'deferred{table}'
 
 
 def _drop_unset(data: dict[str, Any], names: tuple[str, ...]) -> None:

@@ -113,6 +113,18 @@ class ComputedTime:
 
 
 @dataclass
+class Guard:
+    """Queries that try a batch on the expressions after a deduplication or a lookup (`compile/guards.py`)."""
+
+    # Both fail if a row does, but `quick` may also fail for a duplicate that would be dropped.
+    quick: str
+    exact: str
+    # For each step, a query for the numbers of the rows that fail it. It fails if a row fails an earlier step.
+    suspects: list[str]
+    has_lookup: bool
+
+
+@dataclass
 class Input:
     """How a plan takes in the batches of one table. `Table` explains the members that both have.
 
@@ -161,6 +173,9 @@ class Input:
     floors: dict[str, list[str]] = field(default_factory=dict)
     # Whether a schema file lists all its columns, which are then its `known_fields`.
     is_closed: bool = False
+    guards: list[Guard] = field(default_factory=list)
+    # The stores in which its rows are looked up, if they can wait for those (`run/deferred_rows.py`).
+    looks_up: list[str] = field(default_factory=list)
 
     def keeps_digits(self, column: str) -> bool:
         """Whether a number fits the column only with all its digits. Otherwise a declared DOUBLE or FLOAT may round."""
@@ -196,6 +211,7 @@ class Input:
         members.pop('needs_iso_time', None)  # earlier releases stored it, always as false
         if 'computed_time' in data:
             members['computed_time'] = ComputedTime(**data['computed_time'])
+        members['guards'] = [Guard(**guard) for guard in data.get('guards', ())]
         return Input(**members)
 
 

@@ -84,7 +84,10 @@ async function show(line: CommandLine, io: Io): Promise<ExitCode> {
       const { stages } = await service.spec(job);
       let count = 0;
       for await (const letter of rows) {
-        await write(io.stdout, detailText(letter, resultNameOf(letter, stages) ?? placeOf(letter)));
+        await write(
+          io.stdout,
+          detailText(letter, letter.offset ?? resultNameOf(letter, stages) ?? placeOf(letter)),
+        );
         count += 1;
       }
       return count;

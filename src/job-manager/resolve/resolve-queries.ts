@@ -34,6 +34,8 @@ import { QueryFacts, type QueryInput } from './query-facts.ts';
 export interface EditFacts {
   /** The views and outputs whose state is dropped. */
   readonly dropped: readonly string[];
+  /** With `--keep-state`, when corrected expressions keep all state (`sql/edit/repair.py`). */
+  readonly repair?: 'if-refused' | 'if-possible' | undefined;
   readonly sources: readonly SourceSpec[];
   readonly input: QueryInput;
 }
@@ -84,7 +86,7 @@ export async function withQueries(
         sinks: sinksByOutput(planned, script),
         ...(checked && tableFacts(checked, script)),
         ...(sampled?.isPreview && { isPreview: true }),
-        ...(edit && { edit: { dropped: edit.dropped } }),
+        ...(edit && { edit: { dropped: edit.dropped, repair: edit.repair } }),
       };
       return compileQueries(commands[i], clock, request, data);
     };

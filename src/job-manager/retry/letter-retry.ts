@@ -203,6 +203,8 @@ export class LetterRetry {
       letters: letters.filter(({ letter }) => !isRejected(letter)),
       stages,
       isOver: hasEnded(record),
+      isDone: ({ stage, index }) =>
+        hasEnded(record) || Boolean(record.tasks.get(`${stage}/${index}`)?.done),
       rescaled: new Set(rescaled.map(({ stage }) => stage)),
     });
   }

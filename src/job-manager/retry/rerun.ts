@@ -57,13 +57,15 @@ export interface LettersOfStages {
   readonly isOver: boolean;
   /** Stages whose keys have gone to other tasks. */
   readonly rescaled: ReadonlySet<number>;
+  /** Whether a task has reported that its input has ended. */
+  readonly isDone: (task: TaskRef) => boolean;
 }
 
 /** Why `letters` cannot be retried by themselves, as the end of a sentence. Null if they can. */
 export async function reasonToRerun(
   fs: FileSystem,
   plan: JobPlan,
-  { letters, stages, isOver, rescaled }: LettersOfStages,
+  { letters, stages, isOver, rescaled, isDone }: LettersOfStages,
 ): Promise<string | null> {
   if (!plan.spec.exactlyOnce) return 'it runs at-least-once and does not log its inputs';
   const nameOf = (stage: number): string => stageOf(plan, stage).name;
@@ -75,7 +77,7 @@ export async function reasonToRerun(
       (isOver && stageSpecOf(plan, stage).logsState);
     // A letter returns to the task in which it failed, but the state of its key may have moved.
     const hasMoved = stageSpecOf(plan, stage).movesState && rescaled.has(stage);
-    const needsAll = hasNoState || hasMoved || (await hasEmittedAtEnd(fs, plan, stage));
+    const needsAll = hasNoState || hasMoved || (await hasEmittedAtEnd(fs, plan, stage, isDone));
     if (needsAll) return needsInput(nameOf(stage));
     const own = letters
       .map(({ letter }) => letter)
@@ -118,8 +120,15 @@ async function needsOwnStateAgain(
 }
 
 /** Whether an operator of the stage has emitted records at the end of its input, such as totals. */
-async function hasEmittedAtEnd(fs: FileSystem, plan: JobPlan, stage: number): Promise<boolean> {
-  if (isLastStage(plan, stage) && !isStateful(plan, stage)) return hasAppendedLast(fs, plan, stage);
+async function hasEmittedAtEnd(
+  fs: FileSystem,
+  plan: JobPlan,
+  stage: number,
+  isDone: LettersOfStages['isDone'],
+): Promise<boolean> {
+  if (stageSpecOf(plan, stage).protocol === 'none') return false; // it only passes records on
+  if (isLastStage(plan, stage) && !isStateful(plan, stage))
+    return hasAppendedLast(fs, plan, stage, isDone);
   for (const task of tasksOf(plan, stage)) {
     const length = (await lengthOf(fs, walFileName(task))) ?? 0;
     if (length === 0) continue;
@@ -133,16 +142,22 @@ async function hasEmittedAtEnd(fs: FileSystem, plan: JobPlan, stage: number): Pr
 }
 
 /** The same check for a stateless last stage, which has no log but its appends to the output. */
-async function hasAppendedLast(fs: FileSystem, plan: JobPlan, stage: number): Promise<boolean> {
+async function hasAppendedLast(
+  fs: FileSystem,
+  plan: JobPlan,
+  stage: number,
+  isDone: LettersOfStages['isDone'],
+): Promise<boolean> {
   const name = destinationFileName(sinkAt(plan, stage));
   const length = (await lengthOf(fs, name)) ?? 0;
   const { trimmedTo = 0 } = length === 0 ? {} : await fs.stat(name);
-  // Search an ever longer tail, until the final append of every task has been seen.
+  const writers = new Set(tasksOf(plan, stage).map(taskWriterName));
+  // Search an ever longer tail, until the final append of every finished task has been seen.
   for (let tail = TAIL_BYTES; ; tail *= 16) {
-    const missing = new Set(tasksOf(plan, stage).map(taskWriterName));
+    const missing = new Set(tasksOf(plan, stage).filter(isDone).map(taskWriterName));
     const fromOffset = Math.max(trimmedTo, length - tail);
     for await (const entry of fs.entries(name, { fromOffset })) {
-      if (entry.kind !== 'append' || !missing.has(entry.writer)) continue;
+      if (entry.kind !== 'append' || !writers.has(entry.writer)) continue;
       const { last = false } = decodeSinkMeta(entry.meta);
       if (!last) continue;
       if (entry.data.length > 0) return true;

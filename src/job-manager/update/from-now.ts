@@ -38,6 +38,7 @@ import {
 } from './code-update.ts';
 import { obstaclesInSinks } from './edited-sinks.ts';
 import { checkTables, withNextGeneration } from './reload-tables.ts';
+import { repairMode } from './repair.ts';
 import { readWritten } from './written-job.ts';
 
 export interface EditedPart extends EditChange {
@@ -90,7 +91,8 @@ export async function inspectFromNow(
   const written = nextWritten(stored, before, change);
   if (manifest !== undefined) await adoptPackage(fs, job, { from: id, manifest, code: id });
   const host = connectorHost(options, job);
-  const edit = { dropped, sources: stored.sources, input: { id: job, fs, host } };
+  const repair = change.keepState && (await repairMode(fs, record));
+  const edit = { dropped, repair, sources: stored.sources, input: { id: job, fs, host } };
   const newCode = { code: nextCode(stored.code, id, droppedSteps), written, edit };
   const planned = await planCode(options, { id: job, spec: stored }, newCode);
   const misfits = planned.misfits.map((problem) => ({ problem, remedy: AS_NEW_JOB }));

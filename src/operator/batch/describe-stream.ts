@@ -56,10 +56,10 @@ interface CompileRequest extends QuerySteps {
   readonly wider?: readonly object[];
   /** See `sinksByOutput`. */
   readonly sinks?: Readonly<Record<string, readonly object[]>>;
-  /** For `update --from-now`: the views and outputs whose state is dropped. */
-  readonly edit?: { readonly dropped: readonly string[] };
   /** By output, the columns that forbid nulls, in lower case. */
   readonly notNull?: Readonly<Record<string, readonly string[]>>;
+  /** For `update --from-now`; see `EditFacts`. */
+  readonly edit?: { readonly dropped: readonly string[]; readonly repair?: string | undefined };
   /** See `TableFindings`. */
   readonly sinkTypes?: Readonly<Record<string, string>>;
   /**

@@ -1,5 +1,6 @@
 /** Turns the failures that a process reports into future dead letters. */
 import { madeBeside, madeOfSeveral, withReachedState } from '../../job/index.ts';
+import { offsetOf } from '../../tuples/index.ts';
 import type { DeadInput, DetachedFailure } from '../types.ts';
 import type { ResultsMessage } from './messages.ts';
 
@@ -57,6 +58,7 @@ function detachedFailure(failure: Failure): DetachedFailure {
       origin: {
         input: origin.input,
         line: origin.line ?? null,
+        ...(origin.offsets && { offset: offsetOf(origin.line ?? -1, origin.offsets) }),
         ...(origin.layout && { layout: origin.layout }),
       },
     }),

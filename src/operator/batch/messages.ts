@@ -19,7 +19,13 @@ const failure = z.object({
   record: count.nullable(),
   /** The source record of an earlier batch that failed. */
   origin: z
-    .object({ input: count, line: count.nullish(), text, layout: declaredLayout.optional() })
+    .object({
+      input: count,
+      line: count.nullish(),
+      text,
+      layout: declaredLayout.optional(),
+      offsets: z.array(z.tuple([count, text, count])).optional(),
+    })
     .optional(),
   /** What to show instead of an opaque input. */
   text: text.optional(),

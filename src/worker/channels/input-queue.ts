@@ -241,9 +241,9 @@ function isComplete({ hasEnded, items }: Lane): boolean {
   return items.length === 0 ? hasEnded : items.at(-1)?.item.kind === 'end';
 }
 
-/** Whether a block must be a batch of its own (Q3). A notice with only a layout does not count. */
+/** Whether a block must be a batch of its own (Q3). A layout and offsets do not count as a notice. */
 function isAlone({ bytes, retried }: QueuedBlock): boolean {
-  const { layout: _, ...notice } = noticeOf(bytes) ?? { layout: undefined };
+  const { layout: _, offsets: __, ...notice } = noticeOf(bytes) ?? {};
   const hasNotice = Object.keys(notice).length > 0;
   return retried !== undefined || isRowBlock(bytes) || isMarker(bytes) || hasNotice;
 }

@@ -87,6 +87,7 @@ export class DeadLetterPort {
     const { stage, index } = this.#options;
     const letter = {
       id: death.id,
+      offset: death.offset,
       stage,
       task: index,
       reason: death.reason,

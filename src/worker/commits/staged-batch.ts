@@ -37,6 +37,7 @@ export interface StagedDeath {
   readonly trace: string;
   /** when it was staged, in milliseconds since 1970; a letter that is written again keeps it */
   readonly at?: number | undefined;
+  readonly offset?: string | undefined;
   readonly step?: string | undefined;
   readonly resend?: Resend | undefined;
 }

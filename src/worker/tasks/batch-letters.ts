@@ -22,6 +22,8 @@ import {
   decodeBlock,
   isBinaryBlock,
   lastBlock,
+  lineOf,
+  offsetOf,
   type RecordLayout,
 } from '../../tuples/index.ts';
 import type { StagedDeath } from '../commits/staged-batch.ts';
@@ -101,7 +103,8 @@ export class BatchLetters {
     const { clock, names, opening, stageName } = this.#options;
     const own = (bytes: Uint8Array, ends: Uint32Array): Uint8Array =>
       bytes.slice(index === 0 ? 0 : ends[index - 1], ends[index]);
-    const about = { reason, trace, at: clock.wall() };
+    const offset = block && offsetOf(lineOf(block.idHi[index], block.idLo[index]), tags.offsets);
+    const about = { reason, trace, at: clock.wall(), ...(offset && { offset }) };
     const { input = 0 } = tags;
     if (block !== null && (opening === undefined || !isOpaque(opening, tags))) {
       const [key, stored] = [own(block.keys, block.keyEnds), own(block.values, block.valueEnds)];
@@ -143,6 +146,7 @@ export class BatchLetters {
       reason,
       trace,
       at: clock.wall(),
+      ...(origin?.offset && { offset: origin.offset }),
       ...(!isKnown && step !== undefined && { step }),
       ...(canResend && { resend: resendOf(origin?.input ?? input, retry, origin?.layout) }),
     };

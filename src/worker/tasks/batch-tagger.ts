@@ -11,10 +11,10 @@ import type { StageSpec } from '../../job/index.ts';
 import type { TupleRoutes } from '../../kernels/index.ts';
 import { formerMarks } from '../../old-formats/index.ts';
 import type { BatchTags } from '../../operator/index.ts';
-import { decodeBlock, isMarker, isRowBlock, noticeOf } from '../../tuples/index.ts';
+import { decodeBlock, isMarker, isRowBlock, noticeOf, sortedRuns } from '../../tuples/index.ts';
 import type { InboxBatch } from '../channels/input-queue.ts';
 import type { PartOutputs } from './part-outputs.ts';
-import { firstRecordNumber } from './record-numbers.ts';
+import { firstRecordNumber, recordNumbers } from './record-numbers.ts';
 
 export interface BatchTaggerOptions {
   readonly stage: StageSpec;
@@ -50,11 +50,13 @@ export class BatchTagger {
       return { position, ...this.end(routes), marker: true, restored: true, ...why };
     }
     const { retried, inputs, blocks, isEndMarker } = batch;
+    const offsets = sortedRuns(blocks.flatMap(({ bytes }) => noticeOf(bytes)?.offsets ?? []));
     const tags = {
       input: retried?.input ?? inputs[0].producer,
       position,
       ...this.end(routes),
       ...(generation !== undefined && { generation }),
+      ...(offsets.length > 0 && { offsets }),
     };
     if (isEndMarker === true) {
       // The end of a producer that reads several sources is reported for the first of them.
@@ -66,7 +68,7 @@ export class BatchTagger {
       return { ...tags, [isPayload ? 'retry' : 'retried']: true, ...(layout && { layout }) };
     }
     const [{ bytes }] = blocks;
-    const { layout, source, ...notice } = noticeOf(bytes) ?? {};
+    const { layout, source, offsets: _, ...notice } = noticeOf(bytes) ?? {};
     return {
       ...tags,
       ...(source !== undefined && { input: source }),
@@ -78,12 +80,14 @@ export class BatchTagger {
     };
   }
 
-  /** `tags` with the number of the first record of `block`, if it holds consecutive records of a source. */
+  /** `tags` with the numbers of the records of `block`, if they are consecutive or retried records of a source. */
   withLine(tags: BatchTags | undefined, block: Uint8Array): BatchTags | undefined {
     const isSource = tags?.input !== undefined && tags.input < this.#options.sources;
     if (!isSource || tags.marker === true || tags.retry === true) return tags;
     const line = firstRecordNumber(decodeBlock(block));
-    return line === undefined ? tags : { ...tags, line };
+    if (line !== undefined) return { ...tags, line };
+    const lines = tags.retried && recordNumbers(decodeBlock(block));
+    return lines ? { ...tags, lines } : tags;
   }
 
   /** The tags of the `end` frame, which every batch has too: how to route the results by key. */

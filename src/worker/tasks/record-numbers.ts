@@ -24,6 +24,12 @@ export function firstRecordNumber(block: Block): number | undefined {
   return fan === null ? numberOfId({ hi: idHi[0], lo: idLo[0] }) : undefined;
 }
 
+/** The number of each record of a source's block; undefined if one has none. */
+export function recordNumbers({ idHi, idLo, fan }: Block): number[] | undefined {
+  const numbers = Array.from(idHi, (hi, i) => numberOfId({ hi, lo: idLo[i] }));
+  return fan === null && numbers.every((number) => number !== undefined) ? numbers : undefined;
+}
+
 function numberOfId({ hi, lo }: TextBlock['firstId']): number | undefined {
   const place = fileOf(hi);
   if (place === null) return lineOf(hi, lo);

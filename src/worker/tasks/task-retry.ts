@@ -28,6 +28,10 @@ import {
   BLOCK_TUPLES,
   encodeBlock,
   FAN_STEP_BYTES_MAX,
+  lineOf,
+  type OffsetRun,
+  runAt,
+  withNotice,
   writeFanStep,
 } from '../../tuples/index.ts';
 import type { InboundLink, Inbox } from '../channels/inbox.ts';
@@ -227,6 +231,7 @@ class LetterBlock {
   readonly #fans: Uint8Array[] = [];
   readonly #keys: Uint8Array[] = [];
   readonly #values: Uint8Array[] = [];
+  readonly #offsets: OffsetRun[] = [];
   #bytes = 0;
   #retried: RetriedFrom | undefined;
 
@@ -237,19 +242,21 @@ class LetterBlock {
   /** Whether there is room for `letter`, and it is of the same kind as the others (F3). */
   accepts(letter: DeadLetterLine): boolean {
     const from = retriedFrom(letter);
-    const isAlike = JSON.stringify(from) === JSON.stringify(this.#retried);
+    const isLocatedAlike = (letter.offset === undefined) === (this.#offsets.length === 0);
+    const isAlike = isLocatedAlike && JSON.stringify(from) === JSON.stringify(this.#retried);
     return (
       this.isEmpty || (isAlike && this.#bytes < BLOCK_BYTES && this.#keys.length < BLOCK_TUPLES)
     );
   }
 
   async add(letter: DeadLetterLine, names: InputNames): Promise<void> {
-    const { id, key, resend } = letter;
+    const { id, key, resend, offset } = letter;
     const value = escapedLineOf(letter) ?? bytesOfText(resend?.payload ?? letter.value);
     this.#retried = retriedFrom(letter);
     const { hi, lo, path } = await names.wordsOf(id);
     const fan = new Uint8Array(path.length * FAN_STEP_BYTES_MAX);
     const length = path.reduce((at, step) => writeFanStep(fan, at, step), 0);
+    if (offset !== undefined) this.#offsets.push(runAt(lineOf(hi, lo), offset));
     this.#his.push(hi);
     this.#los.push(lo);
     this.#fans.push(fan.subarray(0, length));
@@ -271,7 +278,9 @@ class LetterBlock {
       keys: Buffer.concat(this.#keys),
       values: Buffer.concat(this.#values),
     });
-    return { block, count, retried: this.#retried };
+    const offsets = this.#offsets;
+    const located = offsets.length === 0 ? block : withNotice(block, { offsets });
+    return { block: located, count, retried: this.#retried };
   }
 }
 

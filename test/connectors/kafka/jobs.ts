@@ -6,6 +6,7 @@ import type { Client } from './servers.ts';
 
 export interface Letter {
   readonly id: string;
+  readonly offset?: string;
   readonly value: string;
   readonly reason: string;
 }

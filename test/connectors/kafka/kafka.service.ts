@@ -12,6 +12,7 @@ import './savepoint-cases.ts';
 import './clock-cases.ts';
 import './time-cases.ts';
 import './from-now-cases.ts';
+import './letter-cases.ts';
 import './freshness-cases.ts';
 import './mirror-cases.ts';
 import '../contract/kafka-cases.ts';

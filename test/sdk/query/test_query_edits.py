@@ -7,7 +7,6 @@ from datetime import datetime, timedelta
 from unittest import mock
 
 from edited_job import EditedJob, Refused
-from rainstorm._errors import UnsupportedError
 from rainstorm.sql.compile.event_time import WATERMARK
 from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.duckdb.syntax import Syntax
@@ -54,20 +53,6 @@ class Windows(unittest.TestCase):
     def renamed(self):
         _, results = edited(script(out=windows('count(*) AS n')), script(out=windows('count(v) AS m')))
         return results['out']
-
-    def test_giving_up_the_open_windows_gets_past_a_row_that_fails_after_a_lookup(self):
-        def summing(value, columns='sum(f) AS s'):
-            view = f"CREATE VIEW fees AS SELECT ts, {value} AS f FROM events JOIN lookup('dim') USING (k);"
-            return script(EVENTS + view, out=windows(columns, source='fees'))
-
-        fee, poison = '(v * factor)::TINYINT', rows(2, 3, v=999)
-        job = EditedJob(summing(fee), TABLE)
-        job.send(rows(0, 2))
-        job.edit(summing(f'try({fee})'))
-        self.assertRaisesRegex(UnsupportedError, 'value 1998.*--drop-state', job.send, poison)
-        job.edit(summing(f'try({fee})', 'sum(f) AS s, count(*) AS n'), ['out'])
-        job.send(poison + rows(3, 8))
-        self.assertEqual(job.end()['out'], [{'s': 6 * 2 + 7 * 3, 'n': 2}])
 
     def test_the_old_query_finishes_its_windows_with_its_own_columns(self):
         self.assertEqual(self.renamed(), [{'n': 6}] * 2 + [{'m': None, 'n': 6}] + [{'m': 6}] * 7)

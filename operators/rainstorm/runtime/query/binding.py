@@ -86,6 +86,7 @@ class Binding:
         lateness: In microseconds, for the tables with a clock of their own. It only serves to describe an edit.
         edition: The edition of the compiler's rules for a plan that is compiled later. A job of an earlier release may
             still run on that release's nodes, so it keeps the first edition.
+        repair: What --keep-state has declared about this revision (`sql/edit/repair.py`).
     """
 
     schemas: list[Schema]
@@ -98,6 +99,7 @@ class Binding:
     handover: Handover | None = None
     lateness: Mapping[str, int] = field(default_factory=dict)
     edition: int = LATEST_EDITION
+    repair: str = ''
 
     @property
     def stored_edition(self) -> int:
@@ -149,7 +151,7 @@ class Binding:
         if self.sinks is None:
             del data['sinks']
         data.update(origin=self.origin and vars(self.origin), handover=self.handover and self.handover.to_json())
-        for name in ('revision', 'origin', 'handover', 'lateness', 'edition'):  # these are stored only if they are set
+        for name in ('revision', 'origin', 'handover', 'lateness', 'edition', 'repair'):  # stored only if set
             if not data[name]:
                 del data[name]
         data.update((name, values) for name, values in separate.items() if any(values))
@@ -167,6 +169,7 @@ class Binding:
             others['origin'] = Origin(**data['origin'])
         if 'handover' in data:
             others['handover'] = Handover.from_json(data['handover'])
+        others['repair'] = data.get('repair', '')
         others['edition'] = data.get('edition', FIRST_EDITION)
         plan = data['plan'] and Plan.from_json({**data['plan'], 'edition': others['edition']})
         if plan and 'guesses' not in data:

@@ -91,7 +91,7 @@ class Edits:
         # The engine has checked the edit, but rows may have arrived since then.
         if transition.obstacles:
             raise self._refusal(transition.obstacles[0])
-        if self._state.view.has_new_rows(transition.needs_flush):
+        if not transition.is_repair and self._state.view.has_new_rows(transition.needs_flush):
             self._postpone(transition)
             return
         if loss := edit.lost_future_rows(binding, transition):

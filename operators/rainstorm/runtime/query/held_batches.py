@@ -12,14 +12,14 @@ from .schema import SAMPLE_BYTES
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable, Iterator, Sequence
 
     from ...formats.data_types import DataType
     from ..split_tracker import SplitId
 
 
 class HeldBatch(NamedTuple):
-    """Stored as a plain tuple, so the order of the fields is fixed. Earlier releases did not store the last two."""
+    """Stored as a plain tuple, so the order of the fields is fixed. Earlier releases did not store the last three."""
 
     side: int  # the number of its table in the query
     lines: bytes  # JSON Lines
@@ -27,6 +27,7 @@ class HeldBatch(NamedTuple):
     declared_types: dict[str, str]
     given: DataType = NOT_GIVEN  # the Python types that JSON hides (`python_values.py`)
     split_id: SplitId | None = None  # the file or partition, whose watermark the rows advance
+    originals: Sequence[tuple[Any, Any]] = ()  # for the dead letter of each line (`originals.py`)
 
 
 def held_sizes(stored: Iterable[tuple[Any, ...]], side: int) -> list[int]:
@@ -34,24 +35,19 @@ def held_sizes(stored: Iterable[tuple[Any, ...]], side: int) -> list[int]:
     return [len(fields[1]) for fields in stored if fields[0] == side]
 
 
-def joined(held: Iterable[HeldBatch]) -> Iterator[tuple[int, SplitId | None, bytes, DataType]]:
-    """Yields the side, split, lines and given type of each batch.
-
-    Consecutive small batches of one split are joined, because each batch costs a statement in DuckDB.
-    """
-    side = 0
-    split_id: SplitId | None = None
-    lines = b''
-    given = NOT_GIVEN
+def joined(held: Iterable[HeldBatch]) -> Iterator[HeldBatch]:
+    """Joins consecutive small batches of one split, because each batch costs a statement in DuckDB."""
+    last: HeldBatch | None = None
     for batch in held:
-        can_join = batch.side == side and batch.split_id == split_id and len(lines) < SAMPLE_BYTES
-        if lines and not can_join:
-            yield side, split_id, lines, given
-            lines = b''
-            given = NOT_GIVEN
-        side = batch.side
-        split_id = batch.split_id
-        lines += batch.lines
-        given = merged_given(given, batch.given)
-    if lines:
-        yield side, split_id, lines, given
+        if not batch.lines:
+            continue
+        originals = batch.originals or [(None, line.decode(errors='replace')) for line in batch.lines.split(b'\n')[:-1]]
+        if last and (last.side, last.split_id) == (batch.side, batch.split_id) and len(last.lines) < SAMPLE_BYTES:
+            given = merged_given(last.given, batch.given)
+            last = last._replace(lines=last.lines + batch.lines, given=given, originals=[*last.originals, *originals])
+            continue
+        if last:
+            yield last
+        last = batch._replace(originals=originals)
+    if last:
+        yield last

@@ -1,4 +1,4 @@
-"""Compiles an edit of a running query, and gathers the facts from which `plan_transition` decides how to switch.
+"""Compiles an edit of a running query, and gathers the facts from which `repair_or_switch` decides how to switch.
 
 The facts are which state the user has given up with --drop-state, and how far the event time of each table has come.
 Nothing here changes the query, so the report (`edit_report.py`) and the switch (`edits.py`) decide in the same way.
@@ -12,7 +12,7 @@ from __future__ import annotations
 from ..._dataclass import replace
 from ...graph.query import Query
 from ...graph.refusals import locating
-from ...sql.api import Edit, Handover, Obstacle, describe_views, plan_transition
+from ...sql.api import Edit, Handover, Obstacle, describe_views, repair_or_switch
 from ..chunk import END, NEVER
 from ..clock import Clock
 from ..split_times import newest_of_all
@@ -104,7 +104,7 @@ class PendingEdit:
             covered=[number for number, output in enumerate(outputs) if reads_any(output, dropped_views, views)],
             named_stores=dropped_stores,
         )
-        return plan_transition(edit)
+        return repair_or_switch(edit, self._edited.repair)
 
     def lost_future_rows(self, binding: Binding, transition: Transition) -> str | None:
         """A phrase for the rows from wrong clocks that the switch would lose without the user's consent, or None.

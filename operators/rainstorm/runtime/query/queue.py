@@ -9,6 +9,7 @@ from bisect import bisect_right
 from itertools import accumulate
 
 from ..._dataclass import dataclass, field
+from ..._pieces import Piece
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -27,6 +28,16 @@ class QueuedBatch:
     open_records: Callable[[], Callable[[int], Any]]
     # Parses a CSV batch in Python, whose reader accepts more than DuckDB's.
     read_rows: Callable[[], list[Any]] | None = None
+    # Gives the records with their layout, if they may have one.
+    read: Callable[[], Piece] | None = None
+    # `Context.origins_in` at the time of the batch.
+    origins_in: Callable[[Piece], Callable[[int], Any]] | None = None
+
+    def origins(self) -> list[Any]:
+        """For a failure after the batch has been answered."""
+        assert self.origins_in is not None
+        piece = self.read() if self.read else Piece(list(map(self.open_records(), range(self.count))), int)
+        return list(map(self.origins_in(piece), range(piece.size)))
 
 
 @dataclass
@@ -34,6 +45,10 @@ class Queue:
     format: Format
     is_ordered: bool
     batches: list[QueuedBatch] = field(default_factory=list)
+
+    def originals(self) -> list[tuple[Any, None]]:
+        """An `Original` for each row."""
+        return [(origin, None) for batch in self.batches for origin in batch.origins()]
 
     def located(self, rejected: list[tuple[int, Exception]]) -> Iterator[tuple[int, Exception, Any]]:
         """Yields the position (as in `QueuedBatch.start`), the error and the record of each rejected row.

@@ -22,6 +22,7 @@ from ...sql.api import Handover, PartView, column_of_path, holds_calls, watchabl
 from ...state.store import IncompatibleJobError, IncompatibleStateError, StepState
 from ..query_state import ViewChange
 from .binding import Binding
+from .originals import Originals
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -67,6 +68,7 @@ class ViewState(StepState):
         self._seconds = 0.0
         self._conversions: list[ViewChange] = []  # since the last changes
         self._snapshot_view: PartView | None = None  # while a snapshot reads it
+        self.originals = Originals(self)
         self.table(VIEW)
 
     @property
@@ -147,6 +149,7 @@ class ViewState(StepState):
     def flush(self, in_parts: bool) -> None:
         """Updates the results. It then repeats a few earlier calls of Python functions, which must give the same."""
         self.view.flush(in_parts=in_parts)
+        self.originals.note_flush(self.view.take_admitted())
         if not self.holds_calls:
             # The next process may run edited files, and nothing here needs the old results.
             self._unlogged_probes = self.view.repeat_probes(self._unlogged_probes)
@@ -229,6 +232,7 @@ class ViewState(StepState):
         if self.has_view and (packages := self._pinned_packages()):
             for key, version in packages.newly_loaded().items():
                 self.task.put(key, version)
+        self.originals.store()
         changes = super().changes()
         values = self._view_changes()
         operations = self._conversions

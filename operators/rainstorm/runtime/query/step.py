@@ -215,6 +215,7 @@ class QueryOperator(QueryTables):
         if self._is_flush_blocked:  # (1)
             return
         is_free = not self.state.view.has_statements  # its results are ready, and would be logged as state
+        is_free |= self._is_behind and self.state.originals.has_unstored  # logging those costs more than a flush
         rest = self._due_at - now - (0 if self._is_behind else SKIPPED_REST_SECONDS)
         if has_batch is None or is_free or self.is_overdue or not has_batch(max(0, rest)):
             self.flush()  # (2), (3)
@@ -280,6 +281,7 @@ class QueryOperator(QueryTables):
             # Earlier versions of an edited query emit their last windows first.
             while self.edits and (limit := self.edits.next_limit()) is not None:
                 self.state.view.flush_until(limit)
+                self.state.originals.note_flush(self.state.view.take_admitted())
                 self._drain()
                 self.edits.retire()
             if self.role in (None, MERGE):
@@ -349,6 +351,8 @@ class QueryOperator(QueryTables):
         results = self._current_results()
         assert binding.plan is not None
         is_first = 'has flushed' not in self.state.task.data
+        for failure in self.state.originals.take_failures(self.context, self.node):
+            self.context.failed(failure)
         for sink in self.applied:
             sink.begin(binding.plan.each_output()[sink.output], is_first)
         with refusing(), self._blaming_views():

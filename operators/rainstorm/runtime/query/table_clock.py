@@ -28,10 +28,10 @@ from ..context import UnsupportedError
 from ..split_times import ACTIVE_AT, NEWEST, NEWEST_UNORDERED, newest_in
 from ..stamps import warn_of_late
 from .marked_records import marked_records
+from .originals import RowError
 from .rows import rows_of
 from .step import QueryOperator
 from .typed_tables import refusing
-from .view_feeder import RowError
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

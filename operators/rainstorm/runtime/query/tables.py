@@ -26,6 +26,7 @@ from ...graph.query import ROWS, Query
 from ...graph.refusals import locating
 from ...sql.api import (
     GROUP_FILES,
+    GUARDED_ROWS,
     JSON_LINES,
     ColumnBlocks,
     CopyText,
@@ -34,7 +35,7 @@ from ...sql.api import (
     RowGroups,
     Split,
 )
-from ..chunk import FOREVER, Chunk
+from ..chunk import ALONE, FOREVER, Chunk
 from ..context import Failure
 from .chosen_decimals import check_decimals, comma_dialect
 from .closed_tables import check_header
@@ -43,6 +44,7 @@ from .held_batches import HeldBatch, held_sizes, joined
 from .held_sample import sample_held
 from .later_queries import LaterQueries
 from .marked_records import marked_records
+from .originals import Original, RowError, describing
 from .plain_csv import csv_format, plain_csv
 from .queue import Queue, QueuedBatch
 from .rows import Rows, as_columns, is_plain_json, rows_of, values_of
@@ -50,7 +52,7 @@ from .schema import SAMPLE_BYTES
 from .state import ViewState
 from .type_choices import compile_sampled
 from .typed_tables import refusing
-from .view_feeder import RowError, ViewFeeder
+from .view_feeder import ViewFeeder
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -58,10 +60,10 @@ if TYPE_CHECKING:
     from typing import Any
 
     from ..._pieces import Piece
-    from ...formats.data_types import DataType
     from ...sql.api import Horizon
     from ..context import Context
     from ..split_tracker import SplitId
+    from .originals import Describe
     from .table_clock import QueryClock
 
 # Takes the place of the split of held records that their clock has found to be late.
@@ -74,8 +76,8 @@ def _csv_layout(form: Mapping[str, Any]) -> Mapping[str, Any] | None:
     return form if form['format'] == 'csv' else form.get('csv')
 
 
-def _undecoded(index: int) -> str:
-    return 'a row of a Parquet file'
+def _undecoded(index: int) -> None:
+    """Stands for a row of a Parquet row group, which only the engine and DuckDB can read."""
 
 
 class QueryTables(ViewFeeder):
@@ -103,7 +105,7 @@ class QueryTables(ViewFeeder):
             return True
         if _csv_layout(form):
             return self._take_csv(side, data, count, form, read)
-        return self._take_json(side, data, count)
+        return self._take_json(side, data, count, read)
 
     def _take_csv(self, side: int, data: bytes, count: int, form: Mapping[str, Any], read: Callable[[], Piece]) -> bool:
         csv = _csv_layout(form)
@@ -126,10 +128,10 @@ class QueryTables(ViewFeeder):
             return list(self.with_empty_strings(side, read(), plain, form).records)
 
         layout = csv_format(csv, self.columns(side), has_line_breaks, self._empty_strings(side))
-        self._queue(side, layout, QueuedBatch(plain, count, self.context.unanswered, open_records, read_rows))
+        self._queue(side, layout, QueuedBatch(plain, count, self.context.unanswered, open_records, read_rows, read))
         return True
 
-    def _take_json(self, side: int, data: bytes, count: int) -> bool:
+    def _take_json(self, side: int, data: bytes, count: int, read: Callable[[], Piece]) -> bool:
         schema = self.state.binding.schemas[side]
         if schema.is_csv or schema.has_values or not is_plain_json(data, schema.form):
             return False
@@ -138,7 +140,7 @@ class QueryTables(ViewFeeder):
             return data.decode().split('\n').__getitem__
 
         layout = JSON_LINES if schema.form == ROWS else self._changes(side)
-        self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, open_records))
+        self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, open_records, read=read))
         return True
 
     def take_copy(self, side: int, data: bytes, count: int, layout: Mapping[str, Any]) -> bool:
@@ -212,12 +214,14 @@ class QueryTables(ViewFeeder):
         piece = read()
         layout = ColumnBlocks.of(block, self._types(side)) if schema.form == ROWS and not schema.is_csv else None
         if layout is None:
-            self.push(side, Chunk(list(map(piece.original, range(count)))), first=0)
+            self.context.detach = self.context.origins_in(piece)
+            self.push(side, Chunk(list(map(piece.original, range(count))), None, None, range(count), ALONE), first=0)
         else:
             data = layout.framed(block, count)
             self._queue(side, layout, QueuedBatch(data, count, self.context.unanswered, lambda: piece.original))
 
     def _queue(self, side: int, layout: Format, batch: QueuedBatch) -> None:
+        batch.origins_in = self.context.origins_in
         queue = self._queues.get(side)
         is_ordered = self._is_ordered(side)
         if queue is not None and (queue.format, queue.is_ordered) != (layout, is_ordered):
@@ -238,13 +242,14 @@ class QueryTables(ViewFeeder):
         is_single = len(queue.batches) == 1
         repairs = is_single and not first.read_rows and not self._split
         try:
-            rejected = self._absorb(side, blocks, queue.format, queue.is_ordered, repairs)
+            rejected = self._absorb(side, blocks, queue.format, queue.is_ordered, queue.originals, repairs)
         except MalformedError:  # finding such rows is slow, so it is done only in the batches that have one
             if self._split is not None:
                 raise
             if is_single and first.read_rows:
                 self.count(self.node, -first.count, 0)
-                self.push(side, Chunk(first.read_rows()), first.start - self.context.unanswered)
+                chunk = Chunk(first.read_rows(), origins=first.origins, siblings=ALONE)
+                self.push(side, chunk, first.start - self.context.unanswered)
                 return
             for batch in queue.batches:
                 self._absorb_queue(side, Queue(queue.format, queue.is_ordered, [batch]))
@@ -275,12 +280,13 @@ class QueryTables(ViewFeeder):
         records = self._records_of(side, chunk)
         rows = self._rows_of(side, records)
         if rows.data:
+            describe = describing(chunk, rows, self.context.detach)
             if rows.versions:
                 self._check_schemas(side, rows.versions)
             if self.state.binding.plan is None:
-                self._hold(side, rows)
+                self._hold(side, rows, describe)
             else:
-                self._absorb_rows(side, rows, records)
+                self._absorb_rows(side, rows, records, describe)
         if first is not None:
             for index, problem, record in rows.failed:
                 self._reject(first + index, problem, record)
@@ -315,9 +321,9 @@ class QueryTables(ViewFeeder):
             rows.failed = [(index, RowError(reason), record) for index, record in enumerate(records)]
         return rows
 
-    def _absorb_rows(self, side: int, rows: Rows, records: Sequence[Any]) -> None:
+    def _absorb_rows(self, side: int, rows: Rows, records: Sequence[Any], describe: Describe) -> None:
         """Adds the records that the view rejects to `rows.failed`."""
-        rejected = self._absorb_lines(side, rows.data, rows.given)
+        rejected = self._absorb_lines(side, rows.data, rows.given, describe)
         already_failed = {index for index, *_ in rows.failed}  # a rejected message leaves a delete, which may fail too
         for line, error in rejected:
             index = rows.picks[line]
@@ -333,10 +339,14 @@ class QueryTables(ViewFeeder):
 
     # Tables whose columns were unknown at submission (1).
 
-    def _hold(self, side: int, rows: Rows) -> None:
-        is_csv = self.state.binding.schemas[side].is_csv
-        batch = HeldBatch(side, rows.data, is_csv, rows.types, rows.given, self._held_split)
-        self._held.put(len(self._held.data), tuple(batch))
+    def _hold(self, side: int, rows: Rows, describe: Describe) -> None:
+        schema = self.state.binding.schemas[side]
+        batch = HeldBatch(side, rows.data, schema.is_csv, rows.types, rows.given, self._held_split)
+        stored: tuple[Any, ...] = batch[:-1]  # as the nodes of earlier releases read it
+        is_stream = schema.form == ROWS and not schema.is_versioned  # a table may be held whole
+        if is_stream and self.context.can_retry and self.state.binding.stored_edition >= GUARDED_ROWS:
+            stored += (describe(),)
+        self._held.put(len(self._held.data), stored)
         if self._held_split != _LATE_ROWS:  # the other held records must not be absorbed as late ones
             self._bind()
 
@@ -383,14 +393,14 @@ class QueryTables(ViewFeeder):
     def _absorb_all_held(self) -> None:
         """Absorbs the held batches in the order of their arrival, each under the split that it came from."""
         batches = (HeldBatch(*stored) for _, stored in sorted(self._held.clear().items()))
-        for side, split_id, data, given in joined(batches):
-            if split_id == _LATE_ROWS:
+        for batch in joined(batches):
+            if batch.split_id == _LATE_ROWS:
                 with self.taking_late_rows():
-                    self._absorb_held(side, data, given)
-            elif split_id is None or side not in self._clocks:
-                self._absorb_held(side, data, given)
+                    self._absorb_held(batch)
+            elif batch.split_id is None or batch.side not in self._clocks:
+                self._absorb_held(batch)
             else:
-                self._clocks[side].absorb_held(split_id, partial(self._absorb_held, side, data, given))
+                self._clocks[batch.side].absorb_held(batch.split_id, partial(self._absorb_held, batch))
 
     @property
     def _clocks(self) -> dict[int, QueryClock]:
@@ -398,13 +408,10 @@ class QueryTables(ViewFeeder):
         clocks = {table.clock for table in self.node.tables}
         return {side: cast('QueryClock', step) for side, step in self.upstream.items() if step.node in clocks}
 
-    def _absorb_held(self, side: int, data: bytes, given: DataType) -> bool:
-        for index, error in self._absorb_lines(side, data, given):
-            self._reject_held(side, error, data.split(b'\n', index + 1)[index].decode())
+    def _absorb_held(self, batch: HeldBatch) -> bool:
+        rejected = self._absorb_lines(batch.side, batch.lines, batch.given, lambda: batch.originals)
+        lines = batch.lines.decode(errors='replace').split('\n') if rejected else []
+        for index, error in rejected:
+            original = Original(*batch.originals[index])
+            self.context.failed(original.failure(self.context, self.node, batch.side, error, lines[index]))
         return True
-
-    def _reject_held(self, side: int, error: Exception, line: str) -> None:
-        failure = Failure(error, line, {0: self.node.rejects_as})
-        # A held record has no key, times or rank to restore.
-        failure.retry = self.name, side, (line, None, None, None, None)
-        self.context.failed(failure)

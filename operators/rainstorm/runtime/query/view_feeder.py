@@ -28,6 +28,7 @@ from ..chunk import FOREVER
 from ..context import UnsupportedError
 from ..wrong_clocks import SplitCheck, WrongClocks
 from .key_spellings import KeySpellings
+from .originals import RowError
 from .typed_tables import TypedTables
 
 TYPE_CHECKING = False
@@ -37,13 +38,10 @@ if TYPE_CHECKING:
     from ...formats.data_types import DataType
     from ...sql.api import Absorbed, Horizon
     from ..context import Context
+    from .originals import Describe
 
 # The microseconds that DuckDB's timestamps can hold.
 TIME_RANGE = (-9_223_372_022_400_000_000, (1 << 63) - 2)
-
-
-class RowError(ValueError):
-    """A record does not fit the columns of its table, or fails an expression."""
 
 
 class ViewFeeder(TypedTables):
@@ -73,12 +71,12 @@ class ViewFeeder(TypedTables):
             return self.state.binding.schemas[side].followed
         return self.context.graph.names[self.node.tables[side].origin] not in self._task('snapshot')
 
-    def _absorb_lines(self, side: int, data: bytes, given: DataType) -> list[tuple[int, Exception]]:
+    def _absorb_lines(self, side: int, data: bytes, given: DataType, describe: Describe) -> list[tuple[int, Exception]]:
         schema = self.state.binding.schemas[side]
         rows = replace(CSV_OBJECTS, empty_strings=self._empty_strings(side)) if schema.is_csv else JSON_LINES
         layout = self._changes(side) if schema.form != ROWS else rows
         blocks = [as_column(data) if schema.has_values else data]
-        rejected = self._absorb(side, blocks, layout, self._is_ordered(side), given=given)
+        rejected = self._absorb(side, blocks, layout, self._is_ordered(side), describe, given=given)
         if given != NOT_GIVEN:
             self._warn_of_doubles(side, given)
         return rejected
@@ -89,6 +87,7 @@ class ViewFeeder(TypedTables):
         blocks: list[bytes],
         layout: Format,
         is_ordered: bool,
+        describe: Describe,
         repairs: bool = True,
         given: DataType = NOT_GIVEN,
     ) -> list[tuple[int, Exception]]:
@@ -104,6 +103,7 @@ class ViewFeeder(TypedTables):
 
         def absorb(guesses: Guesses) -> Absorbed:
             spelled = [self.spelled(side, block, guesses) for block in blocks]
+            self.state.view.rejects_late = self.context.is_retried
             try:
                 return self.state.view.absorb(
                     table.name, spelled, layout, self._split, is_ordered, repairs, may_reorder, guesses, horizon
@@ -119,6 +119,8 @@ class ViewFeeder(TypedTables):
             raise self._batch_failure(table.name, blocks, layout, problem)
         if layout in (JSON_LINES, CHANGES, RELAYED_CHANGES):
             self._check_key_spellings(side, blocks)
+        if absorbed.deferred:
+            self.state.originals.add(absorbed.deferred, describe)
         self.state.note_respelled(table.name, absorbed.respelled)
         if absorbed.is_truncating and self.state.binding.schemas[side].is_partitioned:
             raise UnsupportedError(

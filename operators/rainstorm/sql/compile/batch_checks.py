@@ -56,11 +56,9 @@ def _check_query(batch: str, steps: list[Step]) -> str:
 
 
 def _add_suspects(source: Input, batch: str, steps: list[Step], types_of: Callable[[str], list[str]]) -> None:
-    """Adds a query for each step that can fail. A hash is never null, so a null outcome means a failure."""
+    """Adds a query for each step that can fail."""
     for step in steps:
-        passes = f'({step.condition}) IS TRUE' if step.condition else 'true'
-        outcome = f'try(CASE WHEN {passes} THEN {hashed(step.expressions)} ELSE 0 END)'
-        suspects = f'SELECT w FROM ({batch}){step.joined} WHERE {outcome} IS NULL'
+        suspects = step.failing_rows(batch)
         if step.can_fail:
             try:
                 types_of(suspects)
@@ -68,5 +66,5 @@ def _add_suspects(source: Input, batch: str, steps: list[Step], types_of: Callab
                 return
             source.suspects.append(suspects)
         # The query for the next step must not fail in this one.
-        guarded = Step(tuple(f'try({expression})' for expression in step.expressions), f'try({passes})', step.joined)
-        batch = guarded.applied_to(batch)
+        guarded = tuple(f'try({expression})' for expression in step.expressions)
+        batch = Step(guarded, f'try({step.passes})', step.joined).applied_to(batch)

@@ -40,6 +40,7 @@ from ..plan import GROWS, LATEST_EDITION, LEVEL_COST, START, Closing, Input, Ope
 from .batch_checks import add_checks
 from .cast_keys import keeps_distinct, with_cast_keys
 from .event_time import BEFORE, NOW
+from .guards import add_guards, traces_of
 from .labels import label_of
 from .notes import Notes
 from .partitioning import KeyedOperator, Partitioner
@@ -125,6 +126,10 @@ class Builder:
         if query not in self._types:
             self._types[query] = [kind for _, kind in self.database.describe(bind(query, self._placeholders))]
         return list(self._types[query])
+
+    def check_binding(self, query: str) -> None:
+        """Raises DuckError if a query is invalid. Unlike `types_of`, it does not count toward the size of the plan."""
+        self.database.describe(bind(query, self._placeholders))
 
     def expression_types(self, relation: Relation, expressions: Sequence[str]) -> list[str]:
         if not expressions:
@@ -268,6 +273,8 @@ class Builder:
                 source.inserts.append((store.name, query))
             steps = [*term.steps, Step((*names, *key))] if term.steps or key else []
             add_checks(source, term, steps, self.types_of)
+        if term.traces:
+            add_guards(self, term, key)
 
     def shared(self, relation: Relation) -> Relation:
         """A relation that several operators can read. They see the same rows, even if the query has ties."""
@@ -279,7 +286,8 @@ class Builder:
         if all(term.origins for term in relation.terms):
             for term in relation.terms:
                 origins += term.origins
-        term = replace(store.changes()[0], origins=tuple(origins), complete=relation.complete)
+        traces = tuple(traces_of(self, relation))
+        term = replace(store.changes()[0], origins=tuple(origins), complete=relation.complete, traces=traces)
         return replace(relation, terms=(term,))
 
     def keyed(

@@ -50,6 +50,7 @@ class History:
         is_bounded: Whether a limit holds for the rows of all its stores.
         keeps_all: Whether a store needs all rows of a partition.
         keeps_values: Whether a store needs a row for each distinct value.
+        seen_keys: For a deduplication, a query for its stored keys.
     """
 
     def __init__(self, builder: Builder, due: Relation, key: Sequence[int], shared: Sequence[int]) -> None:
@@ -64,6 +65,7 @@ class History:
         self.is_bounded = True
         self.keeps_all = False
         self.keeps_values = False
+        self.seen_keys = ''
 
     def with_earlier_rows(self, rows: str, calls: Mapping[int, Tree], place: int) -> str:
         """Computes `calls`, each into the column whose position is its key, from stored rows.
@@ -220,6 +222,7 @@ class History:
         """
         keys = self._due.pick(self._key)
         store = self._store(keys, 'keys')
+        self.seen_keys = store.all
         self._builder.statements.pop()  # Its statement reads the store, which did not exist yet.
         selected = commas(as_columns(self._key_names), 'w')
         without_old_keys = self._join_clause('ANTI', self._near(store.old))

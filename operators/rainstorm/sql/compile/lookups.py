@@ -14,19 +14,25 @@ Comments refer to these points by number. A table is *followed* if it never ends
 
 from __future__ import annotations
 
+import re
+from collections.abc import Sequence
+
 from ..._dataclass import replace
 from ..duckdb.syntax import Tree
-from ..duckdb.text import commas, default_alias, expanded, with_keys_of
-from ..plan import FAIL, Plan, Table
+from ..duckdb.text import commas, default_alias, expanded, hashed, parameter, with_keys_of
+from ..plan import COMMIT, FAIL, Plan, Table
 from ..script.lookups import count_lookups, lookup_error
 from .builder import Builder, Store
 from .commits import Commits, visible_versions
+from .guards import may_fail, traces_of, with_traces
 from .join_base import Join
 from .join_keys import joined_keys
 from .join_rule import JoinRule
 from .joins import join
 from .references import Query
-from .relation import Relation, Term
+from .relation import Relation, Term, Trace
+
+_ARRIVING = 'looking_up'
 
 
 class ChangingStream(Exception):
@@ -60,7 +66,17 @@ class Lookups:
             raise lookup_error('lookup() cannot be used at this place in the query. Join it in a view of its own.')
         self._require_append_only(spec.left)
         self._applied += 1
-        return _LookupRule(self._builder, spec).enrich(self._commits)
+        traces = [trace for trace in traces_of(self._builder, spec.left) if self._can_defer(trace.table)]
+        return _LookupRule(self._builder, spec).enrich(self._commits, traces)
+
+    def _can_defer(self, table: int) -> bool:
+        """Whether the rows of a stream can wait until a flush has updated the tables (`run/deferred_rows.py`).
+
+        Arithmetic on PostgreSQL's `numeric` may ask for other types, which is too late by then.
+        """
+        spec = self._builder.inputs[table]
+        has_numeric = any(meaning.is_number for meaning in self._tables[spec.name].meanings.values())
+        return not (spec.late_of or has_numeric or spec.name in self._query.looked_up)
 
     def _require_append_only(self, stream: Relation) -> None:
         """Raises if the stream can retract rows (1), or asks to compile again with only its inserts (2)."""
@@ -107,7 +123,7 @@ class Lookups:
 
 
 class _LookupRule(JoinRule):
-    def enrich(self, commits: Commits) -> Relation:
+    def enrich(self, commits: Commits, traces: Sequence[Trace]) -> Relation:
         """Joins each new left row with the table as it is then. A change of the table causes no output.
 
         Whenever t has new rows, `SELECT t.k, c.v FROM t JOIN lookup(c) USING (k)` runs:
@@ -125,25 +141,47 @@ class _LookupRule(JoinRule):
         stream_store = self.builder.store(stream, self.left_key, dead='true')  # A row is dropped once it is joined.
         table_store = self.builder.store(spec.right, self.right_key)
 
-        stream_rows = self._new_rows(stream_store, has_commits)
         if is_by_commit:
-            versions = commits.versions(spec.right, self.right_key, table_store, stream_store)
-            # This renumbers the column `h` of both sides, so that a row shares it with the versions that it may see.
-            stream_rows, table_rows = visible_versions(stream_rows, versions)
+            table_rows = commits.versions(spec.right, self.right_key, table_store, stream_store)
             self.on = f'left_h = right_h AND {self.on}'
         else:
             table_changes = with_keys_of(table_store.all, stream_store.new)
             table_rows = table_store.merge(table_changes)  # Deletes cancel inserts.
-        if not spec.right.append_only:
-            table_rows = expanded(table_rows)  # Merging has made one row of equal ones, but each must match.
 
-        query = self._joined(stream_rows, table_rows)
+        query = self._joined(*self._sides(self._new_rows(stream_store, has_commits), table_rows, is_by_commit))
         term = Term(query, causes=frozenset({stream_store.name}), is_costly=True, complete=spec.left.complete)
         output = Relation((term,), spec.labels, append_only=True)
         if database is not None:
             output = commits.stored(output, database)
+        table_rows = table_rows.replace(stream_store.new, f'FROM {_ARRIVING}')
+        output = with_traces(output, [self._traced(trace, table_rows, is_by_commit) for trace in traces])
         # No row is held back, so the stream's lower bounds on future event times (`floors`) hold for the output.
         return replace(output, keys=self._unique_keys(), not_null=spec.left.not_null, floors=spec.left.floors)
+
+    def _sides(self, stream_rows: str, table_rows: str, is_by_commit: bool) -> tuple[str, str]:
+        if is_by_commit:
+            # This renumbers the column `h` of both sides, so that a row shares it with the versions that it may see.
+            stream_rows, table_rows = visible_versions(stream_rows, table_rows)
+        if not self.spec.right.append_only:
+            table_rows = expanded(table_rows)  # Merging has made one row of equal ones, but each must match.
+        return stream_rows, table_rows
+
+    def _traced(self, trace: Trace, table_rows: str, is_by_commit: bool) -> Trace:
+        """Joins the rows of a trace, which `table_rows` reads as `_ARRIVING`."""
+        names = self.spec.left.columns
+        source = self.builder.inputs[trace.table]
+        source.looks_up = sorted({*source.looks_up, *re.findall(r'\bstore\d+\b', table_rows)})
+        stream_rows, table_rows = self._sides(f'FROM {_ARRIVING}', table_rows, is_by_commit)
+        joined = self._joined(f'SELECT {commas("h", names, "n")} FROM ({stream_rows})', table_rows)
+
+        def wrap(rows: str) -> str:
+            arriving = f'SELECT {commas(f"{hashed(self.left_key)} AS h", names, "w AS n")} FROM ({rows})'
+            if is_by_commit:
+                commits = f'SELECT n, {COMMIT} AS w FROM {parameter(f"batch{trace.table}")}'
+                arriving = f'FROM ({arriving}) JOIN ({commits}) USING (n)'
+            return f'FROM (WITH {_ARRIVING} AS MATERIALIZED ({arriving}) {joined})'
+
+        return replace(trace.then(wrap), has_lookup=True, may_fail=may_fail(self.spec.condition))
 
     def _describe_lookup(self, is_by_commit: bool) -> None:
         """Registers the operator, with the text that `rainstorm plan` prints."""

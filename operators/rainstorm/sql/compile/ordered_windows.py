@@ -25,15 +25,16 @@ from collections.abc import Collection, Mapping, Sequence
 
 from ..._dataclass import replace
 from ..duckdb.functions import ORDER_SENSITIVE
-from ..duckdb.syntax import Syntax, Tree, arguments, column_index, columns_in
+from ..duckdb.syntax import Syntax, Tree, arguments, column, column_index, columns_in, substituted
 from ..duckdb.text import columns, commas
 from ..plan import TIME, Operator
-from .builder import Builder
+from .builder import Builder, Store
 from .event_time import BEFORE, NOW, floor_of
 from .frames import looks_only_back, reach_in_time
+from .guards import first_rows, traces_of, with_new_keys, with_rank
 from .histories import History
 from .partitioning import KeyedOperator
-from .relation import Relation, Term, smallest_keys
+from .relation import Relation, Term, Trace, smallest_keys
 from .running import Running, running
 from .window_functions import winning_rows
 from .window_layout import WindowLayout
@@ -152,24 +153,40 @@ class _Window:
         builder.needs_order |= layout.time is None or any(map(_follows_input_order, layout.calls.values()))
 
         builder.begin_operator()
-        waiting_store, due = self._due(key)
+        waiting, due = self._due(key)
         results, histories = self._with_calls(due)
         description = self._description(histories)
         builder.operators.append(description)
 
-        term = Term(self._sorted_inserts(results), due.terms[0].causes, is_costly=True)
+        traces = self._traces(waiting, histories[0]) if self._deduplicates else ()
+        term = Term(self._sorted_inserts(results), due.terms[0].causes, is_costly=True, traces=traces)
         output = Relation((term,), (*stored.labels, *call_labels), append_only=True, floors=self._output_floors)
 
         # Parallel tasks divide the state by key, so they must know where each store has it.
-        key_by_store = {waiting_store: key}
+        key_by_store = {waiting.name: key}
         for history in histories:
             key_by_store.update(history.slots)
         operator = KeyedOperator(description.name, description.key, [(stored, key)], key_by_store)
         output = builder.partitioner.add(operator, output, [frozenset({n}) for n in layout.key])
         return replace(output, keys=self._unique_keys(), not_null=stored.not_null)
 
-    def _due(self, key: list[str]) -> tuple[str, Relation]:
-        """Adds the store of waiting rows. Returns its name, and the rows that become due in a flush:
+    def _traces(self, waiting: Store, history: History) -> tuple[Trace, ...]:
+        """The arriving rows that a deduplication would emit, if no further row came."""
+        layout = self._layout
+        syntax = self._builder.syntax
+        names = layout.stored.columns
+        (call,) = layout.calls.values()
+        key = [f'c{n}' for n in columns_in(call['partitions'])]
+        rank = substituted(call, lambda n: syntax.expression('w') if n == layout.serial else column(n))
+        earlier = f'{waiting.all} WHERE NOT {self._is_due(BEFORE)}' if self._due_floors else waiting.new
+        traces = []
+        for trace in traces_of(self._builder, layout.stored):
+            first = first_rows(with_new_keys(trace, key, history.seen_keys), names, earlier, f'{syntax.text(rank)} = 1')
+            traces.append(with_rank(first, names))
+        return tuple(traces)
+
+    def _due(self, key: list[str]) -> tuple[Store, Relation]:
+        """Adds the store of waiting rows. Returns it, and the rows that become due in a flush:
 
         FROM waiting WHERE ts < this flush's watermark AND NOT ts < the previous flush's watermark
         """
@@ -181,7 +198,7 @@ class _Window:
             term = Term(f'{waiting.all} WHERE {self._is_due(NOW)} AND NOT {was_emitted}', causes=frozenset({TIME}))
         else:  # without a time, all new rows are due
             (term,) = waiting.changes()
-        return waiting.name, Relation((term,), stored.labels, append_only=True, floors=self._output_floors)
+        return waiting, Relation((term,), stored.labels, append_only=True, floors=self._output_floors)
 
     def _is_due(self, flush: str) -> str:
         """A condition such as `ts < watermark`, for this flush (`NOW`) or the previous one (`BEFORE`)."""

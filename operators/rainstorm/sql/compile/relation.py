@@ -15,12 +15,12 @@ A filter or a projection is a `Step`, which wraps the query of each term:
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from ..._dataclass import dataclass, field, replace
 from ..._patterns import lazy_pattern
 from ..duckdb.syntax import Tree
-from ..duckdb.text import as_columns, columns, commas
+from ..duckdb.text import as_columns, columns, commas, hashed
 from .event_time import Floor
 
 # More alternatives would only slow the compilation of large joins.
@@ -46,6 +46,15 @@ class Step:
     def applied_to(self, rows: str, kept: str = 'w') -> str:
         where = f' WHERE {self.condition}' if self.condition else ''
         return f'SELECT {commas(as_columns(self.expressions), kept)} FROM ({rows}){self.joined}{where}'
+
+    @property
+    def passes(self) -> str:
+        return f'({self.condition}) IS TRUE' if self.condition else 'true'
+
+    def failing_rows(self, rows: str) -> str:
+        """A query for the `w` of each row that fails the step. A hash is never null, so null means a failure."""
+        outcome = f'try(CASE WHEN {self.passes} THEN {hashed(self.expressions)} ELSE 0 END)'
+        return f'SELECT w FROM ({rows}){self.joined} WHERE {outcome} IS NULL'
 
     @property
     def only_copies(self) -> bool:
@@ -103,6 +112,22 @@ class Origin:
 
 
 @dataclass(frozen=True)
+class Trace:
+    """Queries for what a batch of `table` would become, with the number of each row as `w` (`guards.py`)."""
+
+    table: int
+    # Only `exact` drops duplicates.
+    quick: str
+    exact: str
+    has_lookup: bool = False
+    # Whether the condition of its last lookup may fail.
+    may_fail: bool = False
+
+    def then(self, wrap: Callable[[str], str]) -> Trace:
+        return replace(self, quick=wrap(self.quick), exact=wrap(self.exact))
+
+
+@dataclass(frozen=True)
 class Term:
     """A query for some of the changes, with the columns `c0, c1, ..., w`.
 
@@ -126,6 +151,8 @@ class Term:
     is_judged: bool = False
     # If set, `query` only stands in for the rows of these sessions, until their aggregate chooses what to store.
     sessions: Sessions | None = None
+    # The rows before `steps`, if they have passed only deduplications and lookups.
+    traces: tuple[Trace, ...] = ()
 
     def then(self, step: Step) -> Term:
         return replace(

@@ -26,6 +26,7 @@ from ..plan import LEVEL_COST
 from .builder import Builder
 from .cast_keys import keeps_distinct
 from .general_rule import Recomputation, recompute
+from .guards import leading_traces, traces_of, with_traces
 from .leaders import with_leaders
 from .relation import Relation, Step, Term, smallest_keys
 from .tags import tagged_keys
@@ -48,6 +49,7 @@ def distinct(builder: Builder, relation: Relation) -> Relation:
     if relation.keys:  # rows with a unique key are distinct already
         return relation
     output = recompute(builder, distinct_operator(builder, relation), relation)
+    output = with_traces(output, traces_of(builder, relation))  # equal rows fail alike
     return replace(output, keys=(frozenset(range(relation.width)),), not_null=relation.not_null)
 
 
@@ -238,7 +240,10 @@ def distinct_on(builder: Builder, relation: Relation, key: Sequence[int], order:
             body=lambda rows: f'SELECT {names} FROM ({rows})',
             merge=lambda rows: f'SELECT DISTINCT ON ({by}) * FROM ({rows}) {ordering}',
         )
+    first_store = len(builder.stores)
     output = recompute(builder, operator, relation)
+    if not output.append_only:  # it emits each row that takes the lead
+        output = with_traces(output, leading_traces(builder, relation, key, builder.stores[first_store].name, first))
     return replace(output, keys=smallest_keys([frozenset(key), *relation.keys]), not_null=relation.not_null)
 
 

@@ -18,6 +18,7 @@ from ..plan import LEVEL_COST
 from .builder import Builder
 from .frames import RANKS, direction_of
 from .general_rule import Recomputation, recompute
+from .guards import leading_traces, with_rank, with_traces
 from .leaders import with_leaders, with_tied_leaders
 from .relation import Relation, smallest_keys
 from .tiers import Ranking
@@ -56,7 +57,11 @@ def window(builder: Builder, relation: Relation, calls: list[Tree], condition: T
         operator = _changing_top(builder, operator, stored, calls[0], last_rank)
 
     unique_keys = _unique_keys(stored, key, calls, only_first_wins)
+    first_store = len(builder.stores)
     output = replace(recompute(builder, operator, stored), keys=unique_keys, not_null=stored.not_null)
+    if winners and only_first_wins and not output.append_only:  # it emits each row that takes the lead
+        traces = leading_traces(builder, stored, key, builder.stores[first_store].name, winners)
+        output = with_traces(output, [with_rank(trace, stored.columns) for trace in traces])
     return output.pick([*range(width), *range(stored.width, output.width)])  # without the computed key columns
 
 

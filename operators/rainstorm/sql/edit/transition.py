@@ -99,6 +99,7 @@ class Transition:
         needs_flush: The stores of the running plan whose new rows would be lost.
         reloads: Whether the files in `lookup()` must arrive again.
         rewindowed: The tables whose later windows start empty, although the user has dropped no state.
+        is_repair: Whether the edited plan also takes over all that awaits a flush (`repair.py`).
     """
 
     handover: Handover
@@ -108,6 +109,7 @@ class Transition:
     needs_flush: set[str] = field(default_factory=set)
     reloads: bool = False
     rewindowed: set[int] = field(default_factory=set)
+    is_repair: bool = False
 
 
 @deep_recursion()

@@ -12,8 +12,9 @@ from __future__ import annotations
 
 from ..._dataclass import replace
 from ..compile.event_time import BEFORE, NOW
-from ..duckdb.text import columns, commas, parameter
-from ..plan import RESULT, TIME, Input, Plan, Statement, StoreLayout
+from ..duckdb.text import as_columns, columns, commas, parameter
+from ..edit.store_graph import with_stores
+from ..plan import RESULT, TIME, Guard, Input, Plan, Statement, StoreLayout
 
 READ, KEYED, MERGE = 'read', 'keyed', 'merge'
 # The only input of the merging part, whose watermark is the last complete round, and the store of its rows.
@@ -82,7 +83,8 @@ def _reading(plan: Plan) -> Plan:
     inputs = []
     for table in plan.inputs:
         inserts = [outbox.redirected(store, query) for store, query in table.inserts]
-        inputs.append(replace(table, inserts=inserts))
+        guards = [_without_state(plan, guard) for guard in table.guards]
+        inputs.append(replace(table, inserts=inserts, guards=guards))
     statements = []
     for statement in plan.statements:
         if is_read(plan, statement):
@@ -91,6 +93,18 @@ def _reading(plan: Plan) -> Plan:
     stores = [layout for layout in plan.stores if layout.name not in plan.partitioning.stores]
     stores.append(replace(plan.stores[-1], types=outbox.types))
     return replace(plan, inputs=inputs, stores=stores, statements=statements, waits_for=[], order='')
+
+
+def _without_state(plan: Plan, guard: Guard) -> Guard:
+    """The reading part lacks the stored keys, so it also rejects a bad duplicate of a row from an earlier batch."""
+    types = {store.name: store.types for store in plan.stores}
+
+    def no_rows(store: str) -> str:
+        nulls = as_columns(f'NULL::{kind}' for kind in types[store])
+        return f'(SELECT {commas("0::UBIGINT AS h", nulls, "0 AS w", "0 AS step")} LIMIT 0)'
+
+    suspects = [with_stores(query, no_rows) for query in guard.suspects]
+    return replace(guard, exact=with_stores(guard.exact, no_rows), suspects=suspects)
 
 
 def _keyed(plan: Plan) -> Plan:

@@ -5,6 +5,8 @@ statement, and DuckDB does not say which. So after a failure:
 
 1. The plan's `suspects` queries list the rows that probably fail. Each is tried alone, to get its message.
 2. The rest is inserted. If that fails too, it is halved again and again until single rows are to blame.
+
+The plan's *guards* do the same for the expressions after a deduplication or a lookup (`compile/guards.py`).
 """
 
 from __future__ import annotations
@@ -15,10 +17,11 @@ from functools import cached_property
 from ..._patterns import lazy_pattern
 from ..duckdb.database import Database
 from ..duckdb.errors import DataError, DuckError
-from ..duckdb.text import bind
-from ..plan import Input
+from ..duckdb.text import bind, variable
+from ..plan import Input, Statement, deferred_store
 from ..read.postgres_values import requests_after_overflow
 from .batch import Batch
+from .deferred_rows import WaitingRows
 from .guesses import NarrowTypes
 from .late_rows import times_of
 from .state import State
@@ -30,25 +33,34 @@ _OVERFLOW = lazy_pattern(r'(Overflow in \w+ of|Could not cast value .* to|Castin
 
 
 class Insertion:
-    def __init__(self, database: Database, state: State, spec: Input, index: int, batch: Batch) -> None:
+    def __init__(self, database: Database, state: State, spec: Input, index: int, batch: Batch | WaitingRows) -> None:
         self._database = database
         self._state = state
         self._spec = spec
         self._batch = batch
         self._parameter = f'batch{index}'
+        self._deferred = deferred_store(index)
         self._values = state.progress.parameters()
+        self._explained_rows = 0
+        if isinstance(batch, WaitingRows):  # their numbers include the earlier rows
+            self._values['arrived'] = variable(0)
 
     def run(self) -> dict[str, int]:
         """Inserts the batch, and returns the number of rows added to each store."""
         counts: dict[str, int] = {}
         if self._attempt(None, counts) is not None:
-            self._reject_suspects()
-            self._halve(range(self._batch.count), counts)
+            self._reject_suspects(self._spec.suspects)
+            later = [query for guard in self._spec.guards for query in guard.suspects]
+            # In place of a rejected row, the next one of its key passes a deduplication.
+            while any(self._reject_later_suspects(query) for query in later):
+                pass
+            self._halve(self._batch.numbers, counts)
         return counts
 
     @cached_property
     def times(self) -> str:
         """A query for the number and event time of each row. A row whose computed time is null is rejected."""
+        assert isinstance(self._batch, Batch)
         times = times_of(self._spec, self._batch)
         computed = self._spec.computed_time
         if computed is None:
@@ -59,22 +71,34 @@ class Insertion:
         self._batch.reject({n: explained.get(n) or f'{computed.label} has no finite value' for n in numbers})
         return 'FROM times WHERE time IS NOT NULL'
 
-    def _reject_suspects(self) -> None:
+    def _reject_later_suspects(self, query: str) -> bool:
+        try:
+            return self._reject_suspects([query])
+        except DuckError as error:
+            if not error.is_about_data:
+                raise
+            return False  # a row fails an earlier step that try() cannot contain, and halving will find it
+
+    def _reject_suspects(self, queries: list[str]) -> bool:
+        """Returns whether it has rejected a row."""
         values = {**self._values, self._parameter: self._batch.rows}
         suspects: set[int] = set()
-        for query in self._spec.suspects:
+        for query in queries:
             suspects.update(n for (n,) in self._database.rows(bind(query, values)))
         numbers = sorted(suspects)
         explained = self._explain(numbers)
         problems = {n: problem for n, problem in explained.items() if problem}
         if problems and len(problems) == len(explained):  # every tried suspect has failed, so the rest would too
             general = f'an expression failed, as it did for an earlier row: {next(iter(problems.values()))}'
-            problems.update(dict.fromkeys(numbers[EXPLAINED_ROWS_MAX:], general))
+            problems.update(dict.fromkeys(numbers[len(explained) :], general))
         self._batch.reject(problems)
+        return bool(problems)
 
     def _explain(self, numbers: list[int]) -> dict[int, str | None]:
         """Tries the first of these rows one by one, without keeping them. Gives None for a row that does not fail."""
-        return {n: self._attempt(range(n, n + 1), counts=None) for n in numbers[:EXPLAINED_ROWS_MAX]}
+        tried = numbers[: max(1, EXPLAINED_ROWS_MAX - self._explained_rows)]
+        self._explained_rows += len(tried)
+        return {n: self._attempt(range(n, n + 1), counts=None) for n in tried}
 
     def _halve(self, numbers: range, counts: dict[str, int]) -> None:
         problem = self._attempt(numbers, counts)
@@ -101,10 +125,11 @@ class Insertion:
             rows = f'(FROM {rows} WHERE n >= {numbers.start} AND n < {numbers.stop} LIMIT {2 * len(numbers)})'
         values = {**self._values, self._parameter: rows}
         is_transaction = counts is None or len(self._spec.inserts) > 1
+        checks = [*self._spec.checks, *self._exact_guards(values)] if is_checked else []
         if is_transaction:
             database.run('BEGIN')
         try:
-            for check in self._spec.checks if is_checked else ():
+            for check in checks:
                 database.rows(bind(check, values))
             step = self._state.progress.step
             added = [
@@ -124,6 +149,19 @@ class Insertion:
             for name, count in added:
                 counts[name] = counts.get(name, 0) + count
         return None
+
+    def _exact_guards(self, values: dict[str, str]) -> list[str]:
+        """The exact queries of the guards whose quick ones fail."""
+        failed = []
+        for guard in self._spec.guards:
+            query = self._state.indexes.query_to_run(Statement('', guard.quick, [self._deferred]))
+            try:
+                self._database.rows(bind(query, values))
+            except DuckError as error:
+                if not error.is_about_data:
+                    raise
+                failed.append(guard.exact)
+        return failed
 
     def _check_overflow(self, error: DuckError, can_repeat: bool) -> None:
         """Raises if arithmetic on PostgreSQL's numbers has overflowed. The row is valid, so it must not be rejected."""

@@ -9,6 +9,7 @@ Staging takes up to three attempts, each slower than the one before:
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import nullcontext
 from copy import copy
 
@@ -248,15 +249,24 @@ class Batch:
         else:
             self.remove(numbers)
 
-    def rejected(self) -> list[tuple[int, str]]:
-        """The position in the data and the problem of each rejected row. Blank lines have a position too."""
-        if self._problems and self._positions is None and not isinstance(self._format, Parquet):
+    @property
+    def numbers(self) -> range:
+        return range(self.count)
+
+    def positions(self) -> Sequence[int]:
+        """The position in the data of each staged row. Blank lines have a position too."""
+        if self._positions is None and not isinstance(self._format, Parquet):
             data = b''.join(self._blocks)
             line_count = data.count(b'\n') + (0 if data.endswith(b'\n') else 1)
             if line_count != self.count:  # DuckDB may have skipped blank lines
                 rows = self._format.repair(data, self._spec.columns)
                 self._positions = [n for n, row in enumerate(rows) if row is not None]
-        found = [(n if self._positions is None else self._positions[n], text) for n, text in self._problems.items()]
+        return self.numbers if self._positions is None else self._positions
+
+    def rejected(self) -> list[tuple[int, str]]:
+        """The position in the data and the problem of each rejected row."""
+        positions = self.positions() if self._problems else ()
+        found = [(positions[n], text) for n, text in self._problems.items()]
         return sorted(found + self._malformed)
 
 

@@ -43,7 +43,8 @@ class FewRows:
         self._state = state
         self._spec = spec
         self._index = index
-        statement_count = len(spec.inserts) + len(spec.checks)
+        self._checks = [*spec.checks, *(guard.quick for guard in spec.guards)]
+        statement_count = len(spec.inserts) + len(self._checks)
         needs_table = spec.is_timed or spec.other_changes or statement_count > _STATEMENTS_MAX
         self._is_possible = bool(spec.inserts) and not needs_table and not plan.functions
         self._small_batches = 0
@@ -93,7 +94,7 @@ class FewRows:
         """Runs the table's checks, and then all of its inserts or none."""
         progress = self._state.progress
         values = {**progress.parameters(), f'batch{self._index}': rows}
-        for check in self._spec.checks:
+        for check in self._checks:
             self._database.rows(bind(check, values))
         added = []
         with self._database.transaction() if len(self._spec.inserts) > 1 else nullcontext():

@@ -66,7 +66,8 @@ class Intake:
         is_parallel = threads > 1 and may_reorder and not (has_results and self.has_join)
         self._database.use_threads(threads if is_parallel else 1)
 
-        reads_rows_once = len(spec.inserts) == 1 and not (spec.is_timed or spec.checks or spec.other_changes)
+        is_checked = spec.checks or spec.guards
+        reads_rows_once = len(spec.inserts) == 1 and not (spec.is_timed or is_checked or spec.other_changes)
         needs_row_numbers = spec.changing or spec.is_numbered
         if needs_row_numbers or not reads_rows_once:
             return False

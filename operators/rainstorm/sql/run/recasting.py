@@ -17,7 +17,7 @@ _HASH = lazy_pattern(r'SELECT (hash\(.*?\)) AS h, ', re.DOTALL)
 def is_lossless(database: Database, old: Plan, new: Plan) -> bool:
     """Whether each value in the stores of `old` survives its cast, and each hash can be computed again."""
     hashes = _hashes(old)
-    for before, after in zip(old.stores, new.stores):
+    for before, after in zip(old.running_stores(), new.running_stores()):
         lost = []
         for n, (narrow, wide) in enumerate(zip(before.types, after.types)):
             if _becomes_json(narrow, wide):
@@ -33,7 +33,7 @@ def is_lossless(database: Database, old: Plan, new: Plan) -> bool:
 def copy_state(old: State, old_plan: Plan, new: State, plan: Plan, database: Database) -> None:
     """`database` and `plan` are those of `new`. A key may be hashed in another type even if its store is unchanged."""
     hashes = _hashes(plan)
-    for before, after in zip(old_plan.stores, plan.stores):
+    for before, after in zip(old_plan.running_stores(), plan.running_stores()):
         name = before.name
         quoted = []
         for n, (narrow, wide) in enumerate(zip(before.types, after.types)):

@@ -73,7 +73,7 @@ class State:
     def __init__(self, database: Database, plan: Plan, slack: int, writes_lines: bool = True) -> None:
         database.run(CREATE_SEQUENCES)
         self._database = database
-        self.stores = {layout.name: StoredRows(database, layout, plan.needs_order) for layout in plan.stores}
+        self.stores = {layout.name: StoredRows(database, layout, plan.needs_order) for layout in plan.running_stores()}
         self.indexes = Indexes(database, self.stores)
         self.progress = Progress([TableProgress() for _ in plan.inputs])
         self._fingerprint = plan.fingerprint

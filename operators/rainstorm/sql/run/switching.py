@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 
 from ..duckdb.text import bind
-from ..plan import RESULT, START, TIME
+from ..plan import RESULT, START, TIME, deferred_store
 from .failures import reported
 from .recasting import copy_rows
 from .view import View
@@ -18,7 +18,7 @@ class SwitchingView(View):
         `origins` has, for each store that starts with rows, its name in the other view.
         """
         progress = other._state.progress.copy()
-        assert not progress.unreleased, 'results must leave under the plan that made them'
+        assert RESULT in origins or not progress.unreleased, 'results must leave under the plan that made them'
         with reported():
             for store, origin in origins.items():
                 copy_rows(other._state, self._state, origin, store)
@@ -37,7 +37,8 @@ class SwitchingView(View):
                     self._insert(statement.store, bind(statement.query, progress.parameters()))
 
     def has_new_rows(self, stores: Collection[str]) -> bool:
-        """Whether results, or rows in one of these stores, are waiting for a flush."""
+        """Whether results, deferred rows, or rows in one of these stores, are waiting for a flush."""
+        stores = {*stores, *map(deferred_store, range(len(self._plan.inputs)))}
         progress = self._state.progress
         return progress.unreleased > 0 or any(cause in stores for cause in progress.causes)
 

@@ -24,6 +24,7 @@ from ..duckdb.text import bind
 from ..plan import RESULT, START, Plan, Statement
 from ..read.parquet_results import PARQUET
 from ..read.results import Lines, ResultForm, check_form
+from .deferred_rows import table_statements
 from .failures import reported
 from .first_rows import first_query
 from .growth import GrowthLimit
@@ -86,6 +87,7 @@ class View(ViewInput):
             allow_optimizers(database, FOR_CHANGES)
             # A statement that compiled within DuckDB's 1,000 levels gets deeper once it reads a batch.
             database.run('SET max_expression_depth = 2000')
+        self._table_statements = table_statements(plan)
         self._growth = GrowthLimit(database, plan)
         self._reader = ResultReader(database, state, plan, self._outputs)
         super().__init__(database, state, plan)
@@ -158,7 +160,18 @@ class View(ViewInput):
             for store in state.stores.values():  # the setting is global, and DuckDB can fail to plan a compaction
                 store.await_compaction()
             allow_optimizers(self._database, None)
-        for n, statement in enumerate(self._plan.statements):
+        first = self._table_statements
+        others = [n for n in range(len(self._plan.statements)) if n not in first]
+        self._run_due(first, values, stored_rows, is_bulk)
+        self._admit_deferred()
+        self._run_due(others, values, stored_rows, is_bulk)
+        if is_bulk:
+            allow_optimizers(self._database, FOR_CHANGES)
+
+    def _run_due(self, positions: Sequence[int], values: dict[str, str], stored_rows: int, is_bulk: bool) -> None:
+        state = self._state
+        for n in positions:
+            statement = self._plan.statements[n]
             if not any(cause in state.progress.causes for cause in statement.causes):
                 continue
             if is_bulk:
@@ -166,8 +179,6 @@ class View(ViewInput):
             timing = self.timings.charging(self.timings.statements, n)
             with reported(n), timing, nullcontext() if is_bulk else state.keeping_plans():
                 self._run(statement, values, stored_rows)
-        if is_bulk:
-            allow_optimizers(self._database, FOR_CHANGES)
 
     def follow_results(self, table: str, earlier: View, columns: Iterable[str]) -> None:
         """Advances a table that holds the results of `earlier`, as far as the inputs behind its time `columns`."""

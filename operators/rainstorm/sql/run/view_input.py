@@ -14,11 +14,12 @@ from ..compile.sources import truncation
 from ..duckdb.database import Database
 from ..duckdb.libc import contains
 from ..duckdb.text import bind
-from ..plan import CLOCK, RESULT, TIME, Plan
+from ..plan import CLOCK, RESULT, TIME, Plan, deferred_store
 from ..read.input_formats import Blocks, Changes, CopyText, Format, threads_for
 from ..read.marked_values import read_marks
 from .absorbing import Insertion
 from .batch import Batch
+from .deferred_rows import Admitted, DeferredBatch, WaitingRows, rows_to_defer
 from .event_times import event_times
 from .failures import reported
 from .few_rows import FewRows
@@ -29,6 +30,8 @@ from .late_rows import LATE_NUMBERS, Horizon, Split, Times, find_late, report_st
 from .state import State
 from .timings import Timings
 from .unchanged import fill_unchanged
+
+_TOO_LATE = 'the row cannot be retried, because the watermark has passed its event time'
 
 
 @dataclass(frozen=True)
@@ -41,6 +44,7 @@ class Absorbed:
         max_time: The highest event time, in microseconds since 1970.
         is_truncating: It has emptied the table.
         respelled: The columns that it takes out of `Guesses.as_written`.
+        deferred: Set if the next flush may reject further rows; see `take_admitted`.
     """
 
     late: int
@@ -48,6 +52,7 @@ class Absorbed:
     max_time: int | None
     is_truncating: bool = False
     respelled: Sequence[str] = ()
+    deferred: DeferredBatch | None = None
 
 
 class ViewInput:
@@ -59,6 +64,8 @@ class ViewInput:
         self.timings = Timings(database)
         # By the name of a timed table, the number of the input for its late rows.
         self._late_inputs = {spec.late_of: index for index, spec in enumerate(plan.inputs) if spec.late_of}
+        self._admitted = Admitted([], [])
+        self.rejects_late = False  # for dead letters that are retried, which must not vanish
         self._threads = 1  # for the largest batch since the last flush
         self._intakes = [Intake(database, state, spec, index) for index, spec in enumerate(plan.inputs)]
         self._few_rows = [FewRows(database, state, plan, index) for index in range(len(plan.inputs))]
@@ -112,7 +119,7 @@ class ViewInput:
             # A small batch must not take the threads from the flush of the large ones before it.
             self._threads = max(threads_for(blocks, format), self._threads if may_reorder else 0)
             is_direct = intake.prepare(blocks, self._threads, may_reorder)
-            if self._insert_unstaged(index, blocks, format, guesses, is_direct):
+            if not self._defers(index) and self._insert_unstaged(index, blocks, format, guesses, is_direct):
                 self._state.compact()
                 return Absorbed(0, [], None)
             is_unusual = is_direct or intake.had_problems  # a strict read has just failed, or probably would
@@ -122,11 +129,44 @@ class ViewInput:
             if isinstance(format, Changes) and spec.key and _may_omit_columns(blocks):
                 batch.store_changes()
                 batch.reject(fill_unchanged(self._database, spec, bind(spec.known, self._state.progress.parameters())))
-            late, highest = self._insert_batch(index, batch, split, horizon, is_ordered)
+            late, highest, deferred = self._insert_batch(index, batch, split, horizon, is_ordered)
             self._state.compact()
         rejected = batch.rejected()
         intake.had_problems = bool(rejected)
-        return Absorbed(late, rejected, highest, batch.is_truncating, batch.respelled)
+        return Absorbed(late, rejected, highest, batch.is_truncating, batch.respelled, deferred)
+
+    def _defers(self, index: int) -> bool:
+        """Whether the rows of a table wait for the next flush. None may overtake those of an earlier plan."""
+        has_waiting_rows = deferred_store(index) in self._state.progress.causes
+        return has_waiting_rows or any(guard.has_lookup for guard in self._plan.inputs[index].guards)
+
+    def _defer(self, index: int, batch: Batch) -> DeferredBatch | None:
+        progress = self._state.progress
+        number = sum(table.position for table in progress.tables)
+        store = deferred_store(index)
+        rows = rows_to_defer(self._plan.inputs[index], batch.rows, number)
+        count = self._state.stores[store].insert(rows, progress.step)
+        self._added(store, count)
+        return DeferredBatch(number, batch.positions) if count else None
+
+    def _admit_deferred(self) -> None:
+        progress = self._state.progress
+        self._admitted = Admitted([], [])
+        for index, spec in enumerate(self._plan.inputs):
+            if deferred_store(index) not in progress.causes:
+                continue
+            with self.timings.charging(self.timings.tables, index):
+                rows = WaitingRows(self._database, spec, index, progress.flushed)
+                for store, count in Insertion(self._database, self._state, spec, index, rows).run().items():
+                    self._added(store, count)
+            self._admitted.batches.extend(rows.admitted.batches)
+            self._admitted.rejected.extend(rows.admitted.rejected)
+
+    def take_admitted(self) -> Admitted:
+        """What the last flush has done with the deferred batches."""
+        admitted = self._admitted
+        self._admitted = Admitted([], [])
+        return admitted
 
     def _insert_unstaged(self, index: int, blocks: Blocks, format: Format, guesses: Guesses, is_direct: bool) -> bool:
         """Tries the two fast paths, which need no temporary table. False if the batch must be staged in one."""
@@ -142,8 +182,8 @@ class ViewInput:
 
     def _insert_batch(
         self, index: int, batch: Batch, split: Split | None, horizon: Horizon | None, is_ordered: bool
-    ) -> tuple[int, int | None]:
-        """Adds a staged batch to the stores. Returns the number of its late rows, and its highest event time."""
+    ) -> tuple[int, int | None, DeferredBatch | None]:
+        """Adds a staged batch to the stores. Returns the `late`, `max_time` and `deferred` of `Absorbed`."""
         spec = self._plan.inputs[index]
         progress = self._state.progress.tables[index]
         late = 0
@@ -153,17 +193,21 @@ class ViewInput:
             if spec.late is not None and is_ordered:
                 split = Split(spec.late, progress.highest)
             late, highest = self._judge_times(index, batch, insertion.times, split, horizon, is_ordered)
-        for store, count in insertion.run().items():
-            self._added(store, count)
+        deferred = None
+        if self._defers(index):
+            deferred = self._defer(index, batch)
+        else:
+            for store, count in insertion.run().items():
+                self._added(store, count)
         if spec.history and batch.last_truncation is not None:
             self._truncate_within(index, batch.last_truncation)
         if spec.changing:
             progress.position += 2 * batch.count  # a change has an old and a new row
-        elif spec.is_numbered:
+        elif spec.is_numbered or deferred:
             progress.position += batch.count
         if highest is not None:
             self._advance_own_clock(index, highest, split)
-        return late, highest
+        return late, highest, deferred
 
     def _advance_own_clock(self, index: int, highest: int, split: Split | None) -> None:
         """Raises the watermark after a batch, unless the caller keeps the table's clock."""
@@ -200,6 +244,9 @@ class ViewInput:
         late, highest = find_late(self._database, batch, rule, times, progress.watermark, split)
         if late and spec.name in self._late_inputs:
             self._absorb_late(self._late_inputs[spec.name], batch.copy_of(LATE_NUMBERS))
+        elif late and self.rejects_late:
+            batch.reject({n: _TOO_LATE for (n,) in self._database.rows(LATE_NUMBERS)})
+            return 0, highest
         if late:
             batch.remove(LATE_NUMBERS)
         return late, highest

@@ -7,6 +7,7 @@
  */
 import { isReadAsUpserts, sourceTableOf } from '../../../job/index.ts';
 import { ByteSink } from '../../../kernels/index.ts';
+import { type OffsetRun, runsOfBlock, withNotice } from '../../../tuples/index.ts';
 import { routeText } from '../../external/route-lines.ts';
 import type {
   Source,
@@ -42,6 +43,8 @@ const STEP_BYTES = 1024 * 1024;
 const STEP_RECORDS = 32_768;
 /** How often the position is logged while it advances without records. */
 const EMPTY_STEP_MS = 1000;
+/** The first `pythonApi` whose nodes expect offsets in the notice of a block. */
+const OFFSETS_API = 7;
 
 interface Opened {
   readonly cluster: Cluster;
@@ -210,7 +213,8 @@ export class KafkaSource implements Source {
   #nothingDecoded(): Decoded {
     this.#text.reset(2 * STEP_BYTES);
     const deletesRejected = isReadAsUpserts(this.#task.plan.spec, this.#task.index);
-    return { text: this.#text, count: 0, rejected: [], runs: [], deletesRejected };
+    const offsets = (this.#task.plan.spec.pythonApi ?? 0) >= OFFSETS_API && { offsets: [] };
+    return { text: this.#text, count: 0, rejected: [], runs: [], deletesRejected, ...offsets };
   }
 
   /** Takes about `bytes` from each of `queues`. */
@@ -257,7 +261,7 @@ export class KafkaSource implements Source {
     this.#offsets = new Map(offsets.map((topic) => [topic.name, topic.offsets]));
     this.#steppedAt = this.#context.clock.now();
     this.#updateSplits();
-    return { ...step, rejected: decoded.rejected };
+    return { ...withOffsets(step, first, decoded), rejected: decoded.rejected };
   }
 
   /** The records of one block have the same types. */
@@ -294,4 +298,17 @@ export class KafkaSource implements Source {
 
 function splitOf({ topic, index }: Pick<PartitionQueue, 'topic' | 'index'>): string {
   return `${topic}/${index}`;
+}
+
+/** Attaches the offsets of a step, whose first record has the number `first`, to its blocks. */
+function withOffsets(step: SourceRecords, first: number, decoded: Decoded): SourceRecords {
+  if (decoded.offsets === undefined) return step;
+  const runs = decoded.offsets.map(([record, ...at]): OffsetRun => [first + record, ...at]);
+  const blocks = step.blocks.map((block) => {
+    return {
+      ...block,
+      bytes: withNotice(block.bytes, { offsets: runsOfBlock(runs, block.bytes) }),
+    };
+  });
+  return { ...step, blocks };
 }

@@ -15,7 +15,7 @@ import {
   type SourceTable,
 } from '../../../job/index.ts';
 import { type ByteSink, textOfBytes } from '../../../kernels/index.ts';
-import { LINE_BYTES_MAX } from '../../../tuples/index.ts';
+import { addOffset, LINE_BYTES_MAX, type OffsetRun } from '../../../tuples/index.ts';
 import type { ConnectorContext, DeclaredFields, RegisteredFields } from '../../connector.ts';
 import { BadData, within } from '../../schemas/bad-data.ts';
 import { oneLineJson } from '../../schemas/json-bytes.ts';
@@ -48,6 +48,8 @@ export interface Decoded {
   readonly text: ByteSink;
   count: number;
   readonly rejected: RejectedRecord[];
+  /** Where the records are, which are numbered from 0 here. */
+  readonly offsets?: OffsetRun[];
   /** Only with `typed`: where the records of each schema start. */
   readonly runs: TypedRun[];
   /**
@@ -158,13 +160,15 @@ export class MessageDecoder {
   }
 
   #convert(queue: PartitionQueue, messages: readonly StoredMessage[], decoded: Decoded): void {
+    const partition = `${queue.topic}/${queue.index}`;
     for (const message of messages) {
+      const record = decoded.count;
       try {
         this.#add(this.#line(queue, message), message, decoded);
       } catch (error) {
         if (!(error instanceof BadData)) throw error;
         decoded.rejected.push({
-          id: `${queue.topic}/${queue.index}@${message.offset}`,
+          id: `${partition}@${message.offset}`,
           value:
             message.value === null ? '' : textOfBytes(message.value.subarray(0, LINE_BYTES_MAX)),
           reason: error.message,
@@ -173,6 +177,8 @@ export class MessageDecoder {
         const { key, headers } = message;
         this.#add(this.#tombstone(queue, message), { key, value: null, headers }, decoded);
       }
+      if (decoded.offsets && decoded.count > record)
+        addOffset(decoded.offsets, [record, partition, message.offset]);
     }
   }
 

@@ -1,0 +1,143 @@
+"""Recognizes a *repair*: an edit that gives a result where an expression has failed, and changes no earlier one.
+
+The edited plan then continues with every store, even those whose rows await the flush that has failed. No old version
+keeps running, because it would fail again. Two kinds of edit count:
+
+1. One that only adds try() or TRY_CAST. All stored rows have passed the expression, so they are the same in both plans.
+2. With --keep-state, any edit of scalar expressions, filters and Python functions. The user vouches for the earlier
+   results. Each stored column must still have the same type, and come from the same columns by the same operators.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from ..._dataclass import replace
+from ..script.limits import deep_recursion
+from ..compile.sliding import is_unnest
+from ..duckdb.database import UTC
+from ..duckdb.functions import AGGREGATES
+from ..duckdb.scratch import scratch_database
+from ..duckdb.syntax import Syntax, Tree, function_name
+from ..plan import Plan
+from .signatures import Signatures
+from .store_graph import StoreGraph, writers_of
+from .transition import KEEP_STATE, Edit, OutputChange, Transition, plan_transition
+
+# When --keep-state makes a repair. An ordinary switch needs no promise, but it keeps the old expression for a while.
+IF_REFUSED, IF_POSSIBLE = 'if-refused', 'if-possible'
+_NOT_SCALAR = ('COLUMN_REF', 'WINDOW', 'SUBQUERY', 'STAR', 'POSITIONAL_REFERENCE')
+
+
+@deep_recursion()
+def repair_or_switch(edit: Edit, declared: str) -> Transition:
+    """`declared` is `IF_REFUSED`, `IF_POSSIBLE`, or empty without --keep-state."""
+    old = edit.running.plan
+    new = edit.plan
+    ordinary = plan_transition(edit)
+    if edit.named or edit.covered or old.fingerprint == new.fingerprint or _outline(old) != _outline(new):
+        return ordinary
+    adds_try = old.functions == new.functions and _count_tries(new) > _count_tries(old)
+    if adds_try and _are_alike(old, new, _WithoutTry):
+        return _repair(edit, 'try() changes no earlier result')
+    if not (ordinary.obstacles or declared == IF_POSSIBLE) or not _are_alike(old, new, _ByOperands):
+        return ordinary
+    if declared:
+        return _repair(edit, 'earlier rows are not computed again')
+    *others, last = ordinary.obstacles
+    remedy = f'{last.remedy}, or pass --keep-state if the edit only corrects the rows that have failed'
+    return replace(ordinary, obstacles=[*others, replace(last, remedy=remedy)])
+
+
+def _repair(edit: Edit, reason: str) -> Transition:
+    functions = {name: edit.plan.functions.get(name, code) for name, code in edit.running.functions.items()}
+    handover = replace(edit.running, plan=edit.plan, functions=functions)
+    outputs = []
+    for number, name in enumerate(edit.outputs):
+        detail = f'it keeps its state; {reason}'
+        outputs.append(OutputChange(name, KEEP_STATE, detail, nulled=handover.nulled_columns(number)))
+    stores = [layout.name for layout in handover.combined().running_stores()]
+    return Transition(handover, outputs, origins=dict(zip(stores, stores)), is_repair=True)
+
+
+def _outline(plan: Plan) -> list[object]:
+    """What a repair must keep, apart from the signatures."""
+    tables = [(spec.name, spec.changing, spec.is_versioned, spec.late is None) for spec in plan.inputs]
+    deferred = [list(spec.columns) for spec in plan.inputs if spec.looks_up]
+    outputs = [(output.columns, output.key, output.append_only) for output in plan.each_output()]
+    return [tables, deferred, outputs, plan.running_stores(), plan.time_zone]
+
+
+def _count_tries(plan: Plan) -> int:
+    return sum(len(re.findall(r'(?i)\btry(?:_cast)?\(', writer.query)) for writer in writers_of(plan))
+
+
+def _are_alike(old: Plan, new: Plan, reading: type[Syntax]) -> bool:
+    def signatures_of(plan: Plan) -> list[object]:
+        graph = StoreGraph.of(plan)
+        signatures = Signatures(syntax, replace(plan, functions={}), graph)
+        return [
+            *map(signatures.of_store, graph.stores),
+            *map(signatures.of_output, range(len(plan.each_output()))),
+            *map(signatures.of_event_time, range(len(plan.inputs))),
+        ]
+
+    with scratch_database(new.time_zone or UTC) as database:
+        syntax = reading(database)
+        return signatures_of(old) == signatures_of(new)
+
+
+class _WithoutTry(Syntax):
+    """Reads `try(x)` as `x` (1)."""
+
+    def parse(self, sql: str) -> Tree:
+        query: Tree = _rewritten(super().parse(sql), self._without_try)
+        return query
+
+    def _without_try(self, node: Tree) -> Tree:
+        if node.get('type') == 'OPERATOR_TRY':
+            return {**node['children'][0], 'alias': node['alias']}
+        return {**node, 'try_cast': False} if node.get('try_cast') else node
+
+
+class _ByOperands(Syntax):
+    """Reads a scalar expression as the set of the columns and aggregates in it, and leaves out filters (2)."""
+
+    def parse(self, sql: str) -> Tree:
+        query: Tree = _rewritten(super().parse(sql), self._reduced)
+        return query
+
+    def _reduced(self, node: Tree) -> Tree:
+        if node.get('type') == 'SELECT_NODE':
+            return {**node, 'where_clause': None}
+        if 'class' not in node or _is_operand(node):
+            return node
+        found = list(_operands(node))
+        columns = {tuple(operand['column_names']): operand for operand in found if 'column_names' in operand}
+        operands = [columns[name] for name in sorted(columns)]
+        operands += [operand for operand in found if 'column_names' not in operand]
+        reduced = operands[0] if len(operands) == 1 else {'class': 'OPERATOR', 'type': 'OPERANDS', 'children': operands}
+        return {**reduced, 'alias': node.get('alias', '')}
+
+
+def _rewritten(tree: Any, change: Callable[[Tree], Tree]) -> Any:
+    """A copy in which each node has been changed after its children."""
+    if isinstance(tree, list):
+        return [_rewritten(item, change) for item in tree]
+    if not isinstance(tree, dict):
+        return tree
+    return change({name: _rewritten(member, change) for name, member in tree.items()})
+
+
+def _operands(tree: Any) -> Iterator[Tree]:
+    if isinstance(tree, dict) and _is_operand(tree):
+        yield tree
+    elif isinstance(tree, (dict, list)):
+        for member in tree.values() if isinstance(tree, dict) else tree:
+            yield from _operands(member)
+
+
+def _is_operand(node: Tree) -> bool:
+    return node.get('class') in _NOT_SCALAR or function_name(node) in AGGREGATES or is_unnest(node)
