@@ -107,6 +107,13 @@ class Task:
             self.failed += len(answer.get('failed', ()))
 
     @property
+    def binding(self) -> Binding:
+        """The one with which the query is running."""
+        (state,) = (step for step in self._process.worker.runner.context.store.steps.values() if hasattr(step, 'view'))
+        binding: Binding = state.binding
+        return binding
+
+    @property
     def results(self) -> list[tuple[str, int]]:
         return sorted(one for one in self.rows.items() if one[1])
 
