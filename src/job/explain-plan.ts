@@ -23,7 +23,7 @@ export interface ExplainedOperator extends StoredOperator {
 }
 
 export interface ExplainedQuery
-  extends Pick<StoredQuery, 'step' | 'partitioning' | 'guessedTypes'> {
+  extends Pick<StoredQuery, 'step' | 'partitioning' | 'guessedTypes' | 'typeRules'> {
   readonly plan:
     | (Omit<QueryPlan, 'operators'> & { readonly operators: readonly ExplainedOperator[] })
     | null;
@@ -157,7 +157,15 @@ function reasonFor(plan: JobPlan, stage: number, from: readonly string[]): strin
 }
 
 function explainQuery(query: StoredQuery): ExplainedQuery {
-  const { step, plan, partitioning, guessedTypes, operatorViews = [], views = [] } = query;
+  const {
+    step,
+    plan,
+    partitioning,
+    guessedTypes,
+    typeRules,
+    operatorViews = [],
+    views = [],
+  } = query;
   // The placeholder of a server's view has no rows, and so no state.
   const placeholders = views
     .filter(({ server }) => server)
@@ -171,7 +179,7 @@ function explainQuery(query: StoredQuery): ExplainedQuery {
       .map((operator, i) => explainOperator(operator, operatorViews[i]))
       .filter(({ name }) => !placeholders.includes(name)),
   };
-  return { step, plan: explained, partitioning, ...(guessedTypes && { guessedTypes }) };
+  return { step, plan: explained, partitioning, ...(guessedTypes && { guessedTypes, typeRules }) };
 }
 
 /** A growing cost is stored at the end of the rule, because earlier releases refuse an unknown field. */

@@ -113,6 +113,8 @@ export const compiledQuery = z.strictObject({
   migrations: z.record(z.string(), z.enum(['old', 'new'])).optional(),
   /** The columns whose types come from a sample, as `--types` names them, with those types. Only in a preview. */
   guessedTypes: z.array(z.tuple([z.string(), z.string()])).optional(),
+  /** The same columns, each with the name of the rule that chose its type. */
+  typeRules: z.array(z.tuple([z.string(), z.string()])).optional(),
   /** How it reads its tables. Only for `plan --write-schema`. */
   tableDrafts: z.array(tableDraft).optional(),
   /** For each operator of the plan, the view or output that has it. Only in a preview of a script whose cost grows. */

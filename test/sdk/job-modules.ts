@@ -69,6 +69,7 @@ export const JOB_MODULES = {
   ],
   types: [
     'query/test_query_decimals.py',
+    'query/test_query_inference.py',
     'query/test_query_mixed.py',
     'query/test_query_positions.py',
     'query/test_query_sample.py',

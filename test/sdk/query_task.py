@@ -10,6 +10,7 @@ from typing import Any, ClassVar
 from local_process import LocalProcess
 from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.runtime.query.binding import Binding
+from rainstorm.sql.api import stored_types
 
 PLAN = {'parallel': False, 'splitSources': []}
 
@@ -81,8 +82,13 @@ class Task:
 
     def casting_freely(self) -> Task:
         """As a job of an earlier release, which takes any spelling that DuckDB casts."""
+        return self.with_stored(plain=[])
+
+    def with_stored(self, **fields: Any) -> Task:
+        """Restarts with these fields in the stored form of its table."""
         binding = Binding.decode(self.stored['sql']['binding'])
-        binding.schemas[0].plain = []
+        (schema,) = binding.schemas
+        schema.types = stored_types.decode_types({**stored_types.encode_types(schema.types), **fields})
         self.stored['sql']['binding'] = binding.encode()
         return self.restart()
 

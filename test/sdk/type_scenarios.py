@@ -21,7 +21,8 @@ ABSENT = 'absent'  # the row has no such field
 DAY = '2026-03-01'
 # `@` stands for the column.
 ANY = ['@', 'count(@)', 'max(@)', '@::VARCHAR']
-NUMBER = [*ANY, 'sum(@)', '@ + 1', '@ > 9', "@ > '30'", 'median(@)', 'sum(try_cast(@ AS DOUBLE))', "coalesce(@, 'none')"]
+NUMBER = [*ANY, 'sum(@)', '@ + 1', '@ > 9', "@ > '30'", 'median(@)']
+NUMBER += ['sum(try_cast(@ AS DOUBLE))', "coalesce(@, 'none')"]
 TEXT = [*ANY, "@ LIKE 'a%'", 'upper(@)', "@ = 'ann'", "@->>'x'", 'to_json(@)']
 TIME = [*ANY, 'year(@)', f"@ >= '{DAY}'", "@ <> 'TBD'"]
 OBJECT = ['@', '@.x', 'sum(@.x)', 'max(@.x)', "@.x LIKE 'a%'", "@->>'x'", "@ LIKE 'a%'", 'json_keys(@)']

@@ -17,19 +17,20 @@ from ..graph.query import Query
 from ..graph.refusals import locating
 from ..runtime.query.binding import Binding
 from ..runtime.query.closed_tables import closed_schema
-from ..runtime.query.declarations import guessed_columns, types_of_unguessed
+from ..runtime.query.declarations import types_of_unguessed
 from ..runtime.query.later_queries import LaterQueries
-from ..runtime.query.mixed_types import check_edited_types
-from ..runtime.query.planning import compile_known
+from ..runtime.query.planning import QueryQuestion, choose_types
 from ..runtime.query.result_form import ResultReaders
 from ..runtime.query.schema import Schema
-from ..runtime.query.type_choices import compile_choosing
 from ..sql.api import (
     FILENAME,
     Plan,
     SqlError,
     can_convert,
-    unknown_name,
+    index_of,
+    misreading_of_edit,
+    stored_types,
+    with_changes,
 )
 from .clock_checks import check_clock, check_idle, check_watermarks
 from .compiled_frame import compiled_frame
@@ -66,7 +67,7 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
                 bindings[node], digests[node] = _bind(graph, node, head, samples, bindings)
         except SqlError as error:
             refusal: Head = {'queries': [], 'error': str(error)}
-            name = unknown_name(error)
+            name = error.unknown_name
             if name and any(table.listed_columns for table in node.tables):
                 refusal['error'] += f'\nIf a source has the column {name}, add it to the schema file.'
             if name.lower() == FILENAME or (name and not all(table.listed_columns for table in node.tables)):
@@ -118,7 +119,8 @@ def _bind(
     if stored:
         binding.edition = stored.stored_edition
     if stored and 'edit' in head and binding.plan:
-        _check_edit(node, schemas, binding.plan, later)
+        if error := misreading_of_edit(QueryQuestion(node, schemas, later), binding.plan):
+            raise error
     if binding.plan is None and not keeps_rows:
         binding.sinks = sinks
     check_clock(graph, node, binding, head['sources'])
@@ -131,20 +133,12 @@ def _bind(
     return binding, node.digest
 
 
-def _check_edit(node: Query, schemas: list[Schema], plan: Plan, later: LaterQueries) -> None:
-    planned = {spec.name: spec.columns for spec in plan.inputs}
-    for table, schema, uses in zip(node.tables, schemas, later.mixed_uses()):
-        guessed = guessed_columns(node, table, schema)
-        columns = {name: kind for name, kind in planned.get(table.name, {}).items() if name in guessed}
-        check_edited_types(uses, schema, columns)
-
-
 def _widen(schema: Schema, step: str, table: str, head: Head) -> None:
     """Applies the wider types that earlier runs have asked for, in their order."""
     for request in head.get('wider', ()):
         if request.get('step') == step and request['table'] == table:
-            for column, kind in request['columns']:
-                schema.widen({column: kind})
+            changes = [stored_types.decode_change(*pair) for pair in request['columns']]
+            schema.types = with_changes(schema.types, changes)
 
 
 def _schemas(
@@ -187,12 +181,18 @@ def _add_later_fields(graph: Graph, node: Query, schemas: list[Schema], sources:
     for table, schema in zip(node.tables, schemas):
         if schema.columns and schema.is_inferred and 'sample' in sources.get(graph.names[table.origin], {}):
             found = NewTable(graph, node, table, sources, samples).schema.columns or {}
-            named = (name for name in found if name not in schema.columns and name.lower() in node.text.lower())
-            schema.widen({name: found[name] for name in named})
+            schema.add_columns({name: kind for name, kind in found.items() if index_of(node.text).mentions(name)})
 
 
 def _compile(node: Query, schemas: list[Schema], tables: list[NewTable], later: LaterQueries) -> Plan | None:
-    plan = compile_choosing(node, schemas, lambda: _compile_with_filename(node, schemas, tables), later)
+    verdict = choose_types(node, schemas, later, virtual=[FILENAME])
+    if verdict.error and verdict.error.unknown_name.lower() == FILENAME:  # a table has it only if the query names it
+        for new in tables:
+            add_filename(new.table, new.schema, new.facts)
+        verdict = choose_types(node, schemas, later)
+    if verdict.error:
+        raise verdict.error
+    plan = verdict.plan
     if plan is None:
         return None
     for new in tables:
@@ -204,19 +204,6 @@ def _compile(node: Query, schemas: list[Schema], tables: list[NewTable], later: 
             read = [name for name in plan.used[new.table.name] if name not in virtual]
             plan.warnings += warnings_of_missing(new.fields, read)
     return plan
-
-
-def _compile_with_filename(node: Query, schemas: list[Schema], tables: list[NewTable]) -> Plan | None:
-    """A table has `filename` only if the query names it."""
-    try:
-        return compile_known(node, schemas)
-    except SqlError as error:
-        if unknown_name(error).lower() != FILENAME:
-            raise
-        added = [add_filename(new.table, new.schema, new.facts) for new in tables]
-        if not any(added):
-            raise
-    return compile_known(node, schemas)
 
 
 def _converts_later(node: Query, stored: Binding, edited: Binding) -> bool:

@@ -1,7 +1,7 @@
 """Gives a query's table the columns of all files of its folder, its Hive partitions, and `filename`.
 
 If `day=2026-01-01/a.parquet` has `id` as an int32, and another file has it as an int64, the table has an int64 `id` and
-the column `day`. `facts` are what the engine reports about the source. A column in `Schema.guessed` may widen later.
+the column `day`. `facts` are what the engine reports about the source. A guessed column may widen later.
 """
 
 from __future__ import annotations
@@ -12,8 +12,17 @@ import re
 from ..formats.data_types import format_type, parse_type
 from ..graph.nodes import Source
 from ..graph.query import ROWS
-from ..runtime.query.schema import Choice
-from ..sql.api import CSV_OBJECTS, FILENAME, common_type, infer_columns, text_uses
+from ..sql.api import (
+    CSV_OBJECTS,
+    FILENAME,
+    common_type,
+    infer_columns,
+    policies,
+    text_uses,
+    with_alternative,
+    with_guessed,
+    with_partition,
+)
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -31,30 +40,33 @@ NAMED_FILES_MAX = 10
 
 def unite_schemas(schema: Schema, facts: Facts) -> None:
     """Widen the columns of a Parquet folder to the types in all its files. One that may still differ is a guess."""
-    assert schema.columns is not None
-    names = {name.lower(): name for name in schema.columns}
+    columns = dict(schema.types.kinds)
+    names = {name.lower(): name for name in columns}
     differing: dict[str, None] = {}
     for file_columns in facts.get('fileTypes', ()):
         for spelled, kind in file_columns:
-            name = spelled if spelled in schema.columns else names[spelled.lower()]
-            if kind != schema.columns[name]:
-                schema.columns[name] = format_type(common_type(parse_type(schema.columns[name]), parse_type(kind)))
+            name = spelled if spelled in columns else names[spelled.lower()]
+            if kind != columns[name]:
+                columns[name] = format_type(common_type(parse_type(columns[name]), parse_type(kind)))
                 differing[name] = None
     knows_all_files = facts.get('fileTypes') and not facts['follow']
-    schema.guessed = list(dict.fromkeys([*schema.guessed, *differing]) if knows_all_files else schema.columns)
+    schema.take_columns(columns)
+    schema.types = with_guessed(schema.types, {*schema.types.guessed, *differing} if knows_all_files else columns)
 
 
 def add_logged_columns(schema: Schema, facts: Facts) -> None:
     """Add the columns and fields that the log of a Delta table declares, and none of its files has yet."""
     if schema.columns is None or schema.form != ROWS:
         return
-    names = {name.lower(): name for name in schema.columns}
+    columns = dict(schema.columns)
+    names = {name.lower(): name for name in columns}
     for column in facts.get('logged', ()):
         if column['isPartition']:
             continue
         name = names.get(column['name'].lower(), column['name'])
-        own = parse_type(schema.columns.get(name, 'null'))
-        schema.columns[name] = format_type(_with_fields(own, parse_type(column['type'])))
+        own = parse_type(columns.get(name, 'null'))
+        columns[name] = format_type(_with_fields(own, parse_type(column['type'])))
+    schema.take_columns(columns)
 
 
 def _with_fields(own: DataType, logged: DataType) -> DataType:
@@ -84,37 +96,24 @@ def add_partitions(node: Query, schema: Schema, facts: Facts) -> None:
     for partition in facts['partitions']:
         name = partition['name']
         kind = types.get(name, 'int64' if partition['isInteger'] else 'string')
-        schema.columns[name] = 'int64' if kind.startswith('int') else kind
-        schema.guessed = [*schema.guessed, name]
-        schema.plain = [column for column in schema.plain if column != name]
-        if name not in types and kind == 'string' and doubts.get(name):
-            schema.doubts = {**schema.doubts, name: doubts[name]}
+        doubt = doubts.get(name, '') if name not in types and kind == 'string' else ''
+        schema.types = with_partition(schema.types, name, 'int64' if kind.startswith('int') else kind, doubt)
         if kind != 'string' and not partition['isInteger']:
             _add_choice_of_text(node, schema, facts, name)
 
 
 def _add_choice_of_text(node: Query, schema: Schema, facts: Facts, name: str) -> None:
-    """Partitions were text in an earlier release. One stays text if the query needs that, or it changes no value."""
-    assert schema.columns is not None
-    kind = schema.columns[name]
-    uses = text_uses(node.text, name, kind, schema.columns)
-    values = [value for partition, value in facts.get('partitionSample', ()) if partition == name and value]
-    # Dates and times that are all spelled alike compare as their text does.
-    spellings = {re.sub(r'\d', '0', text) for text in (*values, *uses.strings)}
-    sorts_alike = kind in ('date', 'timestamp') and len(spellings) == 1
-    is_declared = any(column['name'] == name for column in facts.get('logged', ()))
-    text_gives_same_values = sorts_alike or (uses.is_only_copied and not uses.strings)
-    is_stored_as_time = kind != 'double' and node.result_readers and node.result_readers.write_parquet()
-    if uses.misfits or (text_gives_same_values and not (is_declared or is_stored_as_time)):
-        schema.columns[name] = 'string'
-        other_kind = kind
-    else:
-        other_kind = 'string'
-
-    # In JSON and CSV results, a date looks just like its text.
-    looks_like_text = kind == 'date' and not (node.result_readers and node.result_readers.see_types())
-    shows = 'never' if uses.misfits or is_declared or looks_like_text else 'in types'
-    schema.choices = {**(schema.choices or {}), name: Choice(kind=other_kind, doubts={}, shows=shows)}
+    kind = schema.types.kinds[name]
+    readers = node.result_readers
+    chosen, alternative = policies.partition_types(
+        kind,
+        values=[value for partition, value in facts.get('partitionSample', ()) if partition == name and value],
+        uses=text_uses(node.text, name, kind, schema.types.kinds),
+        is_declared=any(column['name'] == name for column in facts.get('logged', ())),
+        sees_types=bool(readers and readers.see_types()),
+        writes_parquet=bool(readers and readers.write_parquet()),
+    )
+    schema.types = with_alternative(with_partition(schema.types, name, chosen, doubt=''), name, alternative)
 
 
 def _is_plain_number(text: str) -> bool:
@@ -122,23 +121,22 @@ def _is_plain_number(text: str) -> bool:
     return bool(re.fullmatch(r'-?[\d.]+', text)) and repr(float(text)) in (text, f'{text}.0')
 
 
-def add_filename(table: TableInput, schema: Schema, facts: Facts) -> bool:
-    """Gives a table the column `filename`. False if it has a column of that name, or its rows cannot get one.
+def add_filename(table: TableInput, schema: Schema, facts: Facts) -> None:
+    """Gives a table the column `filename`, unless it has a column of that name, or its rows cannot get one.
 
     `Schema.filename` becomes the path of a single file, or '' if the engine must add the name to each row.
     """
     is_named_source = isinstance(table.origin, Source) and table.origin.is_named
     if not (is_named_source and facts.get('path') and facts['isSole']):
-        return False
+        return
     may_have_column = not schema.columns or FILENAME in map(str.lower, schema.columns)
     if schema.filename is not None or may_have_column:
-        return False
+        return
     if not facts['isFolder']:  # a later row may have such a field, so the engine searches for it first
         schema.filename = facts['path'] if FILENAME in facts['searched'] else None
     elif not (table.has_lines or schema.has_values) and schema.form == ROWS:
         schema.filename = ''
-        schema.columns = {**(schema.columns or {}), FILENAME: 'string'}
-    return schema.filename is not None
+        schema.take_columns({**schema.types.kinds, FILENAME: 'string'})
 
 
 def warnings_of_missing(fields: Mapping[str, Collection[str]], read: Sequence[str]) -> list[str]:

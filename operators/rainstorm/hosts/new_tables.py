@@ -20,10 +20,12 @@ from ..graph.query import CHANGES, OPTIONS, ROWS, Query
 from ..graph.refusals import about_table
 from ..runtime.query.closed_tables import closed_schema
 from ..runtime.query.rows import as_columns, sample_of, values_of
-from ..runtime.query.schema import SAMPLE_BYTES, Schema
+from ..runtime.query.schema import Schema
 from ..sql.api import (
+    SAMPLE_BYTES,
     SqlError,
     json_meanings,
+    with_guessed,
 )
 from .folders import add_logged_columns, add_partitions, unite_schemas
 from .source_tables import row_types
@@ -84,7 +86,7 @@ def _schema(
         raise SqlError(f'{table.name} would miss the deletions of its table. Read it with rainstorm.changes().')
     if facts.get('connector') == 'postgres' and facts['envelope']:
         schema.form = CHANGES
-    schema.is_csv = 'csv' in facts
+    schema.take_dialect(is_csv='csv' in facts)
     schema.is_partitioned = facts.get('isPartitioned', False)
     if schema.is_csv:
         schema.take_layout(table, facts['csv'])
@@ -94,12 +96,12 @@ def _schema(
     schema.has_values = schema.form == ROWS and facts.get('hasValues', False)
     if table.has_lines:
         _check_line_ends(table, facts, samples)
-        schema.columns = {'line': 'string'}
+        schema.take_columns({'line': 'string'})
     elif declared and facts.get('connector') != 'sqlite':  # in which a column need not have a type
         _take_declared(table, schema, facts, declared)
     elif 'sample' in facts and table.listed_columns:
         _, types = _sample(table, schema, facts, samples, fields)
-        schema.columns = declared or types
+        schema.take_columns(declared or types)
     elif 'sample' in facts:
         data, types = _sample(table, schema, facts, samples, fields)
         schema.detect_maps(node, table, data)
@@ -107,7 +109,7 @@ def _schema(
             fields.clear()
         has_all = all(file.get('isAll') for file in _files(facts))
         is_whole = has_all and not facts['follow'] and len(data) < SAMPLE_BYTES
-        schema.is_sqlite = facts.get('connector') == 'sqlite'
+        schema.take_dialect(is_sqlite=facts.get('connector') == 'sqlite')
         schema.sample(data, declared or types, table.spelling, node.text, is_whole=is_whole)
         if schema.columns is None and schema.is_csv and not facts['follow']:
             schema.take_header(facts['csv']['names'])
@@ -131,10 +133,11 @@ def _check_line_ends(table: TableInput, facts: Head, samples: bytes) -> None:
 
 def _take_declared(table: TableInput, schema: Schema, facts: Head, declared: dict[str, str]) -> None:
     connector = facts.get('connector')
-    schema.columns = declared
+    schema.take_columns(declared)
     schema.meanings = facts.get('meanings', {})
     if connector != 'postgres':
-        schema.guessed = [name for name, kind in declared.items() if _EXCEEDS_DUCKDB.search(kind)]
+        too_large = [name for name, kind in declared.items() if _EXCEEDS_DUCKDB.search(kind)]
+        schema.types = with_guessed(schema.types, too_large)
     elif facts['isSole']:
         _take_key(table, schema, facts)
     if schema.form != ROWS:
@@ -143,7 +146,7 @@ def _take_declared(table: TableInput, schema: Schema, facts: Head, declared: dic
         unite_schemas(schema, facts)
     is_parquet = connector not in ('postgres', 'kafka')
     if is_parquet:
-        schema.meanings = {name: asdict(meaning) for name, meaning in json_meanings(schema.columns).items()}
+        schema.meanings = {name: asdict(meaning) for name, meaning in json_meanings(schema.types.kinds).items()}
 
 
 def _take_key(table: TableInput, schema: Schema, facts: Head) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ..formats.data_types import parse_type
 from ..runtime.query.chosen_decimals import comma_dialect, decimal_uses
-from ..runtime.query.declarations import declared_types, table_columns
+from ..runtime.query.declarations import declared_types, table_columns, type_rules
 from ..sql.api import FILENAME, column_of_path, is_number, sql_type
 from .stale_schemas import typed_format
 
@@ -61,9 +61,9 @@ def _described(node: Query, binding: Binding, side: int, columns: Mapping[str, s
     table = node.tables[side]
     schema = binding.schemas[side]
     declared = declared_types(node, table, schema)
-    rules = {name: 'declared' if name in declared else 'inferred' for name in columns}
+    rules = type_rules(node, table, schema)
     used = binding.plan.used.get(table.name, ()) if binding.plan else ()
-    mixed = set(map(column_of_path, schema.ordered)).difference(declared)
+    mixed = set(map(column_of_path, schema.types.orders)).difference(declared)
     return [
         {
             'name': name,
@@ -85,10 +85,10 @@ def _comma_columns(node: Query, binding: Binding, side: int, columns: Mapping[st
     if comma_dialect(table):  # the reader then lists columns of words too
         uses = decimal_uses(node, binding, side)
         commas = {name for name in commas if name in numbers or uses.get(name.lower()) == 'number'}
-    commas |= numbers.intersection(schema.commas or ())
+    commas |= numbers.intersection(schema.types.commas)
     for spec in binding.plan.inputs if binding.plan else ():
         if spec.name == table.name:
             commas.update(spec.spelling.get('commas', ()))
     if commas:  # in such a file, a later 1.000 among whole numbers is a thousand
-        commas |= numbers.intersection(schema.ambiguous)
+        commas |= numbers.intersection(schema.types.dialect.ambiguous)
     return [name for name in columns if name in commas]

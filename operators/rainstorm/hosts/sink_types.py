@@ -25,7 +25,7 @@ def apply_sink_types(graph: Graph, node: Query, schemas: Sequence[Schema], types
     """`types` has what the job's only sink needs, by the name of a result column."""
     for column, result in _copies(graph, node, schemas).items() if types else ():
         (schema,) = schemas
-        has_other_marks = column in (*schema.ambiguous, *(schema.commas or ()))
+        has_other_marks = column in (*schema.types.dialect.ambiguous, *schema.types.commas)
         if result in types and not (types[result] == DIGITS and has_other_marks):
             schema.copied[column] = types[result]
 

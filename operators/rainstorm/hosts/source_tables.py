@@ -24,9 +24,8 @@ from ..formats.data_types import format_type, parse_type
 from ..graph.nodes import Source
 from ..graph.query import CHANGES, MESSAGES, ROWS, Query, TableClock
 from ..runtime.query.declarations import declared_types
-from ..runtime.query.planning import compile_known
-from ..runtime.query.schema import Choice
-from ..sql.api import SqlError, index_of
+from ..runtime.query.planning import known_verdict
+from ..sql.api import from_registry, index_of, policies, with_alternative, with_guessed
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -95,24 +94,20 @@ def apply_registered_types(graph: Graph, node: Query, schemas: Sequence[Schema],
 def _restore_plain_types(node: Query, schemas: Sequence[Schema], plain: PlainTypes, was_sampled: list[bool]) -> None:
     """Gives columns their plain types back if the query is written for those (3)."""
     expected = _expected_plain_types(node, schemas, plain)
-    # An earlier release read these times as counts, so the integer is offered as another choice.
     converted_counts = _time_counts(schemas, plain).keys() - expected.keys()
     for side, name in sorted(converted_counts):
         schema = schemas[side]
-        as_count = Choice(kind='int64', doubts={}, shows='in types')
-        schema.choices = {name: as_count, **(schema.choices or {})}
+        schema.types = with_alternative(schema.types, name, policies.TIME_AS_COUNT)
     for (side, name), kind in expected.items():
         schema = schemas[side]
         _set_type(schema, name, kind)
         # A plain type may widen only if it comes from a sample.
-        schema.guessed = [column for column in schema.guessed if column != name]
-        if was_sampled[side]:
-            schema.guessed.append(name)
+        others = set(schema.types.guessed) - {name}
+        schema.types = with_guessed(schema.types, {*others, name} if was_sampled[side] else others)
 
 
 def _set_type(schema: Schema, name: str, kind: str) -> None:
-    """Replaces the dictionary of columns, because copies of the schema share it."""
-    schema.columns = {**(schema.columns or {}), name: kind}
+    schema.take_columns({**schema.types.kinds, name: kind})
 
 
 def _apply_logical_types(
@@ -135,15 +130,10 @@ def _apply_logical_types(
             kind = _TIMESTAMPTZ.sub('timestamptz_ns', kind)
         columns[name] = kind
 
-    schema.columns = columns
     # Other versions of the schema may have wider types. A plain Avro type must not widen, because the engine would
     # then decode the values.
-    schema.guessed = [name for name, kind in columns.items() if kind == logical[name] or not is_avro]
-    # The registered schema settles what the sample left open.
-    schema.is_inferred = False
-    schema.doubts = {}
-    schema.empty = []
-    schema.choices = None
+    guessed = [name for name, kind in columns.items() if kind == logical[name] or not is_avro]
+    schema.types = with_guessed(from_registry(schema.types, columns), guessed)
     return {name: plain[name] for name, kind in columns.items() if name in plain and plain[name] != kind}
 
 
@@ -182,8 +172,7 @@ def _fewest_needed(node: Query, schemas: Sequence[Schema], plain: PlainTypes, gi
     if _is_valid(node, schemas, given):
         return {}
     # Start with every column that the query mentions, then try to do without each.
-    text = node.text.lower()
-    needed = {(side, name): kind for (side, name), kind in plain.items() if name.lower() in text}
+    needed = {(side, name): kind for (side, name), kind in plain.items() if index_of(node.text).mentions(name)}
     if not _is_valid(node, schemas, {**needed, **given}):
         return {}
     for column in list(needed):
@@ -198,11 +187,8 @@ def _is_valid(node: Query, schemas: Sequence[Schema], plain: PlainTypes) -> bool
     trial = [replace(schema) for schema in schemas]
     for (side, name), kind in plain.items():
         _set_type(trial[side], name, kind)
-    try:
-        compile_known(node, trial)
-    except SqlError:
-        return False  # compiling the query with the chosen types reports the error
-    return True
+    verdict = known_verdict(node, trial)
+    return not (verdict and verdict.error)  # compiling the query with the chosen types reports the error
 
 
 def _tables_of(graph: Graph, source: Node, sources: Facts) -> list[TableInput] | None:

@@ -49,14 +49,14 @@ class QueryShare(QueryOperator):
         self._queued_bytes = 0
         for name, side, path in filled:
             if name == self.name:
-                self.state.note_absorbed(side, [path], has_values=True)
+                self.state.keep_types(side, [path])
 
     def filled(self) -> Iterator[Column]:
         """The columns that were empty in the sample, and now have values."""
         query = self.context.graph.names[self.node]
         for side, schema in enumerate(self.state.binding.schemas):
             still_empty = self.state.empty_paths(side, schema.columns or ())
-            for path in set(schema.empty).difference(still_empty):
+            for path in set(schema.types.empty).difference(still_empty):
                 yield query, side, path
 
     def take_piece(self, source: Source, file: File, piece: Piece) -> bool:

@@ -12,7 +12,7 @@ from copy import deepcopy
 from .._files import Format, pieces_of
 from .._text_kind import beginning_in, holds_values, kind_of_text
 from ..hosts.tables import PartitionFile
-from ..runtime.query.schema import SAMPLE_BYTES
+from ..sql.api import SAMPLE_BYTES
 from .csv_files import CsvReader
 from .parquet_files import type_facts
 

@@ -18,61 +18,62 @@ from .compile.awaited import awaited_tables
 from .compile.compiler import compile_query
 from .compile.conversions import can_convert, can_give_types, needed_spellings, needs_text
 from .compile.copied_columns import copied_columns, loaded_columns
-from .compile.doubts import LATER_VALUE, late_order_warnings, remedy_for
 from .compile.filenames import FILENAME
 from .compile.outline import Outline, find_tables, is_row_by_row, outline_of
 from .compile.partitioning import SLOTS
 from .compile.references import Reference
 from .duckdb.database import GROUP_FILES
-from .duckdb.errors import DataError, LibraryError, MalformedError, Place, SqlError, at_place, unknown_name
+from .duckdb.errors import DataError, LibraryError, MalformedError, Place, SqlError, at_place
 from .duckdb.libc import contains
 from .duckdb.library import LIBRARY_VERSION
-from .duckdb.locate import LIBRARY_VARIABLE
 from .duckdb.python_functions import Declared, Probes, PythonFunction, check_function_names
 from .duckdb.text import default_alias
 from .duckdb.types import DECIMAL_DIGITS_MAX
 from .edit.handover import Handover
 from .edit.held_calls import holds_calls
+from .infer import policies
+from .infer import stored as stored_types
+from .infer.choose.accepts import Accepts, AcceptsChanges, RunningQuery, verdict_on
+from .infer.choose.choose import choose, postponed
+from .infer.choose.columns import (
+    from_header,
+    from_registry,
+    from_source,
+    with_alternative,
+    with_changes,
+    with_guessed,
+    with_partition,
+)
+from .infer.choose.commas import comma_columns, is_last_resort
+from .infer.choose.misreadings import TextOrderError, misreading_of_edit
+from .infer.choose.sampled import from_sample
+from .infer.column_types import DECLARED, Candidate, TableTypes
+from .infer.policies import NUMBER_TYPES
+from .infer.profile.sample import profile_sample
+from .infer.profile.texts import infer_columns
+from .infer.profile.whole_values import are_maps, as_column
+from .infer.profiles import CAST_COMMA, FILLED, FIRST_VALUE, NESTED, REFUSED, Profiles, having, marked, merge
+from .infer.question import QueryTable, Verdict
+from .infer.running import Abilities, Choice, RunningTable
+from .infer.thresholds import NESTING_MAX, SAMPLE_BYTES
 from .meaning import LABELS_REQUEST, REQUEST, Meaning, json_meanings
-from .plan import FIRST_EDITION, GUARDED_ROWS, LATEST_EDITION, RESULT, SKIP, Input, Operator, Plan, Spelling, Table
-from .read.decimal_commas import COMMA_KINDS, COMMAS, COMMAS_IN_TEXT, COMMAS_OR_LISTS, with_points
-from .read.empty_columns import null_paths, with_nulls
-from .read.empty_objects import named_objects, sampled_values
+from .plan import FIRST_EDITION, GUARDED_ROWS, LATEST_EDITION, RESULT, SKIP, Input, Plan, Spelling, Table
+from .read.decimal_commas import COMMAS_IN_TEXT
+from .read.empty_columns import with_nulls
 from .read.given_types import BYTES, DOUBLE, NOT_GIVEN, SECONDS, TEXT_BYTES, merged_given, rounds_given
-from .read.inference import infer_columns, parse_sql_type, sql_type
 from .read.input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, RELAYED_CHANGES, CopyText, Csv, Format
 from .read.json_lines import parse_line
-from .read.json_types import NESTING_MAX
-from .read.maps import FIELDS_MAX, has_known_keys
 from .read.marked_values import read_marks
-from .read.members import PATH_SEPARATOR, collections_around, column_of_path, paths_to, type_at_path, with_members
-from .read.mixed_values import Narrowing, narrowings, type_at, with_type_at
+from .read.members import column_of_path
 from .read.new_fields import unlisted_field
-from .read.ordered_values import (
-    CODES,
-    FEW_NUMBERS,
-    NUMBER_KINDS,
-    NUMBERS,
-    SQLITE_NUMBERS,
-    UNSORTED_TIMES,
-    are_signed_numbers,
-    is_date_code,
-    is_version,
-    is_word,
-    ordered_kind,
-    ordered_values,
-)
 from .read.postgres_values import ALL_PLACES, FEWER_PLACES
-from .read.problems import misfit_value
 from .read.results import Lines, ResultForm
-from .read.spellings import ambiguous_columns
+from .read.type_names import parse_sql_type, sql_type
 from .read.watched_values import watchable_columns
-from .read.whole_values import are_maps, as_column
-from .read.wider_types import common_type, is_number, with_text_for_null
-from .script.limits import deep_recursion
+from .read.wider_types import common_type, is_number
 from .script.loads import Load
 from .uses.column_uses import TableUses, Uses, cast_columns, text_uses
-from .uses.query_index import QueryIndex, index_of
+from .uses.query_index import index_of
 
 if TYPE_CHECKING:
     from .compile.views import (
@@ -85,15 +86,15 @@ if TYPE_CHECKING:
     )
     from .edit.repair import repair_or_switch
     from .edit.transition import AT_POSITION, DROPPED, KEEP_STATE, UNDO, Edit, Obstacle, Transition, plan_transition
+    from .infer.check import TypeCheck
+    from .infer.transition import Convert, Fail, Keep, RejectRows, transition
     from .parts.part_plans import KEYED, MERGE, READ
     from .parts.part_view import PartView
     from .read.column_blocks import ColumnBlocks
     from .read.row_groups import RowGroups
     from .run.deferred_rows import Admitted, DeferredBatch
     from .run.event_times import undeclared_times
-    from .run.guesses import FirstValues, Guesses, MixedPaths, NarrowTypes, ObjectsInText
     from .run.late_rows import Horizon, Split
-    from .run.mixed_columns import preferring_text
     from .run.view import View
     from .run.view_input import Absorbed
 else:
@@ -119,130 +120,109 @@ _IMPORTED_ON_USE = {
     '.edit.transition': [
         'AT_POSITION',
         'DROPPED',
-        'KEEP_STATE',
-        'UNDO',
         'Edit',
+        'KEEP_STATE',
         'Obstacle',
         'Transition',
+        'UNDO',
         'plan_transition',
     ],
+    '.infer.check': ['TypeCheck'],
+    '.infer.transition': ['Convert', 'Fail', 'Keep', 'RejectRows', 'transition'],
     '.parts.part_plans': ['KEYED', 'MERGE', 'READ'],
     '.parts.part_view': ['PartView'],
     '.read.column_blocks': ['ColumnBlocks'],
     '.read.row_groups': ['RowGroups'],
     '.run.deferred_rows': ['Admitted', 'DeferredBatch'],
     '.run.event_times': ['undeclared_times'],
-    '.run.guesses': ['FirstValues', 'Guesses', 'MixedPaths', 'NarrowTypes', 'ObjectsInText'],
     '.run.late_rows': ['Horizon', 'Split'],
-    '.run.mixed_columns': ['preferring_text'],
     '.run.view': ['View'],
     '.run.view_input': ['Absorbed'],
 }
 
 __all__ = [
-    'MixedPaths',
-    'TableUses',
-    'Narrowing',
-    'collections_around',
-    'sampled_values',
-    'paths_to',
-    'type_at_path',
-    'preferring_text',
-    'narrowings',
-    'type_at',
-    'unknown_name',
-    'unlisted_field',
-    'with_type_at',
     'ALL_PLACES',
     'AT_POSITION',
     'BYTES',
+    'CAST_COMMA',
     'CHANGES',
-    'COMMAS',
     'COMMAS_IN_TEXT',
-    'COMMAS_OR_LISTS',
-    'COMMA_KINDS',
     'CSV_OBJECTS',
     'DECIMAL_DIGITS_MAX',
+    'DECLARED',
     'DOUBLE',
     'DROPPED',
     'FEWER_PLACES',
     'FILENAME',
+    'FILLED',
     'FIRST_EDITION',
+    'FIRST_VALUE',
     'GROUP_FILES',
     'GUARDED_ROWS',
     'JSON_LINES',
     'KEEP_STATE',
     'KEYED',
     'LABELS_REQUEST',
-    'LATER_VALUE',
-    'ObjectsInText',
-    'Uses',
-    'cast_columns',
-    'FEW_NUMBERS',
-    'NUMBER_KINDS',
-    'NUMBERS',
-    'SQLITE_NUMBERS',
-    'UNSORTED_TIMES',
-    'ordered_kind',
-    'ordered_values',
-    'CODES',
-    'are_signed_numbers',
-    'is_date_code',
-    'is_version',
-    'is_word',
-    'misfit_value',
-    'remedy_for',
     'LATEST_EDITION',
-    'LIBRARY_VARIABLE',
     'LIBRARY_VERSION',
     'MERGE',
+    'NESTED',
     'NESTING_MAX',
     'NOT_GIVEN',
+    'NUMBER_TYPES',
     'PARQUET',
-    'PATH_SEPARATOR',
-    'json_meanings',
-    'read_marks',
     'READ',
+    'REFUSED',
     'RELAYED_CHANGES',
     'REQUEST',
     'RESULT',
+    'SAMPLE_BYTES',
     'SECONDS',
     'SKIP',
     'SLOTS',
     'TEXT_BYTES',
     'UNDO',
+    'Abilities',
     'Absorbed',
+    'Accepts',
+    'AcceptsChanges',
     'Admitted',
-    'DeferredBatch',
+    'Candidate',
+    'Choice',
     'ColumnBlocks',
+    'Convert',
     'CopyText',
     'Csv',
     'DataError',
     'Declared',
+    'DeferredBatch',
     'Edit',
-    'FirstValues',
+    'Fail',
     'Format',
-    'Guesses',
-    'Horizon',
     'Handover',
+    'Horizon',
     'Input',
+    'Keep',
     'LibraryError',
     'Lines',
     'Load',
     'MalformedError',
     'Meaning',
-    'NarrowTypes',
     'Obstacle',
-    'Operator',
     'Outline',
     'PartView',
     'Place',
     'Plan',
     'Probes',
+    'Profiles',
     'PythonFunction',
+    'QueryTable',
     'Reference',
+    'RejectRows',
     'ResultForm',
     'RowGroups',
+    'RunningQuery',
+    'RunningTable',
     'ShownOperator',
     'ShownStore',
     'ShownView',
@@ -250,54 +230,74 @@ __all__ = [
     'Split',
     'SqlError',
     'Table',
+    'TableTypes',
+    'TableUses',
+    'TextOrderError',
     'Transition',
+    'TypeCheck',
+    'Uses',
+    'Verdict',
     'View',
-    'ambiguous_columns',
     'are_maps',
     'as_column',
     'at_place',
     'awaited_tables',
     'can_convert',
     'can_give_types',
+    'cast_columns',
     'check_function_names',
+    'choose',
     'column_of_path',
+    'comma_columns',
     'common_type',
     'compile_query',
-    'copied_columns',
     'contains',
-    'deep_recursion',
+    'copied_columns',
     'default_alias',
     'describe_views',
     'find_tables',
-    'infer_columns',
-    'FIELDS_MAX',
-    'has_known_keys',
+    'from_header',
+    'from_registry',
+    'from_sample',
+    'from_source',
+    'having',
     'holds_calls',
-    'QueryIndex',
     'index_of',
-    'text_uses',
+    'infer_columns',
+    'is_last_resort',
     'is_number',
     'is_row_by_row',
-    'late_order_warnings',
+    'json_meanings',
     'loaded_columns',
+    'marked',
+    'merge',
     'merged_given',
-    'named_objects',
+    'misreading_of_edit',
     'needed_spellings',
     'needs_text',
-    'null_paths',
     'outline_of',
     'outputs_of_statement',
     'parse_line',
     'parse_sql_type',
     'plan_transition',
+    'policies',
+    'postponed',
+    'profile_sample',
+    'read_marks',
     'repair_or_switch',
     'rounds_given',
     'sql_type',
+    'stored_types',
+    'text_uses',
+    'transition',
     'uncompiled_views',
     'undeclared_times',
+    'unlisted_field',
+    'verdict_on',
     'watchable_columns',
-    'with_members',
+    'with_alternative',
+    'with_changes',
+    'with_guessed',
     'with_nulls',
-    'with_points',
-    'with_text_for_null',
+    'with_partition',
 ]

@@ -91,6 +91,11 @@ class Table:
     mixable: tuple[str, ...] = ()
     ordered: Mapping[str, str] = field(default_factory=dict)
 
+    @property
+    def comma_numbers(self) -> list[str]:
+        """The possible `lists` that are read as numbers."""
+        return [name for name in self.lists if name in self.spelling.get('commas', ())]
+
     def as_inserts(self, other_changes: str) -> Table:
         """The table of only this one's inserts. It has no key, because a deleted row may be inserted again."""
         return replace(self, changing=False, key=(), has_null_keys=False, other_changes=other_changes)

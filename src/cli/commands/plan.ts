@@ -193,7 +193,7 @@ function stateText(rule: string, state: string): string {
 }
 
 function queryLines(explained: ExplainedQuery): string[] {
-  const { step, plan: query, partitioning, guessedTypes } = explained;
+  const { step, plan: query, partitioning, guessedTypes, typeRules = [] } = explained;
   if (query === null)
     return [`query ${step}: planned when its first rows arrive, because its columns are unknown`];
   const { outputs } = query;
@@ -203,8 +203,16 @@ function queryLines(explained: ExplainedQuery): string[] {
   if ('key' in partitioning) lines.push(`  can be partitioned by ${partitioning.key.join(', ')}`);
   else lines.push(`  needs a single task, because ${partitioning.obstacle}`);
   if (guessedTypes) lines.push(`  guessed   ${typesOption(guessedTypes)}`);
+  lines.push(...ruleLines(typeRules));
   for (const output of outputs ?? []) lines.push(...resultLines(`output ${output.name}`, output));
   return lines;
+}
+
+/** One line for each rule, with the columns whose types it chose. */
+function ruleLines(typeRules: readonly (readonly [string, string])[]): string[] {
+  const columns = new Map<string, string[]>();
+  for (const [column, rule] of typeRules) columns.set(rule, [...(columns.get(rule) ?? []), column]);
+  return [...columns].map(([rule, names]) => `  by rule   ${rule}: ${names.join(', ')}`);
 }
 
 /** A table of a query's operators, and a remark on each whose cost grows with its state. */

@@ -9,7 +9,7 @@ import { isPipe, type SourceSpec } from '../../job/index.ts';
 import { type RecordFormat, recordFormatOf } from '../../kernels/index.ts';
 import { type SampledJob, SourceSample } from './source-sample.ts';
 
-/** How much text is sampled. `runtime/query/schema.py` uses the same limit. */
+/** How much text is sampled. `sql/infer/thresholds.py` uses the same limit. */
 export const SAMPLE_BYTES = 256 * 1024;
 /** Each file costs about a millisecond. */
 const FILES_MAX = 100;

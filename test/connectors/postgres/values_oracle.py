@@ -11,8 +11,19 @@ import subprocess
 import sys
 from contextlib import closing
 from decimal import Decimal
+from functools import partial
 
-from rainstorm.sql.api import CHANGES, Meaning, NarrowTypes, SqlError, Table, View, compile_query
+from rainstorm.sql.api import (
+    CHANGES,
+    Meaning,
+    RunningTable,
+    SqlError,
+    Table,
+    TypeCheck,
+    View,
+    compile_query,
+    verdict_on,
+)
 
 PAIRS = 'a.id * 10 + b.id AS k, {} FROM t a, t b'
 ROWS = 'id AS k, {} FROM t'
@@ -75,12 +86,14 @@ def run(sql, tables, is_followed=False):
     wider = {}
     while True:
         inputs = {name: as_table(one, wider, is_followed) for name, one in tables.items()}
-        plan = compile_query(sql, inputs)
-        try:
-            return plan, rows_of(plan, tables)
-        except NarrowTypes as found:
-            assert not found.columns.items() <= wider.items(), found.problem
-            wider.update(found.columns)
+        plan = verdict_on(sql, inputs, partial(compile_query, sql)).accepted_plan()
+        with closing(View(plan)) as view:
+            choice = absorb_all(view, plan, tables)
+            if choice is None:
+                return plan, rows_of(view)
+        requests = {change.column: change.request for change in choice.changes}
+        assert not requests.items() <= wider.items(), choice.problem
+        wider.update(requests)
 
 
 def as_table(facts, wider, is_followed):
@@ -93,15 +106,22 @@ def as_table(facts, wider, is_followed):
     return Table(types, followed=is_followed, key=('id',), changing=True, meanings=meanings)
 
 
-def rows_of(plan, tables):
-    with closing(View(plan)) as view:
-        for name in plan.used:
-            changes = ''.join(f'{{"op":"insert","after":{row}}}\n' for row in tables[name]['rows'])
-            if rejected := view.absorb(name, changes.encode(), CHANGES).rejected:
-                raise AssertionError(f'a row of {name} is rejected: {rejected[0]}')
-            view.end(name)
-        view.flush()
-        return [parsed(line)['after'] for lines in view.results('changes') for line in lines.data.splitlines()]
+def absorb_all(view, plan, tables):
+    """Returns the choice of the first table that asks for other arithmetic."""
+    for spec in plan.inputs:
+        changes = ''.join(f'{{"op":"insert","after":{row}}}\n' for row in tables[spec.name]['rows'])
+        check = TypeCheck(RunningTable(spec))
+        rejected = view.absorb(spec.name, changes.encode(), CHANGES, check=check).rejected
+        if check.choice:
+            return check.choice
+        assert not rejected, f'a row of {spec.name} is rejected: {rejected[0]}'
+        view.end(spec.name)
+    return None
+
+
+def rows_of(view):
+    view.flush()
+    return [parsed(line)['after'] for lines in view.results('changes') for line in lines.data.splitlines()]
 
 
 def is_same(ours, theirs, tolerance=0):

@@ -14,6 +14,7 @@ from rainstorm._errors import UnsupportedError
 from rainstorm._table import with_points
 from rainstorm.formats import decimal_tally, mixed_decimals
 from rainstorm.runtime.query.chosen_decimals import decimal_uses
+from rainstorm.sql.api import TableTypes
 
 SUM = 'SELECT round(sum(TRY_CAST(v AS DOUBLE)), 3) AS total'
 REMEDY = r"in column 'v' .*`decimal` to a list .*'\.'"
@@ -91,7 +92,7 @@ class Decimals(unittest.TestCase):
         self.assertEqual(rows, [('1,200',), ('3.50',), ('1.234',)])
 
     def test_a_table_without_rows_is_checked_in_the_columns_that_the_query_names(self) -> None:
-        binding = mock.Mock(plan=None, schemas=[mock.Mock(columns=None, ordered={}, wider={})])
+        binding = mock.Mock(plan=None, schemas=[mock.Mock(columns=None, types=TableTypes())])
         for select, uses in (('SELECT max(A), sum(b::DOUBLE)', {'a': 'any', 'b': 'number'}), ('', {'*': 'any'})):
             node = mock.Mock(text=f'{select} FROM t', tables=[mock.Mock()])
             self.assertEqual(decimal_uses(node, binding, 0), uses)

@@ -11,9 +11,9 @@ from test_query_sample import Rebuilding, rebuilt
 from edited_job import EditedJob
 from query_task import Task
 from rainstorm.formats.data_types import parse_type
-from rainstorm.runtime.query import late_objects
 from rainstorm.runtime.query.result_form import TYPED, ResultReaders
 from rainstorm.sql.api import JSON_LINES, Table, TableUses, View, compile_query
+from rainstorm.sql.infer import check
 from rainstorm.sql.run import batch
 from rainstorm.sql.run.few_rows import BATCHES_BEFORE_PLANNING
 from soak import scaled
@@ -45,7 +45,7 @@ def column(task, failed=0):
 
 class MixedValues(unittest.TestCase):
     def setUp(self):
-        patch = mock.patch.object(late_objects, 'warn')
+        patch = mock.patch.object(check, 'warn')
         self.warn = patch.start()
         self.addCleanup(patch.stop)
 

@@ -13,8 +13,8 @@ from query_task import Task
 from rainstorm._errors import UnsupportedError
 from rainstorm.sql.api import TableUses
 from rainstorm.sql.compile import compiler, mixed_rewrites
+from rainstorm.sql.infer import check
 from rainstorm.sql.read.ordered_values import ISO_TIMES, NUMBERS
-from rainstorm.sql.run import late_numbers
 from rainstorm.sql.uses.orders import OrderUses
 from soak import scaled
 
@@ -70,7 +70,7 @@ class MostlyWords(unittest.TestCase):
             query = f'SELECT min({wrapper}) AS r FROM t'
             first, second, third = [[row] for row in table_of('ERR', 9, 100, wrapper=wrapper)]
             self.assertEqual(column(rebuilt(query, first, second, third)), ['9'])
-            with mock.patch.object(late_numbers, 'warn') as warn:
+            with mock.patch.object(check, 'warn') as warn:
                 task = Task(query, first).send(first + second)
             self.assertIn('alphabetically', warn.call_args.args[1])
             self.assertRaisesRegex(UnsupportedError, 'first values.*alphabetically', task.restart().send, third)

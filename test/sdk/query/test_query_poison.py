@@ -11,7 +11,7 @@ from test_query_sample import rows
 
 from query_task import Task
 from rainstorm._errors import NarrowTypesError, UnsupportedError
-from rainstorm.runtime.query import accepted_types
+from rainstorm.runtime.query import planning
 from rainstorm.sql.read.input_formats import JsonLines
 
 SUM = 'SELECT sum(v) AS r FROM t'
@@ -32,9 +32,9 @@ class Poison(unittest.TestCase):
     def test_a_repeated_one_is_cheap_and_a_recovery_rejects_it_again(self) -> None:
         task = Task(SUM, rows(1)).send(rows(1, 'ERR'))
         with mock.patch.object(JsonLines, 'read', autospec=True, side_effect=JsonLines.read) as read:
-            with mock.patch.object(accepted_types, 'compile_final') as compile_final:
+            with mock.patch.object(planning, 'compile_query') as compile_query:
                 task.send(rows(1, 'E42', {'code': 5}))
-        self.assertEqual((read.call_count, compile_final.call_count), (1, 0))
+        self.assertEqual((read.call_count, compile_query.call_count), (1, 0))
         task.restart().send(rows('ERR', 0.5))
         self.assertEqual((task.results, task.failed), (result(2.5), 4))
 

@@ -1,4 +1,4 @@
-"""A value means the same wherever it stands in its file."""
+"""The spelling of a value is judged alike in the sample and after it."""
 
 from __future__ import annotations
 

@@ -16,19 +16,17 @@ from query_task import Task, with_rebuilds
 from rainstorm import _warnings
 from rainstorm._decimals import detected
 from rainstorm._errors import NarrowTypesError
-from rainstorm.runtime.query.binding import Binding
 from rainstorm.sql.api import (
     CSV_OBJECTS,
     JSON_LINES,
     Csv,
-    Guesses,
-    NarrowTypes,
     Table,
     View,
     compile_query,
     infer_columns,
 )
 from soak import covering
+from wanted_types import wanted_types
 
 LARGE = 2**53 + 1
 NANOSECONDS, LAST_DAY = '2026-03-01T10:00:00.123456789', '9999-12-31T00:00:00'
@@ -176,10 +174,7 @@ class EmptyColumns(unittest.TestCase):
 
     def test_a_job_of_an_earlier_release_may_have_stored_text(self) -> None:
         task = Task('SELECT max(v) AS r FROM t', rows(None))
-        binding = Binding.decode(task.stored['sql']['binding'])
-        binding.schemas[0].empty = []
-        task.stored['sql']['binding'] = binding.encode()
-        self.assertEqual(task.restart().send(rows(9)).results, [("{'r': '9'}", 1)])
+        self.assertEqual(task.with_stored(empty=[]).send(rows(9)).results, [("{'r': '9'}", 1)])
 
 
 class ExactValues(unittest.TestCase):
@@ -230,9 +225,8 @@ class ExactValues(unittest.TestCase):
             ('timestamp_ns', True, [LAST_DAY, NANOSECONDS], 'string'),
         ):
             data = ''.join(f'{one}\n' for one in values).encode()
-            with self.subTest(kind=kind, values=values), self.assertRaises(NarrowTypes) as raised:
-                self.view(kind, is_inferred).absorb('t', data, Csv(['v']), guesses=Guesses(['v'], is_csv=True))
-            self.assertEqual(raised.exception.columns, {'v': wider})
+            with self.subTest(kind=kind, values=values):
+                self.assertEqual(wanted_types(self.view(kind, is_inferred), data, Csv(['v']), ['v']), {'v': wider})
 
     def test_a_sample_with_a_large_integer_and_a_fraction_is_decimal(self) -> None:
         for layout, value in ((JSON_LINES, '%s'), (CSV_OBJECTS, '"%s"')):

@@ -69,7 +69,7 @@ class RegisteredTypes(unittest.TestCase):
 
     def test_a_column_may_widen_unless_it_has_plain_values(self):
         binding = Binding.decode(compiled('SELECT make_timestamp(paid) FROM t', DEBEZIUM)['binding'])
-        self.assertEqual(binding.schemas[0].guessed, ['born', 'rate'])
+        self.assertEqual(binding.schemas[0].types.guessed, ['born', 'rate'])
 
     def test_a_declared_interval_keeps_the_unit_of_the_source(self):
         types = {'types': [('took', 'int64')], 'registered': [('took', 'duration(us)')]}

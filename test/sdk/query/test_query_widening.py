@@ -12,13 +12,15 @@ from unittest import mock
 from query_task import Task
 from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.formats.data_types import format_type, parse_type
-from rainstorm.runtime.query import widening
+from rainstorm.runtime.query import type_changes
 from rainstorm.runtime.query.binding import Binding
 from rainstorm.runtime.query.state import ViewState
-from rainstorm.sql.api import JSON_LINES, Csv, Guesses, NarrowTypes, Plan, Table, View, compile_query
+from rainstorm.runtime.query.state_conversions import StateConversions
+from rainstorm.sql.api import JSON_LINES, Csv, Plan, Table, View, compile_query
 from rainstorm.sql.read.wider_types import common_type
 from rainstorm.sql.uses.orders import OrderUses
 from rainstorm.state.store import IncompatibleStateError
+from wanted_types import wanted_types
 
 
 def priced(*prices: Any) -> list[dict[str, Any]]:
@@ -89,14 +91,14 @@ class Followed(unittest.TestCase):
         kept = 'the results that were already sent, with price in the earlier type .* as it was written with --restart$'
         with self.assertRaisesRegex(NarrowTypesError, f"; resume with types={{'price': 'VARCHAR'}} to keep {kept}"):
             task.send(priced('free'))
-        with mock.patch.object(widening, 'warn') as warn:
+        with mock.patch.object(type_changes, 'warn') as warn:
             task.declare({'price': 'VARCHAR'}).send(priced('free'))
         self.assertRegex(warn.call_args.args[1], kept)
         self.assertEqual(task.results, [("{'price': 'free'}", 1), ("{'price': 2.5}", 1), ("{'price': 7.0}", 1)])
 
     def test_wider_exact_numbers_need_no_restart(self) -> None:
         task = Task('SELECT price FROM t', WHOLE, {'price': 'INTEGER'}).send(priced(7))
-        with mock.patch.object(widening, 'warn') as warn:
+        with mock.patch.object(type_changes, 'warn') as warn:
             task.declare({'price': 'BIGINT'}).send(priced(8))
         self.assertRegex(warn.call_args.args[1], 'with price in the earlier type$')
 
@@ -105,7 +107,7 @@ class Followed(unittest.TestCase):
         for declared, value, ending in cases:
             with self.subTest(declared):
                 task = Task('SELECT price FROM t', WHOLE, {'price': 'INTEGER'}).send(priced(7))
-                with mock.patch.object(widening, 'warn') as warn:
+                with mock.patch.object(type_changes, 'warn') as warn:
                     task.declare({'price': declared}).send(priced(value))
                 self.assertRegex(warn.call_args.args[1], ending)
 
@@ -116,7 +118,7 @@ class Followed(unittest.TestCase):
             assert plan is not None
             return plan
 
-        rules = widening.Widening(mock.Mock(transactions={}), mock.Mock(), mock.Mock(), has_upserts=True)
+        rules = StateConversions(mock.Mock(transactions={}), mock.Mock(), mock.Mock(), has_upserts=True)
         old = plan_with('INTEGER')
         accepted = [kind for kind in ('UBIGINT', 'DOUBLE', 'INTERVAL') if rules._keeps_keys(old, plan_with(kind))]
         self.assertEqual(accepted, ['UBIGINT', 'DOUBLE'])
@@ -180,9 +182,7 @@ class WiderTypes(unittest.TestCase):
     def needed(self, columns: dict[str, str], data: bytes, layout: Any = JSON_LINES) -> dict[str, str]:
         view = View(compile_query('FROM t', {'t': Table(columns, inferred=tuple(columns), is_open=True)}))
         self.addCleanup(view.close)
-        with self.assertRaises(NarrowTypes) as raised:
-            view.absorb('t', data, layout, guesses=Guesses(columns, is_open=True, is_csv=layout is not JSON_LINES))
-        return raised.exception.columns
+        return wanted_types(view, data, layout, columns)
 
     def test_each_column_of_a_batch_gets_the_narrowest_type_that_fits(self) -> None:
         cases = {
@@ -217,9 +217,7 @@ class WiderTypes(unittest.TestCase):
         view = View(compile_query('FROM t', {'t': Table(columns, True, time='time', late=0, inferred=guessed)}))
         self.addCleanup(view.close)
         data = b'1,x,2026-01-01,x,1\n1,1,never,x,1\n1.5,1,2026-01-01,1,x\n'
-        with self.assertRaises(NarrowTypes) as raised:
-            view.absorb('t', data, Csv(list(columns)), guesses=Guesses(guessed, is_csv=True))
-        self.assertEqual(raised.exception.columns, {'a': 'double', 'c': 'string'})
+        self.assertEqual(wanted_types(view, data, Csv(list(columns)), guessed), {'a': 'double', 'c': 'string'})
 
     def test_a_member_widens_before_its_object_becomes_json(self) -> None:
         columns = {'a': 'struct<n:int64,at:date>', 'b': 'list<int64>'}

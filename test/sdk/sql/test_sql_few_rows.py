@@ -6,11 +6,12 @@ import unittest
 from contextlib import closing
 from unittest import mock
 
-from rainstorm.sql.api import CHANGES, CSV_OBJECTS, JSON_LINES, Guesses, NarrowTypes, Table, View, compile_query
+from rainstorm.sql.api import CHANGES, CSV_OBJECTS, JSON_LINES, Table, View, compile_query
 from rainstorm.sql.duckdb import kept_plans
 from rainstorm.sql.read import few_results
 from rainstorm.sql.run import few_rows, growth
 from soak import scaled
+from wanted_types import wanted_types
 
 VALUES = {
     'int64': ['1', '-0', '"7"', '9223372036854775807', '9223372036854775808', '1.0', '"007"'],
@@ -113,9 +114,8 @@ class FewRows(unittest.TestCase):
         plan = compile_query('FROM t', {'t': Table({'id': 'int64'}, followed=True, is_open=True)})
         with closing(View(plan)) as view:
             for _ in range(few_rows.BATCHES_BEFORE_PLANNING + 1):
-                view.absorb('t', b'{"id": 1}\n', JSON_LINES, guesses=Guesses(is_open=True))
-            with self.assertRaises(NarrowTypes):
-                view.absorb('t', b'{"id": 1, "more": 2}\n', JSON_LINES, guesses=Guesses(is_open=True))
+                self.assertEqual(wanted_types(view, b'{"id": 1}\n', JSON_LINES), {})
+            self.assertEqual(wanted_types(view, b'{"id": 1, "more": 2}\n', JSON_LINES), {'more': 'int64'})
 
     @mock.patch.object(growth, 'GROWTH_MAX', 1 << 30)
     @mock.patch.object(kept_plans, 'LIGHT_SECONDS_MAX', 60)

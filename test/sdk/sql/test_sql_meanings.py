@@ -5,18 +5,21 @@ import unittest
 from collections import Counter
 from contextlib import closing
 from decimal import Decimal
+from functools import partial
 
 from rainstorm.sql.api import (
+    ALL_PLACES,
     CHANGES,
     FEWER_PLACES,
     JSON_LINES,
     Meaning,
-    NarrowTypes,
     SqlError,
     Table,
     View,
     compile_query,
+    verdict_on,
 )
+from wanted_types import wanted_types
 
 NUMERIC = Meaning('decimal', 'numeric').of_column('decimal')
 COLUMNS = {
@@ -33,7 +36,7 @@ COLUMNS = {
 
 def planned(sql):
     types, meanings = ({name: one[n] for name, one in COLUMNS.items()} for n in (0, 1))
-    return compile_query(sql, {'t': Table(types, meanings=meanings)})
+    return verdict_on(sql, {'t': Table(types, meanings=meanings)}, partial(compile_query, sql)).accepted_plan()
 
 
 def results(sql, **columns):
@@ -60,7 +63,8 @@ class Followed:
         return compile_query(self.sql, {'t': table})
 
     def put(self, key, number):
-        self.view.absorb('t', json.dumps({'op': 'u', 'after': {'id': key, 'n': number}}).encode() + b'\n', CHANGES)
+        change = json.dumps({'op': 'u', 'after': {'id': key, 'n': number}})
+        return wanted_types(self.view, f'{change}\n'.encode(), CHANGES)
 
     def flushed(self):
         self.view.flush()
@@ -112,8 +116,7 @@ class FewerPlaces(unittest.TestCase):
         query.put(1, '0.123456789')
         query.flushed()
         self.assertTrue(query.widen(FEWER_PLACES))
-        with self.assertRaises(NarrowTypes):
-            query.put(2, '0.1234567891')
+        self.assertEqual(query.put(2, '0.1234567891'), {'n': ALL_PLACES})
         with self.assertRaisesRegex(SqlError, 'as in n::DOUBLE'):
             query.put(2, 'NaN')
 
@@ -128,9 +131,8 @@ class Meanings(unittest.TestCase):
         self.assertEqual(list(planned('SELECT n, n + 1 FROM t').columns.values()), ['decimal(38,9)'] * 2)
 
     def test_a_result_that_overflows_asks_for_fewer_places_and_then_fails(self):
-        with self.assertRaises(NarrowTypes) as raised:
-            results('SELECT n * n FROM t', n=['"2000000000"'])
-        query = Followed(self, 'SELECT n * n FROM t', raised.exception.columns['n'])
+        self.assertEqual(Followed(self, 'SELECT n * n FROM t').put(1, '2000000000'), {'n': FEWER_PLACES})
+        query = Followed(self, 'SELECT n * n FROM t', FEWER_PLACES)
         with self.assertRaisesRegex(SqlError, 'too many digits'):
             query.put(1, '100000000000')
 
@@ -178,7 +180,7 @@ class Meanings(unittest.TestCase):
     def test_only_a_query_that_sorts_an_enum_needs_its_labels(self):
         self.assertEqual(results('SELECT e FROM t', e=['"new"']), ['{"e":"new"}'])
         self.assertEqual(results('SELECT max(e) AS e FROM t', e=['"{}"', '"small"']), ['{"e":"{}"}'])
-        with self.assertRaises(NarrowTypes):
+        with self.assertRaisesRegex(SqlError, '"new" does not fit the type size, as it was when the job began'):
             results('SELECT max(e) FROM t', e=['"new"'])
         with self.assertRaisesRegex(SqlError, "'huge' is not a value of the enum size"):
             planned("SELECT * FROM t WHERE e < 'huge'")

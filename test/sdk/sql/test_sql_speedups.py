@@ -10,9 +10,10 @@ from unittest import mock
 from rainstorm.sql.api import JSON_LINES, ColumnBlocks, Csv, Table, View, compile_query
 from rainstorm.sql.compile import aggregate_totals
 from rainstorm.sql.duckdb.database import Database
+from rainstorm.sql.infer.check import FixedTypes
 from rainstorm.sql.read import input_formats
 from rainstorm.sql.read.results import json_text
-from rainstorm.sql.run import guesses, intake, stores
+from rainstorm.sql.run import intake, stores
 from rainstorm.state.codec import Codec
 from rainstorm.state.store import Store
 
@@ -195,7 +196,7 @@ class Speedups(unittest.TestCase):
                     view.checkpoint()
                 self.assertEqual(*outcomes, text)
             usual = [b'{"v":{"n":7,"s":"a","in":{"x":2.5,"d":%b}}}\n' % long.encode()]
-            self.assertTrue(strict._intakes[0].insert_directly(usual, JSON_LINES, guesses.NO_GUESSES))
+            self.assertTrue(strict._intakes[0].insert_directly(usual, JSON_LINES, FixedTypes(strict._plan.inputs[0])))
 
     def test_a_null_line_is_rejected_while_blank_lines_and_empty_objects_are_not(self):
         plan = compile_query('FROM t', {'t': Table({'n': 'int64'}, True)})

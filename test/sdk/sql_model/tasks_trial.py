@@ -13,6 +13,7 @@ from local_process import LocalProcess
 from rainstorm.api import query as api
 from rainstorm.runtime.query.binding import Binding
 from rainstorm.runtime.query.schema import Schema
+from rainstorm.sql.api import TableTypes, from_source
 from rainstorm.sql.parts import part_view
 from rainstorm.sql.run import view
 from sql_model.job import MARKER, Job
@@ -39,7 +40,8 @@ class TasksTrial(Trial):
         self.script = SCRIPT.format(sql=self.sql, names=names, changing=changing)
         [query] = LocalProcess(self.script).worker.graph.steps
         followed = [name for name in names if self.modes[name] != 'bounded']
-        schemas = [Schema(table.form, table.name in followed, COLUMNS, ['id']) for table in query.tables]
+        types = from_source(TableTypes(), COLUMNS)
+        schemas = [Schema(table.form, table.name in followed, types, ['id']) for table in query.tables]
         stored = {'digest': query.digest, 'binding': Binding(schemas, self.plan).encode(), 'threads': 1}
         self.members = {'followed': followed, 'queries': {'sql': stored}}
         with ExitStack() as stack:

@@ -14,9 +14,17 @@ from base64 import b64decode, b64encode
 
 from ..._dataclass import dataclass, field, replace
 from ...graph.query import ROWS
-from ...sql.api import FIRST_EDITION, LATEST_EDITION, Handover, Narrowing, Plan
+from ...sql.api import (
+    FIRST_EDITION,
+    LATEST_EDITION,
+    Handover,
+    Plan,
+    policies,
+    stored_types,
+    with_guessed,
+)
 from .result_form import has_final_rows
-from .schema import NUMBER_TYPES, Choice, Schema
+from .schema import Schema
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -26,33 +34,29 @@ if TYPE_CHECKING:
 
 # These are stored in `guesses`.
 _LATER_MEMBERS = (
-    'guessed',
-    'wider',
-    'tried',
-    'empty',
+    *stored_types.LATER_FIELDS,
     'schema_id',
     'filename',
     'has_values',
     'has_old_rows',
-    'commas',
-    'named',
     'meanings',
 )
 # These are stored there only if they are set, because earlier releases refuse them.
-_OPTIONAL_MEMBERS = ('is_versioned', 'database', 'is_sequential', 'is_one_file', 'choices', 'floors')
+_OPTIONAL_MEMBERS = (
+    *stored_types.OPTIONAL_FIELDS,
+    'is_versioned',
+    'database',
+    'is_sequential',
+    'is_one_file',
+    'floors',
+)
 # These are stored beside the schemas, where earlier releases ignore them.
 _SEPARATE_MEMBERS = (
+    *stored_types.SEPARATE_FIELDS,
     'copied',
     'loaded',
     'quoted_nulls',
-    'narrowings',
-    'plain',
-    'kept_texts',
-    'word_texts',
     'output_formats',
-    'ordered',
-    'word_counts',
-    'is_sqlite',
 )
 
 
@@ -126,19 +130,18 @@ class Binding:
 
     def has_schemas(self, schemas: Sequence[Schema]) -> bool:
         """The order of the columns counts, because it is that of `SELECT *`."""
-        return json.dumps([*map(vars, self.schemas)]) == json.dumps([*map(vars, schemas)])
+        return json.dumps([*map(_fields_of, self.schemas)]) == json.dumps([*map(_fields_of, schemas)])
 
     def encode(self) -> str:
         """As text, because JavaScript would reorder the names of columns that look like numbers."""
-        schemas = [dict(vars(schema)) for schema in self.schemas]
+        schemas = list(map(_fields_of, self.schemas))
         guesses = []
         separate: dict[str, list[object]] = {name: [] for name in _SEPARATE_MEMBERS}
         for schema in schemas:
             later = {name: schema.pop(name) for name in _LATER_MEMBERS}
-            del schema['sampled_lines']
             for name in _OPTIONAL_MEMBERS:
                 value = schema.pop(name)
-                is_default = value is getattr(Schema, name)
+                is_default = value is getattr(Schema, name, None)
                 if not is_default:
                     later[name] = value
             guesses.append(later)
@@ -177,29 +180,25 @@ class Binding:
         return Binding(schemas, plan, **others)
 
 
+def _fields_of(schema: Schema) -> dict[str, Any]:
+    fields = dict(vars(schema))
+    return {**stored_types.encode_types(fields.pop('types')), **fields}
+
+
 def _decode_schemas(data: Mapping[str, Any]) -> list[Schema]:
     """Gathers the fields of each schema from the three places."""
     schemas = []
-    for side, fields in enumerate(data['schemas']):
-        if data.get('guesses'):
-            later = data['guesses'][side]
-        else:  # earlier releases stored only whether the columns are from a sample
-            later = {'guessed': list(fields['columns'] or ()) if fields['is_inferred'] else []}
-        schema = Schema(**fields, **later)
-        for name in _SEPARATE_MEMBERS:
-            if name in data:
-                setattr(schema, name, data[name][side])
-        # JSON has turned these named tuples into lists.
-        if schema.choices:
-            schema.choices = {name: Choice(*choice) for name, choice in schema.choices.items()}
-        schema.narrowings = [Narrowing(*narrowing) for narrowing in schema.narrowings]
-        schemas.append(schema)
+    own = vars(Schema(ROWS, followed=False))
+    for side, original in enumerate(data['schemas']):
+        later = data['guesses'][side] if data.get('guesses') else {}
+        fields = {**original, **later, **{name: data[name][side] for name in _SEPARATE_MEMBERS if name in data}}
+        types = stored_types.decode_types(fields)
+        schemas.append(Schema(types=types, **{name: value for name, value in fields.items() if name in own}))
     return schemas
 
 
 def _distrust_numbers(schemas: Sequence[Schema], plan: Plan) -> None:
-    """Earlier releases took the types of a folder's first Parquet file for declared, and cast other files to them."""
     for schema, table in zip(schemas, plan.inputs):
         if schema.columns and schema.form == ROWS and not schema.is_inferred:
-            own = [name for name, kind in table.columns.items() if kind == schema.columns.get(name)]
-            schema.guessed = table.inferred = [name for name in own if NUMBER_TYPES.fullmatch(table.columns[name])]
+            table.inferred = policies.unchecked_numbers(schema.types, table)
+            schema.types = with_guessed(schema.types, table.inferred)

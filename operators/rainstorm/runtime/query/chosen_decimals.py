@@ -10,9 +10,8 @@ reader leaves its findings in the dialect (`formats/mixed_decimals.py`).
 from __future__ import annotations
 
 from ...graph.nodes import Source
-from ...sql.api import cast_columns, outline_of
+from ...sql.api import NUMBER_TYPES, cast_columns, outline_of
 from ..context import UnsupportedError
-from .schema import NUMBER_TYPES
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -37,7 +36,7 @@ def decimal_uses(node: Query, binding: Binding, side: int) -> dict[str, str]:
             types.update(spec.columns)
     used = binding.plan.used.get(table.name, ()) if binding.plan else outline_of(node.text).column_names
     numbers = [name for name, kind in types.items() if NUMBER_TYPES.fullmatch(kind)]
-    numbers += [*schema.ordered, *schema.wider, *cast_columns(node.text, tuple(used))]
+    numbers += [*schema.types.orders, *schema.types.changed, *cast_columns(node.text, tuple(used))]
     lowered = set(map(str.lower, numbers))
     return {name: 'number' if name in lowered else 'any' for name in map(str.lower, used)}
 

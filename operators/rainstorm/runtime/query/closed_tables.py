@@ -22,7 +22,6 @@ _FACTS = (
     'form',
     'followed',
     'key',
-    'is_csv',
     'is_partitioned',
     'filename',
     'has_old_rows',
@@ -48,7 +47,10 @@ def closed_schema(table: TableInput, schema: Schema, own_types: Mapping[str, str
     if schema.filename == '':
         columns[FILENAME] = 'string'
     facts = {name: getattr(schema, name) for name in _FACTS}
-    return Schema(**facts, columns=columns, has_values=table.has_values)
+    closed = Schema(**facts, has_values=table.has_values)
+    closed.take_dialect(is_csv=schema.is_csv)
+    closed.take_columns(columns)
+    return closed
 
 
 def close_inputs(node: Query, schemas: Sequence[Schema], plan: Plan) -> None:

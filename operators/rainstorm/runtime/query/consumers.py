@@ -15,7 +15,7 @@ from ...graph.time import Timed
 from ...sql.api import find_tables
 from ..operator import Operator, StatefulOperator
 from ..sinks import LineSink
-from .planning import TIME_TYPES
+from .compiler_tables import TIME_TYPES
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

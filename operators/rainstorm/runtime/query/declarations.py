@@ -7,6 +7,7 @@ overrides the table's `Schema`. The other types may be *guessed* from the first 
 from __future__ import annotations
 
 from ...sql.api import (
+    DECLARED,
     column_of_path,
     default_alias,
     sql_type,
@@ -23,19 +24,26 @@ if TYPE_CHECKING:
 
 def guessed_columns(node: Query, table: TableInput, schema: Schema) -> set[str]:
     """The columns that may widen. Those whose types the user has declared do not."""
-    return set(schema.guessed).difference(declared_types(node, table, schema))
+    return set(schema.types.guessed).difference(declared_types(node, table, schema))
+
+
+def type_rules(node: Query, table: TableInput, schema: Schema) -> dict[str, str]:
+    """The name of the rule behind the type of each column."""
+    rules = {name: column.rule for name, column in schema.types.columns.items()}
+    return rules | dict.fromkeys(declared_types(node, table, schema), DECLARED)
 
 
 def guessed_types(node: Query, binding: Binding) -> dict[str, list[tuple[str, str]]]:
-    """The guessed types, written as the user would declare them: `{'guessedTypes': [('price', 'BIGINT')]}`, or `{}`."""
+    """The `guessedTypes` as the user would declare them, as in `[('price', 'BIGINT')]`, and their `typeRules`."""
     aliases = [default_alias(table.name) for table in node.tables]
     declarations: dict[str, str] = {}
+    rules: dict[str, str] = {}
     planned_types = {spec.name: spec.columns for spec in binding.plan.inputs} if binding.plan else {}
     for table, schema, alias in zip(node.tables, binding.schemas, aliases):
         # An empty column takes the type of its first values, which a declaration would prevent.
-        guessed = guessed_columns(node, table, schema).difference(schema.empty)
+        guessed = guessed_columns(node, table, schema).difference(schema.types.empty)
         # The query may need another type than text for a member without values.
-        with_empty_members = {column_of_path(path) for path in schema.empty}
+        with_empty_members = {column_of_path(path) for path in schema.types.empty}
         planned = planned_types.get(table.name, {})
         qualifier = alias if aliases.count(alias) == 1 else table.name
         prefix = f'{qualifier}.' if len(node.tables) > 1 else ''
@@ -43,7 +51,8 @@ def guessed_types(node: Query, binding: Binding) -> dict[str, list[tuple[str, st
             if column in guessed:
                 shown = planned.get(column, kind) if column in with_empty_members else kind
                 declarations[prefix + column] = sql_type(shown)
-    return {'guessedTypes': list(declarations.items())} if declarations else {}
+                rules[prefix + column] = schema.types.columns[column].rule
+    return {'guessedTypes': list(declarations.items()), 'typeRules': list(rules.items())} if declarations else {}
 
 
 def types_of_unguessed(node: Query, stored: Binding) -> dict[str, str]:
@@ -93,7 +102,7 @@ def columns_with_empty_strings(
         return frozenset(name for name, kind in types.items() if kind == 'string')
     if not schema.loaded:
         return frozenset()
-    undecided = set(schema.empty).difference(declared_types(node, table, schema))
+    undecided = set(schema.types.empty).difference(declared_types(node, table, schema))
     return frozenset(name for name in schema.loaded if types.get(name) == 'string' and name not in undecided)
 
 

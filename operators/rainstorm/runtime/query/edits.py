@@ -130,7 +130,7 @@ class Edits:
         # A column without values usually takes the type of its first ones. A fixed column must keep its type (4).
         for side in range(len(binding.schemas)):
             empty = state.empty_paths(side, self.fixed_columns(side))
-            state.note_absorbed(side, empty, has_values=True)
+            state.keep_types(side, empty)
         for number, change in enumerate(transition.outputs):
             if change.action == DROPPED:
                 self._forget_keys(number)

@@ -12,7 +12,7 @@ from time import time_ns
 
 from ..._errors import NarrowTypesError
 from ...graph.view_uses import view_uses
-from ...sql.api import DataError, NarrowTypes, View, compile_query, outline_of, outputs_of_statement
+from ...sql.api import DataError, View, compile_query, outline_of, outputs_of_statement
 from .planning import tables_of
 
 TYPE_CHECKING = False
@@ -69,7 +69,7 @@ def views_failing_batch(node: Query, binding: Binding, table: str, blocks: list[
         with closing(View(compile_query(expansion.script_of(name), tables, (), node.time_zone))) as view:
             try:
                 return bool(view.absorb(table, blocks, layout).rejected)
-            except (DataError, NarrowTypes):
+            except DataError:
                 return True
 
     return [name for name in readers if fails(name)] or readers

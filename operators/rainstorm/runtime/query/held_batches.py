@@ -7,8 +7,7 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from ...sql.api import NOT_GIVEN, merged_given
-from .schema import SAMPLE_BYTES
+from ...sql.api import NOT_GIVEN, SAMPLE_BYTES, merged_given
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

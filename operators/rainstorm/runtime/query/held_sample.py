@@ -6,16 +6,16 @@ from functools import reduce
 
 from ...graph.nodes import Source
 from ...graph.query import ROWS, Query
-from ...sql.api import NOT_GIVEN, merged_given
+from ...sql.api import NOT_GIVEN, SAMPLE_BYTES, merged_given
 from .held_batches import HeldBatch
 from .python_values import spelled_lines
-from .schema import SAMPLE_BYTES, Schema
+from .schema import Schema
 
 
 def sample_held(node: Query, side: int, schema: Schema, held: list[HeldBatch], has_ended: bool) -> bool:
     """Fills in the `schema` of table number `side`. Returns False if that needs more records."""
     data = b''.join(batch.lines for batch in held)
-    schema.is_csv = any(batch.is_csv for batch in held)
+    schema.take_dialect(is_csv=any(batch.is_csv for batch in held))
     declared: dict[str, str] = {}
     for batch in held:
         declared.update(batch.declared_types)

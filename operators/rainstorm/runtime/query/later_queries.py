@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from ..._dataclass import replace
 from ...graph.query import Query
-from ...sql.api import SqlError, TableUses
+from ...sql.api import SqlError
 from .binding import Binding
-from .planning import compile_known
+from .planning import known_verdict
 from .schema import Schema
 
 TYPE_CHECKING = False
@@ -44,13 +44,8 @@ class LaterQueries:
 
         return LaterQueries(context.graph, node, schemas_of)
 
-    def mixed_uses(self) -> list[TableUses]:
-        """For each table, how the query and its readers use values that are text or JSON."""
-        texts = [query.text for query in (self._node, *self.readers)]
-        return [TableUses(texts, table.name) for table in self._node.tables]
-
-    def check(self, plan: Plan) -> None:
-        """Raises SqlError if one of them is invalid after this plan."""
+    def error_after(self, plan: Plan) -> SqlError | None:
+        """Why one of them would be invalid after this plan."""
         plans: dict[object, Plan | None] = {self._node: plan}
         for reader in self.readers:
             if reader not in self._schemas:
@@ -59,11 +54,8 @@ class LaterQueries:
             for table, schema in zip(reader.tables, schemas):
                 if earlier := plans.get(table.origin):
                     schema.follow(earlier)
-            plans[reader] = compile_known(reader, schemas)
-
-    def accept(self, plan: Plan) -> bool:
-        try:
-            self.check(plan)
-        except SqlError:
-            return False
-        return True
+            verdict = known_verdict(reader, schemas)
+            if verdict and verdict.error:
+                return verdict.error
+            plans[reader] = verdict.plan if verdict else None
+        return None

@@ -1,80 +1,183 @@
 """Compiles a query over the schemas of its tables and the user's declarations.
 
-A `Schema` has what a source or a sample says about a table. This module combines it with the user's options, such as
-`types=` and the keys, into the `Table` that the SQL compiler takes. `compile_known` is for submission, when some tables
-may have no rows yet. `compile_final` is for when nothing more can be learned.
+`choose_types` is for the first plan, whose types the samples may leave open (`sql/infer`). The others keep the types in
+the schemas: `compile_known` is for when some tables may have no rows yet, and `compile_final` for when nothing more can
+be learned.
 """
 
 from __future__ import annotations
 
 import re
 
-from ...formats.data_types import parse_type
-from ...graph.query import CHANGES, OPTIONS, ROWS
-from ...graph.refusals import about_table, located_warning
+from ..._dataclass import replace
+from ...graph.nodes import Map
+from ...graph.query import OPTIONS
+from ...graph.refusals import located_warning
 from ...sql.api import (
-    COMMAS,
-    COMMAS_IN_TEXT,
-    COMMAS_OR_LISTS,
     LATEST_EDITION,
-    SKIP,
-    Meaning,
+    Accepts,
     Place,
     Plan,
-    Spelling,
+    QueryTable,
     SqlError,
     Table,
-    column_of_path,
+    TableTypes,
+    TableUses,
+    Verdict,
+    choose,
     compile_query,
     default_alias,
-    is_number,
-    json_meanings,
     outline_of,
+    policies,
+    postponed,
+    with_changes,
 )
 from .closed_tables import close_inputs
-from .declarations import declared_column, declared_types, spelled_column, table_columns
-from .followed_views import view_tables
-from .passed_time import lost_time_warnings, passed_floors
+from .compiler_tables import compiler_tables
+from .declarations import declared_column, declared_types, guessed_columns, spelled_column, table_columns
+from .passed_time import lost_time_warnings
 from .result_form import check_form, compile_in_form
-from .schema import DIGITS, NUMBER_TYPES, Schema
+from .schema import Schema
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Collection, Mapping, Sequence
 
     from ...graph.query import Query, TableInput
+    from .later_queries import LaterQueries
 
-TIME_TYPES = ('timestamp', 'timestamp_ns', 'timestamptz', 'timestamptz_ns', 'date')
 # Stands for the columns that `types=` does not name.
 UNDECLARED = 'a column that is not in types'
 
 
+class QueryQuestion:
+    """The `Question` of a query. `like` is its running plan.
+
+    A table without a sample has only the columns in `types=`, and those in `extra`. With `extra`, even if that is
+    empty, more columns may follow, so the declarations are not checked.
+    """
+
+    def __init__(
+        self,
+        node: Query,
+        schemas: Sequence[Schema],
+        later: LaterQueries | None = None,
+        like: Plan | None = None,
+        extra: dict[str, str] | None = None,
+    ) -> None:
+        self._node = node
+        self._schemas = schemas
+        self._later = later
+        self._like = like
+        self._extra = extra
+        readers = later.readers if later else []
+        texts = [query.text for query in (node, *readers)]
+        self.sql = node.text
+        self.option = OPTIONS['types']
+        self.has_readers = bool(readers)
+        self.tables: Sequence[QueryTable] = [
+            QueryTable(
+                name=table.name,
+                types=schema.types,
+                declared=declared_types(node, table, schema),
+                uses=TableUses(texts, table.name),
+                is_followed=schema.followed,
+                time=table.time,
+                output_formats=schema.output_formats,
+            )
+            for table, schema in zip(node.tables, schemas)
+        ]
+
+    def inputs(self, types: Sequence[TableTypes]) -> Mapping[str, Table]:
+        return compiler_tables(self._node, self._with_types(types), self._extra or {})
+
+    def compile(self, types: Sequence[TableTypes], inputs: Mapping[str, Table]) -> Plan:
+        compile_plan = _compile_checked if self._extra is None else _compile
+        return compile_plan(self._node, self._with_types(types), inputs, self._like)
+
+    def reader_error(self, plan: Plan) -> SqlError | None:
+        return self._later.error_after(plan) if self._later else None
+
+    def _with_types(self, types: Sequence[TableTypes]) -> list[Schema]:
+        return [replace(schema, types=own) for schema, own in zip(self._schemas, types)]
+
+
+def choose_types(
+    node: Query, schemas: Sequence[Schema], later: LaterQueries, virtual: Collection[str] = (), is_final: bool = False
+) -> Verdict:
+    """Leaves the chosen types in `schemas`. The verdict has neither a plan nor an error if it needs unknown columns."""
+    for schema in schemas:
+        if schema.types.plain and not schema.is_csv and node.result_readers:
+            schema.output_formats = node.result_readers.formats()
+    question = QueryQuestion(node, schemas, later, extra=None if is_final else _extra_columns(schemas))
+    verdict = choose(question, virtual) if is_final or _has_enough_columns(node, schemas) else postponed(question)
+    if verdict.error is None:
+        for schema, types in zip(schemas, verdict.types):
+            schema.types = types
+    return verdict
+
+
+def compile_sampled(node: Query, schemas: Sequence[Schema], later: LaterQueries) -> Plan:
+    """Compiles a query whose tables were sampled while the job ran. Raises SqlError."""
+    plan = choose_types(node, schemas, later, is_final=True).accepted_plan()
+    doubles = []
+    for table, schema in zip(node.tables, schemas):
+        guessed = guessed_columns(node, table, schema) if isinstance(table.origin, Map) else ()
+        doubles.append(policies.decimals_as_doubles(schema.types, guessed))
+    if not (any(doubles) and node.result_readers and node.result_readers.need_floats(plan)):
+        return plan
+    for schema, changes in zip(schemas, doubles):
+        schema.types = with_changes(schema.types, changes)
+    return compile_final(node, schemas)
+
+
+def known_verdict(node: Query, schemas: Sequence[Schema]) -> Verdict | None:
+    """None if it depends on columns that are still unknown."""
+    if not _has_enough_columns(node, schemas):
+        return None
+    return Accepts(QueryQuestion(node, schemas, extra=_extra_columns(schemas)))()
+
+
 def compile_known(node: Query, schemas: Sequence[Schema]) -> Plan | None:
-    """The plan, if it does not depend on columns that are still unknown. Raises SqlError."""
-    unknown = [table for table, schema in zip(node.tables, schemas) if schema.columns is None]
-    if not unknown:
-        return compile_final(node, schemas)
-    if not all(table.types or node.types for table in unknown):
-        return None
-    if any(table.name in outline_of(node.text).takes_time and not table.time for table in unknown):
-        return None  # only the plan of the earlier query has that time
-    # The declared columns suffice unless the query would read a further one, as `SELECT *` does.
-    try:
-        probe = _compile(node, schemas, {UNDECLARED: 'string'})
-    except SqlError:
-        return None  # if the query is at fault, the error returns once the columns are known
-    if any(UNDECLARED in columns for columns in probe.used.values()):
-        return None
-    return _compile(node, schemas, {})
+    """Raises SqlError."""
+    verdict = known_verdict(node, schemas)
+    return verdict.accepted_plan() if verdict else None
 
 
 def compile_final(node: Query, schemas: Sequence[Schema], like: Plan | None = None) -> Plan:
-    """A table without a sample has only the columns in `types=`. `like` is the running plan. Raises SqlError."""
+    """Raises SqlError."""
+    return Accepts(QueryQuestion(node, schemas, like=like))().accepted_plan()
+
+
+def tables_of(node: Query, schemas: Sequence[Schema]) -> Mapping[str, Table]:
+    """The tables with which the query compiles."""
+    return Accepts(QueryQuestion(node, schemas, extra={})).final_inputs()
+
+
+def _extra_columns(schemas: Sequence[Schema]) -> dict[str, str] | None:
+    return {} if any(schema.columns is None for schema in schemas) else None
+
+
+def _has_enough_columns(node: Query, schemas: Sequence[Schema]) -> bool:
+    unknown = [table for table, schema in zip(node.tables, schemas) if schema.columns is None]
+    if not unknown:
+        return True
+    if not all(table.types or node.types for table in unknown):
+        return False
+    if any(table.name in outline_of(node.text).takes_time and not table.time for table in unknown):
+        return False  # only the plan of the earlier query has that time
+    # The declared columns suffice unless the query would read a further one, as `SELECT *` does.
+    # If the query is at fault, its error returns once the columns are known.
+    probe = Accepts(QueryQuestion(node, schemas, extra={UNDECLARED: 'string'}))().plan
+    return probe is not None and not any(UNDECLARED in columns for columns in probe.used.values())
+
+
+def _compile_checked(node: Query, schemas: Sequence[Schema], inputs: Mapping[str, Table], like: Plan | None) -> Plan:
     tables = list(zip(node.tables, schemas))
     for name in node.types:
         if not any(declared_column(name, table, schema) for table, schema in tables):
             raise _unknown_column_error(node, schemas, name)
-    plan = _compile(node, schemas, {}, like)
+    plan = _compile(node, schemas, inputs, like)
     for table, schema in tables:
         for name in declared_types(node, table, schema):
             if schema.columns is not None and name not in (*schema.columns, *plan.used[table.name]):
@@ -112,17 +215,7 @@ def _unknown_column_error(node: Query, schemas: Sequence[Schema], name: str) -> 
     return SqlError(f'{problem}{remedy} ({OPTIONS["types"]})')
 
 
-def tables_of(node: Query, schemas: Sequence[Schema], extra: dict[str, str] | None = None) -> dict[str, Table]:
-    """The tables as the compiler gets them. Those without a sample also have the columns `extra`."""
-    tables = {}
-    for table, schema in zip(node.tables, schemas):
-        with about_table(table.name):
-            tables[table.name] = _table(node, table, schema, extra or {})
-    return {**tables, **view_tables(node)}
-
-
-def _compile(node: Query, schemas: Sequence[Schema], extra: dict[str, str], like: Plan | None = None) -> Plan:
-    tables = tables_of(node, schemas, extra)
+def _compile(node: Query, schemas: Sequence[Schema], tables: Mapping[str, Table], like: Plan | None) -> Plan:
     edition = LATEST_EDITION if node.stored_edition is None else node.stored_edition
 
     def compile_plan(prefers_changes: bool) -> Plan:
@@ -139,98 +232,3 @@ def _compile(node: Query, schemas: Sequence[Schema], extra: dict[str, str], like
         if table_input.name in clocked:
             table_input.late = None  # its clock supplies the watermark
     return plan
-
-
-def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]) -> Table:
-    columns = dict(table_columns(node, table, schema))
-    if schema.columns is None:
-        columns.update(extra)
-    key = tuple(spelled_column(name, schema) or name for name in table.key or schema.key)
-    changing = schema.form != ROWS or bool(table.key)
-    if changing:
-        _check_changing(table, schema, key)
-    declared = declared_types(node, table, schema)
-    inferred = tuple(name for name in columns if name not in declared)
-    guessed = tuple(name for name in inferred if schema.is_inferred or _may_round(schema, name))
-    has_event_time = not changing and columns.get(table.time or '') in TIME_TYPES
-    commas, lists = _comma_columns(schema, declared)
-    found = Table(
-        {**columns, **dict.fromkeys(lists, 'string')},
-        followed=schema.followed,
-        key=key,
-        changing=changing,
-        has_null_keys=schema.has_old_rows and bool(schema.key) and not table.key,
-        time=table.time if has_event_time else None,
-        inferred=guessed,
-        doubts={path: example for path, example in schema.doubts.items() if column_of_path(path) in inferred},
-        is_open=schema.columns is not None and not table.listed_columns,
-        filename=schema.filename,
-        spelling=_spelling(table, schema, columns, commas),
-        lists={name: columns[name] for name in lists},
-        meanings=_meanings(schema, columns, inferred),
-        is_versioned=schema.is_versioned,
-        database=schema.database,
-        has_commits=schema.database is not None and table.is_direct,
-        is_sequential=schema.is_sequential,
-        is_postgres=str(getattr(table.origin, 'path', '')).startswith(('postgres://', 'postgresql://')),
-        not_null=table.not_null,
-        floors=passed_floors(node, table, schema, columns),
-        mixable=tuple(filter(schema.mixable.__contains__, guessed)),
-        ordered=schema.ordered,
-    )
-    return found.as_inserts(SKIP) if table.takes_inserts and changing else found
-
-
-def _check_changing(table: TableInput, schema: Schema, key: Sequence[str]) -> None:
-    """To apply an update or a delete, the query needs a key or the old row, unless it takes only the inserts."""
-    if table.takes_inserts and schema.form != CHANGES:
-        raise SqlError(f'inserts := true needs changes, but the records of {table.name} replace rows. Remove its key.')
-    if not (key or schema.has_old_rows or table.takes_inserts):
-        remedy = f'Add one, or name unique columns with {OPTIONS["keys"]}.'
-        raise SqlError(f'{table.name} changes, but has no primary key. {remedy}')
-
-
-def _spelling(table: TableInput, schema: Schema, columns: Mapping[str, str], commas: list[str]) -> Spelling:
-    """How the table writes numbers and dates. `commas` are the columns with decimal commas."""
-    spelling = schema.spelling(table.spelling).copy()
-    if schema.commas is not None:
-        unsure = [name for name in commas if schema.commas[name] == COMMAS_IN_TEXT and not schema.are_commas_usual]
-        spelling.update({'commas': commas, 'cast': [], 'unsure': unsure})
-    if digits := [name for name, kind in schema.copied.items() if kind == DIGITS and columns[name] == 'string']:
-        spelling['digits'] = digits
-    return spelling
-
-
-def _meanings(schema: Schema, columns: Mapping[str, str], inferred: Sequence[str]) -> dict[str, Meaning]:
-    """The PostgreSQL types behind the columns, such as enums and numeric. A declared type overrides them."""
-    meanings = {}
-    for name, fields in schema.meanings.items():
-        meaning = Meaning.from_json(fields)
-        if name in inferred:
-            meanings[name] = meaning.of_column(columns[name]).widened(schema.wider.get(name))
-        elif meaning.is_marked and name in columns:
-            meanings.update(json_meanings({name: columns[name]}))
-    return meanings
-
-
-def _comma_columns(schema: Schema, declared: Mapping[str, str]) -> tuple[list[str], list[str]]:
-    """The columns with decimal commas, and the columns in which 1,5 may be a list, so that the query must decide."""
-    commas = list[str]()
-    lists = list[str]()
-    for name, kind in (schema.commas or {}).items():
-        if kind == COMMAS_IN_TEXT:
-            commas.append(name)
-        elif name not in declared and kind == COMMAS:
-            commas.append(name)
-        elif name not in declared:
-            lists.append(name)
-        elif kind in (COMMAS, COMMAS_OR_LISTS) and is_number(parse_type(declared[name])):
-            commas.append(name)
-    return commas, lists
-
-
-def _may_round(schema: Schema, name: str) -> bool:
-    """Whether a numeric type came from the first Parquet file, so that later files need the checks of a guess."""
-    kind = (schema.columns or {}).get(name, '')
-    is_numeric = 'double' in kind or bool(NUMBER_TYPES.fullmatch(kind))
-    return schema.schema_id is None and name in schema.guessed and is_numeric

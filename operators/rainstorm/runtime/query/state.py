@@ -18,7 +18,19 @@ import os
 import weakref
 from time import monotonic
 
-from ...sql.api import Handover, PartView, column_of_path, holds_calls, watchable_columns
+from ...sql.api import (
+    FILLED,
+    Handover,
+    PartView,
+    Profiles,
+    column_of_path,
+    having,
+    holds_calls,
+    marked,
+    policies,
+    stored_types,
+    watchable_columns,
+)
 from ...state.store import IncompatibleJobError, IncompatibleStateError, StepState
 from ..query_state import ViewChange
 from .binding import Binding
@@ -102,15 +114,11 @@ class ViewState(StepState):
             self._view = None
             self._unrestored = bytearray()
 
-    def convert(self, wider: Binding) -> bool:
-        """Continue with a plan of which `can_convert` approves. False if a stored value would not survive that."""
-        assert wider.plan is not None
-        if not (self.may_convert and self.view.can_become(wider.plan)):
-            return False
+    def convert(self, wider: Binding) -> None:
+        """Continue with a plan of which `StateConversions` approves."""
         if self.store.is_logged:
             self._conversions.append(ViewChange({**self._view_changes(), 'widened': wider.encode()}))
         self._become(wider)
-        return True
 
     def replace_plan(self, binding: Binding, origins: Mapping[str, str]) -> None:
         """Continue with another plan, whose stores in `origins` get the rows of these stores of the present one."""
@@ -160,39 +168,30 @@ class ViewState(StepState):
         if (probes := self.view.repeat_probes(stored)) != stored:
             self.task.put('probes', probes)
 
-    def empty_paths(self, side: int, guessed: Collection[str]) -> dict[str, bool]:
-        """The columns and members of a table that have had no value, each with whether it has had a marker like NA."""
-        has_values = self.task.data.get('empty columns', {}).get(side, {})  # see `note_absorbed`
-        empty = {}
-        for path in self.binding.schemas[side].empty:
-            if column_of_path(path) in guessed and not has_values.get(path):
-                empty[path] = path in has_values
-        return empty
+    def profiles(self, side: int) -> Profiles:
+        """What the batches of a table have shown, as far as a recovery needs it."""
+        return stored_types.decode_task_profiles(self.task.data, side, self.binding.schemas[side].types)
 
-    def paths_needing_text(self, side: int) -> tuple[str, ...]:
-        """The paths that were empty, and stay text because of the query, as in `coalesce(code, '-')`."""
-        return tuple(self.task.data.get(f'needs text {side}', ()))
+    def learn(self, side: int, profiles: Profiles) -> None:
+        for name, value in stored_types.encode_task_profiles(self.task.data, side, profiles).items():
+            self.task.put(name, value)
 
-    def note_needs_text(self, side: int, paths: Collection[str]) -> None:
-        self.task.put(f'needs text {side}', (*self.paths_needing_text(side), *paths))
+    def empty_paths(self, side: int, columns: Collection[str]) -> list[str]:
+        """The paths in these columns of a table that have had no value."""
+        filled = dict(having(self.profiles(side), FILLED))
+        empty = self.binding.schemas[side].types.empty
+        return [path for path in empty if column_of_path(path) in columns and path not in filled]
 
-    def note_absorbed(self, side: int, paths: Collection[str], has_values: bool) -> None:
-        """These paths, which were empty in the sample, get values in their present type, or else markers such as NA."""
-        if paths:
-            known = self.task.data.get('empty columns', {})
-            of_table = {**known.get(side, {}), **dict.fromkeys(paths, has_values)}
-            self.task.put('empty columns', {**known, side: of_table})
+    def keep_types(self, side: int, paths: Collection[str]) -> None:
+        """These paths, which were empty in the sample, keep their present types for good."""
+        self.learn(side, marked(paths, FILLED))
 
     def as_written(self, side: int, table: str) -> set[str]:
-        """The columns whose original text can be restored from the state, because no value was spelled like +7.
-
-        Earlier releases did not watch for such values, so no column qualifies if one of them has stored rows.
-        """
+        """The columns whose original text can be restored from the state, because no value was spelled like +7."""
         assert self.binding.plan is not None
         inputs = {spec.name: spec for spec in self.binding.plan.inputs}
         if 'respelled' not in self.task.data:
-            unknown = {name: list(spec.columns) for name, spec in inputs.items()} if self.view.state_rows else {}
-            self.task.put('respelled', unknown)
+            self.task.put('respelled', policies.unwatched_columns(self.binding.plan, self.view.state_rows > 0))
         watchable = watchable_columns(inputs[table], self.binding.schemas[side].followed)
         return set(watchable).difference(self.task.data['respelled'].get(table, ()))
 

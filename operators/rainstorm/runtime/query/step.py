@@ -40,11 +40,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping
     from typing import Any
 
-    from ...sql.api import Guesses
+    from ...sql.api import RunningTable
     from ..context import Context, Input
     from .applied import AppliedResults
     from .edits import Edits
-    from .late_objects import LateObjects
+    from .type_changes import TypeChanges
 
 # How long results may be postponed while batches keep coming.
 FLUSH_SECONDS = 0.05
@@ -92,11 +92,11 @@ class QueryOperator(QueryTables):
         """Call this when the columns of the results change, or their types."""
         self._results = None
 
-    def _widening(self) -> LateObjects:
-        from .late_objects import LateObjects
+    def _type_changes(self) -> TypeChanges:
+        from .type_changes import TypeChanges
 
         self.forget_results()
-        return LateObjects(self.context, self.node, self.state, self._has_upserts() or bool(self.applied))
+        return TypeChanges(self.context, self.node, self.state, self._has_upserts() or bool(self.applied))
 
     def _has_upserts(self) -> bool:
         for output in output_operators(self).values():
@@ -105,13 +105,13 @@ class QueryOperator(QueryTables):
                     return True
         return False
 
-    def spelled(self, side: int, data: bytes, guesses: Guesses) -> bytes:
+    def spelled(self, side: int, data: bytes, table: RunningTable) -> bytes:
         """It also checks the arrays that the query only copies, because the view does not know where those go."""
         spec = self._spec(side)
         if any(meaning.is_copied for meaning in spec.meanings.values()) and keeps_arrays(self):
             with refusing():
                 read_marks(spec, [data], keeps_arrays=True)
-        return super().spelled(side, data, guesses)
+        return super().spelled(side, data, table)
 
     def advance(self, side: int, watermark: int) -> None:
         self.absorb_queues()

@@ -21,7 +21,7 @@ from ...graph.graph import reachable
 from ...graph.nodes import Sink
 from ...graph.query import ROWS, Query, QueryOutput, TableClock
 from ...graph.time import Timed
-from ...sql.api import Guesses, Split, find_tables, outline_of, undeclared_times
+from ...sql.api import Split, TypeCheck, find_tables, outline_of, undeclared_times
 from ..chunk import FOREVER, NEVER, Chunk
 from ..clock import Clock
 from ..context import UnsupportedError
@@ -269,8 +269,8 @@ class QueryClock(Clock):
             else:
                 rows = rows_of(chunk.values, table, ROWS, is_csv, query.columns(side))
 
-                def read_times(guesses: Guesses) -> list[tuple[int, int]]:
-                    return query.state.view.event_times(table.name, query.spelled(side, rows.data, guesses), guesses)
+                def read_times(check: TypeCheck) -> list[tuple[int, int]]:
+                    return query.state.view.event_times(table.name, query.spelled(side, rows.data, check.table), check)
 
                 times = query.widening(side, read_times, rows.given)
         return {rows.picks[line]: time for line, time in times}

@@ -28,6 +28,7 @@ from ...sql.api import (
     GROUP_FILES,
     GUARDED_ROWS,
     JSON_LINES,
+    SAMPLE_BYTES,
     ColumnBlocks,
     CopyText,
     Format,
@@ -46,11 +47,10 @@ from .later_queries import LaterQueries
 from .marked_records import marked_records
 from .originals import Original, RowError, describing
 from .plain_csv import csv_format, plain_csv
+from .planning import compile_sampled
 from .queue import Queue, QueuedBatch
 from .rows import Rows, as_columns, is_plain_json, rows_of, values_of
-from .schema import SAMPLE_BYTES
 from .state import ViewState
-from .type_choices import compile_sampled
 from .typed_tables import refusing
 from .view_feeder import ViewFeeder
 
@@ -303,7 +303,7 @@ class QueryTables(ViewFeeder):
         is_listed_step = table.listed_columns and not isinstance(table.origin, Source)
         if (schema.columns is None or is_listed_step) and records:
             source_format = getattr(table.origin, 'form', None)
-            schema.is_csv = isinstance(records[0], Row) and not getattr(source_format, 'typed', False)
+            schema.take_dialect(is_csv=isinstance(records[0], Row) and not getattr(source_format, 'typed', False))
         if self.context.is_retried and schema.is_csv:
             records = [retried_row(record, self.columns(side)) for record in records]
         if schema.meanings and isinstance(table.node, Source):

@@ -8,7 +8,6 @@ which changes the types and tries again until the batch fits.
 from __future__ import annotations
 
 from contextlib import contextmanager, nullcontext
-from functools import partial
 
 from ..._warnings import warn
 from ...formats.data_types import parse_type
@@ -16,25 +15,21 @@ from ...graph.query import OPTIONS, ROWS, Query
 from ...graph.refusals import locating
 from ...sql.api import (
     NOT_GIVEN,
-    FirstValues,
-    Guesses,
-    NarrowTypes,
-    ObjectsInText,
     SqlError,
-    preferring_text,
+    TypeCheck,
     rounds_given,
     with_nulls,
 )
 from ...state.store import IncompatibleJobError
 from ..context import UnsupportedError
 from ..operator import StatefulOperator
-from .accepted_types import AcceptedTypes
 from .binding import Binding
 from .column_history import check_columns, extended
 from .declarations import columns_with_empty_strings, guessed_columns
 from .planning import compile_known
 from .python_values import PLACES_MAX, spelled_lines
-from .result_form import TYPED, ResultReaders
+from .result_form import ResultReaders
+from .running_types import RunningTypes
 from .schema import Schema, detects_decimals
 from .state import ViewState
 
@@ -45,9 +40,9 @@ if TYPE_CHECKING:
 
     from ...formats.connect import Version
     from ...formats.data_types import DataType
-    from ...sql.api import Input
+    from ...sql.api import Input, RunningTable
     from ..context import Context
-    from .late_objects import LateObjects
+    from .type_changes import TypeChanges
 
     T = TypeVar('T')
 
@@ -83,7 +78,7 @@ class TypedTables(StatefulOperator):
         self.state.functions = node.python_functions
         self.state.newest_revision = binding.revision
         self.state.writes_lines = context.logs_rows_as_lines
-        self._accepted = AcceptedTypes(context, node, first)
+        self._running_types: RunningTypes | None = None
 
     def _load_binding(self, stored: Mapping[str, Any]) -> Binding:
         """The binding that the job has stored, or a new one. It is compiled again if the query has been edited."""
@@ -164,84 +159,38 @@ class TypedTables(StatefulOperator):
                     f'{OPTIONS["types"]}',
                 )
 
-    def spelled(self, side: int, data: bytes, guesses: Guesses) -> bytes:
+    def spelled(self, side: int, data: bytes, table: RunningTable) -> bytes:
         """Lines from `rows_of`, with their Python values as the present types of the table spell them."""
-        if guesses.given == NOT_GIVEN:
+        if table.given == NOT_GIVEN:
             return data
-        types = ((name, kind) for name, kind in self._types(side).items() if name in guesses.given[1])
-        row = 'struct', {name: with_nulls(parse_type(kind), name, guesses.empty) for name, kind in types}
-        return spelled_lines(data, guesses.given, row, self.state.binding.schemas[side].form != ROWS)
+        types = ((name, kind) for name, kind in self._types(side).items() if name in table.given[1])
+        row = 'struct', {name: with_nulls(parse_type(kind), name, table.empty) for name, kind in types}
+        return spelled_lines(data, table.given, row, self.state.binding.schemas[side].form != ROWS)
 
-    def widening(self, side: int, read: Callable[[Guesses], T], given: DataType = NOT_GIVEN) -> T:
+    def widening(self, side: int, read: Callable[[TypeCheck], T], given: DataType = NOT_GIVEN) -> T:
         """What `read` returns for a batch of a table, once the guessed types are wide enough for it."""
         # A function that hangs must still meet the deadline, so that its row becomes a dead letter.
         reading = nullcontext() if self.node.python_functions else self.context.unhurried
         with refusing():
             if self._has_new_types:
                 with self.context.unhurried:
-                    self._widening().apply_declared()
+                    self._type_changes().apply_declared()
                 self._has_new_types = False
             while True:
-                guesses = self._guesses(side, given)
-                try:
-                    with reading:
-                        return read(guesses)
-                except FirstValues as found:
+                if self._running_types is None or self._running_types.binding is not self.state.binding:
+                    self._running_types = RunningTypes(self.context, self.node, self.state)
+                types = self._running_types
+                check = types.check(side, self._spec(side), given, self._fixed_columns(side))
+                with reading:
+                    result = read(check)
+                types.learn(side, check.learned)
+                if not check.is_stopped:
+                    return result
+                if check.choice:
                     with self.context.unhurried:
-                        found.columns = preferring_text(found.columns, self._types(side), guesses)
-                        self._widening().give_types(side, found)
-                except NarrowTypes as found:
-                    with self.context.unhurried:
-                        found.columns = preferring_text(found.columns, self._types(side), guesses)
-                        self._widening().widen(side, found)
-                except ObjectsInText as found:
-                    with self.context.unhurried:
-                        self._widening().admit_objects(side, found.paths, guesses)
+                        types.learn(side, self._type_changes().apply(side, check.table, check.choice))
 
-    def _guesses(self, side: int, given: DataType) -> Guesses:
-        binding = self.state.binding
-        table = self.node.tables[side]
-        schema = binding.schemas[side]
-        guessed = guessed_columns(self.node, table, schema).difference(self._fixed_columns(side))
-        may_grow = bool(schema.guessed) and schema.schema_id is None
-        is_followed = any(other.followed for other in binding.schemas)
-        if self._accepted.binding is not binding:
-            self._accepted = AcceptedTypes(self.context, self.node, binding)
-        python_values = given[1] if given[0] == 'struct' else ()
-        return Guesses(
-            columns=guessed,
-            is_open=may_grow and self.context.can_rebuild and not is_followed,
-            is_csv=schema.is_csv,
-            empty=self.state.empty_paths(side, guessed),
-            tried=schema.tried,
-            are_commas_usual=schema.are_commas_usual,
-            named=schema.named,
-            is_sampled=schema.is_inferred,
-            casts_quoted=TYPED in schema.output_formats,
-            as_written=self.state.as_written(side, table.name),
-            given=given,
-            accepts=partial(self._accepted.accepts, side),
-            rejects_unusable=is_followed and schema.is_inferred,
-            plain=guessed.intersection(schema.plain).difference(python_values) if schema.is_inferred else (),
-            typed_later=sorted(guessed.intersection([*schema.empty, *schema.wider])),
-            uses=self._accepted.uses[side].of,
-            order=self._accepted.uses[side].order_of,
-            ordered=schema.ordered,
-            word_counts=schema.word_counts,
-            can_rebuild=self.context.can_rebuild,
-            needing_text=self.state.paths_needing_text(side),
-            first_length=partial(self._first_length, side),
-            mixed=self._accepted.mixed_paths[side],
-        )
-
-    def _first_length(self, side: int, path: str, length: int) -> int:
-        """It is part of the task's state, so that a restart between 9 and 10 does not hide their difference."""
-        entry = f'number length {side} {path}'
-        if entry not in self.state.task.data:
-            self.state.task.put(entry, length)
-        return int(self.state.task.data[entry])
-
-    def _widening(self) -> LateObjects:
+    def _type_changes(self) -> TypeChanges:
         """What gives the query wider types, as far as the readers of its results allow."""
         raise NotImplementedError
 

@@ -19,8 +19,8 @@ from ...sql.api import (
     RELAYED_CHANGES,
     DataError,
     Format,
-    Guesses,
     Split,
+    TypeCheck,
     as_column,
     outline_of,
 )
@@ -101,12 +101,12 @@ class ViewFeeder(TypedTables):
         if self._spec(side).late is not None:  # the view keeps this watermark
             horizon = SplitCheck(self._wrong_clocks(side), table.name)
 
-        def absorb(guesses: Guesses) -> Absorbed:
-            spelled = [self.spelled(side, block, guesses) for block in blocks]
+        def absorb(check: TypeCheck) -> Absorbed:
+            spelled = [self.spelled(side, block, check.table) for block in blocks]
             self.state.view.rejects_late = self.context.is_retried
             try:
                 return self.state.view.absorb(
-                    table.name, spelled, layout, self._split, is_ordered, repairs, may_reorder, guesses, horizon
+                    table.name, spelled, layout, self._split, is_ordered, repairs, may_reorder, check, horizon
                 )
             except DataError as error:
                 if not table.is_of_view:

@@ -2,7 +2,7 @@
 
 Each input becomes an empty DuckDB table, and DuckDB is asked for the columns of the result. Inferred types can be the
 reason why that fails. A column without values in the sample is text, for example, so `sum(fee)` does not bind. Such a
-column is a *doubt* (`doubts.py`), and other types are tried for it before the failure is reported.
+column is a *doubt* (`doubts.py`), and the error names it as a suspect, for which `infer/` may try other types.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from ..._dataclass import replace
 from ..._patterns import lazy_pattern
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
-from ..duckdb.errors import DuckError, SqlError, at_place
+from ..duckdb.errors import BindError, DuckError, Place, is_about_text
 from ..duckdb.syntax import Syntax, Tree, member_name, walk
 from ..duckdb.text import commas, distinct_names, identifier
 from ..duckdb.types import DataType, to_duck
@@ -29,14 +29,12 @@ from ..translate.trees import Trees
 from ..uses.objects import reads_whole_values
 from ..uses.query_index import QueryIndex
 from .aliases import place_of_duplicate
-from .doubts import TYPES_TO_TRY, doubts_in, explain_doubt, remedy_for
+from .doubts import doubts_in, explain_doubt, remedy_for
 from .filenames import with_filenames
 from .late_rows import late_name, late_table, obstacle_to_late_rows
-from .lists import as_text, numbers_of, with_numbers
 from .mixed_rewrites import with_mixed_values
 from .outputs import output_columns
 from .references import Query, Reference, input_name
-from .suspects import is_about_text, with_owners, with_type
 from .timed_tables import check_passed_time, check_time_type, spell_view_times, with_time
 
 if TYPE_CHECKING:
@@ -47,6 +45,14 @@ _UNKNOWN_FUNCTION = lazy_pattern(r'\w+ Function with name \S+ (does not exist|is
 
 def _types_of(table: Table) -> dict[str, DataType]:
     return {column: parse_type(kind) for column, kind in table.columns.items()}
+
+
+def _with_owners(query: Tree) -> list[Tree]:
+    """The query, and a reference to `o` for each `o.x` in it."""
+    trees = [query]
+    for node in walk(query):
+        trees += [{**node, 'column_names': [name]} for name in node.get('column_names', ())]
+    return trees
 
 
 class BoundQuery:
@@ -71,7 +77,7 @@ class BoundQuery:
         self.declared_tables = list(self.tables.values())
         self.is_followed = any(table.followed for table in self.tables.values())
         for name, table in self.tables.items():
-            self._declare(name, with_numbers(self.index, table, self.tables))
+            self._declare(name, table)
 
         self.query.node, self.warnings = with_mixed_values(Trees(database, self.syntax), self.index, self.tables)
         self.query.node = with_filenames(self.syntax, self.query.node, self.tables)
@@ -136,57 +142,26 @@ class BoundQuery:
         return replace(translation, query=self.query.node, original=written, views=list(views), view_inputs=unread)
 
     def _describe(self) -> list[tuple[str, ...]]:
-        """The columns of the result. After each failure to bind, retypes one column and tries again."""
-        while True:
-            try:
-                return self.database.describe(self.text)
-            except DuckError as error:
-                message, position = self._binding_failure() or (error.summary, None)
-            failed = [node for node in walk(self.query.node) if position and node.get('query_location') == position]
-            suspects = doubts_in(failed, self.tables)
-            suspect_position = position if suspects else None
-            if not suspects and is_about_text(message):
-                # An error in a macro, or about a field of a string, does not point at its column. So suspect every
-                # column without values that the query names.
-                named = doubts_in(with_owners(self.query.node), self.tables)
-                suspects = [(name, path) for name, path in named if not self.tables[name].doubts[path]]
-            is_retyped = any(self._retype(name, path, message, suspect_position) for name, path in suspects)
-            if not (is_retyped or self._read_list_as_text(message, position, failed)):
-                raise self._binding_error(explained(self.query.sql, message, position), position, suspects)
-
-    def _read_list_as_text(self, message: str, position: int | None, failed: list[Tree]) -> bool:
-        """Reads a column of values such as `1,5` as text instead of numbers, if that removes a binding failure.
-
-        The columns that the failed expression names are tried first. It may reach the others through an alias.
-        """
-        named = set(map(member_name, walk(failed)))
-        suspects = []
-        for name, table in self.tables.items():
-            suspects += [(name, column) for column in numbers_of(table)]
-        for name, column in sorted(suspects, key=lambda suspect: suspect[1].lower() not in named):
-            table = self.tables[name]
-            self._declare(name, as_text(table, column))
-            if self._binding_failure() != (message, position):
-                return True
-            self._declare(name, table)
-        return False
-
-    def _retype(self, name: str, path: str, message: str, position: int | None) -> bool:
-        """Gives a column or member without values the first type with which a binding failure goes away."""
-        table = self.tables[name]
-        if table.doubts[path]:
-            return False
-        for kind in TYPES_TO_TRY:
-            self._declare(name, with_type(table, path, kind))
-            next_message, next_position = self._binding_failure() or ('', None)
-            if position:
-                is_another_failure = next_position != position
-            else:
-                is_another_failure = next_message != message and is_about_text(next_message)
-            if not next_message or is_another_failure:
-                return True
-        self._declare(name, table)
-        return False
+        """The columns of the result. Raises BindError."""
+        try:
+            return self.database.describe(self.text)
+        except DuckError as failure:
+            cause, offset = self._binding_failure() or (failure.summary, None)
+        failed = [node for node in walk(self.query.node) if offset and node.get('query_location') == offset]
+        suspects = doubts_in(failed, self.tables)
+        points_at_suspects = bool(suspects)
+        if not suspects and is_about_text(cause):
+            # An error in a macro, or about a field of a string, does not point at its column. So suspect every
+            # column without values that the query names.
+            named = doubts_in(_with_owners(self.query.node), self.tables)
+            suspects = [(name, path) for name, path in named if not self.tables[name].doubts[path]]
+        error = self._binding_error(explained(self.query.sql, cause, offset), offset, suspects)
+        error.cause = cause
+        error.offset = offset
+        error.names = set(map(member_name, walk(failed)))
+        error.suspects = suspects
+        error.points_at_suspects = points_at_suspects
+        raise error
 
     def _declare(self, name: str, table: Table) -> None:
         self.tables[name] = table
@@ -234,8 +209,12 @@ class BoundQuery:
                 raise self.query.error(
                     f'{name} has no column {column}. Its columns are: {commas(table.columns)}.', place
                 )
-        if table.time is not None and table.doubts.get(table.time) == '':  # The sample has no times.
-            table = with_type(table, table.time, 'timestamptz')
+        if table.time is not None and table.doubts.get(table.time) == '':
+            problem = f'the event time {table.time} of {name} has no value so far. Declare it as a timestamp.'
+            error = BindError(problem, table=name)
+            error.suspects = [(name, table.time)]
+            error.is_about_event_time = True
+            raise error
         check_passed_time(self.query, name, table)
         check_time_type(self.query, reference, table)
         return table
@@ -259,7 +238,7 @@ class BoundQuery:
             self.database.run('SET errors_as_json = false')
         return None
 
-    def _binding_error(self, message: str, position: int | None, doubts: list[tuple[str, str]]) -> SqlError:
+    def _binding_error(self, message: str, position: int | None, doubts: list[tuple[str, str]]) -> BindError:
         """DuckDB's message without its unhelpful suggestions, and with notes on likely remedies."""
         message = re.sub(r'\s*Candidate bindings:.*', '', message).strip().replace('\t', '  ')
         if doubts:
@@ -281,6 +260,6 @@ class BoundQuery:
             text += '\nFew functions accept nanoseconds with a time zone. Cast the value, as in ts::TIMESTAMPTZ.'
         if 'column' in message.lower():
             text += ''.join(f'\nColumns of {name}: {commas(table.columns)}' for name, table in self.tables.items())
-        error = at_place(f'invalid query: {message}', self.query.sql, position)
+        error = BindError(f'invalid query: {message}', Place.of_byte(self.query.sql, position))
         error.notes = text
         return error

@@ -38,14 +38,12 @@ from .builder import Builder
 from .clock import check_no_marker
 from .clock_calls import CLOCK_WORDS, MARKER, clock_calls, with_clock_time, with_markers
 from .clock_pins import with_pinned_markers
-from .doubts import cast_warnings, text_order_warnings
+from .doubts import cast_warnings, list_warnings, text_order_warnings
 from .folded_columns import folded_columns
 from .inputs import inputs_of
 from .join_order import is_lateral
-from .lists import list_warnings
 from .lookups import ChangingStream, Lookups, refuse_recomputing
 from .maintained import ALL_RULES, LaterRules, with_kept_sinks
-from .money import trying_money_as_text
 from .notes import Notes
 from .outputs import cte_columns
 from .passed_time import compile_passing_time, result_floors, timed_like
@@ -87,10 +85,9 @@ def compile_query(
     def compile_script(script: str) -> Plan:
         return compile_query(script, tables, functions, time_zone, like, prefers_changes, plan_edition)
 
-    # Two wrappers may compile more than once: with the event time of an earlier query, and with money as text.
     try:
         with repeatable(compile_script):
-            return compile_passing_time(sql, tables, like, lambda timed: trying_money_as_text(compile_typed, timed))
+            return compile_passing_time(sql, tables, like, compile_typed)
     except SqlError:
         check_each_view(sql, lambda script: _compile_query(script, tables, (), time_zone, None, False, edition))
         raise
@@ -162,7 +159,7 @@ def compile_with_notes(
     """Compiles as `compile_query` does, for `views.py`. With `keeps_views`, no view is inlined."""
     with scratch_database(like.time_zone or UTC) as database:
         register_functions(database, functions)
-        compiler = trying_money_as_text(lambda typed: _Compiler(database, sql, typed), timed_like(sql, tables, like))
+        compiler = _Compiler(database, sql, timed_like(sql, tables, like))
         query = compiler.query
         syntax = compiler.syntax
         compiler.like = like

@@ -27,8 +27,6 @@ from .references import input_name
 _SHORT_DATE = r'\d\d?([/.-])\d\d?\1\d\d'  # 05/01/26
 _DECIMAL_COMMA = r'-?\d+,\d\d?'  # 12,50
 _THOUSANDS_COMMA = r'\d,\d{3}\b'  # 1,200
-# The types to try for a column without values, if the query cannot use it as text.
-TYPES_TO_TRY = ('double', 'timestamptz', 'int64', 'boolean', 'list<string>', 'list<double>')
 # Stands for the example of a column that has widened to text. The job that saw the value has ended.
 LATER_VALUE = '(a value after the sample)'
 
@@ -81,6 +79,18 @@ def cast_warnings(query: QueryIndex, tables: Mapping[str, Table]) -> list[str]:
             problem = f'{explain_doubt(name, column, example)}, which a cast may misread'
             warnings.append(f'{problem}. {remedy_for(table, column)}')
     return warnings
+
+
+def list_warnings(tables: Mapping[str, Table], plan: Plan) -> Iterator[str]:
+    for name, table in tables.items():
+        for column in table.lists:
+            if column not in plan.used[name]:
+                continue
+            if column in table.comma_numbers:
+                reading = "decimals; if they are lists, read the file with csv(..., decimal := '.')"
+            else:
+                reading = "text; if they are decimals, read the file with csv(..., decimal := ',')"
+            yield f'values such as 2,4 in {column} of {name} are read as {reading}'
 
 
 def doubts_in(tree: Tree | list[Tree], tables: Mapping[str, Table]) -> list[tuple[str, str]]:

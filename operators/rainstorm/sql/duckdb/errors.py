@@ -7,7 +7,7 @@ so those are masked.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 
 from ..._patterns import lazy_pattern
@@ -24,15 +24,12 @@ _SECRET_PARAMETER = lazy_pattern(r'(?i)([?&][\w.-]*(?:password|passwd|secret|tok
 _EXCERPT_WIDTH = 100
 _BEFORE_CARET_MAX = 60
 # DuckDB's messages about a missing column or field.
-_UNKNOWN_NAME = lazy_pattern(
-    r'invalid query: (?:Referenced column|Column|Could not find key|.* a column named) "(.+?)"'
-)
+_UNKNOWN_NAME = lazy_pattern(r'(?:Referenced column|Column|Could not find key|.* a column named) "(.+?)"')
 
 
-def unknown_name(error: Exception) -> str:
-    """The column or field that the query names and no table has, or nothing for any other error."""
-    found = _UNKNOWN_NAME.match(str(error))
-    return found[1] if found else ''
+def is_about_text(message: str) -> bool:
+    """Whether an error of DuckDB may be caused by text. The signatures listed after 'Candidate' do not count."""
+    return message.startswith('Cannot extract field') or 'VARCHAR' in message.partition('Candidate')[0]
 
 
 def _without_passwords(text: str) -> str:
@@ -100,9 +97,42 @@ class SqlError(Exception):
         # Repeats the failed work on another script, so that the fault can be located by trying parts of this one.
         self.attempt: Callable[[str], object] | None = None
 
+    @property
+    def identity(self) -> object:
+        """It is equal if another attempt has failed in the same way."""
+        return self.problem, self.place
+
+    @property
+    def unknown_name(self) -> str:
+        """The column or field that the query names and no table has, or nothing for any other error."""
+        return ''
+
     def __str__(self) -> str:
         excerpt = f'\n\n{self.place.excerpt()} {self.position}'.rstrip() if self.place else ''
         return _without_passwords(self.problem + excerpt + self.notes)
+
+
+class BindError(SqlError):
+    """A query does not fit the columns of its tables.
+
+    Attributes:
+        cause, offset: DuckDB's message, and the byte of the query at which it has failed.
+        names: Those in the failed expression, in lower case.
+        suspects: The table and the path of each doubt (`Table.doubts`) that may be to blame.
+        points_at_suspects: Whether the failed expression names them.
+    """
+
+    cause = ''
+    offset: int | None = None
+    names: Collection[str] = ()
+    suspects: Sequence[tuple[str, str]] = ()
+    points_at_suspects = False
+    is_about_event_time = False
+
+    @property
+    def unknown_name(self) -> str:
+        found = _UNKNOWN_NAME.match(self.cause)
+        return found[1] if found else ''
 
 
 class DataError(SqlError):

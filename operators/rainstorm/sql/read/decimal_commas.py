@@ -1,7 +1,7 @@
 """Finds the decimal commas that the CSV reader has left: those after its first rows, and those that may be lists.
 
-The rules are the reader's (`_decimals.py`). The query decides on a possible list (`compile/lists.py`), and on commas
-among words (`uses/column_uses.py`).
+The rules are the reader's (`_decimals.py`). The query decides on a possible list (`infer/choose/commas.py`), and on
+commas among words (`uses/column_uses.py`).
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import json
 import re
 from collections.abc import Iterable
 
-# These stand in a request for wider types. The first two columns have only decimal commas, and the last also points.
+# How a column has them. Jobs store these phrases. The first two have no points, and the third has some.
 COMMAS = 'a number with a decimal comma'
 COMMAS_OR_LISTS = 'a number with a decimal comma, or a list'
 MIXED = 'a number with a decimal point or comma, or a list'
@@ -34,6 +34,11 @@ def comma_kind(values: Iterable[str], are_usual: bool) -> str | None:
     if len(others) < len(texts):
         return MIXED
     return COMMAS if are_usual or any(map(NO_LIST.search, texts)) else COMMAS_OR_LISTS
+
+
+def comma_type(kind: str) -> str:
+    """The type of a column that gets one of `COMMA_KINDS` after the sample."""
+    return 'string' if kind == COMMAS_IN_TEXT else 'double'
 
 
 def is_any_number(text: str) -> bool:

@@ -57,7 +57,7 @@ def member_type(data_type: DataType, known: DataType, path: str) -> DataType:
 
 
 def first_value_conditions(spec: Input, empty: Mapping[str, bool]) -> dict[str, str]:
-    """For each path in `Guesses.empty` that the query reads, a condition that a typed row has a value there."""
+    """For each path in `RunningTable.empty` that the query reads, a condition that a typed row has a value there."""
     positions = {name: n for n, name in enumerate(spec.columns)}
     conditions = {}
     for path, has_markers in empty.items():

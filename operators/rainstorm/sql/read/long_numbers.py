@@ -42,6 +42,7 @@ _ZEROS_FOR_DIGITS_AND_POINTS = bytes.maketrans(b'123456789.', b'0000000000')
 _SPACES_AND_SIGN = b' \t\r-'
 # A long number has half of its digits on one side of the point, or all of them before the exponent.
 _LONG_SHAPES = (b'00000000.', b'.00000000', b'0' * _LONG_DIGITS + b'e')
+SHOWN_CHARS_MAX = 80
 _NEVER_EXACT = ('float', 'double', 'boolean', 'null')
 
 
@@ -186,7 +187,7 @@ def written_json(text: str) -> str:
 
 def shown_value(raw: str) -> str:
     """An expression for the beginning of a raw value, in quotes, for a message."""
-    return f"to_json(left(regexp_replace({written_json(raw)}, '{_MARK}=?', '', 'g'), 80))"
+    return f"to_json(left(regexp_replace({written_json(raw)}, '{_MARK}=?', '', 'g'), {SHOWN_CHARS_MAX}))"
 
 
 def unmarked_json(text: str) -> str:

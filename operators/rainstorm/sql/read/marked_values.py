@@ -14,9 +14,9 @@ import re
 
 from ..duckdb.errors import SqlError
 from ..plan import Input
-from .inference import sql_type
 from .input_formats import Blocks
 from .long_numbers import INNER_NULL, VERBATIM
+from .type_names import sql_type
 
 
 def read_marks(spec: Input, blocks: Blocks, keeps_arrays: bool = False) -> Blocks:

@@ -25,6 +25,13 @@ def column_of_path(key: str) -> str:
     return key.partition(PATH_SEPARATOR)[0]
 
 
+def by_column(by_path: Mapping[str, str]) -> dict[str, dict[str, str]]:
+    grouped: dict[str, dict[str, str]] = {}
+    for key, value in by_path.items():
+        grouped.setdefault(column_of_path(key), {})[key] = value
+    return grouped
+
+
 def text_members(data_type: DataType, values: Sequence[Any], path: Path = ()) -> Iterator[tuple[Path, list[str]]]:
     """The path and the values of each member that is text. The values are parsed JSON of this type, or None."""
     values = [value for value in values if value is not None]

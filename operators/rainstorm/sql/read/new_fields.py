@@ -7,6 +7,7 @@ query on a `widened` table. If the extra field shows, it puts the table's `known
 from __future__ import annotations
 
 import json
+from collections.abc import Iterable, Sequence
 
 from ..._warnings import warn
 from ...formats.data_types import parse_type
@@ -43,9 +44,12 @@ def _with_probe(data_type: DataType) -> DataType:
 
 def warn_of_new_fields(database: Database, spec: Input, input_format: Format) -> None:
     """Call this while the batch is in the database's input files."""
-    if len(_reported) >= REPORTED_MAX:
-        return
-    for path in new_fields(database, spec, input_format, 2 * REPORTED_MAX):
+    if len(_reported) < REPORTED_MAX:
+        warn_of_fields(spec, new_fields(database, spec, input_format, 2 * REPORTED_MAX))
+
+
+def warn_of_fields(spec: Input, paths: Iterable[Sequence[str]]) -> None:
+    for path in paths:
         field = f'{".".join(path)} of {spec.name}'
         remedy = f'{path[0]}=JSON' if len(path) > 1 else f'{spec.name}.{path[0]}=VARCHAR'
         if len(_reported) < REPORTED_MAX:

@@ -9,14 +9,13 @@ Whole numbers in CSV are left out. Nothing in such a file tells them from codes,
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 from ..._patterns import lazy_pattern
 from ..duckdb.types import DataType
 from .conversion import MISSING
-from .plain_values import TIME_PATTERNS, is_plain_text
+from .plain_values import is_plain_text
 from .wider_types import is_number
 
 NUMBERS = 'numbers'
@@ -27,18 +26,12 @@ CODES = 'codes'  # the version 2.1 beside 2.0.1; text is their order
 ISO_TIMES = 'ISO times'  # 2026-03-01 and 2026-03-01T10:00:00Z, which sort well as text
 SPACED_TIMES = 'spaced times'  # 2026-03-01 10:00:00, likewise
 UNSORTED_TIMES = 'times'  # those with UTC offsets, or of unknown spelling
-_OFFSET = lazy_pattern(r':\d\d(\.\d+)? ?[+-](?!00)\d\d')
 # A zero before another digit, as in the code 038.9.
-_LEADING_ZERO = lazy_pattern(r'0\d')
+LEADING_ZERO = lazy_pattern(r'0\d')
 _VERSION = lazy_pattern(r'\d+\.\d+(\.\w|-[a-z]|(a|b|rc)\d)')  # 2.0.1, 2.1-beta, 2.1rc1
 # With more digits, it may be a phone number.
 _SIGNED_NUMBER = lazy_pattern(r'\+(0|[1-9]\d{0,6}|(0|[1-9]\d*)\.\d+)')
 _DATE_CODE = lazy_pattern(r'\d{4}-(00-\d\d|\d\d-00)')  # MySQL writes zeros for the unknown parts of a date
-
-
-class OrderedValues(NamedTuple):
-    kind: str
-    values: list[Any]  # those of that kind
 
 
 def ordered_kind(data_type: DataType, is_csv: bool) -> str | None:
@@ -46,21 +39,6 @@ def ordered_kind(data_type: DataType, is_csv: bool) -> str | None:
     if is_number(data_type):
         return None if is_csv and 'int' in data_type[0] else NUMBERS
     return UNSORTED_TIMES if data_type[0].startswith(('date', 'timestamp')) else None
-
-
-def ordered_values(values: Sequence[Any], is_csv: bool) -> OrderedValues | None:
-    """The numbers or the times among some parsed JSON values, if they prevail among those that are not null."""
-    present = [value for value in values if value not in (None, '', *MISSING)]
-    texts = [value for value in present if isinstance(value, str)]
-    numbers = _fractions(texts) if is_csv else [value for value in present if type(value) in (int, float)]
-    # A broken sensor may send ERR most of the time, so the different values are counted too.
-    are_varied = 2 * len(set(numbers)) > len(set(map(repr, present))) if numbers else False
-    if numbers and (are_varied or 2 * len(numbers) >= len(present)):
-        return OrderedValues(CODES if any(map(is_version, texts)) else NUMBERS, numbers)
-    times = [text for text in texts if re.fullmatch(TIME_PATTERNS['timestamptz'], text)]
-    if times and 2 * len(times) >= len(present):
-        return OrderedValues(_kind_of_times(times), times)
-    return None
 
 
 def is_version(text: str) -> bool:
@@ -83,19 +61,5 @@ def is_signed_number(text: str) -> bool:
 def are_signed_numbers(fields: Sequence[Any]) -> bool:
     """Whether only values such as +5 keep some CSV fields from being read as numbers."""
     texts = [str(field) for field in fields if field not in (None, '', *MISSING)]
-    odd = [text for text in texts if _LEADING_ZERO.match(text) or not is_plain_text(text, ('double',))]
+    odd = [text for text in texts if LEADING_ZERO.match(text) or not is_plain_text(text, ('double',))]
     return bool(odd) and all(map(is_signed_number, odd))
-
-
-def _kind_of_times(times: Sequence[str]) -> str:
-    separators = {text[len('2026-03-01') :][:1] for text in times} - {''}
-    if len(separators) > 1 or _OFFSET.search('\n'.join(times)):
-        return UNSORTED_TIMES
-    return SPACED_TIMES if ' ' in separators else ISO_TIMES
-
-
-def _fractions(texts: Sequence[str]) -> list[str]:
-    """The numbers among some CSV fields, or none if they may be codes."""
-    numbers = [text for text in texts if is_plain_text(text, ('double',))]
-    has_fraction = any('.' in text for text in numbers)
-    return numbers if has_fraction and not any(map(_LEADING_ZERO.match, texts)) else []

@@ -1,8 +1,7 @@
 """Defines the *plain* spellings of each type: the texts from which that type is inferred.
 
 DuckDB's casts accept many more, such as `+49` and `1_000` for an integer, or `no` for a boolean. In the first rows of a
-table, such a value makes its column text. Later rows are checked against the same patterns, so that a column's type
-does not depend on where the value appears.
+table, such a value makes its column text. Later rows are checked against the same patterns.
 """
 
 from __future__ import annotations

@@ -179,11 +179,7 @@ def _may_need_all_places(meaning: Meaning, misfit: str) -> bool:
     return len(fraction.rstrip('0')) > DEFAULT_SCALE
 
 
-def requests_after_overflow(meanings: Mapping[str, Meaning]) -> dict[str, str]:
-    """Requests fewer decimal places for each column that can give some up, to make room before the point."""
-    requests = {}
-    for name, meaning in meanings.items():
-        is_computed = meaning.kind == 'numeric' and meaning.arithmetic
-        if is_computed and _can_give_up_places(meaning):
-            requests[name] = FEWER_PLACES
-    return requests
+def with_spare_places(meanings: Mapping[str, Meaning]) -> list[str]:
+    """The columns that can give up some decimal places, to make room before the point."""
+    computed = {name: meaning for name, meaning in meanings.items() if meaning.kind == 'numeric' and meaning.arithmetic}
+    return [name for name, meaning in computed.items() if _can_give_up_places(meaning)]

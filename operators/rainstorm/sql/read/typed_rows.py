@@ -2,7 +2,7 @@
 
 For one integer column, the query has this shape:
 
-    SELECT c0, CASE WHEN <r0 does not fit> THEN <message> END AS problem
+    SELECT c0, CASE WHEN <r0 does not fit> THEN <a Rejection> END AS problem
     FROM (SELECT *, <r0 as an integer> AS c0 FROM (SELECT <the field's text> AS r0 FROM <the batch>))
 
 It has two forms. The *strict* query fails at the first row with a problem or an unusual spelling, and is quick to plan
@@ -16,18 +16,19 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterable
-from itertools import takewhile
+from itertools import starmap, takewhile
 
 from ..._dataclass import dataclass, field, replace
 from ..duckdb.database import Database
 from ..duckdb.optimizers import keeping_order
-from ..duckdb.text import columns, commas, literal
+from ..duckdb.text import columns, commas
 from ..duckdb.types import INTEGERS, DataType, to_duck
 from ..plan import COMMIT, Input
 from .conversion import converted, is_nested, scalars_of
 from .input_formats import Blocks, Changes, CommittedChanges, Csv, Format, JsonLines, Raw, has_bare_values
 from .long_numbers import written_json
 from .plain_values import SKIPPED, is_bare, is_plain, is_usual, matches_pattern, pattern_of
+from .rejections import NO_DELETED_KEY, NO_KEY, NO_OP, NO_TIME, UNREADABLE, Rejection, rejection
 from .spellings import as_digits, respelled, without_comma
 from .value_checks import ValueChecks, fails_when
 
@@ -120,16 +121,17 @@ class TypedRows:
         kept, problems, rows = self._parts(raw, unusual)
         return f'SELECT {commas(kept, f"{self._first_of(problems)} AS problem")} FROM ({rows})'
 
-    def all_problems(self, database: Database, blocks: Blocks) -> list[list[str]]:
+    def all_rejections(self, database: Database, blocks: Blocks) -> dict[int, list[Rejection]]:
         """Lists every problem of each bad row, not just the first. The query must be lenient."""
         _, clauses, rows = self._parts(self._format.read(database, blocks, self.types), ())
         # A clause that gives null exempts its row from the later ones, as for a delete.
         outcomes = commas(f"CASE {clause} ELSE '' END" for clause in clauses if clause)
         met = f"list_filter([{outcomes}]::VARCHAR[], lambda problem: problem IS DISTINCT FROM '')"
-        query = f'SELECT to_json(met)::VARCHAR FROM (SELECT {met} AS met FROM ({rows})) WHERE met[1] IS NOT NULL'
+        numbered = f'SELECT row_number() OVER () - 1 AS n, {met} AS met FROM ({rows})'
+        query = f'SELECT n, to_json(met::JSON[])::VARCHAR FROM ({numbered}) WHERE met[1] IS NOT NULL'
         with keeping_order(database):  # a join for each column's IN list would also take ten times as long to plan
             found = database.rows(query)
-        return [list(takewhile(bool, json.loads(text))) for (text,) in found]
+        return {n: list(starmap(Rejection, takewhile(bool, json.loads(text)))) for n, text in found}
 
     def _parts(self, raw: Raw, unusual: Iterable[str]) -> tuple[list[str], list[str], str]:
         """The columns to select, the WHEN clauses of the problems, and the query that both read."""
@@ -152,7 +154,8 @@ class TypedRows:
             parts.problems.append(fails_when(has_only_nulls))
         if raw.problem is not None:
             parts.raws.append(f'{raw.problem} AS unreadable')
-            parts.problems.insert(0, 'WHEN unreadable IS NOT NULL THEN unreadable')
+            problem = rejection(UNREADABLE, json_value='to_json(unreadable)')
+            parts.problems.insert(0, f'WHEN unreadable IS NOT NULL THEN {problem}')
         raw_rows = f'SELECT {commas(parts.raws, "true")} FROM {raw.table}'
         if parts.usual:
             raw_rows = f'SELECT *, {commas(parts.usual)} FROM ({raw_rows})'
@@ -207,13 +210,12 @@ class TypedRows:
         problems = []
         if spec.changing and not spec.has_null_keys:
             for n in spec.key:
-                problems.append(f'WHEN c{n} IS NULL THEN {literal(f"the key column {names[n]} has no value")}')
+                problems.append(f'WHEN c{n} IS NULL THEN {rejection(NO_KEY, names[n])}')
         if spec.time is not None:
             time = f'c{spec.time}'
             if self.types[names[spec.time]][0] == 'timestamptz_ns':  # few functions accept it
                 time += '::TIMESTAMP_NS'
-            message = literal(f'the event time {names[spec.time]} has no finite value')
-            problems.append(f'WHEN NOT coalesce(isfinite({time}), false) THEN {message}')
+            problems.append(f'WHEN NOT coalesce(isfinite({time}), false) THEN {rejection(NO_TIME, names[spec.time])}')
         return problems
 
     def _add_odd_values(self, parts: _Parts, raw: Raw) -> None:
@@ -274,10 +276,10 @@ class TypedRows:
         else:
             nulls = ' OR '.join(f'coalesce(k{n}, c{n}) IS NULL' for n in key)
             lacks_key = 'false' if self._spec.has_null_keys else nulls
-            delete = f"WHEN op IN {DELETES} THEN CASE WHEN {lacks_key} THEN 'the delete has no key' END"
+            delete = f'WHEN op IN {DELETES} THEN CASE WHEN {lacks_key} THEN {rejection(NO_DELETED_KEY)} END'
             old_problems = [*misfits, delete]
             parts.kept += [f'coalesce(k{n}, c{n}) AS k{n}' for n in key]
-        unknown = f"WHEN op IS NULL OR op NOT IN {_PUTS} THEN 'the change has no known op, such as c, u, r or d'"
+        unknown = f'WHEN op IS NULL OR op NOT IN {_PUTS} THEN {rejection(NO_OP)}'
         parts.problems = [f'WHEN op IN {TRUNCATIONS} THEN NULL', *old_problems, unknown, *parts.problems]
         parts.kept += ['op', 'unchanged']
 

@@ -2,9 +2,9 @@
 
 `typed_rows.py` joins the WHEN clauses from here into one CASE, which gives the *problem* of a row:
 
-    WHEN c0 IS NULL AND r0 NOT IN ('NA', ...) THEN 'column price: ' || r0 || ' does not fit the type int64'
+    WHEN c0 IS NULL AND r0 NOT IN ('NA', ...) THEN <the reason, the column and r0, as in `rejections.py`>
 
-A strict query fails at any problem, so its clauses need no message. In all methods, `name` is the column, `raw` is an
+A strict query fails at any problem, so its clauses need no details. In all methods, `name` is the column, `raw` is an
 expression for the value as it was written, and `value` is one for the converted value. A method returns '' if the
 column needs no clause.
 """
@@ -25,11 +25,9 @@ from .long_numbers import may_be_rounded_text, shown_value
 from .members import any_member, paths_to
 from .plain_values import SKIPPED, is_plain, pattern_of
 from .postgres_values import misfit_of, typed_value
-from .problems import AMBIGUITY, GUESSED, MISFIT
-from .spellings import is_ambiguous, is_calendar, is_number
+from .rejections import MISFIT, NO_MEANING, TWO_MEANINGS, rejection
+from .spellings import is_ambiguous, is_number
 
-# For each type with nanoseconds, the SQL type that covers more years.
-_MICROSECOND_TYPES = {'timestamp_ns': 'TIMESTAMP', 'timestamptz_ns': 'TIMESTAMPTZ'}
 # An IN list would become a join, and list_contains() slows down even a batch without such values.
 _MISSING_PATTERN = literal('|'.join(map(re.escape, MISSING)))
 
@@ -75,19 +73,8 @@ class ValueChecks:
             return self.unusual(name, data_type, raw, value)
         if to_duck(data_type) == 'VARCHAR':
             return ''
-        kind = data_type[0]
-        type_name = to_duck(data_type).lower() if kind == 'decimal' else self._spec.columns[name]
-        remark = ''
-        if name in self._spec.inferred:
-            remark = GUESSED
-        elif kind in _MICROSECOND_TYPES:
-            remark = f', which holds the years 1678 to 2261; declare {name}={_MICROSECOND_TYPES[kind]} for others'
-        message = _message(name, shown_value(raw), f'{MISFIT}{type_name}{remark}')
-        if is_calendar(data_type):
-            hint = literal("; for a CSV file, give its format, as in csv(..., dateformat := '%d/%m/%y')")
-            begins_with_day_or_month = rf"regexp_matches({raw}::VARCHAR, '^\d\d?\D')"
-            message += f" || if({begins_with_day_or_month}, {hint}, '')"
-        return f'WHEN {value} IS NULL AND {raw}::VARCHAR NOT IN ({commas(map(literal, MISSING))}) THEN {message}'
+        problem = rejection(MISFIT, name, shown_value(raw))
+        return f'WHEN {value} IS NULL AND {raw}::VARCHAR NOT IN ({commas(map(literal, MISSING))}) THEN {problem}'
 
     def unusual(self, name: str, data_type: DataType, raw: str, value: str) -> str:
         """The strict query's WHEN clauses for a column, or for a member of it that has the type `data_type`."""
@@ -125,7 +112,7 @@ class ValueChecks:
         found = name in self._spec.meanings and misfit_of(value, self._spec.meanings[name])
         if not found:
             return ''
-        return f'WHEN {found.condition} THEN {_message(name, shown_value(raw), MISFIT + found.type_name)}'
+        return f'WHEN {found.condition} THEN {rejection(NO_MEANING, name, shown_value(raw))}'
 
     def ambiguity(self, name: str, raw: str) -> str:
         """A WHEN clause for a number with two meanings, such as 1.200 in a file with decimal commas."""
@@ -135,11 +122,5 @@ class ValueChecks:
         is_doubtful_text = has_commas and name in spelling.get('cast', ())  # the query casts it to a number
         if not (is_doubtful_number or is_doubtful_text):
             return ''
-        remedy = f"{AMBIGUITY}; read the file with csv(..., decimal := ',') or decimal := '.'"
         condition = is_ambiguous(raw, with_comma=name in spelling.get('unsure', ()))
-        return f'WHEN {condition} THEN {_message(name, raw, f" {remedy}")}'
-
-
-def _message(name: str, shown: str, ending: str) -> str:
-    """An expression for a problem that names a column and shows a value."""
-    return f'{literal(f"column {name}: ")} || {shown} || {literal(ending)}'
+        return f'WHEN {condition} THEN {rejection(TWO_MEANINGS, name, shown_value(raw))}'

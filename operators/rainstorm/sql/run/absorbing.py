@@ -18,11 +18,11 @@ from ..._patterns import lazy_pattern
 from ..duckdb.database import Database
 from ..duckdb.errors import DataError, DuckError
 from ..duckdb.text import bind, variable
+from ..infer.profiles import OVERFLOW, Profiles, Value, seen
 from ..plan import Input, Statement, deferred_store
-from ..read.postgres_values import requests_after_overflow
+from ..read.postgres_values import with_spare_places
 from .batch import Batch
 from .deferred_rows import WaitingRows
-from .guesses import NarrowTypes
 from .late_rows import times_of
 from .state import State
 
@@ -42,13 +42,14 @@ class Insertion:
         self._deferred = deferred_store(index)
         self._values = state.progress.parameters()
         self._explained_rows = 0
+        self.overflow: Profiles = {}  # if it is set, nothing has been inserted
         if isinstance(batch, WaitingRows):  # their numbers include the earlier rows
             self._values['arrived'] = variable(0)
 
     def run(self) -> dict[str, int]:
         """Inserts the batch, and returns the number of rows added to each store."""
         counts: dict[str, int] = {}
-        if self._attempt(None, counts) is not None:
+        if self._attempt(None, counts) is not None and not self.overflow:
             self._reject_suspects(self._spec.suspects)
             later = [query for guard in self._spec.guards for query in guard.suspects]
             # In place of a rejected row, the next one of its key passes a deduplication.
@@ -140,8 +141,9 @@ class Insertion:
                 database.run('ROLLBACK')
             if not error.is_about_data:
                 raise
-            # Only the first attempt at an untimed batch is sure to have had no effect.
-            self._check_overflow(error, can_repeat=numbers is None and not self._spec.is_timed)
+            # Only the first attempt at an untimed batch is sure to have had no effect. A flush is never repeated.
+            is_first = numbers is None and isinstance(self._batch, Batch)
+            self._check_overflow(error, can_repeat=is_first and not self._spec.is_timed)
             return re.sub(r' when casting from source column c\d+', '', error.summary)
         if is_transaction:
             database.run('ROLLBACK' if counts is None else 'COMMIT')
@@ -164,11 +166,12 @@ class Insertion:
         return failed
 
     def _check_overflow(self, error: DuckError, can_repeat: bool) -> None:
-        """Raises if arithmetic on PostgreSQL's numbers has overflowed. The row is valid, so it must not be rejected."""
+        """A row is valid even if arithmetic on PostgreSQL's numbers overflows, so that sets `overflow`, or raises."""
         has_postgres_numbers = any(meaning.is_number for meaning in self._spec.meanings.values())
         if not (has_postgres_numbers and _OVERFLOW.search(error.summary)):
             return
         problem = f'a result from {self._spec.name} has too many digits ({error.summary.partition(". ")[0]})'
-        if can_repeat and (requests := requests_after_overflow(self._spec.meanings)):
-            raise NarrowTypes(requests, problem) from None
+        if can_repeat and (names := with_spare_places(self._spec.meanings)):
+            self.overflow = dict.fromkeys(names, seen(OVERFLOW, [Value(OVERFLOW, problem=problem)]))
+            return
         raise DataError(f'{problem}; cast an operand to DOUBLE, and start over with --restart', problem) from None

@@ -3,7 +3,7 @@
 Staging takes up to three attempts, each slower than the one before:
 
 1. The strict query, which fails at any unusual value (`read/typed_rows.py`).
-2. The lenient query, which gives each bad row a `problem` message.
+2. The lenient query, which gives each bad row a `problem`.
 3. The lenient query again, after Python has removed the rows that DuckDB cannot parse.
 """
 
@@ -19,22 +19,15 @@ from ..duckdb.database import Database
 from ..duckdb.errors import DuckError, MalformedError, SqlError
 from ..duckdb.optimizers import keeping_order
 from ..duckdb.text import columns, commas, literal
+from ..infer.check import TypeCheck
+from ..infer.profile.raw_batch import Staged
 from ..plan import COMMIT, FAIL, Input
 from ..read.conversion import is_nested
-from ..read.decimal_commas import COMMAS_IN_TEXT
 from ..read.input_formats import Blocks, Changes, CommittedChanges, Format, Parquet, RelayedChanges, threads_for
-from ..read.problems import misfit_column
+from ..read.rejections import Rejection
 from ..read.row_groups import RowGroups
 from ..read.typed_rows import DELETES, INSERTS, SNAPSHOT_ROWS, TRUNCATIONS, TypedRows
-from ..read.watched_values import strict_conditions, watches
-from .first_values import check_first_values
-from .guesses import NO_GUESSES, Guesses, NarrowTypes
-from .late_commas import check_late_commas
-from .late_numbers import check_late_numbers
-from .misfits import Misfits
-from .mixed_columns import MixedColumns
-from .raw_batch import RawBatch
-from .unknown_fields import check_fields
+from ..read.watched_values import Watch
 
 SNAPSHOT_NUMBERS = f'SELECT rowid FROM staged WHERE op IN {SNAPSHOT_ROWS}'
 
@@ -43,6 +36,7 @@ class Batch:
     """A staged batch, without the rows that do not fit. With `is_unusual`, the strict query is not tried.
 
     A rejected row of a changing table becomes a delete, because the row that it should have replaced is outdated.
+    If the `check` is stopped afterwards, the batch must not be absorbed.
 
     Attributes:
         rows: A subquery with the typed columns `c0, c1, ...`, the row number `n`, and `is_put` (false for a delete).
@@ -50,11 +44,6 @@ class Batch:
         last_truncation: The number of the last change that empties the table, if any does.
         respelled: The columns with a value such as +7, whose text cannot be restored from its typed value.
         has_snapshot: Whether it has rows of a table's snapshot, which may go on after the next flush.
-
-    Raises:
-        NarrowTypes: One of the `guesses` was wrong.
-        FirstValues: A column that was empty has values.
-        ObjectsInText: A text column has objects or arrays.
     """
 
     def __init__(
@@ -64,8 +53,8 @@ class Batch:
         blocks: Blocks,
         input_format: Format,
         repairs: bool,
+        check: TypeCheck,
         is_unusual: bool = False,
-        guesses: Guesses = NO_GUESSES,
     ) -> None:
         input_format = CommittedChanges() if spec.has_commits else input_format
         self._database = database
@@ -79,9 +68,8 @@ class Batch:
         self.last_truncation: int | None = None
         self.is_truncating = False
         self._staged_blocks = blocks
-        self._watches = watches(spec, guesses.as_written)
-        self._plain = guesses.plain
-        self._mixed = MixedColumns(spec, input_format, guesses)
+        self.check = check
+        self._rejections: dict[int, Rejection] = {}
         self._odd_columns: dict[str, str] = {}
 
         strict_count = None if is_unusual else self._stage_strictly()
@@ -89,9 +77,13 @@ class Batch:
         self.count = self._stage_leniently(repairs) if strict_count is None else strict_count
         if self._may_have_odd_members():
             self._stage(self._staged_blocks, has_odd_members=True)
-        refused = self._check_guesses(guesses, is_lenient)
-        self.respelled = self._check_watches() if is_lenient else []
-        self._reject_problems(refused)
+        triggered = self._triggered_watches() if is_lenient else []
+        self.respelled = [watch.column for watch in triggered]
+        staged = Staged(is_lenient, self._rejections, self._odd_columns, triggered)
+        if not check.review(database, self._staged_blocks, self._format, staged=staged):
+            return
+        self._problems = {n: rejection.message(spec) for n, rejection in self._rejections.items()}
+        self._reject_problems(check.rejected)
 
         # The table behind `rows`, and its column of row numbers.
         self._table = 'staged'
@@ -106,38 +98,17 @@ class Batch:
         may_have_snapshot = spec.is_timed and isinstance(input_format, RelayedChanges)
         self.has_snapshot = may_have_snapshot and bool(database.rows(f'{SNAPSHOT_NUMBERS} LIMIT 1'))
 
-    def _check_guesses(self, guesses: Guesses, is_lenient: bool) -> dict[int, str]:
-        """Raises an exception if the staged rows need other types. Returns the problems of further rows to reject."""
-        raw = RawBatch(self._database, self._spec, self._staged_blocks, self._format, guesses)
-        check_fields(raw)
-        check_first_values(raw, self._problems.values())
-        misfits = Misfits(raw)
-        misfits.check_values(self._problems.values())
-        misfits.check_odd_values(self._odd_columns)
-        refused = misfits.signed_strings(self._odd_columns)
-        check_late_commas(raw)
-        check_late_numbers(raw)
-        self._mixed.check_documents(self._database, self._staged_blocks)
-        if is_lenient:
-            refused |= self._mixed.check_staged(self._database, self._staged_blocks)
-        return refused
-
-    def _check_watches(self) -> list[str]:
-        """Returns the columns with a watched value (`read/watched_values.py`). Decimal commas raise NarrowTypes."""
-        if not self._watches:
+    def _triggered_watches(self) -> list[Watch]:
+        if not self.check.watches:
             return []
         positions: set[int] = set()
         for (listed,) in self._database.texts('SELECT DISTINCT unusual FROM staged'):
             positions.update(map(int, listed.split()))
-        triggered = [self._watches[n] for n in sorted(positions)]
-        if names := [watch.column for watch in triggered if watch.is_comma]:
-            problem = f'the text column {names[0]}, which the query casts to a number, has decimal commas'
-            raise NarrowTypes(dict.fromkeys(names, COMMAS_IN_TEXT), problem)
-        return [watch.column for watch in triggered]
+        return [self.check.watches[n] for n in sorted(positions)]
 
     def _may_have_odd_members(self) -> bool:
         """Whether a nested value may have been refused only for the spelling of a member, such as +49."""
-        unfit = {misfit_column(problem, self._plain) for problem in self._problems.values()}
+        unfit = self.check.table.plain & {found.column for found in self._rejections.values() if found.is_misfit}
         return any(is_nested(parse_type(kind)) for name, kind in self._spec.columns.items() if name in unfit)
 
     def _stage_strictly(self) -> int | None:
@@ -178,10 +149,10 @@ class Batch:
         database = self._database
         threads = threads_for(blocks, self._format)
         if is_strict:
-            unusual = [*strict_conditions(self._spec, self._watches), *self._mixed.conditions().values()]
+            unusual = self.check.conditions(self._format)
         else:
-            unusual = [watch.condition for watch in self._watches]
-        typed = TypedRows(self._spec, self._format, is_strict, self._plain, has_odd_members)
+            unusual = [watch.condition for watch in self.check.watches]
+        typed = TypedRows(self._spec, self._format, is_strict, self.check.table.plain, has_odd_members)
         rows = typed.read(database, blocks, unusual)
         self._odd_columns = typed.odd_columns
         has_rows_to_find = not is_strict or isinstance(self._format, Changes)  # problems or truncations
@@ -191,7 +162,7 @@ class Batch:
         if has_rows_to_find:
             truncation = f'problem IS NULL AND op IN {TRUNCATIONS}' if isinstance(self._format, Changes) else 'false'
             found = database.rows(f'SELECT rowid, problem FROM staged WHERE problem IS NOT NULL OR {truncation}')
-            self._problems = {n: problem.decode() for n, problem in found if problem is not None}
+            self._rejections = {n: Rejection.decode(problem) for n, problem in found if problem is not None}
             self.last_truncation = max((n for n, problem in found if problem is None), default=None)
         return count
 

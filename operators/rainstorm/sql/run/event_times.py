@@ -6,18 +6,22 @@ from functools import cache
 from itertools import count
 
 from ..duckdb.database import Database
+from ..infer.check import FixedTypes, TypeCheck
 from ..plan import Input
 from ..read.input_formats import CSV_OBJECTS, JSON_LINES
 from .batch import Batch
-from .guesses import NO_GUESSES, Guesses
 from .late_rows import times_of
 
 
-def event_times(database: Database, spec: Input, data: bytes, guesses: Guesses = NO_GUESSES) -> list[tuple[int, int]]:
+def event_times(database: Database, spec: Input, data: bytes, check: TypeCheck | None = None) -> list[tuple[int, int]]:
     """The number of each line that has a time, in order, and its time in microseconds. No line may be blank."""
     if not data:
         return []
-    batch = Batch(database, spec, [data], CSV_OBJECTS if guesses.is_csv else JSON_LINES, repairs=True, guesses=guesses)
+    check = check or FixedTypes(spec)
+    layout = CSV_OBJECTS if check.table.types.dialect.is_csv else JSON_LINES
+    batch = Batch(database, spec, [data], layout, repairs=True, check=check)
+    if check.is_stopped:
+        return []
     rejected = {line for line, _ in batch.rejected()}
     rows = f'({times_of(spec, batch)})'
     rows = f'{batch.rows} LEFT JOIN {rows} USING (n)' if spec.computed_time else rows  # a view leaves some out

@@ -12,20 +12,14 @@ from contextlib import nullcontext
 from ..duckdb.database import Database
 from ..duckdb.errors import DuckError
 from ..duckdb.text import bind
+from ..infer.check import TypeCheck
+from ..infer.profile.batch import UNSTAGED_PROBES
 from ..plan import Plan
-from ..read.empty_columns import first_value_conditions
 from ..read.input_formats import Blocks, Changes, CommittedChanges, Format, JsonLines, size_of
 from ..read.typed_rows import TRUNCATIONS, TypedRows
-from ..read.watched_values import strict_conditions, watches
 from .batch import split_changes
-from .guesses import Guesses
 from .intake import Intake
-from .late_commas import check_late_commas
-from .late_numbers import check_late_numbers
-from .mixed_columns import MixedColumns
-from .raw_batch import RawBatch
 from .state import State
-from .unknown_fields import check_fields
 
 # Python checks the shape of each line. For more input, that takes longer than planning.
 LINES_MAX = 256
@@ -58,7 +52,7 @@ class FewRows:
         self._small_batches += 1
         return self._small_batches > BATCHES_BEFORE_PLANNING and not intake.has_join
 
-    def insert(self, intake: Intake, blocks: Blocks, input_format: Format, guesses: Guesses) -> list[tuple[str, int]]:
+    def insert(self, intake: Intake, blocks: Blocks, input_format: Format, check: TypeCheck) -> list[tuple[str, int]]:
         """Returns how many rows each store has gained. If that list is empty, the batch needs the usual route."""
         if not self._accepts(intake, blocks, input_format):
             return []
@@ -67,21 +61,16 @@ class FewRows:
         progress = self._state.progress
         input_format = CommittedChanges() if spec.has_commits else input_format
         assert isinstance(input_format, JsonLines)
-        typed = TypedRows(spec, input_format, is_strict=True, plain=guesses.plain)
+        typed = TypedRows(spec, input_format, is_strict=True, plain=check.table.plain)
         if (inlined := typed.inline(blocks)) is None:
             return []
         count, raw = inlined
         database.write_lines(blocks, 2 * _BYTES_MAX)  # new fields are looked for in the file
-        raw_batch = RawBatch(database, spec, blocks, input_format, guesses)
-        check_fields(raw_batch)
-        check_late_commas(raw_batch)
-        mixed = MixedColumns(spec, input_format, guesses)
-        unusual = strict_conditions(spec, watches(spec, guesses.as_written))
-        rows = typed.query(raw, [*unusual, *mixed.conditions().values()])
+        rows = typed.query(raw, check.conditions(input_format))
         try:
-            check_late_numbers(raw_batch)
-            mixed.check_documents(database, blocks)
-            added = self._fill_stores(self._staged(rows, input_format, guesses))
+            if not check.review(database, blocks, input_format, UNSTAGED_PROBES):
+                return []
+            added = self._fill_stores(self._staged(rows, input_format, check))
         except DuckError:  # the usual route reports it
             return []
         if spec.changing:
@@ -103,12 +92,12 @@ class FewRows:
                 added.append((name, count))
         return added
 
-    def _staged(self, typed: str, input_format: Format, guesses: Guesses) -> str:
+    def _staged(self, typed: str, input_format: Format, check: TypeCheck) -> str:
         """A subquery with the columns of `Batch.rows`, which fails at an unusual row.
 
         DuckDB cannot push a filter of the user's query below the numbering, so every row is checked.
         """
-        unusual = ['problem IS NOT NULL', *first_value_conditions(self._spec, guesses.empty).values()]
+        unusual = ['problem IS NOT NULL', *check.first_value_conditions()]
         if isinstance(input_format, Changes):
             unusual += [f'op IN {TRUNCATIONS}', 'len(unchanged) > 0']
         is_usual = f"CASE WHEN {' OR '.join(unusual)} THEN error('unusual row') ELSE true END"

@@ -16,18 +16,12 @@ from ..duckdb.libc import reuse_freed_memory
 from ..duckdb.optimizers import checking_every_row
 from ..duckdb.text import bind, commas
 from ..duckdb.types import to_duck
+from ..infer.check import TypeCheck
+from ..infer.profile.batch import UNSTAGED_PROBES
 from ..plan import COMMIT, RESULT, Input
-from ..read.empty_columns import first_value_conditions
 from ..read.input_formats import Blocks, Format, Parquet, size_of
 from ..read.typed_rows import TypedRows
-from ..read.watched_values import strict_conditions, watches
-from .guesses import Guesses
-from .late_commas import check_late_commas
-from .late_numbers import check_late_numbers
-from .mixed_columns import MixedColumns
-from .raw_batch import RawBatch
 from .state import State
-from .unknown_fields import check_fields
 
 # If only parsing may use several threads, the batch must be staged. For a smaller one, that costs more than they save.
 STAGED_BYTES_MIN = 8 << 20
@@ -74,19 +68,18 @@ class Intake:
         is_staging_faster = threads > 1 and not is_parallel and size_of(blocks) >= STAGED_BYTES_MIN
         return not (is_staging_faster or self.has_join)
 
-    def insert_directly(self, blocks: Blocks, input_format: Format, guesses: Guesses) -> tuple[str, int] | None:
+    def insert_directly(self, blocks: Blocks, input_format: Format, check: TypeCheck) -> tuple[str, int] | None:
         """Returns the store and the number of its new rows. None if a row is unusual; nothing is inserted then."""
         database = self._database
         ((store, query),) = self._spec.inserts
-        unusual = strict_conditions(self._spec, watches(self._spec, guesses.as_written))
-        unusual += first_value_conditions(self._spec, guesses.empty).values()
-        mixed = MixedColumns(self._spec, input_format, guesses)
-        unusual += mixed.conditions().values()
+        unusual = [*check.conditions(input_format), *check.first_value_conditions()]
         try:
-            # This precedes the insert, because the same view may get the batch again after ObjectsInText.
-            mixed.check_documents(database, blocks)
-            rows = TypedRows(self._spec, input_format, is_strict=True, plain=guesses.plain)
+            rows = TypedRows(self._spec, input_format, is_strict=True, plain=check.table.plain)
             typed = rows.read(database, blocks, unusual)
+            if not check.review(database, blocks, input_format, UNSTAGED_PROBES):
+                return None
+            if check.has_overwritten_input:
+                typed = rows.read(database, blocks, unusual)
             statement = bind(query, self._parameters(f'(FROM ({typed}) WHERE problem IS NULL)'))
             with checking_every_row(database):
                 count = self._state.stores[store].insert(statement, self._state.progress.step)
@@ -94,8 +87,4 @@ class Intake:
             if error.is_about_data or isinstance(input_format, Parquet):
                 return None
             raise
-        raw_batch = RawBatch(database, self._spec, blocks, input_format, guesses)
-        check_fields(raw_batch)
-        check_late_commas(raw_batch)
-        check_late_numbers(raw_batch)
         return store, count

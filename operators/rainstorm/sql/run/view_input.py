@@ -14,6 +14,7 @@ from ..compile.sources import truncation
 from ..duckdb.database import Database
 from ..duckdb.libc import contains
 from ..duckdb.text import bind
+from ..infer.check import FixedTypes, TypeCheck
 from ..plan import CLOCK, RESULT, TIME, Plan, deferred_store
 from ..read.input_formats import Blocks, Changes, CopyText, Format, threads_for
 from ..read.marked_values import read_marks
@@ -23,7 +24,6 @@ from .deferred_rows import Admitted, DeferredBatch, WaitingRows, rows_to_defer
 from .event_times import event_times
 from .failures import reported
 from .few_rows import FewRows
-from .guesses import NO_GUESSES, Guesses
 from .history import rises_query, truncations_query
 from .intake import Intake
 from .late_rows import LATE_NUMBERS, Horizon, Split, Times, find_late, report_strays, without_outliers
@@ -43,7 +43,7 @@ class Absorbed:
         rejected: The position in the batch and the problem of each row that was left out. Blank lines count.
         max_time: The highest event time, in microseconds since 1970.
         is_truncating: It has emptied the table.
-        respelled: The columns that it takes out of `Guesses.as_written`.
+        respelled: The columns with a value such as +7, whose text cannot be restored from the state.
         deferred: Set if the next flush may reject further rows; see `take_admitted`.
     """
 
@@ -79,7 +79,7 @@ class ViewInput:
         is_ordered: bool = True,
         repairs: bool = True,
         may_reorder: bool = False,
-        guesses: Guesses = NO_GUESSES,
+        check: TypeCheck | None = None,
         horizon: Horizon | None = None,
     ) -> Absorbed:
         """Takes a batch of rows or changes. They reach the result in the next flush.
@@ -94,13 +94,8 @@ class ViewInput:
             repairs: Whether to reject malformed rows. Otherwise they raise `MalformedError`, and nothing is absorbed.
             may_reorder: Whether groups and joined rows may come in another order in each run. A large batch, and the
                 statements up to the next batch, then use several cores.
-            guesses: What has only been guessed about the table.
+            check: Judges the values. If it stops, nothing is absorbed. By default, types are fixed.
             horizon: Finds the times that must not move the watermark of the split, or that of the table.
-
-        Raises:
-            NarrowTypes: A guess was wrong. Unless the table has a new field, nothing has been absorbed.
-            FirstValues: A column that was empty has values. Nothing has been absorbed.
-            ObjectsInText: A text column has objects or arrays. Nothing has been absorbed.
         """
         index = self._indexes[table]
         spec = self._plan.inputs[index]
@@ -112,6 +107,7 @@ class ViewInput:
         blocks = [data] if isinstance(data, bytes) else data
         if not any(blocks):
             return Absorbed(0, [], None)
+        check = check or FixedTypes(spec)
         blocks = blocks if isinstance(format, CopyText) else read_marks(spec, blocks)
         with reported(), self.timings.charging(self.timings.tables, index):
             intake = self._intakes[index]
@@ -119,11 +115,13 @@ class ViewInput:
             # A small batch must not take the threads from the flush of the large ones before it.
             self._threads = max(threads_for(blocks, format), self._threads if may_reorder else 0)
             is_direct = intake.prepare(blocks, self._threads, may_reorder)
-            if not self._defers(index) and self._insert_unstaged(index, blocks, format, guesses, is_direct):
+            if not self._defers(index) and self._insert_unstaged(index, blocks, format, check, is_direct):
                 self._state.compact()
                 return Absorbed(0, [], None)
             is_unusual = is_direct or intake.had_problems  # a strict read has just failed, or probably would
-            batch = Batch(self._database, spec, blocks, format, repairs, is_unusual, guesses)
+            batch = Batch(self._database, spec, blocks, format, repairs, check, is_unusual)
+            if check.is_stopped:
+                return Absorbed(0, [], None)
             if batch.is_truncating and not spec.history:
                 self.truncate(table)
             if isinstance(format, Changes) and spec.key and _may_omit_columns(blocks):
@@ -168,17 +166,19 @@ class ViewInput:
         self._admitted = Admitted([], [])
         return admitted
 
-    def _insert_unstaged(self, index: int, blocks: Blocks, format: Format, guesses: Guesses, is_direct: bool) -> bool:
-        """Tries the two fast paths, which need no temporary table. False if the batch must be staged in one."""
+    def _insert_unstaged(self, index: int, blocks: Blocks, format: Format, check: TypeCheck, is_direct: bool) -> bool:
+        """Tries the two fast paths, which need no temporary table. False if the batch still has to be staged in one."""
         intake = self._intakes[index]
-        if counts := self._few_rows[index].insert(intake, blocks, format, guesses):
+        if counts := self._few_rows[index].insert(intake, blocks, format, check):
             for store, count in counts:
                 self._added(store, count)
             return True
-        if is_direct and not intake.had_problems and (added := intake.insert_directly(blocks, format, guesses)):
+        if check.is_stopped:
+            return True
+        if is_direct and not intake.had_problems and (added := intake.insert_directly(blocks, format, check)):
             self._added(*added)
             return True
-        return False
+        return check.is_stopped
 
     def _insert_batch(
         self, index: int, batch: Batch, split: Split | None, horizon: Horizon | None, is_ordered: bool
@@ -199,6 +199,8 @@ class ViewInput:
         else:
             for store, count in insertion.run().items():
                 self._added(store, count)
+        if insertion.overflow and not batch.check.judge([insertion.overflow]):
+            return 0, None, None
         if spec.history and batch.last_truncation is not None:
             self._truncate_within(index, batch.last_truncation)
         if spec.changing:
@@ -270,10 +272,10 @@ class ViewInput:
             filled += [self._state.stores[name] for name, _ in self._plan.inputs[index].inserts]
         return all(store.is_full for store in filled)
 
-    def event_times(self, table: str, data: bytes, guesses: Guesses = NO_GUESSES) -> list[tuple[int, int]]:
+    def event_times(self, table: str, data: bytes, check: TypeCheck | None = None) -> list[tuple[int, int]]:
         """The number and event time of each of these JSON Lines that fits the table. Nothing is absorbed."""
         with reported():
-            return event_times(self._database, self._plan.inputs[self._indexes[table]], data, guesses)
+            return event_times(self._database, self._plan.inputs[self._indexes[table]], data, check)
 
     def _insert(self, store: str, rows: str) -> None:
         self._added(store, self._state.stores[store].insert(rows, self._state.progress.step))

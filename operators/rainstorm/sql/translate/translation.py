@@ -21,7 +21,7 @@ from ..duckdb.text import commas, distinct_names, identifier
 from ..duckdb.types import DECIMAL_DIGITS_MAX, DEFAULT_SCALE, to_duck
 from ..meaning import SCALE_MAX, Meaning
 from ..plan import Input, Plan, Table
-from ..read.inference import sql_type
+from ..read.type_names import sql_type
 from .array_uses import with_array_uses
 from .comparisons import Comparisons
 from .expressions import selecting

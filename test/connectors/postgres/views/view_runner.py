@@ -6,9 +6,10 @@ import sys
 import traceback
 from collections import Counter, deque
 from contextlib import closing
+from functools import partial
 
 from rainstorm.runtime.query.followed_views import rows_of_changes
-from rainstorm.sql.api import CHANGES, JSON_LINES, Meaning, SqlError, Table, View, compile_query
+from rainstorm.sql.api import CHANGES, JSON_LINES, Meaning, SqlError, Table, View, compile_query, verdict_on
 from runner import database_pool, statement_cache
 
 VIEW = 'followed'
@@ -26,7 +27,7 @@ def compiled(request, is_changing):
     tables[VIEW] = table_of(request['result'], False)
     # The job's own zone must not matter.
     script = f'CREATE FOLLOWED VIEW {VIEW} AS {request["sql"]};\nFROM {VIEW}'
-    return compile_query(script, tables, time_zone='Asia/Tokyo')
+    return verdict_on(script, tables, partial(compile_query, script, time_zone='Asia/Tokyo')).accepted_plan()
 
 
 def encoded(lines):

@@ -1,0 +1,72 @@
+"""Says whether the state of a query could continue under a plan with other types (`sql/infer/transition.py`)."""
+
+from __future__ import annotations
+
+from ...graph.graph import reachable
+from ...graph.query import Query
+from ...sql.api import Plan, can_convert, can_give_types, needed_spellings
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from ..context import Context
+    from .state import ViewState
+
+_INTEGERS = ('int8', 'int16', 'int32', 'int64', 'uint64', 'integer')
+
+
+def is_exact_number(kind: str) -> bool:
+    return kind in _INTEGERS or kind.startswith('decimal')
+
+
+class StateConversions:
+    """`has_upserts` says that a sink keeps the results by their key."""
+
+    def __init__(self, context: Context, node: Query, state: ViewState, has_upserts: bool) -> None:
+        assert state.binding.plan is not None
+        self._context = context
+        self._node = node
+        self._state = state
+        self._plan = state.binding.plan
+        self.has_upserts = has_upserts
+
+    def can_cast(self, plan: Plan, only_numbers: bool) -> bool:
+        """State becomes text only if each of its values was written as that text."""
+        sides = {table.name: side for side, table in enumerate(self._node.tables)}
+        needed = needed_spellings(self._plan, plan)
+        is_spelled = all(name in self._state.as_written(sides[table], table) for table, name in needed)
+        is_possible = is_spelled and self._is_alone(plan) and self._keeps_keys(self._plan, plan)
+        return is_possible and can_convert(self._node.text, self._plan, plan, only_numbers)
+
+    def can_fill(self, plan: Plan) -> bool:
+        return self._is_alone(plan) and can_give_types(self._node.text, self._plan, plan)
+
+    def can_compute(self, plan: Plan) -> bool:
+        view = self._state.view
+        is_possible = self._is_alone(plan) and self._keeps_keys(self._plan, plan) and not view.has_parts
+        return is_possible and view.can_compute_as(plan)
+
+    def is_lossless(self, plan: Plan) -> bool:
+        return self._state.may_convert and self._state.view.can_become(plan)
+
+    def _is_alone(self, plan: Plan) -> bool:
+        """Whether nothing else relies on the old types, as other tasks of this query or a later query may."""
+        graph = self._context.graph
+        later = reachable([self._node], lambda node: [consumer for consumer, _ in graph.consumers[node]])
+        has_reader = any(isinstance(node, Query) and node is not self._node for node in later)
+        return self._state.role is None and not (has_reader and plan.columns != self._plan.columns)
+
+    def _keeps_keys(self, old: Plan, new: Plan) -> bool:
+        """Whether new results still replace the rows that the sinks hold.
+
+        A row with the key 7 is not replaced by one with '7', nor in a topic by one with 7.0.
+        """
+        new_key_types = []
+        for before, after in zip(old.each_output(), new.each_output()):
+            for name in before.key or ():
+                if before.columns[name] != after.columns.get(name) and not before.append_only:
+                    new_key_types.append(after.columns.get(name, ''))
+        if not new_key_types or not self.has_upserts:
+            return True
+        sink_terms = self._context.transactions.values()
+        has_topic = any(terms.get('isMaintained') and not terms['isTable'] for terms in sink_terms)
+        return not has_topic and all(is_exact_number(kind) or kind == 'double' for kind in new_key_types)

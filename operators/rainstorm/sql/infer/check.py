@@ -1,0 +1,101 @@
+"""Takes one attempt at a batch through `profile`, `merge` and `choose`.
+
+A view reads the batch with the check's cheap `conditions`, and calls `review` before it keeps any row. If the check
+then `is_stopped`, the caller acts on its `choice`, and tries the batch again with a new check.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+
+from ..._dataclass import replace
+from ..._warnings import warn
+from ..duckdb.database import Database
+from ..duckdb.errors import DataError
+from ..plan import Input
+from ..read.empty_columns import first_value_conditions
+from ..read.input_formats import Blocks, Format
+from ..read.new_fields import warn_of_fields, warn_of_new_fields
+from ..read.watched_values import strict_conditions, watches
+from .choose.choose import choose_for_batch
+from .profile.batch import ALL_PROBES, Probe, profile
+from .profile.fields import is_open, unknown_fields
+from .profile.mixed import mixed_conditions
+from .profile.raw_batch import RawBatch, Staged
+from .profiles import DOCUMENT, FILLED, MARKER, WORD, Profiles, having, marked, merge
+from .running import Choice, RunningTable
+
+
+class TypeCheck:
+    """`as_written` are the columns whose text can be restored from their values, because none was spelled like +7.
+
+    Attributes:
+        choice: Set if the batch asks for other types.
+        learned: What the caller must add to the table's profiles.
+        rejected: The problems of the staged rows that fit their types, but must be left out.
+        has_overwritten_input: Whether `review` has used the database's input files to read a column again.
+    """
+
+    def __init__(self, table: RunningTable, as_written: Collection[str] = ()) -> None:
+        self.table = table
+        self.watches = watches(table.spec, as_written)
+        self.choice: Choice | None = None
+        self.learned: Profiles = {}
+        self.rejected: dict[int, str] = {}
+        self.is_stopped = False
+        self.has_overwritten_input = False
+
+    def conditions(self, input_format: Format) -> list[str]:
+        """A typed row that meets one of these needs the lenient query."""
+        return [*strict_conditions(self.table.spec, self.watches), *mixed_conditions(self.table, input_format).values()]
+
+    def first_value_conditions(self) -> list[str]:
+        """A typed row that meets one of these must be staged."""
+        return list(first_value_conditions(self.table.spec, self.table.empty).values())
+
+    def review(
+        self,
+        database: Database,
+        blocks: Blocks,
+        input_format: Format,
+        probes: Collection[Probe] = ALL_PROBES,
+        staged: Staged | None = None,
+    ) -> bool:
+        """Whether the batch can be absorbed as it has been read. Raises SqlError if no type would be correct."""
+        if unknown_fields in probes and not is_open(self.table):
+            warn_of_new_fields(database, self.table.spec, input_format)
+        batch = RawBatch(database, blocks, input_format, self.table, staged)
+        can_absorb = self.judge(profile(batch, probes))
+        self.has_overwritten_input = batch.was_read
+        return can_absorb
+
+    def judge(self, findings: Iterable[Profiles]) -> bool:
+        for found in findings:
+            choice = choose_for_batch(replace(self.table, profiles=merge(found, self.table.profiles)))
+            for topic, message in choice.warnings.items():
+                warn(topic, message)
+            warn_of_fields(self.table.spec, choice.unread_fields)
+            if choice.refusal is not None:
+                raise choice.refusal
+            lasting = [marked(dict(having(found, kind)), kind) for kind in (DOCUMENT, WORD)]
+            self.learned = merge(self.learned, choice.learned, *lasting)
+            self.table = replace(self.table, profiles=merge(self.table.profiles, self.learned))
+            self.rejected.update(choice.rejected)
+            # The other findings depend on which paths are empty.
+            if choice.changes or any(facts.kinds & {FILLED, MARKER} for facts in choice.learned.values()):
+                self.choice = choice if choice.changes else None
+                self.is_stopped = True
+                return False
+        return True
+
+
+class FixedTypes(TypeCheck):
+    """For a caller that cannot change a type. Only a PostgreSQL value still asks for that, and raises DataError."""
+
+    def __init__(self, spec: Input) -> None:
+        super().__init__(RunningTable(spec))
+
+    def judge(self, findings: Iterable[Profiles]) -> bool:
+        if not super().judge(findings) and self.choice:
+            raise DataError(f'{self.choice.problem}; start over with --restart', self.choice.problem)
+        return True

@@ -1,0 +1,164 @@
+"""Asks the compiler whether a query accepts some candidates. Nothing else compiles a query to try types.
+
+`avg(temp)` accepts a double but not text, and DuckDB is the judge of that. If its error points to a column whose type
+only stands in for an unknown one, that column takes the first stand-in with which the error goes away.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import AbstractContextManager
+from functools import cached_property, partial
+from itertools import chain
+from typing import NamedTuple
+
+from ...compile.conversions import needs_text
+from ...duckdb.errors import SqlError
+from ...plan import Plan, Table
+from ...read.conversion import Path
+from ..column_types import Candidate, TableTypes
+from ..policies import has_money
+from ..question import Picks, Question, Verdict, planned_types
+from .candidates import RULES
+from .columns import with_changes, with_pick
+from .commas import with_comma_numbers
+from .misreadings import misreading_of_changes, misreading_of_sample
+from .numbers_in_text import ordered_texts
+
+
+def verdict_on(sql: str, inputs: Mapping[str, Table], compile_plan: Callable[[Mapping[str, Table]], Plan]) -> Verdict:
+    """Compiles a query with the stand-ins that it needs."""
+
+    def compiled(tables: Mapping[str, Table]) -> Verdict:
+        try:
+            return Verdict((), tables, compile_plan(tables))
+        except SqlError as error:
+            return Verdict((), tables, error=error)
+
+    verdict = compiled(with_comma_numbers(sql, inputs))
+    while error := verdict.error:
+        offers = [rule.stand_ins(verdict.inputs, error) for rule in RULES if rule.stand_ins]
+        for stand_in in chain.from_iterable(offers):
+            trial = compiled(stand_in.inputs)
+            if trial.error is None or stand_in.helps(trial.error):
+                break
+        else:
+            return verdict
+        verdict = trial
+    return verdict
+
+
+class Accepts:
+    """Caches its verdicts."""
+
+    def __init__(self, question: Question) -> None:
+        self._question = question
+        self._compiled: dict[Picks, Verdict] = {}
+        self._judged: dict[tuple[Picks, bool], Verdict] = {}
+
+    def __call__(self, picks: Picks = ()) -> Verdict:
+        """Whether the query compiles."""
+        if picks not in self._compiled:
+            types = [table.types for table in self._question.tables]
+            for side, candidate in picks:
+                types[side] = with_pick(types[side], candidate)
+            self._compiled[picks] = self._verdict(types)
+        return self._compiled[picks]
+
+    def judged(self, picks: Picks, with_readers: bool) -> Verdict:
+        """Whether it also means what it says, given the samples."""
+        if (picks, with_readers) not in self._judged:
+            verdict = self(picks)
+            if plan := verdict.plan:
+                error = self._mixes_with_text(picks, plan) or misreading_of_sample(self._question, plan)
+                verdict = verdict._replace(error=error or (self._question.reader_error(plan) if with_readers else None))
+            self._judged[picks, with_readers] = verdict
+        return self._judged[picks, with_readers]
+
+    def final_inputs(self) -> Mapping[str, Table]:
+        """Those of the verdict, without compiling if no column can have a stand-in. Raises SqlError."""
+        inputs = self._question.inputs([table.types for table in self._question.tables])
+        is_open = any('' in table.doubts.values() or table.lists or has_money(table) for table in inputs.values())
+        return self().inputs if is_open else inputs
+
+    def _mixes_with_text(self, picks: Picks, plan: Plan) -> SqlError | None:
+        """With a number in place of text, `temp <> 'ERR'` would fail on every row."""
+        if all(candidate.is_alternative or candidate.kind == 'string' for _, candidate in picks):
+            return None
+        sampled = self(tuple(pick for pick in picks if pick[1].is_alternative)).plan
+        if sampled and needs_text(self._question.sql, sampled, plan, ()):
+            return SqlError('the query combines a narrowed column with text')
+        return None
+
+    def _verdict(self, types: Sequence[TableTypes]) -> Verdict:
+        question = self._question
+        try:
+            verdict = verdict_on(question.sql, question.inputs(types), partial(question.compile, types))
+        except SqlError as error:
+            return Verdict(types, {}, error=error)
+        return verdict._replace(types=types)
+
+
+class RunningQuery(NamedTuple):
+    """What the task knows about its query.
+
+    Attributes:
+        as_running: Adds the earlier revisions of the query that still run, as `plan` has them. Raises SqlError.
+        empty_paths: Gives those of all tables that have had no value so far.
+        unhurried: Suspends the deadline for a batch.
+    """
+
+    question: Question
+    plan: Plan
+    can_rebuild: bool
+    as_running: Callable[[Plan], Plan]
+    empty_paths: Callable[[], Collection[str]]
+    unhurried: AbstractContextManager[object]
+
+
+class AcceptsChanges:
+    """`Accepts` for one table of a running query. It lasts as long as the plan."""
+
+    def __init__(self, query: RunningQuery, side: int) -> None:
+        self.sql = query.question.sql
+        self.plan = query.plan
+        self.table = query.question.tables[side]
+        self._query = query
+        self._side = side
+        self._accepts = Accepts(query.question)
+        self._answers: dict[Candidate, bool] = {}
+
+    def accepts(self, change: Candidate) -> bool:
+        """The queries that read the results must accept it too, unless they are invalid anyway."""
+        if change not in self._answers:
+            reader_error = self._query.question.reader_error
+            with self._query.unhurried:
+                plan = self.own_verdict([change]).plan
+                self._answers[change] = plan is not None and not (reader_error(plan) and not reader_error(self.plan))
+        return self._answers[change]
+
+    def own_verdict(self, changes: Sequence[Candidate]) -> Verdict:
+        """That of the latest revision alone."""
+        after = with_changes(self.table.types, changes)
+        option = self._query.question.option
+        if error := misreading_of_changes(self.table, after, changes, self._query.can_rebuild, option):
+            return Verdict((), {}, error=error)
+        return self._accepts(tuple((self._side, change._replace(example='')) for change in changes))
+
+    def verdict(self, changes: Sequence[Candidate]) -> Verdict:
+        """Its plan can be compared with the running one."""
+        with self._query.unhurried:
+            verdict = self.own_verdict(changes)
+            try:
+                return verdict._replace(plan=verdict.plan and self._query.as_running(verdict.plan))
+            except SqlError as error:
+                return verdict._replace(plan=None, error=error)
+
+    def needs_text(self, changes: Sequence[Candidate], filled: Collection[str]) -> bool:
+        """Whether the query is invalid with these types, or combines their columns with text, as `filled` now is."""
+        plan = self.verdict(changes).plan
+        return plan is None or needs_text(self.sql, self.plan, plan, set(self._query.empty_paths()).difference(filled))
+
+    @cached_property
+    def ordered_texts(self) -> list[Path]:
+        return ordered_texts(self.table, planned_types(self.plan, self.table.name))
