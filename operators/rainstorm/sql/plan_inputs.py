@@ -127,6 +127,8 @@ class Guard:
     # For each step, a query for the numbers of the rows that fail it. It fails if a row fails an earlier step.
     suspects: list[str]
     has_lookup: bool
+    # The store that gets the rows.
+    store: str = field(compare=False)
 
 
 @dataclass

@@ -203,6 +203,18 @@ class BadRows(unittest.TestCase):
             job.end()
         self.assertEqual((len(job.ids(0)), job.letters), (199, [7]))
 
+    def test_a_row_that_fails_only_the_version_before_an_edit_is_rejected(self) -> None:
+        view = f"CREATE VIEW named AS FROM {TIMED} JOIN lookup('dim') USING (k);"
+        sql = view + with_sink("SELECT sum({}) AS id FROM tumble(named, ts, '1min') GROUP BY window_start")
+        job = Job(sql.format('name::INT'))
+        job.send([row(1, '1')])
+        job.edit(sql.format('len(name) + id'))
+        job.restart()
+        job.send([row(2, '2', 1), row(3, '1', 90)])
+        job.send([row(4, '2', 91)])
+        job.end()
+        self.assertEqual((job.ids(0), job.letters), ([10, 12], [1]))
+
     def test_a_retried_row_behind_the_watermark_stays_a_dead_letter(self) -> None:
         for splits in ((), ('a',)):
             job = Job(f'SELECT sum(k::INT) AS total FROM {TIMED}', splits=splits)

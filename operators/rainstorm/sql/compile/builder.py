@@ -274,7 +274,7 @@ class Builder:
             steps = [*term.steps, Step((*names, *key))] if term.steps or key else []
             add_checks(source, term, steps, self.types_of)
         if term.traces:
-            add_guards(self, term, key)
+            add_guards(self, store.name, term, key)
 
     def shared(self, relation: Relation) -> Relation:
         """A relation that several operators can read. They see the same rows, even if the query has ties."""

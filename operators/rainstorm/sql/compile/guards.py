@@ -94,7 +94,7 @@ def with_traces(output: Relation, traces: Sequence[Trace]) -> Relation:
     return replace(output, terms=(replace(term, traces=tuple(traces)),))
 
 
-def add_guards(builder: Builder, term: Term, key: Sequence[str]) -> None:
+def add_guards(builder: Builder, store: str, term: Term, key: Sequence[str]) -> None:
     """Guards the steps of a term that is stored by `key`."""
     steps = [*term.steps, Step(tuple(key))]
     risky = [_is_risky(builder.syntax, step) for step in steps]
@@ -107,7 +107,7 @@ def add_guards(builder: Builder, term: Term, key: Sequence[str]) -> None:
             if is_risky:
                 suspects += _suspects(rows, step, builder.check_binding)
             rows = step.applied_to(rows)
-        guard = Guard(_check(trace.quick, term, key), _check(trace.exact, term, key), suspects, trace.has_lookup)
+        guard = Guard(_check(trace.quick, term, key), _check(trace.exact, term, key), suspects, trace.has_lookup, store)
         guards = builder.inputs[trace.table].guards
         if guard not in guards:  # the same rows may fill several stores
             builder.check_binding(guard.exact)

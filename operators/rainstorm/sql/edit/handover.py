@@ -20,7 +20,7 @@ from ..._dataclass import asdict, dataclass, field, replace
 from ..duckdb.errors import SqlError
 from ..duckdb.text import as_columns, columns, commas, parameter
 from ..meaning import Meaning
-from ..plan import RESULT, Input, Output, Plan, Statement, StoreLayout
+from ..plan import RESULT, Guard, Input, Output, Plan, Statement, StoreLayout
 from .store_graph import StoreGraph, Writer, closed_at, output_store, with_stores, writers_of
 
 
@@ -111,6 +111,7 @@ class Handover:
     needs_order: bool = False
     functions: Mapping[str, str] = field(default_factory=dict)
     skips: Sequence[Skip] = ()
+    guards: Sequence[Writer] = ()  # see `old_guards.py`
 
     @property
     def is_over(self) -> bool:
@@ -150,6 +151,7 @@ class Handover:
             skips=[skip for skip in self.skips if skip not in skips and skip.store in remaining],
             stores=[store for store in self.stores if store.name in needed],
             writers=[writer for writer in self.writers if writer.store in needed],
+            guards=[guard for guard in self.guards if guard.store in needed],
             reads=self.reads if kept else (),
         )
 
@@ -160,6 +162,8 @@ class Handover:
         layout = _ResultLayout(self.plan, self.versions)
         reads = self.reads or [[] for _ in self.plan.inputs]
         inputs = [_with_columns(spec, read) for spec, read in zip(self.plan.inputs, reads)]
+        for guard in self.guards:
+            _add_guard(inputs, guard, self.graph())
         # While an earlier version finishes its windows, the edited query emits nothing to that output (1).
         silent = {output_store(version.output) for version in self.versions if not version.session}
         statements = []
@@ -212,6 +216,7 @@ class Handover:
             needs_order=data['needs_order'],
             functions=data['functions'],
             skips=[Skip(**skip) for skip in data.get('skips', ())],
+            guards=[Writer(**guard) for guard in data.get('guards', ())],
         )
 
 
@@ -227,6 +232,17 @@ def _with_columns(spec: Input, read: Sequence[OldColumn]) -> Input:
         if column.meaning is not None:
             wider.meanings.setdefault(column.name, Meaning.from_json(column.meaning))
     return wider
+
+
+def _add_guard(inputs: Sequence[Input], guard: Writer, graph: StoreGraph) -> None:
+    """Gives the input of the combined plan the guard of an earlier version, if it still has those columns."""
+    assert guard.table is not None
+    spec = inputs[guard.table]
+    if spec.columns.keys() >= set(guard.columns):
+        query = _reading(guard.query, guard, spec)
+        looked_up = [store for store in guard.reads if guard.table not in graph.tables(store)]
+        spec.guards = [*spec.guards, Guard(query, query, [], bool(looked_up), guard.store)]
+        spec.looks_up = [*spec.looks_up, *looked_up]
 
 
 def _reading(query: str, writer: Writer, spec: Input) -> str:

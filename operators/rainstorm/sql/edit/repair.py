@@ -22,6 +22,7 @@ from ..duckdb.functions import AGGREGATES
 from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, function_name
 from ..plan import Plan
+from .old_guards import with_old_guards
 from .signatures import Signatures
 from .store_graph import StoreGraph, writers_of
 from .transition import KEEP_STATE, Edit, OutputChange, Transition, plan_transition
@@ -37,6 +38,7 @@ def repair_or_switch(edit: Edit, declared: str) -> Transition:
     old = edit.running.plan
     new = edit.plan
     ordinary = plan_transition(edit)
+    ordinary.handover = with_old_guards(edit.running, ordinary.handover, ordinary.origins)
     if edit.named or edit.covered or old.fingerprint == new.fingerprint or _outline(old) != _outline(new):
         return ordinary
     adds_try = old.functions == new.functions and _count_tries(new) > _count_tries(old)
