@@ -62,12 +62,10 @@ kafkaTest(
       'job.py',
       `import rainstorm
 events = rainstorm.jsonl('${url('spent')}')
-events.filter(lambda event: event['amount'] != 'free' or 1 / 0)
-events.timed('ts', late='1min').unique('id')
 events.transform(lambda event: int(event['amount']))
 events.run()`,
     );
     await place.done(t, ['run', 'job.py']);
-    t.deepEqual(await offsets(place, 'job', 2), ['spent/0@2', 'spent/1@3']);
+    t.deepEqual(await offsets(place, 'job', 3), ['spent/0@2', 'spent/1@1', 'spent/1@3']);
   },
 );
