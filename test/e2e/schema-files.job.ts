@@ -150,12 +150,18 @@ test.serial(
     t.deepEqual(await jobIds(), first, 'the state is converted');
     appendFileSync(place.path('in.csv'), 'FR,1,0.25\nFR,1,0.5\n');
     await query.shows('DE|25 FR|36.5');
+    editSchema('columns:\n', 'columns:\n      note: VARCHAR\n');
+    await place.done(t, ['update', 'q', ...USE]);
+    appendFileSync(place.path('in.csv'), 'FR,1,1\n');
+    await query.shows('DE|25 FR|37.5');
     await query.suspend();
 
     t.regex((await place.run(RUN)).stderr, /schema was set and is now not set/);
-    editSchema('DECIMAL(30,1)', 'DOUBLE');
+    // The first types have the stored plan, but the state cannot return to them.
+    editSchema('DECIMAL(30,1)', 'BIGINT');
+    editSchema('      note: VARCHAR\n', '');
     query.start([...RUN, ...USE]);
-    await query.shows('DE|25.5 FR|36.75');
+    await query.shows('DE|25 FR|37');
   },
 );
 

@@ -41,13 +41,12 @@ def written_options(origin: Node) -> dict[str, Any]:
     """The options that the program itself gives to a source, spelled as in a schema file."""
     if not isinstance(origin, Source):
         return {}
-    form = origin.form
-    options: dict[str, Any] = {'encoding': form.described()['encoding'], 'skip': form.skip or None}
-    if form.dialect is not None:
-        decimal = form.dialect.decimal
-        options.update(delimiter=form.dialect.delimiter, header=form.dialect.header)
-        options['decimal'] = decimal if decimal is None or isinstance(decimal, str) else list(decimal)
-    return origin.csv_options | {name: value for name, value in options.items() if value not in (None, '', 'auto')}
+    options = dict(origin.csv_options)
+    for name, value in origin.form.described().items():
+        is_default = value in (None, 'auto') or (name == 'skip' and value == 0)
+        if name in CSV_OPTIONS and not is_default:
+            options[name] = list(value) if isinstance(value, tuple) else value
+    return options
 
 
 def declare_format(

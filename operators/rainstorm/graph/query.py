@@ -211,7 +211,7 @@ class Query(Node):
             code = code, self.time_zone
         for table in self.tables:
             if table.listed_columns:
-                code = code, list(table.listed_columns), table.spelling
+                code = code, table.spelling
         return code
 
     @property

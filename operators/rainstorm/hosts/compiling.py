@@ -11,12 +11,11 @@ query's *digest*, which changes with any edit. When the job runs again, `head` a
 
 from __future__ import annotations
 
-from .._dataclass import replace
 from ..graph.nodes import Map
 from ..graph.query import Query
 from ..graph.refusals import locating
 from ..runtime.query.binding import Binding
-from ..runtime.query.closed_tables import closed_schema
+from ..runtime.query.closed_tables import continued_schemas
 from ..runtime.query.declarations import types_of_unguessed
 from ..runtime.query.later_queries import LaterQueries
 from ..runtime.query.planning import QueryQuestion, choose_types
@@ -39,6 +38,7 @@ from .loaded_columns import decide_quoted_nulls, quoted_null_warnings
 from .lookup_tables import add_lookup_facts
 from .new_tables import NewTable
 from .query_edits import as_next_revision, is_same_edit
+from .schema_edits import converted_binding, has_closed_tables
 from .sink_types import apply_sink_types, keep_sink_types
 from .source_tables import apply_registered_types
 from .stale_schemas import check_columns
@@ -50,7 +50,6 @@ if TYPE_CHECKING:
     from typing import Any
 
     from ..graph.graph import Graph
-    from ..graph.query import TableInput
 
     Head = dict[str, Any]
 
@@ -108,7 +107,7 @@ def _bind(
         stored.untyped = node.untyped_digest  # which earlier releases did not store
     dropped = head.get('edit', {}).get('dropped', ())
     repair = head.get('edit', {}).get('repair', '')
-    if stored and stored_digest == node.digest and stored.has_schemas(schemas) and not dropped:
+    if stored and stored_digest == node.digest and stored.has_schemas(schemas) and not (dropped or stored.converted):
         if repair and stored.revision:  # the task may not have switched to it yet
             stored.repair = repair
         return stored, node.digest
@@ -125,7 +124,10 @@ def _bind(
         binding.sinks = sinks
     check_clock(graph, node, binding, head['sources'])
     check_idle(node, binding)
-    if stored and not dropped and stored.has_schemas(schemas) and _converts_later(node, stored, binding):
+    if stored and not dropped and has_closed_tables(stored):
+        if converted := converted_binding(graph, node, stored, binding, head):
+            return converted, stored_digest
+    elif stored and not dropped and stored.has_schemas(schemas) and _converts_later(node, stored, binding):
         return stored, stored_digest
     if stored and ('edit' in head or is_same_edit(stored, binding)):
         binding = as_next_revision(stored, binding, stored_digest, dropped)
@@ -147,7 +149,7 @@ def _schemas(
     """A schema for each table of the query, and the tables that the job has not stored."""
     sources = head['sources']
     if stored and _has_tables(node, stored):
-        schemas = [_continued(table, schema) for table, schema in zip(node.tables, stored.schemas)]
+        schemas = continued_schemas(node, stored.schemas)
         keep_sink_types(graph, node, schemas)
         if 'edit' in head:
             _add_later_fields(graph, node, schemas, sources, samples)
@@ -162,11 +164,6 @@ def _schemas(
     apply_sink_types(graph, node, schemas, head.get('sinkTypes', {}))
     decide_quoted_nulls(graph, node, new_tables, samples, head.get('notNull', {}))
     return schemas, new_tables
-
-
-def _continued(table: TableInput, stored: Schema) -> Schema:
-    """A copy of a stored schema. The job may since have got a schema file, or an edited one."""
-    return closed_schema(table, stored, stored.columns or {}) if table.listed_columns else replace(stored)
 
 
 def _has_tables(node: Query, stored: Binding) -> bool:

@@ -39,7 +39,7 @@ export async function withPartitionedQueries(
   return { spec: { ...spec, stages, ...sinks, queries }, notes: [...new Set(notes)] };
 }
 
-function wantsTasks({ tasks, tasksMax }: StageSpec, { autoscale, names }: JobSpec): boolean {
+export function wantsTasks({ tasks, tasksMax }: StageSpec, { autoscale, names }: JobSpec): boolean {
   const canScale = tasksMax > 1 || (tasksMax === 0 && autoscale !== false);
   return canScale || (tasks > 1 && names === 'hydfs');
 }

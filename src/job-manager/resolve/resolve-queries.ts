@@ -28,6 +28,7 @@ import { compileQueries } from '../../operator/index.ts';
 import { unsupported } from '../streams/connect-streams.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
 import { hasQuery } from '../streams/limit-tasks.ts';
+import { wantsTasks } from './partition-queries.ts';
 import { QueryFacts, type QueryInput } from './query-facts.ts';
 
 /** For `update --from-now`. The job's `sources` are sampled again if a query names a field that is unknown so far. */
@@ -85,6 +86,7 @@ export async function withQueries(
         wider,
         sinks: sinksByOutput(planned, script),
         ...(checked && tableFacts(checked, script)),
+        ...(wantsTasks(written.stages[i], written) && { mayPartition: true }),
         ...(sampled?.isPreview && { isPreview: true }),
         ...(edit && { edit: { dropped: edit.dropped, repair: edit.repair } }),
       };

@@ -67,6 +67,8 @@ interface CompileRequest extends QuerySteps {
    * stored job.
    */
   readonly isPreview?: boolean;
+  /** Several tasks may share a query, so that none can convert its state. */
+  readonly mayPartition?: boolean;
 }
 
 type Question =

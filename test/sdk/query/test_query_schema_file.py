@@ -8,9 +8,10 @@ from unittest import mock
 
 from fake_spark import graph_of, run_job
 from rainstorm import _warnings
+from rainstorm._errors import UnsupportedError
 from rainstorm.graph.nodes import GraphError
 from rainstorm.graph.schema_entries import entry_names
-from rainstorm.spark import RefusedError
+from rainstorm.spark import RefusedError, SparkError
 from rainstorm.sql.read import new_fields
 
 
@@ -109,7 +110,7 @@ class Mistakes(unittest.TestCase):
 
     def test_a_file_after_the_sample_with_another_delimiter_fails_the_job(self):
         files = {'in/a': 'id,text\n' + f'1,{"x" * 10_000}\n' * 30, 'in/b': 'id;text\n2;y\n'}
-        with self.assertRaisesRegex(Exception, 'a file of in has none of the columns'):
+        with self.assertRaisesRegex((SparkError, UnsupportedError), 'a file of in has none of the columns'):
             run("SELECT id FROM 'in'", files, entry('csv', {'id': 'BIGINT', 'text': 'VARCHAR'}))
 
 

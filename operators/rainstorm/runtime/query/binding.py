@@ -91,6 +91,7 @@ class Binding:
         edition: The edition of the compiler's rules for a plan that is compiled later. A job of an earlier release may
             still run on that release's nodes, so it keeps the first edition.
         repair: What --keep-state has declared about this revision (`sql/edit/repair.py`).
+        converted: The encoded binding for the last schema file, if the task converts its state to that.
     """
 
     schemas: list[Schema]
@@ -104,6 +105,7 @@ class Binding:
     lateness: Mapping[str, int] = field(default_factory=dict)
     edition: int = LATEST_EDITION
     repair: str = ''
+    converted: str = ''
 
     @property
     def stored_edition(self) -> int:
@@ -154,7 +156,7 @@ class Binding:
         if self.sinks is None:
             del data['sinks']
         data.update(origin=self.origin and vars(self.origin), handover=self.handover and self.handover.to_json())
-        for name in ('revision', 'origin', 'handover', 'lateness', 'edition', 'repair'):  # stored only if set
+        for name in ('revision', 'origin', 'handover', 'lateness', 'edition', 'repair', 'converted'):  # only if set
             if not data[name]:
                 del data[name]
         data.update((name, values) for name, values in separate.items() if any(values))
@@ -164,7 +166,7 @@ class Binding:
     def decode(text: str) -> Binding:
         data = json.loads(zlib.decompress(b64decode(text)))
         schemas = _decode_schemas(data)
-        optional = ('untyped', 'generation', 'sinks', 'revision', 'lateness')
+        optional = ('untyped', 'generation', 'sinks', 'revision', 'lateness', 'converted')
         others = {name: data[name] for name in optional if name in data}
         if 'guesses' not in data and not data['plan']:
             others['sinks'] = {}  # the release without `guesses` gave changes; see `keeps_rows`

@@ -5,6 +5,7 @@ All its types are declared, so none widens. Any other field is left out with a w
 
 from __future__ import annotations
 
+from ..._dataclass import replace
 from ..._errors import UnsupportedError
 from ...sql.api import FILENAME, sql_type
 from .declarations import table_columns
@@ -51,6 +52,18 @@ def closed_schema(table: TableInput, schema: Schema, own_types: Mapping[str, str
     closed.take_dialect(is_csv=schema.is_csv)
     closed.take_columns(columns)
     return closed
+
+
+def continued_schemas(node: Query, stored: Sequence[Schema]) -> list[Schema]:
+    """Copies of the stored schemas. The job may since have got a schema file, or an edited one."""
+    return [
+        closed_schema(table, schema, schema.columns or {}) if table.listed_columns else replace(schema)
+        for table, schema in zip(node.tables, stored)
+    ]
+
+
+def listed_fields(plan: Plan) -> list[dict[str, str]]:
+    return [spec.known_fields for spec in plan.inputs if spec.is_closed]
 
 
 def close_inputs(node: Query, schemas: Sequence[Schema], plan: Plan) -> None:
