@@ -3,10 +3,11 @@ import { readerOfSource, readRebuilt } from '../job/index.ts';
 import { boundSource, isExternal } from './endpoints/endpoints.ts';
 import { ExternalSource } from './endpoints/external-source.ts';
 import { exhaustedSource } from './exhausted-source.ts';
+import { RejectingLogs } from './files/broken-lines.ts';
 import { FollowedSource } from './files/followed-source.ts';
 import { isFollowedLog, sourceLocation } from './locations.ts';
 import { ReloadedTable } from './lookup/reloaded-table.ts';
-import { consumedEnd, type Logs } from './reread-logs.ts';
+import { consumedBytes, consumedEnd, type Logs } from './reread-logs.ts';
 import {
   type Goal,
   presentEnd,
@@ -34,9 +35,15 @@ export async function openSource(options: SourceOptions): Promise<Source> {
   if (plan.spec.sources[index].reload !== undefined) return new ReloadedTable(options);
   const bound = isExternal(plan.spec.sources[index]) ? boundSource(plan, index) : null;
   if (bound !== null) return ExternalSource.open(bound, options);
-  if (plan.spec.sources[index].isReread === true) return RereadSource.open(options, openAgain);
+  const isLog = isFollowedLog(plan, index);
+  if (plan.spec.sources[index].isReread === true)
+    return isLog ? RejectingLogs.open(options, reread) : reread(options);
   const isEnded = plan.spec.sources[index].pattern !== true && isBehind(options);
-  return isFollowedLog(plan, index) && !isEnded ? openLogs(options) : openFiles(options);
+  return isLog && !isEnded ? RejectingLogs.open(options, openLogs) : openFiles(options);
+}
+
+function reread(options: SourceOptions): Promise<Source> {
+  return RereadSource.open(options, openAgain);
 }
 
 async function openFiles(options: SourceOptions): Promise<Source> {
@@ -46,13 +53,13 @@ async function openFiles(options: SourceOptions): Promise<Source> {
   return new MergedSet(options, await readInputList(plan, index, fs));
 }
 
-function openLogs(options: SourceOptions): Promise<Logs> {
+function openLogs(options: SourceOptions, rereadBytes = 0): Promise<Logs> {
   const { plan, index } = options;
   const location = sourceLocation(plan, index);
   assert(location.kind === 'local', 'a followed log is local');
   return plan.spec.sources[index].pattern === true
     ? LogSet.open(options)
-    : FollowedSource.open(location.path, options);
+    : FollowedSource.open(location.path, options, null, rereadBytes);
 }
 
 async function openAgain(options: SourceOptions): Promise<Rereadable> {
@@ -63,7 +70,7 @@ async function openAgain(options: SourceOptions): Promise<Rereadable> {
   }
   const rebuilt = await readRebuilt(fs, plan.id);
   const consumed = rebuilt?.sources.find(({ file }) => file === plan.spec.sources[index].file);
-  const source = await openLogs(options);
+  const source = await openLogs(options, consumed?.logs.map(consumedBytes).at(0));
   const goal = async (): Promise<Goal> => {
     const hasAll = await consumedEnd(source, options, consumed?.logs ?? []);
     if (consumed !== undefined && rebuilt?.wasCatchingUp !== true) return hasAll;

@@ -125,6 +125,14 @@ export class RereadSource implements Source {
     return this.#source.bytesRead;
   }
 
+  get owesLastLine(): boolean {
+    return this.#source.owesLastLine === true;
+  }
+
+  prepareStop(): void {
+    this.#source.prepareStop?.();
+  }
+
   unreadBytes(): Promise<number> {
     return this.#source.unreadBytes();
   }

@@ -178,7 +178,7 @@ export interface Source {
   /**
    * Whether it has given all that it had when it was opened. Absent if `unreadBytes` has to tell.
    */
-  readonly isPastFirstEnd?: boolean;
+  readonly isPastFirstEnd?: boolean | undefined;
   /** How many warnings it has raised in this attempt. */
   readonly warnings?: number;
   /** The position after the last record that was returned. */
@@ -197,7 +197,7 @@ export interface Source {
   /** The views that it has PostgreSQL refresh. */
   readonly views?: readonly ViewRefresh[] | undefined;
   /** How many records it has rejected since the job began. */
-  readonly rejected?: number;
+  readonly rejected?: number | undefined;
   /** `unreadBytes` in records, for a source that knows it. */
   unreadRecords?(): Promise<number | undefined>;
   /**

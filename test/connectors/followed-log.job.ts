@@ -49,6 +49,8 @@ sink: { file: out }
 class Log extends RotatedLog {
   readonly read: string[] = [];
   readonly warnings: string[] = [];
+  readonly broken: string[] = [];
+  awaitsLineEndsFrom: number | undefined;
   readonly #kernels = new KernelPool({ threads: 0, log: silentLog });
   readonly #reader: typeof FollowedLog;
   readonly #source: SourceSpec;
@@ -72,6 +74,7 @@ class Log extends RotatedLog {
     for (let left = most; left > 0; ) {
       const cut = await this.#log.take(this.read.length, left);
       if (cut === null) return;
+      if (cut.broken) this.broken.push(cut.broken.text);
       for (const { bytes } of cut.blocks) this.read.push(...valuesOf(bytes));
       this.#place = structuredClone(this.#log.place);
       left -= cut.count;
@@ -107,7 +110,8 @@ class Log extends RotatedLog {
       routes,
     };
     const warn = async ({ message }: JobWarning) => void this.warnings.push(message);
-    const options = { path: this.path, records, clock: systemClock, log: silentLog, warn };
+    const { path, awaitsLineEndsFrom } = this;
+    const options = { path, awaitsLineEndsFrom, records, clock: systemClock, log: silentLog, warn };
     return this.#place === null
       ? this.#reader.begin(options)
       : this.#reader.resume(options, this.#place);
@@ -298,9 +302,9 @@ async function growLastLine(t: ExecutionContext, reader: typeof FollowedLog, kil
 
 test('the last line of a finished file counts once, even if it grows', async (t) => {
   for (const kills of [false, true]) {
-    const { read, warnings } = await growLastLine(t, FollowedLog, kills);
+    const { read, broken } = await growLastLine(t, FollowedLog, kills);
     t.deepEqual(read, ['one', 'tw', 'three', 'four']);
-    t.regex(warnings[0], /last line of .*app.log was read as a record .* has grown/);
+    t.deepEqual(broken, ['two', 'two!']);
   }
 });
 
@@ -318,13 +322,43 @@ test('a quoted line break in the rest of a last row does not begin another row',
     log.read.map((row) => JSON.parse(row).n),
     ['1', '2', '3', '4'],
   );
+  t.deepEqual(log.broken, ['1;"a\n7;', '1;"a\n7;b"', '2;"c""\n8;d"', '3;5" pipe']);
+});
+
+test('a text log waits for its line end until it is rotated, truncated or stopped', async (t) => {
+  const log = new Log(t, FollowedLog);
+  log.awaitsLineEndsFrom = 0;
+  for (const text of ['o', 'ne\ntw', 'o\nthree']) {
+    log.appendLongAgo(text);
+    await log.follow();
+  }
+  t.deepEqual(log.read, ['one', 'two']);
+  writeFileSync(log.path, '');
+  await log.follow();
+  t.deepEqual(log.broken, ['three']);
+  log.appendLongAgo('four\nfive');
+  await log.follow();
+  renameSync(log.path, `${log.path}.1`);
+  await log.follow();
+  t.is(log.read.at(-1), 'five');
+  writeFileSync(log.path, 'six');
+  await log.stop();
+  t.deepEqual(log.read, ['one', 'two', 'four', 'five', 'six']);
+});
+
+test('a rebuild reads the unended line that the earlier job has counted', async (t) => {
+  const log = new Log(t, FollowedLog);
+  log.awaitsLineEndsFrom = 'one\ntwo'.length;
+  log.appendLongAgo('one\ntwo');
+  await log.follow();
+  t.deepEqual(log.read, ['one', 'two']);
 });
 
 test('a last line counts twice if its rest is not skipped', async (t) => {
   const file = 'connectors/files/log-generation.ts';
   const patch = {
     file,
-    from: 'if (inRecord !== null) this.#place = { ...this.#place, inRecord };',
+    from: 'inRecord: last.state,',
     to: '',
   };
   const entry = 'src/connectors/files/followed-log.ts';

@@ -30,14 +30,14 @@ for (const [extension, [first, second, fresh]] of Object.entries(FOLDERS)) {
   });
 }
 
-test('a job says that a last row has grown, and still verifies', async (t) => {
+test('a last row that has grown is a dead letter, and the job still verifies', async (t) => {
   const place = new Place(t);
-  const path = place.write('in.txt', 'one\ntw');
+  const path = place.write('logs/in.txt', 'one\ntw');
   const hourAgo = Date.now() / 1000 - 3600;
   utimesSync(path, hourAgo, hourAgo);
   const sink = { file: 'out.txt', format: 'value' };
   const running = place.start(
-    place.job({ sources: [{ file: 'in.txt', follow: true }], stages: [same], sink }),
+    place.job({ sources: [{ file: 'logs', follow: true }], stages: [same], sink }),
   );
   await place.untilLines(2);
   appendFileSync(path, 'o\nthree\n');
@@ -45,8 +45,24 @@ test('a job says that a last row has grown, and still verifies', async (t) => {
   await place.done(t, ['stop', 'job']);
   t.regex((await running.ended).stderr, /last line of .*in.txt was read as a record .* has grown/);
   t.deepEqual(place.lines(), ['one', 'tw', 'three']);
+  const letters = await place.run(['dlq', 'show', 'job']);
+  t.deepEqual(letters.stdout.match(/^value: .*/gm), ['value: two']);
   const { stdout } = await place.run(['verify', 'job']);
   t.regex(stdout, /\nPROVED: /);
+});
+
+test('a query over a single log waits for the end of a line, or for a stop', async (t) => {
+  const place = new Place(t);
+  const path = place.write('night.log', 'one\ntw');
+  utimesSync(path, 0, 0);
+  const words = ['sql', "FROM lines('night.log')", '--follow', '--name', 'rows', '--to', 'out.txt'];
+  const running = place.start(words);
+  await place.untilLines(1);
+  appendFileSync(path, 'o\nthree');
+  await place.untilLines(2);
+  await place.done(t, ['stop', 'rows']);
+  await running.ended;
+  t.deepEqual(place.lines(), ['{"line":"one"}', '{"line":"two"}', '{"line":"three"}']);
 });
 
 test('a query reports a quote that is still open, or waits for it with --follow', async (t) => {

@@ -17,13 +17,13 @@
  */
 import { type Clock, type Logger, present } from '../../core/index.ts';
 import type { JobWarning } from '../../job/index.ts';
-import type { CutRecords } from '../text/record-cutter.ts';
 import { ContentReplaced } from './growing-file.ts';
-import { grownLineWarning, LastLine, type Writers } from './last-line.ts';
+import { isTextLog, LastLine, type Writers } from './last-line.ts';
 import { type LogFile, type LogFiles, type LogNeighbours, logFileAt } from './log-folder.ts';
 import {
   addChecksums,
   type GenerationPlace,
+  type LogCut,
   LogGeneration,
   type LogRecords,
 } from './log-generation.ts';
@@ -38,6 +38,8 @@ export interface FollowedLogOptions {
   readonly records: LogRecords;
   readonly neighbours?: LogNeighbours | undefined;
   readonly writers?: Writers | undefined;
+  /** For a single text log: after so many bytes, a line counts only with its line end. */
+  readonly awaitsLineEndsFrom?: number | undefined;
   readonly clock: Clock;
   readonly log: Logger;
   readonly warn?: (warning: JobWarning) => Promise<void>;
@@ -62,7 +64,7 @@ interface Wanted {
 /** The next file of the log, with the first records that were read from it. */
 interface Begun {
   readonly file: LogGeneration;
-  readonly cut: CutRecords;
+  readonly cut: LogCut;
   /**
    * the previous file, if it was empty: its writer may not have switched to the new one yet (R1)
    */
@@ -85,7 +87,10 @@ export class FollowedLog {
 
   private constructor(options: FollowedLogOptions) {
     this.#options = options;
-    this.lastLine = new LastLine(options);
+    this.lastLine = new LastLine({
+      ...options,
+      awaitsLineEnd: (file) => this.#awaitsLineEnd(file),
+    });
     this.#search = new LogSearch(options.path, options.records, options.neighbours);
   }
 
@@ -158,7 +163,7 @@ export class FollowedLog {
   }
 
   /** The next records, at most `most`, numbered from `first`; null when there are none now. */
-  async take(first: number, most: number): Promise<CutRecords | null> {
+  async take(first: number, most: number): Promise<LogCut | null> {
     const cut = await this.#takeAny({ first, most });
     this.lastLine.settle();
     return cut;
@@ -169,7 +174,13 @@ export class FollowedLog {
     return this.#lost === null ? this.#files.at(-1) : undefined;
   }
 
-  async #takeAny(wanted: Wanted): Promise<CutRecords | null> {
+  async #awaitsLineEnd(file: LogGeneration): Promise<boolean> {
+    const { path, awaitsLineEndsFrom = Number.POSITIVE_INFINITY } = this.#options;
+    if (this.bytesRead < awaitsLineEndsFrom) return false;
+    return (await logFileAt(path))?.inode === file.place.identity.inode;
+  }
+
+  async #takeAny(wanted: Wanted): Promise<LogCut | null> {
     for (;;) {
       const files = this.#files;
       for (const file of files) {
@@ -187,45 +198,44 @@ export class FollowedLog {
     await this.#unread?.close();
   }
 
-  async #takeFrom(file: LogGeneration, wanted: Wanted): Promise<CutRecords | null> {
+  async #takeFrom(file: LogGeneration, wanted: Wanted): Promise<LogCut | null> {
     const isNewest = file === this.#newestOpen;
     try {
       const cut = await file.take(wanted.first, wanted.most);
-      if (file.takeGrowth()) await this.#options.warn?.(grownLineWarning(this.#options.path));
       if (cut !== null) return cut;
       await file.look();
       if (isNewest) return await this.lastLine.take(file, wanted.first, wanted.most);
+      if (!file.isFinished) {
+        const isOld = this.#options.clock.now() - this.#rotatedAt > UNFINISHED_MS;
+        return file.hasUnfinished && isOld ? await takeAbandonedLine(file, wanted) : null;
+      }
     } catch (error) {
       if (!(error instanceof ContentReplaced)) throw error;
-      await this.#replace(file, isNewest);
-      return null;
+      return this.#replace(file, isNewest);
     }
-    const { clock } = this.#options;
-    if (file.isFinished) {
-      this.#leave(file.place);
-      await this.#drop(file);
-    } else if (file.hasUnfinished && clock.now() - this.#rotatedAt > UNFINISHED_MS) {
-      file.finish(); // the partial line will not be completed (R3)
-      return this.#takeFrom(file, wanted);
-    }
+    this.#leave(file.place);
+    await this.#drop(file);
     return null;
   }
 
   /**
    * The content of `file` was replaced. If it was copied first, reading continues in the copy (R2).
+   * Otherwise this returns the incomplete line of a text log, which is now nowhere else.
    */
-  async #replace(file: LogGeneration, isNewest: boolean): Promise<void> {
+  async #replace(file: LogGeneration, isNewest: boolean): Promise<LogCut | null> {
     const { place } = file;
+    const lostLine = isTextLog(this.#options.records.source) ? file.truncatedLine : null;
     await this.#drop(file);
     if (!isNewest) {
       this.#leave(place);
-      return;
+      return lostLine;
     }
     const copy = await this.#search.among((files) => this.#search.findRotated(place, files));
     if (copy === null) this.#lost = place;
     else this.#files = [...this.#files, copy.file];
     const { path, log } = this.#options;
     log.info('a followed log was truncated', { path, hasCopy: copy !== null });
+    return copy === null ? lostLine : null;
   }
 
   /** Counts a file that the position no longer lists. */
@@ -243,7 +253,7 @@ export class FollowedLog {
    * Moves to the next file that has a record, once the open files have been read to their ends.
    * `changed` means that the files have changed meanwhile, and the caller must try again.
    */
-  async #takeFromNext(wanted: Wanted): Promise<CutRecords | 'changed' | null> {
+  async #takeFromNext(wanted: Wanted): Promise<LogCut | 'changed' | null> {
     const live = await logFileAt(this.#options.path);
     const files = this.#files;
     const newest = this.#newestOpen;
@@ -284,8 +294,8 @@ export class FollowedLog {
         let cut = await file.take(wanted.first, wanted.most);
         const isOld = this.#options.clock.wall() - at.modifiedMs > UNFINISHED_MS;
         if (cut === null && !isLive && file.hasUnfinished && isOld) {
-          file.finish(); // the partial line will not be completed (R3)
-          cut = await file.take(wanted.first, wanted.most);
+          await file.look();
+          cut = await takeAbandonedLine(file, wanted);
         }
         if (cut === null && isLive && file.hasUnfinished) {
           await file.look();
@@ -335,7 +345,7 @@ export class FollowedLog {
    * that was saved again, its rows would count twice (`saved-table.ts`).
    * @throws SOURCE_SAVED_AGAIN
    */
-  async #checkReplacement({ rotated }: LogFiles, { text }: CutRecords): Promise<void> {
+  async #checkReplacement({ rotated }: LogFiles, { text }: LogCut): Promise<void> {
     const { path, records, warn } = this.#options;
     const newest = this.#newestOpen;
     const firstLines = (this.#lost ?? newest?.place)?.firstLines;
@@ -383,4 +393,15 @@ export class FollowedLog {
     this.#unread = file;
     return file;
   }
+}
+
+/** The partial line at the end of a rotated file (R3). The file stays open, in case it grows after all. */
+async function takeAbandonedLine(
+  file: LogGeneration,
+  { first, most }: Wanted,
+): Promise<LogCut | null> {
+  const cut = await file.takeLastLine(file.place.identity.size, first, most);
+  if (cut !== null) return cut;
+  file.finish();
+  return file.take(first, most);
 }

@@ -11,10 +11,11 @@ import { sourceFormat } from '../../kernels/index.ts';
 import { openLocalInput } from '../local-input.ts';
 import type { Source, SourceEnd, SourceOptions, SourceStep } from '../source.ts';
 import { readBytesFor } from '../text/text-source.ts';
+import { rejectLine } from './broken-lines.ts';
 import { FileWatch } from './file-watch.ts';
 import { FollowedLog, type FollowedLogOptions } from './followed-log.ts';
 import { ContentReplaced } from './growing-file.ts';
-import type { Writers } from './last-line.ts';
+import { isTextLog, type Writers } from './last-line.ts';
 import { afterTime, isAbsent, type LogNeighbours, logFileAt } from './log-folder.ts';
 import { type GenerationPlace, LogGeneration, type LogRecords } from './log-generation.ts';
 
@@ -60,7 +61,7 @@ export class FollowedSource implements Source {
   /** A single log polls its file. For one of many, the set calls `look`. */
   readonly #polls: boolean;
   readonly #hasEnded: boolean;
-  readonly #arrived: () => void;
+  readonly #options: SourceOptions;
   /** The log may have changed since it was read to its end. */
   #isDirty = true;
   #isWaiting = false;
@@ -68,30 +69,36 @@ export class FollowedSource implements Source {
 
   private constructor(
     log: FollowedLog,
-    { clock, arrived, until }: SourceOptions,
+    options: SourceOptions,
     { path, isAlone }: { readonly path: string; readonly isAlone: boolean },
     warnings: CountedWarnings,
   ) {
     this.#warnings = warnings;
     this.name = path;
     this.#log = log;
-    this.#hasEnded = until !== null; // the task's log has all records up to there
-    this.#arrived = arrived;
+    this.#hasEnded = options.until !== null; // the task's log has all records up to there
+    this.#options = { ...options, warn: warnings.warn };
     this.#polls = isAlone;
-    this.#watch = new FileWatch(clock, () => this.look(), isAlone);
+    this.#watch = new FileWatch(options.clock, () => this.look(), isAlone);
   }
 
-  /** @throws SOURCE_MISSING, SOURCE_UNREADABLE */
+  /**
+   * @param rereadBytes how much of a single log a rebuild must read, even without a final line end
+   * @throws SOURCE_MISSING, SOURCE_UNREADABLE
+   */
   static async open(
     path: string,
     options: SourceOptions,
     ofMany: LogOfMany | null = null,
+    rereadBytes = 0,
   ): Promise<FollowedSource> {
     const { clock, log } = options;
     const warnings = new CountedWarnings(options);
+    const records = recordsOf(options, ofMany);
     const about: FollowedLogOptions = {
       path,
-      records: recordsOf(options, ofMany),
+      records,
+      awaitsLineEndsFrom: ofMany === null && isTextLog(records.source) ? rereadBytes : undefined,
       neighbours: ofMany?.neighbours,
       writers: ofMany?.writers,
       clock,
@@ -184,7 +191,7 @@ export class FollowedSource implements Source {
     this.#isDirty = true;
     if (!this.#isWaiting) return;
     this.#isWaiting = false;
-    this.#arrived();
+    this.#options.arrived();
   }
 
   async take(first: number, most: number): Promise<SourceStep> {
@@ -199,6 +206,7 @@ export class FollowedSource implements Source {
       // Without polling, nothing else would reveal that the file just read had already been
       // rotated.
       if (!this.#log.isReadToEnd || !this.#polls) this.#isDirty = true;
+      if (cut.broken !== undefined) return rejectLine(this.#options, first, cut.broken);
       const { count, blocks, missing, text } = cut;
       return { kind: 'records', count, bytes: text.length, blocks, missing };
     }

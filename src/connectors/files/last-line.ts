@@ -5,18 +5,26 @@
  * E1  The file must be finished: no process has it open for writing, and either it has not changed
  *     for `QUIET_MS` or the job is stopping. A buffered writer may pause in the middle of a line
  *     for hours, so time alone proves nothing.
- * E2  If the file grows all the same, the rest of that line is skipped (`log-generation.ts`), with
- *     a warning.
+ * E2  If the line grows all the same, all of it becomes a dead letter (`broken-lines.ts`).
+ * E3  The live file of a single text log is never finished before the job stops. A script may open
+ *     it once for each half of a line.
  */
 import { type Clock, Fault } from '../../core/index.ts';
-import type { JobWarning } from '../../job/index.ts';
-import type { CutRecords } from '../text/record-cutter.ts';
-import type { LogGeneration } from './log-generation.ts';
+import type { JobWarning, SourceSpec } from '../../job/index.ts';
+import type { LogCut, LogGeneration } from './log-generation.ts';
 import { OpenFiles } from './open-writers.ts';
 
 const QUIET_MS = 10_000;
 /** One list of open files serves all logs of a source for this long. */
 const LIST_MS = 1000;
+
+/** A job file reads these as lines too. */
+const DATA_FILE = /\.(?:csv|tsv|json|jsonl|ndjson)$/i;
+
+/** Whether the records of a source are plain lines, and not rows of CSV or JSON. */
+export function isTextLog({ file, format, readAs, isLog }: SourceSpec): boolean {
+  return isLog === true || (format === 'lines' && readAs === undefined && !DATA_FILE.test(file));
+}
 
 /** Finds writers for all logs of a source. */
 export class Writers {
@@ -42,6 +50,8 @@ export class Writers {
 export interface LastLineOptions {
   readonly path: string;
   readonly clock: Clock;
+  /** Whether `file` is the live file of a single text log (E3). */
+  readonly awaitsLineEnd: (file: LogGeneration) => Promise<boolean>;
   readonly writers?: Writers | undefined;
   readonly warn?: (warning: JobWarning) => Promise<void>;
 }
@@ -84,13 +94,14 @@ export class LastLine {
    * The last line of `file`, which has no further complete one; null unless the file is finished
    * (E1).
    */
-  async take(file: LogGeneration, first: number, most: number): Promise<CutRecords | null> {
+  async take(file: LogGeneration, first: number, most: number): Promise<LogCut | null> {
     if (!file.hasUnfinished) return null;
     const pending = this.#pendingOf(file);
     if (pending.isRefused) return null;
     const now = this.#options.clock.now();
+    const isQuiet = now >= pending.dueAt && !(await this.#options.awaitsLineEnd(file));
     const isStopping = this.#isStopping;
-    const isDue = isStopping || now >= pending.dueAt;
+    const isDue = isStopping || isQuiet;
     if (isDue && !(await this.#writers.have(file))) return this.#cut(file, pending, first, most);
     if (isDue) pending.dueAt = now + QUIET_MS;
     if (isStopping) await this.#warn('was left out, because a process is still writing the file');
@@ -112,7 +123,7 @@ export class LastLine {
     pending: Pending,
     first: number,
     most: number,
-  ): Promise<CutRecords | null> {
+  ): Promise<LogCut | null> {
     try {
       const cut = await file.takeLastLine(pending.size, first, most);
       pending.isRefused = cut === null;
@@ -130,17 +141,4 @@ export class LastLine {
     const message = `the last line of ${path} has no line end, and ${outcome}`;
     await warn?.({ topic: `last line of ${path}`, message });
   }
-}
-
-/**
- * Warns that a line which was read without its line end has grown, and that its rest is skipped
- * (E2).
- */
-export function grownLineWarning(path: string): JobWarning {
-  const cause = `the last line of ${path} was read as a record without its line end, and has grown since`;
-  const remedy = 'write whole lines, or keep the file open until it is complete';
-  return {
-    topic: `grown line of ${path}`,
-    message: `${cause}; that record may be cut short, and the rest of its line was skipped; ${remedy}`,
-  };
 }

@@ -6,7 +6,7 @@
  *   const file = await LogGeneration.open({ path, records, isRotated: false });
  *   const cut = await file.take(line, 1000);      // null: no complete record yet
  */
-import { crc32 } from '../../core/index.ts';
+import { crc32, present } from '../../core/index.ts';
 import type { DecimalColumns, SourceSpec } from '../../job/index.ts';
 import type { KernelPool, RecordFormat, TupleRoutes } from '../../kernels/index.ts';
 import type { SourceIdentity } from '../source-input.ts';
@@ -21,7 +21,7 @@ import { type CutRecords, RecordCutter } from '../text/record-cutter.ts';
 import { SourceText, type TextExtent } from '../text/source-text.ts';
 import { crcOfText, type TextPlace, type TextPosition } from '../text/text-identity.ts';
 import { GrowingFile } from './growing-file.ts';
-import { type QuoteState, restOfRecord, stateAfter } from './record-rest.ts';
+import { type QuoteState, restOfRecord, unendedRecord } from './record-rest.ts';
 import { firstLinesOf } from './saved-table.ts';
 
 /** How far a file of a log was read. */
@@ -36,10 +36,23 @@ export interface GenerationPlace extends TextPosition {
   readonly written?: Pick<SourceSpec, 'encoding' | 'delimiter'>;
   /** For a query's table: checksums by which the file is recognized if it is saved again. */
   readonly firstLines?: readonly number[];
-  /**
-   * Set if the last record was taken without its line end. The rest of that line must be skipped.
-   */
+  /** Set if the last record was taken without its line end. The rest of that line is no record. */
   readonly inRecord?: QuoteState;
+  /** The offset of that record. Earlier releases did not store it. */
+  readonly recordStart?: number;
+  /** That record has more text by now, which is in no dead letter yet. */
+  readonly hasGrown?: true;
+}
+
+/** A line that cannot be a record: it has `grown` after it counted, or was `truncated` before its end. */
+export interface BrokenLine {
+  readonly cause: 'grown' | 'truncated';
+  readonly text: string;
+}
+
+export interface LogCut extends CutRecords {
+  /** Set only in a cut without records. */
+  readonly broken?: BrokenLine;
 }
 
 /** The check of decimal commas in a file that was closed at this place. */
@@ -75,6 +88,8 @@ export interface GenerationOptions {
 
 /** The size of each read while the rest of a line is skipped. */
 const SKIP_BYTES = 4096;
+/** A dead letter has at most so much of a line, because it is logged with the position. */
+const LETTER_BYTES_MAX = 1024 * 1024;
 /** Counting so little text again is cheaper than keeping its `ClosedCheck`. */
 const RECOUNTED_BYTES_MAX = 64 * 1024;
 
@@ -93,7 +108,6 @@ export class LogGeneration {
   #isFinished = false;
   /** The file has content, but too little to detect its format. */
   #isFormatUnknown = false;
-  #hasSkippedText = false;
 
   private constructor(options: GenerationOptions, file: GrowingFile, place: GenerationPlace) {
     this.#options = options;
@@ -156,7 +170,13 @@ export class LogGeneration {
   /** An incomplete record has been read. */
   get hasUnfinished(): boolean {
     if (this.#reader === null) return this.#isFormatUnknown;
-    return this.#reader.cutter.readTo > this.#place.offset;
+    return this.#place.hasGrown === true || this.#reader.cutter.readTo > this.#place.offset;
+  }
+
+  /** The incomplete line that had been read when the file was truncated; null if there is none. */
+  get truncatedLine(): LogCut | null {
+    const rest = this.#reader?.cutter.rest;
+    return rest?.length ? brokenCut('truncated', rest.subarray(0, LETTER_BYTES_MAX)) : null;
   }
 
   /** Whether the file has nothing after the records taken. */
@@ -169,7 +189,7 @@ export class LogGeneration {
   /** Everything that the file had at the last read has been taken. */
   get isReadToEnd(): boolean {
     const end = this.#reader?.text.fileOffset(this.#place.offset);
-    return end !== undefined && this.#file.endedAt(end);
+    return end !== undefined && !this.#place.hasGrown && this.#file.endedAt(end);
   }
 
   /** A checksum of the file's start, to recognize a copy before any record has been taken. */
@@ -201,11 +221,14 @@ export class LogGeneration {
    * Up to `most` records from number `first` on; null when there is no whole one.
    * @throws ContentReplaced, and what a `RecordCutter` throws
    */
-  async take(first: number, most: number): Promise<CutRecords | null> {
+  async take(first: number, most: number): Promise<LogCut | null> {
     this.#reader ??= await this.#openReader();
     if (this.#reader === null) return null;
     if (this.#place.inRecord !== undefined) this.#reader = await this.#skipRestOfLine(this.#reader);
-    if (this.#place.inRecord !== undefined) return null;
+    const hasLineEnded = this.#place.inRecord === undefined;
+    if (this.#place.hasGrown && (hasLineEnded || this.#isFinished))
+      return this.#takeGrownLine(this.#reader);
+    if (!hasLineEnded) return null;
     const { cutter, text } = this.#reader;
     let cut = await cutter.take(first, most);
     if (cut === null && this.#isFinished && cutter.limit === null && text.end !== null) {
@@ -222,7 +245,8 @@ export class LogGeneration {
    * grow.
    * @throws ContentReplaced, and what a `RecordCutter` throws
    */
-  async takeLastLine(size: number, first: number, most: number): Promise<CutRecords | null> {
+  async takeLastLine(size: number, first: number, most: number): Promise<LogCut | null> {
+    if (this.#reader && this.#place.hasGrown) return this.#takeGrownLine(this.#reader);
     if (this.#reader?.source.format === 'json') return null; // a complete value needs no line end
     const source = this.#reader?.source ?? (await this.#sourceSpec(extentOf(size)));
     if (source === null) return null;
@@ -233,9 +257,11 @@ export class LogGeneration {
       cutter.limit = text.end;
       cut ??= await cutter.take(first, most);
       if (cut === null || cut.count === 0) return null; // a header may still be completed
+      const { offset } = this.#place;
       this.#advance(cut.text);
-      const inRecord = this.#place.offset === text.end ? stateAfter(cut.text, source) : null;
-      if (inRecord !== null) this.#place = { ...this.#place, inRecord };
+      const last = this.#place.offset === text.end ? unendedRecord(cut.text, source) : null;
+      if (last !== null)
+        this.#place = { ...this.#place, inRecord: last.state, recordStart: offset + last.start };
       this.#reader?.text.close();
       this.#reader = await this.#openReader();
       return cut;
@@ -244,11 +270,16 @@ export class LogGeneration {
     }
   }
 
-  /** Whether a line has grown after it was taken. Each call reports that once. */
-  takeGrowth(): boolean {
-    const hasGrown = this.#hasSkippedText;
-    this.#hasSkippedText = false;
-    return hasGrown;
+  /** The last record with all that has been added to it. */
+  async #takeGrownLine({ text }: Reader): Promise<LogCut> {
+    const { hasGrown, ...place } = this.#place;
+    const start = present(place.recordStart, 'a grown line has a start');
+    const line = new Uint8Array(Math.min(place.offset - start, LETTER_BYTES_MAX));
+    let length = 0;
+    for (let got = 1; got > 0 && length < line.length; length += got)
+      got = await text.read(line.subarray(length), start + length);
+    this.#place = place;
+    return brokenCut('grown', line.subarray(0, length));
   }
 
   /**
@@ -264,10 +295,10 @@ export class LogGeneration {
       const rest = buffer.subarray(0, await text.read(buffer, offset));
       if (rest.length === 0) break;
       const { length, hasText, state } = restOfRecord(rest, inRecord, source);
-      this.#hasSkippedText ||= hasText;
+      const growth = hasText && { hasGrown: hasText, recordStart: place.recordStart ?? offset };
       const moved = { offset: offset + length, crc: crc32(rest.subarray(0, length), crc) };
       this.#decimals?.skip(offset, moved.offset);
-      this.#place = { ...place, ...moved, ...(state !== null && { inRecord: state }) };
+      this.#place = { ...place, ...moved, ...growth, ...(state !== null && { inRecord: state }) };
     }
     return this.#place.offset === start ? reader : this.#readerOf(source, text);
   }
@@ -282,8 +313,8 @@ export class LogGeneration {
   }
 
   #advance(text: Uint8Array): void {
-    const { offset, crc } = this.#place;
-    this.#place = { ...this.#place, offset: offset + text.length, crc: crc32(text, crc) };
+    const { offset, crc, recordStart, ...place } = this.#place;
+    this.#place = { ...place, offset: offset + text.length, crc: crc32(text, crc) };
     if (this.#options.records.source.queriedAs === undefined) return;
     this.#place = { ...this.#place, firstLines: firstLinesOf(text, this.#place.firstLines) };
   }
@@ -353,6 +384,20 @@ export class LogGeneration {
     }
     return own;
   }
+}
+
+function brokenCut(cause: BrokenLine['cause'], line: Uint8Array): LogCut {
+  const text = Buffer.from(line).toString();
+  const broken = { cause, text: text.replace(/\r?\n$|\r$/, '') };
+  return {
+    count: 0,
+    blocks: [],
+    text: new Uint8Array(0),
+    length: 0,
+    bytes: 0,
+    missing: [],
+    broken,
+  };
 }
 
 function extentOf(size: number): TextExtent {

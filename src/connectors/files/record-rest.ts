@@ -17,15 +17,17 @@ export interface RecordRest {
   readonly state: QuoteState | null;
 }
 
-/** The state at the end of `records`, or null if the last of them has its line end. */
-export function stateAfter(records: Uint8Array, dialect: Dialect): QuoteState | null {
-  let state: QuoteState | null = null;
+/** Where the last of `records` begins, and the state at its end; null if it has its line end. */
+export function unendedRecord(
+  records: Uint8Array,
+  dialect: Dialect,
+): { start: number; state: QuoteState } | null {
   for (let start = 0; start < records.length; ) {
-    const rest = restOfRecord(records.subarray(start), 'may-open', dialect);
-    start += rest.length;
-    state = rest.state;
+    const { length, state } = restOfRecord(records.subarray(start), 'may-open', dialect);
+    if (state !== null) return { start, state };
+    start += length;
   }
-  return state;
+  return null;
 }
 
 export function restOfRecord(bytes: Uint8Array, before: QuoteState, dialect: Dialect): RecordRest {

@@ -207,7 +207,8 @@ export class LogSet implements Source {
       count += step.count;
       bytes += step.bytes;
     }
-    return steps.length > 0 ? joinRecords(steps) : null;
+    const rejected = steps.flatMap((step) => step.rejected ?? []);
+    return steps.length > 0 ? { ...joinRecords(steps), rejected } : null;
   }
 
   /** Reads the next chunk of the log that `Splits` chooses by event time (S3). */

@@ -69,6 +69,11 @@ export class RecordCutter {
     return this.#buffer.end;
   }
 
+  /** The text that has been read, but not taken. */
+  get rest(): Uint8Array {
+    return this.#buffer.bytes;
+  }
+
   readAtATime(bytes: number): void {
     this.#buffer.readAtATime(bytes);
   }
