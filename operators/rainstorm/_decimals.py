@@ -9,7 +9,7 @@ import re
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Collection, Iterator, Sequence
 
 # Longer than any number that somebody writes with decimals.
 NUMBER_LENGTH = 64
@@ -31,6 +31,7 @@ POINT = re.compile(r'[+-]?(?:\d+|\d{1,3}(?:,\d{3})+)\.\d+', re.ASCII)
 # Digits and what stands between them: a date, a time, a version, a list.
 BETWEEN = re.compile(r"[+-]?\d[\d.,:;/'\- \u00a0\u202f]*", re.ASCII)
 PADDED_THOUSANDS = re.compile(r'[ \t]*[+-]?[1-9]\d{0,2}\.\d{3}[ \t]*', re.ASCII)
+MISSING = ('NA', 'N/A', 'n/a', '#N/A', 'NULL', 'null', 'None', '\\N', '-')
 GROUPS = str.maketrans(',', '.', ". '\u00a0\u202f")
 
 
@@ -105,6 +106,17 @@ def decimals_of(
         if point_among(columns, delimiter)
         else [place for place, texts in enumerate(columns) if read_with_comma(texts)[0]]
     )
+
+
+def text_columns(names: Sequence[str], rows: Sequence[Sequence[str]], parsed: Collection[str]) -> list[int]:
+    """Places of the columns that have mostly words, and that the job does not parse. They keep every character."""
+    places = []
+    for place, column in enumerate([] if '*' in parsed else columns_of(names, rows)):
+        others = [text for text in column if not MEASURE.fullmatch(text)]
+        words = sum(text not in MISSING and not BETWEEN.fullmatch(text) for text in others)
+        if words > len(column) - len(others) and names[place].lower() not in parsed:
+            places.append(place)
+    return places
 
 
 def detected(columns: Sequence[Sequence[str]], delimiter: str) -> list[int]:

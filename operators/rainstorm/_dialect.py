@@ -121,17 +121,26 @@ def names_for(dialect: Dialect, header: list[str] | None, rest: Sequence[Sequenc
     if dialect.header not in (None, True, False):
         return unique_names(dialect.header)
     if header is not None:
-        names = names_of(header, rest)
+        names = as_needed(dialect, names_of(header, rest))
         dialect.found = dialect.found or names
         return names
     width = usual_width(rest)
     return dialect.found if len(dialect.found) == width else tuple(map(str, range(width)))
 
 
+def as_needed(dialect: Dialect, names: Sequence[str]) -> tuple[str, ...]:
+    """A header that has a needed column in another letter case takes the spellings of the steps and the first file."""
+    if set(names).issuperset(dialect.needed):
+        return tuple(names)
+    wanted = {name.lower(): name for name in reversed([*dialect.needed, *dialect.found])}
+    lowered = [name.lower() for name in names]
+    return tuple(wanted.get(lower, name) if lowered.count(lower) == 1 else name for name, lower in zip(names, lowered))
+
+
 def has_needed(dialect: Dialect, names: Sequence[str]) -> bool:
     """Whether these are names for certain, because steps use them; a number can also be a place."""
     needed = list(dialect.needed)
-    return bool(needed) and not any(map(is_numeric, needed)) and set(needed) <= set(names)
+    return bool(needed) and not any(map(is_numeric, needed)) and set(needed) <= set(as_needed(dialect, names))
 
 
 def is_certain(dialect: Dialect, header: Sequence[str], names: Sequence[str], rest: Sequence[Sequence[str]]) -> bool:

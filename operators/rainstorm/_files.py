@@ -61,6 +61,8 @@ class Format:
                 source['quote'] = self.dialect.quote
             if self.dialect.comment is not None:
                 source['comment'] = self.dialect.comment
+            if self.dialect.footer is not None:
+                source['footer'] = self.dialect.footer
         if self.is_detected:
             source['detect'] = True
         if self.typed:
@@ -108,6 +110,11 @@ def pieces_of(file: Any, source: str, form: Format, reader: LineReader | TableRe
         from ._requoting import Requoter
 
         requoter = Requoter(form.dialect, skip)
+    footer = None
+    if form.dialect is not None:
+        from .formats.footer import Footer
+
+        footer = Footer(source, form.dialect.footer)
     while not final:
         data = read(PIECE_BYTES)
         final = not data
@@ -131,6 +138,8 @@ def pieces_of(file: Any, source: str, form: Format, reader: LineReader | TableRe
         while skip and text:
             text = text[line_end(text, True, first=True) or len(text):]
             skip -= 1
+        if footer is not None:
+            text = footer.before(text, final)
         if is_open and not skip:
             from ._json_values import is_spread, values_in
 

@@ -7,7 +7,7 @@ descriptors that Python itself uses for named tuples. `dict(order)` and `{**orde
 """
 from __future__ import annotations
 
-from collections import namedtuple
+from collections import Counter, namedtuple
 from functools import lru_cache
 from itertools import repeat
 from keyword import iskeyword
@@ -26,6 +26,7 @@ class Row(tuple):  # type: ignore[type-arg]
     __slots__ = ()
     _names: tuple[str, ...] = ()
     _places: dict[str, int] = {}
+    _lowered: dict[str, int] = {}  # the places by the names in lower case, where those are unique
     _surplus = 0  # fields beyond those of the header
 
     if TYPE_CHECKING:
@@ -39,7 +40,12 @@ class Row(tuple):  # type: ignore[type-arg]
         return default if place is None else tuple.__getitem__(self, place)
 
     def __getitem__(self, at: Any) -> Any:
-        return tuple.__getitem__(self, self._places[at] if isinstance(at, str) else at)
+        try:
+            return tuple.__getitem__(self, self._places[at] if isinstance(at, str) else at)
+        except KeyError:
+            if at.lower() not in self._lowered:
+                raise
+            return tuple.__getitem__(self, self._lowered[at.lower()])
 
     def __reduce__(self) -> Any:
         if self._surplus:
@@ -59,6 +65,13 @@ def row_type(names: tuple[str, ...]) -> type[Row]:
     for place, name in enumerate(names):
         if is_attribute(name):
             members[name] = vars(plain)[f'f{place}']
+    counts = Counter(map(str.lower, names))
+    members['_lowered'] = {name.lower(): place for place, name in enumerate(names) if counts[name.lower()] == 1}
+    # `__getattr__` would find any spelling, but slow down all fields.
+    for name, place in members['_lowered'].items():
+        for other in (name, name.upper(), name.capitalize()):
+            if is_attribute(other) and not hasattr(Row, other):
+                members.setdefault(other, vars(plain)[f'f{place}'])
     if 'keys' in names:
         from ._hidden_field import HiddenField
 

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 
 # Behind the last line it is a row of its own, unless a quote is still open: then its quotes are read as one.
 MARK = '\x1eend""\x1e'
+FOOTER_LINES_MAX = 1000
 RECORD_LENGTH = 16 * 1024 * 1024
 # Characters of a line that a sentence shows.
 SHOWN = 80
@@ -49,7 +50,10 @@ class Dialect:
         decimal: str | Sequence[str] | None = None,
         quote: str | None = None,
         comment: str | None = None,
+        footer: int | None = None,
     ) -> None:
+        if footer is not None and (type(footer) is not int or not 0 <= footer <= FOOTER_LINES_MAX):
+            raise ValueError(f'footer= must be a number of lines from 0 to {FOOTER_LINES_MAX}, not {footer!r}')
         if quote is not None or comment is not None:
             from ._requoting import check_marks
 
@@ -61,6 +65,10 @@ class Dialect:
         self.decimal = decimal
         self.refuses_mixed_decimals = False  # set by `rainstorm.csv()`, except in a job of an earlier release
         self.decimal_problems: dict[tuple[str, str], str] = {}  # by column and use; see `chosen_decimals.py`
+        # With `decimal=','`, the columns that the job reads and those that it may parse; see `graph/column_uses.py`.
+        self.read_columns: Sequence[str] = ('*',)
+        self.parsed_columns: Sequence[str] = ()
+        self.footer = footer
         self.keeps_empty_strings = False  # a query has `allow_quoted_nulls := false`
         self.quote, self.comment = quote, comment or None
         self.needed: dict[str, str] = {}  # columns, and which step cannot do without
@@ -77,7 +85,9 @@ class Dialect:
         return self.has_other_quote or self.comment is not None
 
     def afresh(self, names: Sequence[str] | None) -> Dialect:
-        dialect = Dialect(self.delimiter, names or self.header, self.decimal, self.quote, self.comment)
+        dialect = Dialect(self.delimiter, names or self.header, self.decimal, self.quote, self.comment, self.footer)
+        dialect.read_columns = self.read_columns
+        dialect.parsed_columns = self.parsed_columns
         dialect.needed = self.needed
         dialect.keeps_empty_strings = self.keeps_empty_strings
         dialect.refuses_mixed_decimals = self.refuses_mixed_decimals
@@ -312,6 +322,8 @@ class TableReader:
             sys.stderr.write(visible(f'{self.source}: {note}\n'))
         self.name_columns(names)
         self.decimals = decimals_of(dialect.decimal, self.names, rest, self.delimiter)
+        if self.mixed_decimals:
+            self.decimals = self.mixed_decimals.without_texts(self.decimals, self.names, rest)
         dialect.layout = dialect.layout or {'delimiter': self.delimiter, 'names': self.names, 'decimals': self.decimals}
         end = spans[0][0] if place is None else spans[place][1]
         self.line += end

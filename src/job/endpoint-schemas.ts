@@ -46,6 +46,12 @@ export function isEncoding(label: string): boolean {
   }
 }
 
+const sourceFooter = field(
+  z.number().int().min(0).max(SKIP_MAX).optional(),
+  'For CSV: number of lines to skip at the end of each file, such as a row of totals',
+  `an integer from 0 to ${SKIP_MAX} (default 0)`,
+);
+
 const sourceColumns = field(
   z.array(fieldName).min(1).max(COLUMNS_MAX).optional(),
   'For Parquet: the only columns to read',
@@ -107,6 +113,7 @@ export function sourceList<T extends z.core.$ZodLooseShape>(
         'Number of lines to skip at the start of the file, such as a title',
         `an integer from 0 to ${SKIP_MAX} (default: detected from the file)`,
       ),
+      footer: sourceFooter,
       columns: sourceColumns,
       ...extraFields,
     }),

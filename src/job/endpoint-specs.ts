@@ -109,6 +109,8 @@ export interface SourceSpec {
   readonly checksDecimals?: SampledDecimals | undefined;
   /** The number of lines before the first record. */
   readonly skip: 'auto' | number;
+  /** The number of lines after the last record of each CSV file, not counting blank ones. */
+  readonly footer?: number | undefined;
   /** The CSV quote character, if it is not `"`. Empty if fields are never quoted (`records/requoter.ts`). */
   readonly quote?: string | undefined;
   /** The character that begins a comment line in CSV. */
@@ -250,8 +252,18 @@ export interface SinkHeader {
   readonly inputHeaders?: readonly (readonly string[])[] | undefined;
 }
 
+/** What a Python file does with the columns of a source, by their names in lower case. `*` stands for all. */
+export interface ColumnUses {
+  /** Those that its steps or sinks read. Queries list their own (`decimalColumnsOf`). */
+  readonly read?: readonly string[] | undefined;
+  /** Those that a step or a query may parse as numbers. */
+  readonly parsed?: readonly string[] | undefined;
+}
+
 /** What the first rows of a source with `decimal: ','` have shown. */
-export interface SampledDecimals {
+export interface SampledDecimals extends ColumnUses {
+  /** The columns that are kept as text. Absent in a job of an earlier release, which converts them. */
+  readonly texts?: readonly string[] | undefined;
   /** Without any space after it. */
   readonly delimiter: string;
   /** Whether a column had decimal commas for certain. */

@@ -57,6 +57,7 @@ export {
   SOURCE_FORMATS,
 } from './endpoint-schemas.ts';
 export {
+  type ColumnUses,
   type CsvOptions,
   type FieldRef,
   type FoundSetting,

@@ -115,6 +115,9 @@ const storedJob = z.strictObject({
         .strictObject({
           delimiter: z.string(),
           hasCommas: z.boolean(),
+          texts: z.array(z.string()).optional(),
+          read: z.array(z.string()).optional(),
+          parsed: z.array(z.string()).optional(),
           thousands: z.array(z.tuple([z.string(), z.string()])),
         })
         .optional(),

@@ -153,3 +153,13 @@ export function uniqueNames(names: readonly string[]): string[] {
     return unique;
   });
 }
+
+/** Gives each name the first of `spellings` that differs only in letter case, unless two names would share it. */
+export function respelled(names: readonly string[], spellings: readonly string[]): string[] {
+  const wanted = new Map(spellings.toReversed().map((name) => [name.toLowerCase(), name]));
+  const alike = Map.groupBy(names, (name) => name.toLowerCase());
+  return names.map((name) => {
+    const isUnique = alike.get(name.toLowerCase())?.length === 1;
+    return (isUnique && wanted.get(name.toLowerCase())) || name;
+  });
+}

@@ -5,7 +5,8 @@
  *    words like `n/a`, and at least one is unambiguous: `10,5`, `0,125` or `1.234,56`. With only
  *    numbers like `1,234`, it is "open": it stays text, and the user is asked to choose.
  * 2. If the user has set `,` (`commaColumns`), `1.234` is a thousand. That applies to all columns
- *    except those that clearly hold decimal points, dates, versions or lists.
+ *    except those that clearly hold decimal points, dates, versions or lists, and those of text
+ *    that the job does not parse as numbers.
  * 3. A number with thousands separators never begins with a zero: `0.125` has a decimal point.
  * 4. A user who has set `,` may still read files from other countries. A comma-separated file with
  *    `3.50` and no sure column has no decimal commas, so `"1,200"` is a thousand there.
@@ -42,6 +43,9 @@ const FIGURES = /^[+-]?\d[\d.,:;/'\- \u00a0\u202f]*$/;
 
 /** A column with this many values and no number among them is text. */
 const TEXT_VALUES_MIN = 100;
+
+/** These stand for a missing number, so they are no sign of text. */
+const MISSING = new Set(['NA', 'N/A', 'n/a', '#N/A', 'NULL', 'null', 'None', '\\N', '-']);
 
 export interface FoundDecimals {
   /** The indexes of the columns with a decimal comma. */
@@ -132,17 +136,20 @@ export interface CommaColumns {
 
 /**
  * The columns whose numbers have a decimal comma because the user has said so (2).
- * @param includesText whether to include the columns that have only words. Job files do not.
+ * @param includesText whether to include the columns that have no number. Job files do not.
+ * @param kept the result of `textColumns`
  */
 export function commaColumns(
   rows: readonly SampleRow[],
-  width: number,
+  names: readonly string[],
   delimiter: string,
-  includesText: boolean,
+  { includesText, kept }: { includesText: boolean; kept: readonly string[] },
 ): CommaColumns {
-  const texts = Array.from({ length: width }, (_, column) => textsOf(rows, column));
+  const texts = names.map((_, column) => textsOf(rows, column));
   const point = delimiter[0] === ',' ? pointAmong(texts) : undefined;
   const columns = texts.map((values, column) => {
+    if (kept.includes(names[column]))
+      return { column, isRead: false, isShown: false, text: undefined };
     const found = readWithComma(values, includesText && point === undefined);
     const isOverruled = point !== undefined && found.isRead && found.isShown; // rule 4
     if (isOverruled) return { column, isRead: false, isShown: true, text: point };
@@ -156,6 +163,26 @@ export function commaColumns(
       text === undefined ? [] : [{ column, text, isWhole: !isRead }],
     ),
   };
+}
+
+/**
+ * The columns that have mostly words, and keep every character (2).
+ * @param parsed as in `SampledDecimals`. If it is unknown, any number that an operator could parse counts.
+ */
+export function textColumns(
+  rows: readonly SampleRow[],
+  names: readonly string[],
+  parsed: readonly string[] | undefined,
+): string[] {
+  return names.filter((name, column) => {
+    const texts = textsOf(rows, column).filter((text) => !MISSING.has(text));
+    const numbers = texts.filter((text) => MEASURE.test(text));
+    const words = texts.filter((text) => !MEASURE.test(text) && !FIGURES.test(text));
+    if (words.length <= numbers.length) return false;
+    if (parsed !== undefined) return !parsed.includes('*') && !parsed.includes(name.toLowerCase());
+    if (numbers.length === 0) return words.length >= TEXT_VALUES_MIN;
+    return numbers.every((text) => MILLIONS.test(text));
+  });
 }
 
 /** @param converted the names of the columns that `commaColumns` has chosen */

@@ -10,6 +10,7 @@
  */
 
 import { type Compression, compressionOf, Decompressor } from './compression.ts';
+import { Footer } from './footer.ts';
 import { LeadingLines } from './leading-lines.ts';
 import { refuseNotText, SIGNATURE_BYTES } from './not-text.ts';
 import { type CsvMarks, Requoter } from './requoter.ts';
@@ -24,6 +25,8 @@ export interface DecoderOptions {
   readonly skip: number;
   /** whether a CR alone ends such a line */
   readonly isCrEnough: boolean;
+  /** lines after the last record */
+  readonly footer?: number;
   /** of a table that is rewritten to RFC 4180 */
   readonly marks?: CsvMarks | undefined;
 }
@@ -35,6 +38,7 @@ export class Decoder {
   readonly #transcoder: Transcoder;
   readonly #requoter: Requoter | null;
   readonly #lines: LeadingLines;
+  readonly #footer: Footer | null;
   /** The first bytes, until they tell how the file is packed. */
   #head: Uint8Array | null = NOTHING;
   #compression: Compression = 'none';
@@ -45,7 +49,8 @@ export class Decoder {
   #isEnding = false;
   #isOver = false;
 
-  constructor({ source, encoding, skip, isCrEnough, marks }: DecoderOptions) {
+  constructor({ source, encoding, skip, isCrEnough, marks, footer }: DecoderOptions) {
+    this.#footer = footer ? new Footer(footer) : null;
     this.#requoter = marks === undefined ? null : new Requoter(marks);
     this.#source = source;
     this.#transcoder = transcoderFor(encoding, source);
@@ -79,7 +84,8 @@ export class Decoder {
       const decoded = bytes === null ? this.#transcoder.end() : this.#transcoder.write(bytes);
       const text = this.#requoter?.write(decoded, bytes === null) ?? decoded;
       const rest = text.subarray(this.#lines.pass(text));
-      if (rest.length > 0) return rest;
+      const records = this.#footer?.write(rest) ?? rest;
+      if (records.length > 0) return records;
     }
   }
 

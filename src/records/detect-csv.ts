@@ -1,6 +1,6 @@
 /** Decides how a table is read, from its beginning and from what the user has said about it. */
 import { fault, truncate } from '../core/index.ts';
-import { type FieldRef, isPipe, type SourceSpec } from '../job/index.ts';
+import { type ColumnUses, type FieldRef, isPipe, type SourceSpec } from '../job/index.ts';
 import { checkQuotes, checkWidth } from './check-table.ts';
 import {
   columnsOf,
@@ -8,8 +8,15 @@ import {
   isAboveNumbers,
   isOtherHeader,
   isSameRow,
+  respelled,
 } from './columns.ts';
-import { commaColumns, decimalsOf, type LeftColumn, sampledDecimals } from './decimals.ts';
+import {
+  commaColumns,
+  decimalsOf,
+  type LeftColumn,
+  sampledDecimals,
+  textColumns,
+} from './decimals.ts';
 import { delimiterOf } from './delimiter.ts';
 import { dataValueIn, isNumeric } from './header.ts';
 import { LeadingLines } from './leading-lines.ts';
@@ -51,6 +58,8 @@ export interface StreamTable {
   readonly saysDecimal: boolean;
   /** whether a query names the table, and leaves its decimals to be detected */
   readonly isQuery?: boolean;
+  /** with `decimal=','`, what its code does with the columns */
+  readonly uses?: ColumnUses | undefined;
 }
 
 /** Names that are told one by one. */
@@ -96,13 +105,18 @@ export function detectCsv(
     isNamed && names.length > 1 && (isCertain || isAboveNumbers(headerRow, below));
   const records = skipsHeaders ? below.filter((row) => !isSameRow(row.fields, headerRow)) : below;
   if (skipsHeaders) refuseOtherOrder(source, headerRow, records);
-  const decimals = decimalsFor({ ...source, delimiter }, records, names, stream);
+  const texts = source.decimal === ',' ? textColumns(records, names, stream?.uses?.parsed) : [];
+  const decimals = decimalsFor({ ...source, delimiter }, records, names, { stream, texts });
   const fields: TableFields = {
     delimiter,
     header: names,
     decimal: decimals.columns.length === 0 ? '.' : decimals.columns,
     ...(source.decimal === ',' && {
-      checksDecimals: sampledDecimals(records, names, decimals.columns, delimiter),
+      checksDecimals: {
+        ...sampledDecimals(records, names, decimals.columns, delimiter),
+        ...stream?.uses,
+        texts,
+      },
     }),
     skip: given + columns.skip,
     ...(escapes !== undefined && { escapes }),
@@ -176,15 +190,21 @@ function delimiterFor({ format, delimiter }: SourceSpec, sample: string, isAll: 
   return delimiter === 'auto' ? delimiterOf(sample, isAll) : delimiter;
 }
 
-/** Where a table begins, and what its columns are called. */
+/**
+ * Where a table begins, and what its columns are called. A header that has a needed column in another
+ * letter case takes the spellings of the Python file, and the `known` ones of the first file.
+ */
 export function columnsFor(
   { header, skip }: Pick<SourceSpec, 'header' | 'skip'>,
   rows: readonly SampleRow[],
   stream: Pick<StreamTable, 'columns'> | null,
+  known: readonly string[] = [],
 ): FoundColumns {
-  if (header === 'auto' && stream !== null) {
-    const named = columnsOf(rows, true, skip === 'auto');
-    return hasNeeded(named.names, stream) ? named : columnsOf(rows, 'auto', skip === 'auto');
+  if ((header === 'auto' || header === true) && stream !== null) {
+    const own = columnsOf(rows, true, skip === 'auto');
+    const lacksNeeded = stream.columns.some((column) => !own.names.includes(column));
+    const names = lacksNeeded ? respelled(own.names, [...stream.columns, ...known]) : own.names;
+    if (header === true || hasNeeded(names, stream)) return { ...own, names };
   }
   if (typeof header !== 'object') return columnsOf(rows, header, skip === 'auto');
   const { skip: lead } = columnsOf(rows, false, false);
@@ -269,7 +289,7 @@ function decimalsFor(
   { decimal, delimiter }: SourceSpec,
   records: readonly SampleRow[],
   names: readonly string[],
-  stream: StreamTable | null,
+  { stream, texts }: { stream: StreamTable | null; texts: readonly string[] },
 ): Decimals {
   if (decimal === '.') return { columns: [], found: [] };
   if (typeof decimal === 'object')
@@ -277,7 +297,8 @@ function decimalsFor(
   const describePlaces = (places: readonly number[]): string[] =>
     places.length > 0 ? [`decimal comma in ${namesAt(places, names)}`] : [];
   if (decimal === ',') {
-    const { read, shown, left } = commaColumns(records, names.length, delimiter, stream !== null);
+    const choice = { includesText: stream !== null, kept: texts };
+    const { read, shown, left } = commaColumns(records, names, delimiter, choice);
     const columns = read.map((place) => names[place]);
     return { columns, found: [...describePlaces(shown), ...leftAsWritten(left, names)] };
   }

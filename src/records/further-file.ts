@@ -20,8 +20,14 @@
 import { fault, truncate } from '../core/index.ts';
 import { type CsvOptions, type SourceSpec, suggest } from '../job/index.ts';
 import { checkQuotes, checkWidth } from './check-table.ts';
-import { type FoundColumns, isAboveNumbers, uniqueNames, withoutRepeats } from './columns.ts';
-import { commaColumns, decimalsOf, hasPoint } from './decimals.ts';
+import {
+  type FoundColumns,
+  isAboveNumbers,
+  respelled,
+  uniqueNames,
+  withoutRepeats,
+} from './columns.ts';
+import { commaColumns, decimalsOf, hasPoint, textColumns } from './decimals.ts';
 import { delimiterOf, withBlank } from './delimiter.ts';
 import { columnsFor, escapesQuotes, recordsOf, type TableFields } from './detect-csv.ts';
 import { dataValueIn, isNumeric } from './header.ts';
@@ -71,7 +77,7 @@ export function fieldsOfFurtherFile(
   source: SourceSpec,
   text: Uint8Array,
   isAll: boolean,
-  { checksTitle = false } = {},
+  { checksTitle = false, ignoresCase = true } = {},
 ): TableFields | null {
   const { header: names, skip, found = [], said } = source;
   if (!hasNamedColumns(source) || typeof names !== 'object') return source;
@@ -85,14 +91,17 @@ export function fieldsOfFurtherFile(
     // This is the next file of a log (1), or the user has given the column names.
     const isRecord = parsed.rows.at(hintRows)?.fields.length === names.length;
     const given = typeof said?.skip === 'number' ? said.skip : 0;
-    const columns = parsed.header ?? {
-      skip: isRecord ? Math.max(hintRows, given) : skip,
-      header: names,
-    };
+    const inOtherCase =
+      said === undefined && ignoresCase ? respelledHeader(parsed.rows, names) : null;
+    const columns = parsed.header ??
+      inOtherCase ?? {
+        skip: isRecord ? Math.max(hintRows, given) : skip,
+        header: names,
+      };
     return {
       delimiter: parsed.delimiter,
       ...columns,
-      decimal: decimalIn(source, sample, parsed, columns),
+      ...decimalFields(source, sample, parsed, columns),
     };
   }
   const columns = ownColumns(source, said, parsed, checksTitle);
@@ -103,10 +112,10 @@ export function fieldsOfFurtherFile(
   );
   checkWidth(source.file, columns.header.length);
   checkNeeded(source, said, columns.header);
-  const decimal = decimalIn(source, sample, parsed, columns);
+  const decimals = decimalFields(source, sample, parsed, columns);
   const isAlike = columns.header.join('\n') === names.join('\n');
   const headerRow = isAlike ? source.headerRow : undefined;
-  return { delimiter: parsed.delimiter, ...columns, decimal, escapes, headerRow };
+  return { delimiter: parsed.delimiter, ...columns, ...decimals, escapes, headerRow };
 }
 
 /** Whether quotes are escaped with backslashes. The next file of a log is like the one before. */
@@ -132,7 +141,7 @@ function ownColumns(
   if (stream === null && header !== null) return header;
   const given = skip === 'auto' ? 0 : skip;
   const table = rowsAfter(rows, given);
-  const own = columnsFor({ header: said.header, skip }, table, stream);
+  const own = columnsFor({ header: said.header, skip }, table, stream, known);
   const records = recordsOf(table, own.skip);
   if (checksTitle && said.header === 'auto' && known.some(isRealName))
     checkTitle(source.file, tableRows(own, records), known); // (5)
@@ -262,6 +271,37 @@ function headerIn(rows: readonly SampleRow[], known: readonly string[]): ParsedS
   return null;
 }
 
+/** The header of a log's next file, if its first row has only known names, in any letter case (1). */
+function respelledHeader(
+  [first]: readonly SampleRow[],
+  known: readonly string[],
+): (Columns & Pick<TableFields, 'headerRow'>) | null {
+  if (first?.fields.length !== known.length || !known.some(isRealName)) return null;
+  const header = respelled(uniqueNames(first.fields), known);
+  if (!header.every((name) => known.includes(name))) return null;
+  return { skip: first.lines, header, headerRow: first.fields };
+}
+
+/** With `decimal: ','`, each file of a folder has its own choice of columns. */
+function decimalFields(
+  source: SourceSpec,
+  sample: Sample,
+  parsed: ParsedSample,
+  columns: Columns,
+): Pick<TableFields, 'decimal' | 'checksDecimals'> {
+  const { said, checksDecimals: first } = source;
+  if (said?.comma !== true) return { decimal: decimalIn(source, sample, parsed, columns) };
+  const { header, skip } = columns;
+  const rows = recordsOf(parsed.rows, skip);
+  const texts = first?.texts && textColumns(rows, header, first.parsed);
+  const choice = { includesText: said.stream !== null, kept: texts ?? [] };
+  const { read } = commaColumns(rows, header, parsed.delimiter, choice);
+  return {
+    decimal: read.length === 0 ? '.' : read.map((place) => header[place]),
+    ...(first && texts && { checksDecimals: { ...first, texts } }),
+  };
+}
+
 /**
  * The columns with a decimal comma, or '.' if there are none. A column that had one in the first
  * file keeps it, unless it has decimal points here.
@@ -272,11 +312,6 @@ function decimalIn(
   parsed: ParsedSample,
   { skip, header }: Columns,
 ): SourceSpec['decimal'] {
-  if (said?.comma === true) {
-    const rows = recordsOf(parsed.rows, skip);
-    const { read } = commaColumns(rows, header.length, parsed.delimiter, said.stream !== null);
-    return read.length === 0 ? '.' : read.map((place) => header[place]);
-  }
   if (!found.includes('decimal')) return decimal;
   const isAlike = parsed.delimiter[0] === delimiter[0];
   const usual = isAlike && typeof decimal === 'object' ? decimal : [];

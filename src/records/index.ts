@@ -26,6 +26,7 @@ export {
   type TableFields,
 } from './detect-csv.ts';
 export { encodingOf, isPlainAscii, isWholeUtf8 } from './encoding.ts';
+export { totalsLabel } from './footer.ts';
 export {
   couldContinue,
   fieldsOfFurtherFile,

@@ -289,6 +289,20 @@ test('the next file of a log tells its encoding and its delimiter once', async (
   ]);
 });
 
+test('the next file of a log may have its header in another letter case', async (t) => {
+  const settings = "format: csv, delimiter: ';', header: [n, s], encoding: utf-8, skip: 1";
+  const job = JOB.replace('encoding: bytes, skip: 0', `${settings}, decimal: '.'`);
+  const log = new Log(t, FollowedLog, parseJobFile(job, 'job.yaml', '/').sources[0]);
+  log.append('n;s\n1;a');
+  await log.follow();
+  log.rename();
+  log.append('S;N\nb;2\nc;3');
+  await log.follow(1);
+  await log.kill();
+  await log.follow();
+  t.deepEqual(log.read.slice(1), ['{"s":"b","n":"2"}', '{"s":"c","n":"3"}']);
+});
+
 /** What is read of a finished file whose last line then grows, with a kill after each write or without. */
 async function growLastLine(t: ExecutionContext, reader: typeof FollowedLog, kills: boolean) {
   const log = new Log(t, reader);

@@ -203,7 +203,10 @@ test('a job file keeps an address after words, and converts a late comma beside 
 
 test('a stream converts a column of words, but not in a comma-separated file of decimal points', (t) => {
   const converted = (row: string, delimiter: string) =>
-    commaColumns(sampleRows(row.repeat(200), delimiter, true), 2, delimiter, true).read;
+    commaColumns(sampleRows(row.repeat(200), delimiter, true), ['p', 'v'], delimiter, {
+      includesText: true,
+      kept: [],
+    }).read;
   t.deepEqual(converted('7;off\n', ';'), [0, 1]);
   t.deepEqual(converted('3.50,off\n', ','), []);
 });

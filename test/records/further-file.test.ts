@@ -92,9 +92,10 @@ test('another file of a folder that lacks what a Python file needs is refused', 
   t.like(read('', ['k']), { header: ['0'] });
   const unknown = {
     code: 'FIELD_UNKNOWN',
-    message: /field 'k', but the columns of in are A, K, V;/,
+    message: /field 'k', but the columns of in are A, X, V;/,
   };
-  t.throws(() => read('A,K,V\nM,S,10\n', ['k']), unknown);
+  t.like(read('A,K,V\nM,S,10\n', ['k']), { header: known });
+  t.throws(() => read('A,X,V\nM,S,10\n', ['k']), unknown);
   t.like(read('M,S,b\nM,T,c\n', []), { skip: 0, header: known }, 'it looks like the row below');
   const unclear = {
     code: 'SOURCE_HEADER_UNCLEAR',

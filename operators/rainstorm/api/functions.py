@@ -91,6 +91,7 @@ def csv(
     delimiter: str | None = None,
     header: bool | Sequence[str] | None = None,
     skip: int = 0,
+    footer: int | None = None,
     decimal: str | Sequence[str] | None = None,
     encoding: str | None = None,
     typed: bool = False,
@@ -105,6 +106,7 @@ def csv(
         header: True if the first row names the columns; False if it is a record, which names them `'0'`, `'1'`, ...;
             or a list of names. By default, the first row is the header unless it looks like the rows below it.
         skip: The number of lines to skip before the header. By default, a title above it is detected and skipped.
+        footer: The number of lines to skip at the end of each file, such as a row of totals.
         decimal: `','` rewrites 1.234,56 to 1234.56 and 1.234 to 1234; a list of columns does so only in those.
             `'.'` leaves numbers unchanged, even if a job file says `format: csv`.
         typed, columns: For Parquet; see `jsonl`.
@@ -121,7 +123,7 @@ def csv(
 
     if delimiter is not None and not isinstance(delimiter, str):
         raise TypeError(f"delimiter= must be a string such as ';', not {delimiter!r}")
-    dialect = Dialect(delimiter, header, decimal)
+    dialect = Dialect(delimiter, header, decimal, footer=footer)
     dialect.refuses_mixed_decimals = True
     form = Format('csv', encoding, skip, dialect, *_field_options(typed, columns))
     return _stream(Source(form, path, follow, name))

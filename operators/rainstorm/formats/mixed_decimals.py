@@ -5,11 +5,12 @@ a column has such a number, and the file's values contradict the choice. For exa
 are taken for thousands until `1.75` follows. Any other mix of values gets a warning.
 
 The rules are those of `src/connectors/text/decimal-check.ts`. Under the engine, that file applies them and this one
-only warns. A query fails only for the columns that it reads (`runtime/query/chosen_decimals.py`).
+only warns. A job fails only for the columns that its steps or queries read (`runtime/query/chosen_decimals.py`).
 """
 
 from __future__ import annotations
 
+from .._decimals import text_columns
 from .._encoding import Unreadable
 from .._warnings import warn
 from .decimal_tally import Tally, has_nothing_to_convert, joined_column
@@ -33,6 +34,12 @@ class MixedDecimals:
         self._source = source
         self._dialect = dialect
         self._totals: list[Tally] = []
+        self._texts: list[int] = []
+
+    def without_texts(self, chosen: Sequence[int], names: Sequence[str], rows: Sequence[Sequence[str]]) -> list[int]:
+        """The `chosen` columns without those that are text in the first `rows`. Those never fail the job."""
+        self._texts = text_columns(names, rows, self._dialect.parsed_columns)
+        return [place for place in chosen if place not in self._texts]
 
     def check(self, names: Sequence[str], chosen: Sequence[int], rows: Sequence[Sequence[str]], delimiter: str) -> None:
         """Call it before the `chosen` columns are rewritten."""
@@ -45,13 +52,14 @@ class MixedDecimals:
                 tally.count(values)
         convention = _convention(self._totals, delimiter)
         for place, (name, tally) in enumerate(zip(names, self._totals)):
-            if not self.only_warns:
+            if not self.only_warns and place not in self._texts:
                 self._judge(name, tally, place in chosen, convention)
             _warn_of_mix(name, tally, place in chosen)
 
     def _judge(self, name: str, tally: Tally, is_chosen: bool, convention: Convention) -> None:
         if number := _misread(tally, is_chosen, convention):
-            if self._dialect.refuses_mixed_decimals:
+            is_read = not {'*', name.lower()}.isdisjoint(self._dialect.read_columns)
+            if is_read and self._dialect.refuses_mixed_decimals:
                 raise Unreadable(self._problem(name, number))
             self._dialect.decimal_problems[name, 'any'] = self._problem(name, number)
         elif not is_chosen and tally.counts['sure'] and not _has_dates_or_lists(tally):

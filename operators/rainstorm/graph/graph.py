@@ -48,8 +48,15 @@ class Graph:
         # Adding a stateless step of the same name must not change where state is stored.
         self.state_names = _unique([node for node in self.nodes if node.is_stateful], ' ')
         for source in self.sources:
-            if source.form.dialect is not None:
-                source.form.dialect.needed.update(self.columns_needed(source))
+            dialect = source.form.dialect
+            if dialect is None:
+                continue
+            dialect.needed.update(self.columns_needed(source))
+            if dialect.decimal == ',':
+                from .column_uses import parsed_columns, read_columns
+
+                dialect.read_columns = sorted(read_columns(self, source))
+                dialect.parsed_columns = sorted(parsed_columns(self, source))
 
     def timed_tables(self) -> list[tuple[Query, int]]:
         """Each query and input that has a `TableClock`, whether or not that is in the graph."""

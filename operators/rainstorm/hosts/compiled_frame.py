@@ -165,13 +165,9 @@ def _decimal_columns(graph: Graph, node: Query, binding: Binding) -> list[Head]:
     """For each table with `decimal := ','`, the columns in which the engine must check the numbers."""
     found = []
     for side, table in enumerate(node.tables):
-        dialect = comma_dialect(table)
-        if dialect is None:
-            continue
-        uses = decimal_uses(node, binding, side)
-        if dialect.refuses_mixed_decimals:  # Python steps may read any column of this stream
-            uses['*'] = 'any'
-        found.append({'source': graph.names[table.origin], 'uses': list(uses.items())})
+        if comma_dialect(table) is not None:
+            uses = decimal_uses(node, binding, side)
+            found.append({'source': graph.names[table.origin], 'uses': list(uses.items())})
     return found
 
 

@@ -75,6 +75,8 @@ def _may_span_lines(head: bytes, form: Format) -> bool:
     """Whether a record may have several lines, judging by the head."""
     if form.dialect is not None and form.dialect.is_rewritten:
         return True  # with comments or another quote character, counting quotes proves nothing
+    if form.dialect is not None and form.dialect.footer:
+        return True  # each range would lose its last lines
     lines = head.split(b'\n')
     if form.kind == 'csv':
         return any(line.count(b'"') % 2 == 1 for line in lines)  # a quoted field is still open at the line's end

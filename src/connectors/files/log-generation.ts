@@ -7,7 +7,7 @@
  *   const cut = await file.take(line, 1000);      // null: no complete record yet
  */
 import { crc32, present } from '../../core/index.ts';
-import type { DecimalColumns, SourceSpec } from '../../job/index.ts';
+import type { DecimalColumns, JobWarning, SourceSpec } from '../../job/index.ts';
 import type { KernelPool, RecordFormat, TupleRoutes } from '../../kernels/index.ts';
 import type { SourceIdentity } from '../source-input.ts';
 import { DecimalCheck } from '../text/decimal-check.ts';
@@ -34,6 +34,8 @@ export interface GenerationPlace extends TextPosition {
    * the detected encoding and delimiter, stored because later content could be detected differently
    */
   readonly written?: Pick<SourceSpec, 'encoding' | 'delimiter'>;
+  /** Its header is in another letter case. The offsets of earlier releases count such a header as a record. */
+  readonly isRespelled?: true;
   /** For a query's table: checksums by which the file is recognized if it is saved again. */
   readonly firstLines?: readonly number[];
   /** Set if the last record was taken without its line end. The rest of that line is no record. */
@@ -66,6 +68,7 @@ export interface LogRecords {
   /** the record format of a file with these settings */
   readonly formatOf: (source: SourceSpec) => RecordFormat;
   readonly decimalColumns: DecimalColumns;
+  readonly warn?: ((warning: JobWarning) => Promise<void>) | undefined;
   /** By log, so that a file that is opened again need not count its rows again. */
   readonly closedChecks?: Map<string, ClosedCheck> | undefined;
   readonly sourceIndex: number;
@@ -341,8 +344,8 @@ export class LogGeneration {
 
   #readerOf(source: SourceSpec, text: SourceText): Reader {
     const { kernels, routes, sourceIndex, fileNumber, readBytes, formatOf } = this.#options.records;
-    const columns = this.#options.records.decimalColumns;
-    this.#decimals ??= DecimalCheck.of({ name: this.#options.path, source, columns });
+    const { decimalColumns: columns, warn } = this.#options.records;
+    this.#decimals ??= DecimalCheck.of({ name: this.#options.path, source, columns, warn });
     const cutter = new RecordCutter({
       decimals: this.#decimals,
       kernels,
@@ -376,8 +379,11 @@ export class LogGeneration {
       written === undefined ? records.source : { ...records.source, ...written, found };
     const source = isArchive ? withDecompression(detected) : detected;
     if (isFurther !== true) return source;
-    const file = { input: this.#file, extent, isCompressed: isArchive };
+    const ignoresCase = this.#place.offset === 0 || this.#place.isRespelled === true;
+    const file = { input: this.#file, extent, isCompressed: isArchive, ignoresCase };
     const own = await specOfFurtherFile(source, file);
+    if (own !== null && own.headerRow !== source.headerRow)
+      this.#place = { ...this.#place, isRespelled: true };
     if (own !== null && (source.found ?? []).length > 0) {
       const { encoding, delimiter } = own;
       this.#place = { ...this.#place, written: { encoding, delimiter } };

@@ -6,12 +6,12 @@
  * the source counts the values of the whole file, and fails if a column has such a number and the
  * counts contradict the choice. The counts do not depend on the order of the rows, so all orders
  * that succeed give a number the same meaning. No later task could do this, because each sees only
- * its share of the rows.
+ * its share of the rows. Columns of text, and those that the job does not read, never fail it.
  *
  * `formats/mixed_decimals.py` applies the same rules without the engine.
  */
 import { assert, type Fault, fault } from '../../core/index.ts';
-import type { DecimalColumns, SourceSpec } from '../../job/index.ts';
+import type { DecimalColumns, JobWarning, SourceSpec } from '../../job/index.ts';
 import {
   addTally,
   type DecimalTally,
@@ -25,6 +25,7 @@ export interface CheckedFile {
   /** The settings for this file. */
   readonly source: SourceSpec;
   readonly columns: DecimalColumns;
+  readonly warn?: ((warning: JobWarning) => Promise<void>) | undefined;
 }
 
 /** What all columns of a comma-separated file that has a decimal point suggest together. */
@@ -37,6 +38,8 @@ export class DecimalCheck {
   readonly #file: CheckedFile;
   readonly #names: readonly string[];
   readonly #chosen: ReadonlySet<number>;
+  readonly #texts: ReadonlySet<string>;
+  readonly #warned = new Set<string>();
   readonly #totals: readonly DecimalTally[];
   /**
    * All files of a followed log or folder take the choice that was made for the first one, so their
@@ -50,6 +53,7 @@ export class DecimalCheck {
     this.#file = file;
     this.#names = format.names;
     this.#chosen = new Set(format.decimals);
+    this.#texts = new Set(file.source.checksDecimals?.texts);
     this.#isInherited = file.source.follow && file.source.said === undefined;
     const thousands = new Map(this.#isInherited ? file.source.checksDecimals?.thousands : []);
     this.#totals = format.names.map((name) => {
@@ -88,11 +92,11 @@ export class DecimalCheck {
     const convention = this.#convention(resemblesFirst);
     for (const [place, column] of this.#names.entries()) {
       const use = columns.get(column.toLowerCase()) ?? columns.get('*');
-      if (use === undefined) continue;
+      if (use === undefined || this.#texts.has(column)) continue;
       const tally = this.#totals[place];
       const isChosen = this.#chosen.has(place);
       let number = isChosen
-        ? wronglyConverted(tally, convention)
+        ? wronglyConverted(tally, convention, use !== 'unknown')
         : this.#missed(tally, convention, resemblesFirst);
       if (!isChosen && use === 'number') number ??= commaAmongPoints(tally);
       if (number === undefined) continue;
@@ -100,6 +104,31 @@ export class DecimalCheck {
       return fault(code, { source, column, number });
     }
     return null;
+  }
+
+  /** Warns of numbers that stay in a column of text, and of converted values that may be text. */
+  async warn(): Promise<void> {
+    const { columns, warn } = this.#file;
+    for (const [place, column] of this.#names.entries()) {
+      const isRead = columns.has(column.toLowerCase()) || columns.has('*');
+      const doubt = isRead && !this.#warned.has(column) && this.#doubt(place, column);
+      if (!doubt) continue;
+      this.#warned.add(column);
+      const message = `${doubt}; set \`decimal\` to a list of the columns to convert`;
+      await warn?.({ topic: `mixed decimals in ${column}`, message });
+    }
+  }
+
+  #doubt(place: number, column: string): string | undefined {
+    const tally = this.#totals[place];
+    if (this.#texts.has(column)) {
+      const number = (tally.ambiguous ?? tally.comma)?.example;
+      return number && `'${number}' in ${column} is not converted, because that column is text`;
+    }
+    if (!this.#chosen.has(place)) return undefined;
+    const isMostlyWords = !tally.comma && count(tally, 'word') > count(tally, 'rewritable');
+    const value = isMostlyWords ? tally.millions?.example : falseNumber(tally);
+    return value && `'${value}' in ${column} is converted, although it may be text`;
   }
 
   /**
@@ -158,11 +187,15 @@ function withTwoMeanings(tally: DecimalTally, convention: Convention): string | 
 }
 
 /** A value of a column that is chosen, but should not be. */
-function wronglyConverted(tally: DecimalTally, convention: Convention): string | undefined {
+function wronglyConverted(
+  tally: DecimalTally,
+  convention: Convention,
+  isRead: boolean,
+): string | undefined {
   if (tally.point && tally.unconfirmed) return tally.unconfirmed.example;
   const hasNoEvidence = !(tally.rewritable || tally.point) && convention !== 'points';
   if (hasNoEvidence || suggestsCommas(tally, convention)) return undefined;
-  return withTwoMeanings(tally, convention) ?? falseNumber(tally);
+  return withTwoMeanings(tally, convention) ?? (isRead ? falseNumber(tally) : undefined);
 }
 
 /** A value that only looks like a number: `1,2` beside `1,2,3`, or an IP address beside others. */

@@ -31,6 +31,8 @@ export interface FurtherFile {
   readonly isCompressed: boolean;
   /** Whether to refuse a CSV file whose first row may be a title or a record. */
   readonly checksTitle?: boolean;
+  /** False for a followed file in which a header in another letter case has counted as a record. */
+  readonly ignoresCase?: boolean;
 }
 
 /** Whether the file is compressed, or Parquet; an empty one is not. */
@@ -103,7 +105,13 @@ async function encodingOfFurtherFile(
   const isOpen = found.includes('encoding');
   if (!isOpen && !found.includes('utf-16')) return encoding;
   let isAll = false;
-  const undecoded = { ...source, encoding: 'utf-8', quote: undefined, comment: undefined };
+  const undecoded = {
+    ...source,
+    encoding: 'utf-8',
+    quote: undefined,
+    comment: undefined,
+    footer: undefined,
+  };
   const evidence = await withText(undecoded, file, async (text) => {
     const size = sizeFor(file, ENCODING_BYTES);
     const piece = await encodingSample(text, size, isOpen ? undefined : 0);
@@ -139,11 +147,11 @@ export async function checkText(input: SourceInput, check: TextCheck): Promise<v
 
 /** Lets `use` read the text from its first line on. */
 async function withText<T>(
-  { format, encoding, delimiter, quote, comment }: SourceSpec,
+  { format, encoding, delimiter, quote, comment, footer }: SourceSpec,
   { input, extent }: FurtherFile,
   use: (text: SourceText) => Promise<T>,
 ): Promise<T> {
-  const source = { format, encoding, delimiter, quote, comment, skip: 0 };
+  const source = { format, encoding, delimiter, quote, comment, footer, skip: 0 };
   const text = new SourceText({ input, source, extent });
   try {
     return await use(text);

@@ -96,11 +96,14 @@ export class RecordCutter {
     const { start } = this.#buffer;
     if (decimals.countedTo < start) await this.#countUpTo(decimals, start);
     const cut = await this.#take(first, most);
-    if (cut === null || decimals.problem() === null) return cut;
-    // The rest of the file may still justify the choice.
-    await this.#countUpTo(decimals, null);
-    const problem = decimals.problem();
-    if (problem !== null) throw problem;
+    if (cut === null) return null;
+    if (decimals.problem() !== null) {
+      // The rest of the file may still justify the choice.
+      await this.#countUpTo(decimals, null);
+      const problem = decimals.problem();
+      if (problem !== null) throw problem;
+    }
+    await decimals.warn();
     return cut;
   }
 

@@ -29,7 +29,10 @@ const MARK_BYTES = 3;
 
 export interface SourceTextOptions {
   readonly input: SourceInput;
-  readonly source: Pick<SourceSpec, 'format' | 'encoding' | 'skip' | 'columns' | 'dataFormat'> &
+  readonly source: Pick<
+    SourceSpec,
+    'format' | 'encoding' | 'skip' | 'footer' | 'columns' | 'dataFormat'
+  > &
     Partial<CsvMarks>;
   readonly extent: TextExtent;
 }
@@ -94,7 +97,7 @@ export class SourceText {
     const hasMark = beginsWithMark(head, isAll);
     if (compression === null || hasMark === null) return null;
     const isPlain = compression === 'none' && new TextDecoder(encoding).encoding === 'utf-8';
-    return isPlain && this.#marks === undefined
+    return isPlain && this.#marks === undefined && !this.#source.footer
       ? this.#plain(hasMark ? MARK_BYTES : 0)
       : this.#decoded();
   }
@@ -104,10 +107,10 @@ export class SourceText {
   }
 
   #decoded(): TextReader {
-    const { encoding } = this.#source;
+    const { encoding, footer = 0 } = this.#source;
     const [skip, isCrEnough] = [this.#skip, this.#isCrEnough];
     const source = this.#file.name;
-    const options = { source, encoding, skip, isCrEnough, marks: this.#marks };
+    const options = { source, encoding, skip, footer, isCrEnough, marks: this.#marks };
     return new DecodedText(this.#file, () => new Decoder(options));
   }
 

@@ -45,6 +45,7 @@ import {
   identify,
   type TextPosition,
 } from './text-identity.ts';
+import { TotalsCheck } from './totals-check.ts';
 import { hasUnclosedArray } from './unclosed-array.ts';
 
 /** How often a source that may grow is looked at. */
@@ -118,6 +119,7 @@ export class TextSource implements Source {
   readonly #offsets: Pick<SourceText, 'end' | 'fileOffset'>;
   readonly #otherCutter: Parts['otherCutter'];
   readonly #skipped: number;
+  readonly #totals: TotalsCheck;
   #position: TextPosition;
   #timer: Timer | null = null;
   #isClosed = false;
@@ -141,6 +143,7 @@ export class TextSource implements Source {
     this.#offsets = records instanceof ParquetRecords ? records : text;
     this.#otherCutter = otherCutter;
     this.#skipped = skipped;
+    this.#totals = new TotalsCheck(options.plan.spec.sources[options.index]);
     this.#position = position;
   }
 
@@ -179,7 +182,7 @@ export class TextSource implements Source {
       };
       const queried = projectionOf(plan.spec, index);
       const columns = decimalColumnsOf(plan.spec, index);
-      const decimals = DecimalCheck.of({ name: cutting.file, source, columns });
+      const decimals = DecimalCheck.of({ name: cutting.file, source, columns, warn: options.warn });
       const asColumns = takesColumns(plan.spec, index, queried);
       const records = (await countsRows(source, input))
         ? await ParquetRecords.open({
@@ -231,6 +234,7 @@ export class TextSource implements Source {
     const cut = await this.#records.take(first, most);
     if (cut === null) return this.#atEnd(first, most);
     this.#advance(cut);
+    if (cut.count > 0) this.#totals.note(cut.text);
     const { count, blocks, missing, bytes } = cut;
     return { kind: 'records', count, bytes, blocks, missing };
   }
@@ -352,7 +356,10 @@ export class TextSource implements Source {
   /** There is no whole record behind the position. */
   async #atEnd(first: number, most: number): Promise<SourceStep> {
     const records = this.#records;
-    if (records.limit !== null) return { kind: 'end' };
+    if (records.limit !== null) {
+      await this.#totals.end(this.name, this.#options);
+      return { kind: 'end' };
+    }
     records.limit = this.#offsets.end;
     if (records.limit === null) {
       await this.#checkGrows();

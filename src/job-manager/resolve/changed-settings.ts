@@ -30,6 +30,7 @@ const SETTINGS = [
   'format',
   'encoding',
   'skip',
+  'footer',
   'delimiter',
   'header',
   'decimal',
@@ -75,14 +76,24 @@ export async function changedSetting(
     sources,
     options,
   );
-  for (const [i, before] of stored.sources.entries()) {
+  for (const [i, source] of stored.sources.entries()) {
     const now = spec.sources[i];
+    const before = withoutTextDecimals(source, now);
     const setting = SETTINGS.find((name) => shown(before[name]) !== shown(now[name]));
     if (setting === undefined) continue;
-    const source = isPipe(before.file) ? 'stdin' : before.file;
-    return { source, setting, before: shown(before[setting]), now: shown(now[setting]) };
+    const name = isPipe(before.file) ? 'stdin' : before.file;
+    return { source: name, setting, before: shown(before[setting]), now: shown(now[setting]) };
   }
   return null;
+}
+
+/** An earlier release chose columns of text for decimal commas too. Its jobs continue that way. */
+function withoutTextDecimals(stored: SourceSpec, now: SourceSpec): SourceSpec {
+  if (typeof stored.decimal !== 'object' || stored.checksDecimals?.texts) return stored;
+  const columns = stored.decimal.filter(
+    (name) => !now.checksDecimals?.texts?.includes(String(name)),
+  );
+  return { ...stored, decimal: columns.length === 0 ? '.' : columns };
 }
 
 /** Whether detecting the settings of a source again could give others without any edit of the job. */

@@ -106,6 +106,7 @@ export async function resolveSource(
   index: number,
 ): Promise<ResolvedSource> {
   const written = options.spec.sources[index];
+  checkFooter(written);
   if (isExternal(written) && boundSource(options, index)?.side.sample === undefined) {
     const format = options.readsJson ? 'json' : written.format;
     const source = { ...written, format, encoding: 'utf-8', skip: 0 };
@@ -133,6 +134,13 @@ export async function resolveSource(
     rows,
     note: decimalWarning === null ? note : `${note}; ${decimalWarning}`,
   };
+}
+
+function checkFooter(source: SourceSpec): void {
+  const { footer, format, encoding } = source;
+  if (!footer || ((format === 'csv' || format === 'tsv') && encoding !== 'bytes')) return;
+  const problem = `cannot read ${nameOf(source)} with \`footer\`, which needs decoded CSV; set \`format: csv\` and an encoding other than bytes, or remove the option`;
+  throw fault('USAGE', { problem });
 }
 
 /** Whether a source with options for Parquet has no file yet. Each later one is checked when it is read. */

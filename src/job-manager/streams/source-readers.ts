@@ -93,9 +93,13 @@ export function readerOf(
   const saysDecimal = typeof wanted?.decimal === 'string' || decimal === '.' || decimal === ',';
   const isQuery = wanted?.decimal === 'auto' && reading[0].queriedAs !== undefined;
   const columns = [...new Set(reading.flatMap((source) => source.columns))];
+  const uses = reading.at(0)?.uses && {
+    read: reading.flatMap((source) => source.uses?.read ?? '*'),
+    parsed: reading.flatMap((source) => source.uses?.parsed ?? '*'),
+  };
   return {
     isStream: wanted !== undefined,
-    table: wanted?.format === 'csv' ? { columns, saysDecimal, isQuery } : null,
+    table: wanted?.format === 'csv' ? { columns, saysDecimal, isQuery, uses } : null,
     readsJson: wanted?.format.startsWith('json') === true,
     takesValues: wanted !== undefined && reading.every(({ takesValues }) => takesValues),
     needsText: reading.some(({ queriedAs }) => queriedAs !== undefined),
@@ -138,6 +142,7 @@ export function readAs(
           delimiter: ifAuto(source.delimiter, wanted.delimiter),
           header: ifAuto(source.header, wanted.header),
           decimal: ifAuto(source.decimal, decimalOf(wanted.decimal ?? defaultDecimal)),
+          ...(wanted.footer !== undefined && { footer: source.footer ?? wanted.footer }),
           ...(wanted.quote !== undefined && { quote: wanted.quote }),
           ...(wanted.comment !== undefined && { comment: wanted.comment }),
         }

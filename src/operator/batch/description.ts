@@ -27,9 +27,10 @@ const sourceOptions = z.object({
   encoding: text.default('auto'),
   /** Null if the Python file does not set it. */
   decimal: z.union([text, texts]).nullable().default('auto'),
-  /** These two apply to CSV; see `SourceSpec`. */
+  /** These three apply to CSV; see `SourceSpec`. */
   quote: text.optional(),
   comment: text.optional(),
+  footer: count.optional(),
   /** For a connector: each record is a whole message or change, not just its value. */
   envelope: z.boolean().optional(),
   typed: z.boolean().optional(),
@@ -83,6 +84,8 @@ const source = z.object({
   options: sourceOptions,
   /** The CSV columns that the steps require. */
   columns: texts.default([]),
+  /** With `decimal=','`: its `ColumnUses`. */
+  uses: z.object({ read: texts, parsed: texts }).optional(),
   ...reading.shape,
   /** Replaces the members of `reading` in a job that was stored without `perFile`. */
   direct: reading.optional(),

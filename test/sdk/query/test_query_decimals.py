@@ -64,14 +64,15 @@ class Decimals(unittest.TestCase):
         text = 'id,v\n' + f'{"x" * 40},n/a\n' * 2_100 + 'x,1.234\n'
         self.assertEqual(run(f"{SUM} FROM csv(FILE, decimal := ',')", text)[0], [(1234,)])
 
-    def test_a_number_is_converted_after_any_words(self) -> None:
+    def test_a_number_after_words_is_converted_only_for_a_cast(self) -> None:
         values = ['n/a', 'none', 'ERR', 'off', 'low'] * 420 + ['1.234']
         self.assertEqual(total_of(values), 1234)
-        self.assertEqual(total_of(values, select='SELECT min(v)'), '1234')
+        self.assertEqual(total_of(values, select='SELECT min(v)'), '1.234')
 
     def test_late_lists_and_addresses_are_not_taken_for_numbers(self) -> None:
         for late in (['1,2', '1,2,3'], ['192.168.100.200', '10.0.0.1']):
-            self.assertRaisesRegex(UnsupportedError, REMEDY, total_of, ['none'] * 2_100 + late, select='SELECT min(v)')
+            self.assertRaisesRegex(UnsupportedError, REMEDY, total_of, ['none'] * 2_100 + late)
+            self.assertEqual(total_of(['none'] * 2_100 + late, select='SELECT min(v)'), min(late))
 
     def test_the_commas_of_other_exports_do_not_hide_one_with_points(self) -> None:
         self.assertRaisesRegex(UnsupportedError, REMEDY, total_of, ['2,50'] * 2_100 + ['1.799'] * 500 + ['1.75'])

@@ -200,10 +200,10 @@ class PythonReaders(unittest.TestCase):
             all_meanings |= meanings
         self.assertEqual(all_meanings, {'1234', '1.234'})
 
-    def test_a_number_in_a_column_of_text_is_converted_wherever_it_stands(self) -> None:
+    def test_a_number_in_a_column_of_text_is_kept_wherever_it_stands(self) -> None:
         notes = [f'{"x" * 40};note {number}' for number in range(2_100)]
-        self.assertEqual(rainstorm.csv(decimal=',').test('id;v', 'x;1.234', *notes)[0]['v'], '1234')
-        self.assertEqual(rainstorm.csv(decimal=',').test('id;v', *notes, 'x;1.234')[-1]['v'], '1234')
+        self.assertEqual(rainstorm.csv(decimal=',').test('id;v', 'x;1.234', *notes)[0]['v'], '1.234')
+        self.assertEqual(rainstorm.csv(decimal=',').test('id;v', *notes, 'x;1.234')[-1]['v'], '1.234')
 
 
 class Shortcuts(unittest.TestCase):

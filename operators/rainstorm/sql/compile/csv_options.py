@@ -14,6 +14,7 @@ CSV_OPTIONS: dict[str, tuple[type, ...]] = {
     'delimiter': (str,),
     'header': (bool, list),
     'skip': (int,),
+    'footer': (int,),
     'decimal': (str, list),
     'encoding': (str,),
     'quote': (str,),

@@ -1,0 +1,77 @@
+"""Finds what a job does with the columns of a source that has `decimal=','`.
+
+A column that no step *reads* cannot fail the job, and a column of text is converted only if the job may *parse* it.
+Names are in lower case, and `*` stands for all columns.
+"""
+
+from __future__ import annotations
+
+from ..variables.row_uses import ALL, RowUses
+from .nodes import Sink, keeps_records
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+    from .graph import Graph
+    from .nodes import Node, Source
+
+# These functions of `rainstorm.agg` take their values as they are.
+_KEEPING_TEXT = ('count', 'first', 'last', 'collect', 'distinct', 'approx_distinct')
+
+
+def read_columns(graph: Graph, node: Node) -> set[str]:
+    """The columns of the node's rows that steps and sinks read. A query finds its own when it is compiled."""
+    read: set[str] = set()
+    for reader, side in graph.consumers[node]:
+        read.update(map(str.lower, reader.columns(side)))
+        if keeps_records(reader) or reader.kind == 'union':
+            read |= read_columns(graph, reader)
+        keeps_rows = any(part.field is None or part.kind == 'top' for part in _parts(reader) if part.kind != 'count')
+        if isinstance(reader, Sink) or reader.kind == 'batch' or keeps_rows:
+            read.add(ALL)
+        for function in _given_rows(reader):
+            is_join_step = reader.kind == 'join' and all(function is not key.function for key in reader.keys)
+            read |= RowUses(function).read(rows=2 if is_join_step else 1)
+    return read
+
+
+def parsed_columns(graph: Graph, source: Source) -> set[str]:
+    """The columns that any later step or query may take for numbers, under their own name or another."""
+    parsed: set[str] = set()
+    for node in reversed(graph.nodes):
+        if source not in graph.upstream(node):
+            continue
+        if node.kind == 'sql':
+            parsed |= _parsed_by_query(node, parsed)
+            continue
+        if node.kind == 'batch':
+            return {ALL}
+        numeric = [part.field for part in _parts(node) if part.kind not in _KEEPING_TEXT]
+        parsed.update(field.lower() for field in numeric if isinstance(field, str))
+        has_later_parser = bool(parsed)
+        for function in [node.function] if isinstance(node, Sink) and node.function else node.functions():
+            is_result_parsed = function in numeric or (node.kind == 'transform' and has_later_parser)
+            parsed |= RowUses(function).parsed(parsed, is_result_parsed)
+    return parsed
+
+
+def _given_rows(node: Node) -> list[Any]:
+    """The functions of a step that get its input records."""
+    of_states = getattr(node, 'merge', None), getattr(getattr(node, 'on_timer', None), 'fn', None)
+    return [] if node.kind == 'sql' else [function for function in node.functions() if function not in of_states]
+
+
+def _parts(node: Node) -> list[Any]:
+    """The `Aggregation`s of a step, if it has any."""
+    return list(getattr(getattr(node, 'reducer', None), 'parts', ()))
+
+
+def _parsed_by_query(query: Any, later: set[str]) -> set[str]:
+    from ..sql.uses.number_names import number_names
+
+    parsed = number_names(query.text, later, [function.name for function in query.python_functions])
+    for types in (query.types, *(table.types for table in query.tables)):
+        for name in (name.lower() for name, kind in types.items() if kind != 'string'):
+            parsed.update((name, name.rpartition('.')[2]))
+    return parsed

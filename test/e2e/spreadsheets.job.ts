@@ -1,0 +1,41 @@
+/** Spreadsheet exports under the engine. `test/sdk/formats/test_exports.py` has the rules in detail. */
+import test from 'ava';
+import { Place, same } from './helpers/place.ts';
+
+const ADDRESS = '192.168.178.101';
+
+test.serial('Python reads a folder with text, totals and headers in either case', async (t) => {
+  const place = new Place(t);
+  place.write('in/a.csv', 'host;client;load\nweb;;1,5\nTotal;;1,5\n');
+  const late = `web;1.5;0\n${ADDRESS};1.234;0,5\nTotal;;0,5\n;;\n`;
+  place.write('in/b.csv', `HOST;CLIENT;LOAD\n${'web;;0\n'.repeat(2100)}${late}`);
+  place.write(
+    'job.py',
+    `import rainstorm
+rows = rainstorm.csv('in', decimal=',', footer=1)
+rows.aggregate({'n': rainstorm.agg.sum('load')}, key='host')
+rows.run()`,
+  );
+  const { stdout, stderr } = await place.run(['run', 'job.py']);
+  const rows = [`{"host": "${ADDRESS}", "n": 0.5}`, '{"host": "web", "n": 1.5}'];
+  t.deepEqual(stdout.trim().split('\n').sort(), rows, stderr);
+});
+
+test.serial('a query converts only the text that it casts, and warns of totals', async (t) => {
+  const place = new Place(t);
+  place.write('in.csv', `host;load\n${'web;off\n'.repeat(2100)}${ADDRESS};1.234\nTotal;1.234\n`);
+  const query = `SELECT host, try_cast(load AS INT) AS n FROM csv('in.csv', decimal := ',') WHERE n > 0`;
+  const { stdout, stderr } = await place.run(['sql', query, '--format', 'csv']);
+  t.is(stdout, `host,n\n${ADDRESS},1234\nTotal,1234\n`, stderr);
+  t.regex(stderr, /last row of .*in.csv begins with 'Total'.*footer=1/);
+});
+
+test.serial('a job file keeps its text, and skips a footer', async (t) => {
+  const place = new Place(t);
+  place.write('in.csv', `host;load\n${'web;1,5\n'.repeat(2100)}1.200;0,5\nTotal;1`);
+  const sources = [{ file: 'in.csv', format: 'csv', decimal: ',', footer: 1 }];
+  const sink = { file: 'out.txt', format: 'value' };
+  const { stderr } = await place.run(place.job({ sources, stages: [same], sink }));
+  t.is(place.lines().at(-1), '{"host":"1.200","load":"0.5"}', stderr);
+  t.regex(stderr, /'1.200' in host is not converted/);
+});

@@ -1,0 +1,85 @@
+"""Spreadsheet exports: text beside decimal commas, rows of totals, and headers in another letter case."""
+
+from __future__ import annotations
+
+import unittest
+from typing import Any
+from unittest import mock
+
+import rainstorm
+from rainstorm import agg
+from rainstorm._encoding import Unreadable
+from rainstorm.formats import footer
+from rainstorm.sql.uses.number_names import number_names
+
+HOSTS = ['host;load', 'web;off', 'db;off', '192.168.178.101;1.234']
+CONTRADICTED = ['version;amount', *[';1,50'] * 2_100, '1.5;1,00', '1.234;1,00']
+
+
+def number(text: str) -> float:
+    return 0 if text == 'off' else float(text)
+
+
+def through_variable(row: Any) -> Any:
+    text = row['load'].strip()
+    return {**row, 'load': number(text)}
+
+
+def amount_of(row: Any) -> float:
+    return float(row.get('amount'))
+
+
+def german(*transforms: Any) -> Any:
+    rows = rainstorm.csv(decimal=',', header=True)
+    for transform in transforms:
+        rows.transform(transform)
+    return rows
+
+
+class DecimalCommas(unittest.TestCase):
+    def test_text_is_converted_only_if_a_step_parses_it(self) -> None:
+        self.assertEqual(german().test(*HOSTS)[-1], {'host': '192.168.178.101', 'load': '1.234'})
+        renamed = german(
+            lambda row: {'host': ''.join(row.host), 'v': row.load},
+            lambda row: {'host': row['host'], 'load': number(row['v'])},
+        )
+        for stream in (german(through_variable), renamed):
+            self.assertEqual(stream.test(*HOSTS)[-1], {'host': '192.168.178.101', 'load': 1234})
+        self.assertEqual(german(lambda row: number(row[1])).test(*HOSTS)[-1], 1234)
+        self.assertEqual(german(lambda row: row.load, number).test(*HOSTS)[-1], 1234)
+        self.assertEqual(german(lambda row: int(row.host.split('.')[0], 36)).test(*HOSTS)[-1], int('192', 36))
+
+    def test_a_query_parses_what_it_casts_or_computes_with(self) -> None:
+        query = (
+            "SELECT host, sum(a) FILTER (host = 'web'), max(try_cast(x AS DOUBLE)), id::VARCHAR "
+            'FROM (SELECT *, trim(b) AS x FROM t) WHERE c > 1.5 AND length(host) + 1 > 2'
+        )
+        self.assertEqual(number_names(query, (), ()), {'a', 'b', 'c', 'x'})
+
+    def test_only_a_column_that_is_read_fails_the_job(self) -> None:
+        self.assertEqual(german(lambda row: 2 * amount_of(row)).test(*CONTRADICTED)[-1], 2)
+        for stream in (german(), german(dict), german(lambda row: row.version)):
+            self.assertRaisesRegex(Unreadable, "'version'", stream.test, *CONTRADICTED)
+
+
+class Footers(unittest.TestCase):
+    def test_the_footer_is_dropped_wherever_the_text_is_cut(self) -> None:
+        lines = ['a,1\n', 'b,2\r\n', 'Total,3\n', '\n', 'printed today\n', ',\n']
+        for cut in range(len(lines)):
+            last = footer.Footer('in.csv', 2)
+            text = last.before(''.join(lines[:cut]), False) + last.before(''.join(lines[cut:]), True)
+            self.assertEqual(text, 'a,1\nb,2\r\n')
+
+    def test_only_undeclared_totals_in_the_last_row_get_a_warning(self) -> None:
+        for text, lines, warns in ((',"Sum",3\n\n', None, True), ('Sum,3\n', 0, False), ('Sum,3\na,1', None, False)):
+            with mock.patch.object(footer, 'warn') as warn:
+                self.assertEqual(footer.Footer('in.csv', lines).before(text, True), text)
+            self.assertEqual(warn.called, warns, text)
+
+
+class LetterCase(unittest.TestCase):
+    def test_steps_find_their_columns(self) -> None:
+        totals = rainstorm.csv()
+        totals.filter(lambda row: row.paid == row['Paid'])
+        totals.aggregate({'n': agg.sum('n')}, key='shop')
+        self.assertEqual(totals.test('SHOP,N,PAID', 'a,2,y'), [{'shop': 'a', 'n': 2}])
