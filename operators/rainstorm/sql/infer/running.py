@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -15,6 +15,7 @@ from ..read.conversion import Path
 from ..read.empty_columns import with_nulls
 from ..read.given_types import NOT_GIVEN
 from ..read.members import column_of_path
+from ..read.ordered_values import CODES, LEADING_ZERO, NUMBERS, is_version, ordered_kind
 from .column_types import Candidate, TableTypes
 from .profiles import FILLED, MARKER, UNKNOWN, Profile, Profiles
 
@@ -88,7 +89,16 @@ class RunningTable:
         """The type of a column, with 'null' for each member that has had no value yet."""
         return with_nulls(self.type_of(name), name, self.empty)
 
-    def accepts(self, name: str, kind: str) -> bool:
+    def has_codes(self, name: str, misfits: Iterable[str]) -> bool:
+        """Whether a sample with these values would have shown that the numbers of their column are codes."""
+        dialect = self.types.dialect
+        are_codes = (is_version(text) or (dialect.is_csv and LEADING_ZERO.match(text)) for text in misfits)
+        has_numbers = ordered_kind(self.type_of(name), dialect.is_csv) == NUMBERS
+        return has_numbers and not dialect.is_sqlite and any(are_codes)
+
+    def accepts(self, name: str, kind: str, misfits: Iterable[str] = ()) -> bool:
+        if kind == 'string' and self.abilities.can_rebuild and self.has_codes(name, misfits):
+            return self.query.accepts(Candidate(name, kind, path=name, order=CODES))
         return self.query.accepts(Candidate(name, kind))
 
     def is_ruled_out(self, name: str, kind: str) -> bool:

@@ -62,4 +62,6 @@ def are_signed_numbers(fields: Sequence[Any]) -> bool:
     """Whether only values such as +5 keep some CSV fields from being read as numbers."""
     texts = [str(field) for field in fields if field not in (None, '', *MISSING)]
     odd = [text for text in texts if LEADING_ZERO.match(text) or not is_plain_text(text, ('double',))]
-    return bool(odd) and all(map(is_signed_number, odd))
+    # Without a negative number, a column of mostly plus signs may hold dialing codes.
+    are_amounts = 2 * len(odd) <= len(texts) or any(text.startswith('-') for text in texts)
+    return bool(odd) and are_amounts and all(map(is_signed_number, odd))

@@ -26,7 +26,7 @@ from .named_flow import NamedFlow
 from .node_uses import Use, nodes_by_use
 from .objects import shows_whole_maps
 from .operands import cast_types, united_columns
-from .orders import OrderUses, order_uses, star_sort_positions
+from .orders import OrderUses, is_grouped, order_uses, star_sort_positions
 from .query_index import QueryIndex, index_of
 from .value_flow import DerivedFlow, TextFlow, ValueFlow, is_joined_by_name
 
@@ -86,6 +86,12 @@ class Uses:
     def order(self) -> OrderUses:
         """How the results certainly depend on the order of the values."""
         return order_uses(self.flow) if self.query.has_order and self.query.may_reach(self.path) else OrderUses()
+
+    @cached_property
+    @deep_recursion()
+    def is_compared(self) -> bool:
+        """Whether the query certainly orders or groups the values, so that it matters whether +5 equals 5."""
+        return self.order.is_ordered or is_grouped(self.flow)
 
     @cached_property
     def flow(self) -> NamedFlow:

@@ -84,7 +84,7 @@ def order_uses(flow: NamedFlow) -> OrderUses:
         # Alone, a filter such as `temp > '30'` would let ERR pass, and the results would not show that.
         if has_other_uses or any(side == _UPPER for side, _ in bounds):
             tolerated.add(NUMBERS)
-    only_orders = bool(ordering) and not (has_other_uses or _is_grouped(flow))
+    only_orders = bool(ordering) and not (has_other_uses or is_grouped(flow))
     pivots = any(_pivots(node, flow) for node in ordering)
     constants = [constant_of(bound) for _, bound in bounds]
     picks = None in constants or any(_picks(node, flow) for node in ordering)
@@ -138,12 +138,12 @@ def _takes_sort_keys(node: Tree, flow: NamedFlow) -> bool:
 
 
 def _ordering_nodes(flow: NamedFlow) -> list[Tree]:
-    is_grouped = _is_grouped(flow)
+    are_labels = is_grouped(flow)
     found = []
     for node in flow.certain_nodes:
         if called_name(node) == 'mode':  # its ORDER BY only names the values to count
             continue
-        keys = _deciding_keys(node) if is_grouped else _named_sort_keys(node, flow)
+        keys = _deciding_keys(node) if are_labels else _named_sort_keys(node, flow)
         if any(map(flow.carries, keys + ordered_arguments(node))) or any(_bounds(node, flow)):
             found.append(node)
     return found
@@ -153,7 +153,7 @@ def _orders(node: Tree, flow: NamedFlow) -> bool:
     return any(map(flow.carries, sort_keys(node) + ordered_arguments(node))) or any(_bounds(node, flow))
 
 
-def _is_grouped(flow: NamedFlow) -> bool:
+def is_grouped(flow: NamedFlow) -> bool:
     return any(_groups(node, flow) for node in flow.certain_nodes)
 
 
@@ -191,7 +191,7 @@ def _forms_pairs(node: Tree, flow: NamedFlow) -> bool:
     if node.get('class') != 'COMPARISON':
         return False
     sides = [node['left'], node['right']]
-    return all(map(flow.carries, sides)) and len(set(map(member_name, sides))) == 1 and _is_grouped(flow)
+    return all(map(flow.carries, sides)) and len(set(map(member_name, sides))) == 1 and is_grouped(flow)
 
 
 def _is_upper_bound(node: Tree, flow: NamedFlow, kind: str) -> bool:

@@ -109,7 +109,7 @@ def with_changes(types: TableTypes, changes: Iterable[Candidate]) -> TableTypes:
             orders = types.columns[change.column].orders
             if change.order != FEW_NUMBERS or change.path not in orders:  # the sample may have shown more numbers
                 types = _with_fields(types, [change.column], orders={**orders, change.path: change.order})
-        elif change.kind and types.has_columns:
+        if change.kind and types.has_columns:
             types = _retyped(types, change)
     return types
 

@@ -17,7 +17,7 @@ from ...duckdb.types import DataType
 from ...plan import Plan, Table
 from ...read.conversion import Path
 from ...read.members import collections_around, paths_to, type_at_path
-from ...read.ordered_values import FEW_NUMBERS, NUMBER_KINDS, UNSORTED_TIMES, is_date_code, is_version, is_word
+from ...read.ordered_values import FEW_NUMBERS, NUMBER_KINDS, UNSORTED_TIMES, is_date_code, is_word
 from ..column_types import Candidate, TableTypes
 from ..profiles import MOSTLY_ARRAYS, key_of
 from ..question import QueryTable, Question, planned_types
@@ -96,8 +96,7 @@ class _Column:
         yield from self._quoted_members()
         # A corrected query needs new state. A followed job that cannot rebuild it rejects the row, and keeps running.
         may_correct = (can_rebuild or not is_followed) and not _FORMATTED_NUMBER.search(misfit)
-        if not is_version(misfit):
-            yield from self._text_orders(types, misfit, may_correct)
+        yield from self._text_orders(types, misfit, may_correct)
         for path in loose_paths(self._after, self._name):
             if self._gained_lists(path) < 0 and self._uses.of(self._after, path).as_list:
                 yield self._lost_list(path)

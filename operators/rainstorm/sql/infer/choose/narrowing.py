@@ -83,7 +83,7 @@ def numbers_with_signs(question: Question, verdict: Verdict, is_accepted: Callab
             continue
         for name in verdict.types[side].doubts:
             are_numbers = are_signed_numbers(sample.values(('string',), (name,)))
-            if are_numbers and table.uses.order_of(('string',), (name,)).is_ordered:
+            if are_numbers and table.uses.of(('string',), (name,)).is_compared:
                 lossless = (found for found in _candidates_of(table) if not found.example)
                 picks += [(side, found) for found in lossless if found.column == name]
     return tuple(picks)

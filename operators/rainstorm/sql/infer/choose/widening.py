@@ -15,7 +15,7 @@ from itertools import groupby
 
 from ....formats.data_types import format_type, parse_type
 from ...read.conversion import is_nested
-from ...read.ordered_values import CODES, is_version
+from ...read.ordered_values import CODES
 from ...read.rejections import Rejection
 from ...read.wider_types import common_type
 from ..column_types import Candidate
@@ -55,7 +55,7 @@ def _add_change(choice: Choice, table: RunningTable, name: str, kind: str, examp
         return
     choice.changes.append(preferring_text(table, Candidate(name, kind, example=example.text)))
     choice.problem = choice.problem or example.problem
-    if kind == 'string' and is_version(example.text) and not table.types.dialect.is_sqlite:
+    if kind == 'string' and table.has_codes(name, _misfits(table, name)):
         choice.changes.append(Candidate(name, path=name, order=CODES))
 
 
@@ -84,7 +84,11 @@ def _widened(table: RunningTable, name: str, readings: Sequence[Reading], must_a
 
 def _is_accepted(table: RunningTable, name: str, reading: Reading) -> bool:
     kind = format_type(with_type_at(table.known_type(name), reading.place, parse_type(reading.kind)))
-    return not table.is_ruled_out(name, kind) and table.accepts(name, kind)
+    return not table.is_ruled_out(name, kind) and table.accepts(name, kind, _misfits(table, name))
+
+
+def _misfits(table: RunningTable, name: str) -> list[str]:
+    return [value.text for value in table.profiles[name].values_of(MISFIT)]
 
 
 def _as_in_sample(best: Reading, readings: Sequence[Reading], is_accepted: Callable[[Reading], bool]) -> Reading:

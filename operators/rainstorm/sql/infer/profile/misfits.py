@@ -71,7 +71,7 @@ def _may_widen(batch: RawBatch, name: str, rejections: Collection[Rejection]) ->
         return True
     texts = {rejection.value for rejection in rejections}
     kinds = _wider_scalars(batch, name, texts)
-    return any(_may_hold(kind, texts) and table.accepts(name, format_type(kind)) for kind in kinds)
+    return any(_may_hold(kind, texts) and table.accepts(name, format_type(kind), texts) for kind in kinds)
 
 
 def _may_hold(data_type: DataType, texts: Collection[str]) -> bool:

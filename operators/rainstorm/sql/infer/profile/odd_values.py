@@ -31,7 +31,7 @@ def odd_values(batch: RawBatch) -> Profiles:
     for name in batch.met(conditions):
         distinct = f'SELECT {columns[name]} FROM staged WHERE {conditions[name]} GROUP BY 1 ORDER BY min(rowid)'
         values = parsed_lines(text for (text,) in batch.database.texts(distinct))
-        if table.types.dialect.is_csv and table.uses.order_of(table.known_type(name), (name,)).is_ordered:
+        if table.types.dialect.is_csv and table.uses.of(table.known_type(name), (name,)).is_compared:
             values = [value for value in values if not is_signed_number(str(value))]
         types = _plain_types(batch, name, list(enumerate(values)))
         if readings := [Reading(rank, ODD, *fields) for rank, fields in enumerate(types)]:

@@ -17,6 +17,7 @@ from ...read.given_types import given_member
 from ...read.input_formats import CSV_OBJECTS, JSON_LINES, Blocks, Csv, Format
 from ...read.long_numbers import written_json
 from ...read.members import paths_to
+from ...read.ordered_values import NUMBERS, are_signed_numbers
 from ...read.rejections import Rejection
 from ...read.watched_values import Watch
 from ..profiles import Shown
@@ -95,6 +96,9 @@ class RawBatch:
             members = values_at(values, found, path[1:])
             if members and all(member == {} for member in members):
                 open_objects.append(path)
+            elif is_csv and are_signed_numbers(members):
+                kind, _ = infer_column(name, [text.replace('"+', '"') for text in texts], layout, self.spec.spelling)
+                ordered.append((path, NUMBERS, format_type(kind)))
             elif prevailing := ordered_values(values_at(values, found, path[1:], with_maps=True), is_csv):
                 kind, _ = infer_column(name, list(map(json.dumps, prevailing.values)), layout, self.spec.spelling)
                 ordered.append((path, prevailing.kind, format_type(kind)))
