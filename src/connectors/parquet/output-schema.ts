@@ -4,8 +4,7 @@
  * values. Otherwise it gets the inferred type.
  *
  * Where several files must agree, the caller leaves out the rows that `misfit` names, so a fixed type always holds.
- * The exceptions are casts that readers make without loss: inferred integers may become doubles, and a column follows
- * the wider type that a query has given it.
+ * The exception is an inferred type that can widen (`wider-types.ts`).
  */
 import { fault, present, truncate } from '../../core/index.ts';
 import { type DataType, formatType, parseType, type SinkSpec } from '../../job/index.ts';
@@ -13,13 +12,11 @@ import { type Field, jsonOf, type Row } from '../types/row.ts';
 import { integerOf, isEmptyCell } from '../types/values.ts';
 import { type ColumnType, columnType, physical } from './column-types.ts';
 import { type InferenceRules, TypeInference, typeWithoutValues } from './type-inference.ts';
+import { fitsDouble, largeIntegerPaths, widerType } from './wider-types.ts';
 
 /** As many as a CSV output may have. */
 const COLUMNS_MAX = 16_384;
 const VALUE_CHARS_SHOWN = 60;
-/** pyarrow refuses to cast a larger integer to a double. */
-const WIDENED_MAX = 2n ** 53n;
-const INT64_DIGITS = 19;
 
 /** Jobs store this, so its members must stay compatible. */
 export interface OutputColumn {
@@ -29,6 +26,8 @@ export interface OutputColumn {
   readonly isInferred: boolean;
   /** An inferred `int64` whose values in all files so far are exact as doubles. */
   readonly canWiden?: true;
+  /** The paths of the members of a nested column that have had an integer which is not exact as a double. */
+  readonly largeIntegers?: readonly string[] | undefined;
 }
 
 export type SchemaSettings = Pick<
@@ -47,6 +46,7 @@ interface Column {
   readonly inference: TypeInference;
   fixed: FixedType | null;
   canWiden: boolean;
+  readonly largeIntegers: Set<string>;
   /** The first value that `fixed` cannot hold. */
   misfit: Field | null;
   isSeen: boolean;
@@ -93,8 +93,10 @@ export class OutputSchema {
     const known = sink.header?.columns ?? sink.columns;
     for (const name of [...(earlier ?? []).map((column) => column.name), ...known])
       this.#column(name);
-    for (const { name, type, canWiden = false } of earlier ?? [])
+    for (const { name, type, canWiden = false, largeIntegers = [] } of earlier ?? []) {
       this.#column(name).canWiden &&= canWiden || type === 'null';
+      this.addLargeIntegers(name, largeIntegers);
+    }
     const hasAll = earlier !== null && sink.columns.length === 0;
     this.#declared = hasAll ? Object.keys(sink.types ?? {}) : [];
   }
@@ -104,7 +106,7 @@ export class OutputSchema {
     for (const [name, field] of row) {
       const fixed = this.#fixed.get(name);
       if (fixed === undefined || cellOf(fixed.column, field) !== undefined) continue;
-      if ((this.#widened(name, field) ?? this.#retyped(name, field)) !== null) continue;
+      if (this.#widened(name, field) !== null) continue;
       const problem = misfitOf(name, fixed.column.type, field);
       return fixed.isInferred
         ? `${problem}, as inferred from earlier results; convert the value, or write to a new folder and declare the type with --types (\`types\` in a job file)`
@@ -126,13 +128,20 @@ export class OutputSchema {
     }
   }
 
+  /** Notes members that cannot become doubles, for values that `add` does not get. */
+  addLargeIntegers(name: string, paths: Iterable<string>): void {
+    if (this.#isOnlyFile) return;
+    for (const path of paths) this.#column(name).largeIntegers.add(path);
+  }
+
   get columns(): OutputColumn[] {
     // Without rows, the declared columns and those of the source or query are all that is known.
     if (!this.#hasRows) for (const name of this.#fixed.keys()) this.#column(name);
     for (const name of this.#declared) this.#column(name);
     const usesSourceTypes =
       !this.#hasRows && [...this.#columns.keys()].every((name) => this.#sourceTypes.has(name));
-    return Array.from(this.#columns, ([name, { fixed, misfit, inference, canWiden }]) => {
+    return Array.from(this.#columns, ([name, column]) => {
+      const { fixed, misfit, inference, canWiden } = column;
       const given =
         usesSourceTypes && fixed === null && this.#isOnlyFile && this.#sourceTypes.get(name);
       if (given) {
@@ -144,7 +153,14 @@ export class OutputSchema {
       // Inferred text would refuse the numbers of later files.
       const isInferred = isFixed ? fixed.isInferred : !inference.hasWideDecimals;
       const widens = canWiden && isInferred && type === 'int64' && !this.#isOnlyFile;
-      return { name, type, isInferred, ...(widens && { canWiden }) };
+      const largeIntegers = [...column.largeIntegers].sort();
+      return {
+        name,
+        type,
+        isInferred,
+        ...(widens && { canWiden }),
+        ...(largeIntegers.length > 0 && { largeIntegers }),
+      };
     });
   }
 
@@ -185,37 +201,32 @@ export class OutputSchema {
     return warnings;
   }
 
-  /** The type that a column of integers takes for `field`; null if it need not or cannot change. */
+  /** The type that an inferred column takes for `field`; null if it need not or cannot change. */
   #widened(name: string, field: Field): FixedType | null {
-    const { fixed = null, canWiden = false } = this.#columns.get(name) ?? {};
-    if (!canWiden || !fixed?.isInferred || fixed.column.type.kind !== 'int64') return null;
-    if (cellOf(fixed.column, field) !== undefined) return null;
-    const column = storedType('double', true);
-    return cellOf(column, field) === undefined ? null : { column, isInferred: true };
-  }
-
-  /** The type that a column takes if its query now gives it another one, which `field` needs; otherwise null. */
-  #retyped(name: string, field: Field): FixedType | null {
-    const fixed = this.#rules.widensToText ? this.#fixed.get(name) : undefined;
-    if (!fixed?.isInferred || field.type === undefined) return null;
-    if (cellOf(fixed.column, field) !== undefined) return null;
-    const before = fixed.column.type;
-    const wanted = columnType(field.type).type;
-    if (formatType(before) === formatType(wanted)) return null;
-    const general = field.kind === 'nested' ? 'json' : 'string';
-    const column = holdsAll(wanted, before) ? columnType(wanted) : storedType(general);
-    return cellOf(column, field) === undefined ? null : { column, isInferred: true };
+    const fixed = this.#fixed.get(name);
+    if (!fixed?.isInferred || cellOf(fixed.column, field) !== undefined) return null;
+    const { canWiden, largeIntegers } = this.#column(name);
+    const mayBecomeDouble = (path: string): boolean =>
+      path === '' ? canWiden : !largeIntegers.has(path);
+    const type = widerType(fixed.column.type, field, { ...this.#rules, mayBecomeDouble });
+    if (type === null || cellOf(columnType(type), field) === undefined) return null;
+    return { column: columnType(type, true), isInferred: true };
   }
 
   #widen(name: string, column: Column, field: Field): void {
     if (field.kind === 'null') return;
-    const wider = this.#widened(name, field) ?? this.#retyped(name, field);
+    const wider = this.#widened(name, field);
     if (wider !== null) this.#fixed.set(name, wider);
     column.fixed = wider ?? column.fixed;
+    if (field.kind === 'nested')
+      this.addLargeIntegers(
+        name,
+        largeIntegerPaths(field, column.fixed?.column.type ?? field.type),
+      );
     if (!column.canWiden) return;
     const integer = field.kind === 'number' ? integerOf(field.text) : undefined;
     if (integer === undefined) column.canWiden = column.fixed === null || isEmptyCell(field);
-    else column.canWiden = integer <= WIDENED_MAX && integer >= -WIDENED_MAX;
+    else column.canWiden = fitsDouble(integer);
   }
 
   #column(name: string): Column {
@@ -227,18 +238,13 @@ export class OutputSchema {
       inference: new TypeInference(this.#rules),
       fixed: this.#fixed.get(name) ?? null,
       canWiden: true,
+      largeIntegers: new Set<string>(),
       misfit: null,
       isSeen: false,
     };
     this.#columns.set(name, column);
     return column;
   }
-}
-
-function holdsAll(wide: DataType, narrow: DataType): boolean {
-  if (narrow.kind === 'date') return wide.kind === 'timestamp';
-  if (narrow.kind !== 'int64' || wide.kind !== 'decimal') return false;
-  return (wide.precision ?? 0) - (wide.scale ?? 0) >= INT64_DIGITS;
 }
 
 function misfitOf(name: string, type: DataType, field: Field): string {

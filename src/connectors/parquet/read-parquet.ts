@@ -108,6 +108,10 @@ export class ParquetRows {
     return writerMetadata(this.#metadata).widening;
   }
 
+  get largeIntegers(): ReadonlyMap<string, readonly string[]> {
+    return writerMetadata(this.#metadata).largeIntegers;
+  }
+
   /** Moves forward to `row`. Row groups before it are not read. */
   async skipTo(row: number): Promise<void> {
     const wanted = Math.min(row, this.total);

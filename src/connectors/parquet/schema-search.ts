@@ -12,8 +12,9 @@ import { formatType, type SinkSpec } from '../../job/index.ts';
 import type { LeafChunk } from '../../kernels/index.ts';
 import { type Row, RowReader } from '../types/row.ts';
 import { BATCH_ROWS, type Blocks, type Kernels, rowBatches } from './logged-results.ts';
-import type { OutputColumn, OutputSchema } from './output-schema.ts';
+import { type OutputColumn, type OutputSchema, storedType } from './output-schema.ts';
 import { type Converted, type Group, rowGroups } from './row-groups.ts';
+import { fitsDouble, leavesOf } from './wider-types.ts';
 
 export interface SearchOptions {
   readonly sink: SinkSpec;
@@ -120,11 +121,19 @@ export class SchemaSearch {
     const isKnown = isNull || this.#withValues.has(name);
     if (!isDeclared || !isKnown || this.#neverSkipped.has(name)) return false;
     this.#skipped.add(column);
-    // The extremes decide whether later files may have doubles.
-    for (const bound of type === 'int64' ? leaves[0].bounds : []) {
-      const text = String(Buffer.from(bound).readBigInt64LE());
-      this.#add(new Map([[name, { kind: 'number', text, type: { kind: 'int64' } }]]));
-    }
+    this.#addExtremes(column, leaves);
     return true;
+  }
+
+  /** The extremes of skipped integers decide whether later files may have doubles. */
+  #addExtremes({ name, type }: OutputColumn, chunks: readonly LeafChunk[]): void {
+    for (const [i, [path, leaf]] of leavesOf(storedType(type).type).entries()) {
+      for (const bound of leaf.kind === 'int64' ? chunks[i].bounds : []) {
+        const extreme = Buffer.from(bound).readBigInt64LE();
+        if (path === '')
+          this.#add(new Map([[name, { kind: 'number', text: String(extreme), type: leaf }]]));
+        else if (!fitsDouble(extreme)) this.schema.addLargeIntegers(name, [path]);
+      }
+    }
   }
 }

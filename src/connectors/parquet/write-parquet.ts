@@ -12,7 +12,7 @@ import type { SchemaElement } from './scalar-types.ts';
 import { arrowMetadata } from './write-arrow-schema.ts';
 import { type IndexedChunk, leafPlaces, spliceChunk, writeChunk } from './write-chunk.ts';
 import { sparkMetadata } from './write-spark-schema.ts';
-import { WIDENING_KEY } from './writer-metadata.ts';
+import { LARGE_INTEGERS_KEY, WIDENING_KEY } from './writer-metadata.ts';
 
 /** These types get no statistics, because their bytes have no order, or the library would count empty lists as nulls. */
 const WITHOUT_STATISTICS = ['null', 'json', 'interval', 'list', 'map', 'struct'];
@@ -149,6 +149,10 @@ export function footerMetadata(columns: readonly OutputColumn[]): ParquetWriter[
   const entries = [...(arrowMetadata(fields) ?? []), ...sparkMetadata(fields)];
   const widening = columns.filter(({ canWiden }) => canWiden).map(({ name }) => name);
   if (widening.length > 0) entries.push({ key: WIDENING_KEY, value: JSON.stringify(widening) });
+  const large = columns.flatMap(({ name, largeIntegers }) =>
+    largeIntegers ? [[name, largeIntegers]] : [],
+  );
+  if (large.length > 0) entries.push({ key: LARGE_INTEGERS_KEY, value: JSON.stringify(large) });
   return entries.length > 0 ? entries : undefined;
 }
 

@@ -8,6 +8,8 @@ import { type ArrowLeaf, arrowLeaves } from './arrow-schema.ts';
 
 /** Lists the columns that `canWiden` (`output-schema.ts`), for a later run that appends to the same folder. */
 export const WIDENING_KEY = 'rainstorm:can-widen';
+/** Likewise for `largeIntegers`, as pairs of a column and its paths. */
+export const LARGE_INTEGERS_KEY = 'rainstorm:large-integers';
 
 /** An index of evenly spaced integers, which pandas stores only here. */
 export interface RangeIndex {
@@ -26,6 +28,7 @@ export interface WriterMetadata {
   /** The fields that hold the ordinals of pandas periods. */
   readonly periods: readonly string[];
   readonly widening: readonly string[];
+  readonly largeIntegers: ReadonlyMap<string, readonly string[]>;
 }
 
 export const NO_METADATA: WriterMetadata = {
@@ -34,6 +37,7 @@ export const NO_METADATA: WriterMetadata = {
   zones: new Map(),
   periods: [],
   widening: [],
+  largeIntegers: new Map(),
 };
 
 export function writerMetadata(file: FileMetaData): WriterMetadata {
@@ -60,12 +64,14 @@ export function writerMetadata(file: FileMetaData): WriterMetadata {
   });
   const zones = matching(pandas?.columns, zoned);
   const period = z.object({ name: z.string(), numpy_type: z.string().startsWith('period[') });
+  const columnPaths = z.tuple([z.string(), z.array(z.string())]);
   return {
     leaves: leaves.length === columns ? leaves : [],
     indexes,
     zones: new Map(zones.map(({ name, metadata }) => [name, metadata.timezone])),
     periods: matching(pandas?.columns, period).map(({ name }) => name),
     widening: matching(stored(WIDENING_KEY, JSON.parse), z.string()),
+    largeIntegers: new Map(matching(stored(LARGE_INTEGERS_KEY, JSON.parse), columnPaths)),
   };
 }
 

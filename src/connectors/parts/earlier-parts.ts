@@ -9,7 +9,7 @@ import { ParquetRows, parquetFile } from '../parquet/read-parquet.ts';
 import { partitionValues } from '../paths/partitions.ts';
 import { mapLeaves } from '../types/forms.ts';
 import { PART_PREFIX, type PartStore, type StoredFile } from './part-store.ts';
-import { widthOf } from './schema-part.ts';
+import { isWider } from './schema-part.ts';
 
 /** Each run continues the columns of those before it, so a few are enough even if some ran at the same time. */
 const RUNS_READ = 16;
@@ -120,7 +120,14 @@ async function earlierColumns(
 
 /** Parts that were stored within the same second may come in any order. */
 function merged(newer: OutputColumn | undefined, older: OutputColumn): OutputColumn {
-  if (newer === undefined || widthOf([older]) > widthOf([newer])) return older;
+  if (newer === undefined) return older;
+  const wider = widerOf(newer, older);
+  const paths = new Set([newer, older].flatMap(({ largeIntegers = [] }) => largeIntegers));
+  return paths.size === 0 ? wider : { ...wider, largeIntegers: [...paths] };
+}
+
+function widerOf(newer: OutputColumn, older: OutputColumn): OutputColumn {
+  if (isWider(older, newer)) return older;
   if (!newer.canWiden || older.type === 'null' || older.canWiden) return newer;
   return { name: newer.name, type: newer.type, isInferred: true };
 }
@@ -134,12 +141,13 @@ async function columnsOf(
   try {
     const input = await file.open();
     const reading = ParquetRows.open(parquetFile(input, file.size));
-    const { types, widening } = await reading.finally(() => input.close());
+    const { types, widening, largeIntegers } = await reading.finally(() => input.close());
     return Object.entries(types).map(([name, type]) => ({
       name,
       type,
       isInferred: true,
       ...(type === 'int64' && widening.includes(name) && { canWiden: true as const }),
+      ...(largeIntegers.has(name) && { largeIntegers: largeIntegers.get(name) }),
     }));
   } catch (error) {
     const codes = ['CONNECTOR_FAILED', 'PARQUET_UNREADABLE', 'SOURCE_UNREADABLE'] as const;

@@ -3,8 +3,9 @@
  * never change, so whenever the columns of a Parquet sink grow, it stores a part without rows that has the new
  * schema and sorts before all others.
  */
-import type { JobWarning } from '../../job/index.ts';
-import type { OutputColumn } from '../parquet/output-schema.ts';
+import { type DataType, formatType, type JobWarning } from '../../job/index.ts';
+import { type OutputColumn, storedType } from '../parquet/output-schema.ts';
+import { leavesOf } from '../parquet/wider-types.ts';
 import { PART_PREFIX } from './part-store.ts';
 
 /** A sink, and what it calls a part. */
@@ -13,9 +14,9 @@ interface Named {
   readonly noun: string;
 }
 
-/** Above the width of any schema. */
+/** Above the width of any flat schema. */
 const WIDTH_LIMIT = 99_999;
-/** A column only ever gets a type of a greater width. Every other type counts 3. */
+/** A column only ever gets a type of a greater width. A nested type adds those of its members. */
 const WIDTHS: Readonly<Record<string, number | undefined>> = {
   null: 1,
   int64: 2,
@@ -23,6 +24,7 @@ const WIDTHS: Readonly<Record<string, number | undefined>> = {
   string: 5,
   json: 6,
 };
+const OTHER_WIDTH = 3;
 const NAMES_SHOWN = 5;
 
 /** Whether parts with the `earlier` columns exist, and would not show readers the schema `now`. */
@@ -32,7 +34,8 @@ export function hasGrown(earlier: readonly OutputColumn[], now: readonly OutputC
 
 /** A hyphen sorts before the id of any job, and a wider schema gets a lower number. */
 export function schemaPartName(columns: readonly OutputColumn[]): string {
-  return `${PART_PREFIX}-schema-${String(WIDTH_LIMIT - widthOf(columns)).padStart(5, '0')}.parquet`;
+  const number = Math.max(0, WIDTH_LIMIT - widthOf(columns));
+  return `${PART_PREFIX}-schema-${String(number).padStart(5, '0')}.parquet`;
 }
 
 /** No schema can give a column to parts that lack it, so the user has to know. Null if there is no new one. */
@@ -53,18 +56,18 @@ export function lateColumnsWarning(
   return { topic: `late column ${url} ${late[0]}`, message };
 }
 
-/** Null unless a column that had values has become text or JSON. */
+/** Null unless a column or member that had values has become text or JSON. */
 export function textColumnWarning(
   { url, noun }: Named,
   earlier: readonly OutputColumn[],
   now: readonly OutputColumn[],
 ): JobWarning | null {
-  const types = new Map(earlier.map(({ name, type }) => [name, type]));
+  const types = new Map(earlier.flatMap(scalarsOf));
   const names: string[] = [];
   const changes: string[] = [];
-  for (const { name, type } of now) {
+  for (const [name, type] of now.flatMap(scalarsOf)) {
     const before = types.get(name) ?? 'null';
-    if (before === 'null' || before === type || (type !== 'string' && type !== 'json')) continue;
+    if (before === 'null' || before === type || !isText(type)) continue;
     names.push(name);
     changes.push(`'${name}' (${before} to ${type})`);
   }
@@ -73,6 +76,28 @@ export function textColumnWarning(
   return { topic: `text column ${url} ${names[0]}`, message };
 }
 
-export function widthOf(columns: readonly OutputColumn[]): number {
-  return columns.reduce((sum, { type }) => sum + (WIDTHS[type] ?? 3), 0);
+/** Whether a column got the type of `one` after that of `other`. Earlier releases turned nested columns into text too. */
+export function isWider(one: OutputColumn, other: OutputColumn): boolean {
+  if (isText(one.type) !== isText(other.type)) return isText(one.type);
+  return widthOf([one]) > widthOf([other]);
+}
+
+function isText(type: string): boolean {
+  return type === 'string' || type === 'json';
+}
+
+/** The column itself, or its members with names such as `props.price`. */
+function scalarsOf({ name, type }: OutputColumn): [name: string, type: string][] {
+  return leavesOf(storedType(type).type, name).map(([path, leaf]) => [path, formatType(leaf)]);
+}
+
+function widthOf(columns: readonly OutputColumn[]): number {
+  return columns.reduce((sum, { type }) => sum + widthOfType(storedType(type).type), 0);
+}
+
+function widthOfType(type: DataType): number {
+  if (type.kind === 'list') return OTHER_WIDTH + widthOfType(type.item);
+  if (type.kind === 'map') return OTHER_WIDTH + widthOfType(type.value);
+  if (type.kind !== 'struct') return WIDTHS[type.kind] ?? OTHER_WIDTH;
+  return [...type.fields.values()].reduce((sum, member) => sum + widthOfType(member), OTHER_WIDTH);
 }

@@ -301,6 +301,21 @@ test('a large integer after the first rows keeps later files from widening', asy
   t.deepEqual(schema?.columns, [{ name: 'v', type: 'int64', isInferred: true }]);
 });
 
+test('a large member after the first rows keeps only that member from widening', async (t) => {
+  const type = 'struct<n:int64,ids:list<int64>>';
+  const lines = [
+    ...cycle(['{"n":1,"ids":[1]}'], FIRST_ROWS),
+    '{"v":{"n":1,"ids":[9007199254740993]}}',
+  ];
+  const log = logOf([{ types: { v: type }, lines }], 999);
+  const schema = await SchemaSearch.find({
+    sink: SINK,
+    log,
+    newSchema: () => new OutputSchema(SINK, []),
+  });
+  t.deepEqual(schema?.columns, [{ name: 'v', type, isInferred: true, largeIntegers: ['.ids[]'] }]);
+});
+
 test('row groups, pages and dictionaries end where the library ends them, also in the pool', async (t) => {
   const kernels = new KernelPool({ threads: 1, log: silentLog });
   t.teardown(() => kernels.close());

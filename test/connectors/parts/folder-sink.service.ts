@@ -213,3 +213,37 @@ test('a pattern leaves out the parts in the folder that its job writes', async (
     ['1\n', '1\n'],
   );
 });
+
+testUnless(toolsMissing, 'nested fields widen, and the archive stays readable', async (t) => {
+  const place = new Place(t);
+  const append = (name: string, lines: string[], ...flags: string[]): Promise<string> => {
+    place.write(name, `${lines.join('\n')}\n`);
+    const to = ['--to', 'archive/?again=append', '--format', 'parquet'];
+    return place.done(t, ['sql', `FROM '${name}'`, ...to, ...flags]);
+  };
+  await append('a.jsonl', ['{"id":1,"p":{"price":5,"big":9007199254740993,"items":[{"n":1}]}}']);
+  const widened = await append('b.jsonl', [
+    '{"id":2,"p":{"price":2.5,"big":0.5,"items":[{"n":1.5,"size":"L"}]}}',
+  ]);
+  t.regex(widened, /changed their type: 'p\.big' \(int64 to string\);/);
+  // The warning about a new member recommends this declaration.
+  const asJson = ['{"id":3,"p":{"price":1,"big":7,"coupon":"A"}}', '{"id":4,"p":"none"}'];
+  t.regex(await append('c.jsonl', asJson, '--types', 'p=JSON'), /"none" does not fit/);
+  const expected = [
+    {
+      id: 1,
+      p: { price: 5, big: '9007199254740993', items: [{ n: 1, size: null }], coupon: null },
+    },
+    { id: 2, p: { price: 2.5, big: '0.5', items: [{ n: 1.5, size: 'L' }], coupon: null } },
+    { id: 3, p: { price: 1, big: '7', items: null, coupon: 'A' } },
+  ];
+  t.deepEqual(await readArchive(place.path('archive'), '--by-name'), {
+    arrow: expected,
+    duckdb: expected,
+  });
+  const { stdout } = await place.run(['sql', "FROM 'archive/' ORDER BY id"]);
+  t.deepEqual(
+    linesOf(stdout).map((line) => JSON.parse(line)),
+    expected,
+  );
+});

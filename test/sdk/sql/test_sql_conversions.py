@@ -25,6 +25,24 @@ class ColumnsOfOneName(unittest.TestCase):
         self.assertTrue(needs_text(sql, old, plan_of(sql, a='int64', b='double'), ()))
 
 
+class NestedNumbers(unittest.TestCase):
+    def test_a_member_widens_unless_an_expression_shows_its_type(self) -> None:
+        struct = 'struct<price:{},page:string>'
+        for shape, selected, is_converted in (
+            (struct, 'DISTINCT ON (id) *', True),
+            (struct, 'lower(x.page), x.price + 1', True),
+            (struct, 'x.price // 4', False),
+            (struct, 'to_json(x)', False),
+            ('list<{}>', 'unnest(x)', True),
+            ('list<{}>', "x[1] || 'a'", False),
+            ('map<string,{}>', 'x', True),
+            ('map<string,{}>', "x.tea || 'a'", False),
+        ):
+            sql = f'SELECT {selected} FROM a'
+            old, new = (plan_of(sql, a=shape.format(kind)) for kind in ('int64', 'double'))
+            self.assertEqual(can_convert(sql, old, new, only_numbers=True), is_converted, sql)
+
+
 class Intervals(unittest.TestCase):
     def test_an_interval_does_not_widen_as_an_integer_does(self) -> None:
         sql = 'SELECT a.x FROM a JOIN b USING (id)'

@@ -16,6 +16,7 @@ from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, case_results, function_name, member_name
 from ..duckdb.types import DataType
 from ..plan import RESULT, Input, Plan
+from ..read.conversion import Path
 from ..read.members import paths_to, with_members
 from ..read.wider_types import common_type, is_number
 from ..uses.query_index import index_of
@@ -27,7 +28,8 @@ _OF_ANY_TYPE = frozenset('count first last any_value lag lead first_value last_v
 # Functions that give equal results for equal numbers of different types.
 _OF_NUMBERS = _OF_ANY_TYPE | frozenset(
     '+ - * / abs round floor ceil least greatest nullif sum avg mean min max arg_min arg_max min_by max_by '
-    'stddev stddev_samp stddev_pop variance var_samp var_pop row_number rank dense_rank count_star count_if'.split()
+    'stddev stddev_samp stddev_pop variance var_samp var_pop row_number rank dense_rank count_star count_if '
+    'unnest struct_extract list_extract len length list_sum list_avg list_min list_max'.split()
 )
 # Functions whose result can depend on the type of an argument that is null, as in ifnull(x, 0).
 _WITH_DEFAULT = frozenset('if ifnull least greatest lag lead list_value array_value typeof'.split())
@@ -46,6 +48,8 @@ _CASTS = lazy_pattern(
     r'|(?<=\d)\.0+\b'  # the fraction of 1.0
     r"|[()'\s]"
 )
+# Stands for the keys of a map in the path to a member.
+_ANY_KEY = ''
 _STORE = lazy_pattern(r'\bstore\d+\b')
 
 
@@ -66,6 +70,9 @@ def can_convert(sql: str, old: Plan, new: Plan, only_numbers: bool) -> bool:
         return False
     numbers, others = widened
     query = index_of(sql)
+    if _ANY_KEY in numbers:  # the last name of any `a.b` may be a key
+        numbers.remove(_ANY_KEY)
+        numbers.update(member_name(node) for node in query.nodes if len(node.get('column_names', ())) > 1)
     with scratch_database() as database:
         syntax = Syntax(database)
         is_numeric = all(_is_numeric(use, syntax) for use in dependent_nodes(query, numbers))
@@ -101,27 +108,37 @@ def _are_outside_key(table: Input, names: Collection[str]) -> bool:
 
 
 def _widened_columns(old: Plan, new: Plan, only_numbers: bool) -> tuple[set[str], set[str]] | None:
-    """The input columns with a wider type: numbers that stay numbers, and the rest. None if any cannot be cast."""
+    """The columns and members with a wider type: numbers that stay so, and the rest. None if any cannot be cast."""
     numbers: set[str] = set()
     others: set[str] = set()
-    for before, after in zip(old.inputs, new.inputs):
-        for name, kind in before.columns.items():
-            if kind == after.columns[name]:
-                continue
-            narrow = parse_type(kind)
-            wide = parse_type(after.columns[name])
+    for change in _changed_types(old, new):
+        for path, narrow, wide in _changed_members(parse_type(change.before), parse_type(change.after), (change.name,)):
             is_wider = common_type(narrow, wide) == wide or ('int' in narrow[0] and wide[0] == 'decimal')
             if not is_wider:
                 return None
             if is_number(narrow) and is_number(wide):
-                numbers.add(name.lower())
-            elif only_numbers or not _is_castable(narrow, wide):
+                numbers.update(path)
+            elif only_numbers or not _is_castable(parse_type(change.before), parse_type(change.after)):
                 return None
             elif wide[0] == 'string' and has_tiers(old):  # Tiers are sorted by all columns, and 9 would now follow 10.
                 return None
             else:
-                others.add(name.lower())
+                others.add(change.name)
     return numbers, others
+
+
+def _changed_members(narrow: DataType, wide: DataType, path: Path) -> Iterator[tuple[Path, DataType, DataType]]:
+    """The innermost parts in which two types differ, each with the names that lead to it, in lower case."""
+    kinds = {narrow[0], wide[0]}
+    if kinds == {'struct'} and list(narrow[1]) == list(wide[1]):
+        for name, member in narrow[1].items():
+            yield from _changed_members(member, wide[1][name], (*path, name.lower()))
+    elif kinds == {'list'}:
+        yield from _changed_members(narrow[1], wide[1], path)
+    elif kinds == {'map'} and narrow[1] == wide[1]:
+        yield from _changed_members(narrow[2], wide[2], (*path, _ANY_KEY))
+    elif narrow != wide or kinds == {'struct'}:
+        yield path, narrow, wide
 
 
 def needed_spellings(old: Plan, new: Plan) -> Iterator[tuple[str, str]]:
