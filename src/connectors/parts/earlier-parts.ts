@@ -26,20 +26,19 @@ export interface EarlierParts {
 }
 
 /** @throws CONNECTOR_FAILED unless the folder has no parts, the job has begun to write it, or the sink may add to it */
-export async function checkEarlierParts(
-  context: Context,
-  store: PartStore,
-  listing: { readonly isDeep: boolean },
-): Promise<EarlierParts> {
+export async function checkEarlierParts(context: Context, store: PartStore): Promise<EarlierParts> {
   const { again, format } = context.spec;
   if (again !== 'append' && again !== 'new-files') {
-    await refuseOtherRuns(context, store.noun, store.list(listing));
+    await refuseOtherRuns(context, store.noun, store.list());
     return {};
   }
   let found: EarlierParts = {};
   const latest = new Map<string, StoredFile>();
-  for await (const file of store.list(listing)) {
-    checkPartitions(context, file);
+  let hasBegun = false;
+  for await (const file of store.list()) {
+    // Earlier releases could add parts beside the partitions on S3, which are listed first. Such a job may resume.
+    hasBegun ||= isOwn(context, file);
+    if (!hasBegun) checkPartitions(context, file);
     if (again === 'new-files') found = { hasRows: true };
     if (format !== 'parquet') break;
     noteLatest(latest, file);
@@ -60,7 +59,7 @@ async function refuseOtherRuns(
 ): Promise<void> {
   let example: StoredFile | undefined;
   for await (const file of files) {
-    if (nameOf(file).startsWith(`${PART_PREFIX}${context.id}-`)) return;
+    if (isOwn(context, file)) return;
     example ??= file;
   }
   if (example === undefined) return;
@@ -86,6 +85,10 @@ function noteLatest(latest: Map<string, StoredFile>, file: StoredFile): void {
   // Of the schema parts, the first is the newest.
   const isNewer = known && (run === SCHEMA_RUN ? name < nameOf(known) : name > nameOf(known));
   if (known === undefined || isNewer) latest.set(run, file);
+}
+
+function isOwn({ id }: Context, file: StoredFile): boolean {
+  return nameOf(file).startsWith(`${PART_PREFIX}${id}-`);
 }
 
 function nameOf({ path }: StoredFile): string {

@@ -22,7 +22,7 @@ const folderSink: SinkConnector<PartOptions, EarlierParts> = {
     context.onAnswer?.(); // listing a large archive takes time
     const folder = new LocalFolder(context);
     await folder.checkWritable();
-    return checkEarlierParts(context, folder, { isDeep: true });
+    return checkEarlierParts(context, folder);
   },
 
   async open(context, writer) {

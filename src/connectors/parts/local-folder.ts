@@ -91,7 +91,7 @@ export class LocalFolder implements PartStore {
     });
   }
 
-  async *list({ isDeep }: { readonly isDeep: boolean }): AsyncGenerator<StoredFile> {
+  async *list(): AsyncGenerator<StoredFile> {
     const folders = [''];
     for (const folder of folders) {
       const entries = await this.#reporting(() =>
@@ -100,7 +100,7 @@ export class LocalFolder implements PartStore {
       for (const entry of entries ?? []) {
         const path = folder + entry.name;
         if (entry.isDirectory()) {
-          if (isDeep && isPartitionFolder(entry.name)) folders.push(`${path}/`);
+          if (isPartitionFolder(entry.name)) folders.push(`${path}/`);
           continue;
         }
         const file = entry.name.startsWith(PART_PREFIX) ? await this.#describe(path) : null;

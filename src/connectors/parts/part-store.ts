@@ -16,7 +16,7 @@ export interface PartStore {
   /** What a message calls a part. */
   readonly noun: 'file' | 'object';
   /** Those whose names start with `PART_PREFIX`. @param isDeep also those in partitions */
-  list(options: { readonly isDeep: boolean }): AsyncIterable<StoredFile>;
+  list(): AsyncIterable<StoredFile>;
   /** Why nothing can be stored at `path`, as the end of a sentence; null if something can. */
   pathProblem(path: string): string | null;
   /** Stores a part, unless it exists. A reader sees all of it or nothing. */

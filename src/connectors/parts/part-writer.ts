@@ -181,7 +181,7 @@ export class PartWriter implements Destination {
   /** The partition that readers list first; null if there is none. Readers refuse a file beside the partitions. */
   async #firstPartition(): Promise<string | null> {
     let first: Buffer | null = null;
-    for await (const { path } of this.#store.list({ isDeep: true })) {
+    for await (const { path } of this.#store.list()) {
       const folder = Buffer.from(path.slice(0, path.lastIndexOf('/') + 1));
       if (first === null || Buffer.compare(folder, first) < 0) first = folder;
     }

@@ -11,6 +11,7 @@ import { keyProblem, parseS3Url, REGION } from './options.ts';
 import {
   errorCode,
   errorOf,
+  isDamagedListing,
   type ListingPage,
   parseListing,
   quoted,
@@ -23,6 +24,7 @@ const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
 const UNREADABLE_ENCODING = /\b(?:br|deflate|compress)\b/i;
 const EXPIRED_CODES = ['ExpiredToken', 'TokenRefreshRequired'];
 const HASH_CHUNK_BYTES = 4 * 1024 * 1024;
+const PEEKED_KEYS = 100;
 const WRONG_MD5 = 'AAAAAAAAAAAAAAAAAAAAAA==';
 
 interface Request {
@@ -91,22 +93,25 @@ export class Bucket {
     });
   }
 
-  async *list(listing: Listing): AsyncGenerator<ListingPage> {
-    for (let token: string | null = null; ; ) {
-      const page = await this.#page(listing, token === null ? {} : { 'continuation-token': token });
-      yield page;
-      if (page.next === null) return;
-      if (page.next === token) throw this.#notS3();
-      token = page.next;
-    }
+  list(listing: Listing): AsyncGenerator<ListingPage> {
+    return this.#pages(queryOf(listing), (response) => this.#listed(response));
   }
 
   /** The first entries of a folder; none if the credentials may not list it. */
-  async peek(prefix: string): Promise<ListingPage> {
-    const query = { ...queryOf({ prefix, isDeep: false }), 'max-keys': '100' };
-    return this.#request({ method: 'GET', query }, (response) =>
+  async peek(prefix: string): Promise<Omit<ListingPage, 'next'>> {
+    const query = { ...queryOf({ prefix, isDeep: false }), 'max-keys': String(PEEKED_KEYS) };
+    const pages = this.#pages(query, (response) =>
       response.status === 403 ? { objects: [], folders: [], next: null } : this.#listed(response),
     );
+    const objects: S3Object[] = [];
+    const folders: string[] = [];
+    // A page may be short or even empty, as after many deletions in a bucket with versions.
+    for await (const page of pages) {
+      objects.push(...page.objects);
+      folders.push(...page.folders);
+      if (objects.length + folders.length >= PEEKED_KEYS) break;
+    }
+    return { objects, folders };
   }
 
   /** Exactly `length` bytes of the listed version of an object, as they are stored. @throws SOURCE_CHANGED */
@@ -165,13 +170,23 @@ export class Bucket {
     this.#connections.close();
   }
 
-  #page(listing: Listing, more: Readonly<Record<string, string>>): Promise<ListingPage> {
-    const query = { ...queryOf(listing), ...more };
-    return this.#request({ method: 'GET', query }, (response) => this.#listed(response));
+  async *#pages(
+    first: Readonly<Record<string, string>>,
+    interpret: (response: HttpResponse) => ListingPage,
+  ): AsyncGenerator<ListingPage> {
+    for (let query = first; ; ) {
+      const page = await this.#request({ method: 'GET', query }, interpret);
+      yield page;
+      if (page.next === null) return;
+      if (page.next === query['continuation-token']) throw this.#notS3();
+      query = { ...first, 'continuation-token': page.next };
+    }
   }
 
   #listed(response: HttpResponse): ListingPage {
     if (response.status !== 200) throw errorOf(this.#context, 'list the bucket', response);
+    if (isDamagedListing(response))
+      throw temporary(this.#context, 'the server sent a listing that is not valid XML');
     const page = parseListing(response.body.toString());
     if (page === null) throw this.#notS3();
     return page;

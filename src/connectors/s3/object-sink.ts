@@ -8,6 +8,7 @@ import { PartWriter } from '../parts/part-writer.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
 import type { Server } from './aws-settings.ts';
 import { Bucket } from './bucket.ts';
+import { selectedObjects } from './find-objects.ts';
 import { ObjectInput } from './object-input.ts';
 import { keyProblem, parseS3Url, type S3SinkOptions, sinkOptions } from './options.ts';
 
@@ -28,11 +29,9 @@ export const s3Sink: SinkConnector<S3SinkOptions, Server & EarlierParts> = {
   },
 
   async check(context) {
-    const { url, spec } = context;
+    const { url } = context;
     const bucket = await Bucket.find(context);
-    // A sink without partitions may share its prefix with any number of other folders.
-    const isDeep = spec.partitionBy !== undefined;
-    const earlier = await checkEarlierParts(context, new ObjectFolder(bucket, url), { isDeep });
+    const earlier = await checkEarlierParts(context, new ObjectFolder(bucket, url));
     // Readers of a folder skip this name, in case a server does store it.
     await bucket.checkWritable(`${folderOf(url)}_write-check`);
     return { ...bucket.server, ...earlier };
@@ -60,9 +59,10 @@ class ObjectFolder implements PartStore {
     this.#folder = folderOf(url);
   }
 
-  async *list({ isDeep }: { readonly isDeep: boolean }): AsyncGenerator<StoredFile> {
-    const prefix = isDeep ? this.#folder : this.#folder + PART_PREFIX;
-    for await (const { objects } of this.#bucket.list({ prefix, isDeep })) {
+  /** The sink may share its prefix with any number of other folders, so only partitions are entered. */
+  async *list(): AsyncGenerator<StoredFile> {
+    const folder = { kind: 'folder', prefix: this.#folder } as const;
+    for await (const objects of selectedObjects(this.#bucket, folder)) {
       for (const object of objects) {
         const { key, size, modifiedMs = 0 } = object;
         const path = key.slice(this.#folder.length);

@@ -28,6 +28,9 @@ const ENTITIES: Readonly<Record<string, string>> = {
   quot: '"',
   apos: "'",
 };
+const LISTING_TAGS = ['Contents', 'Key', 'Size', 'CommonPrefixes', 'IsTruncated'];
+/** The start of a listing or an error, or a document that ends before its root element. */
+const S3_DOCUMENT = /^\s*(?:<\?xml[^>]*>\s*)?(?:<ListBucketResult|<Error>|<[^>]*$|$)/;
 /** S3 answers 400 to an upload that was too slow or was damaged on its way. */
 const TRANSFER_CODES = [
   'RequestTimeout',
@@ -68,6 +71,15 @@ export function parseListing(xml: string): ListingPage | null {
   if (textIn(xml, 'IsTruncated') !== 'true') return { objects, folders, next: null };
   const next = textIn(xml, 'NextContinuationToken');
   return next ? { objects, folders, next } : null;
+}
+
+/** S3 sends the status 200 before it has the listing, so the body may break off, or be an error. */
+export function isDamagedListing({ headers, body }: HttpResponse): boolean {
+  const xml = body.toString();
+  const count = (text: string): number => xml.split(text).length - 1;
+  if (xml.includes('</ListBucketResult>'))
+    return LISTING_TAGS.some((name) => count(`<${name}>`) !== count(`</${name}>`));
+  return 'x-amz-request-id' in headers || S3_DOCUMENT.test(xml);
 }
 
 export function quoted(etag: string): string {

@@ -48,6 +48,26 @@ test("an S3 listing is read to its last page, in the bucket's own region", async
   t.is(bucket.server.region, 'eu-west-1');
 });
 
+test('a look into a folder continues after an empty page, and after a damaged one', async (t) => {
+  const more = '<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>';
+  const last =
+    '<ListBucketResult><Contents><Key>log/0</Key><Size>1</Size></Contents></ListBucketResult>';
+  const error = '<?xml version="1.0"?>\n<Error><Code>InternalError</Code></Error>';
+  for (const damaged of [last.slice(0, 30), last.replace('</Key>', ''), error, '']) {
+    const answers = [damaged, last];
+    const bucket = await scripted(t, ({ url = '' }, response) => {
+      const isFirst = !url.endsWith('continuation-token=t');
+      response.end(isFirst ? `<ListBucketResult>${more}</ListBucketResult>` : answers.shift());
+    });
+    const { objects } = await bucket.peek('log/');
+    t.deepEqual(
+      objects.map(({ key }) => key),
+      ['log/0'],
+      damaged,
+    );
+  }
+});
+
 test('a web server that is not S3 is not taken for an empty bucket or a stored object', async (t) => {
   const bucket = await scripted(t, (_, response) => response.end('<html>Welcome</html>'));
   const refused = { code: 'CONNECTOR_FAILED', message: /does not answer like S3/ };

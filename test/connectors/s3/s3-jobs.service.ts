@@ -426,3 +426,13 @@ s3Test('Hive partitions are written to S3, added to and read back', async (t, pl
   const expected = rows.slice(0, 3).map((row) => `${JSON.stringify({ ...row, n: 2 })}\n`);
   t.is((await place.run(['sql', query])).stdout, expected.join(''));
 });
+
+s3Test('a run without partitions does not write into a partitioned archive', async (t, place) => {
+  await s3.put({ 'by-day/day=mon/part-a-0.jsonl': '{}\n', 'beside/other/part-a-0.jsonl': '{}\n' });
+  place.write('in.jsonl', '{"n":1}\n');
+  const run = (sink: string) =>
+    place.run(place.job({ sources: ['in.jsonl'], stages: [same], sink }));
+  t.regex((await run(s3.url('by-day/'))).stderr, /already has results, such as by-day\/day=mon/);
+  t.regex((await run(s3.url('by-day/', 'again=append'))).stderr, /are partitioned by day/);
+  t.is((await run(s3.url('beside/'))).code, 0);
+});
