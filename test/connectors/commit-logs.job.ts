@@ -224,6 +224,55 @@ test('every kind of Delta checkpoint is read, and only if it is complete', async
   await t.throwsAsync(read({ '9.checkpoint.parquet': protocol }), refusedFor(/version 4/));
 });
 
+test('Delta commits before a checkpoint are read only for what it lacks', async (t) => {
+  const [a, b, c] = ['a', 'b', 'c'].map((path) => ({ add: { path } }));
+  const log = {
+    't/_delta_log/0.json': actions(b),
+    't/_delta_log/1.json': actions(a),
+    't/_delta_log/1.checkpoint.json': actions(a, b),
+    't/_delta_log/2.json': actions(c),
+  };
+  const all = ['t/a', 't/b', 't/c'];
+  const resumed = { isFollowed: true, known: ['t/a', 't/b'] };
+  const unreadable = { ...log, 't/_delta_log/0.json': 'not JSON' };
+  t.deepEqual(await committed(unreadable, all, { isPattern: false }), all);
+  t.deepEqual(await committed(unreadable, ['t/c'], resumed), ['t/c']);
+
+  t.deepEqual(await committed(log, all, { isFollowed: true }), ['t/b', 't/a', 't/c']);
+  t.deepEqual(await committed({ ...log, 't/_delta_log/2.checkpoint.parquet': 'PAR1' }, all), all);
+  await t.throwsAsync(committed(log, ['t/b', 't/c'], { isPattern: false }), {
+    code: 'SOURCE_TABLE_INCOMPLETE',
+  });
+  const moved = actions(
+    { remove: { path: 'a', dataChange: false } },
+    { add: { path: 'd', dataChange: false } },
+  );
+  const checkpoint = actions(b, c, { add: { path: 'd' } });
+  const compacted = {
+    ...log,
+    't/_delta_log/3.json': moved,
+    't/_delta_log/3.checkpoint.json': checkpoint,
+  };
+  t.deepEqual(await committed(compacted, ['t/c', 't/d'], resumed), ['t/c']);
+});
+
+test('a query does not see the hidden columns of a Delta table', async (t) => {
+  const place = new Place(t);
+  const schemaString = JSON.stringify({ fields: [{ name: 'n', type: 'long' }] });
+  write(place, {
+    't/a.parquet': await storedParquet({ n: 'int64', _change_type: 'string' }, [{ n: 1 }]),
+    't/b.parquet': await storedParquet({ n: 'int64', '_row-id-col-1': 'int64' }, [{ n: 2 }]),
+    't/_delta_log/0.json': actions(
+      { metaData: { schemaString } },
+      { add: { path: 'a.parquet' } },
+      { add: { path: 'b.parquet' } },
+    ),
+  });
+  const { stdout, stderr } = await place.run(['sql', "FROM 't/' ORDER BY n"]);
+  t.is(stdout, '{"n":1}\n{"n":2}\n');
+  t.notRegex(stderr, /warning/);
+});
+
 test('a followed Delta table fails when another takes its place', async (t) => {
   const place = new Place(t);
   write(place, {

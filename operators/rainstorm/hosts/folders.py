@@ -54,13 +54,17 @@ def unite_schemas(schema: Schema, facts: Facts) -> None:
     schema.types = with_guessed(schema.types, {*schema.types.guessed, *differing} if knows_all_files else columns)
 
 
-def add_logged_columns(schema: Schema, facts: Facts) -> None:
-    """Add the columns and fields that the log of a Delta table declares, and none of its files has yet."""
-    if schema.columns is None or schema.form != ROWS:
+def use_logged_columns(schema: Schema, facts: Facts) -> None:
+    """Gives a Delta table the columns and fields that its log declares, even if none of its files has them yet.
+
+    Files may have further columns that are not part of the table, such as row ids and `_change_type`.
+    """
+    if schema.columns is None or schema.form != ROWS or not facts.get('logged'):
         return
-    columns = dict(schema.columns)
+    logged = {column['name'].lower() for column in facts['logged']}
+    columns = {name: kind for name, kind in schema.columns.items() if name.lower() in logged}
     names = {name.lower(): name for name in columns}
-    for column in facts.get('logged', ()):
+    for column in facts['logged']:
         if column['isPartition']:
             continue
         name = names.get(column['name'].lower(), column['name'])

@@ -27,7 +27,7 @@ from ..sql.api import (
     json_meanings,
     with_guessed,
 )
-from .folders import add_logged_columns, add_partitions, unite_schemas
+from .folders import add_partitions, unite_schemas, use_logged_columns
 from .source_tables import row_types
 from .stale_schemas import check_format
 
@@ -63,7 +63,7 @@ class NewTable:
             self.schema = closed_schema(table, self.schema, self.schema.columns or {})
             return
         if not table.has_lines:
-            add_logged_columns(self.schema, self.facts)
+            use_logged_columns(self.schema, self.facts)
         if isinstance(table.origin, Source):
             add_partitions(node, self.schema, self.facts)
 

@@ -29,6 +29,11 @@ export interface Snapshot {
   files?(): Iterable<string>;
   /** For a log that records compactions: those that it still has, oldest first. */
   readonly compactions?: readonly Compaction[];
+  /**
+   * The version of the checkpoint at which the reader began instead of reading earlier commits. All
+   * its files have that state, and the compactions before it are unknown.
+   */
+  readonly skippedTo?: number | undefined;
   /** A file of the log that is missing, so that an `absent` file may have been committed. */
   readonly gap?: string | undefined;
   /** What the reader had to assume, as a sentence for the user. */
@@ -56,8 +61,12 @@ export function refused(obstacle: string): Snapshot {
  * time.
  */
 export interface CommitLog {
-  /** @param paths the files that the caller asks about @throws Error if the log is damaged */
-  read(open: OpenFolder, paths: readonly string[]): Promise<Snapshot>;
+  /**
+   * @param paths the files that the caller asks about
+   * @param needsHistory whether to read the commits before a checkpoint too
+   * @throws Error if the log is damaged
+   */
+  read(open: OpenFolder, paths: readonly string[], needsHistory?: boolean): Promise<Snapshot>;
 }
 
 /** Whether a folder source finds the file: it is in the folder itself or in a partition. */

@@ -2,12 +2,13 @@
  * Reads the log of a Delta Lake table to find out which data files are current.
  *
  * The log has a file of JSON actions for each version, such as `{"add":{"path":"part-0.parquet"}}`.
- * Each `read` applies the versions that are new. Once the first versions have been cleaned up, a
- * checkpoint stands for them. Without one, only the files that the remaining versions add can be
- * read.
+ * The first `read` begins at the newest checkpoint, unless the caller needs the history, and later
+ * ones apply the versions that are new. If the first versions have been cleaned up and there is no
+ * checkpoint, only the files that the remaining versions add can be read.
  */
 import { basename } from 'node:path';
 import { unescape as percentDecode } from 'node:querystring';
+import { isFault } from '../../core/index.ts';
 import { ParquetRows } from '../parquet/read-parquet.ts';
 import { partitionValues } from '../paths/partitions.ts';
 import {
@@ -96,10 +97,16 @@ export class DeltaLog implements CommitLog {
   #doubt: string | undefined;
   /** The first version, if the log has neither the earlier ones nor a checkpoint. */
   #start: number | undefined;
+  /** As in `Snapshot`. */
+  #skippedTo: number | undefined;
   #metaData: MetaData = {};
   #protocol: Protocol = {};
 
-  async read(open: OpenFolder, paths: readonly string[] = []): Promise<Snapshot> {
+  async read(
+    open: OpenFolder,
+    paths: readonly string[] = [],
+    needsHistory = false,
+  ): Promise<Snapshot> {
     const log = await open(DELTA_LOG);
     const commits = inVersionOrder(log.names, /^\d+\.json$/);
     const checkpoints = completeCheckpoints(log.names);
@@ -108,7 +115,10 @@ export class DeltaLog implements CommitLog {
     const newest = Math.max(newestCommit, newestCheckpoint);
     if (newest < this.#version) return refused('has been replaced by another table');
     if (await this.#lastCommit.hasChanged(log, paths)) this.#reset();
+    if (needsHistory && this.#skippedTo !== undefined) this.#reset();
     const readBefore = this.#version;
+    const checkpoint = checkpoints.at(-1);
+    if (readBefore < 0 && checkpoint && !needsHistory) await this.#skipTo(open, log, checkpoint);
     // Bridges missing commits up to `version` with a checkpoint, or notes that they are lost.
     const restore = async (version: number): Promise<void> => {
       const parts = checkpoints.find(([name]) => versionOf(name) >= version);
@@ -158,6 +168,7 @@ export class DeltaLog implements CommitLog {
       ...(!isWhole && { assumption }),
       stateOf,
       compactions: this.#compactions,
+      skippedTo: this.#skippedTo,
       isPlainFolder: files.every(({ isPlain }) => isPlain),
       folderObstacle: 'has files whose folders do not show their partition values',
       files: () => this.#files.keys(),
@@ -169,7 +180,19 @@ export class DeltaLog implements CommitLog {
     this.#compactions = [];
     this.#doubt = undefined;
     this.#start = undefined;
+    this.#skippedTo = undefined;
     this.#version = -1;
+  }
+
+  /** A checkpoint may be half written. The commits are then read instead, which fails if they need it. */
+  async #skipTo(open: OpenFolder, log: Folder, parts: readonly string[]): Promise<void> {
+    try {
+      await this.#restore(open, log, parts);
+      this.#skippedTo = this.#version;
+    } catch (error) {
+      if (!(isFault(error, 'PARQUET_UNREADABLE') || error instanceof SyntaxError)) throw error;
+      this.#reset();
+    }
   }
 
   /** Starts again from a checkpoint. A V2 checkpoint may list the data files in sidecar files. */

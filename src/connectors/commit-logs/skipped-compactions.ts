@@ -28,21 +28,36 @@ export class SkippedCompactions {
   }
 
   /** What a source reads that has `listed` these files; undefined if the log does not record compactions. */
-  async follow(
+  async preview(
     table: string,
     { compactions, stateOf }: Snapshot,
     listed: readonly string[],
   ): Promise<FollowedFiles | undefined> {
     if (compactions === undefined) return undefined;
-    this.#known ??= new Map((await this.#store?.read())?.map((stored) => [keyOf(stored), stored]));
-    const known = this.#known;
+    const known = await this.#load();
     const earlier = [...known.values()].filter((compaction) => compaction.table === table);
-    const followed = followCompactions([...earlier, ...compactions], stateOf, new Set(listed));
+    return followCompactions([...earlier, ...compactions], stateOf, new Set(listed));
+  }
+
+  /** Like `preview`, and records the compactions that the source skips. */
+  async follow(
+    table: string,
+    snapshot: Snapshot,
+    listed: readonly string[],
+  ): Promise<FollowedFiles | undefined> {
+    const followed = await this.preview(table, snapshot, listed);
+    if (followed === undefined) return undefined;
+    const known = await this.#load();
     const skipped = followed.skipped.map((compaction) => ({ ...compaction, table }));
     const fresh = skipped.filter((compaction) => !known.has(keyOf(compaction)));
     if (fresh.length > 0) await this.#store?.add(fresh);
     for (const compaction of fresh) known.set(keyOf(compaction), compaction);
     return followed;
+  }
+
+  async #load(): Promise<Map<string, SkippedCompaction>> {
+    this.#known ??= new Map((await this.#store?.read())?.map((stored) => [keyOf(stored), stored]));
+    return this.#known;
   }
 }
 

@@ -65,6 +65,8 @@ export interface TableSearch {
   readonly known?: readonly string[] | undefined;
   readonly isPattern: boolean;
   readonly isFollowed: boolean;
+  /** The caller only looks at a followed source, and needs no order of its files. */
+  readonly ignoresOrder?: boolean;
   /** Some names in a folder; null if it does not exist. */
   namesIn(folder: string): Promise<readonly string[] | null>;
   readonly open: OpenFolder;
@@ -107,14 +109,14 @@ export class TableLogs {
    * SOURCE_TABLE_VACUUMED, SOURCE_UNREADABLE
    */
   async committed(search: TableSearch): Promise<readonly string[]> {
-    const { source, files, known = [], isPattern, isFollowed } = search;
+    const { source, files, known = [], isFollowed } = search;
     const skipped = new Set<string>();
     const order = new Map<string, number>();
     for (const [table, format] of await this.#tablesOf(search)) {
       const paths = pathsIn(table, files);
       const earlier = pathsIn(table, known);
-      const snapshot = await this.#read(search, table, format, [...paths, ...earlier]);
-      const found = { table, format, snapshot, paths };
+      const found = await this.#find(search, { table, format, paths }, earlier);
+      const { snapshot } = found;
       const about = faultDetails(search, found);
       checkLayout(search, found);
 
@@ -140,9 +142,7 @@ export class TableLogs {
         else skipped.add(table + path);
       }
 
-      // Missing files count only when a job starts, and never for a pattern (4).
-      const needed = search.known || isPattern ? [] : (snapshot.files?.() ?? []);
-      const missing = await goneFiles(search, table, needed);
+      const missing = await missingFiles(search, found);
       if (missing.length > 0) reportMissing(search, found, missing);
       if (snapshot.gap !== undefined && !search.known) {
         const unknown = paths.filter((path) => stateOf(path) === 'absent').length;
@@ -166,18 +166,52 @@ export class TableLogs {
     return tables;
   }
 
+  /** Reads a table's log from its newest checkpoint, and from its beginning only if that is not enough. */
+  async #find(
+    search: TableSearch,
+    selected: Omit<FoundTable, 'snapshot'>,
+    earlier: readonly string[],
+  ): Promise<FoundTable> {
+    const asked = { ...selected, paths: [...selected.paths, ...earlier] };
+    const found = { ...selected, snapshot: await this.#read(search, asked, false) };
+    if (!(await this.#needsHistory(search, found, earlier))) return found;
+    return { ...selected, snapshot: await this.#read(search, asked, true) };
+  }
+
+  /** Only commits give the order of unread files (1), where listed rows have gone (3), and the age of missing files (4). */
+  async #needsHistory(
+    search: TableSearch,
+    found: FoundTable,
+    earlier: readonly string[],
+  ): Promise<boolean> {
+    const { table, snapshot, paths } = found;
+    if (snapshot.skippedTo === undefined) return false;
+    if ((await missingFiles(search, found)).length > 0) return true;
+    if (!search.isFollowed || search.ignoresOrder) return false;
+    const followed = await this.#compactions.preview(
+      table.slice(search.root.length),
+      snapshot,
+      earlier,
+    );
+    const { stateOf, changedCopies } = followed ?? { ...snapshot, changedCopies: [] };
+    return (
+      paths.some((path) => stateOf(path) === snapshot.skippedTo) ||
+      earlier.some((path) => typeof stateOf(path) !== 'number') ||
+      changedCopies.length > 0
+    );
+  }
+
   async #read(
     { open }: TableSearch,
-    table: string,
-    format: TableFormat,
-    paths: readonly string[],
+    { table, format, paths }: Omit<FoundTable, 'snapshot'>,
+    needsHistory: boolean,
   ): Promise<Snapshot> {
     const source = table + format.log;
     const reader = this.#readers.get(source) ?? new format.Reader();
     // A reader that has failed halfway is not used again.
     this.#readers.delete(source);
     try {
-      const snapshot = await reader.read((folder) => open(table + folder), paths);
+      const snapshot = await reader.read((folder) => open(table + folder), paths, needsHistory);
       this.#readers.set(source, reader);
       return snapshot;
     } catch (error) {
@@ -221,6 +255,12 @@ function reportMissing(search: TableSearch, found: FoundTable, missing: readonly
   if (!mayHaveExpired)
     throw fault('SOURCE_TABLE_INCOMPLETE', { ...faultDetails(search, found), file: missing[0] });
   search.note?.(warningOfMissing(search.source, missing));
+}
+
+/** Missing files count only when a job starts, and never for a pattern (4). */
+function missingFiles(search: TableSearch, { table, snapshot }: FoundTable): Promise<string[]> {
+  const needed = search.known || search.isPattern ? [] : (snapshot.files?.() ?? []);
+  return goneFiles(search, table, needed);
 }
 
 /** The `needed` files of a table that are within the source, but do not exist. */

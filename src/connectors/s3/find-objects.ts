@@ -84,7 +84,7 @@ export async function* selectedObjects(
   }
 }
 
-interface Selected extends Pick<TableSearch, 'note'> {
+interface Selected extends Pick<TableSearch, 'note' | 'ignoresOrder'> {
   readonly url: string;
   readonly selection: Selection;
   readonly keys: readonly string[];

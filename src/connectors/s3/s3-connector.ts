@@ -60,6 +60,7 @@ const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
     const selected = { url, selection, keys, known: [], isFollowed: spec.follow };
     const committed = await new ObjectTables(bucket).committed({
       ...selected,
+      ignoresOrder: true,
       note: (text) => context.note(text),
     });
     const skipped = keys.length - committed.length;
