@@ -150,7 +150,7 @@ export function footerMetadata(columns: readonly OutputColumn[]): ParquetWriter[
   const widening = columns.filter(({ canWiden }) => canWiden).map(({ name }) => name);
   if (widening.length > 0) entries.push({ key: WIDENING_KEY, value: JSON.stringify(widening) });
   const large = columns.flatMap(({ name, largeIntegers }) =>
-    largeIntegers ? [[name, largeIntegers]] : [],
+    largeIntegers ? { name, paths: largeIntegers } : [],
   );
   if (large.length > 0) entries.push({ key: LARGE_INTEGERS_KEY, value: JSON.stringify(large) });
   return entries.length > 0 ? entries : undefined;

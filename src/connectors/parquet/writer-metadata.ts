@@ -8,7 +8,7 @@ import { type ArrowLeaf, arrowLeaves } from './arrow-schema.ts';
 
 /** Lists the columns that `canWiden` (`output-schema.ts`), for a later run that appends to the same folder. */
 export const WIDENING_KEY = 'rainstorm:can-widen';
-/** Likewise for `largeIntegers`, as pairs of a column and its paths. */
+/** Likewise for `largeIntegers`, with the `name` and the `paths` of each column. */
 export const LARGE_INTEGERS_KEY = 'rainstorm:large-integers';
 
 /** An index of evenly spaced integers, which pandas stores only here. */
@@ -64,14 +64,15 @@ export function writerMetadata(file: FileMetaData): WriterMetadata {
   });
   const zones = matching(pandas?.columns, zoned);
   const period = z.object({ name: z.string(), numpy_type: z.string().startsWith('period[') });
-  const columnPaths = z.tuple([z.string(), z.array(z.string())]);
+  const columnPaths = z.object({ name: z.string(), paths: z.array(z.string()) });
+  const large = matching(stored(LARGE_INTEGERS_KEY, JSON.parse), columnPaths);
   return {
     leaves: leaves.length === columns ? leaves : [],
     indexes,
     zones: new Map(zones.map(({ name, metadata }) => [name, metadata.timezone])),
     periods: matching(pandas?.columns, period).map(({ name }) => name),
     widening: matching(stored(WIDENING_KEY, JSON.parse), z.string()),
-    largeIntegers: new Map(matching(stored(LARGE_INTEGERS_KEY, JSON.parse), columnPaths)),
+    largeIntegers: new Map(large.map(({ name, paths }) => [name, paths])),
   };
 }
 

@@ -15,7 +15,7 @@ export interface StoredFile {
 export interface PartStore {
   /** What a message calls a part. */
   readonly noun: 'file' | 'object';
-  /** Those whose names start with `PART_PREFIX`. @param isDeep also those in partitions */
+  /** Those whose names start with `PART_PREFIX`, also in partitions. */
   list(): AsyncIterable<StoredFile>;
   /** Why nothing can be stored at `path`, as the end of a sentence; null if something can. */
   pathProblem(path: string): string | null;

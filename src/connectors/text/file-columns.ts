@@ -49,6 +49,9 @@ function warningOfMissing(file: QueriedFile, own: readonly string[]): JobWarning
   return { topic, message: `${name} has no column ${missing}, so its rows have null there` };
 }
 
+/** Delta Lake reserves these names for columns that its files may have beside those of the table. */
+const DELTA_HIDDEN = /^(?:_change_type$|_row-id-col-|_row-commit-version-col-)/;
+
 /** For a Parquet file that was not there at submission. A query that leaves out a known column does not want all. */
 function warningOfSurplus(file: QueriedFile, own: FieldTypes): JobWarning | null {
   const { source, name, queried } = file;
@@ -58,6 +61,7 @@ function warningOfSurplus(file: QueriedFile, own: FieldTypes): JobWarning | null
   const read = new Set(queried.map((column) => column.toLowerCase()));
   const readsAll = known.size > 1 && [...known.keys()].every((column) => read.has(column));
   const surplus = Object.entries(own).flatMap(([column, type]) => {
+    if (DELTA_HIDDEN.test(column)) return [];
     const expected = known.get(column.toLowerCase());
     if (!read.has(column.toLowerCase())) return readsAll && expected === undefined ? [column] : [];
     return newFields(column, parseType(type), parseType(expected ?? 'json'));
