@@ -284,6 +284,8 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
    * which a query infers types.
    */
   peek?(context: CheckedContext<Options, SourceSpec, Checked>, bytes: number): Promise<Uint8Array>;
+  /** The URLs of the Hive partitions that it can skip (`sets/skipped-partitions.ts`). */
+  partitionFolders?(context: CheckedContext<Options, SourceSpec, Checked>): Promise<string[]>;
   /** The columns of its schema in a registry, for a query; null without such a schema. */
   describe?(
     context: CheckedContext<Options, SourceSpec, Checked>,

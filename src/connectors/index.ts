@@ -31,6 +31,7 @@ export {
   guaranteesOf,
   handoverProblem,
   lostRecords,
+  partitionFoldersOf,
   peekAt,
   registeredFields,
   release,
@@ -147,6 +148,7 @@ export { isEmptyLocalSet, listFiles, tableFiles } from './sets/list-files.ts';
 export { storedLogs, storeLogs } from './sets/log-list.ts';
 export { type RepeatingFile, repeatingFiles } from './sets/repeated-rows.ts';
 export { readSeen, type SeenFile, SeenFiles, storeSeen } from './sets/seen-files.ts';
+export { type SkippedFolders, skipFolders, skippableFolders } from './sets/skipped-partitions.ts';
 export { tableColumns, withPartitionColumns } from './sets/table-columns.ts';
 export type { HeldProgress, Sink, SinkAppend } from './sink.ts';
 export { type ContentsFound, type SinkFingerprint, sinkFingerprint } from './sink-contents.ts';

@@ -158,6 +158,7 @@ export {
   savepointFileName,
   scriptsFileName,
   seenFileName,
+  skippedFoldersFileName,
   statesFileName,
   taskWriterName,
   walFileName,
@@ -287,6 +288,7 @@ export {
 } from './positional.ts';
 export { POSITIONAL_FORM } from './positional-form.ts';
 export {
+  type CompiledQuery,
   compiledQuery,
   isMainPart,
   type QueryResults,

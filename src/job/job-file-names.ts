@@ -102,6 +102,11 @@ export function inputsFileName(job: string, source: number): string {
   return `jobs/${job}/inputs-${source}`;
 }
 
+/** The partitions that a connector skips when it first makes that list. */
+export function skippedFoldersFileName(job: string, source: number): string {
+  return `jobs/${job}/skipped-folders-${source}`;
+}
+
 /** The idempotency keys of the HTTP requests that a source has received. */
 export function requestKeysFileName(job: string, source: number): string {
   return `jobs/${job}/request-keys-${source}`;

@@ -144,6 +144,7 @@ export const storedQuery = compiledQuery.omit({ viewPaths: true }).extend({
   views: z.array(storedView).readonly().optional(),
 });
 
+export type CompiledQuery = z.output<typeof compiledQuery>;
 export type SourceTable = z.output<typeof sourceTable>;
 export type QueryResults = z.output<typeof queryResults>;
 export type StoredQuery = z.output<typeof storedQuery>;

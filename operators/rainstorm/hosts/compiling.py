@@ -40,6 +40,7 @@ from .new_tables import NewTable
 from .query_edits import as_next_revision, is_same_edit
 from .schema_edits import converted_binding, has_closed_tables
 from .sink_types import apply_sink_types, keep_sink_types
+from .skipped_partitions import skipped_partitions
 from .source_tables import apply_registered_types
 from .stale_schemas import check_columns
 from .timed_changes import add_order_facts
@@ -76,7 +77,10 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
 
                 refusal['refusedViews'] = refused_paths(graph, error)
             return refusal
-    return compiled_frame(graph, head, bindings, digests)
+    frame = compiled_frame(graph, head, bindings, digests)
+    if skipped := skipped_partitions(graph, bindings, head['sources'], samples):
+        frame['skippedFolders'] = skipped
+    return frame
 
 
 def _bind(

@@ -80,7 +80,7 @@ def apply_registered_types(graph: Graph, node: Query, schemas: Sequence[Schema],
         logical = row_types(facts, 'registered', schema.form)
         if not logical:
             continue
-        readers = _tables_of(graph, origin, sources)
+        readers = tables_reading(graph, origin, sources)
         is_only_reader = readers is not None and len(readers) == 1
         may_convert = is_only_reader and not origin.form.typed
         alternatives = _apply_logical_types(schema, logical, declared_types(node, table, schema), may_convert)
@@ -191,7 +191,7 @@ def _is_valid(node: Query, schemas: Sequence[Schema], plain: PlainTypes) -> bool
     return not (verdict and verdict.error)  # compiling the query with the chosen types reports the error
 
 
-def _tables_of(graph: Graph, source: Node, sources: Facts) -> list[TableInput] | None:
+def tables_reading(graph: Graph, source: Node, sources: Facts) -> list[TableInput] | None:
     """The tables that read a source. None if anything else reads it too, or if their forms differ."""
     if sources.get(graph.names[source], {}).get('isShared'):
         return None
@@ -231,7 +231,7 @@ def source_tables(graph: Graph, node: Query, binding: Binding, sources: Facts) -
         found[name] = {
             'columns': {**used_by_other_tables, **used_here},
             'isChanges': schema.form == CHANGES,
-            'isShared': _tables_of(graph, table.origin, sources) is None,
+            'isShared': tables_reading(graph, table.origin, sources) is None,
         }
         if not is_sqlite:
             found[name]['schemaId'] = schema.schema_id

@@ -76,6 +76,7 @@ from .uses.column_uses import TableUses, Uses, cast_columns, text_uses
 from .uses.query_index import index_of
 
 if TYPE_CHECKING:
+    from .compile.batch_filters import unused_values
     from .compile.views import (
         ShownOperator,
         ShownStore,
@@ -108,6 +109,7 @@ else:
 
 # A new job waits for the compiler, which needs none of these. They explain, edit or run a plan.
 _IMPORTED_ON_USE = {
+    '.compile.batch_filters': ['unused_values'],
     '.compile.views': [
         'ShownOperator',
         'ShownStore',
@@ -293,6 +295,7 @@ __all__ = [
     'uncompiled_views',
     'undeclared_times',
     'unlisted_field',
+    'unused_values',
     'verdict_on',
     'watchable_columns',
     'with_alternative',

@@ -274,6 +274,17 @@ export async function peekAt(
   return limited(bound, host, async (context) => bound.side.peek?.(context, bytes) ?? null);
 }
 
+/** The partitions that the connector of a source can skip. */
+export async function partitionFoldersOf(
+  job: Job,
+  index: number,
+  host: ConnectorHost,
+): Promise<string[]> {
+  const bound = boundSource(job, index);
+  if (bound === null) return [];
+  return limited(bound, host, async (context) => bound.side.partitionFolders?.(context) ?? []);
+}
+
 /**
  * Which records of a source a new job would miss; null if none, or if its connector cannot tell.
  */

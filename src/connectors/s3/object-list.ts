@@ -14,6 +14,7 @@ import type { LoggedColumn } from '../commit-logs/logged-columns.ts';
 import type { CheckedContext } from '../connector.ts';
 import { addToInputList, readInputList } from '../sets/input-list.ts';
 import { inNaturalOrder } from '../sets/list-files.ts';
+import { readSkippedFolders, withSkipped } from '../sets/skipped-partitions.ts';
 import { storedCompactions } from '../sets/stored-compactions.ts';
 import type { SourceOptions } from '../source.ts';
 import type { SetFile } from '../text/text-source.ts';
@@ -123,7 +124,8 @@ export class ObjectList {
       const object = present(found.get(key), 'a committed key was found');
       return { name: this.#bucket.urlOf(key), identity: identityOf(object), etag: object.etag };
     });
-    this.#use(await addToInputList(plan, index, { files, fs }));
+    const skipped = isFirst ? await readSkippedFolders(plan.id, index, fs) : [];
+    this.#use(await addToInputList(plan, index, { files: withSkipped(files, skipped), fs }));
   }
 
   async #committed(keys: readonly string[], isFirst: boolean): Promise<readonly string[]> {

@@ -70,6 +70,7 @@ export class ObjectSource implements Source {
         return { kind: 'waiting' };
       }
     }
+    if (this.#list.files[file].isSeen) return this.#finishObject(first);
     this.#current ??= await this.#open();
     const step = await this.#current.take(records, most);
     if (step.kind === 'records') {
@@ -79,8 +80,7 @@ export class ObjectSource implements Source {
     await this.#current.close();
     this.#current = null;
     this.#bytesBefore += this.#list.files[file].identity.size;
-    this.position = { file: file + 1, records: 0, text: null };
-    return routeLines(this.#task, first, []);
+    return this.#finishObject(first);
   }
 
   /** Every range was read with the object's ETag as a condition. */
@@ -92,11 +92,19 @@ export class ObjectSource implements Source {
     await this.#current?.close();
   }
 
+  /** Moves to the next object that is not skipped. */
+  #finishObject(first: number): Promise<SourceStep> {
+    let file = this.position.file + 1;
+    while (this.#list.files.at(file)?.isSeen) file += 1;
+    this.position = { file, records: 0, text: null };
+    return routeLines(this.#task, first, []);
+  }
+
   async #open(): Promise<TextSource> {
     const { file: number, text: from } = this.position;
     const { files } = this.#list;
     for (const file of files.slice(number, number + OBJECTS_AHEAD)) {
-      if (this.#ahead.has(file.number)) continue;
+      if (file.isSeen || this.#ahead.has(file.number)) continue;
       const input = this.#list.open(file, { isOneOfMany: false });
       input.prefetch();
       this.#ahead.set(file.number, input);
@@ -108,8 +116,9 @@ export class ObjectSource implements Source {
     return source;
   }
 
-  /** The size of the first `count` objects. */
+  /** The size of the first `count` objects, without the skipped ones. */
   #bytesOf(count: number): number {
-    return this.#list.files.slice(0, count).reduce((sum, { identity }) => sum + identity.size, 0);
+    const read = this.#list.files.slice(0, count).filter(({ isSeen }) => !isSeen);
+    return read.reduce((sum, { identity }) => sum + identity.size, 0);
   }
 }

@@ -22,6 +22,7 @@ import { type CheckedSource, ObjectList } from './object-list.ts';
 import { s3Sink } from './object-sink.ts';
 import { ObjectSource } from './object-source.ts';
 import { parseS3Url, type S3SourceOptions, sourceOptions } from './options.ts';
+import { partitionFolders } from './partition-folders.ts';
 import type { S3Object } from './responses.ts';
 
 /** Pages of 1,000 keys that are listed to find out whether a source is short, and the types of its partitions. */
@@ -31,6 +32,7 @@ const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
   options: sourceOptions,
   hasPresentEnd: true,
   lost: lostObjects,
+  partitionFolders,
 
   guarantee({ url }) {
     parseS3Url(url);

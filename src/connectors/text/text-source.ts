@@ -84,7 +84,7 @@ export interface SetFile {
   readonly identity: SourceIdentity;
   /** where reading ends, when that is in front of the end */
   readonly end?: number;
-  /** another run has read all of it */
+  /** another run has read all of it, or a query filters out its partition */
   readonly isSeen?: boolean;
   /** what another run has read of it */
   readonly seen?: Beginning;

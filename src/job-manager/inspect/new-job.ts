@@ -9,7 +9,7 @@
  * The job's `role` says how it relates to an earlier job. A `run` replaces that job, a `version` runs
  * beside it until it has caught up, and a `rerun` repeats it with its stored spec.
  */
-import { makePipedFiles, resolveInputLists } from '../../connectors/index.ts';
+import { makePipedFiles, resolveInputLists, skipFolders } from '../../connectors/index.ts';
 import { fault, present } from '../../core/index.ts';
 import {
   isPipe,
@@ -234,6 +234,9 @@ async function acceptFresh(
     ...listed.notes,
     ...resolved.notes,
   ];
+  // An incremental load remembers only the files that it has read.
+  if (seen === null && resolved.skipped)
+    notes.push(...(await skipFolders({ id, spec: resolved.spec }, resolved.skipped, fs)));
   return { ...(await fitSinks(fs, { id, spec: resolved.spec }, destinations)), notes };
 }
 

@@ -9,6 +9,7 @@ import {
   type ConnectorHost,
   checkUseOfSources,
   notesOnSeparateCommits,
+  type SkippedFolders,
   warningsOfCascades,
   withPartitionColumns,
   withSharedCommits,
@@ -69,6 +70,8 @@ export interface ResolvedJob {
   readonly notes: readonly string[];
   /** Only for `plan --write-schema`. */
   readonly schema?: SchemaDraft;
+  /** The partitions that its queries filter out. */
+  readonly skipped?: SkippedFolders | undefined;
 }
 
 export interface InputAccess {
@@ -93,7 +96,11 @@ export interface Resolving {
 }
 
 /** The spec and the notes so far, and what one pass hands to a later one. */
-type Draft = PlannedJob & { readonly headersOf?: HeadersOf; readonly checked?: JobSpec };
+type Draft = PlannedJob &
+  Pick<ResolvedJob, 'skipped'> & {
+    readonly headersOf?: HeadersOf;
+    readonly checked?: JobSpec;
+  };
 type Change = Partial<Draft> | Promise<Partial<Draft>>;
 type Pass = (job: Draft & Resolving) => Change;
 type Reading = Draft & Resolving & { readonly input: InputAccess };
@@ -130,10 +137,10 @@ const QUERY_PASSES: readonly Pass[] = [
 export async function runPasses(given: Resolving): Promise<ResolvedJob> {
   const resolving = { ...given, job: await withTableClocks(given.job, given.facts, given.clock) };
   const first = { ...resolving, spec: resolving.job.spec, readers: [], notes: [] };
-  const { spec, notes, readers } = await withFilePositions(given.job, () =>
+  const { spec, notes, readers, skipped } = await withFilePositions(given.job, () =>
     runInTurn(PASSES, first),
   );
-  if (given.input === undefined || !draftsSchema(spec)) return { spec, notes };
+  if (given.input === undefined || !draftsSchema(spec)) return { spec, notes, skipped };
   const { streams } = resolving.job;
   return { spec, notes, schema: await draftSchema({ ...given.input, spec, streams, readers }) };
 }
@@ -231,9 +238,9 @@ async function compileQueries(draft: Draft & Resolving): Promise<Partial<Draft>>
     edit,
     ...(input && { sampled: input }),
   };
-  const spec = await withQueries(draft.spec, job, options);
+  const { spec, skipped } = await withQueries(draft.spec, job, options);
   const warnings = (spec.queries ?? []).flatMap(({ plan }) => plan?.warnings ?? []);
-  return { spec, notes: warnings.map((text) => `warning: ${text}`) };
+  return { spec, skipped, notes: warnings.map((text) => `warning: ${text}`) };
 }
 
 function checkWhatIsRead({ spec, input }: Reading): Change {

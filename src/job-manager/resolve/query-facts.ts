@@ -9,12 +9,15 @@
 import {
   boundSource,
   type ConnectorHost,
+  partitionFoldersOf,
   partitionValues,
   peekAt,
   readInputList,
   registeredFields,
+  skippableFolders,
   tableColumns,
 } from '../../connectors/index.ts';
+import { present } from '../../core/index.ts';
 import {
   type FieldTypes,
   isPipe,
@@ -37,6 +40,7 @@ import { type SampledJob, SourceSample } from './source-sample.ts';
 export type QueryInput = Omit<SampledJob, 'spec'> & {
   readonly host: ConnectorHost;
   readonly isPreview?: boolean;
+  readonly continuesJob?: boolean;
 };
 
 type PartitionValue = [name: string, value: string | null];
@@ -134,6 +138,11 @@ export class QueryFacts {
     this.spec = { ...this.spec, sources };
   }
 
+  /** The index of the first source of the table with this name. */
+  sourceOf(name: string): number {
+    return present(this.#tables.get(name), 'the compiler names a table of its script').index;
+  }
+
   /** Describes and samples the source `index`. `isSole` says that no other source feeds the same table. */
   async #tableOf(index: number, isSole: boolean): Promise<Table> {
     const source = this.spec.sources[index];
@@ -146,7 +155,14 @@ export class QueryFacts {
     const schemas = isFolder && source.types ? await this.#mergeSchemas(job, index, files) : [];
     const fileTypes = schemas.map((schema) => Object.entries(schema));
     const logged = await tableColumns(job.spec, index, job.fs);
-    const facts = { ...declaredFacts(this.spec, index), fileTypes, partitionSample, logged };
+    const partitionFolders = await foldersWithValues(job, index, files);
+    const facts = {
+      ...declaredFacts(this.spec, index),
+      fileTypes,
+      partitionSample,
+      partitionFolders,
+      logged,
+    };
     const canPeek = boundSource({ id: '', spec: job.spec }, index)?.side.peek !== undefined;
     if (source.types && !canPeek) return { index, facts, files, samples: [] };
 
@@ -186,6 +202,23 @@ function distinctPartitionValues(pattern: string, files: readonly string[]): Par
     for (const pair of partitionValues(pattern, file)) pairs.set(pair.join('='), pair);
   }
   return [...pairs.values()];
+}
+
+/** The partitions that a new job could skip (`hosts/skipped_partitions.py`). */
+async function foldersWithValues(
+  job: SampledJob & QueryInput,
+  index: number,
+  files: readonly string[],
+): Promise<[folder: string, values: object][]> {
+  const { file, connector, partitions } = job.spec.sources[index];
+  if (partitions === undefined || job.continuesJob || job.isPreview) return [];
+  const folders = connector
+    ? await partitionFoldersOf(job, index, job.host)
+    : skippableFolders(job, index, files);
+  return folders.map((folder) => [
+    folder,
+    Object.fromEntries(partitionValues(file, `${folder}file`)),
+  ]);
 }
 
 export async function filesOf(job: SampledJob, index: number): Promise<string[]> {

@@ -5,9 +5,10 @@
  * sources (`query-facts.ts`). If it reports an `unknown` column, more of the input is searched and it
  * tries again.
  */
-import type { TableFindings } from '../../connectors/index.ts';
+import type { SkippedFolders, TableFindings } from '../../connectors/index.ts';
 import { type Clock, fault } from '../../core/index.ts';
 import {
+  type CompiledQuery,
   type FieldTypes,
   isPipe,
   isQueryJob,
@@ -26,7 +27,7 @@ import {
 } from '../../job/index.ts';
 import { compileQueries } from '../../operator/index.ts';
 import { unsupported } from '../streams/connect-streams.ts';
-import type { DescribedJob } from '../streams/describe-job.ts';
+import type { DescribedJob, InspectedStream } from '../streams/describe-job.ts';
 import { hasQuery } from '../streams/limit-tasks.ts';
 import { wantsTasks } from './partition-queries.ts';
 import { QueryFacts, type QueryInput } from './query-facts.ts';
@@ -60,7 +61,8 @@ export async function withQueries(
   planned: JobSpec,
   { written, streams, commands }: DescribedJob,
   { clock, stored = [], sampled, checked, edit }: CompileOptions,
-): Promise<JobSpec> {
+): Promise<{ readonly spec: JobSpec; readonly skipped: SkippedFolders }> {
+  const skipped = new Map<number, readonly string[]>();
   const queries: StoredQuery[] = [];
   let spec = planned;
   for (const [i, stream] of streams.entries()) {
@@ -107,24 +109,29 @@ export async function withQueries(
       const parameters = { name: spec.name, problem: answer.error, ...late };
       throw refusingViews(fault('GRAPH_UNSUPPORTED', parameters), answer.refusedViews);
     }
+    for (const [name, folders] of Object.entries(answer.skippedFolders ?? {}))
+      skipped.set(facts.sourceOf(name), folders);
     facts.nameFiles(answer.namedFiles);
     spec = withResultTypes(facts.spec, answer.resultTypes);
-    for (const { upserts: found, viewPaths, ...query } of answer.queries) {
-      // `upserts` affects how a topic's records are numbered, so a continued query keeps its first value.
-      const before = kept.find(({ step }) => step === query.step);
-      const upserts = before === undefined ? found : before.upserts;
-      const threads = Math.max(tasks, processes);
-      const views = viewPaths && stream.views?.filter(({ path }) => viewPaths.includes(path));
-      queries.push({
-        ...query,
-        ...(upserts && { upserts }),
-        ...(views && { views }),
-        of: script,
-        threads,
-      });
-    }
+    const owner = { of: script, threads: Math.max(tasks, processes) };
+    queries.push(
+      ...answer.queries.map((query) => ({ ...asStored(query, kept, stream), ...owner })),
+    );
   }
-  return queries.length === 0 ? spec : { ...spec, queries, sqlVersion: SQL_VERSION };
+  if (queries.length > 0) spec = { ...spec, queries, sqlVersion: SQL_VERSION };
+  return { spec, skipped };
+}
+
+function asStored(
+  { upserts: found, viewPaths, ...query }: CompiledQuery,
+  kept: readonly StoredQuery[],
+  stream: InspectedStream,
+): Omit<StoredQuery, 'of' | 'threads'> {
+  // `upserts` affects how a topic's records are numbered, so a continued query keeps its first value.
+  const before = kept.find(({ step }) => step === query.step);
+  const upserts = before === undefined ? found : before.upserts;
+  const views = viewPaths && stream.views?.filter(({ path }) => viewPaths.includes(path));
+  return { ...query, ...(upserts && { upserts }), ...(views && { views }) };
 }
 
 /** Whether the queries must be compiled again with what the check of the sinks has found. */

@@ -213,6 +213,8 @@ export const compiledMessage = z.object({
   refusedViews,
   /** The sources whose records need the field `filename`. */
   namedFiles: z.array(text).default([]),
+  /** By source, the partitions whose rows are all filtered out. */
+  skippedFolders: z.record(text, z.array(text)).optional(),
   /** The column types of the last query's results. */
   resultTypes: z.record(text, text).optional(),
 });

@@ -436,3 +436,14 @@ s3Test('a run without partitions does not write into a partitioned archive', asy
   t.regex((await run(s3.url('by-day/', 'again=append'))).stderr, /are partitioned by day/);
   t.is((await run(s3.url('beside/'))).code, 0);
 });
+
+s3Test('a filter on partition columns skips the other objects', async (t, place) => {
+  const keys = ['y=1/m=1/a', 'y=1/m=2/a', 'y=2/m=1/a', 'y=2/m=2/a', 'y=2/m=2/b'];
+  await s3.put(Object.fromEntries(keys.map((key, n) => [`months/${key}.jsonl`, `{"n":${n}}\n`])));
+  const { stdout, stderr } = await place.run([
+    'sql',
+    `SELECT n FROM '${s3.url('months/')}' WHERE y <> m`,
+  ]);
+  t.is(stdout, '{"n":1}\n{"n":2}\n', stderr);
+  t.regex(stderr, /records in +2\n/);
+});

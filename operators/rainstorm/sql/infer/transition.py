@@ -13,9 +13,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple, Protocol, Union
 
+from ...formats.data_types import format_type, parse_type
 from ..duckdb.errors import SqlError
 from ..meaning import LABELS_REQUEST
 from ..plan import Plan
+from ..read.members import paths_to, with_members
 from ..read.postgres_values import ALL_PLACES, FEWER_PLACES
 from .choose.empty_paths import order_warnings
 from .column_types import Candidate
@@ -23,7 +25,7 @@ from .profiles import BEYOND_MEANING, FIRST_VALUE, NESTED, NUMBER
 from .question import planned_types
 from .running import Choice, RunningTable
 
-_DECIMAL = 'decimal(38,9)'
+_DECIMAL = ('decimal', 38, 9)
 
 
 class Keep(NamedTuple):
@@ -93,7 +95,7 @@ def _wider(table: RunningTable, choice: Choice, plan: Plan, state: Conversions) 
     if not prefers_rebuild and state.can_cast(plan, only_numbers=True) and state.is_lossless(plan):  # (1)
         return Convert(choice.changes)
 
-    decimals = list(map(_as_decimal, choice.changes))
+    decimals = [_with_decimals(change, table.spec.columns.get(change.column, 'null')) for change in choice.changes]
     if decimals == list(choice.changes):
         return None
     exact = table.query.verdict(decimals).plan
@@ -104,8 +106,15 @@ def _wider(table: RunningTable, choice: Choice, plan: Plan, state: Conversions) 
     return Rebuild(decimals) if job.is_followed else None  # it could resume with those
 
 
-def _as_decimal(change: Candidate) -> Candidate:
-    return change._replace(kind=_DECIMAL) if change.kind == 'double' and not change.commas else change
+def _with_decimals(change: Candidate, present: str) -> Candidate:
+    """The change with a decimal for the column, or for each member, that would become a double."""
+    if change.commas or not change.kind:
+        return change
+    wider = parse_type(change.kind)
+    doubles = set(paths_to(wider, 'double')).difference(paths_to(parse_type(present), 'double'))
+    if not doubles:
+        return change
+    return change._replace(kind=format_type(with_members(wider, dict.fromkeys(doubles, _DECIMAL), ())))
 
 
 def _from_nulls(table: RunningTable, choice: Choice, plan: Plan, state: Conversions) -> Action | None:
