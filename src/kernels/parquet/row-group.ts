@@ -43,7 +43,7 @@ export interface RowGroupArgs {
 export interface LeafChunk {
   /** Of the values that are not null. */
   readonly count: number;
-  /** The least and the greatest of them in the plain encoding; none in a nested or JSON column. */
+  /** The least and the greatest of them in the plain encoding; none for JSON, and in a nested column only for integers. */
   readonly bounds: readonly Uint8Array[];
   readonly encoded: LeafPages | null;
 }
@@ -80,9 +80,10 @@ export function encodeRowGroup(args: RowGroupArgs): RowGroup | { readonly kind: 
       ? null
       : shredder.leaves.map((leaf) => {
           const values = new LeafValues(leaf);
-          const hasOrder = leaf.shape === shapes[i] && leaf.shape.kind !== 'json';
+          const { kind } = leaf.shape;
+          const hasBounds = leaf.shape === shapes[i] ? kind !== 'json' : kind === 'integer';
           const encoded = args.encodes ? appendPages(out, leaf, values) : null;
-          return { count: values.count, bounds: hasOrder ? values.bounds() : [], encoded };
+          return { count: values.count, bounds: hasBounds ? values.bounds() : [], encoded };
         }),
   );
   const [{ cells }, hasCharsMax] = [splitter, splitter.chars >= charsMax];
