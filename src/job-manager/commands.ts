@@ -20,7 +20,7 @@ import type {
 } from '../api/index.ts';
 import { tagConnectors } from '../connectors/index.ts';
 import { assert, combinedFault, isFault, randomId } from '../core/index.ts';
-import { checkControlLog } from '../job/index.ts';
+import { checkControlLog, warningsOfFreshness } from '../job/index.ts';
 import { discarded, isResting } from '../leader/index.ts';
 import { confirmLeadership, removeUnused, unlessRefused } from './accept/unless-refused.ts';
 import type { Command, Context } from './decide/command.ts';
@@ -112,12 +112,23 @@ export class Commands {
     const { job } = known.find(name);
     for (const view of [{ job }, ...known.pending(job)])
       await storeFreshness(fs, view.job, freshnessMs);
-    return { job, revision: known.planOf(job).spec.code?.revision ?? 1, notes: [] };
+    const { spec } = known.planOf(job);
+    return {
+      job,
+      revision: spec.code?.revision ?? 1,
+      notes: warningsOfFreshness(spec, freshnessMs),
+    };
   }
 
   async carryOut(command: Command): Promise<Submitted> {
     const facts = await firstFacts(this.#options, command);
-    return this.#act(await this.#decide(command, facts));
+    const done = await this.#act(await this.#decide(command, facts));
+    if (!command.freshnessMs || (done.kind !== 'new' && done.kind !== 'resumed')) return done;
+    const { spec } = this.#options.known.planOf(done.job);
+    return {
+      ...done,
+      notes: [...(done.notes ?? []), ...warningsOfFreshness(spec, command.freshnessMs)],
+    };
   }
 
   /**

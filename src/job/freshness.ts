@@ -8,7 +8,7 @@
  */
 import { fault, isFault } from '../core/index.ts';
 import { jsonLines } from './dead-letter.ts';
-import { FRESHNESS_RULE, parseFreshness } from './duration.ts';
+import { FRESHNESS_RULE, formatFreshness, parseFreshness } from './duration.ts';
 import { sourcesReaching } from './job-graph.ts';
 import type { JobSpec } from './job-spec.ts';
 import { queriesOf } from './queries.ts';
@@ -77,4 +77,18 @@ export function dependsOnArrivalOrder(spec: JobSpec): boolean {
   if (readers.size < 2) return false;
   const lookedUp = lookedUpSources(spec);
   return changing.some((source) => lookedUp.includes(source) || spec.sources[source].splits?.ticks);
+}
+
+/** A warning if a job has been given the freshness `ms`, and cannot use it. */
+export function warningsOfFreshness(spec: JobSpec, ms: number | undefined): string[] {
+  if (!ms || !dependsOnArrivalOrder(spec)) return [];
+  const table = lookedUpSources(spec)
+    .map((source) => spec.sources[source])
+    .find(({ follow, reload }) => follow || reload !== undefined);
+  const cause = table
+    ? `a row that waited would be joined with a later version of ${table.file} in lookup()`
+    : 'with `idle`, a row that waited could become late';
+  return [
+    `warning: the job processes each change at once despite its freshness of ${formatFreshness(ms)}, because ${cause}; the freshness only sets the limit for its lag`,
+  ];
 }

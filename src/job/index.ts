@@ -121,6 +121,7 @@ export {
   namedFreshness,
   queryStagesOf,
   readFreshness,
+  warningsOfFreshness,
 } from './freshness.ts';
 export { isHeldBehindStage } from './held-queries.ts';
 export { type JobCode, nextCode } from './job-code.ts';

@@ -69,7 +69,8 @@ async function changeFreshness(line: CommandLine, io: Io, freshnessMs: number): 
     keepsCode: true,
   } as const;
   const view = await ask(line, io, async (service) => {
-    const { job, revision } = await service.update(request);
+    const { job, revision, notes } = await service.update(request);
+    for (const note of notes) await write(io.stderr, `${visibleLines(note)}\n`);
     return { ...(await service.job(job)), freshnessMs, revision };
   });
   const freshness = formatFreshness(freshnessMs);
