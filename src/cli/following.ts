@@ -191,12 +191,15 @@ export class Following {
    * @throws JOB_FAILED
    */
   async conclude(view: JobView, first: JobView): Promise<void> {
-    const { io, spec } = this.#options;
+    const { io, spec, quiet, commandFor } = this.#options;
     for (const warning of await this.#newWarnings(view)) await this.say(warning);
     if (view.state === 'failed') {
       // A strict job fails after it has processed all input, so its counts are final.
       if (spec.strict && hadOnlyFailed(view) && jobCause(view)?.hasOnlyFailed !== true)
         await this.say(renderSummary(await this.#summary(view, first), io.terminal('stderr')));
+      // A followed job is usually a service, whose log is all that the person on call has.
+      if (!quiet || spec.sources.some(({ follow }) => follow))
+        await this.say(`To see the job in the web UI, run: ${commandFor(['ui'])}`);
       throw fault('JOB_FAILED', { name: view.name, reason: view.reason ?? '' });
     }
     const summary = await this.#summary(view, first);

@@ -5,6 +5,7 @@
  * a long input queue or a backpressured producer. Stage 0 holds the sources.
  */
 
+import { type JobSpec, queriesOf, type StageSpec } from '../job/index.ts';
 import { inputStages, queuedFor, sentTo } from './stage-graph.ts';
 import type { StageView } from './view-types.ts';
 
@@ -31,7 +32,7 @@ export interface Limit {
 /** Null when the job keeps up, is paced, or waits for the disk. */
 export function limitOf(stages: readonly StageView[]): Limit | null {
   for (let stage = stages.length - 1; stage > 0; stage--) {
-    const { time, busiest = 0, sharing, tasks } = stages[stage];
+    const { time, busiest = 0, sharing, tasks, oneTaskReason } = stages[stage];
     if (time === undefined || !hasBacklog(stages, stage)) continue;
     if (time.working < WORKING_MIN && busiest < WORKING_MIN) continue;
     const count = sharing ?? tasks;
@@ -40,10 +41,21 @@ export function limitOf(stages: readonly StageView[]): Limit | null {
       stage,
       isOneTask,
       tasks: count,
-      needed: isOneTask ? null : neededTasks(stages, stage, count),
+      needed: isOneTask || oneTaskReason ? null : neededTasks(stages, stage, count),
     };
   }
   return null;
+}
+
+/** Why a stage runs as one task, however many the job asks for; null if it need not. */
+export function reasonForOneTask(spec: JobSpec, { part, protocol }: StageSpec): string | null {
+  if (protocol === 'none') return 'it writes a sink';
+  if (part === undefined) return null;
+  for (const { partitioning } of queriesOf(spec, { part })) {
+    if ('obstacle' in partitioning) return partitioning.obstacle;
+  }
+  const keepsOrder = part.plan.parallel && (part.mode === 'serial' || part.mode === 'ordered');
+  return keepsOrder ? 'it keeps all records in order' : null;
 }
 
 /** Whether one of the `count` tasks that share the keys works clearly more than the others. */
@@ -123,7 +135,9 @@ export function describeLimit(stages: readonly StageView[]): string | null {
   const limit = limitOf(stages);
   if (limit === null) return null;
   const { isOneTask, tasks, needed } = limit;
-  const { name } = stages[limit.stage];
+  const { name, oneTaskReason } = stages[limit.stage];
+  if (oneTaskReason)
+    return `${name} is the bottleneck; it can use only one task, because ${oneTaskReason}`;
   if (isOneTask)
     return `${name} is the bottleneck: one of its ${tasks} tasks receives the most frequent keys`;
   const more = needed === null ? '' : `; it needs ${needed} tasks to keep up and has ${tasks}`;

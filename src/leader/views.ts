@@ -26,6 +26,7 @@ import { sumCounts, taskCounts } from './counts.ts';
 import { type Gauge, meanShares } from './gauge.ts';
 import type { JobTurn } from './job-turn.ts';
 import { viewLag } from './lag.ts';
+import { reasonForOneTask } from './limit.ts';
 import { missingFieldRemarks } from './missing-fields.ts';
 import { operatorRemarks } from './operator-remarks.ts';
 import { holdersIn, tasksIn } from './rescale.ts';
@@ -162,6 +163,8 @@ function viewStages(state: LeaderState, record: JobRecord, run: JobRun): StageVi
     const gauges = gaugesOf(run, stage, tasks);
     const measured = gauges.flatMap(({ time }) => time ?? []);
     const time = meanShares(measured, shares.sharing ?? measured.length);
+    const oneTaskReason =
+      stage > 0 && reasonForOneTask(run.plan.spec, stageSpecOf(run.plan, stage));
     return {
       stage,
       name,
@@ -175,6 +178,7 @@ function viewStages(state: LeaderState, record: JobRecord, run: JobRun): StageVi
       ...(time === null ? {} : { time, ...viewSpeed(gauges) }),
       ...(stage === 0 ? viewWanted(run, counts) : viewInputs(state, record, run, stage)),
       ...viewPart(run, stage, views),
+      ...(oneTaskReason && { oneTaskReason }),
     };
   });
 }

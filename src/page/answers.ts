@@ -9,6 +9,13 @@ import { sumOfLate } from '../job/index.ts';
 import { describeStaleViews, isResting } from '../leader/index.ts';
 import { backlogOf } from './backlog.ts';
 import { type ClusterFacts, deadOf, type Facts, type JobFacts, lateOf } from './facts.ts';
+import {
+  failureReply,
+  type Reply,
+  suspensionReply,
+  unfinishedReply,
+  unreadInputReply,
+} from './halted-jobs.ts';
 import { trailingText } from './lag-text.ts';
 import type { Answer } from './view.ts';
 import { leaderlessFiles, leaderlessText, livingVoters, majorityOf, votersText } from './voters.ts';
@@ -17,8 +24,6 @@ import { leaderlessFiles, leaderlessText, livingVoters, majorityOf, votersText }
 const RESTARTS_MANY = 100;
 /** The states of a task that is not running yet. */
 const STARTING_STATES = ['waiting', 'assigned', 'ordered', 'starting', 'recovering'];
-
-type Reply = Omit<Answer, 'question'>;
 
 export function answersOf(facts: Facts): Answer[] {
   return [
@@ -31,10 +36,8 @@ export function answersOf(facts: Facts): Answer[] {
 
 /** What is wrong, for the title of the window. */
 export function alarmOf(answers: readonly Answer[]): string {
-  return answers
-    .filter(({ isBad }) => isBad)
-    .map(({ says }) => says)
-    .join(', ');
+  const problems = answers.filter(({ isBad }) => isBad).map(({ says }) => says);
+  return [...new Set(problems)].join(', ');
 }
 
 /** Why the jobs are missing or old, and what to do; empty when they are neither. */
@@ -67,7 +70,13 @@ function ifJobsKnown(facts: Facts, answer: (facts: Facts) => Reply): Reply {
   return { says: 'Unknown', isBad: false, more, about: 'jobs' };
 }
 
-function runningReply({ cluster, jobs, jobsMissing, at }: Facts): Reply {
+/** A cluster that cannot run jobs matters more than one job's failure. */
+function runningReply(facts: Facts): Reply {
+  const reply = nodesReply(facts);
+  return reply.isBad ? reply : (failureReply(facts) ?? reply);
+}
+
+function nodesReply({ cluster, jobs, jobsMissing, at }: Facts): Reply {
   const live = jobs.filter(isLive);
   const more = runningText(live, at);
   if (cluster === null) {
@@ -136,8 +145,14 @@ function goneText(
   return `${death}; its tasks ${isMoving ? 'are being moved' : 'have recovered'}`;
 }
 
-function keepingUpReply({ jobs }: Facts): Reply {
-  const live = jobs.filter(isLive);
+function keepingUpReply(facts: Facts): Reply {
+  const live = facts.jobs.filter(isLive);
+  const problem = delayReply(live) ?? unreadInputReply(facts) ?? suspensionReply(facts);
+  return problem ?? { says: 'Yes', isBad: false, more: progressText(live), about: 'jobs' };
+}
+
+/** Null if the live jobs keep up. */
+function delayReply(live: readonly JobFacts[]): Reply | null {
   for (const { name, job, outages } of live.map(({ view }) => view)) {
     if (outages === undefined) continue;
     const about = { job, tab: 'tasks' } as const;
@@ -152,8 +167,7 @@ function keepingUpReply({ jobs }: Facts): Reply {
     .map((facts) => ({ name: facts.view.name, job: facts.view.job, ...backlogOf(facts) }))
     .filter(({ isBehind }) => isBehind)
     .sort((a, b) => b.behindMs - a.behindMs);
-  if (behind.length === 0)
-    return { says: 'Yes', isBad: false, more: progressText(live), about: 'jobs' };
+  if (behind.length === 0) return null;
   const [{ name, job, behindMs, isGrowing }, ...others] = behind;
   const more = `${roughDuration(behindMs)} behind, ${isGrowing ? 'lag increasing' : 'catching up'}`;
   const says =
@@ -179,13 +193,10 @@ function progressText(live: readonly JobFacts[]): string {
 }
 
 /** Reports the worst of: a failed job, dead letters, a crashing operator, and dropped late records. */
-function processedReply({ jobs }: Facts): Reply {
-  const failed = jobs.find(({ view }) => view.state === 'failed');
-  if (failed !== undefined) {
-    const { name, job, reason } = failed.view;
-    const more = reason?.split('\n', 1)[0] ?? '';
-    return { says: `No, ${name} failed`, isBad: true, more, about: { job, tab: 'tasks' } };
-  }
+function processedReply(facts: Facts): Reply {
+  const { jobs } = facts;
+  const unfinished = unfinishedReply(facts);
+  if (unfinished !== null) return unfinished;
   const late = jobs.flatMap((job) => lateOf(job).map((each) => ({ ...each, view: job.view })));
   const dropped = sumOfLate(late, 'dropped');
   const dead = jobs.filter((job) => deadOf(job) > 0);

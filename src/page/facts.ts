@@ -24,7 +24,7 @@ export interface ClusterFacts {
 }
 
 export interface JobsFacts {
-  /** Those that are shown: first the live ones, as they were submitted, then those that ended last. */
+  /** Those that are shown: first the live ones, as they were submitted, then failed ones and those that ended last. */
   readonly jobs: readonly JobFacts[];
   /** Ended jobs that are not shown. */
   readonly more: number;
@@ -47,6 +47,16 @@ export interface Facts extends JobsFacts {
   /** Bytes that are free on the disk of the only machine; null where that is not known. */
   readonly diskFree: number | null;
   readonly mayStop: boolean;
+}
+
+/** The failed jobs whose name no other job has taken since. */
+export function unresolvedFailures(views: readonly JobView[]): JobView[] {
+  const isReplaced = (failed: JobView): boolean =>
+    views.some(
+      (other) =>
+        other.name === failed.name && other.submittedAt > failed.submittedAt && !other.isPending,
+    );
+  return views.filter((view) => view.state === 'failed' && !isReplaced(view));
 }
 
 /** The dead letters of a job that have not been retried. */

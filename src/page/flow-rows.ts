@@ -82,10 +82,12 @@ function selectedSources(spec: JobFacts['spec'], stage: number): string | null {
 function sinkEnd(writer: StageView, file: string, isLive: boolean): FlowPart[] {
   const out = recordsOut(writer.counts);
   const rate = isLive && writer.speed !== undefined ? outRate(writer) : '';
+  // The counts of an unfinished job end with the process that ran it.
+  const isKnown = isLive || writer.counts.out !== undefined;
   const lines = [`${humanCount(out)} ${out === 1 ? 'result' : 'results'}`];
   return [
     { kind: 'pipe', rate, waiting: '', isFull: false },
-    { kind: 'end', name: endName(file), lines, isBad: false },
+    { kind: 'end', name: endName(file), lines: isKnown ? lines : [], isBad: false },
   ];
 }
 
@@ -115,6 +117,8 @@ function sourceEnd(source: StageView, { spec, backlog, isLive }: SourceFacts): F
     return { kind: 'end', name, lines, isBad: false };
   }
   const isFollowed = spec?.sources.some(({ follow }) => follow) ?? false;
+  // Nothing watches the source of a resting job, so its last figures say nothing about the backlog.
+  if (isFollowed && !isLive) return { kind: 'end', name, lines: ['not being read'], isBad: false };
   let lag = `${shortCount(backlog.tuples)} unread`;
   if (unreadRecords !== undefined) lag = `consumer lag ${shortCount(unreadRecords)}`;
   else if (unreadLog !== undefined) lag = `${humanBytes(unreadLog)} of log unread`;

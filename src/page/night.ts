@@ -144,7 +144,7 @@ type Descriptions = Readonly<
   Record<string, (events: readonly JobEvent[], name: string) => Omit<NightEvent, 'at'>>
 >;
 
-/** What is said of events of a kind that came within a minute. Other kinds are left out. */
+/** What is said of events of a kind that came within a minute. A task's failure is left out, since its job fails too. */
 const described: Descriptions = {
   'job-updated': (_, name) => ({ text: `${name} was updated`, isBad: false }),
   'stage-scaled': ([{ text }]) => ({ text: factsLeftOut(text), isBad: false }),
@@ -152,7 +152,6 @@ const described: Descriptions = {
     text: `${countOf(events, 'task')} of ${name} ${events.length === 1 ? 'was' : 'were'} rescheduled after a node was lost`,
     isBad: false,
   }),
-  'task-failed': ([{ text }]) => ({ text: factsLeftOut(text), isBad: true }),
   'operator-restarted': (events, name) => ({
     text: `${countOf(events, 'operator')} of ${name} ${events.length === 1 ? 'was' : 'were'} restarted`,
     isBad: false,
@@ -208,7 +207,10 @@ export function stateChanges(
   if (!isResting(state)) {
     if (!isLive) add(at, 'was resumed', true);
   } else if (!last.startsWith(how)) add(at, reason === null ? how : `${how}: ${reason}`, false);
-  return changes;
+  const newest = changes.at(-1);
+  if (state !== 'failed' || newest === undefined) return changes;
+  // The job's card has the cause of its present failure.
+  return changes.with(-1, { ...newest, text: `${view.name} failed` });
 }
 
 const happened: Readonly<Record<NodeEvent['kind'], string>> = {

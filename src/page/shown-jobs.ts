@@ -4,7 +4,7 @@ import type { Service } from '../api/index.ts';
 import type { Clock } from '../core/index.ts';
 import type { JobSpec } from '../job/index.ts';
 import { isResting, type JobView, type TaskView } from '../leader/index.ts';
-import { allDeadOf, type JobFacts, type JobsFacts } from './facts.ts';
+import { allDeadOf, type JobFacts, type JobsFacts, unresolvedFailures } from './facts.ts';
 import { retakenOf } from './letters.ts';
 import { ViewPart } from './view-part.ts';
 
@@ -37,12 +37,17 @@ export class ShownJobs {
     const all = await service.jobs();
     const live = all.filter(({ state }) => !isResting(state));
     const rest = all.filter(({ state }) => isResting(state));
-    const newest = rest.toSorted((a, b) => endOf(b) - endOf(a)).slice(0, ENDED_MAX);
-    const shown = [...live.toSorted((a, b) => a.submittedAt - b.submittedAt), ...newest];
+    // Jobs that have ended since must not hide a failure.
+    const failed = unresolvedFailures(all);
+    const rank = (view: JobView): number => Number(!failed.includes(view));
+    const ended = rest
+      .toSorted((a, b) => rank(a) - rank(b) || endOf(b) - endOf(a))
+      .slice(0, ENDED_MAX);
+    const shown = [...live.toSorted((a, b) => a.submittedAt - b.submittedAt), ...ended];
     this.#forget(new Set(shown.map(({ job }) => job)));
     return {
       jobs: await Promise.all(shown.map((view) => this.#factsOf(service, view, isCluster))),
-      more: rest.length - newest.length,
+      more: rest.length - ended.length,
     };
   }
 

@@ -184,7 +184,14 @@ test('dead letters and failed jobs are named', (t) => {
     reason: 'match[0]: no space\nmore',
     endedAt: NOW - MINUTE,
   });
-  t.is(saysOf([failed])[2], '! No, parking failed | match[0]: no space');
+  t.deepEqual(saysOf([failed]).slice(0, 3), [
+    '! No, parking failed | 1 min ago. Fix the cause below, and run it again',
+    '! No, input is not being read | The backlog of parking is not measured until it resumes',
+    '! No, parking failed | Its results are incomplete',
+  ]);
+  t.is(see([failed]).jobs[0].warning, 'match[0]: no space.');
+  t.regex(saysOf([job([], { name: 'other' }), failed])[0], /^! Partly, parking failed/);
+  t.is(see([job([], { submittedAt: NOW }), failed]).alarm, '', 'a later job has its name');
   t.is(see([failed]).jobs[0].state, 'failed 1 min ago');
 });
 
@@ -269,5 +276,17 @@ test('without a leader the page says who is missing, and what the jobs did last'
   t.regex(
     saysOf([], { ...never, cluster: thin })[3],
     /^! Unknown \| 2 of 3 storage nodes are down/,
+  );
+});
+
+test('a suspended job does not keep up, and raises no alarm', (t) => {
+  t.regex(saysOf([job(late, { state: 'suspended' })])[1], /^No, parking is suspended/);
+});
+
+test('more tasks are not advised for a stage that can use only one', (t) => {
+  const query = { ...late[1], tasks: 1, oneTaskReason: 'it has several outputs' };
+  t.is(
+    see([job(late.with(1, query))]).jobs[0].says,
+    'match is the bottleneck; it can use only one task, because it has several outputs.',
   );
 });

@@ -1,8 +1,9 @@
 /** The page as the program serves it, in a browser, while a cluster runs a job and loses a node. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import type { Page } from 'playwright-core';
+import type { JobView } from '../../src/leader/index.ts';
 import { command } from '../cli/helpers.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import { patchedProgram } from '../crash/patched-program.ts';
@@ -141,3 +142,46 @@ testUnless(whyNoBrowser(), 'the page of a run says how it has ended', async (t) 
   t.deepEqual(await accessProblems(page), []);
   t.deepEqual(strange, []);
 });
+
+const SHOP = `CREATE VIEW orders AS FROM 'orders.jsonl' JOIN lookup('prices.csv') USING (product);
+COPY orders TO 'archive/?roll.every=1h' (format 'parquet');
+COPY (SELECT count(*) AS n FROM orders) TO 'count.jsonl';
+`;
+
+testUnless(
+  whyNoBrowser(),
+  'the page shows no lag while an archive waits, and then the failure of its job',
+  async (t) => {
+    t.timeout(600_000);
+    const cwd = tmpDir(t);
+    const order = '{"product":"tea"}\n';
+    writeFileSync(join(cwd, 'orders.jsonl'), order.repeat(7));
+    writeFileSync(join(cwd, 'prices.csv'), 'product,price\ntea,3\n');
+    writeFileSync(join(cwd, 'shop.sql'), SHOP);
+    const browser = await openBrowser(t);
+    const page = await browser.newPage({ viewport: { width: 1440, height: 900 } });
+    const place = { cwd, command: rainstormCommand(), env: {} };
+    const run = ['run', 'shop.sql', '--follow', '--quiet', '--ui', '--freshness', '5s'];
+    const { program } = await openPage(t, page, run, place);
+    await page.getByRole('button', { name: 'Show stages' }).click();
+    await sees(page, '7 results');
+    await sees(page, 'All input so far is processed');
+    t.regex(program.stderr(), /despite its freshness of 5s, because .* prices\.csv in lookup\(\)/);
+    const [job]: JobView[] = JSON.parse((await command(cwd, ['jobs', '--json'])).stdout);
+    t.is(job.stages[1].oneTaskReason, 'it has a lookup join');
+
+    appendFileSync(join(cwd, 'orders.jsonl'), `${'x'.repeat(17 * 2 ** 20)}\n${order}`);
+    t.is((await program.ended).code, 1);
+    t.regex(program.stderr(), /in the web UI, run: rainstorm ui\nrainstorm: the job shop failed/);
+    await page.goto('about:blank');
+    await openPage(t, page, ['ui'], place);
+    await page.getByRole('button', { name: /Is it running\?\s*No, shop failed/ }).waitFor();
+    await sees(page, 'No, input is not being read');
+    await sees(page, /^shop failed\.$/);
+    await page.getByRole('button', { name: 'Show stages' }).click();
+    await sees(page, /^not being read$/);
+    t.is(await page.getByText('0 results').count(), 0);
+    t.is(await page.getByText('is longer than 16 MiB').count(), 1);
+    t.deepEqual(await accessProblems(page), []);
+  },
+);

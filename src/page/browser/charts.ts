@@ -26,6 +26,9 @@ export function ChartsTab({ api, card }: TabProps): ComponentChild {
   return h(
     Fragment,
     {},
+    card.isLive
+      ? null
+      : h('p', { class: 'none soft' }, 'These figures are from when the job last ran.'),
     h(
       'div',
       { class: 'charts' },

@@ -96,8 +96,9 @@ export class ExternalSink implements TaskSink {
     return sink;
   }
 
-  get undeliveredSince(): number | null {
-    return this.#log && this.#backlog.oldestAfter(this.#log.state.delivered);
+  get dueAt(): number | null {
+    const oldest = this.#log && this.#backlog.oldestAfter(this.#log.state.delivered);
+    return oldest === null ? null : oldest + this.#limits.waitMs;
   }
 
   get counts(): TaskSink['counts'] {

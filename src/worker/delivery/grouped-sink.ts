@@ -73,7 +73,7 @@ export class GroupedSink implements TaskSink {
   }
 
   /** Only the lead reports this, because its log has a mark for each commit of the group. */
-  get undeliveredSince(): number | null {
+  get dueAt(): number | null {
     return this.#lead && this.#backlog.oldestAfter(this.#lead.log.state.delivered);
   }
 

@@ -132,7 +132,9 @@ export class SinkProgress {
     const results = this.log.state.results + count;
     const skipped = this.log.state.skipped.filter((number) => number >= results);
     const progress = { delivered: to, results, types, inTransaction, pending: null, skipped };
-    await this.log.write({ ...progress, tookMs: this.driver.batchAgeMs });
+    // The wait for a full batch does not use up the job's freshness.
+    const tookMs = Math.max(0, this.driver.batchAgeMs - limits.waitMs);
+    await this.log.write({ ...progress, tookMs });
     if (to - this.#trimmedTo < TRIM_BYTES) return;
     this.#trimmedTo = to;
     await fs.trim(outputFileName(output), to); // only what was delivered (D5)

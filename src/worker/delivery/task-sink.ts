@@ -12,8 +12,11 @@ const BACKLOG_BYTES = 32 * 1024 * 1024;
 export interface TaskSink {
   /** True while the task must take no input. */
   readonly isBacklogged: boolean;
-  /** The time of the clock since which results have been undelivered; null if none are, or another task knows. */
-  readonly undeliveredSince: number | null;
+  /**
+   * When the oldest undelivered result is or was due; null if there is none, or another task delivers.
+   * A sink may collect results by design, as for `roll.every`, and that wait is no lag.
+   */
+  readonly dueAt: number | null;
   /** Commands look for new warnings when this count changes. */
   warnings: number;
   /** Results that the destination has taken and rejected; only the first task counts them. */

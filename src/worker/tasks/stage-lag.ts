@@ -35,8 +35,8 @@ export class StageLag {
   get current(): TaskLag {
     const now = this.#clock.now();
     this.#unacked.takeAcked();
-    const times = [this.#unflushedSince, this.#unacked.oldest, this.#sink?.undeliveredSince];
-    return { waitingMs: Math.round(now - Math.min(...times.map((time) => time ?? now))) };
+    const times = [this.#unflushedSince, this.#unacked.oldest, this.#sink?.dueAt];
+    return { waitingMs: Math.round(now - Math.min(now, ...times.map((time) => time ?? now))) };
   }
 
   answered(isUnflushed: boolean): void {
