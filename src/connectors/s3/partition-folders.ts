@@ -20,7 +20,8 @@ export async function partitionFolders(context: SourceContext): Promise<string[]
     const listings = mapConcurrent(parents, LISTINGS_AT_ONCE, (prefix: string) =>
       partitionsIn(bucket, prefix),
     );
-    level = (await Array.fromAsync(listings)).flat();
+    level = [];
+    for await (const folders of listings) level = level.concat(folders);
   }
   return level.map((prefix) => bucket.urlOf(prefix));
 }

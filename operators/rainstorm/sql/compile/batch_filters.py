@@ -44,8 +44,9 @@ def unused_values(plan: Plan, spec: Input, names: Sequence[str], rows: Sequence[
         needs = list(_needs(Syntax(database), spec, {n: column(n) for n in numbers}, plan.functions))
         if not needs or not all(needs):
             return []
+        is_needed = ' OR '.join(needs)
         try:
-            unused = database.texts(f'SELECT n::VARCHAR FROM ({table}) WHERE {is_usual} AND ({" OR ".join(needs)}) IS NOT TRUE')
+            unused = database.texts(f'SELECT n::VARCHAR FROM ({table}) WHERE {is_usual} AND ({is_needed}) IS NOT TRUE')
         except DuckError:
             return []  # The filter fails for some value. The job reports that for the rows that have it.
     return sorted(int(position) for (position,) in unused)
@@ -70,7 +71,7 @@ def _source_of(select: Tree) -> Tree:
     return table['subquery']['node'] if is_plain else table
 
 
-def _conditions(rows: Tree, readers: Mapping[int, Tree], known: Known, unknown_calls: Collection[str]) -> Iterator[Tree]:
+def _conditions(rows: Tree, readers: Mapping[int, Tree], known: Known, unknown_calls: set[str]) -> Iterator[Tree]:
     """Follows `rows` upwards while each is handled by itself, and yields the filters on the known columns."""
     while (select := readers.get(id(rows))) and not select['sample']:
         for condition in conjuncts(select['where_clause']):
@@ -87,7 +88,7 @@ def _conditions(rows: Tree, readers: Mapping[int, Tree], known: Known, unknown_c
         rows, known = select, passed
 
 
-def _is_known(expression: Tree, known: Known, unknown_calls: Collection[str]) -> bool:
+def _is_known(expression: Tree, known: Known, unknown_calls: set[str]) -> bool:
     for node in walk(expression):
         is_computed = node.get('class') in _SCALAR_CLASSES and function_name(node) not in unknown_calls
         if 'class' in node and not is_computed and column_index(node) not in known:
@@ -98,4 +99,5 @@ def _is_known(expression: Tree, known: Known, unknown_calls: Collection[str]) ->
 def _combines_rows(select: Tree) -> bool:
     if any(select[clause] for clause in ('modifiers', 'group_expressions', 'having', 'qualify')):
         return True
-    return any(node.get('class') == 'WINDOW' or function_name(node) in AGGREGATES for node in walk(select['select_list']))
+    nodes = walk(select['select_list'])
+    return any(node.get('class') == 'WINDOW' or function_name(node) in AGGREGATES for node in nodes)
