@@ -21,7 +21,7 @@ from ..duckdb.syntax import Syntax, Tree, column, column_index, conjuncts, funct
 from ..duckdb.text import commas, literal
 from ..duckdb.types import to_duck
 from ..plan import Input, Plan
-from .limits import deep_recursion
+from ..script.limits import deep_recursion
 
 # By the N of a column cN, its value as an expression of the batch's known columns.
 Known = Mapping[int, Tree]
