@@ -273,6 +273,14 @@ export {
   type VersionedNode,
 } from './node-version.ts';
 export {
+  foundOutliersFileName,
+  type InheritedOutliers,
+  inheritedOutliersFileName,
+  type OutlierRun,
+  outliersToInherit,
+  readInheritedOutliers,
+} from './outlier-runs.ts';
+export {
   foreignFormat,
   isParquetName,
   namesFiles,

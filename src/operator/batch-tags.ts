@@ -5,6 +5,7 @@
  * A producer is an upstream task, a part is a stage of a Python file, and a split is one file or
  * partition of a source.
  */
+import type { OutlierRun } from '../job/index.ts';
 import type { OffsetRun, RecordLayout, SplitNotice } from '../tuples/index.ts';
 
 /** By part name, how the keys of a keyed part are divided among its tasks. */
@@ -88,7 +89,7 @@ export interface ReportedQuery {
   readonly rows: Readonly<Record<string, number>>;
 }
 
-/** What a process reports about event time and for monitoring. Results never depend on it. */
+/** What a process reports about event time and for monitoring. The job's results never depend on it. */
 export interface InputFeedback {
   /** The producers from which the process wants nothing for now. */
   readonly paused: readonly number[];
@@ -100,6 +101,8 @@ export interface InputFeedback {
   readonly postponed?: boolean | undefined;
   /** A query has changes that it has not flushed. */
   readonly unflushed?: boolean | undefined;
+  /** The times of wrong clocks that it has found, for a rebuild. */
+  readonly outliers?: readonly OutlierRun[] | undefined;
   /** Absent if it has not changed. */
   readonly watermark?: Watermark | undefined;
   /** How many entries its state has; absent if that has not changed. */
@@ -126,6 +129,7 @@ export function mergeFeedback(
     postponed: later.postponed,
     unflushed: later.unflushed,
     newest,
+    outliers: earlier.outliers ? [...earlier.outliers, ...(later.outliers ?? [])] : later.outliers,
     watermark: later.watermark ?? earlier.watermark,
     keys: later.keys ?? earlier.keys,
     queries: later.queries ?? earlier.queries,

@@ -27,6 +27,7 @@ class TimedJob:
 
     def __init__(self, script, has_splits=True, state=(), **opened):
         self.wall = 0
+        self._outliers = {}
         self.results, self.late, self.warnings, self.failed, self.state = [], Counter(), [], [], list(state)
         self._process = process = LocalProcess(script)
         process.has_batch = lambda *_: False
@@ -59,6 +60,11 @@ class TimedJob:
         self._take({'kind': 'end'}, b'')
 
     @property
+    def outliers(self):
+        """What the engine would give to a rebuild."""
+        return {split: list(runs.values()) for split, runs in self._outliers.items()}
+
+    @property
     def _now(self):
         return round((START.timestamp() + self.wall) * 1000)
 
@@ -76,4 +82,6 @@ class TimedJob:
             self.results += [json.loads(line[line.index(b'{') :]) for line in body[:end].splitlines() if b'{' in line]
             self.state += [body[end:]] if body[end:] else []
             self.late.update(answer.get('late', {}))
+            for split, name, run in answer.get('outliers', ()):
+                self._outliers.setdefault(split, {})[name] = run
             self.failed += answer.get('failed', ())

@@ -109,6 +109,7 @@ class Answering(StateFrames):
         self._answered += records
         self._marks = context.texts = 0
         context.late.clear()
+        context.found_outliers.clear()
         counters.clear()
         if not self._is_ending:
             context.store.relieve()
@@ -138,6 +139,7 @@ class Answering(StateFrames):
             'marks': self._marks + blank_rows,
             'failed': self._letters.take(),
             'late': {names[node]: number for node, number in context.late.items()},
+            'outliers': [[*name, run] for name, run in context.found_outliers.items()],
             'counters': dict(counters),
             'texts': context.texts,
             'warnings': take_warnings(),

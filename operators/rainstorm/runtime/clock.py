@@ -20,6 +20,7 @@ A *split* is a file or partition. With `late` at 5, and two splits whose newest 
     WAITING_RECORDS of them, and fails the job if a later file reaches further back.
 11. A split is idle only as of the time at which its own source last checked it. Other inputs tick during its outage.
 12. With `skip_idle`, the output does not wait for a silent split. If all are silent, it follows the newest of them.
+    The first record after that gives the others `skip_idle` to wake too, because a backlog reaches them one by one.
 13. A record from a wrong clock (`wrong_clocks.py`) waits for its time, but is no sign of life and moves no watermark.
 """
 
@@ -36,7 +37,7 @@ from .chunk import ALONE, END, FOREVER, NEVER, SCATTERED, Chunk, chunks_of
 from .context import NO_FILE, UnsupportedError
 from .held import Held
 from .operator import Operator
-from .split_times import ACTIVE_AT, IS_DRAINED, NEWEST, NEWEST_UNORDERED, ORDER, SplitOutliers, newest_in
+from .split_times import IS_DRAINED, NEWEST, NEWEST_UNORDERED, ORDER, SplitOutliers, newest_in
 from .split_tracker import ENDED, SplitTracker
 from .stamps import peak_if_punctual, warn_of_late
 
@@ -112,7 +113,7 @@ class Clock(SplitTracker):
         """Advances the split's watermark, and passes its records on or sorts them in."""
         context = self.context
         events = chunk.events or ()
-        split[ACTIVE_AT] = context.now
+        self._note_activity(split)
         if self.watermark == self.state.task.data.get('forced'):
             self._check_forced(events, newest_in(split))
         is_unordered = context.is_unordered and self.tracked and self.late < END and self.node.time is not ARRIVAL

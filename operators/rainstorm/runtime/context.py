@@ -108,6 +108,8 @@ class Context:
         self.spills_joins = True  # otherwise their records stay in a form that earlier releases can read
         self.counts: dict[Node, list[int]] = {node: [0, 0] for node in graph.nodes}
         self.late: Counter[Node] = Counter()
+        self.inherited_outliers: Mapping[str, Sequence[str]] = {}  # by split, the runs of `outlier_runs.py`
+        self.found_outliers: dict[tuple[str, str], str] = {}  # by split and id, the runs that the host has to report
         self.texts = 0  # results of the job's own output that are strings, and so are written without quotes
         self.inliner: Inliner | None = None
         self.watch: Watch | None = None

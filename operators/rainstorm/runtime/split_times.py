@@ -34,7 +34,15 @@ class SplitOutliers:
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self.wrong_clocks = WrongClocks(clock.context, clock.state, clock.node.step, clock.node.ahead)
+        self.wrong_clocks = WrongClocks(clock.context, clock.state, clock.node.step, clock.node.ahead, self._name_of)
+
+    def _name_of(self, split_id: SplitId) -> str:
+        """An edit may renumber the inputs and the clocks, so a split is known by its file and its time field."""
+        index, split, *route = split_id
+        clock = self._clock
+        file = split or (clock.context.inputs[index].name if index >= 0 else clock.name)
+        time = clock.node.time if isinstance(clock.node.time, str) else clock.name
+        return ' '.join(map(str, (file, time, *route)))
 
     def may_exist(self, split_id: SplitId, highest: int) -> bool:
         clock = self._clock

@@ -176,6 +176,23 @@ class SplitTracker(StatefulOperator):
             if self._checked[index] < before:
                 self._index_marks()
 
+    @property
+    def _is_all_silent(self) -> bool:
+        """Whether no split has had a record for `skip_idle`."""
+        if not self.node.skip_idle or self.context.now is None:
+            return False
+        active_at: int = self.state.task.data.get('active at', NEVER)
+        return self.context.now - active_at >= self.node.skip_idle
+
+    def _note_activity(self, split: list[Any]) -> None:
+        """Call this for records with event times, before they raise the newest time of their split (12)."""
+        now = split[ACTIVE_AT] = self.context.now
+        if self._is_all_silent:
+            self.state.task.put('woke', (now, newest_of_all(self)))
+            self._index_marks()
+        if self.node.skip_idle and now is not None:
+            self.state.task.put('active at', max(now, self.state.task.data.get('active at', NEVER)))
+
     def _mark(self, split_id: SplitId) -> Mark | None:
         """The watermark and order of a split; None if the output does not wait for it."""
         index = split_id[0]
@@ -199,7 +216,8 @@ class SplitTracker(StatefulOperator):
         checked = self._checked.get(index, 0)
         silence = checked - (split[ACTIVE_AT] or 0)
         if skip_idle and silence >= skip_idle:  # (12)
-            return None
+            woke_at, reached = self.state.task.data.get('woke', (NEVER, NEVER))
+            return int(reached) if checked - woke_at < skip_idle else None
         newest: int = split[NEWEST] if self.may_pause_in_snapshot else newest_in(split)
         if self.context.now is not None and self.node.time is ARRIVAL:
             return max(newest, self.context.now)

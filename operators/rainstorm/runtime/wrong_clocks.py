@@ -4,6 +4,7 @@ One record from the year 2099 would otherwise make all later records of its *spl
 
 1. A time is an *outlier* if it is more than `ahead` beyond both the wall clock and the newest time of its split.
 2. The wall clock is the time at which the task received the batch. The engine logs that, so a replay decides alike.
+   A rebuild receives the records later, so it inherits the decisions (`outlier_runs.py`).
 3. A split whose newest time is itself that far beyond the wall clock lies in the future, and has no outliers.
 4. The first time of a split has nothing to be compared with. If it is that far ahead, the second time decides: either
    it confirms the first, which then counts, or it shows that the first was wrong.
@@ -25,11 +26,13 @@ from .._warnings import warn
 from ..formats.timestamps import DAY
 from ..graph.time import AHEAD_MICROSECONDS
 from .chunk import NEVER
+from .outlier_runs import OutlierRuns
 from .stamps import shown_time
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Mapping, Sequence
+    from typing import Any
 
     from ..state.store import StepState
     from .context import Context
@@ -55,9 +58,13 @@ def _are_too_many(strays: Sequence[int], future_times: set[int]) -> bool:
 
 
 class WrongClocks:
-    """`step` names the reader in warnings, and `ahead` is in microseconds, or 0 if unset. `state` is for (4, 6)."""
+    """`step` names the reader in warnings, and `ahead` is in microseconds, or 0 if unset. `state` is for (4, 6).
 
-    def __init__(self, context: Context, state: StepState, step: str, ahead: int) -> None:
+    `name_of` gives a split the name that it also has in a rebuild.
+    """
+
+    def __init__(self, context: Context, state: StepState, step: str, ahead: int, name_of: Callable[[Any], str]) -> None:
+        self._name_of = name_of
         self._context = context
         self._state = state
         self._step = step
@@ -81,7 +88,12 @@ class WrongClocks:
 
     def needs_check(self, split: Hashable, highest: int, newest: int | None) -> bool:
         """Whether `check` has anything to decide in a batch with this `highest` time."""
+        if self._context.inherited_outliers and self._runs(split).next_inherited(newest):
+            return True
         return self._is_too_far(highest, newest, self.limit) or split in self.unconfirmed
+
+    def _runs(self, split: Hashable) -> OutlierRuns:
+        return OutlierRuns(self._context, self._state, self._name_of(split), self._ahead)
 
     def _is_too_far(self, time: int, newest: int | None, limit: int) -> bool:
         if newest is None:
@@ -94,6 +106,8 @@ class WrongClocks:
         limit = self.limit
         first = self.unconfirmed.get(split)
         confirmed = None
+        runs = self._runs(split)
+        has_inherited = runs.has_inherited
         outliers: list[int] = []
         for index, time in enumerate(times):
             if first is not None:  # this is the second time, which decides (4)
@@ -104,12 +118,17 @@ class WrongClocks:
                     outliers.clear()  # only the first time can be among them
                 else:
                     self._report(first)
+                    runs.add(first, None)
                 first = None
-            if self._allows_future and time > limit and newest is None:
+            if has_inherited and runs.repeats(time, newest):
+                self._report(time)
+                outliers.append(index)
+            elif self._allows_future and time > limit and newest is None:
                 first = time
                 outliers.append(index)
             elif self._is_too_far(time, newest, limit):
                 self._report(time)
+                runs.add(time, newest)
                 outliers.append(index)
             elif newest is None or time > newest:
                 newest = time

@@ -38,7 +38,7 @@ import { type OpenedJob, openJob, resolveJob } from '../resolve/resolve-job.ts';
 import { acceptRerun, copyInputs } from '../retry/rerun.ts';
 import { type AcceptedSinks, fitSinks } from '../runs/accept-sinks.ts';
 import { withFirstFiles } from '../runs/consumed-input.ts';
-import { inheritInput, withoutPredecessors } from '../runs/rebuild.ts';
+import { inheritInput, inheritOutliers, withoutPredecessors } from '../runs/rebuild.ts';
 import { storeScripts } from '../runs/script-versions.ts';
 import { openSavepoint, readSavedJob, type SavepointFacts } from '../savepoints/open-savepoint.ts';
 import { Restore } from '../savepoints/restore.ts';
@@ -134,6 +134,7 @@ async function inherit(
   const latest = isVersion ? known.pending(old.id).at(-1) : undefined;
   const plan = latest === undefined ? old : known.planOf(latest.job);
   await inheritInput(fs, id, { plan, rebuilt: role.rebuilt });
+  await inheritOutliers(fs, id, old.id);
   if (needsTypes && !isVersion) return written; // the command brings its own input and environment
   const environment = operators.environmentOf?.(old.id);
   if (environment !== undefined) await operators.runIn?.(id, environment);

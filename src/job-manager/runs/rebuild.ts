@@ -13,6 +13,7 @@ import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   ALL_ROWS,
   INLINE_QUERY,
+  inheritedOutliersFileName,
   isNewTable,
   isPipe,
   isQuery,
@@ -22,6 +23,7 @@ import {
   type JobSink,
   type JobSpec,
   namesTable,
+  outliersToInherit,
   ownsRows,
   pipedEndFileName,
   pipedInputFileName,
@@ -152,6 +154,13 @@ export async function inheritInput(
   await store(fs, pipedInputFileName(id, source), fs.read(pipedInputFileName(plan.id, source)));
   if ((await lengthOf(fs, pipedEndFileName(plan.id, source))) !== null)
     await fs.create(pipedEndFileName(id, source), id);
+}
+
+/** Lets the new job `id` repeat the decisions of the job `earlier` about wrong clocks. */
+export async function inheritOutliers(fs: FileSystem, id: string, earlier: string): Promise<void> {
+  const lines = (await outliersToInherit(fs, earlier)).map((run) => `${JSON.stringify(run)}\n`);
+  if (lines.length > 0)
+    await store(fs, inheritedOutliersFileName(id), [Buffer.from(lines.join(''))]);
 }
 
 async function store(

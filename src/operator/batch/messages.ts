@@ -92,6 +92,7 @@ const results = z.object({
   samples: z.record(text, z.array(text)).optional(),
   /** The time and state of each query, by step. */
   queries: z.record(text, reportedQuery).optional(),
+  outliers: z.array(z.tuple([text, text, text])).optional(),
   /** New warnings for the user, by topic. */
   warnings: z.record(text, text).default({}),
   /** The ranges of the data that hold JSON arrays instead of lines. */

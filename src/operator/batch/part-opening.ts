@@ -5,7 +5,13 @@
  * the whole file, so the frame says which part to run, and what its inputs and sinks are like.
  * `worker/tasks/part-inputs.ts` builds it.
  */
-import type { PlanRequest, SinkFeed, StoredQuery, StoredView } from '../../job/index.ts';
+import type {
+  InheritedOutliers,
+  PlanRequest,
+  SinkFeed,
+  StoredQuery,
+  StoredView,
+} from '../../job/index.ts';
 import type { BatchTags } from '../batch-tags.ts';
 import type { RecordsFormat } from './records.ts';
 
@@ -66,6 +72,8 @@ export interface PartOpening {
   readonly queries?: Readonly<Record<string, Pick<StoredQuery, 'digest' | 'binding' | 'threads'>>>;
   /** The database views that the queries follow. */
   readonly views?: readonly StoredView[];
+  /** The times that the jobs which this one rebuilds have put down to wrong clocks. */
+  readonly outliers?: InheritedOutliers;
   /** Whether a query may have the job rebuilt with wider types. */
   readonly canRebuild?: boolean;
   /** The file's sources that are followed or read a pipe, whichever part reads them. */

@@ -12,7 +12,13 @@
  */
 import { InputNames } from '../../connectors/index.ts';
 import { fault, spareBytes } from '../../core/index.ts';
-import { hasGoneOn, producersOf, stageSpecOf, taskName } from '../../job/index.ts';
+import {
+  foundOutliersFileName,
+  hasGoneOn,
+  producersOf,
+  stageSpecOf,
+  taskName,
+} from '../../job/index.ts';
 import { type Deduplicated, ingest, mergeBlocks, type TupleRoutes } from '../../kernels/index.ts';
 import type {
   BatchAnswer,
@@ -29,6 +35,7 @@ import type {
   StagedDeath,
   StagedOutput,
 } from '../commits/staged-batch.ts';
+import { appendLines } from './append-lines.ts';
 import { BatchLetters } from './batch-letters.ts';
 import { BatchTagger } from './batch-tagger.ts';
 import { type BuiltOutputs, OutputBuilder } from './output-builder.ts';
@@ -180,6 +187,7 @@ export class BatchWork {
     const counted = built.counted ? [...(answer.counted ?? []), ...built.counted] : answer.counted;
     spareBytes.give(answers);
     await this.#storeWarnings(counted);
+    await this.#storeOutliers(answer);
     // In the other forms, a failed input has an answer without output, so it only seems filtered.
     const seeminglyFiltered = dead.length - unanswered.length;
     // A marker has no sequence number, so it does not count as input.
@@ -259,6 +267,13 @@ export class BatchWork {
     const warnings = counted.flatMap(([, , warning]) => warning ?? []);
     const { services, attempt } = this.#context;
     if (warnings.length > 0) await storeWarnings(services.fs, attempt.job, warnings);
+  }
+
+  /** They are stored before their batch commits, so a rebuild misses none. */
+  async #storeOutliers({ feedback }: BatchAnswer): Promise<void> {
+    if (feedback?.outliers === undefined) return;
+    const { services, attempt } = this.#context;
+    await appendLines(services.fs, foundOutliersFileName(attempt.job), feedback.outliers);
   }
 
   /** The dead letters of the failed inputs, in order, followed by those of failures that have no input here. */

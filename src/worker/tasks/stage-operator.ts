@@ -1,6 +1,6 @@
 /** Creates the operator of a stage task; its processes start with `start`. */
 
-import { producersOf, stageOf, stageSpecOf } from '../../job/index.ts';
+import { type InheritedOutliers, producersOf, stageOf, stageSpecOf } from '../../job/index.ts';
 import { formerOpening } from '../../old-formats/index.ts';
 import {
   type Continuation,
@@ -22,6 +22,7 @@ export interface StageOperatorOptions {
   readonly isFresh: boolean;
   /** restores the state of a new process; empty for a stateless operator */
   readonly memory: OperatorRecovery;
+  readonly outliers: InheritedOutliers;
 }
 
 /** A task that gets keys only when its stage scales out starts no processes until then. */
@@ -32,7 +33,10 @@ export function makeStageOperator(context: TaskContext, options: StageOperatorOp
   return hasKeys || !options.isFresh ? operator : new LateOperator(operator);
 }
 
-function makeOperator(context: TaskContext, { command, memory }: StageOperatorOptions): Operator {
+function makeOperator(
+  context: TaskContext,
+  { command, memory, outliers }: StageOperatorOptions,
+): Operator {
   const { plan, attempt, services, diagnostics, log, changed } = context;
   const stage = stageSpecOf(plan, attempt.stage);
   const { processes, deadlineMs, anyOrder } = stage;
@@ -47,7 +51,7 @@ function makeOperator(context: TaskContext, { command, memory }: StageOperatorOp
   );
   return (services.openOperator ?? openOperator)({
     command,
-    opening,
+    opening: opening && Object.keys(outliers).length > 0 ? { ...opening, outliers } : opening,
     ...records,
     ...formerOpening(stage),
     processes,

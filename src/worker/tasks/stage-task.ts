@@ -29,7 +29,12 @@
  *     and a move of its state wait.
  */
 import { type Fault, failpoint } from '../../core/index.ts';
-import { queriesOf, stageSpecOf, type TaskRetries } from '../../job/index.ts';
+import {
+  queriesOf,
+  readInheritedOutliers,
+  stageSpecOf,
+  type TaskRetries,
+} from '../../job/index.ts';
 import type { InputFeedback, Operator, OperatorCommand, Watermark } from '../../operator/index.ts';
 import type { TaskLag } from '../../wire/index.ts';
 import type { Inbox } from '../channels/inbox.ts';
@@ -244,8 +249,10 @@ export class StageTask implements Task {
     const { moves, recovered } = outputs;
     this.isMovable = isMovableScript(command, recovered);
     const inputLog = await openInputLog(this.#context, outputs, command);
+    const hasSteps = stageSpecOf(plan, attempt.stage).part !== undefined;
     const operator: Operator = makeStageOperator(this.#context, {
       command,
+      outliers: hasSteps ? await readInheritedOutliers(services.fs, plan.id) : {},
       isFresh: recovered.isFresh && moves?.hasTaken !== true,
       memory: operatorRecovery(this.#context, {
         outputs,
@@ -264,7 +271,6 @@ export class StageTask implements Task {
       this.#markers = new QueryMarkers(operator, recovered.isFresh && !plan.spec.savepoint);
     const { inbox: opened, slots } = this.#openInputs(outputs);
     inbox = opened;
-    const hasSteps = stageSpecOf(plan, attempt.stage).part !== undefined;
     const snapshotIfDue = () =>
       outputs.states?.progressed({ operator, between: (change) => pipeline?.between(change) });
     pipeline = new Pipeline({

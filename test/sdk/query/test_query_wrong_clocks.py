@@ -165,6 +165,42 @@ class Ahead(Kinds):
         self.check(scenario, CLOCKS[:-1])
 
 
+class Rebuild(Kinds):
+    # The wall clock, and the times that arrive then. 900 comes first from a fast clock, and later follows a gap.
+    ARRIVALS = ((0, [800, 0]), (20, [900, 10, YEAR]), (30, [20, 900]), (900, [900, 30]), (990, [2000, 980]))
+
+    def live(self, start):
+        job = start()
+        for job.wall, times in self.ARRIVALS:
+            job.send('a', *times)
+        return job
+
+    def test_it_repeats_each_decision_in_other_batches_and_across_a_restart(self):
+        def scenario(start):
+            live = self.live(start)
+            times = [time for _, batch in self.ARRIVALS for time in batch]
+            state = ()
+            for batch in (times[:3], times[3:]):
+                job = start(state, outliers=live.outliers)
+                job.wall = DAY
+                job.send('a', *batch)
+                state = job.state
+            for run in (live, job):
+                self.assertEqual((counts(run), sum(run.late.values())), ({0: 3, 780: 1, 900: 3}, 1))
+            self.assertEqual(job.outliers, {})
+
+        self.check(scenario, KINDS, ahead='5min')
+
+    def test_an_edit_that_filters_the_wrong_rows_out_does_not_stop_time(self):
+        def scenario(start):
+            job = start(outliers=self.live(start).outliers)
+            job.wall = DAY
+            job.send('a', 0, 10, 20, *range(900, 910))
+            self.assertEqual(counts(job), {0: 3})
+
+        self.check(scenario, CLOCKS, ahead='5min')
+
+
 class FutureStart(Kinds):
     """Input that begins in the future counts as a simulation, until that would make ordinary rows late."""
 
@@ -311,10 +347,39 @@ class SkipIdle(Kinds):
         job.send('a', 85, 200)
         self.assertEqual(counts(job), {0: 2}, 'a partition that has woken holds the watermark again')
         job.send('b', 90, 200)
+        job.wall += 30  # the empty partition has not woken
+        job.notify()
         self.assertEqual((counts(job), sum(job.late.values())), ({0: 2, 60: 4}, 0))
 
     def test_a_silent_partition_is_ignored_and_the_wall_clock_moves_nothing(self):
         self.check(self.skips_silence, KINDS[:-1], skip_idle='30s')
+
+    def test_after_a_silence_the_first_partition_waits_for_the_others_even_across_a_restart(self):
+        def scenario(start):
+            first = start()
+            first.send('a', 0, opened=['a', 'b', 'empty'])
+            first.send('b', 1)
+            first.wall = 600
+            first.notify(drained=['a', 'b', 'empty'])
+            first.send('a', 10, 200)
+            job = start(first.state)
+            job.wall = 629
+            job.notify()
+            job.send('b', 11, 201)
+            job.send('empty', 12, 202)
+            self.assertEqual((counts(job), sum(job.late.values())), ({0: 5}, 0))
+
+        self.check(scenario, KINDS[:-1], skip_idle='30s')
+
+    def test_time_moves_although_every_row_follows_a_silence(self):
+        def scenario(start):
+            job = start()
+            job.notify(opened=['a', 'empty'], drained=['empty'])
+            for job.wall in (0, 100, 200):
+                job.send('a', job.wall)
+            self.assertEqual(counts(job), {0: 1})
+
+        self.check(scenario, CLOCKS[:-1], skip_idle='30s')
 
     def test_planted_bug_idle_loses_those_rows(self):
         def scenario(start):
@@ -327,8 +392,9 @@ class SkipIdle(Kinds):
         def scenario(start):
             job = start()
             job.send('a', 0, opened=['a', 'b'])
-            job.send('b', 5)
-            job.wall += 40
+            job.wall += 20
+            job.send('a', 5)
+            job.wall += 20
             job.send('a', 75)
             job.send('b', YEAR)
             job.notify(drained=['b'])
@@ -344,6 +410,8 @@ class SkipIdle(Kinds):
             job.wall += 40
             job.notify(drained=['a', 'b'])
             job.send('a', 10, 75)
+            job.wall += 30
+            job.notify()
             self.assertEqual((counts(job), sum(job.late.values())), ({0: 2}, 0))
 
         self.check(scenario, CLOCKS[:-1], skip_idle='30s')

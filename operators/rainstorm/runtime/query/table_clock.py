@@ -25,7 +25,7 @@ from ...sql.api import Split, TypeCheck, find_tables, outline_of, undeclared_tim
 from ..chunk import FOREVER, NEVER, Chunk
 from ..clock import Clock
 from ..context import UnsupportedError
-from ..split_times import ACTIVE_AT, NEWEST, NEWEST_UNORDERED, newest_in
+from ..split_times import NEWEST, NEWEST_UNORDERED, newest_in
 from ..stamps import warn_of_late
 from .marked_records import marked_records
 from .originals import RowError
@@ -167,7 +167,7 @@ class QueryClock(Clock):
             self._give(chunk)
         elif self._awaits_plan:  # (4)
             split_id, split = self._current_split()
-            split[ACTIVE_AT] = self.context.now
+            self._note_activity(split)
             self.count(self.node, count, 0)
             with query.holding(split_id):
                 self._give(chunk)
@@ -198,12 +198,11 @@ class QueryClock(Clock):
         seen = Split(self.late, max(newest_in(split), self.watermark + self.late))
         if self.keeps_late:
             marks = (watermark for watermark, _, _ in filter(None, map(self._mark, self._others(split_id))))
-            seen.ceiling = self.watermark if self._is_blocked() else min(marks, default=FOREVER)
-        if not self._absorb(split_id, split, seen, give):
+            others_may_wake = self._is_all_silent and len(self.splits.data) > 1
+            seen.ceiling = self.watermark if self._is_blocked() or others_may_wake else min(marks, default=FOREVER)
+        if not self._absorb(split_id, split, seen, give, is_activity=True):
             return False
         self.count(self.node, count, count)
-        if seen.has_times:
-            split[ACTIVE_AT] = self.context.now
         self._release()
         return True
 
@@ -219,14 +218,14 @@ class QueryClock(Clock):
                 elif self._mark(other):
                     newest_times.append(NEVER)
             seen.ceiling = min(newest_times, default=FOREVER) - self.late
-        self._absorb(split_id, split, seen, give)
+        self._absorb(split_id, split, seen, give, is_activity=False)
         self.splits.put(split_id, split)
 
     def _others(self, split_id: SplitId) -> set[SplitId]:
         """The other splits, and one for each input, which stands for those that it has yet to announce."""
         return {*self.splits.data, *((index, None) for index in self.tracked)} - {split_id}
 
-    def _absorb(self, split_id: SplitId, split: list[Any], seen: Split, give: Callable[[], bool]) -> bool:
+    def _absorb(self, split_id: SplitId, split: list[Any], seen: Split, give: Callable[[], bool], is_activity: bool) -> bool:
         """Lets the query absorb records under `seen`, and copies the times that it has found there into `split`."""
         assert self._query is not None
         # `seen` may start from the watermark, which must not be stored as a time of this split.
@@ -234,6 +233,8 @@ class QueryClock(Clock):
         with self._query.absorbing(seen, _ClockCheck(self, split_id, seen)):
             if not give():
                 return False
+        if is_activity and seen.has_times:
+            self._note_activity(split)
         if seen.counted != floor and seen.counted is not None:
             split[NEWEST] = seen.counted
             self.changed[split_id] = seen.counted

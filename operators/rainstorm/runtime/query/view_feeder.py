@@ -146,7 +146,9 @@ class ViewFeeder(TypedTables):
 
     def _wrong_clocks(self, side: int) -> WrongClocks:
         """For a table whose watermark the view keeps."""
-        return WrongClocks(self.context, self.state, self.node.label, self.node.tables[side].ahead)
+        table = self.node.tables[side]
+        time = table.clock.time if table.clock else ''
+        return WrongClocks(self.context, self.state, self.node.label, table.ahead, lambda name: f'{name} {time}')
 
     def _batch_failure(self, table: str, blocks: list[bytes], layout: Format, cause: str) -> UnsupportedError:
         """The error for a batch of a followed view's table that has a failing row."""
