@@ -55,6 +55,8 @@ export interface PartStep {
   readonly inputs: readonly string[];
   /** The file consumes the step's late records. */
   readonly handlesLate?: boolean | undefined;
+  /** It is a `timed` step that sorts an archive, and emits that over several commits. */
+  readonly hasHistory?: boolean | undefined;
   /** The user has declared that its function keeps state of its own. */
   readonly stateful?: boolean | undefined;
 }
@@ -96,6 +98,7 @@ export const stagePartSchema = z.strictObject({
         kind: z.string(),
         inputs: names,
         handlesLate: z.boolean().optional(),
+        hasHistory: z.boolean().optional(),
         stateful: z.boolean().optional(),
       }),
     )

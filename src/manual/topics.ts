@@ -21,6 +21,7 @@ export const groups = {
     freshness: 'trade the age of results for processor time',
     'sql-kafka': 'read and write Kafka topics',
     'sql-time': 'windows, deduplication, now() and lookup joins',
+    backfills: 'start a new metric from an archive',
     telemetry: 'wrong clocks, bad values and late readings from devices',
     'column-types': 'see, declare and widen the types of columns',
     'schema-files': 'fix the formats and types of a job that runs unattended',

@@ -29,6 +29,9 @@ class TimedJob:
         self.wall = 0
         self._outliers = {}
         self.results, self.late, self.warnings, self.failed, self.state = [], Counter(), [], [], list(state)
+        self._open(script, has_splits, opened)
+
+    def _open(self, script, has_splits, opened):
         self._process = process = LocalProcess(script)
         process.has_batch = lambda *_: False
         if not has_splits:
@@ -40,7 +43,7 @@ class TimedJob:
         wanted = {'name': part['name'], 'plan': plan, 'outputs': part['outputs']}
         opening = {'part': wanted, 'inputs': [source], 'followed': [name], 'dataFormat': 4, 'state': True}
         process.ask({'kind': 'open', **opening, **opened})
-        for piece in state:
+        for piece in self.state:
             process.ask({'kind': 'restore'}, piece)
         process.worker.finish_restore()
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 import sys
 
 from .._bytecode import kept_bytecode
+from .._dataclass import replace
 from ..graph.nodes import GraphError, Node, Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query, TableClock, TableInput
 from ..graph.query_files import QueryFile
@@ -193,6 +194,10 @@ def query_node(
         with declaring(query, outline.places[reference.name], file):
             inputs.append(table_input(reference))
             _apply_written_options(inputs[-1], reference, outline)
+            history = _history_of(inputs[-1], reference, paths, outline)
+            if history is not None and isinstance(reference.history, str):
+                history.mention = mention_at(query, outline.places[reference.name], file)
+            _add_clock(inputs[-1], reference, history)
     nodes = [table.node for table in inputs] or [node_of(source(_no_table, bounded=True), 'sql()')]
     step = Query(query, inputs, nodes, shared_types, name)
     step.query_file = file
@@ -218,8 +223,8 @@ def _followed_tables(
     """The tables that the option `follow` asks for."""
     if follow is not True:
         return [_table_name(table, references) for table in names_in('follow=', follow or ())]
-    written = {reference.name: reference.source or {} for reference in references}
-    allowed = [table for table in paths if written[table].get('follow', True)]
+    written = {reference.name: reference.source or {} for reference in references if reference.history is not True}
+    allowed = [table for table in paths if table in written and written[table].get('follow', True)]
     growing = [table for table in allowed if may_grow(paths[table])]
     return growing or allowed  # if no source can be followed, the engine says why
 
@@ -239,7 +244,7 @@ def _quoted_source(
 
 
 def _apply_written_options(table: TableInput, reference: Reference, outline: Outline) -> None:
-    """Applies what csv(), source(), lookup(), late() and timed() say about a table."""
+    """Applies what csv(), source(), lookup() and late() say about a table."""
     source_options = reference.source or {}
     apply_csv_options(table, reference.csv or {})
     table.is_looked_up = table.name in outline.looked_up
@@ -249,7 +254,6 @@ def _apply_written_options(table: TableInput, reference: Reference, outline: Out
         raise GraphError('migration of source() applies only to a table in lookup(); move it there')
     _settle_form(table)
     table.has_late_reader = table.name in outline.late_tables
-    _add_clock(table, reference)
 
 
 def _no_table(position: int = 0) -> Iterator[Any]:
@@ -312,7 +316,25 @@ def _settle_form(table: TableInput) -> None:
         origin.queried_as = keyed if table.key and origin.queried_as != 'rows' else 'rows'
 
 
-def _add_clock(table: TableInput, reference: Reference) -> None:
+def _history_of(table: TableInput, reference: Reference, paths: Mapping[str, str], outline: Outline) -> Node | None:
+    """The node that reads the history of timed(), if there is one."""
+    if reference.history is False:
+        return None
+    if not isinstance(table.origin, Source) or table.node.is_timed:
+        remedy = 'call timed(history=) on the stream, and read it without timed() in the query'
+        raise GraphError(f'history of timed() needs a source, and {table.name} comes from a step; {remedy}')
+    if table.form != ROWS or table.key or table.has_lines:
+        found = 'has lines of text' if table.has_lines else 'has rows that change'
+        raise GraphError(f'history of timed() needs rows that are only added, and {table.name} {found}; remove it')
+    if reference.history is True:
+        if table.origin.follow:
+            raise GraphError(f'the history {table.name} is followed, so it would never end; read it without follow')
+        return table.node
+    path = paths.get(reference.history, reference.history)
+    return declare_source(replace(reference, csv=None), path, False, False, outline.column_names)
+
+
+def _add_clock(table: TableInput, reference: Reference, history: Node | None) -> None:
     """The host takes the clock out again if it finds that the source is a single file (`Graph.use_clocks`)."""
     if reference.time is None:
         return
@@ -332,4 +354,6 @@ def _add_clock(table: TableInput, reference: Reference) -> None:
     table.clock.keeps_key_order = table.form != ROWS or bool(table.key and (is_topic or reference.view))
     table.clock.needs_file_order = table.clock.keeps_key_order and not is_topic
     table.clock.handles_late = table.has_late_reader
+    if history is not None:
+        table.clock.set_history(history, reference.history_key)
     table.clock.attach()

@@ -68,6 +68,8 @@ def _source_paths(text: str, outline: Outline, variables: Mapping[str, str]) -> 
             # A lone SELECT has always been able to read a file that has ${NAME} in its name.
             is_strict = not outline.is_plain or table.source is not None
             paths[table.name] = _with_values(table.name, variables, text, outline.places[table.name], is_strict)
+        if isinstance(table.history, str):
+            paths[table.history] = _with_values(table.history, variables, text, outline.places[table.name], True)
     return paths
 
 

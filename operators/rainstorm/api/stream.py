@@ -66,6 +66,8 @@ class Stream(KeyedSteps):
         *,
         skip_idle: Duration | None = None,
         ahead: Duration | None = None,
+        history: Stream | str | PathLike[str] | bool = False,
+        key: str | Sequence[str] = (),
         time_format: str | None = None,
         name: str | None = None,
     ) -> Stream:
@@ -82,6 +84,10 @@ class Stream(KeyedSteps):
                 `idle`, it never moves time by the wall clock.
             ahead: A time that is more than this beyond both the wall clock and the earlier records does not move the
                 watermark, and is reported. The default is a day.
+            history: Earlier records in any order, none of which is late: the path of an archive, or a bounded stream.
+                True reads this stream itself that way.
+            key: The fields that identify a record together with its time. One that is in both the history and this
+                stream counts once.
             time_format: A strptime pattern for `time`, such as '%d/%m/%Y %H:%M'.
             name: The name of the step.
 
@@ -94,10 +100,21 @@ class Stream(KeyedSteps):
             >>> clicks.test({'at': '2026-03-01T10:00:05Z'}, {'at': '2026-03-01T10:00:01Z'})
             [{'at': '2026-03-01T10:00:01Z'}, {'at': '2026-03-01T10:00:05Z'}]
         """
+        fields = names_in('key=', key)
+        if isinstance(history, bool) == bool(fields):
+            usage = "write history='archive/', key='event_id', or history=True if the stream is the archive"
+            raise ValueError(f'timed(): a separate history and key= need each other, to count a record once; {usage}')
 
         def make(before: Node) -> Node:
+            earlier = before
+            if not isinstance(history, bool):
+                from .history import history_node
+
+                earlier = history_node(before, history._node if isinstance(history, Stream) else history)
             lateness = None if time is ARRIVAL else late
             self._head.timed = Timed(before, time, lateness, idle, time_format, name, skip_idle=skip_idle, ahead=ahead)
+            if history:
+                self._head.timed.set_history(earlier, fields)
             return self._head.timed
 
         return self._append(name, make)

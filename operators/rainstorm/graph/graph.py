@@ -64,9 +64,9 @@ class Graph:
         return [(query, side) for query in queries for side, table in enumerate(query.tables) if table.clock]
 
     def use_clocks(self, is_needed: Callable[[Query, int], bool]) -> None:
-        """Keep only the needed clocks, and those with an idle time. A single file is read faster without one."""
+        """Keep only the needed clocks, and those with an idle time or a history. A single file needs none."""
         tables = self.timed_tables()
-        wanted = {(query, side): query.tables[side].has_idle or is_needed(query, side) for query, side in tables}
+        wanted = {(query, side): query.tables[side].needs_clock or is_needed(query, side) for query, side in tables}
         if any(query.tables[side].has_own_clock != is_used for (query, side), is_used in wanted.items()):
             for (query, side), is_used in wanted.items():
                 query.use_clock(side, is_used)
@@ -96,12 +96,15 @@ class Graph:
             if sink.path in paths[:place]:
                 raise sink.error(f'two streams are written to {sink.path}; combine them with rainstorm.union()')
         check_reloads(self)
-        self.check_lookups([source for source in self.sources if source.follow])
+        self.check_followed([source for source in self.sources if source.follow])
 
-    def check_lookups(self, followed: Sequence[Source]) -> None:
+    def check_followed(self, followed: Sequence[Source]) -> None:
+        """Raise GraphError if a step would wait for the end of one of these sources."""
         for node in self.nodes if followed else ():
             if node.kind == 'join' and not node.uses_time and set(followed) & set(self.upstream(node.inputs[0])):
                 raise node.unbounded_error()  # type: ignore[attr-defined]
+            if isinstance(node, Timed) and node.history and set(followed) & set(self.upstream(node.history)):
+                raise node.error(f'the history of {node.step} is followed, so it would never end; read it without follow')
 
     def keep_markers(self) -> None:
         """From now on, pickles and copies keep the identity of the markers in the user's code."""
@@ -151,6 +154,8 @@ class Graph:
 
     def routes(self, timed: Timed) -> list[Route]:
         """The routes whose splits each get a watermark in `timed`. Empty if it has a single watermark."""
+        if timed.history is timed.inputs[0]:
+            return []
         routes = routes_of(timed.inputs[0])
         return routes if self.is_per_file or is_direct(timed, routes, self.consumers) else []
 

@@ -82,8 +82,16 @@ class TableInput:
 
     @property
     def has_idle(self) -> bool:
-        """Whether it needs its clock even for a single file."""
         return self.clock is not None and bool(self.clock.idle)
+
+    @property
+    def has_history(self) -> bool:
+        return self.clock is not None and self.clock.history is not None
+
+    @property
+    def needs_clock(self) -> bool:
+        """Whether it needs its clock even for a single file."""
+        return self.has_idle or self.has_history
 
     @property
     def needs_rows_to_advance(self) -> bool:

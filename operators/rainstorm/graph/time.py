@@ -8,7 +8,7 @@ from .nodes import Node
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
     from typing import Any
 
     from .._loop import Loop
@@ -95,6 +95,25 @@ class Timed(Node):
         self.needs_file_order = False  # its source must read one file after the other
         self.waits_if_short = False  # the watermark stands still until the end of a short input
         self.sorts_if_short = False
+        self.history: Node | None = None  # its last input, if that is in any order (`runtime/history_clock.py`)
+        self.history_key: tuple[str, ...] = ()
+
+    def set_history(self, history: Node, key: Sequence[str]) -> None:
+        """`history` is an earlier node, which becomes a second input, or the stream itself."""
+        if self.time is ARRIVAL:
+            raise ValueError(f'{self.step}: a history has no arrival times; use a field of the records as the time')
+        self.history = history
+        self.history_key = tuple(key)
+        if history is not self.inputs[0]:
+            self.inputs.append(history)
+
+    def signature(self) -> str:
+        if self.history is None:
+            return self.kind
+        return f'a history with the key ({", ".join(self.history_key)})' if self.history_key else 'a history'
+
+    def described(self) -> dict[str, Any]:
+        return {**super().described(), **({'hasHistory': True} if self.history else {})}
 
     @property
     def follows_wall_clock(self) -> bool:
@@ -109,7 +128,7 @@ class Timed(Node):
         return [self.time] if callable(self.time) else []
 
     def columns(self, side: int) -> tuple[str, ...]:
-        return (self.time,) if isinstance(self.time, str) else ()
+        return (self.time, *self.history_key) if isinstance(self.time, str) else self.history_key
 
     def write(self, loop: Loop, is_row: bool) -> None:
         """Add the lines that assign the event time to `t`, in microseconds. The loop must begin with `PROLOGUE`.

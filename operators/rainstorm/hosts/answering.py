@@ -87,7 +87,7 @@ class Answering(StateFrames):
         data, members = self._output()
         members.update(records=records, counts=[context.counts[node] for node in self.graph.steps])
         context.counts = {node: [0, 0] for node in self.graph.nodes}
-        if self.built.queries and self.runner.has_parts:
+        if self.runner.has_parts:
             members['postponed'] = True
         if any(query.has_unflushed for query in self.built.queries):
             members['unflushed'] = True
@@ -113,6 +113,8 @@ class Answering(StateFrames):
         counters.clear()
         if not self._is_ending:
             context.store.relieve()
+            for clock in self.built.histories:
+                clock.history.relieve()
 
     def _add_changelog(self, data: list[bytes], members: Head, has_own_state: bool) -> None:
         store = self.context.store

@@ -9,6 +9,7 @@ from __future__ import annotations
 from ..formats.data_types import parse_type
 from ..graph.nodes import Map, Source
 from ..graph.query import CHANGES, MESSAGES, ROWS, Query, QueryOutput
+from ..graph.time import Timed
 from ..runtime.query.binding import Binding
 from ..runtime.query.chosen_decimals import comma_dialect, decimal_uses
 from ..runtime.query.declarations import declared_types
@@ -113,6 +114,8 @@ def _partitioning(graph: Graph, node: Query, binding: Binding) -> Head:
         return {'obstacle': 'the columns of its tables are unknown until rows arrive'}
     if binding.revision:
         return {'obstacle': 'it has been edited with --from-now'}
+    if any(isinstance(step, Timed) and step.history for step in graph.nodes):
+        return {'obstacle': 'it reads a history'}
     if sum(isinstance(step, Query) for step in graph.nodes) > 1:
         return {'obstacle': 'its file has another query'}
     after_query = {node, *others}

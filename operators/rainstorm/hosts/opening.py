@@ -53,7 +53,7 @@ def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], No
     for source in graph.sources:
         if source in part.nodes and all(given.source is not source for given in inputs):
             raise IncompatibleJobError(graph.names[source], 'the source has been added')
-    graph.check_lookups([sources[name] for name in head.get('followed', ()) if name in sources])
+    graph.check_followed([sources[name] for name in head.get('followed', ()) if name in sources])
     for node in graph.nodes:
         if isinstance(node, Join):
             node.grouping.resume(head.get('pythonApi'), wanted['plan']['parallel'])

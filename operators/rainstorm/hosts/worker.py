@@ -153,7 +153,7 @@ class Worker(Answering):
             may_absorb=bool(builder.queries) and _has_steps_only_after_queries(graph),
             feeds_server=any('postgres' in feed.get('connectors', ()) for feed in head.get('sinks', {}).values()),
         )
-        self.context.commits_parts = store.is_logged and bool(builder.queries)
+        self.context.commits_parts = store.is_logged and bool(builder.queries or builder.histories)
         self._migration = Migration(self.runner)
 
     def _sink(self, context: Context, node: Sink) -> Operator:
@@ -257,7 +257,8 @@ class Worker(Answering):
         index = -1 if is_retry else head.get('input', 0)  # a retried record belongs to no input
         notice = head.get('notice')
         gate = self._await_turn and self._run_ahead(index, head, data, self._await_turn)
-        self.runner.notify(index, notice or {}, False)
+        if not (head.get('restored') and self.built.histories):  # a clock would take it for the start of input 0
+            self.runner.notify(index, notice or {}, False)
         if gate:
             self.runner.open_gate(index, gate)
         elif head.get('retry'):
@@ -297,7 +298,7 @@ class Worker(Answering):
         return gate
 
     def _settle(self, is_whole: bool, is_closing: bool = False, flushes: bool = True) -> None:
-        if self.built.queries:
+        if self.built.queries or self.built.histories:
             with self.pause:  # a flush takes as long as DuckDB needs
                 if flushes:
                     settle(self.runner, self._guard, self.connection.has_batch if is_whole else None, is_closing)

@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from .context import Context
     from .frames import FrameBatches
     from .gate import Gate
+    from .history_clock import HistoryClock
     from .merge import Merge
     from .mirror import Transactions
     from .query.step import QueryOperator
@@ -53,6 +54,7 @@ class Builder(PartEdges):
         self.entries: dict[Node, Entry] = {}
         self.frame_readers: dict[Node | None, FrameBatches] = {}  # by the source whose text they parse
         self.clocks: list[Clock] = []
+        self.histories: list[HistoryClock] = []  # some of the clocks
         self.tables: list[TableVersions] = []
         self.transactions: list[Transactions] = []
         self.queries: list[QueryOperator] = []
@@ -313,14 +315,12 @@ class Builder(PartEdges):
         return [route for clock in clocks for route in self._routes(clock) if node in route.nodes]
 
     def _clock(self, node: Timed) -> Operator:
-        from .clock import Clock
-
-        make = Clock
-        if isinstance(node, TableClock):
-            from .query.table_clock import QueryClock
-
-            make = QueryClock
-        clock = make(self.context, node, self._routes(node))
+        clock: Clock
+        if node.history:
+            clock = _history_clock_type(node)(self.context, node, self._routes(node))
+            self.histories.append(clock)
+        else:
+            clock = _clock_type(node)(self.context, node, self._routes(node))
         self.clocks.append(clock)
         for consumer, _ in self.graph.consumers[node]:
             if isinstance(consumer, Late):
@@ -405,6 +405,26 @@ class Builder(PartEdges):
         self._attach(feeder, feeder.node, [], node, side, node.is_keyed)
         made.upstream = upstream
         feeder.emit(chunk)
+
+
+def _clock_type(node: Timed) -> type[Clock]:
+    if isinstance(node, TableClock):
+        from .query.table_clock import QueryClock
+
+        return QueryClock
+    from .clock import Clock
+
+    return Clock
+
+
+def _history_clock_type(node: Timed) -> type[HistoryClock]:
+    if isinstance(node, TableClock):
+        from .query.history_clock import QueryHistoryClock
+
+        return QueryHistoryClock
+    from .history_clock import HistoryClock
+
+    return HistoryClock
 
 
 def _awaits_watermark(node: Node) -> bool:

@@ -80,6 +80,11 @@ class Clock(SplitTracker):
     def keeps_late(self) -> bool:
         return not self.is_strict
 
+    @property
+    def has_waiting(self) -> bool:
+        """Whether records wait to be sorted."""
+        return bool(self.buffer.size or self._held.times)
+
     def rebuild(self) -> None:
         super().rebuild()
         self.buffer.rebuild()
@@ -130,9 +135,8 @@ class Clock(SplitTracker):
         self.changed[split_id] = split[NEWEST]
         chunk = self._stamp(chunk, newest, is_punctual=peak is not None)
         is_only_split = len(self._ranks) <= 1 and len(self.splits.data) == 1
-        has_waiting = self.buffer.size or self._held.times
         needs_sorting = self.sorts and self.late
-        if is_only_split and not has_waiting and not needs_sorting:
+        if is_only_split and not self.has_waiting and not needs_sorting:
             self._give(chunk)
             self._release()
             return

@@ -27,6 +27,10 @@ class Merge(StatefulOperator):
         self.highest = NEVER  # of the finite watermarks
         self.pausable: Collection[int] = range(sides)
 
+    @property
+    def has_waiting(self) -> bool:
+        return bool(self.buffer.size)
+
     def rebuild(self) -> None:
         super().rebuild()
         self.buffer.rebuild()

@@ -59,6 +59,7 @@ class Runner:
             before = context.graph.upstream(query.node)
             query.clock.earlier = [other for other in builder.queries if other is not query and other.node in before]
             query.clock.sorting = [step for step in builder.sorting if step.node in before]
+            query.histories = [clock for clock in builder.histories if clock.node in before]
             query.clock.windows = [step for step in builder.windows if step.node in before]
         self._groups: list[CommitGroup] = []
         if any('committedBy' in terms for terms in context.transactions.values()):
@@ -302,7 +303,13 @@ class Runner:
         return any(query.is_overdue for query in self.built.queries) or any(group.is_overdue for group in self._groups)
 
     def settle(self, has_batch: Callable[[float], bool] | None = None) -> None:
-        """Let the queries emit their results after a batch; see `QueryOperator.settle`."""
+        """Let the queries emit their results after a batch; see `QueryOperator.settle`. Histories go first."""
+        for clock in self.built.histories:
+            if self.context.commits_parts and any(query.has_parts for query in self.built.queries):
+                break
+            self._prepare(self.context.input)
+            self.context.is_retried = False
+            clock.release_history()
         for query in self.built.queries:
             self._prepare(self.context.input)
             self.context.is_retried = False
@@ -323,7 +330,9 @@ class Runner:
 
     @property
     def has_parts(self) -> bool:
-        return any(query.has_parts for query in self.built.queries)
+        """Whether a large flush or a history needs further commits."""
+        has_portion = any(clock.has_portion for clock in self.built.histories)
+        return has_portion or any(query.has_parts for query in self.built.queries)
 
     def satisfied(self) -> list[int]:
         """The inputs of which no further record can change a result."""
@@ -331,7 +340,10 @@ class Runner:
         return [index for index, producer in enumerate(self.context.inputs) if producer.source in sources]
 
     def close_queries(self) -> None:
-        """No input follows. End the inputs of the queries whose final rows may need several commits."""
+        """No input follows. End the inputs of the histories and queries that may then need several commits."""
+        for clock in self.built.histories:
+            for index in sorted(clock.all_inputs()):
+                self.end_input(index)
         for query in self.built.queries:
             sources = self.context.graph.upstream(query.node) if query.has_final_rows else ()
             for index, producer in enumerate(self.context.inputs):

@@ -80,6 +80,8 @@ def check_steps(graph: Graph) -> None:
     for node in graph.nodes:
         if isinstance(node, Query) and not node.tables:
             raise RefusedError('the query reads no file; run it without --spark')
+        if isinstance(node, Timed) and node.history:
+            raise RefusedError(f'{node.step} has a history, which only the engine sorts; run it without --spark')
         if isinstance(node, Timed) and node.time is ARRIVAL:
             raise RefusedError(f'{node.step} uses the arrival time, which a batch lacks; use a field of the records')
 

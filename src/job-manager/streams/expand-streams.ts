@@ -267,12 +267,20 @@ function hasOutput({ outputs }: PlannedPart, kind: PartOutput['kind'], name: str
   return outputs.some((output) => output.kind === kind && output.name === name);
 }
 
-function detailsOf({ name, kind, inputs = [], handlesLate, stateful }: DescribedStep): PartStep {
+function detailsOf({
+  name,
+  kind,
+  inputs = [],
+  handlesLate,
+  hasHistory,
+  stateful,
+}: DescribedStep): PartStep {
   return {
     name,
     kind,
     inputs,
     ...(handlesLate === true && { handlesLate }),
+    ...(hasHistory === true && { hasHistory }),
     ...(stateful && { stateful }),
   };
 }

@@ -154,6 +154,7 @@ const step = z.object({
   running: z.boolean().optional(),
   /** The file consumes the step's late records, with `late()` or `on_late`. */
   handlesLate: z.boolean().optional(),
+  hasHistory: z.boolean().optional(),
 });
 
 const part = z.object({

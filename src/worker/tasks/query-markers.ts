@@ -1,6 +1,14 @@
 /** The markers that let a query emit what it has postponed (T9 and T10 of `stage-task.ts`). */
+import { type JobPlan, queriesOf, stageSpecOf } from '../../job/index.ts';
 import type { Operator } from '../../operator/index.ts';
 import { CAUGHT_UP, CLOSING, type InboxBatch, RESTORED } from '../channels/input-queue.ts';
+
+/** Whether the stage may postpone results: it has a query, or a `timed` step with a history. */
+export function needsMarkers(plan: JobPlan, stage: number): boolean {
+  const spec = stageSpecOf(plan, stage);
+  const steps = spec.part?.details ?? [];
+  return queriesOf(plan.spec, spec).length > 0 || steps.some(({ hasHistory }) => hasHistory);
+}
 
 export class QueryMarkers {
   readonly #operator: Pick<Operator, 'restarts'>;

@@ -26,15 +26,10 @@
  *     pending handovers and imports (`state-moves.ts`).
  * T9  Each process that restores a query gets a batch, even if no input follows.
  * T10 A query's large flush takes one marker and one commit for each part. Input, the end
- *     and a move of its state wait.
+ *     and a move of its state wait. The same holds for the history of a `timed` step.
  */
 import { type Fault, failpoint } from '../../core/index.ts';
-import {
-  queriesOf,
-  readInheritedOutliers,
-  stageSpecOf,
-  type TaskRetries,
-} from '../../job/index.ts';
+import { readInheritedOutliers, stageSpecOf, type TaskRetries } from '../../job/index.ts';
 import type { InputFeedback, Operator, OperatorCommand, Watermark } from '../../operator/index.ts';
 import type { TaskLag } from '../../wire/index.ts';
 import type { Inbox } from '../channels/inbox.ts';
@@ -53,7 +48,7 @@ import { LateOperator } from './late-operator.ts';
 import { doingOf, type Live } from './live-stage.ts';
 import type { OutputSample } from './output-samples.ts';
 import { Pipeline } from './pipeline.ts';
-import { QueryMarkers } from './query-markers.ts';
+import { needsMarkers, QueryMarkers } from './query-markers.ts';
 import type { QueryMeter } from './query-meter.ts';
 import { StageLag } from './stage-lag.ts';
 import { StageMeter } from './stage-meter.ts';
@@ -84,7 +79,7 @@ export class StageTask implements Task {
   /** The producers from which the operator wants nothing for now. */
   #pausedProducers: readonly number[] = [];
   #external: TaskSink | null = null;
-  /** Null without a query. */
+  /** Null without a query or a history. */
   #markers: QueryMarkers | null = null;
   readonly #catchUp: CatchUp;
   /** Null until the outputs are open, and if the job follows no source. */
@@ -267,7 +262,7 @@ export class StageTask implements Task {
     this.#life.own(() => operator.kill());
     await operator.start();
     moves?.use(operator);
-    if (queriesOf(plan.spec, stageSpecOf(plan, attempt.stage)).length > 0)
+    if (needsMarkers(plan, attempt.stage))
       this.#markers = new QueryMarkers(operator, recovered.isFresh && !plan.spec.savepoint);
     const { inbox: opened, slots } = this.#openInputs(outputs);
     inbox = opened;

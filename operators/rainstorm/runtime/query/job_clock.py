@@ -158,6 +158,6 @@ class JobClock:
         if time is None or not all(query.is_current for query in self.earlier):
             return None
         for step in self.sorting:
-            if step.buffer.size:
+            if step.has_waiting:
                 time = min(time, step.watermark)
         return time

@@ -37,11 +37,12 @@ from .versions import Versions
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Mapping
+    from collections.abc import Callable, Collection, Mapping, Sequence
     from typing import Any
 
     from ...sql.api import RunningTable
     from ..context import Context, Input
+    from ..history_clock import HistoryClock
     from .applied import AppliedResults
     from .edits import Edits
     from .type_changes import TypeChanges
@@ -69,6 +70,7 @@ class QueryOperator(QueryTables):
         names = {origin: self._name_of(origin) for origin in own if origin.source not in context.reloaded}
         self.clock = JobClock(self.state, names, node.reads_clock, context)
         self.backlogs = TableBacklogs(self.state, names)
+        self.histories: Sequence[HistoryClock] = ()  # the clocks before it that have one
         self._pending_since: float | None = None
         self.flushes = 0  # of this process
         self._due_at = 0.0  # when the next flush is due
@@ -178,7 +180,11 @@ class QueryOperator(QueryTables):
     @property
     def _loading(self) -> frozenset[str]:
         """The inputs whose snapshots the first flush waits for."""
-        return frozenset() if 'has flushed' in self.state.task.data else self._snapshots - self._task('loaded')
+        if 'has flushed' in self.state.task.data:
+            return frozenset()
+        if any(clock.is_behind for clock in self.histories):  # a rebuild must not show a part of the history
+            return self._snapshots
+        return self._snapshots - self._task('loaded')
 
     @property
     def has_open_transaction(self) -> bool:

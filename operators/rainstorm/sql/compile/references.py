@@ -23,6 +23,7 @@ from ..script.lookups import tables_by_side
 from ..script.script import read_script
 from .clock_calls import clock_calls
 from .csv_options import SOURCE_USAGE, check_date_formats, csv_arguments, lines_arguments, source_options
+from .history_options import history_options
 from .late_rows import LATE_USAGE, LateView, late_name
 from .timed_views import TimedViews
 
@@ -32,12 +33,14 @@ _WITHOUT_KEYS = ('where_clause', 'having', 'orders')
 _TIMED_USAGE = "write timed('orders.csv', 'time_column', late := '10s', idle := '1m')"
 _VIEW_USAGE = "use a view or CTE, as in WITH e AS (SELECT *, epoch_ms(ms) AS ts FROM 'a.jsonl') FROM timed(e, 'ts')"
 _DURATIONS = ('late', 'idle', 'skip_idle', 'ahead')
-_TIMED_ARGUMENTS = ('source', 'column', *_DURATIONS)
+_TIMED_ARGUMENTS = ('source', 'column', *_DURATIONS, 'history', 'key')
 
 
 @dataclass(frozen=True)
 class Reference:
     """A table that a query names. `time`, `late`, `idle`, `skip_idle` and `ahead` are the arguments of `timed(...)`.
+
+    So are `history` and `history_key`. The history is a path, or True if the table is its own.
 
     If that reads the table through a `view`, `time` is a column of the view.
 
@@ -58,6 +61,8 @@ class Reference:
     skip_idle: str | None = None
     ahead: str | None = None
     late_of: str | None = None
+    history: str | bool = False
+    history_key: tuple[str, ...] = ()
 
 
 def input_name(index: int) -> str:
@@ -212,6 +217,10 @@ class Query:
                 timing[name] = self._duration(name, given[name], table)
         if 'idle' in given and 'skip_idle' in given:
             raise self.error('timed(): skip_idle never moves time by the clock, and idle does. Remove one.', table)
+        try:
+            timing.update(history_options(given))
+        except ValueError as error:
+            raise self.error(str(error), table) from None
         timing['time'] = self._word(given['column'])
         source = given['source']
         if function_name(source) == 'csv':

@@ -208,7 +208,7 @@ class _Decision:
         name = self._edit.outputs[number]
         is_changed = self._is_changed(number)
         has_lost_state = not stores.dropped.isdisjoint(stores.new.upstream(output_store(number)))
-        self._check_lookups(number)
+        self._check_followed(number)
         lateness_notes = self._changes_of_lateness(number)
         if not (is_changed or has_lost_state):
             summary = 'it keeps its state' if lateness_notes else 'it is unchanged'
@@ -295,7 +295,7 @@ class _Decision:
             self._refuse(f'{name} reads no followed source, so the edit would have no effect on it')
         return len(self._obstacles) == earlier_obstacles
 
-    def _check_lookups(self, number: int) -> None:
+    def _check_followed(self, number: int) -> None:
         """Refuses a new store for a table that has ended or is looked up, unless its rows will be sent again."""
         edit = self._edit
         stores = self._stores

@@ -1,0 +1,204 @@
+"""Runs `timed` with a *history*: a bounded input in any order, such as an archive. The other input is the *source*.
+
+1. Records of the history are never late. They wait in a `HistoryBuffer`, and the watermark stands still until the last
+   has arrived. The source is paused meanwhile, but results do not depend on that.
+2. The source alone decides how far time may move, as it would without a history. That is the *goal*.
+3. The history before the goal leaves in time order, one portion with each commit. The watermark follows it, so windows
+   close on the way.
+4. A record of the source replaces those of the history with its time and key. They are still waiting, because the
+   record is not behind the goal. A late record replaces nothing.
+5. Once the goal has passed the history, only records from wrong clocks are left. They then wait like any others, and
+   this is an ordinary clock.
+"""
+
+from __future__ import annotations
+
+from functools import cached_property
+
+from .._warnings import warn
+from ..state.history_buffer import HistoryBuffer
+from .chunk import FOREVER, NEVER, SCATTERED, Chunk
+from .clock import Clock
+from .stamps import shown_time
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Any
+
+    from ..graph.routes import Route
+    from ..graph.time import Timed
+    from .context import Context
+
+PORTION_ENTRIES = 16_384
+# Among records with the same time, those of the history come before those of any split.
+_HISTORY_ORDER = -1
+_SOURCE = 0
+
+
+class HistoryClock(Clock):
+    def __init__(self, context: Context, node: Timed, routes: Sequence[Route]) -> None:
+        super().__init__(context, node, routes)
+        self._history_side = len(node.inputs) - 1
+
+    @cached_property
+    def history(self) -> HistoryBuffer:
+        return HistoryBuffer(self.state)
+
+    def rebuild(self) -> None:
+        super().rebuild()
+        self.history.rebuild()
+        self._siblings = SCATTERED  # a failed record of the history is retried from its step, not from its file
+
+    def _has_ended(self, side: int) -> bool:
+        return side in self.state.task.data.get('ended sides', ())
+
+    @property
+    def _is_loading(self) -> bool:
+        return not self._has_ended(self._history_side)
+
+    @property
+    def has_history(self) -> bool:
+        """Whether any of the history has yet to leave."""
+        return self._is_loading or not self.history.is_empty
+
+    @property
+    def has_waiting(self) -> bool:
+        return self.has_history or super().has_waiting
+
+    @property
+    def _newest_in_history(self) -> int:
+        """Without the times of wrong clocks."""
+        return int(self.state.task.data.get('history until', NEVER))
+
+    def push(self, side: int, chunk: Chunk) -> None:
+        if side != self._history_side or self.context.is_retried:
+            super().push(side, chunk)
+            return
+        times = chunk.events or ()
+        self.count(self.node, len(times), 0)
+        for entry in zip(times, self._new_ranks(chunk), self._keys_of(chunk.values), chunk.values):
+            self.history.add(*entry)
+        limit = self.outliers.wrong_clocks.limit
+        task = self.state.task
+        task.put('history until', max([self._newest_in_history, *(time for time in times if time <= limit)]))
+        task.put('highest in history', max(task.data.get('highest in history', NEVER), *times))
+
+    def _new_ranks(self, chunk: Chunk) -> Sequence[int]:
+        return self.ranks_of(Chunk(chunk.values))
+
+    def _keys_of(self, records: Sequence[Any]) -> list[tuple[str, ...]]:
+        """Keys are compared as text, because an archive may have stored numbers as strings."""
+        names = self.node.history_key
+        return [tuple(_field_text(record, name) for name in names) for record in records]
+
+    def _stamp(self, chunk: Chunk, newest: int, is_punctual: bool) -> Chunk:
+        accepted = super()._stamp(chunk, newest, is_punctual)
+        self._claim(accepted, accepted.times or ())
+        return accepted
+
+    def _take_aside(self, chunk: Chunk, split: list[Any], sorts: bool) -> None:
+        self._claim(chunk, chunk.events or ())
+        super()._take_aside(chunk, split, sorts)
+
+    def _claim(self, chunk: Chunk, times: Sequence[int]) -> None:
+        """Lets records of the source replace their copies in the history (4)."""
+        if not self.has_history:
+            return
+        highest = FOREVER if self._is_loading else self.state.task.data.get('highest in history', NEVER)
+        for time, rank, key in zip(times, self._new_ranks(chunk), self._keys_of(chunk.values)):
+            if time <= highest:
+                self.history.claim(time, rank, key)
+
+    def _stop_waiting(self) -> None:
+        if not self.has_history:
+            super()._stop_waiting()
+
+    def _goal(self) -> int:
+        """The time before which the source can have no further record (2)."""
+        if self._has_ended(_SOURCE):
+            return FOREVER
+        goal, _ = super()._output_mark()
+        is_every_split_skipped = self.node.skip_idle and self.splits.data and self._lowest() is None
+        if is_every_split_skipped and not self._is_blocked():
+            return max(goal, self._newest_in_history - self.late)
+        return goal
+
+    def _output_mark(self) -> tuple[int, int]:
+        if self._is_loading:
+            return self.watermark, _HISTORY_ORDER
+        first = self.history.first_time()
+        if first is None:
+            return super()._output_mark()
+        return max(self.watermark, min(first, self._goal())), _HISTORY_ORDER
+
+    def _due_before(self) -> int:
+        goal = self._goal()
+        has_passed_history = NEVER < self._newest_in_history < goal <= self.outliers.wrong_clocks.limit
+        return FOREVER if has_passed_history else goal  # (5)
+
+    @property
+    def has_portion(self) -> bool:
+        """Whether more of the history may leave now."""
+        first = None if self._is_loading else self.history.first_time()
+        return first is not None and first < self._due_before()
+
+    @property
+    def is_behind(self) -> bool:
+        """Whether the output lacks history for which the source need not be awaited."""
+        return self._is_loading or self.has_portion
+
+    def release_history(self) -> None:
+        """Emits the next portion, or all that is due if the host cannot spread it over several commits (3)."""
+        while self.has_portion:
+            self._release_portion(self._due_before())
+            if self.history.is_empty:
+                self._check_overlap()
+            if self.context.commits_parts:
+                break
+        if self._has_ended(_SOURCE) and not self.has_history and self.watermark < FOREVER:
+            super().advance(_SOURCE, FOREVER)
+
+    def _release_portion(self, before: int) -> None:
+        records = self.history.take(before, PORTION_ENTRIES)
+        self.park()
+        self.context.beats += 1
+        self._merge_in([(time, _HISTORY_ORDER, rank, None, record, None, None) for time, rank, record in records])
+
+    def _merge_in(self, entries: list[tuple[Any, ...]]) -> None:
+        self._flush(entries, *self._output_mark())
+
+    def _check_overlap(self) -> None:
+        if not self.node.history_key or self.history.has_duplicates or self._newest_in_history == NEVER:
+            return
+        step = self.node.step
+        found = f'{step} found no record of its source in the history, which ends at {shown_time(self._newest_in_history)}'
+        effect = 'records between the two may be missing, or counted twice if their times or keys differ'
+        remedy = f'check that they overlap, and that both have {", ".join(self.node.history_key)}'
+        warn(f'history of {step}', f'{found}, so {effect}; {remedy}')
+
+    def advance(self, side: int, watermark: int) -> None:
+        if watermark < FOREVER or self._has_ended(side):
+            return
+        self.state.task.put('ended sides', (*self.state.task.data.get('ended sides', ()), side))
+        self.release_history()
+        self._release()
+
+    def release_until(self, watermark: int) -> None:
+        while (first := self.history.first_time()) is not None and first < watermark:
+            self._release_portion(watermark)
+        super().release_until(watermark)
+
+    def slowest(self) -> set[int]:
+        return self.upstream[self._history_side].slowest() if self._is_loading else super().slowest()
+
+    def ahead(self, limit: int) -> set[int]:
+        if self._is_loading:  # (1)
+            return self.all_inputs() - self.upstream[self._history_side].all_inputs()
+        return super().ahead(limit)
+
+
+def _field_text(record: Any, name: str) -> str:
+    """An absent field equals a null or empty one, because a table cannot tell them apart."""
+    value = record.get(name) if hasattr(record, 'get') else getattr(record, name, None)
+    return '' if value is None else str(value)
