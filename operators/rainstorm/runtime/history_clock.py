@@ -109,6 +109,13 @@ class HistoryClock(Clock):
         for time, rank, key in zip(times, self._new_ranks(chunk), self._keys_of(chunk.values)):
             if time <= highest:
                 self.history.claim(time, rank, key)
+                if '' in key:
+                    self._warn_of_missing(self.node.history_key[key.index('')])
+
+    def _warn_of_missing(self, field: str) -> None:
+        found = f'{self.node.step} has a record without a value for the key {field}'
+        effect = 'it replaces all such records of the history that have its time'
+        warn(f'key of {self.node.step}', f'{found}, so {effect}; choose a key that every record of the source has')
 
     def _stop_waiting(self) -> None:
         if not self.has_history:

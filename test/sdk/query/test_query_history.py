@@ -189,6 +189,10 @@ class History(unittest.TestCase):
         job.send('a', event(3, 100))
         self.assertRegex(self.warn.call_args[0][1], 'no record of its source .* ends at 2026-03-01T10:00:00Z')
 
+    def test_a_missing_key_is_reported(self):
+        HistoryJob(python()).send('a', 0)
+        self.assertIn('without a value for the key id', self.warn.call_args[0][1])
+
     def test_a_stream_can_be_its_own_history_or_that_of_another(self):
         records = [event(2, 100), event(1, 0)]
         self.assertEqual(rainstorm.jsonl().timed('ts', history=True).test(*records), records[::-1])
