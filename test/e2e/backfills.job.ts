@@ -36,6 +36,14 @@ test('an edit adds a Parquet history to a followed query, which resumes', async 
   await job.shows('home|120');
 });
 
+test('a history in CSV is refused beside a source with types', async (t) => {
+  const place = new Place(t);
+  place.write('old.csv', 'id,page,ts\n1,home,2026-03-01T00:00:01Z\n');
+  place.write('clicks.jsonl', click(1));
+  const { stderr } = await place.run(['sql', counting("history := 'old.csv', key := id")]);
+  t.regex(stderr, /the history of clicks.jsonl is CSV/);
+});
+
 test('a Python job emits a history of several portions while its source is silent', async (t) => {
   const place = new Place(t);
   place.write('old.jsonl', clicks(range(0, 40_000).reverse()));

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from os.path import normpath
+
 from .._bytecode import kept_bytecode
 from .._markers import markers
 from .lookups import check_reloads
-from .nodes import Node, Sink, Source, keeps_records
+from .nodes import GraphError, Node, Sink, Source, keeps_records
 from .routes import Route, depends_on_order, is_direct, routes_of
 from .time import Timed
 
@@ -96,7 +98,16 @@ class Graph:
             if sink.path in paths[:place]:
                 raise sink.error(f'two streams are written to {sink.path}; combine them with rainstorm.union()')
         check_reloads(self)
+        self._check_histories()
         self.check_followed([source for source in self.sources if source.follow])
+
+    def _check_histories(self) -> None:
+        written = {_folder(sink.path) for sink in self.sinks if sink.path}
+        histories = [node.history for node in self.nodes if isinstance(node, Timed) and node.history]
+        for node in reachable(histories, lambda each: each.inputs):
+            if isinstance(node, Source) and node.path and _folder(node.path) in written:
+                problem = 'the job would write its history into the same archive again'
+                raise GraphError(f'{problem}; read the history in a separate job')
 
     def check_followed(self, followed: Sequence[Source]) -> None:
         """Raise GraphError if a step would wait for the end of one of these sources."""
@@ -189,6 +200,11 @@ def reachable(first: Iterable[Node], neighbours: Callable[[Node], Iterable[Node]
         found |= new
         pending += new
     return sorted(found, key=lambda node: node.number)
+
+
+def _folder(path: str) -> str:
+    """A path or URL without its options."""
+    return normpath(path.partition('?')[0])
 
 
 def _unique(nodes: Sequence[Node], separator: str) -> dict[Node, str]:

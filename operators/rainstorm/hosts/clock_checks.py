@@ -61,3 +61,13 @@ def check_idle(node: Query, binding: Binding) -> None:
                 "so now() would stop while that source is silent. Give its timed() an idle time, such as idle := '1m'.",
                 table=table.name,
             )
+
+
+def check_histories(graph: Graph, node: Query, sources: Mapping[str, Any]) -> None:
+    """Refuses a history in CSV beside a source with types. Its strings would turn the source's numbers into text."""
+    for table in node.tables:
+        if table.clock is None or not isinstance(history := table.clock.history, Source):
+            continue
+        if 'csv' in sources.get(graph.names[history], {}) and 'csv' not in sources.get(graph.names[table.origin], {}):
+            problem = f'the history of {table.name} is CSV, which lacks the types of that source'
+            raise SqlError(f'{problem}. Copy it to Parquet or JSON Lines, and use the copy.')

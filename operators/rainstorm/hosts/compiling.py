@@ -31,7 +31,7 @@ from ..sql.api import (
     stored_types,
     with_changes,
 )
-from .clock_checks import check_clock, check_idle, check_watermarks
+from .clock_checks import check_clock, check_histories, check_idle, check_watermarks
 from .compiled_frame import compiled_frame
 from .folders import add_filename, warnings_of_missing
 from .loaded_columns import decide_quoted_nulls, quoted_null_warnings
@@ -105,6 +105,7 @@ def _bind(
         if isinstance(table.origin, Query) and (plan := earlier[table.origin].plan):
             schema.follow(plan)
     check_watermarks(node, schemas)
+    check_histories(graph, node, head['sources'])
 
     stored_digest = head.get('digests', {}).get(name)
     if stored and stored_digest == node.digest_with({}, types_of_unguessed(node, stored)):

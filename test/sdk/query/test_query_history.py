@@ -205,6 +205,7 @@ class History(unittest.TestCase):
         for script, message in (
             (timed("'ts', history='old/'"), 'history and key= need each other'),
             (timed("'ts', history=True"), 'is followed, so it would never end'),
+            (timed("'ts', history='./out/', key='id'"), 'into the same archive again'),
             (timed("rainstorm.ARRIVAL, history='old/', key='id'"), 'has no arrival times'),
             (timed("'ts', history=rainstorm.csv('old/'), key='id'"), 'read both in the same way'),
             (sql("FROM timed(t, 'ts', history := 'old/')"), 'needs a key'),
