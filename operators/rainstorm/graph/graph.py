@@ -115,7 +115,8 @@ class Graph:
             if node.kind == 'join' and not node.uses_time and set(followed) & set(self.upstream(node.inputs[0])):
                 raise node.unbounded_error()  # type: ignore[attr-defined]
             if isinstance(node, Timed) and node.history and set(followed) & set(self.upstream(node.history)):
-                raise node.error(f'the history of {node.step} is followed, so it would never end; read it without follow')
+                problem = f'the history of {node.step} is followed, so it would never end'
+                raise node.error(f'{problem}; read it without follow')
 
     def keep_markers(self) -> None:
         """From now on, pickles and copies keep the identity of the markers in the user's code."""

@@ -179,7 +179,8 @@ class HistoryClock(Clock):
         if not self.node.history_key or self.history.has_duplicates or self._newest_in_history == NEVER:
             return
         step = self.node.step
-        found = f'{step} found no record of its source in the history, which ends at {shown_time(self._newest_in_history)}'
+        end = shown_time(self._newest_in_history)
+        found = f'{step} found no record of its source in the history, which ends at {end}'
         effect = 'records between the two may be missing, or counted twice if their times or keys differ'
         remedy = f'check that they overlap, and that both have {", ".join(self.node.history_key)}'
         warn(f'history of {step}', f'{found}, so {effect}; {remedy}')

@@ -37,7 +37,7 @@ def warn_of_late(step: str, time: int, newest: int, clock: Timed | None) -> None
         cause = f'its watermark had reached {shown_time(newest - clock.late)}'
         remedy = 'that does not wait for a silent file or partition, so raise late= or skip_idle='
     if clock is not None and not clock.is_hidden and clock.history is None:
-        remedy += '. To read an archive that is not in time order, pass history=True to timed(), or history := true in SQL'
+        remedy += '. For an archive in any order, pass history=True to timed(), or history := true in SQL'
     dropped = f'{step} dropped a record with the event time {shown_time(time)}'
     warn(f'late records in {step}', f'{dropped}, because {cause}; {remedy}')
 

@@ -63,7 +63,9 @@ class WrongClocks:
     `name_of` gives a split the name that it also has in a rebuild.
     """
 
-    def __init__(self, context: Context, state: StepState, step: str, ahead: int, name_of: Callable[[Any], str]) -> None:
+    def __init__(
+        self, context: Context, state: StepState, step: str, ahead: int, name_of: Callable[[Any], str]
+    ) -> None:
         self._name_of = name_of
         self._context = context
         self._state = state

@@ -21,6 +21,7 @@ EXEMPT = {
     **{f'{step}({option})': CLOCKS for step in ('timed', 'aggregate') for option in ('ahead', 'skip_idle')},
     **dict.fromkeys(('changes', 'jsonl(envelope)', 'Message', 'to(apply)'), SERVER),
     **dict.fromkeys(('Stream.run', 'Stream.test', 'Stream.collect'), 'another way to start the same graph'),
+    **dict.fromkeys(('timed(history)', 'timed(key)'), 'has its own random inputs (test_query_history.py)'),
     'sql': 'has its own random queries, with DuckDB as their model (test_sql_property.py)',
     'submit': 'starts the engine on a file',
     'run(files)': 'names the files of a source without a path',

@@ -225,7 +225,9 @@ class QueryClock(Clock):
         """The other splits, and one for each input, which stands for those that it has yet to announce."""
         return {*self.splits.data, *((index, None) for index in self.tracked)} - {split_id}
 
-    def _absorb(self, split_id: SplitId, split: list[Any], seen: Split, give: Callable[[], bool], is_activity: bool) -> bool:
+    def _absorb(
+        self, split_id: SplitId, split: list[Any], seen: Split, give: Callable[[], bool], is_activity: bool
+    ) -> bool:
         """Lets the query absorb records under `seen`, and copies the times that it has found there into `split`."""
         assert self._query is not None
         # `seen` may start from the watermark, which must not be stored as a time of this split.
