@@ -67,7 +67,7 @@ class Stream(KeyedSteps):
         skip_idle: Duration | None = None,
         ahead: Duration | None = None,
         history: Stream | str | PathLike[str] | bool = False,
-        key: str | Sequence[str] = (),
+        key: str | Sequence[str] | None = None,
         time_format: str | None = None,
         name: str | None = None,
     ) -> Stream:
@@ -100,7 +100,7 @@ class Stream(KeyedSteps):
             >>> clicks.test({'at': '2026-03-01T10:00:05Z'}, {'at': '2026-03-01T10:00:01Z'})
             [{'at': '2026-03-01T10:00:01Z'}, {'at': '2026-03-01T10:00:05Z'}]
         """
-        fields = names_in('key=', key)
+        fields = names_in('key=', key or ())
         if isinstance(history, bool) == bool(fields):
             usage = "write history='archive/', key='event_id', or history=True if the stream is the archive"
             raise ValueError(f'timed(): a separate history and key= need each other, to count a record once; {usage}')
