@@ -53,7 +53,7 @@ from .infer.profile.sample import profile_sample
 from .infer.profile.texts import infer_columns
 from .infer.profile.whole_values import are_maps, as_column
 from .infer.profiles import CAST_COMMA, FILLED, FIRST_VALUE, NESTED, REFUSED, Profiles, having, marked, merge
-from .infer.question import QueryTable, Verdict
+from .infer.question import TYPED, QueryTable, Verdict
 from .infer.running import Abilities, Choice, RunningTable
 from .infer.thresholds import NESTING_MAX, SAMPLE_BYTES
 from .meaning import LABELS_REQUEST, REQUEST, Meaning, json_meanings
@@ -183,6 +183,7 @@ __all__ = [
     'SKIP',
     'SLOTS',
     'TEXT_BYTES',
+    'TYPED',
     'UNDO',
     'Abilities',
     'Absorbed',

@@ -17,7 +17,7 @@ import re
 from ..._patterns import lazy_pattern
 from ...graph.nodes import Sink, keeps_records
 from ...graph.query import CHANGES, OPTIONS, ROWS, Query, QueryOutput
-from ...sql.api import SqlError, outline_of
+from ...sql.api import TYPED, SqlError, outline_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -31,8 +31,6 @@ if TYPE_CHECKING:
     # By the name of a sink, the `path` and options of what it is in the job (`src/job/sink-feeds.ts`).
     SinkFacts = Mapping[str, Sequence[Mapping[str, Any]]]
 
-# Stands for the format of a table, a Parquet file, or a topic with a schema.
-TYPED = 'typed'
 _UNKNOWN = 'unknown'
 _CHANGE_FIELDS = frozenset(('op', 'before', 'after'))
 _TABLE = lazy_pattern(r'(postgres|postgresql|sqlite)[:+]', re.IGNORECASE)

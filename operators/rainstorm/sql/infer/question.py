@@ -13,7 +13,7 @@ from ..uses.column_uses import TableUses
 from .column_types import Candidate, TableTypes
 from .profiles import UNKNOWN, Profile
 
-# The format of an output of which some sink has typed columns.
+# Stands for the format of a table, a Parquet file, or a topic with a schema.
 TYPED = 'typed'
 # Candidates that are tried together, each with the side of its table.
 Picks = tuple[tuple[int, Candidate], ...]
