@@ -235,7 +235,7 @@ async function followOnce(
     following.outputWarnings = () => printing?.warnings() ?? [];
     if (isPrinted) io.closed.addEventListener('abort', () => left.abort(), { once: true });
     const view = await Promise.race([following.watch(first.job, left.signal), broken.promise]);
-    const version = await nextVersion(service, view, io);
+    const version = following.isOutdated(view) ? view : await nextVersion(service, view, io);
     const next = version ?? (resubmit && (await typesToRebuildWith(fs, plan, view)));
     if (next) return next;
     const hasEnded = view.state === 'finished' || view.state === 'stopped';

@@ -11,6 +11,7 @@ import {
   causeLines,
   causeOf,
   type DeadLetterLine,
+  graphRevision,
   inputOf,
   type JobSink,
   type JobSpec,
@@ -99,7 +100,12 @@ export class Following {
     this.#view.hold(isHeld);
   }
 
-  /** Shows the job until it rests or `signal` aborts; returns its last state. */
+  /** Whether an edit has given the job other sources or sinks, so that it must be followed with its new spec. */
+  isOutdated(view: JobView): boolean {
+    return (view.graphRevision ?? 0) > graphRevision(this.#options.spec);
+  }
+
+  /** Shows the job until it rests, is outdated or `signal` aborts; returns its last state. */
   async watch(job: string, signal?: AbortSignal): Promise<JobView> {
     const { service, quiet } = this.#options;
     const sizes = await this.#sourceSizes();
@@ -109,6 +115,7 @@ export class Following {
     try {
       for await (const seen of service.watch(job, signal)) {
         last = seen;
+        if (this.isOutdated(seen)) break;
         if (!isResting(seen.state)) {
           for (const warning of await this.#newWarnings(seen)) this.#view.note(warning);
           if (isEndless) for (const warning of this.#newOutputWarnings()) this.#view.note(warning);

@@ -6,7 +6,7 @@
  * L3  The stream on stdin is stored while the job runs; after Ctrl-C no more of it is read.
  * L4  A query that needs wider types is submitted again, which rebuilds it, and the run continues
  *     with the new job.
- * L5  It also continues with a new version that `rainstorm update` has started.
+ * L5  It also continues with a new version that `rainstorm update` has started, or with other sinks.
  */
 
 import { fstatSync } from 'node:fs';
@@ -195,7 +195,7 @@ export class LocalRun {
     const first = await service.job(job);
     const view = await Promise.race([following.watch(job), broken, this.#readerLeft()]);
     if (view === null) return { kind: 'exit', code: await this.#cancel(service, job) };
-    const next = await nextVersion(service, view, this.#io);
+    const next = following.isOutdated(view) ? view : await nextVersion(service, view, this.#io);
     if (next !== undefined) return { kind: 'new-version', job: next.job };
     const mayRebuild = this.#mayRebuild && !this.#obstacle && !this.#interrupted.signal.aborted;
     const plan = planJob(job, this.#stored);

@@ -407,6 +407,11 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
 
 export interface SinkConnector<Options = unknown, Checked = unknown>
   extends Side<Options, SinkSpec, Checked> {
+  /**
+   * The options that an edit may change: each attempt reads them again, and neither `check` nor a repeated batch
+   * depends on them. An edit of any other is refused.
+   */
+  readonly editableOptions?: readonly string[];
   /** True if it encodes files itself, and so can take `format: parquet`. */
   readonly writesFiles?: boolean;
   /**

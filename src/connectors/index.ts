@@ -50,6 +50,7 @@ export {
   canCatchUp,
   canRebuildFrom,
   canReread,
+  connectorOf,
   isExternal,
   knowsLosses,
   needOfHistory,

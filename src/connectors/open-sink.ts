@@ -8,6 +8,8 @@ export interface SinkOptions {
   readonly plan: Pick<JobPlan, 'id' | 'spec'>;
   readonly attempt: Attempt;
   readonly fs: Pick<FileSystem, 'openWriter'>;
+  /** The stage whose sink it is. Default: that of the attempt. */
+  readonly stage?: number;
 }
 
 /**
@@ -15,8 +17,8 @@ export interface SinkOptions {
  * is a local one, which `job-manager/results` writes from it.
  * @throws FENCED, FILE_REMADE when the file of that name belongs to another job
  */
-export async function openSink({ plan, attempt, fs }: SinkOptions): Promise<Sink> {
-  const output = sinkAt(plan, attempt.stage);
+export async function openSink({ plan, attempt, fs, stage }: SinkOptions): Promise<Sink> {
+  const output = sinkAt(plan, stage ?? attempt.stage);
   const options = { create: true, creation: creationOf(output) };
   const name = destinationFileName(output);
   return new HydfsSink(await fs.openWriter(name, taskWriterName(attempt), attempt.epoch, options));

@@ -145,7 +145,17 @@ export const commandSchema = z.discriminatedUnion('kind', [
     at,
   }),
   /** Starts the next attempt of a task on `node`. */
-  z.strictObject({ kind: z.literal('assign'), term, job: id, stage, index, node: id, at }),
+  z.strictObject({
+    kind: z.literal('assign'),
+    term,
+    job: id,
+    stage,
+    index,
+    node: id,
+    /** The task continues the work of another, whose attempts up to this epoch it must fence. */
+    above: uint.optional(),
+    at,
+  }),
   z.strictObject({
     kind: z.literal('task-done'),
     term,
@@ -188,7 +198,7 @@ export const commandSchema = z.discriminatedUnion('kind', [
     stages: z.array(stage).min(1),
     at,
   }),
-  /** Replaces the spec of a job with one that has the same stages and tasks. */
+  /** Replaces the spec of a job with one that has all of its stages and tasks. */
   z.strictObject({
     kind: z.literal('job-update'),
     term,

@@ -7,7 +7,7 @@
  *    Times come inside the commands.
  * 2. A state is never changed in place, so any reference to one is a consistent snapshot.
  * 3. A command of a term below the newest seen is refused: a deposed leader decides nothing.
- * 4. A task's epoch grows by one at each `assign` (see also 10 and 11), and never falls. Only this
+ * 4. A task's epoch grows at each `assign` (see also 10 and 11), and never falls. Only this
  *    file assigns epochs.
  * 5. Live jobs have distinct names, except for a job and the new version that `replaces` it. The id
  *    of a job in the state cannot be used again.
@@ -335,7 +335,7 @@ function reopen(state: ControlState, command: CommandOf<'job-reopen'>): Step {
 
 function assign(
   state: ControlState,
-  { job: id, stage, index, node, at }: CommandOf<'assign'>,
+  { job: id, stage, index, node, above = 0, at }: CommandOf<'assign'>,
 ): Step {
   const job = state.jobs.get(id);
   if (job === undefined) return refuse(state, 'no-such-job', id);
@@ -344,7 +344,7 @@ function assign(
   const key = taskKey(stage, index);
   const last = job.tasks.get(key);
   if (last !== undefined && last.done !== null) return refuse(state, 'already-done', key);
-  const epoch = (last?.epoch ?? 0) + 1;
+  const epoch = Math.max(last?.epoch ?? 0, above) + 1;
   const task: TaskRecord = { stage, index, epoch, node, assignedAt: at, done: null };
   return accept(withJob(state, { ...job, tasks: new Map(job.tasks).set(key, task) }), { epoch });
 }

@@ -5,6 +5,7 @@
  * replaces `auto` with what it detects in the data. The field names are stored, so they cannot change.
  */
 import type { FieldTypes } from './data-types.ts';
+import type { RemovedSink } from './edited-graph.ts';
 import type { QuerySink } from './query-sink.ts';
 import type { SlotOwner } from './slot-owner.ts';
 
@@ -182,6 +183,8 @@ export interface SourceSpec {
   readonly isServerView?: true | undefined;
   /** It had been read to its end when the job's savepoint was taken, and is not opened. */
   readonly isExhausted?: boolean | undefined;
+  /** An edit has removed it (`edited-graph.ts`). */
+  readonly isRemoved?: true | undefined;
   /** How many of its records precede the job's savepoint. They keep their numbers, but the job does not count them. */
   readonly recordsBefore?: number | undefined;
 }
@@ -228,6 +231,8 @@ export interface SinkSpec extends QuerySink {
   readonly createdBy?: string | undefined;
   /** It continues results whose keys an earlier release stored as they were spelled. */
   readonly hasTextKeys?: boolean | undefined;
+  /** An edit has removed it (`edited-graph.ts`). */
+  readonly removed?: RemovedSink | undefined;
 }
 
 export interface MirroredColumns {
@@ -240,6 +245,8 @@ export interface NamedSink extends SinkSpec {
   readonly name: string;
   /** The stage that writes it, which has no consumer and no other sink. */
   readonly stage: string;
+  /** It was the job's only sink, and its files keep their names. */
+  readonly wasOnly?: true | undefined;
 }
 
 /** How the columns of a CSV sink are derived from the results, which are logged as JSON. */

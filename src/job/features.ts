@@ -41,6 +41,7 @@ const CLUSTER_FEATURES = [
   'job-versions',
   'job-causes',
   'edits-from-now',
+  'edited-graphs',
 ] as const;
 
 export type ClusterFeature = (typeof CLUSTER_FEATURES)[number];

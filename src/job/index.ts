@@ -50,6 +50,12 @@ export {
 } from './dead-letter.ts';
 export { FRESHNESS_MS_MAX, formatDuration, formatFreshness, parseDuration } from './duration.ts';
 export {
+  graphRevision,
+  SCRIPT_STAGE,
+  successorOfScript,
+  writesRemovedSink,
+} from './edited-graph.ts';
+export {
   JOB_SOURCES_MAX,
   SINK_AGAIN,
   SINK_FORMATS,
@@ -136,6 +142,7 @@ export {
   cleanedFileName,
   deadLettersFileName,
   deliveryFileName,
+  drainedFileName,
   earlierFileName,
   earlierLettersFileName,
   earlierRowsFileName,
@@ -219,6 +226,7 @@ export {
 } from './job-settings.ts';
 export {
   ALL_ROWS,
+  allSinksOf,
   FOLDER_CONNECTOR,
   isFolderSink,
   isUpsert,

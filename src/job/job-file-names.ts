@@ -58,8 +58,8 @@ export function retriesFileName(job: string): string {
   return `jobs/${job}/retries`;
 }
 
-function sinkFolder({ id, name }: SinkRef): string {
-  return name === null ? `jobs/${id}` : `jobs/${id}/sinks/${name}`;
+function sinkFolder({ id, name, wasOnly }: SinkRef): string {
+  return name === null || wasOnly ? `jobs/${id}` : `jobs/${id}/sinks/${name}`;
 }
 
 /** The log of a sink's results, from which its file is written or its external system is fed. */
@@ -75,6 +75,11 @@ export function deliveryFileName(sink: SinkRef): string {
 /** A marker: the task has written its last result for an external sink. */
 export function writerEndFileName(sink: SinkRef, task: number, retries: number): string {
   return `${sinkFolder(sink)}/writer-end-${task}-${retries}`;
+}
+
+/** A marker: the log of a removed sink has all of its results, and an external system has taken them. */
+export function drainedFileName(sink: SinkRef): string {
+  return `${sinkFolder(sink)}/drained`;
 }
 
 /** Numbers the successive writers of an output file in HyDFS, so that earlier ones can be fenced. */

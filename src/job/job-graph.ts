@@ -10,7 +10,7 @@
  * A stage may read only some of the sources. It still has a channel from each, and those of the others stay empty.
  */
 
-import type { NamedSink } from './endpoint-specs.ts';
+import type { NamedSink, SourceSpec } from './endpoint-specs.ts';
 import type { JobSpec, StageSpec } from './job-spec.ts';
 
 /** The name that stage 0 goes by. */
@@ -76,11 +76,16 @@ export function sourcesReaching(graph: Graph, stage: number): number[] {
   return [...sources].sort((a, b) => a - b);
 }
 
-/** True when every source has a reader, and no stage selects one that does not exist. */
-export function readsEachSource({ sources, stages }: Graph): boolean {
+/** True when every source has a reader unless it was removed, and no stage selects one that does not exist. */
+export function readsEachSource({
+  sources,
+  stages,
+}: Graph & { readonly sources: readonly Pick<SourceSpec, 'isRemoved'>[] }): boolean {
   if (stages.some((stage) => stage.sources?.some((source) => source >= sources.length)))
     return false;
-  return sources.every((_, source) => sourceReaders(stages, source).length > 0);
+  return [...sources.keys()].every(
+    (i) => sources[i].isRemoved || sourceReaders(stages, i).length > 0,
+  );
 }
 
 /** The inputs of stage `stage`, as a job file names them. */

@@ -9,6 +9,7 @@ export interface SinkRef {
   readonly id: string;
   /** Null for the only sink of a job. */
   readonly name: string | null;
+  readonly wasOnly?: true;
 }
 
 /** One sink of a job. */
@@ -26,34 +27,40 @@ interface Job {
 
 /** The settings of each sink, in the order of the job file. */
 export function sinkSpecs({ sink, sinks }: Pick<JobSpec, 'sink' | 'sinks'>): readonly SinkSpec[] {
-  return sinks ?? [present(sink, 'a job has a sink')];
+  return sinks?.filter(({ removed }) => !removed) ?? [present(sink, 'a job has a sink')];
 }
 
 /** The sinks of a job, in the order of the job file. */
-export function sinksOf({ id, spec }: Job): JobSink[] {
+export function sinksOf(job: Job): JobSink[] {
+  return allSinksOf(job).filter(({ sink }) => !sink.removed);
+}
+
+/** The same, with the sinks that an edit has removed. */
+export function allSinksOf({ id, spec }: Job): JobSink[] {
   const { sinks, stages } = spec;
   if (sinks === undefined) {
     return sinkSpecs(spec).map((sink) => ({ id, spec, sink, name: null, stage: stages.length }));
   }
   return sinks.map((sink) => {
     const stage = stages.findIndex(({ name }) => name === sink.stage) + 1;
-    return { id, spec, sink, name: sink.name, stage };
+    return { id, spec, sink, name: sink.name, stage, ...(sink.wasOnly && { wasOnly: true }) };
   });
 }
 
 /** The sink that stage `stage` writes; it has no consumers. */
 export function sinkAt(job: Job, stage: number): JobSink {
-  const sink = sinksOf(job).find((each) => each.stage === stage);
+  const sink = allSinksOf(job).find((each) => each.stage === stage);
   return present(sink, `stage ${stage} of job ${job.id} writes a sink`);
 }
 
 /** `spec` with other settings for its sinks, in the order of `sinksOf`. */
 export function withSinks(spec: JobSpec, sinks: readonly SinkSpec[]): JobSpec {
   if (spec.sinks === undefined) return { ...spec, sink: sinks[0] };
-  return {
-    ...spec,
-    sinks: spec.sinks.map(({ name, stage }, i) => ({ ...sinks[i], name, stage })),
-  };
+  const current = sinkSpecs(spec);
+  const changed = spec.sinks.map((sink) =>
+    sink.removed ? sink : { ...sinks[current.indexOf(sink)], name: sink.name, stage: sink.stage },
+  );
+  return { ...spec, sinks: changed };
 }
 
 /** Whether a result replaces or deletes the earlier one with its key. Any other sink only appends. */

@@ -9,6 +9,7 @@
  */
 
 import { isAbsolute, join } from 'node:path';
+import type { EditedGraph } from './edited-graph.ts';
 import type { FieldRef, NamedSink, SinkSpec, SourceSpec } from './endpoint-specs.ts';
 import type { JobCode } from './job-code.ts';
 import type { StoredQuery } from './queries.ts';
@@ -155,6 +156,8 @@ export interface JobSpec {
   readonly queries?: readonly StoredQuery[] | undefined;
   /** Set by the first update. */
   readonly code?: JobCode | undefined;
+  /** Set by the first edit that adds or removes a source or a sink. */
+  readonly editedGraph?: EditedGraph | undefined;
   /** The job of which this one is a new version (`job-manager/versions`). */
   readonly replaces?: string | undefined;
   /** Rises when the job must read its lookup tables again before it joins another record; absent means 0. */

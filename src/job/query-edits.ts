@@ -5,7 +5,13 @@ const names = z.array(z.string()).readonly();
 
 const change = z.strictObject({
   name: z.string(),
-  action: z.enum(['keep-state', 'switch-at-position', 'windows-switch', 'state-dropped']),
+  action: z.enum([
+    'keep-state',
+    'switch-at-position',
+    'windows-switch',
+    'start-from-now',
+    'state-dropped',
+  ]),
   detail: z.string(),
 });
 

@@ -137,6 +137,8 @@ function settingsOf({ sink }: JobSink): object {
  */
 export function takesControlLines({ spec, stage }: Pick<JobSink, 'spec' | 'stage'>): boolean {
   if (spec.dataFormat === undefined) return false; // the job predates control lines
+  const removed = spec.sinks?.find((sink) => sink.stage === spec.stages[stage - 1].name)?.removed;
+  if (removed !== undefined) return removed.hasControls;
   const outputs = outputsOf(spec);
   const connectedWriters = new Set([stage]);
   let isNeeded = false;

@@ -7,6 +7,7 @@
 import * as z from 'zod';
 import { fault } from '../core/index.ts';
 import { FRESHNESS_MS_MAX } from './duration.ts';
+import { editedGraphSchema, removedSinkSchema } from './edited-graph.ts';
 import { SKIP_MAX, sink, sourceList } from './endpoint-schemas.ts';
 import { FOUND_SETTINGS } from './endpoint-specs.ts';
 import { jobCodeSchema } from './job-code.ts';
@@ -134,6 +135,7 @@ const storedJob = z.strictObject({
       isServerView: z.literal(true).optional(),
       isReread: z.boolean().optional(),
       isExhausted: z.boolean().optional(),
+      isRemoved: z.literal(true).optional(),
       recordsBefore: z.int().min(0).optional(),
       splits: z.strictObject({ ticks: z.boolean(), inOrder: z.boolean().optional() }).optional(),
       began: z
@@ -148,6 +150,7 @@ const storedJob = z.strictObject({
   uploads: z.array(uploadSchema).optional(),
   queries: z.array(storedQuery).optional(),
   code: jobCodeSchema.optional(),
+  editedGraph: editedGraphSchema.optional(),
   replaces: z.string().optional(),
   tableGeneration: z.int().min(1).optional(),
   pythonApi: z.literal([2, 3, 4, 5, 6, 7]).optional(),
@@ -156,7 +159,14 @@ const storedJob = z.strictObject({
   savepoint: z.strictObject({ id: z.string(), generation: z.int().min(1) }).optional(),
   sink: storedSink.optional(),
   sinks: z
-    .array(storedSink.extend({ name, stage: name }))
+    .array(
+      storedSink.extend({
+        name,
+        stage: name,
+        wasOnly: z.literal(true).optional(),
+        removed: removedSinkSchema.optional(),
+      }),
+    )
     .min(2)
     .max(STORED_SINKS_MAX)
     .optional(),

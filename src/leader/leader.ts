@@ -173,7 +173,7 @@ export class Leader {
   }
 
   /**
-   * Replaces the spec of a job with one that has the same stages and tasks; resolves when that is
+   * Replaces the spec of a job with one that has all of its stages and tasks; resolves when that is
    * decided. A running job pauses and starts again.
    * @throws Fault JOB_UNKNOWN, JOB_STATE_REFUSED
    */

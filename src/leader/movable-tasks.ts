@@ -1,12 +1,12 @@
 /** Which tasks can leave a healthy node without harm. */
-import { isStateful, type JobPlan, sinksOf, stageSpecOf } from '../job/index.ts';
+import { allSinksOf, isStateful, type JobPlan, stageSpecOf } from '../job/index.ts';
 import type { TaskPlace } from './job-turn.ts';
 import type { AttemptRecord } from './state.ts';
 
 /** A SQLite database is a file on one machine. A file with its path on another one may have other rows. */
 export function usesLocalDatabase(plan: JobPlan, { stage, index }: TaskPlace): boolean {
   if (stage === 0) return plan.spec.sources[index].connector?.kind === 'sqlite';
-  return sinksOf(plan).some(
+  return allSinksOf(plan).some(
     (each) => each.stage === stage && each.sink.connector?.kind === 'sqlite',
   );
 }

@@ -29,8 +29,10 @@ import {
   consumersOf,
   consumerTasks,
   producersOf,
+  SCRIPT_STAGE,
   stageOf,
   storedSpec,
+  successorOfScript,
   type TaskRef,
   tasksOf,
   topologicalOrder,
@@ -133,7 +135,19 @@ function pendingAssignments(job: JobTurn): number {
 
 function assign(job: JobTurn, { stage, index }: TaskPlace, node: string): void {
   const { at, state } = job.turn;
-  job.turn.propose({ kind: 'assign', term: state.term, job: job.id, stage, index, node, at });
+  // A sink fences by epoch, so its new writer must begin above the old one.
+  const takesOver = stage === successorOfScript(job.plan.spec) && !job.taskRecord({ stage, index });
+  const former = takesOver ? job.taskRecord({ stage: SCRIPT_STAGE, index: 0 }) : undefined;
+  const command = {
+    kind: 'assign',
+    term: state.term,
+    job: job.id,
+    stage,
+    index,
+    node,
+    at,
+  } as const;
+  job.turn.propose(former === undefined ? command : { ...command, above: former.epoch });
 }
 
 /** Gives a task a new attempt on `node`. The present one runs until that is durable. */
@@ -359,8 +373,14 @@ function isStageAtRest(job: JobTurn, stage: number): boolean {
 
 function isAtRest(job: JobTurn, task: TaskPlace): boolean {
   const attempt = job.attempt(task);
-  if (attempt === undefined) return job.isDone(task);
+  if (attempt === undefined) return job.isDone(task) || isAddedByUpdate(job, task);
   return AT_REST.has(attempt.phase) && (attempt.asked === 'pause' || attempt.phase === 'finished');
+}
+
+/** The old attempts pause without waiting for the tasks that only the new spec has. */
+function isAddedByUpdate(job: JobTurn, task: TaskPlace): boolean {
+  const mayAddTasks = job.record.state === 'updating' && job.plan.spec.editedGraph !== undefined;
+  return mayAddTasks && job.taskRecord(task) === undefined;
 }
 
 /** True when every stage is at rest, so that nothing is under way between tasks. */
@@ -375,7 +395,7 @@ export function allAtRest(job: JobTurn): boolean {
 export function isFarFromRest(job: JobTurn): boolean {
   const { links } = job.turn.state;
   return job.plan.tasks.some((task) => {
-    if (job.isDone(task)) return false;
+    if (job.isDone(task) || isAddedByUpdate(job, task)) return false;
     const attempt = job.attempt(task);
     return attempt === undefined || !AT_WORK.has(attempt.phase) || !links.has(attempt.node);
   });

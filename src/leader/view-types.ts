@@ -88,6 +88,8 @@ export interface JobView extends LagView, ServerViews {
    * not count.
    */
   readonly late?: number;
+  /** How often an edit has added or removed sources or sinks; absent for never. */
+  readonly graphRevision?: number;
   /** The job of which it is a new version. */
   readonly replaces?: string;
   /** It has not replaced that job yet, so their name still refers to the old one. */

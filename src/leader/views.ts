@@ -79,6 +79,7 @@ export function viewJob(state: LeaderState, id: string): JobView | null {
     stages,
     events: run?.events ?? [],
     ...viewRemarks(record, run),
+    ...(run?.plan.spec.editedGraph && { graphRevision: run.plan.spec.editedGraph.revision }),
     ...viewVersion(state, record),
     ...(record.state === 'failed' ? {} : viewOutages(run)),
     ...(record.retried === 0 ? {} : { retried: record.retried }),

@@ -9,7 +9,7 @@
  * "limit" is the stage that is the job's bottleneck.
  */
 import { humanBytes, humanCount, humanPercent, humanRate, shortCount } from '../core/index.ts';
-import { sinksOf } from '../job/index.ts';
+import { allSinksOf } from '../job/index.ts';
 import {
   costOf,
   inputStages,
@@ -35,7 +35,7 @@ export function flowRows(facts: JobFacts, backlog: Backlog, isLive: boolean): Fl
   const { stages } = view;
   const hasDead = deadOf(facts) > 0;
   const limit = isLive ? limitOf(stages) : null;
-  const sinks = spec ? sinksOf({ id: view.job, spec }) : [];
+  const sinks = spec ? allSinksOf({ id: view.job, spec }) : [];
   const rows: FlowPart[][] = [[sourceEnd(stages[0], { spec, backlog, isLive })]];
   const drawn = new Set<number>();
   const extend = (row: FlowPart[], from: number): void => {

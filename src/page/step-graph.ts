@@ -8,12 +8,12 @@
  */
 import { shortCount } from '../core/index.ts';
 import {
+  allSinksOf,
   inputsOf,
   isPipe,
   type JobSpec,
   type PartStep,
   type StagePart,
-  sinksOf,
   sourcesOfStage,
 } from '../job/index.ts';
 import { recordsIn, recordsOut, type StageView } from '../leader/index.ts';
@@ -68,7 +68,7 @@ function sourceBoxes(spec: JobSpec, { tasks }: JobFacts): Linked[] {
 }
 
 function sinkBoxes(spec: JobSpec, { view }: JobFacts): Linked[] {
-  return sinksOf({ id: view.job, spec }).map(({ sink: { file, isServerView }, stage }) => {
+  return allSinksOf({ id: view.job, spec }).map(({ sink: { file, isServerView }, stage }) => {
     const isPassThrough = spec.stages[stage - 1].protocol === 'none';
     return {
       warning: '',

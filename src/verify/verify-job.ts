@@ -9,9 +9,10 @@
 
 import { destinationFileName, isExternal } from '../connectors/index.ts';
 import { type JobRecord, taskKey } from '../control/index.ts';
-import { isFault } from '../core/index.ts';
+import { fault, isFault } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
 import {
+  allSinksOf,
   deadLettersFileName,
   isLastStage,
   isStateful,
@@ -22,7 +23,6 @@ import {
   readRetries,
   retriesFileName,
   sinkAt,
-  sinksOf,
   sourceReaders,
   stageOf,
   type TaskRef,
@@ -67,6 +67,16 @@ export async function verifyJob(options: VerifyOptions): Promise<Verdict> {
   }
 }
 
+/** The checks compare logs by the numbers of their channels, which such an edit changes (`job/edited-graph.ts`). */
+function refuseRenumbered({ spec: { name, sources, editedGraph } }: JobPlan): void {
+  if (editedGraph === undefined) return;
+  const hasOtherSources =
+    sources.length > editedGraph.firstSources || sources.some(({ isRemoved }) => isRemoved);
+  if (!hasOtherSources && !editedGraph.scriptWroteSink) return;
+  const problem = `the logs of ${name} cannot be compared, because an edit has changed its sources or its only output; move it to a new job with a savepoint to verify it from there on`;
+  throw fault('USAGE', { problem });
+}
+
 class Verification {
   readonly #job: CheckedJob;
   readonly #fs: FileSystem;
@@ -84,10 +94,11 @@ class Verification {
 
   async run(): Promise<Verdict> {
     const plan = this.#plan;
+    refuseRenumbered(plan);
     const findings = this.#findings;
     const deadLetters = new DeadLetterCheck(findings, deadLettersFileName(plan.id), this.#newestOf);
     const lettersFile = await cutFile(this.#fs, deadLettersFileName(plan.id));
-    const sinks = sinksOf(plan);
+    const sinks = allSinksOf(plan);
     const files = await Promise.all(
       sinks.map((sink) => cutFile(this.#fs, destinationFileName(sink))),
     );

@@ -1,4 +1,5 @@
 /** The committed progress of a task, read from its logs while the task may be running. */
+
 import { creationOf, destinationFileName, type SourcePosition } from '../connectors/index.ts';
 import { type FileSystem, lengthOf, type WriterPosition } from '../hydfs/index.ts';
 import {
@@ -16,6 +17,7 @@ import {
   walFileName,
 } from '../job/index.ts';
 import { decodeRecord } from '../kernels/index.ts';
+import { inPresentLayout } from './commits/log-layout.ts';
 import { decodeLogMeta } from './commits/log-meta.ts';
 import { RecoveredTask } from './commits/recovered-task.ts';
 import { decodeSinkMeta } from './commits/sink-commit.ts';
@@ -114,7 +116,8 @@ export async function stageProgress(
     from,
   });
   for await (const { kind, offset, data } of fs.entries(name, { fromOffset: from })) {
-    if (kind === 'append') log.fold(decodeRecord(data), offset);
+    if (kind === 'append')
+      log.fold(inPresentLayout(decodeRecord(data), plan.spec, attempt.stage), offset);
   }
   if (retries.newest > log.retry) {
     log.reopen(retries.newest, producersAgain({ plan, attempt }, retries, log.retry));

@@ -12,6 +12,7 @@
  * W5  The connection that lists the attempts in a term is that term's leader. It gets all later
  *     reports, even if an order of the same term still arrives over its previous connection.
  */
+
 import * as z from 'zod';
 import {
   type Clock,
@@ -59,6 +60,7 @@ import { Routes } from './channels/routes.ts';
 import type { TaskCounts } from './counts.ts';
 import { IdleReports } from './idle-reports.ts';
 import { hasEnded, keyOf, placeOf, type Running } from './running.ts';
+import { RemovedSource } from './sources/removed-source.ts';
 import { SourceTask } from './sources/source-task.ts';
 import { type StageGauges, sumGauges } from './task-gauges.ts';
 import type { HotKey } from './tasks/hot-keys.ts';
@@ -357,7 +359,9 @@ export class Worker {
         this.#reportSoon(running);
       },
     };
-    return attempt.stage === 0 ? new SourceTask(context) : new StageTask(context);
+    if (attempt.stage > 0) return new StageTask(context);
+    const { isRemoved } = plan.spec.sources[attempt.index];
+    return isRemoved ? new RemovedSource(context) : new SourceTask(context);
   }
 
   #reroute({ job, stage, routes }: TaskRoutes): void {

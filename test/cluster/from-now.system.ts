@@ -11,10 +11,11 @@ import { Cluster, LONG_MS } from './cluster.ts';
 function script(more: string): string {
   return `${READINGS}
 COPY (SELECT id${more && ', temp'} FROM readings) TO 'plain.jsonl';
-COPY (SELECT window_start, count(*) AS n${more} ${MINUTES}) TO 'minutes.csv';`;
+COPY (SELECT window_start, count(*) AS n${more} ${MINUTES}) TO 'minutes.csv';
+COPY (SELECT count(*) AS n FROM readings WHERE id > ${more ? 1 : 0}) TO '${more ? 'new' : 'old'}.csv' (keep 'last');`;
 }
 
-test('the old query finishes its windows although its node is killed after the edit', async (t) => {
+test('the old query finishes its windows, and an output is replaced, although the node is killed after the edit', async (t) => {
   t.timeout(600_000);
   const cluster = await Cluster.make();
   t.teardown(() => cluster.close());
@@ -58,6 +59,8 @@ test('the old query finishes its windows although its node is killed after the e
   await nodes.find(({ address }) => address === vm)?.kill();
   await read(16, 30);
   await succeeds('stop', 'q');
+  t.deepEqual(await lines('old.csv'), ['n', '14']);
+  t.deepEqual(await lines('new.csv'), ['n', '15']);
   t.deepEqual(
     (await lines('plain.jsonl')).map((line) => JSON.parse(line)),
     range(0, 30).map((id) => (id < 15 ? { id } : { id, temp: 100 + id })),

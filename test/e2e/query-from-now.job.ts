@@ -136,13 +136,8 @@ test('a suspended job is edited twice, and its CSV and Parquet files gain the co
   );
 });
 
-test('an added output is refused, and a field that the first sample lacked is found', async (t) => {
+test('a field that the first sample lacked is found', async (t) => {
   const { place, job } = await started(t, TOTALS);
-  place.write('q.sql', [READINGS, PLAIN, TOTALS, minutes('count(*)', 'more.jsonl')].join('\n'));
-  const refused = await place.run(['update', 'q', '--from-now']);
-  t.is(refused.code, 2);
-  t.regex(refused.stderr, /^- the sinks were .* run the edited file as a job of its own$/m);
-
   addReadings(place, 15, 16, { humidity: 40 });
   await place.untilLines(16, 'plain.jsonl');
   place.write(

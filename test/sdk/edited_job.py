@@ -16,7 +16,7 @@ class Refused(Exception):
 
 
 class EditedJob:
-    """Reads the followed source 'in', which has these `splits`, and looks up the rows of `table` in 'dim'.
+    """Reads the followed sources 'in' and 'more', which have these `splits`, and looks up the rows of `table` in 'dim'.
 
     `results` has the rows of each sink, and `failed` counts the dead letters. With a `sample`, types are guessed.
     """
@@ -24,7 +24,8 @@ class EditedJob:
     def __init__(self, sql, table=(), splits=(), sample=None):
         self._table, self._splits, self._sample = table, splits, sample
         self._generation = self._versions = self._snapshot_start = 0
-        self._snapshot, self._is_opened = None, False
+        self._snapshot, self._opened_sources = None, set()
+        self._sources = []  # in the order of the job's inputs, with None for a removed one
         self.log, self.results, self.failed, self.postpones = [], {}, 0, False
         self._sql, self._queries = sql, self._compile(sql, {}, None)
         self.restart()
@@ -33,7 +34,8 @@ class EditedJob:
     def _load(self, sql, stored):
         process = LocalProcess(f'from rainstorm.api import script\nscript.declare_script({sql!r}, {{}}, {FOLLOW})')
         process.has_batch = lambda _, is_combining=False: self.postpones and not is_combining
-        ((described, _),) = process.ask({'kind': 'sources', 'split': ['in'] * bool(self._splits), 'queries': stored})
+        split = ['in', 'more'] * bool(self._splits)
+        ((described, _),) = process.ask({'kind': 'sources', 'split': split, 'queries': stored})
         return process, described
 
     def _compile(self, sql, stored, edit):
@@ -42,6 +44,7 @@ class EditedJob:
         sampled = {'sample': [0, len(self._sample)], 'isAll': True} if self._sample else {'types': STREAM_TYPES}
         sources = {
             'in': {**facts, 'follow': True, **(sampled if not stored else {})},
+            'more': {**facts, 'follow': True, 'types': STREAM_TYPES},
             'dim': {**facts, 'follow': False, 'isReloaded': True, 'types': TABLE_TYPES},
         }
         request = {
@@ -51,24 +54,41 @@ class EditedJob:
             'stored': {step: query['binding'] for step, query in stored.items()},
             'digests': {step: query['digest'] for step, query in stored.items()},
         }
+        if edit:
+            edit = {**edit, **self._continued(described)}
         ((compiled, _),) = process.ask({**request, **({'edit': edit} if edit else {})}, self._sample or b'')
         assert 'error' not in compiled, compiled
         return {query['step']: query for query in compiled['queries']}
 
+    def _continued(self, described):
+        """What the engine says about the sinks, sources and queries that the job already has."""
+        [part] = described['plan']
+        steps = {step['name']: step for step in self._steps}
+        queries = {}
+        for name, query in self._queries.items():
+            clocks = [step if step in steps else None for step in steps[name]['inputs']]
+            outputs = [output['name'] for output in query['plan'].get('outputs', ())]
+            queries[name] = {'outputs': outputs, 'clocks': clocks}
+        sinks = {output['name']: output['name'] for output in part['outputs'] if output['name'] in self._sinks}
+        return {'sinks': sinks, 'sources': [*{*part['sources']} - {*self._sources}], 'queries': queries}
+
     def _opened(self, sql, queries):
-        """A new process, and its `open` frame."""
+        """A new process, its `open` frame, and its steps."""
         process, described = self._load(sql, queries)
         [part] = described['plan']
-        self._sinks = [output['name'] for output in part['outputs']]
-        self._sources = part['sources']
-        inputs = [{'source': name, 'name': name, 'records': {'format': 'lines'}} for name in self._sources]
+        sources = [name if name in part['sources'] else None for name in self._sources]
+        sources += [name for name in part['sources'] if name not in sources]
+        inputs = [name and {'source': name, 'name': name, 'records': {'format': 'lines'}} for name in sources]
         wanted = {'name': part['name'], 'plan': PLAN, 'outputs': part['outputs']}
-        members = {'followed': ['in'], 'reloaded': self._sources[1:], 'state': True, 'dataFormat': 4}
-        return process, {'part': wanted, 'inputs': inputs, 'queries': queries, **members}
+        followed = [name for name in part['sources'] if name != 'dim']
+        members = {'followed': followed, 'reloaded': ['dim'] * ('dim' in sources), 'state': True, 'dataFormat': 4}
+        return process, {'part': wanted, 'inputs': inputs, 'queries': queries, **members}, described['steps']
 
     def restart(self):
         """Starts a process that knows only the log."""
-        self._process, opening = self._opened(self._sql, self._queries)
+        self._process, opening, self._steps = self._opened(self._sql, self._queries)
+        self._sinks = [output['name'] for output in opening['part']['outputs']]
+        self._sources = [source and source['name'] for source in opening['inputs']]
         self._process.ask({'kind': 'open', **opening})
         for entry in self.log:
             self._process.ask({'kind': 'restore'}, entry)
@@ -78,7 +98,7 @@ class EditedJob:
     def edit(self, sql, drop=(), repair=''):
         """Returns the action for each view and output, and sets `details`. Raises Refused, and then changes nothing."""
         queries = self._compile(sql, self._queries, {'dropped': list(drop), 'repair': repair})
-        process, opening = self._opened(sql, queries)
+        process, opening, _ = self._opened(sql, queries)
         check = {'kind': 'check', 'open': opening, 'sizes': [*map(len, self.log)], 'last': True, 'reportsEdits': True}
         checked, _ = process.ask(check, b''.join(self.log))[-1]
         reports = checked.get('edits', [])
@@ -103,17 +123,21 @@ class EditedJob:
         if 'dim' in self._sources:
             self._versions += 1
             version = {'generation': self._generation, 'count': self._versions}
-            self._batch(1, self._table, {'table': version})
-            self._ask({'records': 1, 'input': 1, 'marker': True, 'notice': {'table': {**version, 'complete': True}}})
+            number = self._sources.index('dim')
+            self._batch(number, self._table, {'table': version})
+            notice = {'table': {**version, 'complete': True}}
+            self._ask({'records': 1, 'input': number, 'marker': True, 'notice': notice})
 
-    def send(self, rows, split=None, loses_answer=False):
+    def send(self, rows, split=None, loses_answer=False, source='in'):
         """With `loses_answer`, the process dies before its commit, and a new one gets the batch again."""
-        notice = {'split': split, **({} if self._is_opened else {'opened': list(self._splits)})} if split else None
-        self._is_opened = True
+        opened = {} if source in self._opened_sources else {'opened': list(self._splits)}
+        notice = {'split': split, **opened} if split else None
+        self._opened_sources.add(source)
+        number = self._sources.index(source)
         if loses_answer:
-            self._batch(0, rows, notice, commits=False)
+            self._batch(number, rows, notice, commits=False)
             self.restart()
-        self._batch(0, rows, notice)
+        self._batch(number, rows, notice)
 
     def _batch(self, number, rows, notice, commits=True):
         data = ''.join(f'{json.dumps(row)}\n' for row in rows).encode()

@@ -78,6 +78,10 @@ export const JOB_MODULES = {
   ],
   order: ['sql/test_sql_over.py', 'sql/test_sql_ties.py'],
   windows: ['sql/test_sql_windows.py', 'sql/test_sql_windows_property.py'],
-  edits: ['query/test_query_edits.py', 'query/test_query_edits_property.py'],
+  edits: [
+    'query/test_query_edited_shapes.py',
+    'query/test_query_edits.py',
+    'query/test_query_edits_property.py',
+  ],
   costs: ['sql/test_sql_cost.py', 'sql/test_sql_join_cost.py'],
 };

@@ -28,6 +28,7 @@ class Graph:
         self.is_per_file = True  # False for a job that was stored when only direct routes were tracked
         self.fusions: Fusions | None = None  # of its queries, under the engine
         self.schema_entries: dict[Node, dict[str, Any]] = {}  # only for `plan --write-schema`
+        self.pinned_names: dict[Node, str] = {}  # the state names that a stored job has fixed
         self._connect(sinks, variables or {})
 
     def reconnect(self) -> None:
@@ -48,7 +49,7 @@ class Graph:
         others = [node for node in self.nodes if node.is_hidden and not isinstance(node, (Source, Sink))]
         self.names = {**_unique([*self.steps, *self.sources, *others], ' '), **_unique(self.sinks, '-')}
         # Adding a stateless step of the same name must not change where state is stored.
-        self.state_names = _unique([node for node in self.nodes if node.is_stateful], ' ')
+        self.state_names = _unique([node for node in self.nodes if node.is_stateful], ' ', self.pinned_names)
         for source in self.sources:
             dialect = source.form.dialect
             if dialect is None:
@@ -208,9 +209,11 @@ def _folder(path: str) -> str:
     return normpath(path.partition('?')[0])
 
 
-def _unique(nodes: Sequence[Node], separator: str) -> dict[Node, str]:
-    names: dict[Node, str] = {}
+def _unique(nodes: Sequence[Node], separator: str, pinned: Mapping[Node, str] | None = None) -> dict[Node, str]:
+    names = {node: name for node, name in (pinned or {}).items() if node in nodes}
     for node in nodes:
+        if node in names:
+            continue
         name, number = node.label, 1
         while name in names.values():
             number += 1

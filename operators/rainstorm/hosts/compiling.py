@@ -6,15 +6,16 @@ query's *digest*, which changes with any edit. When the job runs again, `head` a
 
     stored, digests   the binding and the digest of each query
     wider             the types that a query has asked for, because values did not fit
-    edit              present if an edited query is to continue from its state
+    edit              present if an edited query is to continue from its state (`query_lineage.py`)
 """
 
 from __future__ import annotations
 
+from .._dataclass import replace
 from ..graph.nodes import Map
 from ..graph.query import Query
 from ..graph.refusals import locating
-from ..runtime.query.binding import Binding
+from ..runtime.query.binding import Binding, Lineage
 from ..runtime.query.closed_tables import continued_schemas
 from ..runtime.query.declarations import types_of_unguessed
 from ..runtime.query.later_queries import LaterQueries
@@ -38,6 +39,7 @@ from .loaded_columns import decide_quoted_nulls, quoted_null_warnings
 from .lookup_tables import add_lookup_facts
 from .new_tables import NewTable
 from .query_edits import as_next_revision, is_same_edit
+from .query_lineage import check_new_readers, next_lineage
 from .schema_edits import converted_binding, has_closed_tables
 from .sink_types import apply_sink_types, keep_sink_types
 from .skipped_partitions import skipped_partitions
@@ -65,6 +67,8 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
         try:
             with locating(node):
                 bindings[node], digests[node] = _bind(graph, node, head, samples, bindings)
+                if 'edit' in head:
+                    check_new_readers(graph, node, bindings[node], head['edit'])
         except SqlError as error:
             refusal: Head = {'queries': [], 'error': str(error)}
             name = error.unknown_name
@@ -112,7 +116,11 @@ def _bind(
         stored.untyped = node.untyped_digest  # which earlier releases did not store
     dropped = head.get('edit', {}).get('dropped', ())
     repair = head.get('edit', {}).get('repair', '')
-    if stored and stored_digest == node.digest and stored.has_schemas(schemas) and not (dropped or stored.converted):
+    lineage = stored.lineage if stored else Lineage()
+    if stored and 'edit' in head:
+        lineage = next_lineage(graph, node, stored, head['edit'])
+    may_stay = stored is not None and lineage == stored.lineage and not dropped
+    if stored and may_stay and stored_digest == node.digest and stored.has_schemas(schemas) and not stored.converted:
         if repair and stored.revision:  # the task may not have switched to it yet
             stored.repair = repair
         return stored, node.digest
@@ -129,13 +137,13 @@ def _bind(
         binding.sinks = sinks
     check_clock(graph, node, binding, head['sources'])
     check_idle(node, binding)
-    if stored and not dropped and has_closed_tables(stored):
+    if stored and may_stay and has_closed_tables(stored):
         if converted := converted_binding(graph, node, stored, binding, head):
             return converted, stored_digest
-    elif stored and not dropped and stored.has_schemas(schemas) and _converts_later(node, stored, binding):
+    elif stored and may_stay and stored.has_schemas(schemas) and _converts_later(node, stored, binding):
         return stored, stored_digest
     if stored and ('edit' in head or is_same_edit(stored, binding)):
-        binding = as_next_revision(stored, binding, stored_digest, dropped)
+        binding = as_next_revision(stored, replace(binding, lineage=lineage), stored_digest, dropped)
         binding.repair = stored.repair if is_same_edit(stored, binding) and not repair else repair
     return binding, node.digest
 
@@ -153,6 +161,8 @@ def _schemas(
 ) -> tuple[list[Schema], list[NewTable]]:
     """A schema for each table of the query, and the tables that the job has not stored."""
     sources = head['sources']
+    if stored and stored.plan and 'edit' in head and stored.table_names != [table.name for table in node.tables]:
+        return _with_other_tables(graph, node, stored, head, samples)
     if stored and _has_tables(node, stored):
         schemas = continued_schemas(node, stored.schemas)
         keep_sink_types(graph, node, schemas)
@@ -169,6 +179,21 @@ def _schemas(
     apply_sink_types(graph, node, schemas, head.get('sinkTypes', {}))
     decide_quoted_nulls(graph, node, new_tables, samples, head.get('notNull', {}))
     return schemas, new_tables
+
+
+def _with_other_tables(
+    graph: Graph, node: Query, stored: Binding, head: Head, samples: bytes
+) -> tuple[list[Schema], list[NewTable]]:
+    """As `_schemas`, for an edit that adds, removes or reorders tables. The others keep their schemas."""
+    kept = dict(zip(stored.table_names, stored.schemas))
+    schemas, tables = _schemas(graph, node, None, head, samples)
+    continued = continued_schemas(node, [kept.get(table.name, new) for table, new in zip(node.tables, schemas)])
+    for side, table in enumerate(node.tables):
+        if table.name in kept:
+            schemas[side] = continued[side]
+    keep_sink_types(graph, node, schemas)
+    _add_later_fields(graph, node, schemas, head['sources'], samples)
+    return schemas, [new for new in tables if new.table.name not in kept]
 
 
 def _has_tables(node: Query, stored: Binding) -> bool:

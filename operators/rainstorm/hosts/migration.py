@@ -39,13 +39,16 @@ class Migration:
         self._splits: dict[Any, Any] = {}  # that any clock follows, including a removed one
         self._started: set[int] = set()  # likewise, the inputs
         self._ended: set[int] = set()
-        labels = [node.label for node in runner.context.graph.state_names]
+        edits = [query.edits for query in runner.built.queries if query.edits]
+        self._removed_clocks = {name for edit in edits for name in edit.removed_clocks}
+        pinned = runner.context.graph.pinned_names
+        labels = [node.label for node in runner.context.graph.state_names if node not in pinned]
         for name, operator in self._operators.items():
             node = operator.node
             is_own = name == runner.context.graph.state_names.get(node)  # otherwise it buffers the node's output
             if is_own and node.was and node.was != node.label:
                 self._renamed[name.replace(node.label, node.was, 1)] = name
-            version, namesakes = (node.version, labels.count(node.label)) if is_own else (1, 1)
+            version, namesakes = (node.version, labels.count(node.label)) if is_own and node not in pinned else (1, 1)
             if version != 1 or revision or namesakes != 1:
                 operator.state.signature += f'\n{version} {revision} {namesakes}'
 
@@ -69,7 +72,8 @@ class Migration:
             if self._is_dropped(stored, revision):
                 continue
             owner = stored.removeprefix(OWN_CLOCK)
-            if step is None and (stored in (INPUTS, PENDING) or revision < self._dropped.get(owner, 0)):
+            is_optional = stored in (INPUTS, PENDING) or stored in self._removed_clocks
+            if step is None and (is_optional or revision < self._dropped.get(owner, 0)):
                 continue
             if step is None:
                 raise IncompatibleStateError(owner, self._why_missing(stored, owner))
@@ -112,6 +116,15 @@ class Migration:
             if clock.state.name not in self._restored:
                 self._restored.add(clock.state.name)
                 clock.follow(self._splits, self._started, self._ended)
+        self._forget_removed_inputs()
+
+    def _forget_removed_inputs(self) -> None:
+        """The splits of a source that an edit has removed must not hold back a watermark."""
+        inputs = enumerate(self._runner.context.inputs)
+        unread = {index for index, origin in inputs if origin.source is None and origin.part is None}
+        for clock in self._runner.built.clocks if unread else ():
+            for split in [split for split in clock.splits.data if clock.tracked and split[0] in unread]:
+                clock.splits.delete(split)
 
     def check_inputs(self) -> None:
         """Raises IncompatibleJobError if a step that starts empty would wait for an input that has ended."""

@@ -31,6 +31,19 @@ def keep_stored_clocks(graph: Graph, stored: Mapping[str, Any]) -> None:
     queries = {query for query, _ in graph.timed_tables() if graph.names[query] in stored}
     found = {query: _stored_clocks(query, stored[graph.names[query]]) for query in queries}
     graph.use_clocks(lambda query, side: found.get(query, {}).get(side, query.tables[side].has_own_clock))
+    for query in queries:
+        _keep_state_names(graph, query, stored[graph.names[query]])
+
+
+def _keep_state_names(graph: Graph, query: Query, stored: Mapping[str, Any]) -> None:
+    """After an edit has added or removed tables, the order of the clocks no longer gives their names."""
+    from ..runtime.query.binding import Binding
+
+    names = Binding.decode(stored['binding']).lineage.clocks
+    pinned = {table.node: names[table.name] for table in query.tables if table.has_own_clock and table.name in names}
+    if pinned:
+        graph.pinned_names.update(pinned)
+        graph.reconnect()
 
 
 def _stored_clocks(query: Query, stored: Mapping[str, Any]) -> dict[int, bool]:

@@ -263,10 +263,15 @@ class Runner:
         """Resume failed records at the steps where they failed. False if one of those steps no longer exists."""
         self._prepare(_RETRIED_INPUT)
         by_name = {operator.name: operator for operator in self.built.operators}
-        if any(name not in by_name for name, _, _ in saved):
-            return False
+        edits = {query.name: query.edits for query in self.built.queries if query.edits}
+        resumed = []
         for name, side, record in saved:
-            by_name[name].retry(side, record)
+            present = edits[name].retried_side(side) if name in edits else side
+            if name not in by_name or present is None:
+                return False
+            resumed.append((by_name[name], present, record))
+        for operator, side, record in resumed:
+            operator.retry(side, record)
         return True
 
     def notify(self, index: int, notice: dict[str, Any], is_after: bool) -> None:
@@ -387,6 +392,10 @@ class Runner:
     def _failed(self, failure: Failure) -> None:
         for sink in self.built.transactions:
             sink.check(failure, self.built.operators)
+        for query in self.built.queries:
+            if query.edits and failure.retry and failure.retry[0] == query.name:
+                name, side, saved = failure.retry
+                failure.retry = name, query.edits.lasting_side(side), saved
         origin = failure.origin
         piece = self._piece
         if isinstance(failure.error, SourceValueError):

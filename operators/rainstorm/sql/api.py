@@ -86,7 +86,17 @@ if TYPE_CHECKING:
         uncompiled_views,
     )
     from .edit.repair import repair_or_switch
-    from .edit.transition import AT_POSITION, DROPPED, KEEP_STATE, UNDO, Edit, Obstacle, Transition, plan_transition
+    from .edit.transition import (
+        ADDED,
+        AT_POSITION,
+        DROPPED,
+        KEEP_STATE,
+        UNDO,
+        Edit,
+        Obstacle,
+        Transition,
+        plan_transition,
+    )
     from .infer.check import TypeCheck
     from .infer.transition import Convert, Fail, Keep, RejectRows, transition
     from .parts.part_plans import KEYED, MERGE, READ
@@ -120,6 +130,7 @@ _IMPORTED_ON_USE = {
     ],
     '.edit.repair': ['repair_or_switch'],
     '.edit.transition': [
+        'ADDED',
         'AT_POSITION',
         'DROPPED',
         'Edit',
@@ -144,6 +155,7 @@ _IMPORTED_ON_USE = {
 
 __all__ = [
     'ALL_PLACES',
+    'ADDED',
     'AT_POSITION',
     'BYTES',
     'CAST_COMMA',

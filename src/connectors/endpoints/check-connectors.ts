@@ -18,6 +18,7 @@ import {
   type SinkSpec,
   type SourceSpec,
   type StoredView,
+  sinkSpecs,
   sinksOf,
   withSinks,
 } from '../../job/index.ts';
@@ -104,12 +105,13 @@ function refuseFileSettings({ side, endpoint }: BoundSource, job: JobSpec): void
 
 /**
  * Connects to every external system of a tagged job, and stores in the spec what the checks return.
+ * @param job.edited the stored job that it is an edit of, whose sources and sinks are not checked again
  * @param withSources completes the sinks from the checked sources. If given, sinks are checked
  * last.
  * @throws CONNECTOR_INVALID, CONNECTOR_UNAVAILABLE, CONNECTOR_FAILED, SECRET_MISSING
  */
 export async function checkConnectors(
-  job: Job & { readonly fs: FileSystem },
+  job: Job & { readonly fs: FileSystem; readonly edited?: JobSpec | undefined },
   host: ConnectorHost,
   withSources?: (sources: readonly SourceSpec[]) => Promise<JobSpec>,
   only?: 'sources' | 'sinks',
@@ -123,6 +125,7 @@ export async function checkConnectors(
   const checkedSource = async (source: SourceSpec, i: number): Promise<SourceSpec> => {
     const bound = boundSource(job, i);
     if (bound === null || only === 'sinks') return source;
+    if (job.edited && source.connector?.checked !== undefined) return source;
     retryLimitMs({ ...bound.endpoint, ...host }); // refuses an invalid limit before it is needed
     const checked = await limited(bound, host, (context) => bound.side.check({ ...context, note }));
     const declared = await storeDownload(job, i, { ...host, note });
@@ -135,6 +138,9 @@ export async function checkConnectors(
   const checkedSink = async (output: JobSink): Promise<SinkSpec> => {
     const bound = boundSink(output);
     if (bound === null || only === 'sources') return output.sink;
+    const stored =
+      job.edited && sinkSpecs(job.edited).find(({ file }) => file === output.sink.file);
+    if (stored) return withChecked(output.sink, stored.connector?.checked);
     retryLimitMs({ ...bound.endpoint, ...host });
     const checked = await limited(bound, host, (context) => bound.side.check({ ...context, note }));
     const guarantee = bound.side.guarantee(bound.endpoint);

@@ -80,6 +80,7 @@ function checkListener(endpoint: Endpoint<HttpSourceOptions, SourceSpec>): void 
 
 const sink: SinkConnector<HttpSinkOptions, null> = {
   options: sinkOptions,
+  editableOptions: ['batch', 'idempotent', 'token', 'headers', 'suffix', 'ca', 'timeout'],
   batch: ({ options }) => ({
     records: options.batch,
     bytes: REQUEST_BYTES,

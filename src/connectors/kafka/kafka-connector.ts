@@ -83,6 +83,7 @@ export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedSource> = {
 
 export const kafkaSink: SinkConnector<KafkaSinkOptions, CheckedSink> = {
   options: sinkOptions,
+  editableOptions: ['compression', 'tls', 'sasl'],
   target: topicTarget,
   batch: () => BATCH,
   hasRows: ({ hasKeys }) => hasKeys === true,

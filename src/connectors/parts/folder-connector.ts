@@ -10,6 +10,7 @@ import { PartWriter } from './part-writer.ts';
 const folderSink: SinkConnector<PartOptions, EarlierParts> = {
   // A local file costs no request, so it is written sooner than an object.
   options: z.strictObject(partOptions('10s')),
+  editableOptions: ['roll'],
   writesFiles: true,
   batch: rollLimits,
 

@@ -39,6 +39,7 @@ const rejected = z.object({
 
 const sink: SinkConnector<z.output<typeof sinkOptions>, { readonly firstNumber: number }> = {
   options: sinkOptions,
+  editableOptions: ['everyMs'],
   guarantee: () => 'exactly-once if the function stores the batch number with the records',
   batch: ({ options: { everyMs } }) =>
     everyMs === undefined

@@ -17,6 +17,7 @@ const NAME_BYTES = 80;
 
 export const s3Sink: SinkConnector<S3SinkOptions, Server & EarlierParts> = {
   options: sinkOptions,
+  editableOptions: ['roll', 'keyId', 'secret', 'token'],
   writesFiles: true,
   batch: rollLimits,
 

@@ -4,6 +4,7 @@
  * The answer has one `Effect` for each source, stateful view or step, and sink. An effect has an `action`
  * for programs and a `text` for people, such as `replace` and "delete 12 rows, and write the new results".
  */
+
 import type { DryRun, Effect } from '../../api/index.ts';
 import { canRebuildFrom, countRows, startsWithSnapshot } from '../../connectors/index.ts';
 import { isFault, present } from '../../core/index.ts';
@@ -32,9 +33,11 @@ import { connectorHost } from '../resolve/external-systems.ts';
 import type { AcceptedDestination } from '../runs/accept-destination.ts';
 import { findingsOf, keepsRows } from '../runs/row-holders.ts';
 import { statefulSteps } from '../update/check-state.ts';
+import { graphChanges } from '../update/graph-changes.ts';
 
 type Effects = Pick<DryRun, 'action' | 'sources' | 'views' | 'sinks' | 'notes'>;
 
+const LEFT_SINK = 'keep its last results, and stop writing';
 const NO_EFFECTS = { sources: [], views: [], sinks: [], notes: [] };
 
 export async function describeDecision(
@@ -92,7 +95,17 @@ async function effectsOfContinuing(
 ): Promise<Effects> {
   const { view, plan: stored, isDraining } = present(facts.earlier, 'a continued job exists');
   const spec = plan.code?.spec ?? stored.spec;
-  const sinks = await continuedSinks(options, { id: stored.id, spec }, plan.isRebuiltNext);
+  const { addedSources, removedSources, addedSinks, removedSinks } = graphChanges(stored.spec, {
+    id: stored.id,
+    spec,
+  });
+  const continued = await continuedSinks(options, { id: stored.id, spec }, plan.isRebuiltNext);
+  const sinks = [
+    ...continued.slice(0, continued.length - addedSinks.length),
+    ...addedSinks.map((output) => sinkEffect(output, 'start', 'write the results from now on')),
+    ...removedSinks.map((output) => sinkEffect(output, 'leave', LEFT_SINK)),
+  ];
+  const kept = spec.sources.filter((source) => !source.isRemoved && !addedSources.includes(source));
   let action: Effects['action'];
   if (command.verb !== 'run') action = 'update';
   else if (isDraining) action = 'finish-stop';
@@ -100,7 +113,11 @@ async function effectsOfContinuing(
   const reading = plan.isRebuiltNext ? 'read-again' : 'continue';
   return {
     action,
-    sources: spec.sources.map((source) => sourceEffect(source, isDraining ? 'stop' : reading)),
+    sources: [
+      ...kept.map((source) => sourceEffect(source, isDraining ? 'stop' : reading)),
+      ...addedSources.map((source) => sourceEffect(source, 'read')),
+      ...removedSources.map((source) => sourceEffect(source, 'leave')),
+    ],
     views: continuedViews(plan, stored.spec, command.dropState),
     sinks,
     notes: [...(plan.code?.notes ?? []), ...plan.notes],
@@ -186,7 +203,7 @@ async function effectsOfStart(
   const before = role.kind === 'version' && facts.earlier ? sinksOf(facts.earlier.plan) : [];
   for (const output of before) {
     if (sinkSpecs(spec).some(({ file }) => file === output.sink.file)) continue;
-    sinks.push(sinkEffect(output, 'leave', 'keep its last results, and stop writing'));
+    sinks.push(sinkEffect(output, 'leave', LEFT_SINK));
   }
   const starting = saved === undefined ? 'start' : 'restore';
   const rebuilding = role.kind === 'version' ? 'new-version' : 'rebuild';
@@ -198,6 +215,7 @@ const SOURCE_TEXTS = {
   continue: 'continue at its stored position',
   restore: 'continue at its position in the savepoint',
   stop: 'read no more, and lose its position when the job ends',
+  leave: 'stop reading',
   read: 'read from the beginning',
   'read-again': 'read again from the beginning',
   'read-new': 'read only what no earlier run has read',

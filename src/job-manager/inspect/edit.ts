@@ -9,7 +9,13 @@
  * instead.
  */
 import { fault, isFault, present } from '../../core/index.ts';
-import { canonicalJson, type JobPlan, type JobSpec, nextCode } from '../../job/index.ts';
+import {
+  canonicalJson,
+  type JobPlan,
+  type JobSpec,
+  nextCode,
+  type SourceSpec,
+} from '../../job/index.ts';
 import { isResting } from '../../leader/index.ts';
 import type { Command } from '../decide/command.ts';
 import type { EarlierJob, Facts, Fit, ScriptFacts } from '../decide/facts.ts';
@@ -174,7 +180,9 @@ function withUnloggedSources(stored: JobSpec, written: JobSpec): JobSpec {
   const sources = stored.sources.map((source, i) =>
     source.declaredBy === undefined ? written.sources[i] : { ...source, pattern: 'auto' as const },
   );
-  return { ...stored, sources: sources.filter((_, i) => stored.sources[i].reload === undefined) };
+  const isNeeded = ({ reload, isRemoved }: SourceSpec): boolean =>
+    reload === undefined && !isRemoved;
+  return { ...stored, sources: sources.filter((_, i) => isNeeded(stored.sources[i])) };
 }
 
 /** A retry keeps the stored spec. Its code is planned only to see which steps are around the queries. */

@@ -30,7 +30,7 @@ export async function inspectInput(
   const { fs, known } = options;
   const lost = new Map<string, string>();
   for (const [index, source] of isFollowed(plan) ? plan.spec.sources.entries() : []) {
-    if (canRebuildFrom(plan, index) || !knowsLosses(source)) continue;
+    if (source.isRemoved || canRebuildFrom(plan, index) || !knowsLosses(source)) continue;
     const position = connectorPosition(await positionOf(fs, plan, index));
     const loss = await lostRecords({ plan, index, fs, position }, connectorHost(options, plan.id));
     if (loss !== null) lost.set(source.file, loss);

@@ -103,26 +103,28 @@ export function mayChange({ follow, connector, reload }: SourceSpec): boolean {
 
 /** Reports whether an edited Python file names other sources or sinks than the stored job has. */
 export function changedFiles(stored: JobSpec, spec: JobSpec): ChangedSetting | null {
+  // An edit adds sources and sinks at the end, wherever the file has them.
+  const listed = (names: string[]): string =>
+    (stored.editedGraph ? names.sort() : names).join(', ');
   const lists = [
-    { setting: 'the sources', before: listSources(stored), now: listSources(spec) },
-    { setting: 'the sinks', before: listSinks(stored), now: listSinks(spec) },
+    { setting: 'the sources', before: listed(listSources(stored)), now: listed(listSources(spec)) },
+    { setting: 'the sinks', before: listed(listSinks(stored)), now: listed(listSinks(spec)) },
   ];
   const changed = lists.find(({ before, now }) => before !== now);
   return changed === undefined ? null : { source: 'its data', ...changed };
 }
 
-function listSources({ sources }: JobSpec): string {
-  const names = sources.map(({ file, follow, isServerView }) => {
-    if (isServerView) return `${file} (refreshed by the server)`;
-    return follow ? `${file} (followed)` : file;
-  });
-  return names.join(', ');
+function listSources({ sources }: JobSpec): string[] {
+  return sources.filter(({ isRemoved }) => !isRemoved).map(shownSource);
 }
 
-function listSinks(spec: JobSpec): string {
-  return sinkSpecs(spec)
-    .map(({ file, format }) => `${file} (${format})`)
-    .join(', ');
+export function shownSource({ file, follow, isServerView }: SourceSpec): string {
+  if (isServerView) return `${file} (refreshed by the server)`;
+  return follow ? `${file} (followed)` : file;
+}
+
+function listSinks(spec: JobSpec): string[] {
+  return sinkSpecs(spec).map(({ file, format }) => `${file} (${format})`);
 }
 
 function shown(value: unknown): string {

@@ -9,13 +9,14 @@ interface Place {
   readonly id: string;
   readonly fs: FileSystem;
   readonly host: ConnectorHost;
+  readonly edited?: JobSpec;
 }
 
 /** Sinks are checked with their final keys, and a mirror's key depends on what its source declares. */
 export async function checkSystems(
   spec: JobSpec,
   streams: DescribedJob['streams'],
-  { id, fs, host }: Place,
+  { id, fs, host, edited }: Place,
   only?: 'sources' | 'sinks',
 ): Promise<{ readonly spec: JobSpec; readonly notes: readonly string[] }> {
   const sinks = sinkSpecs(spec);
@@ -24,7 +25,7 @@ export async function checkSystems(
     resolveSinks({ ...spec, sources }, streams);
   const hasMirror = only === undefined && sinks.some(({ apply }) => apply);
   const { spec: checked, notes } = await checkConnectors(
-    { id, spec: only === 'sources' ? spec : await withKeys(spec.sources), fs },
+    { id, spec: only === 'sources' ? spec : await withKeys(spec.sources), fs, edited },
     host,
     hasMirror ? withKeys : undefined,
     only,

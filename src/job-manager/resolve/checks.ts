@@ -41,7 +41,7 @@ export async function checkSources(spec: JobSpec, fs: FileSystem): Promise<void>
 
 /** Refuses two sinks that reach one file by different paths, which the check of the job file cannot see. */
 async function checkDistinct(spec: JobSpec, destinations: readonly Location[]): Promise<void> {
-  const { sinks = [] } = spec;
+  const sinks = spec.sinks?.filter(({ removed }) => !removed) ?? [];
   for (const [i, sink] of sinks.entries()) {
     for (const [j, other] of sinks.slice(0, i).entries()) {
       if (!(await isSameFile(destinations[i], destinations[j]))) continue;

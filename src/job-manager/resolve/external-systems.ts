@@ -8,7 +8,7 @@
 import { boundReader, boundSink, type ConnectorHost, release } from '../../connectors/index.ts';
 import { type Clock, processEnvironment, silentLog } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { type JobPlan, type JobSink, leftFileName, sinksOf } from '../../job/index.ts';
+import { allSinksOf, type JobPlan, type JobSink, leftFileName } from '../../job/index.ts';
 import { readDelivery } from '../../worker/index.ts';
 import type { JobOperators } from '../package/operators.ts';
 import { readLeft } from '../results/left-results.ts';
@@ -40,7 +40,7 @@ export async function deliveredUrls(fs: FileSystem, job: Job | null): Promise<st
   if (job === null) return [];
   const earlier = ((await readLeft(fs, job.id)) ?? []).filter(({ state }) => state === DELIVERED);
   const urls = earlier.map(({ destination }) => destination);
-  for (const output of sinksOf(job)) {
+  for (const output of allSinksOf(job)) {
     if (await hasDelivered(fs, output)) urls.push(output.sink.file);
   }
   return [...new Set(urls)];
@@ -80,7 +80,7 @@ export async function releaseJob(
   const sources = job.spec.sources.map(({ isServerView }, i) =>
     hasSources || isServerView ? boundReader(job, i) : null,
   );
-  const all = [...sources, ...(hasSinks ? sinksOf(job).map(boundSink) : [])];
+  const all = [...sources, ...(hasSinks ? allSinksOf(job).map(boundSink) : [])];
   const warnings = await Promise.all(all.map((bound) => bound && release(bound, host)));
   return warnings.filter((warning) => warning !== null);
 }

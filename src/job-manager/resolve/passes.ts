@@ -5,6 +5,7 @@
  * A pass returns what it changes in the draft. Those marked with `reading` open sources or ask external systems. They
  * are skipped without access to the input, so what the data decides then stays open.
  */
+
 import {
   type ConnectorHost,
   checkUseOfSources,
@@ -43,19 +44,14 @@ import { checkFields } from './check-fields.ts';
 import { checkSystems } from './check-systems.ts';
 import { refuseCutJson } from './cut-json.ts';
 import { draftSchema } from './draft-schema.ts';
+import type { EditFacts } from './edit-facts.ts';
 import { checkUnits } from './mixed-units.ts';
 import { withPartitionedQueries } from './partition-queries.ts';
 import { withDetectedFormats } from './query-formats.ts';
 import { readColumns } from './read-columns.ts';
 import { notesOnMirrors } from './resolve-mirror.ts';
 import { resolveParquetSinks } from './resolve-parquet.ts';
-import {
-  dependsOnTables,
-  type EditFacts,
-  isLoad,
-  withoutResultShapes,
-  withQueries,
-} from './resolve-queries.ts';
+import { dependsOnTables, isLoad, withoutResultShapes, withQueries } from './resolve-queries.ts';
 import { type HeadersOf, resolveSinks } from './resolve-sink.ts';
 import type { ResolveSourceOptions } from './resolve-source.ts';
 import { resolveSources } from './resolve-sources.ts';
@@ -84,6 +80,8 @@ export interface InputAccess {
   readonly isPreview: boolean;
   /** Whether the job resumes a stored one, or starts from its savepoint. */
   readonly continuesJob?: boolean;
+  /** The stored job to which an edit adds sources or sinks. */
+  readonly edited?: JobSpec;
 }
 
 /** What every pass is given, and none changes. */

@@ -17,7 +17,6 @@ import {
   readWiderTypes,
   refusingViews,
   type SinkSpec,
-  type SourceSpec,
   SQL_VERSION,
   type StoredQuery,
   sinkSpecs,
@@ -29,18 +28,9 @@ import { compileQueries } from '../../operator/index.ts';
 import { unsupported } from '../streams/connect-streams.ts';
 import type { DescribedJob, InspectedStream } from '../streams/describe-job.ts';
 import { hasQuery } from '../streams/limit-tasks.ts';
+import { type EditFacts, editFrame, withStoredSources } from './edit-facts.ts';
 import { wantsTasks } from './partition-queries.ts';
 import { QueryFacts, type QueryInput } from './query-facts.ts';
-
-/** For `update --from-now`. The job's `sources` are sampled again if a query names a field that is unknown so far. */
-export interface EditFacts {
-  /** The views and outputs whose state is dropped. */
-  readonly dropped: readonly string[];
-  /** With `--keep-state`, when corrected expressions keep all state (`sql/edit/repair.py`). */
-  readonly repair?: 'if-refused' | 'if-possible' | undefined;
-  readonly sources: readonly SourceSpec[];
-  readonly input: QueryInput;
-}
 
 export interface CompileOptions {
   readonly clock: Clock;
@@ -90,15 +80,15 @@ export async function withQueries(
         ...(checked && tableFacts(checked, script)),
         ...(wantsTasks(written.stages[i], written) && { mayPartition: true }),
         ...(sampled?.isPreview && { isPreview: true }),
-        ...(edit && { edit: { dropped: edit.dropped, repair: edit.repair } }),
+        ...(edit && { edit: editFrame(edit, planned, script) }),
       };
       return compileQueries(commands[i], clock, request, data);
     };
     let answer = await compile();
-    while (answer.unknown && kept.length === 0 && (await facts.search(answer.unknown)))
+    while (answer.unknown && (kept.length === 0 || edit) && (await facts.search(answer.unknown)))
       answer = await compile();
-    if (answer.unknown && edit && !edit.sources.some(({ file }) => isPipe(file))) {
-      const resampled = await QueryFacts.of({ ...spec, sources: edit.sources }, script, edit.input);
+    if (answer.unknown && edit && !sampled && !spec.sources.some(({ file }) => isPipe(file))) {
+      const resampled = await QueryFacts.of(withStoredSources(spec, edit), script, edit.input);
       answer = await compile(resampled);
       while (answer.unknown && (await resampled.search(answer.unknown)))
         answer = await compile(resampled);

@@ -4,19 +4,26 @@
  * Tasks commit their results to a log for each sink. The writer turns those logs into local files, HyDFS
  * files and stdout. When a file is complete it gets a *marker*, and is not opened again.
  */
+
 import { locateSink, type OutputWarning } from '../../connectors/index.ts';
 import { type Clock, closingAfter } from '../../core/index.ts';
 import type { WritableFiles } from '../../hydfs/index.ts';
-import { type JobPlan, type JobSink, sinksOf } from '../../job/index.ts';
+import { allSinksOf, type JobPlan, type JobSink, sinksOf } from '../../job/index.ts';
 import type { KernelPool } from '../../kernels/index.ts';
 import { nodeDisk } from '../../storage/index.ts';
 import { afterSwitch } from './after-switch.ts';
-import { FileDestination, isSnapshot, type ResultWriter } from './file-destination.ts';
+import {
+  FileDestination,
+  isSnapshot,
+  type OutputFile,
+  type ResultWriter,
+} from './file-destination.ts';
 import { HydfsFile, publishedName } from './hydfs-file.ts';
 import { LocalFile } from './local-file.ts';
 import { isExported } from './markers.ts';
 import { readOutputWarnings } from './output-warnings.ts';
 import { openLocalSnapshot } from './replace-file.ts';
+import { untilDrained } from './until-drained.ts';
 
 export interface ResultOptions {
   readonly fs: WritableFiles;
@@ -49,14 +56,20 @@ export async function openResults(options: ResultOptions): Promise<ResultWriter>
   try {
     for (const output of await incompleteSinks(fs, plan)) {
       const location = locateSink(output);
+      const writerOf = (file: OutputFile): ResultWriter =>
+        untilDrained(new FileDestination({ fs, output, file, clock, kernels }), {
+          fs,
+          output,
+          clock,
+        });
       if (location.kind === 'local') {
         const open = isSnapshot(output.sink) ? openLocalSnapshot : LocalFile.open;
         const file = await open({ fs, output, path: location.path, disk: nodeDisk });
-        local.push(new FileDestination({ fs, output, file, clock, kernels }));
+        local.push(writerOf(file));
       } else {
         const file = await HydfsFile.open({ fs, output, term, isLive });
-        files.push(file);
-        published.push(new FileDestination({ fs, output, file, clock, kernels }));
+        if (!output.sink.removed) files.push(file);
+        published.push(writerOf(file));
       }
     }
   } catch (error) {
@@ -96,7 +109,8 @@ export async function publishedWarnings(
 /** The sinks whose files are not complete. A complete one is the user's, whatever became of the others. */
 export async function incompleteSinks(fs: WritableFiles, plan: JobPlan): Promise<JobSink[]> {
   const incomplete: JobSink[] = [];
-  for (const output of sinksOf(plan).filter(isMadeFromOutput)) {
+  for (const output of allSinksOf(plan).filter(isMadeFromOutput)) {
+    if (output.sink.removed?.isAbandoned) continue;
     if (!(await isExported(fs, output))) incomplete.push(output);
   }
   return incomplete;

@@ -247,6 +247,11 @@ export class LetterRetry {
           if (isWanted) firstUnsendable ??= number;
           continue;
         }
+        if (isOfRemovedSource(plan, letter)) {
+          if (numbers?.has(number))
+            throw refusedRetry(plan, `an edit has removed the source of dead letter ${number}`);
+          continue;
+        }
         openCount += 1;
         if (open.length <= RANGES_SHOWN) addToRanges(open, number);
         if (!isWanted) continue;
@@ -334,6 +339,10 @@ export class LetterRetry {
 function canResend(plan: JobPlan, letter: DeadLetterLine): boolean {
   const output = rejectingSink(plan, letter);
   return output !== undefined && !isUpsert(output.sink);
+}
+
+function isOfRemovedSource({ spec }: JobPlan, letter: DeadLetterLine): boolean {
+  return !isRejected(letter) && spec.sources[letter.resend?.input ?? 0]?.isRemoved === true;
 }
 
 function taken(letters: number): Retried {

@@ -50,8 +50,9 @@ export async function consumedInput(
   const sources: Sources[number][] = [];
   const kernels = new KernelPool({ threads: 0, log: silentLog });
   try {
-    for (const [index, { file, follow, connector, reload }] of plan.spec.sources.entries()) {
-      if (reload !== undefined) continue;
+    for (const [index, source] of plan.spec.sources.entries()) {
+      const { file, follow, connector, reload, isRemoved } = source;
+      if (reload !== undefined || isRemoved) continue;
       const { routes } = new SourceRoutes(plan, index, []);
       const options = { plan, index, fs, kernels, routes };
       const readsFiles = connector === undefined && !isPipe(file);

@@ -1,7 +1,7 @@
 import type { ControlLog } from '../../control/index.ts';
 import type { Clock } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { exportedFileName, type JobPlan, sinksOf } from '../../job/index.ts';
+import { allSinksOf, exportedFileName, type JobPlan } from '../../job/index.ts';
 import { endedAtSavepoint, type JobView } from '../../leader/index.ts';
 import type { JobOperators } from '../package/operators.ts';
 import { connectorHost, releaseJob } from '../resolve/external-systems.ts';
@@ -28,7 +28,7 @@ export async function forgetJob(
     endedAtSavepoint(view) ? 'sinks' : 'all',
     connectorHost(options, job),
   );
-  const outputs = sinksOf(plan);
+  const outputs = allSinksOf(plan);
   for (const output of outputs) await removeTemporaryOutput(output);
   const markers = outputs.map(exportedFileName);
   const files = await fs.list(`jobs/${job}/`);

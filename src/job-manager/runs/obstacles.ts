@@ -59,8 +59,8 @@ export function obstaclesToNewRun(
 ): string[] {
   const inLookups = obstacleInLookups(spec);
   const obstacles = inLookups === null ? [] : [inLookups];
-  for (const [index, { file }] of spec.sources.entries()) {
-    if (!canRebuildFrom({ id: '', spec }, index))
+  for (const [index, { file, isRemoved }] of spec.sources.entries()) {
+    if (!isRemoved && !canRebuildFrom({ id: '', spec }, index))
       obstacles.push(`${file} may no longer have all that was read from it`);
   }
   const isRestored = spec.savepoint !== undefined; // the results before a savepoint count too
@@ -128,7 +128,9 @@ export function obstaclesInInput(
 export function obstaclesInPlan(job: Job, sinks = sinkSpecs(job.spec)): string[] {
   const { spec } = job;
   if (spec.queries === undefined) return ['it would have no query'];
-  const ofSources = spec.sources.map((_, index) => obstacleInSource(job, index));
+  const ofSources = spec.sources.map(({ isRemoved }, index) =>
+    isRemoved ? null : obstacleInSource(job, index),
+  );
   const found = [obstacleInLookups(spec), ...ofSources, ...sinks.map(obstacleInSink)];
   return found.filter((obstacle) => obstacle !== null);
 }

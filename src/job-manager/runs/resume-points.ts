@@ -21,8 +21,8 @@ export async function resumePoints(
   const stage = plan.stages.findIndex(({ kind }) => kind === SOURCE_STAGE);
   const left = tasksOf(plan, stage).filter(({ index }) => !tasks.get(taskKey(stage, index))?.done);
   const points = left.map(async (task): Promise<ResumePoint[]> => {
-    const { file, reload } = plan.spec.sources[task.index];
-    if (reload !== undefined) return [];
+    const { file, reload, isRemoved } = plan.spec.sources[task.index];
+    if (reload !== undefined || isRemoved) return [];
     const state = await lastState(fs, walFileName(task));
     if (state === null || state.over === true || state.position.line === 0) return [];
     const { position } = state;

@@ -20,7 +20,7 @@ import {
   sleep,
 } from '../../core/index.ts';
 import type { FileSystem, WritableFiles } from '../../hydfs/index.ts';
-import { type JobPlan, sinksOf } from '../../job/index.ts';
+import { allSinksOf, graphRevision, type JobPlan } from '../../job/index.ts';
 import type { KernelPool } from '../../kernels/index.ts';
 import { publishedName } from '../results/hydfs-file.ts';
 import { isFollowed, openResults } from '../results/open-results.ts';
@@ -106,10 +106,12 @@ export class ResultPublisher {
     this.#changed = Promise.withResolvers();
     for (const record of this.#options.control.state.jobs.values()) {
       const { job } = record;
+      if (record.state === 'updating') this.#settled.delete(job); // it may have got its first file
       const work = this.#dueFor(job);
       if (work === null || this.#running.has(job)) continue;
       const plan = readablePlan(record);
-      const names = plan === null ? [] : sinksOf(plan).flatMap((sink) => publishedName(sink) ?? []);
+      const names =
+        plan === null ? [] : allSinksOf(plan).flatMap((sink) => publishedName(sink) ?? []);
       if (plan === null || names.length === 0 || (work === 'follow' && !isFollowed(plan))) {
         this.#settled.set(job, work);
       } else this.#begin(plan, names);
@@ -135,6 +137,7 @@ export class ResultPublisher {
       if (this.#closed.signal.aborted) {
         throw fault('CONTROL_UNAVAILABLE', { reason: 'another node has become the leader' });
       }
+      if (this.#hasOtherSinks(plan)) break;
       try {
         await this.#attempt(plan).catch((error: unknown) => this.#failJob(job, error));
       } catch (error) {
@@ -146,6 +149,14 @@ export class ResultPublisher {
       }
     }
     this.#running.delete(job);
+    if (this.#hasOtherSinks(plan)) this.#onControlChange();
+  }
+
+  /** Whether an edit has added or removed sinks since `plan`. */
+  #hasOtherSinks(plan: JobPlan): boolean {
+    const record = this.#options.control.state.jobs.get(plan.id);
+    const current = record && readablePlan(record);
+    return Boolean(current && graphRevision(current.spec) !== graphRevision(plan.spec));
   }
 
   /** Writes results for as long as the job runs, and completes the files if it has ended. */
@@ -164,12 +175,13 @@ export class ResultPublisher {
     const write = async (): Promise<void> => {
       const broken = new AbortController();
       results.start((error) => broken.abort(error));
-      while (this.#workFor(plan.id) === 'follow' && !this.#closed.signal.aborted) {
+      const isCurrent = (): boolean => !this.#closed.signal.aborted && !this.#hasOtherSinks(plan);
+      while (this.#workFor(plan.id) === 'follow' && isCurrent()) {
         await orAborted(this.#changed.promise, broken.signal);
         broken.signal.throwIfAborted();
       }
       const state = control.state.jobs.get(plan.id)?.state ?? 'cancelled';
-      if (this.#closed.signal.aborted || state === 'cancelling' || state === 'cancelled') return;
+      if (!isCurrent() || state === 'cancelling' || state === 'cancelled') return;
       const isComplete = this.#workFor(plan.id) === 'complete';
       await results.finish(isComplete);
       if (isComplete) this.#settled.set(plan.id, 'complete');

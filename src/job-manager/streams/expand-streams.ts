@@ -286,7 +286,7 @@ function detailsOf({
 }
 
 /** A Python name as a part of the name of a stage or a sink. */
-function asName(text: string): string {
+export function asName(text: string): string {
   const plain = text.replace(/[^A-Za-z0-9._-]+/g, '-').replace(/^[^A-Za-z0-9]+|-+$/g, '');
   return plain.slice(0, NAME_MAX / 2) || 'part';
 }

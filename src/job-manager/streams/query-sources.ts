@@ -50,7 +50,9 @@ export async function withCompleteFiles<Job extends DescribedJob>(
   const deciding = spec.sources.map(async (source, i) => {
     const readers = source.follow ? readingSources(spec, streams, i) : [];
     if (!readers.some(({ isFollowOptional }) => isFollowOptional)) return source;
-    const before = stored?.sources.find(({ file }) => file === source.file);
+    const before = stored?.sources.find(
+      ({ file, isRemoved }) => file === source.file && !isRemoved,
+    );
     const isComplete = before ? wasComplete(before) : await isParquetFile(spec, source, fs);
     return isComplete ? { ...source, follow: false } : source;
   });

@@ -42,11 +42,19 @@ import { markOutdated } from '../runs/script-versions.ts';
 import { type DescribeOptions, describeJob } from '../streams/describe-job.ts';
 import { warningsOfFixedTables } from '../streams/lookup-tables.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
+import { adoptStagedFiles, type StagedFile, stagedFiles } from './added-endpoints.ts';
 import { type CheckStateOptions, checkDropped, checkState } from './check-state.ts';
+import { numbersOf, originsOf } from './endpoint-origins.ts';
 import { admitCode, isStale } from './loaded-code.ts';
 import { checkTables, withNextGeneration } from './reload-tables.ts';
 import { codeOf, type Replanned, type Replanning, replan, unsupportedChange } from './replan.ts';
-import { differingSetting, readWritten, storeWritten, type WrittenJob } from './written-job.ts';
+import {
+  differingSetting,
+  readWritten,
+  storeWritten,
+  type WrittenJob,
+  writtenOf,
+} from './written-job.ts';
 
 export interface CodeUpdateOptions extends CheckStateOptions, DescribeOptions {
   readonly leader: Leader;
@@ -74,6 +82,8 @@ export interface PlannedCode {
 /** New code that has also loaded the job's state. */
 export interface CheckedCode extends PlannedCode {
   readonly isChecked: true;
+  /** The files of the sources that it adds. */
+  readonly staged?: readonly StagedFile[];
 }
 
 /** Stages the files of `change` and plans them. @throws JOB_STATE_REFUSED, UPDATE_UNSUPPORTED, ... */
@@ -131,9 +141,10 @@ export async function checkUpdate(
 export async function applyUpdate(
   { fs, leader }: CodeUpdateOptions,
   { job, fingerprint }: JobRecord,
-  { spec, written }: CheckedCode,
+  { spec, written, staged = [] }: CheckedCode,
   judged: Version | null,
 ): Promise<void> {
+  await adoptStagedFiles(fs, job, staged);
   if (written !== null) await storeWritten(fs, job, written);
   if (judged === null) await markOutdated(fs, planJob(job, spec));
   else await admitCode(fs, planJob(job, spec), judged);
@@ -148,17 +159,31 @@ interface NewCode extends Pick<Replanning, 'edit'> {
   readonly written: WrittenJob | null;
 }
 
+interface LoadedCode extends Replanned {
+  readonly warnings: readonly string[];
+  /** The given one, unless there are new sources. */
+  readonly written: WrittenJob | null;
+  readonly staged: readonly StagedFile[];
+}
+
 /** Loads the new code, and plans it against the stored stages. @throws UPDATE_UNSUPPORTED, OPERATOR_START_FAILED, ... */
 export async function planCode(
   options: CodeUpdateOptions,
   { id, spec: stored }: Pick<JobPlan, 'id' | 'spec'>,
   { code, written, hasSameParsing, edit }: NewCode,
-): Promise<Replanned & { readonly warnings: readonly string[] }> {
+): Promise<LoadedCode> {
   const withCode = (spec: JobSpec): JobSpec => ({ ...spec, ...(code && { code }) });
   const load = (spec: JobSpec) => loadOperators(options, { id, spec: withCode(spec) });
   if (written === null) {
     await load(stored);
-    return { spec: withCode(stored), canLoadState: true, misfits: [], warnings: [] };
+    return {
+      spec: withCode(stored),
+      canLoadState: true,
+      misfits: [],
+      warnings: [],
+      written,
+      staged: [],
+    };
   }
   const opened = await withDefaultArguments(written.spec, async (spec) => {
     const describe = async () =>
@@ -174,10 +199,19 @@ export async function planCode(
   const [misfit] = replanned.misfits;
   if (misfit !== undefined && !edit) throw unsupportedChange(stored, misfit, replanned);
   const { envFrom: _, ...planned } = replanned.spec;
+  const origins = originsOf(stored, described.spec);
+  const sources = numbersOf(origins.sources, stored.sources.length).map((i) => planned.sources[i]);
+  const added = writtenOf(described).parsing.filter((_, i) => origins.sources[i] < 0);
+  // An interrupted edit may have stored the options of sources that the job never got.
+  const allParsing = [...written.parsing.slice(0, stored.sources.length), ...added];
   return {
     ...replanned,
+    written: added.length === 0 ? written : { ...written, parsing: allParsing },
+    staged: edit ? stagedFiles(edit.id, { id, spec: stored }, origins) : [],
     spec: withCode({ ...planned, baseDir, files, requirements, ...(envFrom && { envFrom }) }),
-    warnings: misfit ? [] : warningsOfFixedTables(stored, described.spec, described.streams),
+    warnings: misfit
+      ? []
+      : warningsOfFixedTables({ ...stored, sources }, described.spec, described.streams),
   };
 }
 

@@ -5,6 +5,7 @@
  * example, if a CSV header has already been written, or a removed column is NOT NULL. Each such *obstacle*
  * has a remedy.
  */
+
 import { type ConnectorHost, checkConnectors, type TableFindings } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
@@ -19,6 +20,7 @@ import {
   sinksOf,
   withSinks,
 } from '../../job/index.ts';
+import { outputNameOf } from '../resolve/edit-facts.ts';
 
 /** The columns that an edit changes. Those in `nulled` are null while the old query finishes its windows. */
 type ColumnChanges = Pick<QueryEdit['outputs'][number], 'added' | 'removed' | 'retyped' | 'nulled'>;
@@ -94,7 +96,7 @@ function columnsOf(output: JobSink, edits: readonly QueryEdit[]): ColumnChanges 
   const found = queryBefore(output);
   const edit = edits.find(({ step }) => step === found?.query.step);
   if (edit === undefined || !found?.isDirect) return UNCHANGED;
-  const own = edit.outputs.filter(({ name }) => name === output.name);
+  const own = edit.outputs.filter(({ name }) => name === outputNameOf(output));
   const candidates = own.length > 0 ? own : edit.outputs;
   const { columns } = output.sink;
   const written = (change: keyof ColumnChanges): string[] =>

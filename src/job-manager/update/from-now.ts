@@ -7,6 +7,7 @@
  *    This file adds what only the engine knows: whether the stages and sinks can take the edit.
  * 3. The task switches in its first commit under the new spec, so a crash leaves it before or after the switch.
  */
+
 import { type JobRecord, taskKey } from '../../control/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
@@ -27,6 +28,7 @@ import { storedState } from '../../worker/index.ts';
 import { adoptPackage } from '../package/job-package.ts';
 import { checkSpec } from '../resolve/check-spec.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
+import type { KnownJobs } from '../runs/known-jobs.ts';
 import { queriesAfterSteps, sinksAfterSteps } from '../runs/row-holders.ts';
 import { checkState, statefulSteps } from './check-state.ts';
 import {
@@ -37,6 +39,13 @@ import {
   planCode,
 } from './code-update.ts';
 import { obstaclesInSinks } from './edited-sinks.ts';
+import { notesOnSteps, withoutRemovedState } from './edited-steps.ts';
+import {
+  graphChanges,
+  notesOnGraph,
+  obstaclesInGraph,
+  withAbandonedSinks,
+} from './graph-changes.ts';
 import { checkTables, withNextGeneration } from './reload-tables.ts';
 import { repairMode } from './repair.ts';
 import { readWritten } from './written-job.ts';
@@ -62,14 +71,13 @@ type Change = Pick<CodeChange, 'id' | 'manifest' | 'dropState' | 'keepState' | '
  */
 const FUTURE_ROWS = 'future-rows';
 const AS_NEW_JOB = 'undo that part of the edit, or run the edited file as a job of its own';
-const WITHOUT_FLAG = 'run `rainstorm update` without --from-now';
 
 /**
  * Finds out what `--from-now` would do. It stages the uploaded files, and changes nothing else.
  * @throws what any update throws for code that does not load or compile, or whose steps do not fit their state
  */
 export async function inspectFromNow(
-  options: CodeUpdateOptions,
+  options: CodeUpdateOptions & { readonly known: KnownJobs },
   record: JobRecord,
   change: Change,
 ): Promise<FromNowEdit> {
@@ -79,7 +87,7 @@ export async function inspectFromNow(
   const stored = decodeJobSpec(record.spec);
   if (stored.code?.id === id) return { parts: [], obstacles: [], code: null };
   checkUpdatable(record);
-  if (stored.names === 'hydfs') options.leader.requireFeature('edits-from-now', 'use --from-now');
+  if (stored.names === 'hydfs') options.leader.requireFeature('edited-graphs', 'use --from-now');
   const jobObstacles = await obstaclesInJob(fs, planJob(job, stored), change);
   if (jobObstacles.length > 0) return { parts: [], obstacles: jobObstacles, code: null };
 
@@ -92,38 +100,43 @@ export async function inspectFromNow(
   if (manifest !== undefined) await adoptPackage(fs, job, { from: id, manifest, code: id });
   const host = connectorHost(options, job);
   const repair = change.keepState && (await repairMode(fs, record));
-  const edit = { dropped, repair, sources: stored.sources, input: { id: job, fs, host } };
+  const edit = { id, dropped, repair, input: { id: job, fs, host } };
   const newCode = { code: nextCode(stored.code, id, droppedSteps), written, edit };
   const planned = await planCode(options, { id: job, spec: stored }, newCode);
   const misfits = planned.misfits.map((problem) => ({ problem, remedy: AS_NEW_JOB }));
   if (!planned.canLoadState) return { parts: [], obstacles: misfits, code: null };
 
-  const tableNotes = await checkTables(options, planJob(job, planned.spec), record);
-  const spec = withNextGeneration(planned.spec);
+  const abandoning = withAbandonedSinks(withoutRemovedState(stored, planned.spec), dropped);
+  const plan = planJob(job, withNextGeneration(abandoning));
+  const { spec } = plan;
+  const asWritten = planJob(job, planned.spec);
+  const tableNotes = await checkTables(options, asWritten, record, stored.sources.length);
   checkSpec(spec, options.specBytesMax);
-  const edits = await loadState(options, planJob(job, spec), record);
+  const edits = await loadState(options, plan, record);
   const parts = edits.flatMap(partsOf);
-  const droppedViews = dropped.filter((name) => name !== FUTURE_ROWS);
-  const knownNames = [...parts.map(({ name }) => name), ...steps];
+  const removedSinks = (spec.sinks ?? []).filter(({ removed }) => removed);
+  const knownNames = [...parts, ...removedSinks].map(({ name }) => name);
   const obstacles = [
     ...misfits,
     ...edits.flatMap((query) => query.obstacles),
+    ...(await obstaclesInGraph(options, stored, plan)),
     ...(await obstaclesInSinks({ id: job, spec, fs }, host, edits)),
-    ...unknownNames(droppedViews, knownNames),
+    ...unknownNames(dropped, [...knownNames, ...steps]),
   ];
   const notes = [
-    ...droppedSteps.map((step) => `the state of ${step} is dropped`),
+    ...notesOnGraph(graphChanges(stored, plan)),
+    ...notesOnSteps(stored, spec),
     ...planned.warnings,
     ...tableNotes,
     ...warningsOfSteps(spec),
   ];
-  const rewritten = written === before ? null : written;
   const code: CheckedCode = {
     spec,
-    written: rewritten,
+    written: planned.written === before ? null : planned.written,
     hasOtherSettings: false,
     notes,
     isChecked: true,
+    ...(planned.staged.length > 0 && { staged: planned.staged }),
   };
   const independent = edits
     .filter(({ holdsCalls }) => holdsCalls === false)
@@ -138,7 +151,6 @@ async function obstaclesInJob(
   { keepState }: Change,
 ): Promise<EditObstacle[]> {
   const { spec } = plan;
-  if (spec.queries === undefined) return [{ problem: 'it has no query', remedy: WITHOUT_FLAG }];
   const obstacles: EditObstacle[] = [];
   if (!spec.sources.some(({ follow }) => follow))
     obstacles.push({ problem: 'it follows no source', remedy: 'run it again with --restart' });
@@ -152,13 +164,14 @@ async function obstaclesInJob(
   }
   for (const task of plan.tasks.filter(({ stage }) => stage > 0)) {
     const stage = stageSpecOf(plan, task.stage);
-    if (!stages.includes(stage) || !(await lengthOf(fs, inputLogFileName(task)))) continue;
+    const isEdited = stages.includes(stage) || spec.queries === undefined;
+    if (!isEdited || !(await lengthOf(fs, inputLogFileName(task)))) continue;
     obstacles.push({
-      problem: `${stage.name} keeps state in its own variables, so it would replay its earlier input through the edited query`,
+      problem: `${stage.name} keeps state in its own variables, so it would replay its earlier input through the edited code`,
       remedy: 'keep that state in an aggregate or in process(), and start the job again',
     });
   }
-  const hasChangesFromSteps = spec.queries.some((query) => query.hasChangesFromSteps);
+  const hasChangesFromSteps = spec.queries?.some((query) => query.hasChangesFromSteps);
   if (!keepState && (hasChangesFromSteps || sinksAfterSteps(spec).length > 0)) {
     obstacles.push({
       problem:
@@ -200,7 +213,7 @@ function partsOf({ views, outputs }: QueryEdit): EditedPart[] {
 
 function unknownNames(dropped: readonly string[], known: readonly string[]): EditObstacle[] {
   return dropped
-    .filter((name) => !known.includes(name))
+    .filter((name) => name !== FUTURE_ROWS && !known.includes(name))
     .map((name) => ({
       problem: `--drop-state ${name} names no view, output or stateful step`,
       remedy: `name one of ${[...new Set(known)].join(', ')}`,

@@ -27,9 +27,11 @@ export async function checkTables(
   options: ResolveJobOptions,
   plan: JobPlan,
   record: JobRecord,
+  storedSources = plan.spec.sources.length,
 ): Promise<string[]> {
   const notes: string[] = [];
   for (const index of openTables(plan, record)) {
+    if (index >= storedSources) continue; // a new table has just been sampled
     const sent = await sentVersion(options, plan, index);
     await currentDigest(options, plan, { index, sent });
     notes.push(`the lookup table ${plan.spec.sources[index].file} is read again`);

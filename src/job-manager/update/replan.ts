@@ -2,29 +2,36 @@
  * Plans the edited Python files of a job, and fits the result into its stored spec. Each `changed...` function
  * describes one kind of *misfit*, a change with which the job cannot continue, or returns null if there is none.
  *
- * Tasks, channels and logs are numbered by stage, and positions by source, so these must stay as
- * they are. Stages and parts keep their stored names, which logged records refer to.
+ * Tasks, channels and logs are numbered by stage, and positions by source, so only `edit-graph.ts` changes
+ * these. Stages and parts keep their stored names, which logged records refer to.
  */
+
 import { type Clock, fault } from '../../core/index.ts';
 import {
   canonicalJson,
   inputsOf,
   type JobSink,
   type JobSpec,
-  type SinkSpec,
+  queryBefore,
   type SourceSpec,
   type StageSpec,
+  sinkNumber,
   sinkSpecs,
   sinksOf,
+  withSinks,
 } from '../../job/index.ts';
-import { changedFiles } from '../resolve/changed-settings.ts';
+import { changedFiles, shownSource } from '../resolve/changed-settings.ts';
+import type { EditFacts } from '../resolve/edit-facts.ts';
 import { runPasses } from '../resolve/passes.ts';
-import type { EditFacts } from '../resolve/resolve-queries.ts';
 import { ambiguousColumns, keepsRecords } from '../resolve/source-types.ts';
 import { bundledOf, type DescribedJob } from '../streams/describe-job.ts';
 import { oneTask } from '../streams/part-settings.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
+import { openEditedInput } from './added-endpoints.ts';
 import { confirmsDetected } from './detected-parsing.ts';
+import { whyGraphIsFixed, withEditedGraph } from './edit-graph.ts';
+import { type Origins, originsOf } from './endpoint-origins.ts';
+import { changedSink, withEditedOptions } from './sink-options.ts';
 import { differingSetting, type WrittenJob, writtenOf } from './written-job.ts';
 
 /** What belongs to the code of a stage. A job file may change these too. */
@@ -50,8 +57,10 @@ export interface Replanning {
   /** How the old code opened the sources; null if that has been compared already. */
   readonly parsing: WrittenJob['parsing'] | null;
   readonly clock: Clock;
-  /** For `update --from-now`, under which the queries may change. */
-  readonly edit?: EditFacts | undefined;
+  /** For `update --from-now`, under which the queries, sources and sinks may change. */
+  readonly edit?:
+    | (Pick<EditFacts, 'dropped' | 'repair' | 'input'> & { readonly id: string })
+    | undefined;
 }
 
 export interface Replanned {
@@ -75,41 +84,103 @@ export async function replan(
     canLoadState: false,
     misfits: [misfit],
   });
-  const moved = changedFiles(stored, job.spec);
-  if (moved) return unfit(`${moved.setting} were ${moved.before} and are now ${moved.now}`);
-  const parsingMisfit = parsing && changedParsing(stored, parsing, job);
+  const origins = originsOf(stored, job.spec);
+  const graphMisfit = changedGraph(stored, job.spec, origins, edit !== undefined);
+  if (graphMisfit !== null) return unfit(graphMisfit);
+  const parsingMisfit = parsing && changedParsing(stored, job, parsing, origins);
   if (parsingMisfit) return unfit(parsingMisfit);
-  const facts = {
-    sources: job.spec.sources.map((source, i) => ({
-      ...source,
-      pattern: stored.sources[i].pattern,
-    })),
-    ...storedFacts(stored),
-    ordersUpserts: stored.dataFormat !== undefined,
-    dataFormat: stored.dataFormat,
-  };
-  const written = keepingOneTask(job.written, stored);
-  const { spec: planned } = await runPasses({ job: { ...job, written }, facts, clock, edit });
-  const queryMisfit = edit ? changedQueryNames(stored, planned) : changedQuery(stored, planned);
+  const planned = await planEdited(stored, job, origins, { parsing, clock, edit });
+  const queryMisfit = edit ? changedFeeders(stored, planned) : changedQuery(stored, planned);
   if (queryMisfit !== null) return unfit(queryMisfit);
   const plannedSinks = sinkSpecs(planned);
-  const stageMisfit = changedStages(stored, planned);
+  const stageMisfit = origins.isSameGraph
+    ? changedStages(stored, planned)
+    : changedScript(stored, planned);
   if (stageMisfit !== null)
     return { ...unfit(stageMisfit), queriesFit: sinkSpecs(stored).length === plannedSinks.length };
-  const spec = {
-    ...stored,
-    sources: stored.sources.map((source, i) => withReading(source, planned.sources[i])),
-    stages: stored.stages.map((stage, i) => withSteps(stage, planned.stages[i])),
-    ...(planned.queries && { queries: planned.queries }),
-  };
-  // `edited-sinks.ts` judges the columns of an edited query.
-  const compared = (sink: SinkSpec): SinkSpec => (edit ? { ...sink, header: undefined } : sink);
-  const misfits = [
-    ...sinkSpecs(stored).map((sink, i) => changedSink(compared(sink), plannedSinks[i])),
-    ...stored.sources.map((source, i) => changedReading(source, planned.sources[i])),
-    ...sinksOf({ id: '', spec }).map((output) => changedPassThrough(output, job)),
-  ];
+
+  const misfits: (string | null)[] = [];
+  const sinks = sinksOf({ id: '', spec: stored }).map((output) => {
+    const edited = plannedSinks[origins.sinks.indexOf(sinkNumber(output))];
+    if (edited === undefined) return output.sink;
+    // `edited-sinks.ts` judges the columns of an edited query.
+    const hasEditedQuery = edit !== undefined && stored.queries !== undefined;
+    misfits.push(
+      changedSink(hasEditedQuery ? { ...output.sink, header: undefined } : output.sink, edited),
+    );
+    return withEditedOptions(output.sink, edited);
+  });
+  const sources = stored.sources.map((source, i) => {
+    const edited = planned.sources[origins.sources.indexOf(i)];
+    if (edited === undefined) return source;
+    misfits.push(changedReading(source, edited));
+    return withReading(source, edited);
+  });
+  const spec = withCode(withSinks({ ...stored, sources }, sinks), planned, origins);
+  misfits.push(...sinksOf({ id: '', spec }).map((output) => changedPassThrough(output, job)));
   return { spec, canLoadState: true, misfits: misfits.filter((misfit) => misfit !== null) };
+}
+
+/** Resolves the edited job as if it were new. It reads input only for the sake of new sources and sinks. */
+async function planEdited(
+  stored: JobSpec,
+  job: DescribedJob,
+  origins: Origins,
+  { clock, edit }: Replanning,
+): Promise<JobSpec> {
+  const { dataFormat, uploads } = stored;
+  const written = keepingOneTask(job.written, stored);
+  const facts = { ...storedFacts(stored), ordersUpserts: dataFormat !== undefined, dataFormat };
+  const given = { clock, edit: edit && { ...edit, stored, sourceOrigins: origins.sources } };
+  if (edit === undefined || !origins.hasAdded) {
+    const sources = job.spec.sources.map((source, i) => ({
+      ...source,
+      pattern: stored.sources[origins.sources[i]].pattern,
+    }));
+    return (await runPasses({ ...given, job: { ...job, written }, facts: { ...facts, sources } }))
+      .spec;
+  }
+  const edited = { ...job.spec, dataFormat, uploads };
+  const { sources, input } = await openEditedInput(
+    { ...edit.input, editId: edit.id },
+    { stored, edited },
+    origins,
+  );
+  const opened = { ...job, written: { ...written, uploads }, spec: edited };
+  return (await runPasses({ ...given, job: opened, facts: { ...facts, sources }, input })).spec;
+}
+
+/** Gives the stored job the edited code, steps and queries. */
+function withCode({ queries: _, ...stored }: JobSpec, planned: JobSpec, origins: Origins): JobSpec {
+  const { queries, sqlVersion } = planned;
+  const spec = { ...(queries && { queries, sqlVersion }), ...stored };
+  if (origins.isSameGraph)
+    return {
+      ...spec,
+      stages: stored.stages.map((stage, i) => withSteps(stage, planned.stages[i])),
+    };
+  const stages = stored.stages.with(0, { ...stored.stages[0], ...codeOf(planned.stages[0]) });
+  return withEditedGraph({ ...spec, stages }, planned, origins);
+}
+
+function changedGraph(
+  stored: JobSpec,
+  edited: JobSpec,
+  origins: Origins,
+  isFromNow: boolean,
+): string | null {
+  const moved = changedFiles(stored, edited);
+  if (moved === null) return null;
+  const change = `${moved.setting} were ${moved.before} and are now ${moved.now}`;
+  if (!isFromNow || origins.isSameGraph) return change;
+  const reason = whyGraphIsFixed(stored) ?? whyGraphIsFixed(edited);
+  if (reason !== null) return `${change}, but ${reason}`;
+  if (!edited.sources.some(({ follow }) => follow)) return 'it would follow no source';
+  const isReadAlike = edited.sources.every(
+    (source, i) =>
+      shownSource(source) === shownSource(stored.sources[origins.sources[i]] ?? source),
+  );
+  return isReadAlike ? null : change;
 }
 
 function changedReading(before: SourceSpec, { splits, reload }: SourceSpec): string | null {
@@ -150,18 +221,21 @@ function keepingOneTask(written: JobSpec, stored: JobSpec): JobSpec {
 
 function changedParsing(
   { sources }: JobSpec,
-  before: WrittenJob['parsing'],
   job: DescribedJob,
+  before: WrittenJob['parsing'],
+  origins: Origins,
 ): string | null {
   const now = writtenOf(job).parsing;
   const hasSchema = job.written.stages.some(({ schema }) => schema !== undefined);
   // The engine reads lines and JSON Lines in the same way.
   const asRead = (options: WrittenJob['parsing'][number]): unknown =>
     options?.format === 'jsonl' ? { ...options, format: 'lines' } : options;
-  for (const [i, { file }] of sources.entries()) {
-    if (hasSchema && before[i] && now[i] && confirmsDetected(sources[i], before[i], now[i]))
-      continue;
-    const setting = differingSetting(asRead(before[i]), asRead(now[i]));
+  for (const [i, { file }] of job.spec.sources.entries()) {
+    const origin = origins.sources[i];
+    if (origin < 0) continue;
+    const old = before[origin];
+    if (hasSchema && old && now[i] && confirmsDetected(sources[origin], old, now[i])) continue;
+    const setting = differingSetting(asRead(old), asRead(now[i]));
     if (setting !== null) return `${file} would be parsed differently (${setting.trim()})`;
   }
   return null;
@@ -174,11 +248,28 @@ function changedQuery(stored: JobSpec, planned: JobSpec): string | null {
   return identify(stored) === identify(planned) ? null : CHANGED_QUERY;
 }
 
-function changedQueryNames(stored: JobSpec, planned: JobSpec): string | null {
-  const namesOf = ({ queries = [] }: JobSpec): string => queries.map(({ step }) => step).join(', ');
-  const before = namesOf(stored);
-  const now = namesOf(planned);
-  return before === now ? null : `its queries were ${before} and would now be ${now || 'none'}`;
+/** A sink must stay with its query, which may still retract the rows that it has written. */
+function changedFeeders(stored: JobSpec, planned: JobSpec): string | null {
+  const feedersOf = (spec: JobSpec) =>
+    new Map(
+      sinksOf({ id: '', spec }).map((output) => [
+        output.sink.file,
+        queryBefore(output)?.query.step ?? 'no query',
+      ]),
+    );
+  const edited = feedersOf(planned);
+  for (const [file, before] of feedersOf(stored)) {
+    const now = edited.get(file) ?? before;
+    if (now !== before)
+      return `${file} has had the results of ${before}, and would now get those of ${now}`;
+  }
+  return null;
+}
+
+/** For a job whose graph is edited: only the stage of its script has to stay as it is. */
+function changedScript(stored: JobSpec, planned: JobSpec): string | null {
+  if (whyGraphIsFixed(planned) !== null) return 'its script would now run as several stages';
+  return changedStage(stored.stages[0], planned.stages[0], true);
 }
 
 function changedStages(stored: JobSpec, planned: JobSpec): string | null {
@@ -189,16 +280,22 @@ function changedStages(stored: JobSpec, planned: JobSpec): string | null {
   }
   if (planned.exactlyOnce && !stored.exactlyOnce) return 'it runs at-least-once and now has state';
   for (const [i, stage] of stored.stages.entries()) {
-    const next = planned.stages[i];
-    if (next.logsState && !stage.logsState) return `the stage ${stage.name} had no state so far`;
-    // A stage that has lost its last stateful step can run as it is.
-    const isEmptied = stage.part?.mode === 'serial' && next.part?.mode === 'stateless';
-    const isSame =
-      (isEmptied || sameJson(scalingOf(stage), scalingOf(next))) &&
-      sameJson(edgesOf(stored, i), edgesOf(planned, i));
-    if (!isSame) return `the stage ${stage.name} would get other inputs, outputs or tasks`;
+    const misfit = changedStage(
+      stage,
+      planned.stages[i],
+      sameJson(edgesOf(stored, i), edgesOf(planned, i)),
+    );
+    if (misfit !== null) return misfit;
   }
   return null;
+}
+
+function changedStage(stage: StageSpec, next: StageSpec, doEdgesFit: boolean): string | null {
+  if (next.logsState && !stage.logsState) return `the stage ${stage.name} had no state so far`;
+  // A stage that has lost its last stateful step can run as it is.
+  const isEmptied = stage.part?.mode === 'serial' && next.part?.mode === 'stateless';
+  const isSame = doEdgesFit && (isEmptied || sameJson(scalingOf(stage), scalingOf(next)));
+  return isSame ? null : `the stage ${stage.name} would get other inputs, outputs or tasks`;
 }
 
 function partName({ name, part }: StageSpec): string {
@@ -220,24 +317,6 @@ function edgesOf({ stages }: JobSpec, index: number): unknown {
     part?.inputs.map((input) => [input.numbers, numbers(input.stages)]),
     part?.outputs.map((output) => [output.kind, numbers(output.stages)]),
   ];
-}
-
-function changedSink(stored: SinkSpec, planned: SinkSpec): string | null {
-  const settingsOf = ({ keep, keyBy, columns, types, spreadsheet, header }: SinkSpec): unknown => ({
-    keep,
-    key: keyBy.join(', '),
-    columns: columns.join(', '),
-    types,
-    spreadsheet,
-    header: stored.header?.newFields === 'fail' ? header?.columns.join(', ') : undefined,
-  });
-  if (stored.apply !== planned.apply) return `the sink ${stored.file} would change (apply)`;
-  if (stored.partitionBy?.join() !== planned.partitionBy?.join())
-    return `the sink ${stored.file} would change (partitionBy)`;
-  // A mirror without a key of its own has that of its source.
-  const keyBy = planned.apply && planned.keyBy.length === 0 ? stored.keyBy : planned.keyBy;
-  const setting = differingSetting(settingsOf(stored), settingsOf({ ...planned, keyBy }));
-  return setting && `the sink ${stored.file} would change (${setting})`;
 }
 
 /** Gives a stored stage the new code and steps. It keeps its names and its links to other stages. */

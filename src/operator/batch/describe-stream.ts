@@ -58,8 +58,8 @@ interface CompileRequest extends QuerySteps {
   readonly sinks?: Readonly<Record<string, readonly object[]>>;
   /** By output, the columns that forbid nulls, in lower case. */
   readonly notNull?: Readonly<Record<string, readonly string[]>>;
-  /** For `update --from-now`; see `EditFacts`. */
-  readonly edit?: { readonly dropped: readonly string[]; readonly repair?: string | undefined };
+  /** For `update --from-now`: see `editFrame`. */
+  readonly edit?: object;
   /** See `TableFindings`. */
   readonly sinkTypes?: Readonly<Record<string, string>>;
   /**

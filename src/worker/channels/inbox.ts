@@ -229,9 +229,9 @@ export class Inbox {
   #endUnread(producer: number): void {
     const { receiver } = this.#producers[producer];
     if (receiver.endRecorded) return;
-    const { fromEpoch } = receiver;
-    receiver.end(fromEpoch, 0);
-    this.#queue.add({ kind: 'end', producer, fromEpoch, lastSeq: 0 });
+    const { fromEpoch, committedSeq: lastSeq } = receiver; // 0, unless an edit has removed the source
+    receiver.end(fromEpoch, lastSeq);
+    this.#queue.add({ kind: 'end', producer, fromEpoch, lastSeq });
   }
 
   /** A producer has switched to a new slot table. */

@@ -29,6 +29,7 @@ import { type CommitStrategy, countsAfter, stagedBytes } from './commit-strategy
 import type { DeadLetterPort } from './dead-letters.ts';
 import { encodeLogMeta } from './log-meta.ts';
 import {
+  type LogLayout,
   type RecordState,
   type RecoveredTask,
   type StateSnapshot,
@@ -56,6 +57,7 @@ export interface LogCommitOptions {
   /** bytes in the log when `writer` was opened */
   readonly length: number;
   readonly recovered: RecoveredTask;
+  readonly layout?: LogLayout | undefined;
   /** where in the log `recovered` begins */
   readonly from: number;
   readonly ports: readonly OutputPort[];
@@ -285,6 +287,7 @@ export class LogCommit implements CommitStrategy {
       counts: this.#counts,
       ended,
       full,
+      ...(this.#options.layout && { layout: this.#options.layout }),
       ...(this.#owed === 1 ? {} : { owed: this.#owed }),
     });
   }

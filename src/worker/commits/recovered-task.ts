@@ -40,6 +40,12 @@ export interface StateSnapshot {
   readonly code?: string;
 }
 
+/** How a record numbers its producers and ports (`log-layout.ts`). */
+export interface LogLayout {
+  readonly sources: number;
+  readonly hasLeftSink: boolean;
+}
+
 /** The numbers that every record repeats; plain data, written as CBOR into `WalRecord.state`. */
 export interface RecordState {
   /** per port: everything up to this was durable at the receiver when the record was made */
@@ -52,6 +58,8 @@ export interface RecordState {
   readonly last?: boolean;
   /** where state moves with the keys, the stage's newest slot table that a producer was using */
   readonly owed?: number;
+  /** only once an edit has changed the job's sources or sinks */
+  readonly layout?: LogLayout;
   /** in checkpoints: per producer the committed sequence number, per port the last number placed */
   readonly full: null | {
     readonly committedSeqs: readonly number[];

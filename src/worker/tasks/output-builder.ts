@@ -98,7 +98,21 @@ export class OutputBuilder {
     const { partOutputs } = this.#options;
     if (this.hasSections && partOutputs !== null)
       return this.#routeSections(answered, shape.routes, partOutputs);
+    if (partOutputs !== null && this.#context.plan.spec.editedGraph !== undefined)
+      return this.#routeOnlyOutput(answered, shape.routes, partOutputs);
     return this.#partition(answered, shape.routes);
+  }
+
+  /** Leaves out the other consumer stages, whose sinks an edit has removed. */
+  async #routeOnlyOutput(
+    answered: Answered,
+    routes: TupleRoutes,
+    partOutputs: PartOutputs,
+  ): Promise<BuiltOutputs> {
+    const [consumer] = partOutputs.at(0).consumers;
+    const built = await this.#partition(answered, routesTo(routes, consumer));
+    const outputs = built.outputs.map((output) => ({ ...output, port: consumer.firstPort }));
+    return { ...built, outputs };
   }
 
   async #formatForSink(answered: Answered, shape: SinkShape): Promise<BuiltOutputs> {

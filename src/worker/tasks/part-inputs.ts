@@ -141,7 +141,9 @@ function openedInput(
   // does not apply to a job that continues from an earlier position, or has dropped state.
   const beginsWithSnapshot = isReread === true || (follow && readBy !== undefined);
   const isFromStart = recordsBefore === undefined && !spec.code?.dropped?.length;
-  const hasSnapshot = beginsWithSnapshot && isFromStart;
+  // A query that an edit adds never sees the snapshot of a source that the job already had.
+  const isBeforeEdit = from.index < (spec.editedGraph?.firstSources ?? 0);
+  const hasSnapshot = beginsWithSnapshot && isFromStart && !isBeforeEdit;
   return {
     source,
     name: file,

@@ -11,7 +11,8 @@ export function sentCounts(
   stage: number,
   ports: readonly { readonly placedSeq: number }[],
 ): SentCounts {
-  if ((stageSpecOf(plan, stage).part?.outputs.length ?? 1) === 1) return {};
+  const hasOneOutput = (stageSpecOf(plan, stage).part?.outputs.length ?? 1) === 1;
+  if (hasOneOutput && plan.spec.editedGraph === undefined) return {};
   const counts: Record<string, number> = {};
   for (const [i, { stage: consumer }] of consumerTasks(plan, stage).entries()) {
     counts[`sent${consumer}`] = (counts[`sent${consumer}`] ?? 0) + ports[i].placedSeq;

@@ -36,7 +36,8 @@ import type { Inbox } from '../channels/inbox.ts';
 import type { SlotChange } from '../channels/output-slots.ts';
 import { windowScale } from '../channels/window-scale.ts';
 import { countsFrom, noCounts, type TaskCounts } from '../counts.ts';
-import { ExternalSink, type TaskSink } from '../delivery/external-sink.ts';
+import type { TaskSink } from '../delivery/external-sink.ts';
+import { openTaskSink } from '../delivery/removed-sink.ts';
 import { openInputLog, operatorRecovery, processesOf } from '../state/operator-recovery.ts';
 import type { StateMoves } from '../state/state-moves.ts';
 import { Backpressure } from './backpressure.ts';
@@ -222,7 +223,7 @@ export class StageTask implements Task {
     };
     const outputs = await openOutputs(this.#context, events, this.#retries);
     this.#life.own(() => outputs.close());
-    this.#external = await ExternalSink.open(this.#context, events);
+    this.#external = await openTaskSink(this.#context, events);
     this.#life.own(() => this.#external?.close());
     this.#lag = StageLag.of(this.#context, outputs.ports, this.#external);
     this.#moves = outputs.moves;

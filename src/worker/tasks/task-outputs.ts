@@ -2,6 +2,7 @@
  * The output side of a stage task, opened and recovered: its commit strategy, its ports, and what
  * earlier attempts left undelivered.
  */
+
 import { openSink, type Sink } from '../../connectors/index.ts';
 import { failpoint } from '../../core/index.ts';
 import type { FileWriter } from '../../hydfs/index.ts';
@@ -21,6 +22,7 @@ import {
   takesControlLines,
   taskWriterName,
   walFileName,
+  writesRemovedSink,
 } from '../../job/index.ts';
 import { decodeRecord } from '../../kernels/index.ts';
 import {
@@ -34,7 +36,9 @@ import { firstSlots, type SlotAssignment } from '../channels/tuple-routes.ts';
 import { AtLeastOnceCommit, endsOf, hasLast } from '../commits/at-least-once-commit.ts';
 import type { CommitStrategy } from '../commits/commit-strategy.ts';
 import { DeadLetterPort } from '../commits/dead-letters.ts';
+import { completeFormerSink, openFormerSink } from '../commits/former-sink.ts';
 import { CHECKPOINT_RECORDS, LogCommit } from '../commits/log-commit.ts';
+import { inPresentLayout, isForFormerSink, layoutOf } from '../commits/log-layout.ts';
 import { decodeLogMeta } from '../commits/log-meta.ts';
 import { RecoveredTask } from '../commits/recovered-task.ts';
 import { SinkCommit, sinkMetaOf } from '../commits/sink-commit.ts';
@@ -120,6 +124,7 @@ async function openLog(
   const open = (file: string): Promise<FileWriter> =>
     services.fs.openWriter(file, 'task', attempt.epoch, { create: true });
   const rebuildsFrom = rebuildingFrom(plan, attempt.stage);
+  const formerSink = await openFormerSink(context);
   const [writer, repeater, statesFile] = await Promise.all([
     open(name),
     rebuildsFrom === 'log' ? open(replayFileName(attempt)) : null,
@@ -149,7 +154,9 @@ async function openLog(
   for await (const { kind, offset, data } of services.fs.entries(name, { fromOffset: begin })) {
     if (kind !== 'append') continue;
     const record = decodeRecord(data);
-    recovered.fold(record, offset);
+    if (formerSink !== null && isForFormerSink(record, plan.spec, attempt.stage))
+      await completeFormerSink(formerSink, record);
+    recovered.fold(inPresentLayout(record, plan.spec, attempt.stage), offset);
     if (offset >= repeated) kept?.add(record.keep, offset + data.length);
   }
   const isReopened = retries !== null && retries.newest > recovered.retry;
@@ -165,6 +172,7 @@ async function openLog(
     writer,
     length: info.length,
     recovered,
+    layout: layoutOf(plan.spec, attempt.stage),
     from,
     ports: opened,
     slots,
@@ -189,16 +197,25 @@ async function openLog(
     rebuildsFrom,
     states,
     redeliver: () => {
-      recovered.unacked.forEach((outputs, port) => {
-        for (const { firstSeq, count, bytes } of outputs.splice(0)) {
-          opened[port].deliver(firstSeq, count, bytes);
-        }
-      });
+      redeliverOutputs(context, recovered, opened);
       deadLetters.rewrite(recovered.deadLetters);
       // Must follow the redelivery, because a checkpoint records what has been acknowledged.
       if (isReopened) strategy.reopened().catch(broken);
     },
   });
+}
+
+/** Resends what the receivers may lack. Nothing follows that on the channel to a removed sink. */
+function redeliverOutputs(
+  { plan }: TaskContext,
+  recovered: RecoveredTask,
+  ports: readonly OutputPort[],
+): void {
+  for (const [number, port] of ports.entries()) {
+    for (const { firstSeq, count, bytes } of recovered.unacked[number].splice(0))
+      port.deliver(firstSeq, count, bytes);
+    if (port instanceof ChannelPort && writesRemovedSink(plan.spec, port.toStage)) port.end();
+  }
 }
 
 function openMoves(

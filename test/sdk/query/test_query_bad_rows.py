@@ -252,9 +252,10 @@ class Repairs(unittest.TestCase):
     def test_other_edits_are_no_repair(self) -> None:
         job = self.failed_job()
         with self.assertRaisesRegex(Refused, 'or pass --keep-state'):
-            job.edit(script(self.GROUPS, 'try(k::INT + 1)'))
-        for groups, value in [(self.GROUPS, 'v::INT'), (self.GROUPS.replace('max', 'min'), 'try(k::INT)')]:
-            self.assertRaises(Refused, job.edit, script(groups, value), repair='if-possible')
+            job.edit(script(self.GROUPS.replace('max(k)', 'max(trim(k))'), 'try(k::INT)'))
+        for call in ('max(v::VARCHAR)', 'min(k)'):
+            edited = script(self.GROUPS.replace('max(k)', call), 'try(k::INT)')
+            self.assertRaises(Refused, job.edit, edited, repair='if-possible')
 
     def test_open_windows_close_with_the_corrected_expression(self) -> None:
         sql = f"SELECT {{}}::INT AS id FROM tumble({TIMED}, ts, '1min') GROUP BY window_start"

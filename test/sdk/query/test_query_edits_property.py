@@ -134,7 +134,7 @@ class Run:
             fresh = self._variant(rev)
             changed[kind] = self.variants[kind]._replace(rev=rev, **{name: getattr(fresh, name) for name in fields})
         script = self._script({**self.variants, **changed})
-        if 'totals' in changed:
+        if 'totals' in changed and changed['totals'].test != self.variants['totals'].test:
             try:
                 self.job.edit(script)
                 raise AssertionError('changed totals were accepted')

@@ -88,7 +88,7 @@ class PassedTime(unittest.TestCase):
 
     def test_planted_bug_a_watermark_that_runs_ahead(self):
         def ahead(view, table, earlier, _):
-            view.advance(table, earlier.newest_time(0))
+            view.advance(table, earlier.newest_time(earlier._plan.inputs[0].name))
 
         with mock.patch.object(View, 'follow_results', ahead), self.assertRaises(AssertionError):
             self.check([ROWS, COUNTS])

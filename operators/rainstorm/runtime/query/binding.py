@@ -77,6 +77,27 @@ class Origin:
     columns: dict[str, dict[str, str]]
 
 
+@dataclass(frozen=True)
+class Lineage:
+    """Identifies the outputs and tables of a query across edits that add, remove or reorder them.
+
+    Attributes:
+        outputs: An id for each output. Without them, an output's id is its number.
+        tables: Once they have changed, all that it has had in the order of their first use, each with the revision
+            that has last added it.
+        clocks: By table, the name under which its clock stores its state.
+        removed_clocks: Those names for the tables that have been removed.
+    """
+
+    outputs: list[str] = field(default_factory=list)
+    tables: dict[str, int] = field(default_factory=dict)
+    clocks: dict[str, str] = field(default_factory=dict)
+    removed_clocks: list[str] = field(default_factory=list)
+
+    def output_id(self, number: int) -> str:
+        return self.outputs[number] if self.outputs else str(number)
+
+
 @dataclass
 class Binding:
     """A schema for each table, and the plan once all are known.
@@ -106,6 +127,12 @@ class Binding:
     edition: int = LATEST_EDITION
     repair: str = ''
     converted: str = ''
+    lineage: Lineage = field(default_factory=Lineage)
+
+    @property
+    def table_names(self) -> list[str]:
+        """The name of the table that each schema describes. Empty without a plan."""
+        return [spec.name for spec in self.plan.inputs if not spec.late_of] if self.plan else []
 
     @property
     def stored_edition(self) -> int:
@@ -156,7 +183,9 @@ class Binding:
         if self.sinks is None:
             del data['sinks']
         data.update(origin=self.origin and vars(self.origin), handover=self.handover and self.handover.to_json())
-        for name in ('revision', 'origin', 'handover', 'lateness', 'edition', 'repair', 'converted'):  # only if set
+        data['lineage'] = {name: value for name, value in vars(self.lineage).items() if value}
+        # These are stored only if set.
+        for name in ('revision', 'origin', 'handover', 'lateness', 'edition', 'repair', 'converted', 'lineage'):
             if not data[name]:
                 del data[name]
         data.update((name, values) for name, values in separate.items() if any(values))
@@ -175,6 +204,7 @@ class Binding:
         if 'handover' in data:
             others['handover'] = Handover.from_json(data['handover'])
         others['repair'] = data.get('repair', '')
+        others['lineage'] = Lineage(**data.get('lineage', {}))
         others['edition'] = data.get('edition', FIRST_EDITION)
         plan = data['plan'] and Plan.from_json({**data['plan'], 'edition': others['edition']})
         if plan and 'guesses' not in data:

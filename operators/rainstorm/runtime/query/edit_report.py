@@ -11,9 +11,9 @@ from __future__ import annotations
 
 from ..._dataclass import asdict
 from ...graph.fusion import FusedQuery
-from ...sql.api import AT_POSITION, KEEP_STATE, UNDO, Obstacle
+from ...sql.api import ADDED, AT_POSITION, KEEP_STATE, UNDO, Obstacle
 from .consumers import output_names, output_operators, queries_after
-from .pending_edit import FUTURE_ROWS, WAITING_FOR_TABLE, PendingEdit, reads_any, stores_of
+from .pending_edit import FUTURE_ROWS, WAITING_FOR_TABLE, WAITING_ROWS, PendingEdit, reads_any, stores_of
 from .typed_tables import refusing
 
 TYPE_CHECKING = False
@@ -36,6 +36,12 @@ def report_edit(query: QueryOperator, edit: PendingEdit) -> dict[str, Any]:
     obstacles = [*transition.obstacles, *_later_query_obstacles(query, transition)]
     if transition.reloads and not query.can_flush_early(within_transaction=True):
         obstacles.append(WAITING_FOR_TABLE)
+    elif edit.changes_tables and query.state.view.has_new_rows(transition.needs_flush):
+        if not query.can_flush_early(within_transaction=True):
+            obstacles.append(WAITING_ROWS)
+    for name in edit.repeated_tables:
+        problem = f'the job has not run since {name} was removed'
+        obstacles.append(Obstacle(problem, 'resume it without that source first'))
     if loss := edit.lost_future_rows(binding, transition):
         remedy = f'pass --drop-state {FUTURE_ROWS} to give up only those rows'
         obstacles.append(Obstacle(f'the edited windows would lack {loss}', remedy))
@@ -83,7 +89,8 @@ def _view_change(view: ShownView, views: Sequence[ShownView], transition: Transi
         if change.action != KEEP_STATE and reads_any(output, [view], views):
             changed.append(change)
     if not stores:
-        return {'name': view.name, 'action': AT_POSITION if changed else KEEP_STATE, 'detail': 'it has no state'}
+        is_changed = any(change.action != ADDED for change in changed)
+        return {'name': view.name, 'action': AT_POSITION if is_changed else KEEP_STATE, 'detail': 'it has no state'}
     # The view may still have changed: sum() and avg() keep the same state.
     if not changed or all(store in transition.origins for store in stores):
         return {'name': view.name, 'action': KEEP_STATE, 'detail': 'it keeps its state'}

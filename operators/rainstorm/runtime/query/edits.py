@@ -20,11 +20,12 @@ from __future__ import annotations
 
 from ..._dataclass import replace
 from ..._warnings import warn
-from ...sql.api import DROPPED, Handover, Obstacle
+from ...sql.api import ADDED, DROPPED, Handover, Obstacle
 from ..context import UnsupportedError
 from .consumers import output_operators
 from .edit_report import report_edit
-from .pending_edit import WAITING_FOR_TABLE, PendingEdit, input_sides
+from .moved_sides import move_sides
+from .pending_edit import WAITING_FOR_TABLE, WAITING_ROWS, PendingEdit, input_sides
 from .sink_keys import TABLE_PREFIX
 from .typed_tables import refusing
 
@@ -45,12 +46,30 @@ class Edits:
         self._query = query
         self._state = query.state
         self._revision = edited.revision
+        self._all_tables = list(edited.lineage.tables)
+        self.removed_clocks = edited.lineage.removed_clocks
         self._edit = PendingEdit(query, edited)
         self._is_postponed = False  # the switch waits for a flush (3)
 
     @property
     def is_pending(self) -> bool:
         return self._state.binding.revision < self._revision
+
+    def lasting_side(self, side: int) -> int:
+        """The number by which a dead letter names a table. Unlike its side, no edit changes it."""
+        tables = self._query.node.tables
+        return self._all_tables.index(tables[side].name) if self._all_tables and side < len(tables) else side
+
+    def retried_side(self, number: int) -> int | None:
+        """The inverse of `lasting_side`. None if the table has been removed."""
+        if not self._all_tables:
+            return number
+        sides = {self.lasting_side(side): side for side in range(len(self._query.node.tables))}
+        return sides.get(number)
+
+    def running_number(self, output: int) -> int | None:
+        """The number that an output has in the running plan. None if it is new, and the switch is still to come."""
+        return self._edit.previous_outputs[output] if self.is_pending else output
 
     def fixed_columns(self, side: int) -> Collection[str]:
         """The columns of input number `side` whose types cannot widen now, because an earlier plan reads them (4)."""
@@ -101,10 +120,12 @@ class Edits:
     def _postpone(self, transition: Transition) -> None:
         """Lets the running plan flush first (3), at once if it can. That flush calls `apply` again."""
         self._is_postponed = True
-        if self._query.can_flush_early(within_transaction=transition.reloads):
+        if self._query.can_flush_early(within_transaction=transition.reloads or self._edit.changes_tables):
             self._query.flush(in_parts=False)
         elif transition.reloads:  # the files in lookup() would reach the old plan, which lacks their new columns
             raise self._refusal(WAITING_FOR_TABLE)
+        elif self._edit.changes_tables:  # the old plan cannot take the next batch
+            raise self._refusal(WAITING_ROWS)
 
     def _refusal(self, obstacle: Obstacle) -> UnsupportedError:
         return UnsupportedError(
@@ -117,8 +138,8 @@ class Edits:
         state = self._state
         old_plan = state.binding.plan
         assert old_plan is not None
-        state.replace_plan(binding.with_handover(transition.handover), transition.origins)
-        state.view.fill_constants(transition.origins)
+        self._renumber(transition)
+        self._replace_plan(binding, transition)
         self._query.forget_results()
         self._is_postponed = False
 
@@ -132,8 +153,32 @@ class Edits:
             empty = state.empty_paths(side, self.fixed_columns(side))
             state.keep_types(side, empty)
         for number, change in enumerate(transition.outputs):
-            if change.action == DROPPED:
+            if change.action in (ADDED, DROPPED):
                 self._forget_keys(number)
+
+    def _replace_plan(self, binding: Binding, transition: Transition) -> None:
+        """Moves the state to the edited plan, and adds the rows that follow from it (`sql/edit/replays.py`)."""
+        state = self._state
+        handover = transition.handover
+        old_results = [(writer, state.view.export(query)) for query, writer in transition.retractions]
+        state.replace_plan(binding.with_handover(handover), transition.origins, transition.reshaped)
+        state.view.fill_constants(transition.origins)
+        for writer, rows in old_results:
+            state.view.seed(*handover.insertion(writer), rows)
+        for writer in transition.seeds:
+            state.view.seed(*handover.insertion(writer))
+
+    def _renumber(self, transition: Transition) -> None:
+        """Moves what the task has stored by the number of a table or an output."""
+        state = self._state
+        if self._edit.changes_tables:
+            graph = self._query.context.graph
+            move_sides(state, self._edit.previous_sides, [graph.names[source] for source in graph.sources])
+        if counts := state.task.data.get('null keys'):
+            changes = zip(self._edit.previous_outputs, transition.outputs)
+            kept = {old: new for new, (old, change) in enumerate(changes) if change.action != DROPPED}
+            moved = {(kept[old], key): count for (old, key), count in counts.items() if old in kept}
+            state.task.put('null keys', moved)
 
     def _forget_keys(self, output: int) -> None:
         """Clears the keys that an output has written. It starts empty, so writing one again is no duplicate."""
@@ -144,9 +189,6 @@ class Edits:
         for name, table in list(state.tables.items()):
             if str(name).startswith(prefixes):
                 table.clear()
-        if counts := state.task.data.get('null keys'):
-            of_other_outputs = {(number, key): count for (number, key), count in counts.items() if number != output}
-            state.task.put('null keys', of_other_outputs)
 
     def next_limit(self) -> int | None:
         """The lowest watermark that has been reached, and at which an earlier version has finished its windows."""

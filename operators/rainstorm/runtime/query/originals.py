@@ -104,6 +104,8 @@ class Originals:
             return
         names = [table.name for table in node.tables]
         for name, number, row, problem, text in rejected:
+            if name not in names:  # an edit has just removed the table
+                continue
             original = Original(*self._of_batch(number)[row])
             yield original.failure(context, node, names.index(name), RowError(problem), text)
         for number in batches:

@@ -35,6 +35,10 @@ WAITING_FOR_TABLE = Obstacle(
     'a file in lookup() would be read again with other columns, while rows may be waiting for a lookup table',
     'keep the columns of that file, or wait for the first results if the job has just started',
 )
+WAITING_ROWS = Obstacle(
+    'the sources would change while rows are waiting for a lookup table or for the end of a transaction',
+    'let the job run with its present sources until it has caught up',
+)
 
 
 class PendingEdit:
@@ -45,16 +49,46 @@ class PendingEdit:
         self._state = query.state
         self._edited = edited
 
+    @property
+    def previous_sides(self) -> list[int | None]:
+        """For each table of the edited query, its side in the running one, or None if it is new."""
+        running = self._state.binding
+        if running.plan is None:
+            return list(range(len(running.schemas)))
+        names = running.table_names
+        return [names.index(table.name) if table.name in names else None for table in self._query.node.tables]
+
+    @property
+    def changes_tables(self) -> bool:
+        return self.previous_sides != list(range(len(self._state.binding.schemas)))
+
+    @property
+    def previous_outputs(self) -> list[int | None]:
+        """For each output of the edited query, its number in the running one, or None if it is new."""
+        running = self._state.binding
+        assert running.plan is not None
+        old = {running.lineage.output_id(number): number for number in range(len(running.plan.each_output()))}
+        return [old.get(self._edited.lineage.output_id(number)) for number in range(len(output_names(self._query)))]
+
+    @property
+    def repeated_tables(self) -> list[str]:
+        """The tables that were removed and added again before the query could switch. Their rows would count twice."""
+        running = self._state.binding
+        return [name for name in running.table_names if self._edited.lineage.tables.get(name, 0) > running.revision]
+
     def revised_binding(self) -> Binding:
         """The running binding with the edit's columns and revision. It keeps the types that the task has widened."""
         running = self._state.binding
-        schemas = [own.extended_by(edited) for own, edited in zip(running.schemas, self._edited.schemas)]
+        schemas = []
+        for side, edited in zip(self.previous_sides, self._edited.schemas):
+            schemas.append(edited if side is None else running.schemas[side].extended_by(edited))
         return replace(
             running,
             schemas=schemas,
             untyped=self._edited.untyped,
             revision=self._edited.revision,
             lateness=self._edited.lateness,
+            lineage=self._edited.lineage,
             generation=running.generation + 1,
             handover=None,
         )
@@ -93,13 +127,15 @@ class PendingEdit:
         names = output_names(self._query)
         outputs = [view for view in views if view.kind == 'output']
         sides = input_sides(self._query.node, binding.plan)
+        old_lateness = _lateness(running)
         edit = Edit(
             running=running.handover or Handover(running.plan),
             plan=binding.plan,
             outputs=names,
+            previous=self.previous_outputs,
             followed=[binding.schemas[side].followed for side in sides],
-            newest=[self._highest_time(table, side) for table, side in enumerate(sides)],
-            lateness=list(zip(_lateness(running), _lateness(binding))),
+            newest=[self._highest_time(spec.name, side) for spec, side in zip(binding.plan.inputs, sides)],
+            lateness=[(old_lateness.get(name), late) for name, late in _lateness(binding).items()],
             named=[number for number, name in enumerate(names) if name in dropped],
             covered=[number for number, output in enumerate(outputs) if reads_any(output, dropped_views, views)],
             named_stores=dropped_stores,
@@ -121,11 +157,11 @@ class PendingEdit:
             outlier = highest_outlier(self._state)
             for clock in self._clocks_before(side):
                 outlier = max(outlier, highest_outlier(clock.state))
-            if outlier > (self._highest_time(table, side) or NEVER):
+            if outlier > (self._highest_time(binding.plan.inputs[table].name, side) or NEVER):
                 return f'the rows from wrong clocks that the job has read so far, up to {shown_time(outlier)}'
         return None
 
-    def _highest_time(self, table: int, side: int) -> int | None:
+    def _highest_time(self, table: str, side: int) -> int | None:
         """The highest event time that has reached a table or a clock before it, or None if none has."""
         in_query = self._state.view.newest_time(table)
         highest = NEVER if in_query is None else in_query
@@ -157,10 +193,11 @@ def input_sides(query: Query, plan: Plan) -> list[int]:
     return [names.index(spec.late_of or spec.name) for spec in plan.inputs]
 
 
-def _lateness(binding: Binding) -> list[int | None]:
+def _lateness(binding: Binding) -> dict[str, int | None]:
     """The allowed lateness of each table. The plan has it, unless a clock before the query keeps the watermark."""
     assert binding.plan is not None
-    return [binding.lateness.get(spec.name) if spec.late is None else spec.late for spec in binding.plan.inputs]
+    inputs = binding.plan.inputs
+    return {spec.name: binding.lateness.get(spec.name) if spec.late is None else spec.late for spec in inputs}
 
 
 def stores_of(view: ShownView) -> list[str]:

@@ -13,6 +13,7 @@ from collections import Counter
 
 from ...sql.api import ResultForm
 from ..context import UnsupportedError
+from ..operator import Operator
 from ..sinks import LineSink
 from .consumers import output_operators
 from .merged_keys import MergedKeys
@@ -30,11 +31,16 @@ if TYPE_CHECKING:
 class Results:
     def __init__(self, query: QueryOperator, plan: Plan, is_followed: bool) -> None:
         self._task = query.state.task
-        operators = output_operators(query)
         plans = plan.each_output()
+        # Until an edited query has switched, its plan may lack outputs of the graph, or have others.
+        operators = {}
+        for output, operator in output_operators(query).items():
+            if (number := query.running_number(output)) is not None:
+                operators[number] = operator
         self._outputs: list[OutputWriter] = []
         for number, output_plan in enumerate(plans):
-            self._outputs.append(OutputWriter(operators[number], output_plan, is_followed, query.state))
+            operator = operators.get(number) or Operator(query.context, query.node)
+            self._outputs.append(OutputWriter(operator, output_plan, is_followed, query.state))
 
         # The sinks that might take two keys of the results for one, each with the number of its output.
         checked_sinks: list[tuple[int, LineSink]] = []
@@ -43,9 +49,11 @@ class Results:
                 if isinstance(consumer, LineSink) and not consumer.is_bag:
                     checked_sinks.append((number, consumer))
         for applied in query.applied:
-            self._outputs[applied.output].add_applied(applied)
-            if is_proven(applied.sink.key, plans[applied.output]):
-                checked_sinks.append((applied.output, applied.sink))
+            if (number := query.running_number(applied.output)) is None:
+                continue
+            self._outputs[number].add_applied(applied)
+            if is_proven(applied.sink.key, plans[number]):
+                checked_sinks.append((number, applied.sink))
 
         self._merged_keys: list[MergedKeys] = []
         for number, sink in checked_sinks:

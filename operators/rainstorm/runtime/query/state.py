@@ -7,6 +7,7 @@ view are logged as dictionaries with some of these keys:
     binding    The plan with which an empty view begins.
     piece      An entry of the view's changelog, or a piece of its snapshot.
     widened    A binding to whose types the view is converted. With `origins`, it is an edited query (`edits.py`).
+    reshaped   With `origins`, where the columns of some stores were before the edit.
     removed    The slots (ranges of keys) whose rows are deleted, because they move between tasks.
     rows       Rows that have moved here from another task.
     positions  How far another task has read the tables, for continuing from there.
@@ -44,6 +45,8 @@ if TYPE_CHECKING:
     from ...sql.api import Plan, Probes, PythonFunction
     from ...state.store import Changes, Store, TableChanges
     from .pinned_packages import PinnedPackages
+
+    Reshaped = Mapping[str, Sequence['int | None']]
 
 # The name of the store's table under which those dictionaries are logged.
 VIEW = 'view'
@@ -120,19 +123,21 @@ class ViewState(StepState):
             self._conversions.append(ViewChange({**self._view_changes(), 'widened': wider.encode()}))
         self._become(wider)
 
-    def replace_plan(self, binding: Binding, origins: Mapping[str, str]) -> None:
+    def replace_plan(self, binding: Binding, origins: Mapping[str, str], reshaped: Reshaped | None = None) -> None:
         """Continue with another plan, whose stores in `origins` get the rows of these stores of the present one."""
         if self.store.is_logged:
             values = {**self._view_changes(), 'widened': binding.encode(), 'origins': dict(origins)}
-            self._conversions.append(ViewChange(values))
-        self._become(binding, origins)
+            self._conversions.append(ViewChange({**values, 'reshaped': reshaped} if reshaped else values))
+        self._become(binding, origins, reshaped)
 
     def begin_with(self, binding: Binding) -> None:
         """Replace the binding of a query that has no view yet."""
         self.binding = binding
         self._is_binding_logged = False
 
-    def _become(self, wider: Binding, origins: Mapping[str, str] | None = None) -> None:
+    def _become(
+        self, wider: Binding, origins: Mapping[str, str] | None = None, reshaped: Reshaped | None = None
+    ) -> None:
         """Moves the rows into a new view for this binding. The old one stays open if a snapshot is reading it."""
         narrower = self.view
         close = self._close_view
@@ -141,7 +146,7 @@ class ViewState(StepState):
         if origins is None:
             self.view.take_over(narrower)
         else:
-            self.view.take_stores(narrower, origins)
+            self.view.take_stores(narrower, origins, reshaped or {})
         if narrower is not self._snapshot_view:
             close()
 
@@ -289,7 +294,7 @@ class ViewState(StepState):
             if self.skips_rows:
                 self.binding = wider
             else:
-                self._become(wider, values.get('origins'))
+                self._become(wider, values.get('origins'), values.get('reshaped'))
 
     def _restore(self, piece: bytes) -> None:
         """Collects pieces to restore them together. The first goes at once, so that a wrong state is refused early."""

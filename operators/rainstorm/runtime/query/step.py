@@ -85,6 +85,10 @@ class QueryOperator(QueryTables):
     def _fixed_columns(self, side: int) -> Collection[str]:
         return self.edits.fixed_columns(side) if self.edits else ()
 
+    def running_number(self, output: int) -> int | None:
+        """The number of an output in the running plan, which differs until an edit has been applied."""
+        return self.edits.running_number(output) if self.edits else output
+
     def _obstacle_to_retry(self, side: int) -> str | None:
         if self.state.binding.plan and self._spec(side).floors and relies_on_passed_time(self.context, self.node):
             return 'a result of a timed query cannot be retried, because the watermark may have passed it'
@@ -359,13 +363,14 @@ class QueryOperator(QueryTables):
         is_first = 'has flushed' not in self.state.task.data
         for failure in self.state.originals.take_failures(self.context, self.node):
             self.context.failed(failure)
-        for sink in self.applied:
-            sink.begin(binding.plan.each_output()[sink.output], is_first)
+        applied = {sink: number for sink in self.applied if (number := self.running_number(sink.output)) is not None}
+        for sink, number in applied.items():
+            sink.begin(binding.plan.each_output()[number], is_first)
         with refusing(), self._blaming_views():
             self.count(self.node, 0, results.drain(self.state.view, is_first))
         if self.has_parts:
             return
-        for sink in self.applied:
+        for sink in applied:
             sink.end()
         if is_first:
             self.state.task.put('has flushed', True)

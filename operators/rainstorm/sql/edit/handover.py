@@ -186,6 +186,10 @@ class Handover:
             obstacle='an earlier version is finishing its windows',
         )
 
+    def insertion(self, writer: Writer) -> tuple[str, str]:
+        """The store and the query that a writer of the edited plan has in the combined one."""
+        return _ResultLayout(self.plan, self.versions).written(writer.store, writer.query)
+
     def _with_whole_windows(self, writer: Writer) -> str:
         """A writer's query, restricted to the sessions (2) and windows (5) that its version may emit."""
         layouts = {store.name: store for store in (*self.plan.stores, *self.stores)}

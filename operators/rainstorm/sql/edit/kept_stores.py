@@ -4,7 +4,9 @@ A *store* is a table of a query's state, such as one side of a join or the group
 identifies how its rows are computed (`signatures.py`). A *transient* store keeps no rows from one flush to the next.
 A *retraction* takes back a row that was sent earlier.
 
-1. A store is *carried*, and keeps its rows, if the running plan has one with its signature.
+1. A store is *carried*, and keeps its rows, if the running plan has one with its signature, and the state before
+   it is carried too. It may have fewer columns. A store of plain rows may also be *padded* with columns, which are null
+   in the rows that it has.
 2. If a store of a looked-up file is new, all stores of such files start empty, because the engine sends them again.
 3. A store that is *dropped* starts empty although it could be carried. Every store downstream of it is dropped too.
    So are the stores that send it retractions, because it must never see the retraction of a row that it has not had.
@@ -20,49 +22,132 @@ send those retractions, and then the customers per number of orders, which are d
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Sequence
 
 from ..duckdb.syntax import Syntax
 from ..plan import Plan
 from .handover import Handover
 from .signatures import Signatures
 from .store_graph import StoreGraph, output_store
+from .table_numbers import TableNumbers
 
 
 class KeptStores:
-    """`old` is the graph of the running plan, and `new` that of the edited one."""
+    """`old` is the graph of the running plan, and `new` that of the edited one.
 
-    def __init__(self, syntax: Syntax, running: Handover, plan: Plan) -> None:
+    Attributes:
+        previous: For each output, its number in the running plan, or None if it is new.
+        origins: For each store that can be carried, its name in the running plan.
+        reshaped: For those with other columns, the position that each column had, or None if it is padded.
+    """
+
+    def __init__(
+        self, syntax: Syntax, running: Handover, plan: Plan, previous: Sequence[int | None], tables: TableNumbers
+    ) -> None:
+        self._syntax = syntax
         self._running = running
         self._plan = plan
+        self.previous = previous
+        self.tables = tables
         self.old = running.graph()
         self.new = StoreGraph.of(plan)
-        self.old_signatures = Signatures(syntax, running.plan, self.old)
-        self.new_signatures = Signatures(syntax, plan, self.new)
-        self.origins = self._match_signatures()
+        self.old_signatures = Signatures(syntax, running.plan, self.old, tables.removed)
+        self.new_signatures = Signatures(syntax, plan, self.new, tables.added)
+        self.origins: dict[str, str] = {}
+        self.reshaped: dict[str, list[int | None]] = {}
+        self._match_signatures()
+        self._require_upstream()
         self.dropped: set[str] = set()
 
-    def _match_signatures(self) -> dict[str, str]:
-        """For each store of the edited plan that can be carried, its name in the running plan (1)."""
-        old_by_signature: dict[str, list[str]] = {}
+    def _match_signatures(self) -> None:
+        """Pairs each store with the running one that has the same rows, and the most of its columns (1)."""
+        old_by_rows: dict[str, list[str]] = {}
         for layout in self._running.plan.stores[:-1]:  # the last store is the result
-            signature = self.old_signatures.of_store(layout.name)
-            old_by_signature.setdefault(signature, []).append(layout.name)
-        origins = {}
+            old_by_rows.setdefault(self.old_signatures.of_store(layout.name).source, []).append(layout.name)
         for store in self.new.stores:
-            candidates = old_by_signature.get(self.new_signatures.of_store(store))
-            if not candidates:
-                continue
-            origins[store] = candidates[0]
-            # Equal stores are paired in order. The last one stays, for any further new store with its signature.
-            if len(candidates) > 1:
-                del candidates[0]
-        return origins
+            own = self._state_of_readers(store)
+            ranked = []
+            for origin in old_by_rows.get(self.new_signatures.of_store(store).source, ()):
+                positions = self._positions(store, origin)
+                is_reshaped = positions != list(range(len(self.old.stores[origin].types)))
+                if not is_reshaped or self._may_reshape(store, is_padded=None in positions):
+                    # Equal stores may have begun at different edits, so an output prefers its own.
+                    rank = origin not in own, positions.count(None), is_reshaped, origin in self.origins.values()
+                    ranked.append((rank, origin, positions if is_reshaped else None))
+            if ranked:
+                _, self.origins[store], moved = min(ranked, key=lambda candidate: candidate[0])
+                if moved is not None:
+                    self.reshaped[store] = moved
+
+    def _state_of_readers(self, store: str) -> set[str]:
+        """The running stores of the outputs that read `store`."""
+        found = set()
+        for output in range(len(self.previous)):
+            if store in self.new.upstream(output_store(output)):
+                found.update(self.old.upstream(self.old_output(output)))
+        return found
+
+    def _positions(self, store: str, origin: str) -> list[int | None]:
+        old = [column.value for column in self.old_signatures.of_store(origin).columns[1:-1]]
+        new = [column.value for column in self.new_signatures.of_store(store).columns[1:-1]]
+        if old == new:
+            return list(range(len(old)))
+        return [old.index(value) if value in old else None for value in new]
+
+    def _may_reshape(self, store: str, is_padded: bool) -> bool:
+        graph = self.new
+        if graph.is_transient(store) or self.is_reloaded(graph, store):
+            return False
+        if any(store in (session.held, session.extents) for session in graph.sessions(graph.stores)):
+            return False
+        if not is_padded:
+            return True
+        # The old query finishes its windows instead, and a retraction from elsewhere would not match a padded row.
+        retracts_itself = all(store in writer.reads for writer in graph.writers_to(store))
+        takes_plain_rows = store in self._plan.insert_only or retracts_itself
+        is_aggregated = store in self._plan.closings or self.new_signatures.of_store(store).is_aggregated
+        is_of_changes = any(self._plan.inputs[table].changing for table in graph.tables(store, only_followed=True))
+        return takes_plain_rows and not (is_aggregated or is_of_changes)
+
+    def _require_upstream(self) -> None:
+        """A store cannot continue if the state from which its rows are computed starts empty (1)."""
+        graph = self.new
+        emptied = set()
+        for store in graph.stores.keys() - self.origins.keys():
+            is_refilled = self.is_reloaded(graph, store) or self.new_signatures.of_store(store).is_unshared
+            if not (graph.is_transient(store) or is_refilled):
+                emptied.add(store)
+        for store in list(self.origins):
+            if emptied.intersection(graph.upstream(store)):
+                del self.origins[store]
+                self.reshaped.pop(store, None)
+
+    @property
+    def padded(self) -> dict[str, list[int]]:
+        """By carried store, the positions of the columns that are null in its present rows."""
+        found = {}
+        for store, positions in self.reshaped.items():
+            if None in positions and store not in self.dropped:
+                found[store] = [number for number, position in enumerate(positions) if position is None]
+        return found
+
+    def reads_padding(self, output: int, names: Collection[str] | None = None) -> bool:
+        """Whether padded columns decide which rows an output has, or the values of its columns (those in `names`)."""
+        if self.new.upstream(output_store(output)).isdisjoint(self.padded):
+            return False
+        marked = Signatures(self._syntax, self._plan, self.new, self.tables.added, self.padded)
+        return marked.of_output(output, names) != self.new_signatures.of_output(output, names)
+
+    def old_output(self, output: int) -> str:
+        """The `output_store` of an output in the running plan. For a new output, a name without writers."""
+        number = self.previous[output]
+        return '' if number is None else output_store(number)
 
     def is_reloaded(self, graph: StoreGraph, store: str) -> bool:
         """Whether all rows of a store come from looked-up files, which the engine can send again."""
+        inputs = (self._plan if graph is self.new else self._running.plan).inputs
         tables = graph.tables(store)
-        return bool(tables) and all(self._plan.inputs[table].is_versioned for table in tables)
+        return bool(tables) and all(inputs[table].is_versioned for table in tables)
 
     @property
     def reloads(self) -> bool:
@@ -80,7 +165,7 @@ class KeptStores:
 
     def differences(self, output: int) -> tuple[set[str], set[str]]:
         """The state that an output has only in the running plan, and only in the edited one."""
-        before = self.state_of(self.old, output_store(output))
+        before = self.state_of(self.old, self.old_output(output))
         after = self.state_of(self.new, output_store(output))
         lost = before.difference(self.origins.get(store) for store in after)
         gained = {store for store in after if self.origins.get(store) not in before}
@@ -107,6 +192,9 @@ class KeptStores:
         """The stores in `origins` whose rows depend on a dropped store."""
         return {store for store in self.origins if self.dropped.intersection(self.new.upstream(store))}
 
+    def takes_retractions(self, store: str) -> bool:
+        return store not in self._plan.insert_only
+
     def _with_senders_of_retractions(self, stores: Iterable[str]) -> set[str]:
         """`stores`, and all stores whose retractions can reach them. An `output_store` is assumed to get some."""
         found = set()
@@ -116,7 +204,7 @@ class KeptStores:
             if store in found:
                 continue
             found.add(store)
-            if store not in self._plan.insert_only:
+            if self.takes_retractions(store):
                 for writer in self.new.writers_to(store):
                     waiting += writer.follows
         return found

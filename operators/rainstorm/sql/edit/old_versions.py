@@ -25,7 +25,7 @@ from .partial_windows import PartialWindows
 from .store_graph import Session, StoreGraph, Writer, output_store
 from .window_ends import WindowEnds
 
-_NEEDS_HISTORY = 'needs earlier rows, as a deduplication, a running total or a join does, and the edit changes it'
+NEEDS_HISTORY = 'needs earlier rows, as a deduplication, a running total or a join does, and the edit changes it'
 
 
 class Inexact(Exception):
@@ -52,7 +52,8 @@ class OldVersions:
 
     def _pending(self, output: int) -> list[Version]:
         """The versions of an output that are still finishing after an earlier edit."""
-        return [version for version in self._running.versions if version.output == output]
+        previous = self._stores.previous[output]
+        return [replace(version, output=output) for version in self._running.versions if version.output == previous]
 
     def keep(self, output: int) -> str:
         """Lets the pending versions of an output continue. Returns their description, or '' if there are none."""
@@ -71,7 +72,9 @@ class OldVersions:
         """Lets the running version of an output finish, and describes that. Raises Inexact."""
         stores = self._stores
         lost, gained = stores.differences(output)
-        old_tables = stores.old.tables(output_store(output), only_followed=True)
+        old_tables = stores.old.tables(stores.old_output(output), only_followed=True)
+        if not stores.old.tables(stores.old_output(output)).isdisjoint(stores.tables.removed):
+            raise Inexact('has state that depends on a source which the edit removes')
         new_tables = stores.new.tables(output_store(output), only_followed=True)
         tables = [table for table in sorted(old_tables | new_tables) if self._plan.inputs[table].is_timed]
         # With no rows so far, the checks must still hold for those that arrive before the switch.
@@ -102,7 +105,7 @@ class OldVersions:
         loses_only_windows = all(stores.old.window_bounds(store) for store in lost)
         gains_only_windows = all(store in self._plan.closings for store in gained)
         if not (loses_only_windows and gains_only_windows):
-            raise Inexact(_NEEDS_HISTORY)
+            raise Inexact(NEEDS_HISTORY)
         if any(version.session for version in pending):
             raise Inexact('is still finishing the sessions of an earlier edit')
         version = pending[0] if pending else self._version(output, tables)
@@ -183,23 +186,25 @@ class OldVersions:
     def _version(self, output: int, tables: list[int]) -> Version:
         """Describes an output of the running plan. The caller sets `until`."""
         plan = self._running.plan
-        described = plan.each_output()[output]
+        previous = self._stores.previous[output]
+        assert previous is not None
+        described = plan.each_output()[previous]
         types = plan.stores[-1].types
-        places = plan.outputs[output].positions if plan.outputs else range(len(types))
+        places = plan.outputs[previous].positions if plan.outputs else range(len(types))
         shown = []
         for place, (name, kind) in zip(places, described.columns.items()):
             meaning = asdict(described.meanings[name]) if name in described.meanings else None
             shown.append(OldColumn(name, kind, meaning, place=place, stored_as=types[place]))
         time = None if described.time is None else places[described.time]
-        return Version(output_store(output), output, shown, time, until=0, tables=tables)
+        return Version(output_store(previous), output, shown, time, until=0, tables=tables)
 
     def handover(self) -> tuple[Handover, dict[str, str]]:
         """The handover, and for each of its stores that starts with rows, the name in the running plan."""
         graph = self._stores.old
         carried = self._stores.carried
         # Maps names in the running plan to names in the combined one. If a store is carried twice, the first copy
-        # counts.
-        names = {origin: store for store, origin in reversed(carried.items())}
+        # counts. The old statements cannot read a store whose columns have changed.
+        names = {origin: store for store, origin in reversed(carried.items()) if store not in self._stores.reshaped}
         own = self._own_stores(shared=names)
         roots = {version.store: f'version{number}' for number, version in enumerate(self._versions)}
         names.update(own)
@@ -252,7 +257,7 @@ class OldVersions:
             used.add(version.store)
             used.update(graph.upstream(version.store))
         reads = []
-        for table, spec in enumerate(self._running.combined().inputs):
+        for table, spec in enumerate(self._running.combined().inputs[: len(self._plan.inputs)]):
             names: list[str] = []
             for writer in graph.writers:
                 if writer.table == table and writer.store in used:

@@ -98,7 +98,7 @@ class PartialWindows:
         others = state.intersection(self._plan.closings).difference(ends, starts)
         if any(store not in stores.carried and self._newest_in(store) is not None for store in others):
             notes.append('warning: its first windows may lack earlier rows, or repeat ones that it has delivered')
-        elif any(store in gained and store in stores.carried for store in others):
+        elif stores.old_output(output) and any(store in gained and store in stores.carried for store in others):
             notes.append('warning: it takes over the windows of another output, which may repeat delivered starts')
         return notes
 

@@ -15,13 +15,13 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from ..._dataclass import replace
-from ..script.limits import deep_recursion
 from ..compile.sliding import is_unnest
 from ..duckdb.database import UTC
 from ..duckdb.functions import AGGREGATES
 from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, function_name
 from ..plan import Plan
+from ..script.limits import deep_recursion
 from .old_guards import with_old_guards
 from .signatures import Signatures
 from .store_graph import StoreGraph, writers_of
@@ -40,6 +40,8 @@ def repair_or_switch(edit: Edit, declared: str) -> Transition:
     ordinary = plan_transition(edit)
     ordinary.handover = with_old_guards(edit.running, ordinary.handover, ordinary.origins)
     if edit.named or edit.covered or old.fingerprint == new.fingerprint or _outline(old) != _outline(new):
+        return ordinary
+    if list(edit.previous) != list(range(len(edit.outputs))):  # a new output lacks the earlier results
         return ordinary
     adds_try = old.functions == new.functions and _count_tries(new) > _count_tries(old)
     if adds_try and _are_alike(old, new, _WithoutTry):

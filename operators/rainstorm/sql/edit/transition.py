@@ -1,11 +1,13 @@
 """Decides how each output of a running query continues after `rainstorm update --from-now`. It changes nothing.
 
 Such an edit does not read the input again, so the edited plan has only the state that it can take over from the running
-one (`kept_stores.py`). Each output gets one of four actions:
+one (`kept_stores.py`). Each output gets one of five actions:
 
     KEEP_STATE    The edit does not change it.
-    AT_POSITION   It needs the same state, or none, so the new query takes over at the next row.
+    AT_POSITION   It needs the same state, or none, so the new query takes over at the next row. Results that change
+                  are computed again from that state (`replays.py`).
     BY_WINDOWS    Only its windows or sessions differ. The old query finishes those that may hold earlier rows.
+    ADDED         It is new, and starts from now, apart from the state that it shares with the running plan.
     DROPPED       It starts empty, which the user must allow with --drop-state.
 
 Whatever forbids the edit is collected as an `Obstacle`, so that the user sees all problems at once.
@@ -26,12 +28,15 @@ from ..read.wider_types import common_type, is_number
 from ..script.limits import deep_recursion
 from .handover import Handover
 from .kept_stores import KeptStores
-from .old_versions import Inexact, OldVersions
-from .store_graph import output_store
+from .old_versions import NEEDS_HISTORY, Inexact, OldVersions
+from .replays import Retraction, is_replayable, lasting, retraction_of, seeds_of
+from .store_graph import Writer, output_store
+from .table_numbers import TableNumbers
 
 KEEP_STATE = 'keep-state'
 AT_POSITION = 'switch-at-position'
 BY_WINDOWS = 'windows-switch'
+ADDED = 'start-from-now'
 DROPPED = 'state-dropped'
 # Remedies.
 UNDO = 'undo that part of the edit'
@@ -46,6 +51,7 @@ class Edit:
         running: The running plan, with any earlier versions that are still finishing.
         plan: The edited plan.
         outputs: The name of each output.
+        previous: For each output, its number in the running plan, or None if it is new.
         followed: For each table, whether it may never end.
         newest: For each table, its highest event time so far, in microseconds.
         lateness: For each table, its allowed lateness before and after the edit, in microseconds, if it is known.
@@ -57,6 +63,7 @@ class Edit:
     running: Handover
     plan: Plan
     outputs: Sequence[str]
+    previous: Sequence[int | None]
     followed: Sequence[bool]
     newest: Sequence[int | None]
     lateness: Sequence[tuple[int | None, int | None]]
@@ -96,6 +103,9 @@ class Transition:
 
     Attributes:
         origins: For each store of the combined plan that starts with rows, its name in the running plan.
+        reshaped: For those with other columns, the position that each had, or None for a new one.
+        seeds: The writers that run once, to give new stores and outputs the rows that follow from the kept state.
+        retractions: They take back the old results of the outputs that are computed again.
         needs_flush: The stores of the running plan whose new rows would be lost.
         reloads: Whether the files in `lookup()` must arrive again.
         rewindowed: The tables whose later windows start empty, although the user has dropped no state.
@@ -110,38 +120,32 @@ class Transition:
     reloads: bool = False
     rewindowed: set[int] = field(default_factory=set)
     is_repair: bool = False
+    reshaped: dict[str, list[int | None]] = field(default_factory=dict)
+    seeds: list[Writer] = field(default_factory=list)
+    retractions: list[Retraction] = field(default_factory=list)
 
 
 @deep_recursion()
 def plan_transition(edit: Edit) -> Transition:
-    if obstacles := _obstacles_in_shape(edit.running.plan, edit.plan):
-        return Transition(edit.running, obstacles=obstacles)
+    if edit.running.plan.time_zone != edit.plan.time_zone:
+        return Transition(edit.running, obstacles=[Obstacle('the query would have another time zone', UNDO)])
+    tables = TableNumbers(edit.running.plan, edit.plan)
+    edit = replace(edit, running=tables.renumbered(edit.running))
     with scratch_database(edit.plan.time_zone or UTC) as database:
-        return _Decision(Syntax(database), edit).transition()
-
-
-def _obstacles_in_shape(old: Plan, new: Plan) -> list[Obstacle]:
-    """The differences that keep two plans from being compared table by table, and output by output."""
-    problems = []
-    before = [spec.name for spec in old.inputs]
-    after = [spec.name for spec in new.inputs]
-    if before != after:
-        problems.append(f'the query read {", ".join(before)}, and would now read {", ".join(after)}')
-    if len(old.each_output()) != len(new.each_output()):
-        problems.append('the query would have another number of outputs')
-    if old.time_zone != new.time_zone:
-        problems.append('the query would have another time zone')
-    return [Obstacle(problem, UNDO) for problem in problems]
+        return _Decision(Syntax(database), edit, tables).transition()
 
 
 class _Decision:
-    def __init__(self, syntax: Syntax, edit: Edit) -> None:
+    def __init__(self, syntax: Syntax, edit: Edit, tables: TableNumbers) -> None:
         self._edit = edit
-        self._stores = KeptStores(syntax, edit.running, edit.plan)
+        self._stores = KeptStores(syntax, edit.running, edit.plan, edit.previous, tables)
         self._versions = OldVersions(syntax, edit.running, edit.plan, self._stores, edit.newest)
         self._obstacles: list[Obstacle] = []
         self._rewindowed: set[int] = set()
-        self._old_outputs = edit.running.plan.each_output()
+        self._recomputed: list[int] = []
+        running = edit.running.plan.each_output()
+        # By their new numbers.
+        self._old_outputs = {number: running[old] for number, old in enumerate(edit.previous) if old is not None}
         self._new_outputs = edit.plan.each_output()
 
     def transition(self) -> Transition:
@@ -160,16 +164,28 @@ class _Decision:
         if stores.reloads:
             reloaded = {store for store in stores.old.stores if stores.is_reloaded(stores.old, store)}
             origins = {store: origin for store, origin in origins.items() if origin not in reloaded}
-        obstacles = list(dict.fromkeys(self._obstacles))
-        needs_flush = transient - shared
-        return Transition(handover, outputs, obstacles, origins, needs_flush, stores.reloads, self._rewindowed)
+        edit = self._edit
+        added = [number for number, old in enumerate(edit.previous) if old is None]
+        changing = [number for number, output in enumerate(self._new_outputs) if not output.append_only]
+        return Transition(
+            handover,
+            outputs,
+            obstacles=list(dict.fromkeys(self._obstacles)),
+            origins=origins,
+            needs_flush=transient - shared,
+            reloads=stores.reloads,
+            rewindowed=self._rewindowed,
+            reshaped={store: positions for store, positions in stores.reshaped.items() if store in origins},
+            seeds=seeds_of(stores, self._recomputed, added, changing),
+            retractions=[retraction_of(stores, edit.running.plan, edit.plan, number) for number in self._recomputed],
+        )
 
     def _drop_state(self) -> None:
         """Applies --drop-state."""
         edit = self._edit
         stores = self._stores
         # Only a change drops state, so that a repeated command does not drop it again.
-        changed = [number for number in range(len(edit.outputs)) if self._is_changed(number)]
+        changed = [number for number in self._old_outputs if self._is_changed(number)]
         for number in changed:
             stores.drop(stores.new.upstream(output_store(number)).intersection(edit.named_stores))
             if edit.may_drop(number):
@@ -191,14 +207,23 @@ class _Decision:
 
     def _is_changed(self, number: int) -> bool:
         stores = self._stores
-        is_rewritten = stores.old_signatures.of_output(number) != stores.new_signatures.of_output(number)
-        return is_rewritten or any(stores.differences(number))
+        previous = self._edit.previous[number]
+        if previous is None:
+            return True
+        is_rewritten = stores.old_signatures.of_output(previous) != stores.new_signatures.of_output(number)
+        lost, gained = stores.differences(number)
+        differing = [*map(stores.old_signatures.of_store, lost), *map(stores.new_signatures.of_store, gained)]
+        return is_rewritten or not all(rows.is_unshared for rows in differing)
 
     def _drop_output(self, number: int) -> None:
         """Empties the new stores of an output, and whatever must start again with them. It keeps the others."""
         stores = self._stores
         _, gained = stores.differences(number)
         stores.drop(name for name in gained if name not in stores.origins)
+        if stores.reads_padding(number, self._old_outputs[number].columns):
+            # Rows that only wait for the watermark will soon be gone, and need not cost the state after them.
+            padded = stores.new.upstream(output_store(number)).intersection(stores.padded)
+            stores.drop(name for name in padded if not stores.new.window_bounds(name))
         if not self._new_outputs[number].append_only:
             # Otherwise it would retract results that the new query has never emitted.
             stores.drop([output_store(number)])
@@ -209,6 +234,8 @@ class _Decision:
         is_changed = self._is_changed(number)
         has_lost_state = not stores.dropped.isdisjoint(stores.new.upstream(output_store(number)))
         self._check_followed(number)
+        if number not in self._old_outputs:
+            return self._added_output(number)
         lateness_notes = self._changes_of_lateness(number)
         if not (is_changed or has_lost_state):
             summary = 'it keeps its state' if lateness_notes else 'it is unchanged'
@@ -223,7 +250,30 @@ class _Decision:
         removed = [column for column in old if column not in new]
         retyped = [column for column, kind in old.items() if not _widens(kind, new.get(column, kind))]
         action, detail = self._switch(number, has_lost_state)
-        return OutputChange(name, action, '; '.join([detail, *lateness_notes]), added, removed, retyped)
+        notes = [detail, *lateness_notes, *([] if action == BY_WINDOWS else self._notes_on_padding(number))]
+        return OutputChange(name, action, '; '.join(notes), added, removed, retyped)
+
+    def _added_output(self, number: int) -> OutputChange:
+        self._can_restart(number)
+        is_whole = not self._new_outputs[number].append_only and self._follows_from_totals(number)
+        if is_whole:
+            notes = ['it is new, and begins with the results of the state that the job already has']
+        else:
+            notes = ['it is new and starts from now, so its results count only the rows from now on']
+        notes += self._versions.partial.describe(number)
+        notes += self._notes_on_padding(number)
+        return OutputChange(self._edit.outputs[number], ADDED, '; '.join(notes))
+
+    def _follows_from_totals(self, number: int) -> bool:
+        """Whether the seeds of a new output give it all earlier results. They skip a store that only gets new rows."""
+        stores = self._stores
+        kept = lasting(stores.new, stores.carried)
+        fresh = stores.new.upstream(output_store(number), stops_at=kept)
+        return all(map(stores.takes_retractions, fresh)) and is_replayable(stores.new, output_store(number), kept)
+
+    def _notes_on_padding(self, number: int) -> list[str]:
+        is_affected = self._stores.reads_padding(number)
+        return ['the new fields are null in the earlier rows that the job still holds'] if is_affected else []
 
     def _switch(self, number: int, has_lost_state: bool) -> tuple[str, str]:
         """The action for an output that cannot continue as it is, and its description."""
@@ -264,21 +314,47 @@ class _Decision:
     def _exact_switch(self, number: int) -> tuple[str, str]:
         """An action that loses no row, and its description. Raises Inexact if there is none."""
         if not (self._old_outputs[number].append_only and self._new_outputs[number].append_only):
-            raise Inexact('is a result over all earlier rows, and the edit changes it')
+            if not self._can_recompute(number):
+                raise Inexact('is a result over all earlier rows, and the edit changes it')
+            self._recomputed.append(number)
+            return AT_POSITION, 'it keeps its state, from which its results are computed again'
         if not any(self._stores.differences(number)):
+            if self._stores.reads_padding(number, self._old_outputs[number].columns):
+                raise Inexact(NEEDS_HISTORY)
             pending = self._versions.keep(number)
             return (BY_WINDOWS, pending) if pending else (AT_POSITION, 'the new query takes over at the next row')
         pending = self._versions.finish(number)
         self._rewindowed.update(self._stores.new.tables(output_store(number), only_followed=True))
         return (BY_WINDOWS, pending) if pending else (AT_POSITION, 'no window is open, so the new query takes over')
 
+    def _can_recompute(self, number: int) -> bool:
+        """Whether the stored state gives all results of a changing output, both before and after the edit."""
+        stores = self._stores
+        old = self._old_outputs[number].columns
+        new = self._new_outputs[number].columns
+        kept = lasting(stores.new, stores.carried)
+        fresh = lasting(stores.new, stores.new.upstream(output_store(number), stops_at=kept))
+        if not self._edit.running.plan.functions.items() <= self._edit.plan.functions.items():
+            return False  # the old results cannot be repeated
+        for other, output in enumerate(self._new_outputs):
+            if output.append_only and fresh.intersection(stores.new.upstream(output_store(other))):
+                return False  # that output would get the earlier rows too
+        return (
+            all(_widens(kind, new.get(column, kind)) for column, kind in old.items())
+            and is_replayable(stores.old, stores.old_output(number), lasting(stores.old, stores.old.stores))
+            and is_replayable(stores.new, output_store(number), kept)
+            # New state would sum up the nulls of the earlier rows.
+            and not stores.reads_padding(number, None if fresh else old)
+        )
+
     def _can_restart(self, number: int) -> bool:
         """Whether a changed output can be computed from the rows from now on. If not, it adds the obstacles."""
         edit = self._edit
         name = edit.outputs[number]
         earlier_obstacles = len(self._obstacles)
-        old = self._old_outputs[number]
         new = self._new_outputs[number]
+        old = self._old_outputs.get(number, new)
+        added_tables = self._stores.tables.added  # they are read from their beginning
         if _awaits_passed_time(edit.running.plan) or _awaits_passed_time(edit.plan):
             self._refuse(f'{name} has windows over the event time of an earlier query', _REBUILD)
         elif old.append_only != new.append_only:
@@ -288,10 +364,10 @@ class _Decision:
         tables = sorted(self._stores.new.tables(output_store(number), only_followed=True))
         for table in tables:
             spec = edit.plan.inputs[table]
-            if spec.changing or spec.is_versioned:
+            if (spec.changing or spec.is_versioned) and table not in added_tables:
                 problem = f'{name} depends on the present rows of {spec.name}, which may still be updated or deleted'
                 self._refuse(problem, _REBUILD)
-        if not any(edit.followed[table] for table in tables):
+        if not any(edit.followed[table] or table in added_tables for table in tables):
             self._refuse(f'{name} reads no followed source, so the edit would have no effect on it')
         return len(self._obstacles) == earlier_obstacles
 
@@ -301,8 +377,9 @@ class _Decision:
         stores = self._stores
         store = output_store(number)
         looked_up = stores.looked_up(number)
-        for name in sorted(stores.new.upstream(store).difference(stores.carried)):
-            tables = sorted(stores.new.tables(name))
+        complete = stores.carried.keys() - stores.padded.keys()
+        for name in sorted(stores.new.upstream(store) - complete):
+            tables = sorted(stores.new.tables(name).difference(stores.tables.added))
             has_ended = not any(edit.followed[table] for table in tables)
             if tables and (name in looked_up or has_ended) and not stores.is_reloaded(stores.new, name):
                 listed = ', '.join(edit.plan.inputs[table].name for table in tables)
@@ -317,9 +394,16 @@ class _Decision:
 
     def _check_old_versions(self, handover: Handover) -> None:
         """Old versions share the edited query's input columns, functions and outputs, so those must still suit them."""
+        self._check_old_tables(handover)
         self._check_old_inputs(handover)
         self._check_old_functions(handover)
         self._check_old_outputs(handover)
+
+    def _check_old_tables(self, handover: Handover) -> None:
+        for writer in handover.writers:
+            if writer.table in self._stores.tables.removed:
+                name = self._edit.running.plan.inputs[writer.table].name
+                self._refuse(f'the open windows need {name}', f'{UNDO} until those windows have closed')
 
     def _check_old_inputs(self, handover: Handover) -> None:
         edit = self._edit

@@ -4,24 +4,36 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
-from ..duckdb.text import bind
+from ..duckdb.text import bind, commas, literal
 from ..plan import RESULT, START, TIME, deferred_store
 from .failures import reported
+from .progress import TableProgress
 from .recasting import copy_rows
 from .view import View
 
 
 class SwitchingView(View):
-    def take_stores(self, other: SwitchingView, origins: Mapping[str, str]) -> None:
+    def take_stores(
+        self, other: SwitchingView, origins: Mapping[str, str], reshaped: Mapping[str, Sequence[int | None]]
+    ) -> None:
         """Continues from the checkpoint that was just taken of a view of another plan. This one must be new.
 
-        `origins` has, for each store that starts with rows, its name in the other view.
+        `origins` has, for each store that starts with rows, its name in the other view. For those with other columns,
+        `reshaped` has the position that each had, or None.
         """
         progress = other._state.progress.copy()
         assert RESULT in origins or not progress.unreleased, 'results must leave under the plan that made them'
         with reported():
             for store, origin in origins.items():
-                copy_rows(other._state, self._state, origin, store)
+                selected = '*'
+                if store in reshaped:
+                    moved = ['NULL' if position is None else f'c{position}' for position in reshaped[store]]
+                    selected = commas('h', moved, 'w', 'step')
+                copy_rows(other._state, self._state, origin, store, selected)
+        known = {spec.name: table for spec, table in zip(other._plan.inputs, progress.tables)}
+        progress.tables = [known.pop(spec.name, TableProgress()) for spec in self._plan.inputs]
+        # Rows are numbered by the sum of all positions, which must not fall when a table is removed.
+        progress.tables[0].position += sum(table.position for table in known.values())
         filled = [store for store, origin in origins.items() if origin in progress.causes]
         progress.causes = [*(cause for cause in progress.causes if cause not in other._state.stores), *filled]
         self._state.continue_from(progress)
@@ -36,6 +48,24 @@ class SwitchingView(View):
                 with reported():
                     self._insert(statement.store, bind(statement.query, progress.parameters()))
 
+    def export(self, query: str) -> bytes:
+        """The result of a query over the stores, as Parquet."""
+        file = self._database.file
+        rows = bind(query, self._state.progress.parameters())
+        with reported():
+            self._database.run(f'COPY ({rows}) TO {literal(file.path)} (FORMAT parquet, USE_TMP_FILE false)')
+        return file.read()
+
+    def seed(self, store: str, query: str, exported: bytes = b'') -> None:
+        """Adds rows for the next flush, unless that is the first. The query may read `exported` as its `rows`."""
+        progress = self._state.progress
+        if START in progress.causes:
+            return
+        file = self._database.file
+        file.write(exported)
+        with reported():
+            self._insert(store, bind(query, {**progress.parameters(), 'rows': f'read_parquet({literal(file.path)})'}))
+
     def has_new_rows(self, stores: Collection[str]) -> bool:
         """Whether results, deferred rows, or rows in one of these stores, are waiting for a flush."""
         stores = {*stores, *map(deferred_store, range(len(self._plan.inputs)))}
@@ -46,9 +76,11 @@ class SwitchingView(View):
         with reported():
             return bool(self._database.rows(f'SELECT 1::BIGINT FROM ({query}) LIMIT 1'))
 
-    def newest_time(self, table: int) -> int | None:
+    def newest_time(self, table: str) -> int | None:
         """The highest event time that the view knows of. It does not see those of a table with a clock of its own."""
-        progress = self._state.progress.tables[table]
+        if table not in self._indexes:
+            return None
+        progress = self._state.progress.tables[self._indexes[table]]
         return max((time for time in (progress.highest, progress.watermark) if time is not None), default=None)
 
     def has_reached(self, tables: Sequence[int], time: int, is_flushed: bool = False) -> bool:

@@ -28,9 +28,15 @@ import { ValueWarnings } from './value-warnings.ts';
 
 type Sink = OpeningSink<ConnectionOptions, CheckedTarget>;
 
+/** These decide which table the sink writes, or who owns it. */
+const ADDRESS_OPTIONS = ['host', 'hostaddr', 'port', 'user', 'dbname', 'schema', 'options'];
+
 /** The schema is fixed at submission, so that a changed search path cannot move the table. */
 export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
   options: connectionOptions,
+  editableOptions: Object.keys(connectionOptions.shape).filter(
+    (name) => !ADDRESS_OPTIONS.includes(name),
+  ),
   batch: () => TABLE_BATCH,
   target: tableTarget,
   hasRows: ({ hasRows }) => hasRows === true,

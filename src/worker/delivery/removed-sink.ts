@@ -1,0 +1,75 @@
+/**
+ * Lets the task of a sink that an edit has removed deliver its last results, and then marks the sink as drained. Later
+ * attempts leave the external system alone, so the user may drop the table or the topic.
+ */
+import { lengthOf } from '../../hydfs/index.ts';
+import { drainedFileName, sinkAt, writesRemovedSink } from '../../job/index.ts';
+import type { PortEvents } from '../channels/output-port.ts';
+import type { TaskContext } from '../tasks/task-context.ts';
+import { ExternalSink } from './external-sink.ts';
+import type { TaskSink } from './task-sink.ts';
+
+/** Null unless the task has to do more for a sink than append to its output log. @throws FENCED */
+export async function openTaskSink(
+  context: TaskContext,
+  events: PortEvents,
+): Promise<TaskSink | null> {
+  const { plan, attempt, services } = context;
+  if (!writesRemovedSink(plan.spec, attempt.stage)) return ExternalSink.open(context, events);
+  const output = sinkAt(plan, attempt.stage);
+  const marker = drainedFileName(output);
+  if ((await lengthOf(services.fs, marker)) !== null) return null;
+  const external = output.sink.removed?.isAbandoned
+    ? null
+    : await ExternalSink.open(context, events);
+  return new DrainingSink(external, () => services.fs.create(marker, plan.id), events);
+}
+
+class DrainingSink implements TaskSink {
+  /** What is left for it is bounded, and must not hold up the other sinks. */
+  readonly isBacklogged = false;
+  readonly #external: TaskSink | null;
+  readonly #mark: () => Promise<unknown>;
+  readonly #events: PortEvents;
+  #marking: Promise<void> | null = null;
+  #isMarked = false;
+
+  constructor(external: TaskSink | null, mark: () => Promise<unknown>, events: PortEvents) {
+    this.#external = external;
+    this.#mark = mark;
+    this.#events = events;
+  }
+
+  get undeliveredSince(): number | null {
+    return this.#external?.undeliveredSince ?? null;
+  }
+
+  get warnings(): number {
+    return this.#external?.warnings ?? 0;
+  }
+
+  get counts(): TaskSink['counts'] {
+    return this.#external?.counts ?? {};
+  }
+
+  committed(): void {
+    this.#external?.committed();
+  }
+
+  end(counts: { readonly dead?: number }): boolean {
+    if (this.#external?.end(counts) === false) return false;
+    this.#marking ??= this.#mark().then(() => {
+      this.#isMarked = true;
+      this.#events.progressed();
+    }, this.#events.broken);
+    return this.#isMarked;
+  }
+
+  pause(): boolean {
+    return this.#external?.pause() ?? true;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.#external?.close(), this.#marking]);
+  }
+}
