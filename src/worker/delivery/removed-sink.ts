@@ -40,8 +40,8 @@ class DrainingSink implements TaskSink {
     this.#events = events;
   }
 
-  get undeliveredSince(): number | null {
-    return this.#external?.undeliveredSince ?? null;
+  get dueAt(): number | null {
+    return this.#external?.dueAt ?? null;
   }
 
   get warnings(): number {
