@@ -50,7 +50,7 @@ def decimal_doubts(
         if open_:
             yield ambiguous(open_)
     elif decimal is not None and not isinstance(decimal, str):
-        unknown = [name for name in decimal if name not in names]
+        unknown = [name for name in decimal if place_of(name, names) is None]
         if unknown:
             yield f'decimal= names {", ".join(unknown)[:SHOWN]}, but the columns are {", ".join(names)[:SHOWN]}'
     elif decimal == ',':
@@ -97,7 +97,7 @@ def decimals_of(
     if decimal is None or decimal == '.':
         return []
     if not isinstance(decimal, str):
-        return [names.index(name) for name in decimal if name in names]
+        return sorted({place for name in decimal if (place := place_of(name, names)) is not None})
     if decimal == 'auto':
         return detected(columns_of(names, rows), delimiter)
     columns = columns_of(names, rows)
@@ -106,6 +106,13 @@ def decimals_of(
         if point_among(columns, delimiter)
         else [place for place, texts in enumerate(columns) if read_with_comma(texts)[0]]
     )
+
+
+def place_of(name: str, names: Sequence[str]) -> int | None:
+    """The place of a column that `decimal=` lists. As in queries and steps, the letter case need not match."""
+    if name in names:
+        return names.index(name)
+    return next((place for place, other in enumerate(names) if other.lower() == name.lower()), None)
 
 
 def text_columns(names: Sequence[str], rows: Sequence[Sequence[str]], parsed: Collection[str]) -> list[int]:

@@ -278,3 +278,13 @@ export interface SampledDecimals extends ColumnUses {
   /** Each column that had no comma, but a number such as `1.234` that is read as a thousand. */
   readonly thousands: readonly (readonly [column: string, example: string])[];
 }
+
+/**
+ * The index of a column that `decimal` lists, or -1. Queries and steps find a header in any letter
+ * case, so this does too.
+ */
+export function decimalPlace(column: FieldRef, names: readonly string[]): number {
+  if (typeof column === 'number') return column < names.length ? column : -1;
+  if (names.includes(column)) return names.indexOf(column);
+  return names.findIndex((name) => name.toLowerCase() === column.toLowerCase());
+}

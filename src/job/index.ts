@@ -65,6 +65,7 @@ export {
 export {
   type ColumnUses,
   type CsvOptions,
+  decimalPlace,
   type FieldRef,
   type FoundSetting,
   type MirroredColumns,

@@ -1,7 +1,7 @@
 /** Cuts a piece of a source into records, whatever its format. */
 
 import { assert, spareBytes } from '../core/index.ts';
-import type { SourceSpec } from '../job/index.ts';
+import { decimalPlace, type SourceSpec } from '../job/index.ts';
 import {
   BLOCK_BYTES,
   type RecordLayout,
@@ -58,8 +58,8 @@ export function recordFormatOf(source: SourceSpec): RecordFormat {
   if (format === 'lines' || format === 'json') return { kind: format };
   assert(typeof header === 'object', `the columns of ${source.file} are settled`);
   const places =
-    typeof decimal === 'string' ? [] : decimal.map((column) => placeOf(column, header));
-  const decimals = places.filter((place) => place >= 0 && place < header.length);
+    typeof decimal === 'string' ? [] : decimal.map((column) => decimalPlace(column, header));
+  const decimals = [...new Set(places)].filter((place) => place >= 0);
   return {
     kind: 'table',
     delimiter,
@@ -68,10 +68,6 @@ export function recordFormatOf(source: SourceSpec): RecordFormat {
     ...(escapes !== undefined && { escapes }),
     ...(source.skipsHeaders && { repeated: source.headerRow ?? header }),
   };
-}
-
-function placeOf(column: number | string, names: readonly string[]): number {
-  return typeof column === 'number' ? column : names.indexOf(column);
 }
 
 export function splitRecords(args: SplitRecordsArgs): SplitRecordsResult {

@@ -1,6 +1,12 @@
 /** Decides how a table is read, from its beginning and from what the user has said about it. */
 import { fault, truncate } from '../core/index.ts';
-import { type ColumnUses, type FieldRef, isPipe, type SourceSpec } from '../job/index.ts';
+import {
+  type ColumnUses,
+  decimalPlace,
+  type FieldRef,
+  isPipe,
+  type SourceSpec,
+} from '../job/index.ts';
 import { checkQuotes, checkWidth } from './check-table.ts';
 import {
   columnsOf,
@@ -315,9 +321,7 @@ function decimalsFor(
 }
 
 function unknownColumns(columns: readonly FieldRef[], names: readonly string[]): string[] {
-  const unknown = columns.filter((column) =>
-    typeof column === 'number' ? column >= names.length : !names.includes(column),
-  );
+  const unknown = columns.filter((column) => decimalPlace(column, names) < 0);
   if (unknown.length === 0) return [];
   return [`\`decimal\` names ${listed(unknown.map(String))}, but the file has no such column`];
 }

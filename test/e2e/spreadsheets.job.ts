@@ -21,12 +21,14 @@ rows.run()`,
   t.deepEqual(stdout.trim().split('\n').sort(), rows, stderr);
 });
 
-test.serial('a query converts only the text that it casts, and warns of totals', async (t) => {
+test.serial('a query converts the text that it casts, and warns of doubtful values', async (t) => {
   const place = new Place(t);
-  place.write('in.csv', `host;load\n${'web;off\n'.repeat(2100)}${ADDRESS};1.234\nTotal;1.234\n`);
-  const query = `SELECT host, try_cast(load AS INT) AS n FROM csv('in.csv', decimal := ',') WHERE n > 0`;
+  const late = `${ADDRESS};1.234;\nTotal;1.234;${ADDRESS}\n`;
+  place.write('in.csv', `host;load;peer\n${'web;off;\n'.repeat(2100)}${late}`);
+  const query = `SELECT host, try_cast(load AS INT) AS n, peer FROM csv('in.csv', decimal := ',') WHERE n > 0`;
   const { stdout, stderr } = await place.run(['sql', query, '--format', 'csv']);
-  t.is(stdout, `host,n\n${ADDRESS},1234\nTotal,1234\n`, stderr);
+  t.is(stdout, `host,n,peer\n${ADDRESS},1234,\nTotal,1234,192168178101\n`, stderr);
+  t.regex(stderr, /'192.168.178.101' in peer is converted.*decimal=\[/);
   t.regex(stderr, /last row of .*in.csv begins with 'Total'.*footer=1/);
 });
 

@@ -201,6 +201,13 @@ test('a job file keeps an address after words, and converts a late comma beside 
   t.is(await last(`lat,v\n${'52.5,0\n'.repeat(2100)}52.5,"0,5"\n`), '{"lat":"52.5","v":"0.5"}');
 });
 
+test('decimal names a column in any letter case, and prefers the exact one', async (t) => {
+  const table = 'Price;N;n\n1.200;1,5;1,5\n';
+  const { values, note } = await readSource(t, table, 'format: csv, decimal: [price, n]');
+  t.deepEqual(values, ['{"Price":"1200","N":"1,5","n":"1.5"}']);
+  t.notRegex(note ?? '', /no such column/);
+});
+
 test('a stream converts a column of words, but not in a comma-separated file of decimal points', (t) => {
   const converted = (row: string, delimiter: string) =>
     commaColumns(sampleRows(row.repeat(200), delimiter, true), ['p', 'v'], delimiter, {

@@ -218,7 +218,7 @@ class Tables(unittest.TestCase):
     def test_doubts_are_told(self):
         thousands = b'item;number;price\nA;1.234;1,50\nB;12.000;2,75\n'
         for data, options, expected in (
-                (thousands, {}, 'numbers in number are not converted'), (thousands, {'decimal': ['Price']}, 'names Price'),
+                (thousands, {}, 'numbers in number are not converted'), (thousands, {'decimal': ['cost']}, 'names cost'),
                 (b'k;v\nDE;1.000\nDE;2.500,50\n', {}, 'decimal commas in v are not converted'),
                 (b'k;v\nDE;1.234\nDE;2.500\n', {}, 'numbers in v are not converted'), (thousands, {'decimal': '.'}, ''),
                 (b'item,weight\nA,1.234\nB,1.5\n', {}, ''), (b'Ulm,paid\nBonn,open\nUlm,open\n', {}, "although 'Ulm' could be data"),

@@ -55,6 +55,16 @@ class MixedDecimals:
             if not self.only_warns and place not in self._texts:
                 self._judge(name, tally, place in chosen, convention)
             _warn_of_mix(name, tally, place in chosen)
+            if not self.only_warns and place in chosen:
+                self._warn_of_address(name, tally)
+
+    def _warn_of_address(self, name: str, tally: Tally) -> None:
+        """Nothing shows that `192.168.178.101` is a number, if its column has no other kind and is not parsed."""
+        counts = tally.counts
+        spellings = {'*', name.lower()}
+        has_only_millions = not counts['integer'] and 0 < counts['millions'] == counts['rewritable']
+        if has_only_millions and spellings.isdisjoint(self._dialect.parsed_columns):
+            _warn(name, f'{tally.examples["millions"]!r} in {name} is converted, although it may be text')
 
     def _judge(self, name: str, tally: Tally, is_chosen: bool, convention: Convention) -> None:
         if number := _misread(tally, is_chosen, convention):
@@ -128,4 +138,8 @@ def _warn_of_mix(name: str, tally: Tally, is_chosen: bool) -> None:
         problem = f'{number!r} in {name} is converted, although {figure!r} does not use a decimal comma'
     else:
         return
+    _warn(name, problem)
+
+
+def _warn(name: str, problem: str) -> None:
     warn(f'mixed decimals in {name}', f'{problem}; name the columns to convert with csv(decimal=[...])')

@@ -114,7 +114,7 @@ export class DecimalCheck {
       const doubt = isRead && !this.#warned.has(column) && this.#doubt(place, column);
       if (!doubt) continue;
       this.#warned.add(column);
-      const message = `${doubt}; set \`decimal\` to a list of the columns to convert`;
+      const message = `${doubt}; set \`decimal\` to a list of the columns to convert, as in csv(decimal=[...])`;
       await warn?.({ topic: `mixed decimals in ${column}`, message });
     }
   }
@@ -127,7 +127,10 @@ export class DecimalCheck {
     }
     if (!this.#chosen.has(place)) return undefined;
     const isMostlyWords = !tally.comma && count(tally, 'word') > count(tally, 'rewritable');
-    const value = isMostlyWords ? tally.millions?.example : falseNumber(tally);
+    const parsed = this.#file.source.checksDecimals?.parsed ?? [];
+    const isParsed = parsed.includes(column.toLowerCase()) || parsed.includes('*');
+    const mayBeAddress = isMostlyWords || (hasOnlyMillions(tally) && !isParsed);
+    const value = mayBeAddress ? tally.millions?.example : falseNumber(tally);
     return value && `'${value}' in ${column} is converted, although it may be text`;
   }
 
@@ -166,6 +169,11 @@ export class DecimalCheck {
 
 function count(tally: DecimalTally, kind: ValueKind): number {
   return tally[kind]?.count ?? 0;
+}
+
+/** Whether every number has several points, as `192.168.178.101` does. */
+function hasOnlyMillions(tally: DecimalTally): boolean {
+  return !tally.integer && count(tally, 'millions') === count(tally, 'rewritable');
 }
 
 function provesCommas(tally: DecimalTally): boolean {

@@ -9,7 +9,7 @@ from unittest import mock
 import rainstorm
 from rainstorm import agg
 from rainstorm._encoding import Unreadable
-from rainstorm.formats import footer
+from rainstorm.formats import footer, mixed_decimals
 from rainstorm.sql.uses.number_names import number_names
 
 HOSTS = ['host;load', 'web;off', 'db;off', '192.168.178.101;1.234']
@@ -48,6 +48,14 @@ class DecimalCommas(unittest.TestCase):
         self.assertEqual(german(lambda row: number(row[1])).test(*HOSTS)[-1], 1234)
         self.assertEqual(german(lambda row: row.load, number).test(*HOSTS)[-1], 1234)
         self.assertEqual(german(lambda row: int(row.host.split('.')[0], 36)).test(*HOSTS)[-1], int('192', 36))
+
+    def test_a_lone_address_gets_a_warning_unless_a_step_parses_it(self) -> None:
+        lines = ['id;host', *['1;'] * 2_100, '2;192.168.178.101']
+        with mock.patch.object(mixed_decimals, 'warn') as warn:
+            german(lambda row: float(row.host or 0)).test(*lines)
+            warn.assert_not_called()
+            german().test(*lines)
+        self.assertRegex(warn.call_args.args[1], r"'192.168.178.101' in host is converted.*decimal=\[")
 
     def test_a_query_parses_what_it_casts_or_computes_with(self) -> None:
         query = (
