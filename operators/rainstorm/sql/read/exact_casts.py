@@ -16,9 +16,9 @@ from .plain_values import TIMESTAMP_ENDINGS
 _NUMBER = r"'\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d{1,3})?\s*'"  # as in 12, -.5 and 1.5e3
 _LEADING_ZERO = r"'^\s*[+-]?0\d'"
 _TIME_AFTER_MIDNIGHT = r"'\d[T ].*[1-9]'"
-# After a time, an offset other than zero or a word such as EST, PM or BC. The cast skips them.
-_ZONE_OR_WORD = r':\d\d(\.\d*)? ?([+-][0:]*[1-9]|[A-Za-z]{2})'
-_LEADING_DATE = '^[0-9]+-'
+_CLOCK = r'\d+:\d\d?(:\d\d?(\.\d*|,0+)?)?'
+# The cast skips whatever follows a time, such as +02, EST, p.m. or a second time. Only these endings mean nothing.
+_UTC = r'\s*(?i:Z|UTC|GMT)?([+-][0:]+)?( UTC| GMT)?\s*'
 # A double holds every integer up to this one, and any number of this many digits.
 _SAFE_INTEGER_MAX = 2**53 - 1
 _SAFE_DIGITS = 15
@@ -94,7 +94,7 @@ def _keeps_whole_number(raw: str, value: str) -> str:
     digits = f"regexp_extract({raw}, '\\d+')"
     shortest = f"rtrim(regexp_replace({value}::VARCHAR, '[-.]|e.*', '', 'g'), '0')"
     is_same = f"printf('%.0f', abs({value})) = {digits} OR {shortest} = rtrim({digits}, '0')"
-    return f"CASE WHEN regexp_full_match({raw}, '-?\\d{{16,}}(\\.0*)?') THEN {is_same} ELSE true END"
+    return f"CASE WHEN regexp_full_match({raw}, '\\s*[+-]?\\d{{16,}}(\\.0*)?\\s*') THEN {is_same} ELSE true END"
 
 
 def _begins_with_year(raw: str) -> str:
@@ -106,15 +106,20 @@ def _begins_with_year(raw: str) -> str:
 def _keeps_time(raw: str, kind: str) -> str:
     """Whether the text of a time or timestamp has nothing that this kind of type drops."""
     places = 9 if kind.endswith('_ns') else 6
-    further_digit = rf'\.\d{{{places}}}\d*[1-9]'
-    dropped = [further_digit]
-    text = raw
-    if 'tz' not in kind:
-        dropped.append(_ZONE_OR_WORD)
-        text = f"replace(replace({raw}, ' UTC', ''), ' GMT', '')"
-    if not kind.startswith('timestamp'):
-        dropped.append(_LEADING_DATE)
-    return f'NOT regexp_matches({text}, {literal("|".join(dropped))})'
+    if 'tz' in kind:
+        return _keeps_fraction(raw, places)
+    shape = f'[^:]*({_CLOCK}{_UTC})?' if kind.startswith('timestamp') else rf'\s*{_CLOCK}{_UTC}'
+    return f'regexp_full_match({raw}, {literal(shape)}) AND {_keeps_fraction(raw, places)}'
+
+
+def keeps_interval(raw: str) -> str:
+    """The cast of an interval ends at a time, so it would skip the last word of `1 day 10:00:00 ago`."""
+    shape = rf'[^:]*({_CLOCK}\s*)?'
+    return f'regexp_full_match({raw}, {literal(shape)}) AND {_keeps_fraction(raw, 6)}'
+
+
+def _keeps_fraction(raw: str, places: int) -> str:
+    return rf"NOT regexp_matches({raw}, '\.\d{{{places}}}\d*[1-9]')"
 
 
 def _usual_timestamps(raw: str, kind: str) -> list[str]:
@@ -127,4 +132,5 @@ def _usual_timestamps(raw: str, kind: str) -> list[str]:
         has_short_fraction = f"strlen({raw}) <= {longest} AND {raw} GLOB '{'?' * _SECONDS_LENGTH}.*'"
         return [f"NOT contains({raw}, '.')", has_short_fraction]
     shapes = [f"WHEN {size} THEN {raw} GLOB '????-??-?????:??:??{end}'" for size, end in TIMESTAMP_ENDINGS.items()]
-    return [f'CASE strlen({raw}) {" ".join(shapes)} ELSE strlen({raw}) < {_MINUTES_LENGTH + 1} END']
+    shapes.append(f"WHEN {_MINUTES_LENGTH} THEN {raw} GLOB '????-??-?????:??'")
+    return [f'CASE strlen({raw}) {" ".join(shapes)} ELSE strlen({raw}) <= {_DATE_LENGTH} END']

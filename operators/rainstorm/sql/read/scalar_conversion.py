@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ..duckdb.text import commas, literal
 from ..duckdb.types import DataType, to_duck
-from .exact_casts import is_exact
+from .exact_casts import is_exact, keeps_interval
 from .plain_values import is_plain
 
 # By unit, the text of the smallest and the largest integer in a Parquet column. DuckDB takes them for infinite.
@@ -97,5 +97,5 @@ def _interval(raw: str) -> str:
     return (
         f'try(CASE WHEN regexp_full_match({raw}, {_ISO_INTERVAL}) THEN {iso} '
         f"WHEN starts_with({raw}, '{{') THEN {parts} "
-        f"ELSE replace({raw}, '+', '')::INTERVAL END)"
+        f"WHEN {keeps_interval(raw)} THEN replace({raw}, '+', '')::INTERVAL END)"
     )
