@@ -27,6 +27,13 @@ test('names and options survive the YAML of a schema file, and columns keep thei
   t.deepEqual(parseSchemaFile(formatSchemaFile([]), 's.yaml'), []);
 });
 
+test('a column name without quotes keeps its spelling', (t) => {
+  const names = ['no', 'off', 'null', '~', 'True', '1e3', '007', '0x1F', '1.10', '.inf', '<<'];
+  const columns = names.map((name) => `      ${name}: INT\n`).join('');
+  const [entry] = parseSchemaFile(`sources:\n  1.0:\n    columns:\n${columns}`, 's.yaml');
+  t.deepEqual(entry, { name: '1.0', options: {}, columns: names.map((name) => [name, 'INT']) });
+});
+
 test('a mistake in a schema file is reported with its line', (t) => {
   const entry = 'sources:\n  a:\n    ';
   const mistakes: [string, RegExp][] = [
@@ -36,6 +43,7 @@ test('a mistake in a schema file is reported with its line', (t) => {
     [entry, /line 2: a must be a map/],
     [`${entry}format: xml`, /line 3: format must be one of csv/],
     [`${entry}comment: #`, /line 3: comment must be a string.*in quotes/],
+    [`${entry}header: [null, 1e3]`, /line 3: header must be a string.*in quotes/],
     [`${entry}skip: -1`, /line 3: skip must be a number/],
     [`${entry}encoding: utf-9`, /line 3: the encoding utf-9 is unknown/],
     [`${entry}types: { n: INT }`, /line 3: .*below 'columns'/],

@@ -63,12 +63,13 @@ from .read.empty_columns import with_nulls
 from .read.given_types import BYTES, DOUBLE, NOT_GIVEN, SECONDS, TEXT_BYTES, merged_given, rounds_given
 from .read.input_formats import CHANGES, CSV_OBJECTS, JSON_LINES, PARQUET, RELAYED_CHANGES, CopyText, Csv, Format
 from .read.json_lines import parse_line
+from .read.key_search import may_have_new_spelling
 from .read.marked_values import read_marks
 from .read.members import column_of_path
 from .read.new_fields import unlisted_field
 from .read.postgres_values import ALL_PLACES, FEWER_PLACES
 from .read.results import Lines, ResultForm
-from .read.type_names import parse_sql_type, sql_type
+from .read.type_names import parse_exact_type, parse_sql_type, sql_type
 from .read.watched_values import watchable_columns
 from .read.wider_types import common_type, is_number
 from .script.loads import Load
@@ -285,6 +286,7 @@ __all__ = [
     'json_meanings',
     'loaded_columns',
     'marked',
+    'may_have_new_spelling',
     'merge',
     'merged_given',
     'misreading_of_edit',
@@ -292,6 +294,7 @@ __all__ = [
     'needs_text',
     'outline_of',
     'outputs_of_statement',
+    'parse_exact_type',
     'parse_line',
     'parse_sql_type',
     'plan_transition',

@@ -38,16 +38,25 @@ class Values(unittest.TestCase):
         misfits = {
             'BIGINT': ['2.5', '"ERR"', '9223372036854775808', '{"a": 1}'],
             'DECIMAL(4,2)': ['0.125', '100'],
-            'DOUBLE': ['9007199254740993', '1e999'],
+            'DOUBLE': ['9007199254740993', '"+9007199254740993"', '" 9007199254740993"', '1e999'],
             'FLOAT': ['16777217'],
             'DATE': ['"2026-03-01T10:00:00"', '"05/01/26"'],
-            'TIMESTAMP': ['"2026-03-01T10:00:00.123456789"'],
+            'TIMESTAMP': ['"2026-03-01T10:00:00.123456789"', '"2026-3-1 1:00 PM"', '"2026-03-01 1:2:3+05"'],
+            'TIME': ['"10:00:00 p.m."', '"10:00:00,5"', '"10:00:00 - 11:00:00"', '"2026/03/01"'],
+            'INTERVAL': ['"1 day 10:00:00 ago"', '"01:02:03:04"', '"00:00:00.1234567"'],
             'STRUCT(a DOUBLE[])': ['{"a": [9007199254740993]}', '"text"'],
         }
         columns = {f'c{n}': kind for n, kind in enumerate(misfits)}
         rows = [f'{{"{name}": {value}}}\n' for name, kind in columns.items() for value in misfits[kind]]
         results, rejected, _ = run("FROM 'in'", ''.join(rows) + '{"c2": 0.1}\n', entry('json', columns))
         self.assertEqual((results, rejected), ([{**dict.fromkeys(columns), 'c2': 0.1}], len(rows)))
+
+    def test_a_time_may_end_in_what_means_nothing(self):
+        times = ['9:05', '09:05:00Z', '09:05:00.000+00:00', '09:05:00 UTC', '09:05:00 ']
+        rows = ''.join(f'{time},2026-03-01 {time},-1 days +24:00:00\n' for time in times)
+        listed = entry('csv', {'t': 'TIME', 'ts': 'TIMESTAMP', 'i': 'INTERVAL'})
+        results, _, _ = run("SELECT t, ts, epoch(i) AS i FROM 'in'", f't,ts,i\n{rows}', listed)
+        self.assertEqual(results, [{'t': '09:05:00', 'ts': '2026-03-01T09:05:00', 'i': 0}] * len(times))
 
     def test_a_double_does_not_round_in_an_otherwise_clean_batch(self):
         for kind, text in ('csv', 'n\n1\n9007199254740993\n'), ('json', '{"n":1}\n{"n":9007199254740993}\n'):
@@ -61,10 +70,23 @@ class Values(unittest.TestCase):
         for field in 'new', 'user.age':
             self.assertEqual(said.count(f'the field {field} of in is not in the schema file'), 1, said)
 
+    def test_a_key_in_another_letter_case_gets_a_warning_after_ten_unknown_fields(self):
+        rows = ''.join(f'{{"id": 1, "new{n}": 1}}\n' for n in range(10)) + '{"ID": 2}\n'
+        self.assertIn('the keys id and ID', run("FROM 'in'", rows, entry('json', {'id': 'BIGINT'}))[2])
+
     def test_a_decimal_comma_applies_to_the_columns_of_numbers(self):
         listed = entry('csv', {'n': 'BIGINT', 'host': 'VARCHAR'}, delimiter=';', decimal=',')
         results, _, _ = run("FROM 'in'", 'host;n\n192.168.178.101;1.000\n', listed)
         self.assertEqual(results, [{'n': 1000, 'host': '192.168.178.101'}])
+
+    def test_a_decimal_comma_applies_to_a_header_in_another_letter_case(self):
+        listed = entry('csv', {'id': 'BIGINT', 'price': 'DOUBLE'}, delimiter=';', decimal=['price'])
+        self.assertEqual(run("SELECT price FROM 'in'", 'ID;Price\n1;1.200\n', listed), ([{'price': 1200}], 0, ''))
+
+    def test_a_footer_and_quoted_empty_strings_can_be_declared(self):
+        listed = entry('csv', {'n': 'BIGINT', 'text': 'VARCHAR'}, footer=1, allow_quoted_nulls=False)
+        results, rejected, _ = run("FROM 'in' ORDER BY n", 'n,text\n1,""\n2,\nTotal,\n', listed)
+        self.assertEqual((results, rejected), ([{'n': 1, 'text': ''}, {'n': 2, 'text': None}], 0))
 
     def test_nothing_is_detected_for_an_option_that_is_left_out(self):
         self.assertEqual(run("FROM 'in'", '1\n"2,50"\n3\n', entry('csv', {'1': 'DOUBLE'}))[:2], ([{'1': 3}], 1))
@@ -86,6 +108,8 @@ class Mistakes(unittest.TestCase):
             ([entry(None, columns)], 'it has no format'),
             ([entry('json', columns)], 'the job reads it as csv'),
             ([entry('csv', {'n': 'BIGNIT'})], "column n, 'BIGNIT' is not a type"),
+            ([entry('csv', {'n': 'UINTEGER'})], 'checked against UINTEGER; declare BIGINT'),
+            ([entry('csv', {'n': "STRUCT(a ENUM('x'))"})], 'checked against STRUCT'),
             ([entry('csv', columns, delimeter=';')], 'no option delimeter'),
             ([entry('csv', columns, header='yes')], 'header cannot be "yes"'),
             ([entry('csv', columns, delimiter=';;')], 'must be one character'),

@@ -1,7 +1,8 @@
 """Warns of JSON keys that differ only in letter case, such as `userId` and `userid`.
 
 SQL ignores case and JSON does not, so a query reads one spelling, and gets null from the rows with the other. Searching
-all input would cost about as much as parsing it. So once a budget is spent, only the end of each block is searched.
+all input would cost about as much as parsing it. So once a budget is spent, the query watches for nulls, which is
+nearly free, and only the keys that have had one are searched for. Keys inside lists and JSON values always are.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from contextlib import suppress
 
 from ..._warnings import warn
 from ...formats.data_types import parse_type
+from ...sql.api import may_have_new_spelling
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -21,9 +23,10 @@ if TYPE_CHECKING:
 
     Path = tuple[str, ...]
 
-# The keys share both limits, because each key needs its own pass over the text.
+# Each key needs its own pass over the text, so both limits count the bytes once for each key.
 _BUDGET_BYTES = 16 << 20
-_TAIL_BYTES = 16 << 10
+# A search of so many bytes takes about as long as a statement of DuckDB.
+_DIRECT_BYTES_MAX = 1 << 20
 
 
 class KeySpellings:
@@ -35,6 +38,8 @@ class KeySpellings:
         self._named = named
         self._has_changes = has_changes
         self._budget = _BUDGET_BYTES
+        self._filled: list[Path] = []  # the query can watch these, and has found no null
+        self._suspects: set[bytes] = set()  # the keys of all other paths, in lower case
         self._paths: dict[Path, Path] = {}  # the first spelling of each path, by its lower case
         self._keys: dict[bytes, set[bytes]] = {}  # likewise, all spellings of each key as JSON
         self._untyped: set[Path] = set()  # these are JSON, whose members only the query names
@@ -42,25 +47,39 @@ class KeySpellings:
             self._watch((name,), parse_type(kind))
         for name in named if self._untyped else ():
             self._keys.setdefault(_as_json(name), set())
+            self._suspects.add(_as_json(name))
 
-    def _watch(self, path: Path, kind: DataType) -> None:
+    def _watch(self, path: Path, kind: DataType, is_in_list: bool = False) -> None:
         self._note(path)
         key = _as_json(path[-1])
         self._keys.setdefault(key.lower(), set()).add(key)
+        if is_in_list:
+            self._suspects.add(key.lower())
+        else:
+            self._filled.append(path)
         while kind[0] == 'list':
+            is_in_list = True
             kind = kind[1]
         if kind[0] == 'json':
             self._untyped.add(path)
         for name, member in kind[1].items() if kind[0] == 'struct' else ():
-            self._watch((*path, name), member)
+            self._watch((*path, name), member, is_in_list)
 
-    def check(self, blocks: Sequence[bytes]) -> None:
-        for block in blocks if self._keys else ():
-            size = max(self._budget, _TAIL_BYTES) // len(self._keys)
-            lines = block[block.rfind(b'\n', 0, max(len(block) - size, 0)) + 1 :]
-            self._budget -= len(lines) * len(self._keys)
+    def filled_paths(self, blocks: Sequence[bytes]) -> list[Path]:
+        """The paths that the query must watch for nulls as it reads these blocks."""
+        return self._filled if _cost(blocks, self._keys) > self._budget else []
+
+    def check(self, blocks: Sequence[bytes], with_nulls: Collection[Path]) -> None:
+        """`with_nulls` are those of the `filled_paths` in which the blocks have a null."""
+        self._filled = [path for path in self._filled if path not in with_nulls]
+        self._suspects.update(_as_json(path[-1]).lower() for path in with_nulls)
+        self._budget -= _cost(blocks, self._keys)
+        keys = self._keys if self._budget >= 0 else {key: self._keys[key] for key in self._suspects}
+        if _cost(blocks, keys) > _DIRECT_BYTES_MAX and not may_have_new_spelling(blocks, keys):
+            return
+        for lines in blocks if keys else ():
             lowered = lines.lower()
-            for key, spellings in self._keys.items():
+            for key, spellings in keys.items():
                 if lowered.count(key) > sum(map(lines.count, spellings)):
                     self._find_spellings(lines, key)
 
@@ -90,6 +109,10 @@ class KeySpellings:
                 f'{self._table} has the keys {one} and {other}, which differ only in letter case, so each is null in '
                 'the rows that have only the other; spell them alike, or see `rainstorm help "letter case"`',
             )
+
+
+def _cost(blocks: Sequence[bytes], keys: Collection[bytes]) -> int:
+    return sum(map(len, blocks)) * len(keys)
 
 
 def _paths_in(value: object, prefix: Path) -> Iterator[Path]:

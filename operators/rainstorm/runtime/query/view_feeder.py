@@ -104,21 +104,24 @@ class ViewFeeder(TypedTables):
         def absorb(check: TypeCheck) -> Absorbed:
             spelled = [self.spelled(side, block, check.table) for block in blocks]
             self.state.view.rejects_late = self.context.is_retried
+            spellings = self._spellings_of(side, layout)
+            check.filled = spellings.filled_paths(blocks) if spellings else ()
             try:
-                return self.state.view.absorb(
+                absorbed = self.state.view.absorb(
                     table.name, spelled, layout, self._split, is_ordered, repairs, may_reorder, check, horizon
                 )
             except DataError as error:
                 if not table.is_of_view:
                     raise
                 raise self._batch_failure(table.name, blocks, layout, error.cause) from None
+            if spellings and not check.is_stopped:
+                spellings.check(blocks, check.with_nulls)
+            return absorbed
 
         absorbed = self.widening(side, absorb, given)
         if absorbed.rejected and table.is_of_view:
             _, problem = absorbed.rejected[0]
             raise self._batch_failure(table.name, blocks, layout, problem)
-        if layout in (JSON_LINES, CHANGES, RELAYED_CHANGES):
-            self._check_key_spellings(side, blocks)
         if absorbed.deferred:
             self.state.originals.add(absorbed.deferred, describe)
         self.state.note_respelled(table.name, absorbed.respelled)
@@ -134,15 +137,17 @@ class ViewFeeder(TypedTables):
             self.context.late[self.node] += absorbed.late
         return [(index, RowError(message)) for index, message in absorbed.rejected]
 
-    def _check_key_spellings(self, side: int, blocks: list[bytes]) -> None:
+    def _spellings_of(self, side: int, layout: Format) -> KeySpellings | None:
+        """None unless the rows are JSON whose keys no schema of the source fixes."""
         schema = self.state.binding.schemas[side]
-        if schema.columns is not None and not schema.is_inferred:
-            return  # the source has declared its columns
+        has_free_keys = schema.columns is None or schema.is_inferred or self.node.tables[side].listed_format == 'json'
+        if not (has_free_keys and layout in (JSON_LINES, CHANGES, RELAYED_CHANGES)):
+            return None
         spec = self._spec(side)
         if side not in self._key_spellings or self._key_spellings[side].columns != spec.columns:
             named = outline_of(self.node.text).column_names
             self._key_spellings[side] = KeySpellings(spec.name, spec.columns, named, schema.form != ROWS)
-        self._key_spellings[side].check(blocks)
+        return self._key_spellings[side]
 
     def _wrong_clocks(self, side: int) -> WrongClocks:
         """For a table whose watermark the view keeps."""

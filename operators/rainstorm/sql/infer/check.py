@@ -13,10 +13,11 @@ from ..._warnings import warn
 from ..duckdb.database import Database
 from ..duckdb.errors import DataError
 from ..plan import Input
+from ..read.conversion import Path
 from ..read.empty_columns import first_value_conditions
 from ..read.input_formats import Blocks, Format
 from ..read.new_fields import warn_of_fields, warn_of_new_fields
-from ..read.watched_values import strict_conditions, watches
+from ..read.watched_values import null_conditions, strict_conditions, watches
 from .choose.choose import choose_for_batch
 from .profile.batch import ALL_PROBES, Probe, profile
 from .profile.fields import is_open, unknown_fields
@@ -34,6 +35,8 @@ class TypeCheck:
         learned: What the caller must add to the table's profiles.
         rejected: The problems of the staged rows that fit their types, but must be left out.
         has_overwritten_input: Whether `review` has used the database's input files to read a column again.
+        filled: The columns and struct members in which the caller expects no null.
+        with_nulls: Those of them that have one in the batch.
     """
 
     def __init__(self, table: RunningTable, as_written: Collection[str] = ()) -> None:
@@ -44,10 +47,16 @@ class TypeCheck:
         self.rejected: dict[int, str] = {}
         self.is_stopped = False
         self.has_overwritten_input = False
+        self.filled: Collection[Path] = ()
+        self.with_nulls: list[Path] = []
 
     def conditions(self, input_format: Format) -> list[str]:
         """A typed row that meets one of these needs the lenient query."""
-        return [*strict_conditions(self.table.spec, self.watches), *mixed_conditions(self.table, input_format).values()]
+        return [
+            *strict_conditions(self.table.spec, self.watches),
+            *mixed_conditions(self.table, input_format).values(),
+            *null_conditions(self.table.spec, self.filled),
+        ]
 
     def first_value_conditions(self) -> list[str]:
         """A typed row that meets one of these must be staged."""

@@ -6,7 +6,7 @@ from ...formats.data_types import format_type, parse_type
 from ..duckdb.errors import DuckError, SqlError
 from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax
-from ..duckdb.types import from_duck, parse_duck, to_duck
+from ..duckdb.types import DuckType, from_duck, parse_duck, to_duck
 
 
 def parse_sql_type(text: str) -> str:
@@ -15,12 +15,25 @@ def parse_sql_type(text: str) -> str:
     Raises:
         SqlError: The text is not a type.
     """
+    return format_type(from_duck(_duck_type(text)))
+
+
+def parse_exact_type(text: str) -> str:
+    """Like `parse_sql_type`, but refuses a type that would become another, as an enum becomes text."""
+    declared = _duck_type(text)
+    kind = format_type(from_duck(declared))
+    if parse_duck(to_duck(parse_type(kind))) != declared:
+        raise SqlError(f'values cannot be checked against {text}; declare {sql_type(kind)}, and cast it in the query')
+    return kind
+
+
+def _duck_type(text: str) -> DuckType:
     with scratch_database() as database:
         try:
             syntax = Syntax(database)
             cast = syntax.parse(f'SELECT NULL::{text}')['select_list']
             if len(cast) == 1 and cast[0]['class'] == 'CAST' and not cast[0]['alias']:
-                return format_type(from_duck(parse_duck(database.describe(f'SELECT {syntax.text(cast[0])}')[0][1])))
+                return parse_duck(database.describe(f'SELECT {syntax.text(cast[0])}')[0][1])
         except (DuckError, SqlError, KeyError):
             pass  # The message below says more than DuckDB's, which is about the generated query.
     raise SqlError(f'{text!r} is not a type. Use one such as VARCHAR, BIGINT, DECIMAL(18,2), DOUBLE or TIMESTAMP.')

@@ -12,6 +12,7 @@ from ...formats.data_types import parse_type
 from ..duckdb.text import literal
 from ..duckdb.types import INTEGERS, to_duck
 from ..plan import Input
+from .conversion import Path
 from .number_texts import is_comma_number
 
 
@@ -62,6 +63,18 @@ def strict_conditions(spec: Input, watched: Collection[Watch]) -> list[str]:
         n = positions[watch.column]
         is_integer = to_duck(parse_type(spec.columns[watch.column])) in INTEGERS
         conditions.append(f'c{n} IS NULL AND r{n} IS NOT NULL' if is_integer else watch.condition)
+    return conditions
+
+
+def null_conditions(spec: Input, paths: Collection[Path]) -> list[str]:
+    """For each column or struct member, the condition that a row of `TypedRows` has a null there."""
+    positions = {name: n for n, name in enumerate(spec.columns)}
+    conditions = []
+    for column, *members in paths:
+        value = f'c{positions[column]}'
+        for member in members:
+            value = f'struct_extract({value}, {literal(member)})'
+        conditions.append(f'{value} IS NULL')
     return conditions
 
 

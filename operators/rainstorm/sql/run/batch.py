@@ -22,12 +22,12 @@ from ..duckdb.text import columns, commas, literal
 from ..infer.check import TypeCheck
 from ..infer.profile.raw_batch import Staged
 from ..plan import COMMIT, FAIL, Input
-from ..read.conversion import is_nested
+from ..read.conversion import Path, is_nested
 from ..read.input_formats import Blocks, Changes, CommittedChanges, Format, Parquet, RelayedChanges, threads_for
 from ..read.rejections import Rejection
 from ..read.row_groups import RowGroups
 from ..read.typed_rows import DELETES, INSERTS, SNAPSHOT_ROWS, TRUNCATIONS, TypedRows
-from ..read.watched_values import Watch
+from ..read.watched_values import Watch, null_conditions
 
 SNAPSHOT_NUMBERS = f'SELECT rowid FROM staged WHERE op IN {SNAPSHOT_ROWS}'
 
@@ -79,6 +79,8 @@ class Batch:
             self._stage(self._staged_blocks, has_odd_members=True)
         triggered = self._triggered_watches() if is_lenient else []
         self.respelled = [watch.column for watch in triggered]
+        if is_lenient and check.filled:
+            check.with_nulls = self._paths_with_nulls()
         staged = Staged(is_lenient, self._rejections, self._odd_columns, triggered)
         if not check.review(database, self._staged_blocks, self._format, staged=staged):
             return
@@ -105,6 +107,12 @@ class Batch:
         for (listed,) in self._database.texts('SELECT DISTINCT unusual FROM staged'):
             positions.update(map(int, listed.split()))
         return [self.check.watches[n] for n in sorted(positions)]
+
+    def _paths_with_nulls(self) -> list[Path]:
+        conditions = null_conditions(self._spec, self.check.filled)
+        counts = commas(f'count(CASE WHEN {condition} THEN 1 END)' for condition in conditions)
+        (nulls,) = self._database.rows(f'SELECT {counts} FROM staged')
+        return [path for path, count in zip(self.check.filled, nulls) if count]
 
     def _may_have_odd_members(self) -> bool:
         """Whether a nested value may have been refused only for the spelling of a member, such as +49."""
