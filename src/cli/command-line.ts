@@ -106,7 +106,7 @@ function readFlags(argv: readonly string[]): Omit<CommandLine, 'positional'> {
   const followed = followedTables(argv);
   const cli = meow('', {
     importMeta: { url: 'file:///rainstorm' } as ImportMeta,
-    argv: [...argv],
+    argv: withJoinedDashes(argv),
     pkg: { name: title },
     autoHelp: false,
     autoVersion: false,
@@ -117,6 +117,16 @@ function readFlags(argv: readonly string[]): Omit<CommandLine, 'positional'> {
   refuseBadValues(cli.flags, given);
   const flags = { ...defaults(), ...cli.flags, ...(followed && { follow: true, followed }) };
   return { words: cli.input, flags: flags as Flags, given };
+}
+
+/** Turns `--to -` into `--to=-`, because meow takes no lone dash for a value. */
+function withJoinedDashes(argv: readonly string[]): string[] {
+  const own = beforeSeparator(argv);
+  const isDashValue = (i: number): boolean => own[i] === '-' && followsFlag(own, i);
+  return argv.flatMap((text, i) => {
+    if (isDashValue(i)) return [];
+    return isDashValue(i + 1) ? `${text}=-` : text;
+  });
 }
 
 function refuseRepeats(given: readonly FlagName[]): void {

@@ -30,7 +30,7 @@ export const tableDraft = z.strictObject({
   format: z.enum(SCHEMA_FORMATS).nullable(),
   /** Each record is the value of the column `json`. */
   hasValues: z.boolean(),
-  /** It is loaded into a table from CSV files that quote every field. */
+  /** Its CSV files quote every field. */
   quotesAll: z.boolean(),
   /** Empty if they are unknown until rows arrive. */
   columns: z.array(
@@ -38,6 +38,7 @@ export const tableDraft = z.strictObject({
       name: z.string(),
       type: z.string(),
       rule: z.string(),
+      isNumber: z.boolean(),
       /** The query reads it, and does not declare its type. */
       isRelied: z.boolean(),
       /** It has numbers or times beside words. */

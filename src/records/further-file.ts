@@ -18,7 +18,7 @@
  *    names follow it, and it is unlike the rows below them, `checksTitle` refuses the input.
  */
 import { fault, truncate } from '../core/index.ts';
-import { type CsvOptions, type SourceSpec, suggest } from '../job/index.ts';
+import { type CsvOptions, decimalPlace, type SourceSpec, suggest } from '../job/index.ts';
 import { checkQuotes, checkWidth } from './check-table.ts';
 import {
   type FoundColumns,
@@ -320,8 +320,9 @@ function decimalIn(
   if (usual.length === 0 && !mayHaveCommas) return '.';
   const records = recordsOf(parsed.rows, skip);
   const { sure } = decimalsOf(records, header.length, parsed.delimiter, said?.stream?.isQuery);
-  const columns = header.filter((name, place) => {
-    return sure.includes(place) || (usual.includes(name) && !hasPoint(records, place));
+  const usualPlaces = usual.map((column) => decimalPlace(column, header));
+  const columns = header.filter((_, place) => {
+    return sure.includes(place) || (usualPlaces.includes(place) && !hasPoint(records, place));
   });
   return columns.length === 0 ? '.' : columns;
 }

@@ -17,11 +17,13 @@ export {
   Decompressor,
   MAGIC_BYTES,
 } from './compression.ts';
+export { hasPoint } from './decimals.ts';
 export { Decoder, type DecoderOptions } from './decoder.ts';
 export { delimiterOf } from './delimiter.ts';
 export {
   type DetectedCsv,
   detectCsv,
+  recordsOf,
   type StreamTable,
   type TableFields,
 } from './detect-csv.ts';

@@ -35,6 +35,12 @@ test('options are called in messages as they are typed', (t) => {
   }
 });
 
+test('a lone dash is the value of an option that takes one, and otherwise a word', (t) => {
+  const line = readCommandLine(['plan', 'q.sql', '--write-schema', '-', '--overwrite', '-'], names);
+  t.is(line.flags.writeSchema, '-');
+  t.deepEqual(line.words, ['plan', 'q.sql', '-']);
+});
+
 test('--follow takes a list of tables, and another switch refuses a value', (t) => {
   const flagsOf = (option: string) => readCommandLine(['sql', 'FROM t', option], ['sql']).flags;
   t.like(flagsOf('--follow=orders,items'), { follow: true, followed: ['orders', 'items'] });

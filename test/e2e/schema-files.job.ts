@@ -19,8 +19,10 @@ const FILES: Readonly<Record<string, string | Buffer>> = {
     'Bericht\n\nStädte;Preis;Zahl\nKöln;1.234,50;3\nMünchen;2,05;4\n',
     'latin1',
   ),
+  'spaced.csv': '"id", "name"\n"1", "a, b"\n',
   'unicode.txt': Buffer.from('\ufeffname\tn\nZoë\t1\n', 'utf16le'),
   'headless.csv.gz': gzipSync('\n1|2.5\n3|4.5\n'),
+  'both.csv': 'price;lat\n1,50;52.5\n2,05;48.137\n',
   'lists.csv': 'size,tags\n"2,4","1,2"\n"3,5","3,4"\n',
   'export.csv': "# made today\nday;total;note\n05/01/26;1.200;'a;b'\n06/01/26;0,50;c\n",
   'nested.data': '{"user":{"name":"ann","age":null},"items":[{"n":2}],"v":"x"}\n{"v":{"code":1}}\n',
@@ -39,6 +41,8 @@ const FILES: Readonly<Record<string, string | Buffer>> = {
 const QUERIES = [
   "FROM 'plain.csv'",
   "FROM 'german.csv'",
+  "FROM 'both.csv'",
+  "FROM 'spaced.csv'",
   "FROM 'unicode.txt'",
   "FROM 'headless.csv.gz'",
   "SELECT size > '3' AS is_large, tags FROM 'lists.csv'",
@@ -114,6 +118,26 @@ rainstorm.sql('FROM o LEFT JOIN s USING (item) ORDER BY 1', o=orders, s=shops).r
     place.write('schema.yaml', place.text('schema.yaml').replace('columns: auto', listed));
     t.regex(await place.done(t, ['run', ...job, ...USE]), /2\.5.* does not fit/);
     t.is(place.text('out.jsonl'), '{"item":"pot","total":30,"shop":null}\n');
+  },
+);
+
+test.serial(
+  'the written options of a quoted export stay right when its types are edited',
+  async (t) => {
+    const place = new Place(t);
+    const header = '"ver";"price";"fee";"s"\n';
+    place.write('in/a.csv', `${header}"2";"1";"";"x"\n`);
+    place.write('in/b.csv', `${header}"2";"1,50";"";"x"\n`);
+    place.write('q.sql', "FROM 'in' WHERE price > 2");
+    const { stdout: schema } = await place.run(['plan', 'q.sql', '--write-schema', '-']);
+    t.regex(schema, /quote_all: true/);
+    const edited = schema
+      .replace('ver: BIGINT', 'ver: VARCHAR')
+      .replace('fee: VARCHAR', 'fee: DECIMAL(9,2)');
+    place.write('schema.yaml', edited);
+    place.write('in/c.csv', 'FEE;VER;PRICE;S\n1.200;1.200;2,5; x\n');
+    const { stdout, stderr } = await place.run(['run', 'q.sql', ...USE]);
+    t.is(stdout, '{"ver":"1.200","price":2.5,"fee":1200.00,"s":" x"}\n', stderr);
   },
 );
 

@@ -70,6 +70,11 @@ for (const [what, text, own, more] of inFolder) {
   });
 }
 
+test('a column keeps its decimal comma under a header in another letter case', (t) => {
+  const source = first({ header: known, delimiter: ';', decimal: ['v'], said });
+  t.like(fieldsOfFurtherFile(source, Buffer.from('V;K;A\n1.200;S;M\n'), true), { decimal: ['V'] });
+});
+
 test('with `header: false`, another file keeps a first row of small numbers and skips its lines', (t) => {
   const read = (text: string, skip: 'auto' | number): unknown => {
     const source = first({ header: ['0', '1'], said: { ...said, header: false, skip } });

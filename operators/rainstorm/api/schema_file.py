@@ -17,7 +17,7 @@ from ..graph.nodes import GraphError, Source
 from ..graph.schema_entries import entry_names, tables_by_origin
 from ..sql.declaring import LibraryError, SqlError
 from .schema_formats import declare_format, written_options
-from .table_options import not_overridden
+from .table_options import overriding_type
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -86,7 +86,8 @@ def _apply_entry(entry: Entry, origin: Node, tables: Tables) -> None:
         raise ValueError(f'{reason}; remove them')
     types = _parsed_columns(columns) if isinstance(columns, list) else {}
     if isinstance(origin, Source) and not origin.function:
-        declare_format(origin, [table for _, table in tables], kind, entry['options'], types)
+        applied = {name: [_own_type(query, table, name) or types[name] for query, table in tables] for name in types}
+        declare_format(origin, [table for _, table in tables], kind, entry['options'], applied)
     elif kind or entry['options']:
         raise ValueError('its records come from Python code, so they have no format; keep only its columns')
     for query, table in tables:
@@ -95,11 +96,15 @@ def _apply_entry(entry: Entry, origin: Node, tables: Tables) -> None:
             _close(query, table, types)
 
 
+def _own_type(query: Query, table: TableInput, column: str) -> str | None:
+    """The type that the query declares itself. It wins, because two queries may read one column differently."""
+    own = {name.lower(): kind for name, kind in table.types.items()}
+    return own.get(column.lower()) or overriding_type(table.name, column, query.types)
+
+
 def _close(query: Query, table: TableInput, types: dict[str, str]) -> None:
-    """The types that the query declares itself still win, because two queries may read one column differently."""
-    own = {name.lower() for name in table.types}
-    listed = not_overridden(table.name, types, query.types)
-    table.types = {**{name: kind for name, kind in listed.items() if name.lower() not in own}, **table.types}
+    listed = {name: kind for name, kind in types.items() if not _own_type(query, table, name)}
+    table.types = {**listed, **table.types}
     table.listed_columns = types
 
 

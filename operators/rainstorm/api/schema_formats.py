@@ -22,6 +22,9 @@ if TYPE_CHECKING:
     from ..graph.nodes import Node
     from ..graph.query import TableInput
 
+    # For each listed column, its type in each table that reads the source.
+    ColumnTypes = Mapping[str, Sequence[str]]
+
 _TEXT_OPTIONS = {name: CSV_OPTIONS[name] for name in ('encoding', 'skip')}
 _OPTIONS: dict[str, dict[str, tuple[type, ...]]] = {
     'csv': {**CSV_OPTIONS, 'quote_all': (bool,)},
@@ -50,7 +53,7 @@ def written_options(origin: Node) -> dict[str, Any]:
 
 
 def declare_format(
-    source: Source, tables: Sequence[TableInput], kind: str | None, listed: Mapping[str, Any], types: Mapping[str, str]
+    source: Source, tables: Sequence[TableInput], kind: str | None, listed: Mapping[str, Any], types: ColumnTypes
 ) -> None:
     """`tables` read the source, and `listed` and `types` are the options and the columns of its entry."""
     if kind is None:
@@ -109,7 +112,7 @@ def _merged_options(kind: str, written: Mapping[str, Any], listed: Mapping[str, 
     return {**defaults, **written, **given}
 
 
-def _csv_format(source: Source, options: Mapping[str, Any], types: Mapping[str, str]) -> Format:
+def _csv_format(source: Source, options: Mapping[str, Any], types: ColumnTypes) -> Format:
     if 'dateformat' in options:
         check_date_formats(options['dateformat'])
     if types and 'decimal' in options:
@@ -120,13 +123,21 @@ def _csv_format(source: Source, options: Mapping[str, Any], types: Mapping[str, 
     return form
 
 
-def _comma_columns(decimal: str | list[str], types: Mapping[str, str]) -> list[str]:
+def _comma_columns(decimal: str | list[str], types: ColumnTypes) -> list[str]:
     """A comma stands for all columns of numbers, so that no sample has to choose them."""
-    from ..sql.api import is_number
-
     if isinstance(decimal, str):
-        return [name for name, kind in types.items() if decimal == ',' and is_number(parse_type(kind))]
+        return [name for name, kinds in types.items() if decimal == ',' and _holds_numbers(name, kinds)]
     for name in decimal:
         if name not in types:
             raise ValueError(f'decimal names {name}, which is not among its columns; check the spelling')
     return decimal
+
+
+def _holds_numbers(name: str, kinds: Sequence[str]) -> bool:
+    """The tables have one reader, so it cannot convert a column for only some of them."""
+    from ..sql.api import is_number
+
+    answers = {is_number(parse_type(kind)) for kind in kinds}
+    if len(answers) > 1:
+        raise ValueError(f'only some queries read {name} as a number; set decimal to a list of the columns to convert')
+    return answers.pop()

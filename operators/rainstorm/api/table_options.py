@@ -45,10 +45,11 @@ def csv_format(encoding: str | None = None, skip: int = 0, allow_quoted_nulls: b
 
 def not_overridden(table: str, written: Mapping[str, str], shared: Mapping[str, str]) -> dict[str, str]:
     """The `written` types of a table for the columns that the option `types` does not name."""
-    overridden = {name.lower() for name in shared}
-    kept = {}
-    for column, kind in written.items():
-        spellings = column, f'{table}.{column}', f'{default_alias(table)}.{column}'
-        if overridden.isdisjoint(map(str.lower, spellings)):
-            kept[column] = kind
-    return kept
+    return {column: kind for column, kind in written.items() if overriding_type(table, column, shared) is None}
+
+
+def overriding_type(table: str, column: str, shared: Mapping[str, str]) -> str | None:
+    """The type that the option `types` gives to a column of a table. The last mention wins."""
+    spellings = {name.lower() for name in (column, f'{table}.{column}', f'{default_alias(table)}.{column}')}
+    kinds = [kind for name, kind in shared.items() if name.lower() in spellings]
+    return kinds[-1] if kinds else None

@@ -86,10 +86,6 @@ def _described(graph: Graph, node: Query, binding: Binding, digest: str, head: H
         from ..runtime.query.preview import preview_members
 
         members.update(preview_members(node, binding, outputs))
-    if graph.schema_entries:
-        from .schema_drafts import table_drafts
-
-        members['tableDrafts'] = table_drafts(graph, node, binding, head['sources'])
     return members
 
 

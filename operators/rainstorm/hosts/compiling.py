@@ -82,6 +82,11 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
                 refusal['refusedViews'] = refused_paths(graph, error)
             return refusal
     frame = compiled_frame(graph, head, bindings, digests)
+    if graph.schema_entries:
+        from .schema_drafts import table_drafts
+
+        for query, (node, binding) in zip(frame['queries'], bindings.items()):
+            query['tableDrafts'] = table_drafts(graph, node, binding, head['sources'], samples)
     if skipped := skipped_partitions(graph, bindings, head['sources'], samples):
         frame['skippedFolders'] = skipped
     return frame

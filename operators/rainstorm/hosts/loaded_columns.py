@@ -51,10 +51,9 @@ def decide_quoted_nulls(
 ) -> None:
     """For a new job. `not_null` has the columns of each sink that forbid nulls, in lower case."""
     for new, targets in zip(tables, find_loaded_columns(graph, node, [new.schema for new in tables])):
-        texts = _sampled_texts(new.facts, samples) if targets else []
         quotes_all = new.table.quotes_all
-        if quotes_all is None:
-            quotes_all = bool(texts) and all(quotes_every_field(text, delimiter) for text, delimiter in texts)
+        if targets and quotes_all is None:
+            quotes_all = is_fully_quoted(new.facts, samples)
         if not (targets and quotes_all):
             continue
         schema = new.schema
@@ -65,7 +64,13 @@ def decide_quoted_nulls(
         ]
         schema.quoted_nulls = [column for column in schema.columns or () if column not in schema.loaded]
         is_whole = new.facts['isAll'] and not (schema.followed or new.facts['isFolder'])
-        new.has_quoted_empties = not is_whole or any('""' in text for text, _ in texts)
+        new.has_quoted_empties = not is_whole or any('""' in text for text, _ in _sampled_texts(new.facts, samples))
+
+
+def is_fully_quoted(facts: Mapping[str, Any], samples: bytes) -> bool:
+    """Whether a source is CSV, and has quotes around every field of its sampled rows."""
+    texts = _sampled_texts(facts, samples)
+    return bool(texts) and all(quotes_every_field(text, delimiter) for text, delimiter in texts)
 
 
 def _sampled_texts(facts: Mapping[str, Any], samples: bytes) -> list[tuple[str, str]]:

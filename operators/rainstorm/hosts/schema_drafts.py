@@ -6,6 +6,7 @@ from ..formats.data_types import parse_type
 from ..runtime.query.chosen_decimals import comma_dialect, decimal_uses
 from ..runtime.query.declarations import declared_types, table_columns, type_rules
 from ..sql.api import FILENAME, column_of_path, is_number, sql_type
+from .loaded_columns import is_fully_quoted
 from .stale_schemas import typed_format
 
 TYPE_CHECKING = False
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
     Facts = Mapping[str, Any]
 
 
-def table_drafts(graph: Graph, node: Query, binding: Binding, sources: Facts) -> list[dict[str, Any]]:
+def table_drafts(graph: Graph, node: Query, binding: Binding, sources: Facts, samples: bytes) -> list[dict[str, Any]]:
     drafts = []
     for side, table in enumerate(node.tables):
         if table.origin not in graph.schema_entries:
@@ -32,7 +33,7 @@ def table_drafts(graph: Graph, node: Query, binding: Binding, sources: Facts) ->
                 'entry': graph.schema_entries[table.origin]['name'],
                 'format': typed_format(facts),
                 'hasValues': binding.schemas[side].has_values,
-                'quotesAll': bool(binding.schemas[side].quoted_nulls),
+                'quotesAll': is_fully_quoted(facts, samples),
                 'columns': _described(node, binding, side, columns),
                 'commas': _comma_columns(node, binding, side, columns, facts['csv']) if 'csv' in facts else [],
             }
@@ -69,6 +70,7 @@ def _described(node: Query, binding: Binding, side: int, columns: Mapping[str, s
             'name': name,
             'type': sql_type(kind),
             'rule': rules[name],
+            'isNumber': is_number(parse_type(kind)),
             'isRelied': name in used and name not in declared,
             'isMixed': name in mixed and ('string' in kind or 'json' in kind),
         }

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from .._decimals import columns_of, is_point
+from .._decimals import columns_of, is_point, place_of
 from .._dialect import delimiter_of, score_of, told_delimiter
 from .._encoding import Unreadable
 from .._table import SHOWN, TableReader, first_rows
@@ -69,8 +69,9 @@ class CsvReader(TableReader):
 
     def _inherit_decimal_commas(self, records: Rows, first: FirstFile) -> None:
         places = set(self.decimals)
+        inherited = {place_of(name, self.names) for name in first.comma_columns}
         for place, values in enumerate(columns_of(self.names, records)):
-            if self.names[place] in first.comma_columns and not any(map(is_point, values)):
+            if place in inherited and not any(map(is_point, values)):
                 places.add(place)
         self.decimals = sorted(places)
 

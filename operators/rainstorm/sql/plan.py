@@ -24,6 +24,7 @@ from .plan_inputs import Guard as Guard
 from .plan_inputs import Input as Input
 from .plan_inputs import Spelling as Spelling
 from .plan_inputs import Table as Table
+from .plan_inputs import TypeOrigin as TypeOrigin
 from .plan_inputs import stored_meanings
 
 # What makes a statement due, beside the name of a store that has new rows.

@@ -6,14 +6,13 @@ Other code imports them from `plan.py`, with the rest of a plan.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, TypedDict
+from typing import Any, Literal, TypedDict
 
 from .._dataclass import dataclass, field, replace
-from .._patterns import lazy_pattern
 from .meaning import Meaning
 
-# Also within a nested type, where a word before a colon is the name of a member.
-_FLOATS = lazy_pattern(r'\b(float|double)\b(?!:)')
+# Where a column's type comes from: the job or its source, the first rows, or a schema file.
+TypeOrigin = Literal['declared', 'inferred', 'listed']
 
 
 class Spelling(TypedDict, total=False):
@@ -184,9 +183,11 @@ class Input:
     # The stores in which its rows are looked up, if they can wait for those (`run/deferred_rows.py`).
     looks_up: list[str] = field(default_factory=list)
 
-    def keeps_digits(self, column: str) -> bool:
-        """Whether a number fits the column only with all its digits. Otherwise a declared DOUBLE or FLOAT may round."""
-        return column in self.inferred or (self.is_closed and bool(_FLOATS.search(self.columns.get(column, ''))))
+    def type_origin(self, column: str) -> TypeOrigin:
+        """It decides which values fit the column (`read/exact_casts.py`)."""
+        if column in self.inferred:
+            return 'inferred'
+        return 'listed' if self.is_closed else 'declared'
 
     def take_traits(self, table: Table) -> None:
         """Sets the members that follow from the kind of table."""

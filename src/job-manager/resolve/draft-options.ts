@@ -1,7 +1,15 @@
 /** Finds the options that would declare how the text of a source is read, by examining each of its first files. */
+import { isDeepStrictEqual } from 'node:util';
 import { canonicalJson, type DraftEntry, type SourceSpec } from '../../job/index.ts';
 import type { DescribedSource } from '../../operator/index.ts';
-import { detectCsv, type StreamTable } from '../../records/index.ts';
+import {
+  detectCsv,
+  hasPoint,
+  recordsOf,
+  type SampleRow,
+  type StreamTable,
+  sampleRows,
+} from '../../records/index.ts';
 import { filesOf } from './query-facts.ts';
 import { type SampledJob, SourceSample } from './source-sample.ts';
 
@@ -16,51 +24,85 @@ interface Reader {
   readonly table: StreamTable | null;
 }
 
-/**
- * The options of the resolved sources `numbers`, which one reader has in common. An option in which their
- * files differ is `auto`. Messages have none.
- */
-export async function detectedOptions(
+export interface ExaminedFile {
+  /** All but `decimal`, which depends on the types too (`draft-decimal.ts`). */
+  readonly options: Options;
+  /** The columns whose decimal commas the reader converts, in lower case. */
+  readonly commas: readonly string[];
+  /** The other columns that have a dot, as in `1.234`. */
+  readonly dotted: readonly string[];
+  /** Those in which it is certainly a decimal point, as in `1.5`. */
+  readonly points: readonly string[];
+}
+
+/** Examines the resolved sources `numbers`, which one reader has in common. Messages have no files. */
+export async function examineFiles(
   job: SampledJob,
   numbers: readonly number[],
   reader: Reader,
-): Promise<Options> {
-  const found: (Options | null)[] = [];
+): Promise<ExaminedFile[]> {
+  const found: (ExaminedFile | null)[] = [];
   for (const index of numbers) {
     const source = job.spec.sources[index];
-    found.push(await SourceSample.with(job, index, (sample) => optionsOf(sample, source, reader)));
+    found.push(await SourceSample.with(job, index, (sample) => examine(sample, source, reader)));
     const files = source.pattern === true ? await filesOf(job, index) : [];
     for (const file of files.slice(0, FILES_MAX)) {
-      const options = await SourceSample.ofFile(job, index, file, async (sample) => {
+      const examined = await SourceSample.ofFile(job, index, file, async (sample) => {
         const own = await sample.ownSettings();
-        return own && optionsOf(sample.as(own), own, reader);
+        return own && examine(sample.as(own), own, reader);
       });
-      found.push(options);
+      found.push(examined);
     }
   }
-  return commonOptions(found.filter((options) => options !== null));
+  return found.filter((file) => file !== null);
 }
 
 /** Null for a file without text. */
-async function optionsOf(
+async function examine(
   sample: SourceSample,
   source: SourceSpec,
   { wanted, table }: Reader,
-): Promise<Options | null> {
-  const { encoding, delimiter, decimal } = source;
+): Promise<ExaminedFile | null> {
+  const { encoding } = source;
   if (await sample.isBlank(encoding)) return null;
-  if (table === null) return { encoding };
+  if (table === null) return { options: { encoding }, commas: [], dotted: [], points: [] };
   // The resolved source has only the names of its columns, and not where they come from.
   const { text, isAll } = await sample.text(encoding);
   const asked = { ...source, header: wanted.header, skip: wanted.skip || ('auto' as const) };
   const { hasHeader, linesAbove } = detectCsv(asked, text, isAll, table);
-  const commas = typeof decimal === 'object' ? decimal.map(String).sort() : decimal;
   // Without a header, a line too many in `skip` would go unnoticed in the next file.
   const skip = hasHeader && !Array.isArray(wanted.header) ? linesAbove : 0;
-  return { encoding, delimiter, header: hasHeader, skip, decimal: commas };
+  const lines = Buffer.from(text).toString();
+  const rows = sampleRows(lines, source.delimiter, isAll);
+  // A file that quotes every field is read as if spaces could follow its delimiter, even if none does.
+  const [bare] = source.delimiter;
+  const hasSpaces = !isDeepStrictEqual(rows, sampleRows(lines, bare, isAll));
+  const delimiter = hasSpaces ? source.delimiter : bare;
+  return {
+    options: { encoding, delimiter, header: hasHeader, skip },
+    ...decimalMarks(source, recordsOf(rows, source.skip)),
+  };
 }
 
-function commonOptions([first = {}, ...others]: readonly Options[]): Options {
+function decimalMarks(
+  { header, decimal }: SourceSpec,
+  records: readonly SampleRow[],
+): Omit<ExaminedFile, 'options'> {
+  const lowered = (names: SourceSpec['header' | 'decimal']): string[] =>
+    typeof names === 'object' ? names.map((name) => String(name).toLowerCase()) : [];
+  const commas = lowered(decimal);
+  const othersWhere = (holds: (place: number) => boolean): string[] =>
+    lowered(header).filter((name, place) => !commas.includes(name) && holds(place));
+  return {
+    commas,
+    dotted: othersWhere((place) => records.some(({ fields }) => fields.at(place)?.includes('.'))),
+    points: othersWhere((place) => hasPoint(records, place)),
+  };
+}
+
+/** An option in which the files differ is `auto`. */
+export function commonOptions(files: readonly ExaminedFile[]): Options {
+  const [first = {}, ...others] = files.map(({ options }) => options);
   const common: Options = {};
   for (const [name, value] of Object.entries(first)) {
     const isShared = others.every((other) => canonicalJson(other[name]) === canonicalJson(value));

@@ -10,7 +10,8 @@ import { namesTable } from '../../job/index.ts';
 import type { DescribedSource } from '../../operator/index.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
 import { readingSources, type SourceReader } from '../streams/source-readers.ts';
-import { detectedOptions } from './draft-options.ts';
+import { draftDecimal } from './draft-decimal.ts';
+import { commonOptions, examineFiles } from './draft-options.ts';
 import type { SampledJob } from './source-sample.ts';
 
 interface Drafting extends SampledJob {
@@ -51,16 +52,12 @@ async function readingOf(
   if (typed !== null) return { format: typed, options: {} };
 
   const { table, readsJson } = readers[numbers[0]];
-  const detected = await detectedOptions(job, numbers, { wanted: described.options, table });
-  const options = { ...detected, ...written };
+  const files = await examineFiles(job, numbers, { wanted: described.options, table });
+  const options = { ...commonOptions(files), ...written };
   if (tables.some(({ hasValues }) => hasValues)) options.values = true;
   if (table === null) return { format: readsJson ? 'json' : 'lines', options };
   if (tables.some(({ quotesAll }) => quotesAll)) options.quote_all = true;
-  // The plan of a query knows best which columns have decimal commas.
-  if (tables.length > 0 && options.decimal !== 'auto' && !Array.isArray(written.decimal)) {
-    const commas = [...new Set(tables.flatMap((draft) => draft.commas))];
-    if (commas.length > 0 || written.decimal === ',') options.decimal = commas;
-  }
+  options.decimal = draftDecimal(written.decimal, files, tables);
   return { format: 'csv', options };
 }
 

@@ -232,8 +232,8 @@ class Shortcuts(unittest.TestCase):
                         characters[dice.randrange(len(characters))] = dice.choice(['', *'01 \t\n_+-.:/eZTx'])
                     lines.append(json.dumps({'v': ''.join(characters)}) + '\n')
                 raw = JSON_LINES.read(database, [''.join(lines).encode()], {'v': ('string',)})
-                quick = converted('v', (kind,), is_inferred=True, only_plain=True)
-                fits = f'{converted("v", (kind,), is_inferred=True)} IS NOT NULL'
+                quick = converted('v', (kind,), 'inferred', only_plain=True)
+                fits = f'{converted("v", (kind,), "inferred")} IS NOT NULL'
                 found = database.rows(f'SELECT v, ({quick} IS NOT NULL)::BIGINT, ({fits})::BIGINT FROM {raw.table}')
                 accepted = {text for text, is_accepted, _ in found if is_accepted}
                 fitting = {text for text, _, is_fitting in found if is_fitting}

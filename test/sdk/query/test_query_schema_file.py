@@ -51,6 +51,28 @@ class Values(unittest.TestCase):
         results, rejected, _ = run("FROM 'in'", ''.join(rows) + '{"c2": 0.1}\n', entry('json', columns))
         self.assertEqual((results, rejected), ([{**dict.fromkeys(columns), 'c2': 0.1}], len(rows)))
 
+    def test_a_code_is_no_number_and_a_word_is_no_date(self):
+        for kind, good, bad in (
+            ('BIGINT', '0', '01067'),
+            ('DECIMAL(9,2)', '0.5', '01067'),
+            ('DATE', '0044-03-15 BC', 'epoch'),
+            ('TIMESTAMPTZ', 'infinity', 'Epoch'),
+        ):
+            for form, text in ('csv', f'v\n{good}\n{bad}\n'), ('json', f'{{"v":"{good}"}}\n{{"v":"{bad}"}}\n'):
+                with self.subTest(kind=kind, form=form):
+                    found = run("SELECT count(v) AS n FROM 'in'", text, entry(form, {'v': kind}))
+                    self.assertEqual(found[:2], ([{'n': 1}], 1))
+
+    def test_a_decimal_comma_follows_the_types_that_the_query_declares(self):
+        listed = entry('csv', {'ver': 'BIGINT', 'fee': 'VARCHAR'}, delimiter=';', decimal=',')
+        query = "FROM source('in', types := {ver: 'VARCHAR', FEE: 'DOUBLE'})"
+        self.assertEqual(run(query, 'ver;fee\n1.200;1.200\n', listed)[0], [{'ver': '1.200', 'fee': 1200}])
+
+    def test_a_later_header_in_another_letter_case_keeps_a_detected_decimal_comma(self):
+        files = {'in/a': 'id;p\n1;1,5\n', 'in/b': 'P;ID\n1.200;2\n'}
+        listed = entry('csv', {'id': 'BIGINT', 'p': 'DOUBLE'}, delimiter=';', decimal='auto')
+        self.assertEqual(run("SELECT sum(p) AS p FROM 'in'", files, listed)[0], [{'p': 1201.5}])
+
     def test_a_time_may_end_in_what_means_nothing(self):
         times = ['9:05', '09:05:00Z', '09:05:00.000+00:00', '09:05:00 UTC', '09:05:00 ']
         rows = ''.join(f'{time},2026-03-01 {time},-1 days +24:00:00\n' for time in times)

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable, Iterator
 
 from ..duckdb.text import commas, distinct_names, identifier, json_pointer, literal
 from ..duckdb.types import DataType, to_duck
+from ..plan import TypeOrigin
 from .long_numbers import has_exact_numbers, marked_json, unmarked, unmarked_json
 from .plain_values import is_bare
 from .scalar_conversion import converted_scalar
@@ -48,25 +49,25 @@ def scalars_of(data_type: DataType) -> dict[str, DataType] | None:
 
 
 def converted(
-    raw: str, data_type: DataType, is_inferred: bool = False, depth: int = 0, only_plain: bool = False
+    raw: str, data_type: DataType, origin: TypeOrigin = 'declared', depth: int = 0, only_plain: bool = False
 ) -> str:
     """An expression for a raw value as its type, which is null if the value does not fit.
 
     Args:
-        is_inferred: Whether the type is a guess. A code such as 01234 then does not fit a number.
+        origin: Where the type comes from. A code such as 01234 fits only a 'declared' number.
         depth: The level of nesting, which keeps the names of lambda parameters apart.
         only_plain: Whether a value fits only in a spelling of `plain_values.py`.
     """
     if not is_nested(data_type):
-        return converted_scalar(raw, data_type, is_inferred, only_plain)
+        return converted_scalar(raw, data_type, origin, only_plain)
     if to_duck(data_type) == 'JSON':
         return f'TRY_CAST({unmarked_json(raw)} AS JSON)'
     if depth == 0 and has_exact_numbers(data_type):
         raw = marked_json(raw)  # DuckDB's JSON parser would round long numbers
     if data_type[0] == 'struct':
-        value = _StructConversion(data_type, is_inferred, depth, only_plain).convert(raw)
+        value = _StructConversion(data_type, origin, depth, only_plain).convert(raw)
     else:
-        value = _collection(raw, data_type, is_inferred, depth, only_plain)
+        value = _collection(raw, data_type, origin, depth, only_plain)
     return f'try({value}::{to_duck(data_type)})'
 
 
@@ -139,8 +140,8 @@ class _StructConversion:
         CASE WHEN <every member fits> THEN value END
     """
 
-    def __init__(self, data_type: DataType, is_inferred: bool, depth: int, only_plain: bool) -> None:
-        self._is_inferred = is_inferred
+    def __init__(self, data_type: DataType, origin: TypeOrigin, depth: int, only_plain: bool) -> None:
+        self._origin = origin
         self._depth = depth
         self._only_plain = only_plain
         self._types = dict(tree_of(data_type))
@@ -182,10 +183,10 @@ class _StructConversion:
             return f"CASE WHEN {shape} = 'OBJECT' THEN {packed} END"
         raw = self._read(_reader_of(data_type, self._only_plain), path)
         self._conditions.append(f'({raw} IS NULL OR {result} IS NOT NULL)')
-        return converted(raw, data_type, self._is_inferred, self._depth + 1, self._only_plain)
+        return converted(raw, data_type, self._origin, self._depth + 1, self._only_plain)
 
 
-def _collection(json: str, data_type: DataType, is_inferred: bool, depth: int, only_plain: bool) -> str:
+def _collection(json: str, data_type: DataType, origin: TypeOrigin, depth: int, only_plain: bool) -> str:
     """The elements of a list or the entries of a map, or null if one does not fit."""
     item = f'item{depth}'
     read = _READERS[_reader_of(data_type[-1], only_plain)]
@@ -193,14 +194,14 @@ def _collection(json: str, data_type: DataType, is_inferred: bool, depth: int, o
     if data_type[0] == 'map':
         items = _opened(json, '{', f"list_zip(json_keys(whole), {read(literal('$.*'))})")
         raw = f'{item}[2]'
-        key = f', key := {converted(f"{item}[1]", data_type[1])}'
+        key = f', key := {converted(f"{item}[1]", data_type[1], origin)}'
         result = f'map(list_transform(entries, lambda entry: entry.key), {values})'
     else:
         items = _opened(json, '[', read(literal('$[*]')))
         raw = item
         key = ''
         result = values
-    value = converted(raw, data_type[-1], is_inferred, depth + 1, only_plain)
+    value = converted(raw, data_type[-1], origin, depth + 1, only_plain)
     entry = f'struct_pack(is_given := {raw} IS NOT NULL, value := {value}{key})'
     entries = f'list_transform({items}, lambda {item}: {entry})'
     misfits = 'list_filter(entries, lambda entry: entry.is_given AND entry.value IS NULL)'

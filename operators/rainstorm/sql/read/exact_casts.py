@@ -4,17 +4,19 @@ The cast turns '1.5' into the integer 2, cuts a timestamp to a date, and ignores
 the text `raw` beside the result `value`; both are SQL expressions. Regular expressions are slow, so most conditions
 have the form `CASE WHEN <a quick test for the usual spelling> THEN true ELSE <the full test> END`.
 
-The rules are stricter for a type that `is_inferred` than for one that the user has declared.
+The rules depend on the `origin` of the type. Only a 'declared' number may drop a leading zero, or be rounded to a float.
 """
 
 from __future__ import annotations
 
 from ..duckdb.text import literal
 from ..duckdb.types import INTEGERS, DataType, decimal_shape, to_duck
+from ..plan import TypeOrigin
 from .plain_values import TIMESTAMP_ENDINGS
 
 _NUMBER = r"'\s*[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d{1,3})?\s*'"  # as in 12, -.5 and 1.5e3
 _LEADING_ZERO = r"'^\s*[+-]?0\d'"
+_SHORT_YEAR = r'^\s*[+-]?\d\d?\D'
 _TIME_AFTER_MIDNIGHT = r"'\d[T ].*[1-9]'"
 _CLOCK = r'\d+:\d\d?(:\d\d?(\.\d*|,0+)?)?'
 # The cast skips whatever follows a time, such as +02, EST, p.m. or a second time. Only these endings mean nothing.
@@ -30,11 +32,12 @@ _SECONDS_LENGTH = len('2026-01-31 12:00:00')
 _MICROSECONDS_LENGTH = len('2026-01-31 12:00:00.123456')
 
 
-def is_exact(raw: str, value: str, data_type: DataType, is_inferred: bool) -> str | None:
+def is_exact(raw: str, value: str, data_type: DataType, origin: TypeOrigin) -> str | None:
     """A condition that the cast was exact, or None if every successful cast to this type is."""
     kind = data_type[0]
+    keeps_digits = origin != 'declared'
     # In a column that only looked numeric, 01234 is a code whose zero matters.
-    is_code = f'regexp_matches({raw}, {_LEADING_ZERO})' if is_inferred else 'false'
+    is_code = f'regexp_matches({raw}, {_LEADING_ZERO})' if keeps_digits else 'false'
     if to_duck(data_type) in INTEGERS:
         # The JSON parser reads a number with a point or an exponent as a double, and may have rounded it.
         is_small = f'{value} BETWEEN -{_SAFE_INTEGER_MAX} AND {_SAFE_INTEGER_MAX}'
@@ -43,27 +46,27 @@ def is_exact(raw: str, value: str, data_type: DataType, is_inferred: bool) -> st
     if kind == 'decimal':
         _, scale = decimal_shape(data_type)
         return _either(f'starts_with({value}::VARCHAR, {raw})', f'{_has_scale(raw, scale)} AND NOT {is_code}')
-    if kind == 'float' and is_inferred:
+    if kind == 'float' and keeps_digits:
         return f'{_spells_float(raw, value)} AND NOT {is_code}'
     if kind in ('float', 'double'):
         # Text with a leading zero, sign or space sorts before '1'.
-        is_suspect = f"strlen({raw}) > {_SAFE_DIGITS} OR {raw} < '1'" if is_inferred else 'false'
+        is_suspect = f"strlen({raw}) > {_SAFE_DIGITS} OR {raw} < '1'" if keeps_digits else 'false'
         is_kept = f'NOT {is_code} AND {_keeps_whole_number(raw, value)}'
         return f"CASE WHEN isinf({value}) THEN {raw} ILIKE '%inf%' WHEN {is_suspect} THEN {is_kept} ELSE true END"
     if kind == 'date':
         is_day = _either(f'strlen({raw}) <= {_DATE_LENGTH}', f'NOT regexp_matches({raw}, {_TIME_AFTER_MIDNIGHT})')
-        return f'{_begins_with_year(raw)} AND {is_day}'
+        return f'{_begins_with_year(raw, origin)} AND {is_day}'
     if kind.startswith('timestamp'):
         usual = ' '.join(f'WHEN {shape} THEN true' for shape in _usual_timestamps(raw, kind))
-        return f'{_begins_with_year(raw)} AND CASE {usual} ELSE {_keeps_time(raw, kind)} END'
+        return f'{_begins_with_year(raw, origin)} AND CASE {usual} ELSE {_keeps_time(raw, kind)} END'
     return _keeps_time(raw, kind) if kind.startswith('time') else None
 
 
-def is_surely_exact(raw: str, value: str, data_type: DataType, is_inferred: bool) -> str:
+def is_surely_exact(raw: str, value: str, data_type: DataType, origin: TypeOrigin) -> str:
     """A quicker form of `is_exact`, which also refuses an integer in an unusual spelling, such as 1.0."""
     if to_duck(data_type) in INTEGERS:
         return f'{value}::VARCHAR = {raw}'
-    return is_exact(raw, value, data_type, is_inferred) or 'true'
+    return is_exact(raw, value, data_type, origin) or 'true'
 
 
 def _either(quick: str, slow: str) -> str:
@@ -97,10 +100,12 @@ def _keeps_whole_number(raw: str, value: str) -> str:
     return f"CASE WHEN regexp_full_match({raw}, '\\s*[+-]?\\d{{16,}}(\\.0*)?\\s*') THEN {is_same} ELSE true END"
 
 
-def _begins_with_year(raw: str) -> str:
-    """DuckDB would read 05/01/26 as a day of the year 5. Usual years avoid the slow regular expression."""
+def _begins_with_year(raw: str, origin: TypeOrigin) -> str:
+    """DuckDB would read 05/01/26 as a day of the year 5, and the word epoch as 1970-01-01."""
+    misread = f'{_SHORT_YEAR}|(?i:epoch)' if origin == 'listed' else _SHORT_YEAR
+    # Usual years avoid the slow regular expression.
     is_usual = f"prefix({raw}, '202') OR {raw} GLOB '[0-9][0-9][0-9]*'"
-    return f"CASE WHEN {is_usual} THEN true ELSE NOT regexp_matches({raw}, '^\\s*[+-]?\\d\\d?\\D') END"
+    return f"CASE WHEN {is_usual} THEN true ELSE NOT regexp_matches({raw}, '{misread}') END"
 
 
 def _keeps_time(raw: str, kind: str) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from ..duckdb.text import commas, literal
 from ..duckdb.types import DataType, to_duck
+from ..plan import TypeOrigin
 from .exact_casts import is_exact, keeps_interval
 from .plain_values import is_plain
 
@@ -33,7 +34,7 @@ _ISO_UNITS = {
 }
 
 
-def converted_scalar(raw: str, data_type: DataType, is_inferred: bool = False, only_plain: bool = False) -> str:
+def converted_scalar(raw: str, data_type: DataType, origin: TypeOrigin = 'declared', only_plain: bool = False) -> str:
     """See `conversion.converted` for the arguments."""
     kind = data_type[0]
     duck = to_duck(data_type)
@@ -43,16 +44,16 @@ def converted_scalar(raw: str, data_type: DataType, is_inferred: bool = False, o
         return _binary(raw, encoding=data_type[1])
     if duck == 'INTERVAL':
         return _interval(raw) if kind == 'interval' else _duration(raw, unit=data_type[1])
-    if (kind == 'date' or kind.startswith('timestamp')) and not is_inferred:
-        return _calendar(raw, data_type)
+    if (kind == 'date' or kind.startswith('timestamp')) and origin != 'inferred':
+        return _calendar(raw, data_type, origin)
     value = f'TRY_CAST({raw} AS {duck})'
-    fits = is_exact(raw, value, data_type, is_inferred)
+    fits = is_exact(raw, value, data_type, origin)
     if only_plain:
         fits = is_plain(raw, value, data_type, fits or 'true')
     return f'CASE WHEN {fits} THEN {value} END' if fits else value
 
 
-def _calendar(raw: str, data_type: DataType) -> str:
+def _calendar(raw: str, data_type: DataType, origin: TypeOrigin) -> str:
     """DuckDB's cast reads neither the ends of a range nor the plus sign that ISO 8601 puts before a long year."""
     duck = to_duck(data_type)
     text = f"replace({raw}, '+00:00', '')"
@@ -63,8 +64,8 @@ def _calendar(raw: str, data_type: DataType) -> str:
     return (
         f"CASE WHEN list_contains([{lowest}], {text}) THEN '-infinity'::{duck} "
         f"WHEN list_contains([{highest}], {text}) THEN 'infinity'::{duck} "
-        f"WHEN suffix({raw}, ' BC') AND {is_exact(early, '', data_type, False)} THEN TRY_CAST({early} AS {duck}) "
-        f"WHEN {is_exact(raw, '', data_type, False)} THEN TRY_CAST(ltrim({raw}, '+') AS {duck}) END"
+        f"WHEN suffix({raw}, ' BC') AND {is_exact(early, '', data_type, origin)} THEN TRY_CAST({early} AS {duck}) "
+        f"WHEN {is_exact(raw, '', data_type, origin)} THEN TRY_CAST(ltrim({raw}, '+') AS {duck}) END"
     )
 
 

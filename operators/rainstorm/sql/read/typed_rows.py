@@ -230,7 +230,7 @@ class TypedRows:
             is_odd = f'CASE WHEN usual{n} IS NULL THEN NOT {matches_pattern(f"r{n}", data_type)} END'
             written = f'to_json(r{n})::VARCHAR'
             if is_nested(data_type):
-                is_odd = f'{converted(f"r{n}", data_type, is_inferred=True, only_plain=True)} IS NULL'
+                is_odd = f'{converted(f"r{n}", data_type, "inferred", only_plain=True)} IS NULL'
                 written = written_json(f'r{n}')
             elif self._has_bare_values and is_bare(data_type):
                 # In JSON, a number or boolean in quotes is odd too.

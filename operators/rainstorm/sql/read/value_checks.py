@@ -64,7 +64,7 @@ class ValueChecks:
         if self._is_strict and is_read_by_cast(data_type):
             return f'TRY_CAST({raw} AS {to_duck(data_type)})'
         only_plain = name in self._plain and is_nested(data_type) and not self._has_odd_members
-        return converted(raw, data_type, self._spec.keeps_digits(name), only_plain=only_plain)
+        return converted(raw, data_type, self._spec.type_origin(name), only_plain=only_plain)
 
     def misfit(self, name: str, raw: str, value: str) -> str:
         """A WHEN clause for the problem of a value that does not fit, or nothing if all values do."""
@@ -100,7 +100,7 @@ class ValueChecks:
         is_money = name in self._spec.meanings and self._spec.meanings[name].kind == 'money'
         is_exact = 'true'
         if is_read_by_cast(data_type) and not is_money:
-            is_exact = is_surely_exact(raw, value, data_type, self._spec.keeps_digits(name))
+            is_exact = is_surely_exact(raw, value, data_type, self._spec.type_origin(name))
         # The check of an integer allows only one spelling, and every number in JSON's syntax is plain.
         is_plain_anyway = to_duck(data_type) in INTEGERS or (self._has_bare_values and is_number(data_type))
         if name in self._plain and not is_plain_anyway:

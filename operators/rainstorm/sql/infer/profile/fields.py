@@ -87,7 +87,7 @@ def _may_be_first_value(table: RunningTable, name: str) -> str:
     kind = table.type_of(name)
     if not is_nested(kind):
         return f"""trim(value::VARCHAR, '"') NOT IN ({MARKERS})"""
-    typed = converted('value', kind, name in table.spec.inferred)
+    typed = converted('value', kind, table.spec.type_origin(name))
     is_filled = has_value('typed', kind, null_paths(table.known_type(name), name))
     return naming(typed, 'typed', f'typed IS NULL OR {is_filled}')
 

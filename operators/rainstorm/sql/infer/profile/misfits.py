@@ -176,4 +176,4 @@ def _member_types(batch: RawBatch, present: DataType, values: Values) -> Iterato
 
 
 def _does_not_fit(batch: RawBatch, name: str) -> str:
-    return f'{converted("value", batch.table.type_of(name), name in batch.spec.inferred)} IS NULL'
+    return f'{converted("value", batch.table.type_of(name), batch.spec.type_origin(name))} IS NULL'

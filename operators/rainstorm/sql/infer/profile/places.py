@@ -80,7 +80,7 @@ def table_of(database: Database, values: Values) -> str:
 
 def misfits_in(database: Database, table: str, data_type: DataType, spelling: Spelling) -> list[tuple[int, str]]:
     """The row and the text of each value in such a table that a type does not hold."""
-    value = converted(respelled('text', data_type, spelling), data_type, is_inferred=True)
+    value = converted(respelled('text', data_type, spelling), data_type, 'inferred')
     return [(int(row), text) for row, text in database.texts(f'SELECT n, text FROM {table} WHERE {value} IS NULL')]
 
 

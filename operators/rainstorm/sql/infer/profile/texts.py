@@ -233,7 +233,7 @@ def _text_types(
         candidates[n] = {kind for kind in patterns if matches[kind] in met}
     for kind in patterns:
         if columns := [n for n, kinds in candidates.items() if kind in kinds]:
-            value = converted(texts[kind], parse_type(kind), is_inferred=True)
+            value = converted(texts[kind], parse_type(kind), 'inferred')
             fits = _holds_for_all(f'CASE WHEN {matches[kind]} THEN {value} END IS NOT NULL')
             for (n,) in database.rows(f'SELECT n {_values(columns)} GROUP BY n HAVING {fits} = 1'):
                 del candidates[n]
