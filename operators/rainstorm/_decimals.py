@@ -108,6 +108,16 @@ def decimals_of(
     )
 
 
+def with_inherited(
+    places: Sequence[int], first_commas: Sequence[str], names: Sequence[str], rows: Sequence[Sequence[str]]
+) -> list[int]:
+    """Adds to `places` the columns that had a decimal comma in the first file, unless they have decimal points here."""
+    usual = {place for name in first_commas if (place := place_of(name, names)) is not None}.difference(places)
+    columns = columns_of(names, rows) if usual else []
+    kept = [place for place in usual if not any(map(is_point, columns[place]))]
+    return sorted([*places, *kept])
+
+
 def place_of(name: str, names: Sequence[str]) -> int | None:
     """The place of a column that `decimal=` lists. As in queries and steps, the letter case need not match."""
     if name in names:

@@ -252,7 +252,7 @@ class TableReader:
 
     def settle(self, text: str, final: bool) -> str:
         """Finds out how the table is written, if there is enough of it; the text behind its header."""
-        from ._decimals import decimal_doubts, decimals_of
+        from ._decimals import decimal_doubts
         from ._dialect import (
             check_title,
             delimiter_of,
@@ -321,13 +321,24 @@ class TableReader:
         for note in notes:
             sys.stderr.write(visible(f'{self.source}: {note}\n'))
         self.name_columns(names)
-        self.decimals = decimals_of(dialect.decimal, self.names, rest, self.delimiter)
-        if self.mixed_decimals:
-            self.decimals = self.mixed_decimals.without_texts(self.decimals, self.names, rest)
+        self.decimals = self.comma_places(rest)
         dialect.layout = dialect.layout or {'delimiter': self.delimiter, 'names': self.names, 'decimals': self.decimals}
         end = spans[0][0] if place is None else spans[place][1]
         self.line += end
         return given[sum(map(len, lines[:end])) :]
+
+    def comma_places(self, records: Rows) -> Sequence[int]:
+        """The columns of this file that have a decimal comma."""
+        from ._decimals import decimals_of, with_inherited
+
+        places = decimals_of(self.dialect.decimal, self.names, records, self.delimiter)
+        if self.mixed_decimals:
+            return self.mixed_decimals.without_texts(places, self.names, records)
+        first = self.dialect.layout
+        if self.dialect.decimal == 'auto' and first and first['delimiter'][0] == self.delimiter[0]:
+            first_commas = [first['names'][place] for place in first['decimals']]
+            return with_inherited(places, first_commas, self.names, records)
+        return places
 
     def refuse_runaway(self, text: str) -> None:
         """An unclosed quote must not swallow the rows up to the next quoted field."""

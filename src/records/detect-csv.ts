@@ -292,14 +292,16 @@ interface Decimals {
 }
 
 function decimalsFor(
-  { decimal, delimiter }: SourceSpec,
+  { decimal, delimiter, partitions = [] }: SourceSpec,
   records: readonly SampleRow[],
   names: readonly string[],
   { stream, texts }: { stream: StreamTable | null; texts: readonly string[] },
 ): Decimals {
   if (decimal === '.') return { columns: [], found: [] };
-  if (typeof decimal === 'object')
-    return { columns: decimal, found: unknownColumns(decimal, names) };
+  if (typeof decimal === 'object') {
+    const inFile = decimal.filter((column) => !partitions.some(({ name }) => name === column));
+    return { columns: decimal, found: unknownColumns(inFile, names) };
+  }
   const describePlaces = (places: readonly number[]): string[] =>
     places.length > 0 ? [`decimal comma in ${namesAt(places, names)}`] : [];
   if (decimal === ',') {

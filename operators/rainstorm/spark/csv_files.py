@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from .._decimals import columns_of, is_point, place_of
+from .._decimals import with_inherited
 from .._dialect import delimiter_of, score_of, told_delimiter
 from .._encoding import Unreadable
 from .._table import SHOWN, TableReader, first_rows
@@ -61,19 +61,11 @@ class CsvReader(TableReader):
         if is_sql_job() and self.dialect.header is None:
             self._refuse_unclear_header(records, first)
         if self.dialect.decimal == 'auto' and self.delimiter[0] == first.delimiter:
-            self._inherit_decimal_commas(records, first)
+            self.decimals = with_inherited(self.decimals, first.comma_columns, self.names, records)
         self.header = first.repeated_header
         if first.repeated_header and self.names != first.names:
             self.header = list(self.names)
         return after_header
-
-    def _inherit_decimal_commas(self, records: Rows, first: FirstFile) -> None:
-        places = set(self.decimals)
-        inherited = {place_of(name, self.names) for name in first.comma_columns}
-        for place, values in enumerate(columns_of(self.names, records)):
-            if place in inherited and not any(map(is_point, values)):
-                places.add(place)
-        self.decimals = sorted(places)
 
     def _refuse_unclear_header(self, records: Rows, first: FirstFile) -> None:
         """A row of unknown words above other words may be a record, whose loss would go unnoticed."""

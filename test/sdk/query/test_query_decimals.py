@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import tempfile
 import unittest
 from itertools import product
+from pathlib import Path
 from typing import Any
 from unittest import mock
 
 from test_query_files import run
 
+import rainstorm
 from rainstorm._decimals import with_point
 from rainstorm._errors import UnsupportedError
 from rainstorm._table import with_points
@@ -31,6 +34,14 @@ class Decimals(unittest.TestCase):
         silenced = mock.patch.object(mixed_decimals, 'warn')
         silenced.start()
         self.addCleanup(silenced.stop)
+
+    def test_a_later_file_has_the_columns_and_commas_of_the_first_in_any_letter_case(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            for n, text in enumerate(['id;p\n1;1,5\n', 'P;ID\n1.200;2\n', 'id;p\n3;2.000\n', 'id;p\n4;0.5\n5;1.125\n']):
+                Path(folder, f'{n}.csv').write_text(text)
+            for table in f"'{folder}'", f"csv('{folder}', decimal := ',')":
+                rows = rainstorm.sql(f'SELECT p FROM {table} ORDER BY id').collect()
+                self.assertEqual([row['p'] for row in rows], [1.5, 1200, 2000, 0.5, 1.125])
 
     def test_a_file_has_one_total_or_is_refused(self) -> None:
         for usual, moved, at_start, at_end in (

@@ -11,6 +11,7 @@ from contextlib import contextmanager, nullcontext
 
 from ..._warnings import warn
 from ...formats.data_types import parse_type
+from ...graph.nodes import Source
 from ...graph.query import OPTIONS, ROWS, Query
 from ...graph.refusals import locating
 from ...sql.api import (
@@ -133,8 +134,12 @@ class TypedTables(StatefulOperator):
 
     def columns(self, side: int) -> tuple[str, ...]:
         binding = self.state.binding
-        used = binding.plan.used.get(self.node.tables[side].name, ()) if binding.plan else ()
-        return (*(binding.schemas[side].columns or ()), *used)
+        table = self.node.tables[side]
+        used = binding.plan.used.get(table.name, ()) if binding.plan else ()
+        # Until there is a sample, the first CSV file says how the columns are spelled.
+        dialect = table.origin.form.dialect if isinstance(table.origin, Source) else None
+        first_header = dialect.found if dialect else ()
+        return (*(binding.schemas[side].columns or first_header), *used)
 
     def _empty_strings(self, side: int) -> frozenset[str]:
         table = self.node.tables[side]

@@ -4,7 +4,7 @@ The cast turns '1.5' into the integer 2, cuts a timestamp to a date, and ignores
 the text `raw` beside the result `value`; both are SQL expressions. Regular expressions are slow, so most conditions
 have the form `CASE WHEN <a quick test for the usual spelling> THEN true ELSE <the full test> END`.
 
-The rules depend on the `origin` of the type. Only a 'declared' number may drop a leading zero, or be rounded to a float.
+The rules depend on the `origin` of the type. Only a 'declared' number may drop a leading zero, or round to a float.
 """
 
 from __future__ import annotations
