@@ -11,6 +11,7 @@ const ARGUMENTS = {
   maintenance: ['1', '1', 'old'],
   upgrade: ['old'],
   versions: ['first', 'second'],
+  releases: ['new', '--fcae8d84=old', '--30461201=old'],
 };
 
 test('every soak names scripts and test files that exist', (t) => {
