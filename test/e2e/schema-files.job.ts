@@ -22,6 +22,7 @@ const FILES: Readonly<Record<string, string | Buffer>> = {
   'spaced.csv': '"id", "name"\n"1", "a, b"\n',
   'unicode.txt': Buffer.from('\ufeffname\tn\nZoë\t1\n', 'utf16le'),
   'headless.csv.gz': gzipSync('\n1|2.5\n3|4.5\n'),
+  'whole.csv': 'id;n\n1;20\n',
   'both.csv': 'price;lat\n1,50;52.5\n2,05;48.137\n',
   'lists.csv': 'size,tags\n"2,4","1,2"\n"3,5","3,4"\n',
   'export.csv': "# made today\nday;total;note\n05/01/26;1.200;'a;b'\n06/01/26;0,50;c\n",
@@ -42,6 +43,7 @@ const QUERIES = [
   "FROM 'plain.csv'",
   "FROM 'german.csv'",
   "FROM 'both.csv'",
+  "FROM 'whole.csv'",
   "FROM 'spaced.csv'",
   "FROM 'unicode.txt'",
   "FROM 'headless.csv.gz'",
@@ -91,7 +93,9 @@ test.serial('a written schema gives the results of inference, in every format', 
   await place.done(t, ['sql', typed, '--to', 'typed.parquet']);
   const outputs = QUERIES.map((_, i) => `out${i}.jsonl`);
   place.write('q.sql', QUERIES.map((query, i) => `COPY (${query}) TO '${outputs[i]}';`).join('\n'));
-  t.regex(await compare(t, place, ['q.sql'], outputs), /files of mixed\/\*.csv differ/);
+  const warnings = await compare(t, place, ['q.sql'], outputs);
+  t.deepEqual(warnings.match(/\w+(?= show no decimal)/g), ['whole']);
+  t.regex(warnings, /files of mixed\/\*.csv differ/);
   t.deepEqual(place.text('schema.yaml').match(/\w+: auto/g), ['delimiter: auto', 'decimal: auto']);
 });
 

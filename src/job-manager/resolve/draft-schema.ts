@@ -27,11 +27,15 @@ export async function draftSchema(job: Drafting): Promise<SchemaDraft> {
   const warnings: string[] = [];
   for (const needed of job.streams[0]?.schemaEntries ?? []) {
     const own = tables.filter(({ entry }) => entry === needed.name);
-    const reading = await readingOf(job, needed, own);
+    const { isDecimalOpen, ...reading } = await readingOf(job, needed, own);
     const hasColumns = own.length > 0 && reading.format !== 'lines' && reading.format !== 'native';
     const entry = { name: needed.name, ...reading, ...(hasColumns && { columns: columnsOf(own) }) };
     entries.push(entry);
     warnings.push(...warningsOf(entry, own));
+    if (isDecimalOpen)
+      warnings.push(
+        `the first rows of ${needed.name} show no decimal separator; if 1.000 means a thousand there, set \`decimal: ','\``,
+      );
   }
   return { entries, warnings };
 }
@@ -40,7 +44,7 @@ async function readingOf(
   job: Drafting,
   { origin, options: written }: Needed,
   tables: readonly TableDraft[],
-): Promise<Pick<DraftEntry, 'format' | 'options'>> {
+): Promise<Pick<DraftEntry, 'format' | 'options'> & { readonly isDecimalOpen?: boolean }> {
   const { spec, streams, readers } = job;
   const readerOf = (index: number): DescribedSource | undefined =>
     readingSources(spec, streams, index).find(({ name }) => name === origin);
@@ -58,7 +62,10 @@ async function readingOf(
   if (table === null) return { format: readsJson ? 'json' : 'lines', options };
   if (tables.some(({ quotesAll }) => quotesAll)) options.quote_all = true;
   options.decimal = draftDecimal(written.decimal, files, tables);
-  return { format: 'csv', options };
+  const isDefault = written.decimal === undefined && options.decimal === '.';
+  const showsPoint = files.some(({ points }) => points.length > 0);
+  const isDecimalOpen = isDefault && !showsPoint && String(options.delimiter).startsWith(';');
+  return { format: 'csv', options, isDecimalOpen };
 }
 
 function typedFormat({ file, connector, types }: SourceSpec): TableDraft['format'] {

@@ -55,6 +55,13 @@ class Values(unittest.TestCase):
         for kind, good, bad in (
             ('BIGINT', '0', '01067'),
             ('DECIMAL(9,2)', '0.5', '01067'),
+            ('DOUBLE', '0e5', '2026_01'),
+            ('DOUBLE', '-0.0', '1e-400'),
+            ('FLOAT', '-1', '+-1'),
+            ('INTERVAL', '1.5 hours', '1.1 years'),
+            ('TIME', '10:00:00 a.m.', '12:00:00 a.m.'),
+            ('TIME', '10:00:00 h', '10:00:00 p'),
+            ('TIMESTAMPTZ', '2026-07-01 10:00:00 Europe/London', '2026-07-01 10:00:00 BST'),
             ('DATE', '0044-03-15 BC', 'epoch'),
             ('TIMESTAMPTZ', 'infinity', 'Epoch'),
         ):

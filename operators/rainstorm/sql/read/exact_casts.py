@@ -20,7 +20,9 @@ _SHORT_YEAR = r'^\s*[+-]?\d\d?\D'
 _TIME_AFTER_MIDNIGHT = r"'\d[T ].*[1-9]'"
 _CLOCK = r'\d+:\d\d?(:\d\d?(\.\d*|,0+)?)?'
 # The cast skips whatever follows a time, such as +02, EST, p.m. or a second time. Only these endings mean nothing.
-_UTC = r'\s*(?i:Z|UTC|GMT)?([+-][0:]+)?( UTC| GMT)?\s*'
+_UTC = r'\s*(?i:Z|UTC|GMT|h\.?)?([+-][0:]+)?( UTC| GMT)?\s*'
+_MORNING = r'\s*(0?[1-9]|1[01]):\d\d(:\d\d(\.\d*)?)?\s*(?i:a\. ?m\.?|a)\s*'
+_ZONE_ABBREVIATION = r"' ([A-Za-z]{3,4})\s*$'"
 # A double holds every integer up to this one, and any number of this many digits.
 _SAFE_INTEGER_MAX = 2**53 - 1
 _SAFE_DIGITS = 15
@@ -34,6 +36,24 @@ _MICROSECONDS_LENGTH = len('2026-01-31 12:00:00.123456')
 
 def is_exact(raw: str, value: str, data_type: DataType, origin: TypeOrigin) -> str | None:
     """A condition that the cast was exact, or None if every successful cast to this type is."""
+    keeps_all = _keeps_all(raw, value, data_type, origin)
+    is_clear = _is_unambiguous(raw, value, data_type[0]) if origin == 'listed' else None
+    return keeps_all if is_clear is None else f'{is_clear} AND {keeps_all}'
+
+
+def _is_unambiguous(raw: str, value: str, kind: str) -> str | None:
+    """The cast reads 2026_01 and +-1 as numbers, 1e-400 as zero, and BST as the time of Bangladesh."""
+    if kind in ('float', 'double'):
+        is_nonzero = f"regexp_matches({raw}, '^[^eE]*[1-9]')"
+        keeps_size = _either(f'{value} <> 0', f'NOT {is_nonzero}')
+        return f"NOT contains({raw}, '_') AND NOT contains({raw}, '+-') AND {keeps_size}"
+    if kind.startswith('timestamp') and 'tz' in kind:
+        zone = f'upper(regexp_extract({raw}, {_ZONE_ABBREVIATION}, 1))'
+        return _either(f"suffix({raw}, 'Z') OR suffix({raw}, '0')", f"{zone} IN ('', 'UTC', 'GMT')")
+    return None
+
+
+def _keeps_all(raw: str, value: str, data_type: DataType, origin: TypeOrigin) -> str | None:
     kind = data_type[0]
     keeps_digits = origin != 'declared'
     # In a column that only looked numeric, 01234 is a code whose zero matters.
@@ -113,13 +133,13 @@ def _keeps_time(raw: str, kind: str) -> str:
     places = 9 if kind.endswith('_ns') else 6
     if 'tz' in kind:
         return _keeps_fraction(raw, places)
-    shape = f'[^:]*({_CLOCK}{_UTC})?' if kind.startswith('timestamp') else rf'\s*{_CLOCK}{_UTC}'
+    shape = f'[^:]*({_CLOCK}{_UTC})?' if kind.startswith('timestamp') else rf'\s*{_CLOCK}{_UTC}|{_MORNING}'
     return f'regexp_full_match({raw}, {literal(shape)}) AND {_keeps_fraction(raw, places)}'
 
 
 def keeps_interval(raw: str) -> str:
     """The cast of an interval ends at a time, so it would skip the last word of `1 day 10:00:00 ago`."""
-    shape = rf'[^:]*({_CLOCK}\s*)?'
+    shape = rf'[^:]*({_CLOCK}\s*(?i:h|hrs?|hours?)?\s*)?'
     return f'regexp_full_match({raw}, {literal(shape)}) AND {_keeps_fraction(raw, 6)}'
 
 

@@ -22,6 +22,8 @@ RANGE_ENDS = {
 _MICROSECONDS_PER_UNIT = {None: 1_000_000, 's': 1_000_000, 'ms': 1000, 'us': 1}
 # An ISO 8601 duration, such as P1Y2M3DT4H5M6.5S.
 _ISO_INTERVAL = r"'P(-?\d+[YMWD])*(T(-?\d+[HM])*(-?\d+(\.\d{1,6})?S)?)?'"
+# An empty duration, or a fraction in JSON or of a unit that the cast rounds, as in 1.1 years.
+_INEXACT_INTERVAL = r"'(?i)^PT?$|\.\d*[1-9]\d*\s*([,}]|y|mon|q|dec|c|mil|mic|ms|us)'"
 # The patterns that find each number in it. M means months before the T, and minutes after it.
 _ISO_UNITS = {
     r'^P[^T]*?(-?\d+)Y': 'years',
@@ -42,6 +44,8 @@ def converted_scalar(raw: str, data_type: DataType, origin: TypeOrigin = 'declar
         return raw
     if kind == 'binary':
         return _binary(raw, encoding=data_type[1])
+    if kind == 'interval' and origin == 'listed':
+        return f'CASE WHEN NOT regexp_matches({raw}, {_INEXACT_INTERVAL}) THEN {_interval(raw)} END'
     if duck == 'INTERVAL':
         return _interval(raw) if kind == 'interval' else _duration(raw, unit=data_type[1])
     if (kind == 'date' or kind.startswith('timestamp')) and origin != 'inferred':
