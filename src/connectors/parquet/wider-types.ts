@@ -19,7 +19,14 @@ import { type InferenceRules, STRUCT_FIELDS_MAX, TypeInference } from './type-in
 const DOUBLE_INTEGER_MAX = 2n ** 53n;
 /** Text without a match has no larger one. */
 const MANY_DIGITS = /\d{16}|\d[eE]/;
-const INT64_DIGITS = 19;
+const INTEGER_DIGITS: Readonly<Record<string, number | undefined>> = {
+  int8: 3,
+  int16: 5,
+  int32: 10,
+  int64: 19,
+};
+/** A double tells apart all decimals of so many digits. */
+const DOUBLE_DIGITS = 15;
 const DOUBLE: DataType = { kind: 'double' };
 
 /** A *path* names a member within its column, as in `.items[].price`. That of the column itself is empty. */
@@ -99,8 +106,23 @@ function widerScalar(
 
 function holdsAll(wide: DataType, narrow: DataType): boolean {
   if (narrow.kind === 'date') return wide.kind === 'timestamp';
-  if (narrow.kind !== 'int64' || wide.kind !== 'decimal') return false;
-  return (wide.precision ?? 0) - (wide.scale ?? 0) >= INT64_DIGITS;
+  if (narrow.kind === 'float') return wide.kind === 'double';
+  const needed = digitsOf(narrow);
+  if (needed === null) return false;
+  if (wide.kind === 'double') return needed.whole + needed.fraction <= DOUBLE_DIGITS;
+  if (narrow.kind === 'decimal' && wide.kind !== 'decimal') return false;
+  const held = digitsOf(wide);
+  return held !== null && held.whole >= needed.whole && held.fraction >= needed.fraction;
+}
+
+/** The digits of an integer or a decimal before and after the point; null for any other type. */
+export function digitsOf(type: DataType): { whole: number; fraction: number } | null {
+  if (type.kind !== 'decimal') {
+    const whole = INTEGER_DIGITS[type.kind];
+    return whole === undefined ? null : { whole, fraction: 0 };
+  }
+  if (type.precision === null || type.scale === null) return null;
+  return { whole: type.precision - type.scale, fraction: type.scale };
 }
 
 export function fitsDouble(integer: bigint): boolean {

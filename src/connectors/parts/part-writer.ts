@@ -99,9 +99,9 @@ export class PartWriter implements Destination {
 
   /** Decides the columns of a batch (3), or finds the results that do not fit the earlier ones. */
   async #prepareParquet(results: Results): Promise<Encode | Rejection[]> {
-    const { checked, isOfQuery, kernels } = this.#context;
+    const { checked, takesQueryResults, kernels } = this.#context;
     const earlier = (this.#columns ?? checked.columns ?? []) as OutputColumn[];
-    const settings = { ...this.#sink, widensToText: isOfQuery === true };
+    const settings = { ...this.#sink, widensToText: takesQueryResults === true };
     const newSchema = (): OutputSchema => new OutputSchema(settings, earlier);
     const options = { sink: this.#sink, kernels };
     let schema = await SchemaSearch.find({

@@ -5,7 +5,7 @@
  */
 import { type DataType, formatType, type JobWarning } from '../../job/index.ts';
 import { type OutputColumn, storedType } from '../parquet/output-schema.ts';
-import { leavesOf } from '../parquet/wider-types.ts';
+import { digitsOf, leavesOf } from '../parquet/wider-types.ts';
 import { PART_PREFIX } from './part-store.ts';
 
 /** A sink, and what it calls a part. */
@@ -15,14 +15,16 @@ interface Named {
 }
 
 /** Above the width of any flat schema. */
-const WIDTH_LIMIT = 99_999;
-/** A column only ever gets a type of a greater width. A nested type adds those of its members. */
+const WIDTH_LIMIT = 9_999_999;
+/** With a leading zero, these numbers sort before those of five digits, which earlier releases wrote. */
+const NUMBER_DIGITS = 8;
+/** A column only ever gets a type of a greater width. An exact number adds its digits, and a nested type its members. */
 const WIDTHS: Readonly<Record<string, number | undefined>> = {
   null: 1,
-  int64: 2,
-  timestamp: 4,
-  string: 5,
-  json: 6,
+  double: 50,
+  timestamp: 51,
+  string: 52,
+  json: 53,
 };
 const OTHER_WIDTH = 3;
 const NAMES_SHOWN = 5;
@@ -35,7 +37,7 @@ export function hasGrown(earlier: readonly OutputColumn[], now: readonly OutputC
 /** A hyphen sorts before the id of any job, and a wider schema gets a lower number. */
 export function schemaPartName(columns: readonly OutputColumn[]): string {
   const number = Math.max(0, WIDTH_LIMIT - widthOf(columns));
-  return `${PART_PREFIX}-schema-${String(number).padStart(5, '0')}.parquet`;
+  return `${PART_PREFIX}-schema-${String(number).padStart(NUMBER_DIGITS, '0')}.parquet`;
 }
 
 /** No schema can give a column to parts that lack it, so the user has to know. Null if there is no new one. */
@@ -98,6 +100,9 @@ function widthOf(columns: readonly OutputColumn[]): number {
 function widthOfType(type: DataType): number {
   if (type.kind === 'list') return OTHER_WIDTH + widthOfType(type.item);
   if (type.kind === 'map') return OTHER_WIDTH + widthOfType(type.value);
+  const digits = digitsOf(type);
+  if (digits !== null)
+    return OTHER_WIDTH + digits.whole + digits.fraction + Number(type.kind === 'decimal');
   if (type.kind !== 'struct') return WIDTHS[type.kind] ?? OTHER_WIDTH;
   return [...type.fields.values()].reduce((sum, member) => sum + widthOfType(member), OTHER_WIDTH);
 }

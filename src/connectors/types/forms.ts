@@ -114,7 +114,9 @@ export function mapLeaves(type: DataType, replace: (leaf: DataType) => DataType)
 export function refined(reported: DataType, source: DataType): DataType {
   if (reported.kind === 'null') return source;
   if (reported.kind === 'decimal' && source.kind === 'decimal') {
-    return source.scale === null ? reported : source;
+    // Only a query reports a precision, which may have widened since its first plan.
+    const hasWidened = (reported.precision ?? 0) > (source.precision ?? Infinity);
+    return source.scale === null || hasWidened ? reported : source;
   }
   if (source.kind === `${reported.kind}_ns`) return source;
   if (reported.kind === 'list' && source.kind === 'list') {
