@@ -1,10 +1,11 @@
 /** `plan --write-schema` and `--schema`. `sdk/query/test_query_schema_file.py` has the rules for single values. */
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, globSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { gzipSync } from 'node:zlib';
 import test, { type ExecutionContext } from 'ava';
 import { silentLog } from '../../src/core/index.ts';
 import { ClusterNode } from '../../src/node/index.ts';
+import { until } from '../helpers/poll.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { EditedQuery, RUN, totals } from './helpers/edited-query.ts';
 import { Place } from './helpers/place.ts';
@@ -192,6 +193,49 @@ test.serial(
     await query.shows('DE|25 FR|37');
   },
 );
+
+test.serial('an archive and a later total continue with wider and new columns', async (t) => {
+  const query = new EditedQuery(t, '');
+  const { place } = query;
+  const declare = (columns: string) =>
+    place.write(
+      'schema.yaml',
+      `sources: { orders: { format: csv, delimiter: ';', decimal: ',', columns: { k: VARCHAR, ${columns} } } }`,
+    );
+  const parts = () => globSync(place.path('archive/*.parquet')).sort();
+  place.write('in.csv', 'k;price;fee\na;0,125;2,5\na;1,50;1\n');
+  place.write(
+    'q.py',
+    `import rainstorm
+rows = rainstorm.sql('FROM o', o=rainstorm.csv('in.csv', name='orders', follow=True), name='rows')
+rows.to('archive/?roll.every=1s', format='parquet')
+rows.to('sqlite:shop.db/copy')
+rainstorm.sql('SELECT k, sum(price) FROM r GROUP BY 1', r=rows).to('sqlite:shop.db/t')
+rainstorm.run()`,
+  );
+  declare("price: 'DECIMAL(9,2)'");
+  query.start(['run', 'q.py', ...USE]);
+  await until(() => parts().length === 1, { what: 'the first part' });
+
+  declare('price: BIGINT');
+  const { stderr } = await place.run(['update', 'q', ...USE]);
+  t.regex(stderr, /price of r would change from DECIMAL\(9,2\) to BIGINT, .* archive\/ cannot be/);
+  t.notRegex(stderr, /again=append/);
+
+  declare("price: 'DECIMAL(12,3)', fee: DOUBLE");
+  await place.done(t, ['update', 'q', ...USE]);
+  await place.done(t, ['dlq', 'retry', 'q']);
+  await query.shows('a|1.625');
+  appendFileSync(place.path('in.csv'), 'b;1;1.200\n');
+  await query.shows('a|0.125|2.5 a|1.5| b|1|1200', 'copy');
+  await until(() => parts().length >= 3, { what: 'a schema part and a wider part' });
+  await query.suspend();
+  const { stdout } = await place.run([
+    'sql',
+    "SELECT sum(price) AS n FROM 'archive' WHERE k = 'a'",
+  ]);
+  t.is(stdout, '{"n":1.625}\n');
+});
 
 test.serial(
   'a cluster writes the schema of its own files, and applies it in each task',

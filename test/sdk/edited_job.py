@@ -31,8 +31,12 @@ class EditedJob:
         self.restart()
         self._send_table()
 
+    def prepare(self, graph):
+        """A subclass may change the graph of each process, as a schema file does."""
+
     def _load(self, sql, stored):
         process = LocalProcess(f'from rainstorm.api import script\nscript.declare_script({sql!r}, {{}}, {FOLLOW})')
+        self.prepare(process.worker.graph)
         process.has_batch = lambda _, is_combining=False: self.postpones and not is_combining
         split = ['in', 'more'] * bool(self._splits)
         ((described, _),) = process.ask({'kind': 'sources', 'split': split, 'queries': stored})
@@ -50,6 +54,7 @@ class EditedJob:
         request = {
             'kind': 'compile',
             'sources': sources,
+            'checksState': True,
             'clocks': described.get('clocks', []),
             'stored': {step: query['binding'] for step, query in stored.items()},
             'digests': {step: query['digest'] for step, query in stored.items()},
@@ -95,9 +100,9 @@ class EditedJob:
         self._process.ask({'kind': 'confirm', 'last': True})
         self._snapshot = None
 
-    def edit(self, sql, drop=(), repair=''):
+    def edit(self, sql, drop=(), repair='', from_now=True):
         """Returns the action for each view and output, and sets `details`. Raises Refused, and then changes nothing."""
-        queries = self._compile(sql, self._queries, {'dropped': list(drop), 'repair': repair})
+        queries = self._compile(sql, self._queries, {'dropped': list(drop), 'repair': repair} if from_now else None)
         process, opening, _ = self._opened(sql, queries)
         check = {'kind': 'check', 'open': opening, 'sizes': [*map(len, self.log)], 'last': True, 'reportsEdits': True}
         checked, _ = process.ask(check, b''.join(self.log))[-1]

@@ -73,6 +73,7 @@ export const JOB_MODULES = {
     'query/test_query_mixed.py',
     'query/test_query_positions.py',
     'query/test_query_sample.py',
+    'query/test_query_schema_edits.py',
     'query/test_query_values.py',
     'query/test_query_widening.py',
   ],

@@ -208,7 +208,7 @@ class Query(Node):
         table.node = self.inputs[side] = table.clock if is_used else table.clock.inputs[0]
 
     @property
-    def _code(self) -> object:
+    def _code_without_schema(self) -> object:
         """An option is included only if it is set, so that the digests of earlier releases stay valid."""
         code: object = self.text
         if self.python_functions:
@@ -217,6 +217,11 @@ class Query(Node):
             code = code, self.emit
         if self.time_zone != 'UTC':
             code = code, self.time_zone
+        return code
+
+    @property
+    def _code(self) -> object:
+        code = self._code_without_schema
         for table in self.tables:
             if table.listed_columns:
                 code = code, table.spelling
@@ -230,8 +235,16 @@ class Query(Node):
     @property
     def untyped_digest(self) -> str:
         """Equal for two declarations that differ only in their types."""
+        return self._untyped_digest(self._code)
+
+    @property
+    def untyped_digest_without_schema(self) -> str:
+        """The `untyped_digest` that the query had before its job got a schema file."""
+        return self._untyped_digest(self._code_without_schema)
+
+    def _untyped_digest(self, code: object) -> str:
         tables = [(table.name, table.key, table.form, None if table.clock else table.time) for table in self.tables]
-        return _digest_of(self._code, tables)
+        return _digest_of(code, tables)
 
     def digest_with(self, clocks: Mapping[int, bool], types: dict[str, str] | None = None) -> str:
         """The digest that the query would have with these types. `clocks` says by side whether a clock is in use."""

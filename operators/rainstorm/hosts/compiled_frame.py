@@ -45,24 +45,29 @@ def compiled_frame(graph: Graph, head: Head, bindings: Mapping[Query, Binding], 
         for table, schema in zip(node.tables, binding.schemas):
             if schema.filename == '':
                 frame['namedFiles'].append(graph.names[table.origin])
-    last = list(bindings.values())[-1].plan if bindings else None
+    last = list(bindings.values())[-1].latest().plan if bindings else None
     if last and last.append_only and not last.outputs:
         frame['resultTypes'] = last.columns
     return frame
 
 
-def _described(graph: Graph, node: Query, binding: Binding, digest: str, head: Head) -> Head:
+def _described(graph: Graph, node: Query, stored: Binding, digest: str, head: Head) -> Head:
+    """Sources and sinks must suit the latest plan, whereas the stored one identifies the state."""
+    binding = stored.latest()
     outputs = _output_names(graph, node)
+    summary = None
+    if binding.plan and stored.plan:
+        summary = summary_of(binding.plan, outputs, _copied_views(node)) | {'fingerprint': stored.plan.fingerprint}
     members = {
         'step': graph.names[node],
         'digest': digest,
-        'binding': binding.encode(),
+        'binding': stored.encode(),
         'reads': _reads(graph, node, binding),
         'projections': _projections(graph, node, with_earlier_columns(binding)),
         **source_tables(graph, node, with_earlier_columns(binding), head['sources']),
         **lookups_of(graph, node, binding),
         **timed_changes(graph, node, binding.schemas),
-        'plan': binding.plan and summary_of(binding.plan, outputs, _copied_views(node)),
+        'plan': summary,
         'partitioning': _partitioning(graph, node, binding),
     }
     optional = {

@@ -6,6 +6,7 @@ query's *digest*, which changes with any edit. When the job runs again, `head` a
 
     stored, digests   the binding and the digest of each query
     wider             the types that a query has asked for, because values did not fit
+    checksState       whether the engine will load the job's state into the result before it accepts that
     edit              present if an edited query is to continue from its state (`query_lineage.py`)
 """
 
@@ -40,7 +41,7 @@ from .lookup_tables import add_lookup_facts
 from .new_tables import NewTable
 from .query_edits import as_next_revision, is_same_edit
 from .query_lineage import check_new_readers, next_lineage
-from .schema_edits import converted_binding, has_closed_tables
+from .schema_edits import converted_binding, depends_on_schema
 from .sink_types import apply_sink_types, keep_sink_types
 from .skipped_partitions import skipped_partitions
 from .source_tables import apply_registered_types
@@ -111,7 +112,7 @@ def _bind(
     for table, schema in zip(node.tables, schemas):
         if not table.listed_columns:
             _widen(schema, name, table.name, head)
-        if isinstance(table.origin, Query) and (plan := earlier[table.origin].plan):
+        if isinstance(table.origin, Query) and (plan := earlier[table.origin].latest().plan):
             schema.follow(plan)
     check_watermarks(node, schemas)
     check_histories(graph, node, head['sources'])
@@ -142,8 +143,8 @@ def _bind(
         binding.sinks = sinks
     check_clock(graph, node, binding, head['sources'])
     check_idle(node, binding)
-    if stored and may_stay and has_closed_tables(stored):
-        if converted := converted_binding(graph, node, stored, binding, head):
+    if stored and may_stay and depends_on_schema(node, stored, earlier):
+        if converted := converted_binding(node, stored, binding, head):
             return converted, stored_digest
     elif stored and may_stay and stored.has_schemas(schemas) and _converts_later(node, stored, binding):
         return stored, stored_digest
@@ -247,4 +248,8 @@ def _converts_later(node: Query, stored: Binding, edited: Binding) -> bool:
     if stored.plan.fingerprint == edited.plan.fingerprint:
         return False
     has_same_types = [spec.columns for spec in stored.plan.inputs] == [spec.columns for spec in edited.plan.inputs]
-    return has_same_types or can_convert(node.text, stored.plan, edited.plan, only_numbers=False)
+    if has_same_types or can_convert(node.text, stored.plan, edited.plan, only_numbers=False):
+        return True
+    from ..sql.api import has_same_state
+
+    return stored.plan.used == edited.plan.used and has_same_state(stored.plan, edited.plan)

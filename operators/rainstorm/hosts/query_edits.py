@@ -15,7 +15,8 @@ def as_next_revision(stored: Binding, edited: Binding, digest: str, dropped: Seq
     revision = stored.revision + 1
     origin = stored.origin or Origin(stored.encode(), stored.signature(digest), {}, {})
     columns = {table: dict(read) for table, read in origin.columns.items()}
-    for spec in stored.plan.inputs if stored.plan else ():
+    plan = stored.latest().plan
+    for spec in plan.inputs if plan else ():
         columns.setdefault(spec.name, {}).update(spec.columns)
     origin = replace(origin, dropped={**origin.dropped, **dict.fromkeys(dropped, revision)}, columns=columns)
     return replace(edited, revision=revision, origin=origin)

@@ -1,60 +1,53 @@
-"""Decides whether a query can continue with an edited schema file, by converting its state.
+"""Recognizes an edit that changes only the columns in a schema file.
 
-The job then keeps its stored plan, with which its log began, and the task converts the state before its next batch.
-That must not fail, so anything doubtful is left to a rebuild. `Binding.converted` says what the state has become.
+The job then keeps its stored plan, with which its log began, and `Binding.converted` says what the state is to become.
+Whether it can is decided on the state itself (`runtime/query/schema_change.py`).
 """
 
 from __future__ import annotations
 
 from .._dataclass import replace
-from ..graph.graph import reachable
-from ..graph.query import Query
-from ..runtime.query.binding import Binding
-from ..sql.api import SqlError, can_convert
+from ..sql.api import SqlError
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from typing import Any
 
-    from ..graph.graph import Graph
-    from ..sql.api import Plan
+    from ..graph.query import Query
+    from ..runtime.query.binding import Binding
 
 
-def has_closed_tables(binding: Binding) -> bool:
-    return binding.plan is not None and any(spec.is_closed for spec in binding.plan.inputs)
+def depends_on_schema(node: Query, stored: Binding, earlier: Mapping[Query, Binding]) -> bool:
+    """Whether a schema file gives the query its columns, directly or through one of the `earlier` queries."""
+    converted = [query for query, binding in earlier.items() if binding.converted]
+    has_listed_table = any(table.listed_columns or table.origin in converted for table in node.tables)
+    return stored.plan is not None and (has_listed_table or bool(stored.converted))
 
 
-def converted_binding(
-    graph: Graph, node: Query, stored: Binding, edited: Binding, head: Mapping[str, Any]
-) -> Binding | None:
+def converted_binding(node: Query, stored: Binding, edited: Binding, head: Mapping[str, Any]) -> Binding | None:
     """What to store if the task is to convert its state. With None, the engine compares the two plans.
 
     Raises:
         SqlError: The plans are equal, but the state has since been converted and cannot return.
     """
-    present = Binding.decode(stored.converted).plan if stored.converted else stored.plan
+    from ..runtime.query.schema_obstacles import column_changes, obstacle_in_plans
+
+    present = stored.latest().plan
     if present is None or stored.plan is None or edited.plan is None:
         return None
     is_stored_plan = edited.plan.fingerprint == stored.plan.fingerprint
-    if is_stored_plan and not stored.converted:
+    if is_stored_plan and not (stored.converted or column_changes(present, edited.plan)):
         return None
-    later = reachable([node], lambda step: [consumer for consumer, _ in graph.consumers[step]])
-    is_alone = not head.get('mayPartition') and sum(isinstance(step, Query) for step in later) == 1
-    if is_alone and stored.untyped == edited.untyped and _keeps_values(node, present, edited.plan):
-        return replace(stored, converted=edited.encode())
-    if is_stored_plan and 'edit' not in head:
-        raise SqlError('its state has wider types than the schema file; restore them, or start over with --restart')
-    return None
-
-
-def _keeps_values(node: Query, old: Plan, new: Plan) -> bool:
-    if old.used != new.used:  # the sources send only the columns of the stored plan
-        return False
-    if old.fingerprint == new.fingerprint:
-        return True
-    for before, after in zip(old.each_output(), new.each_output()):
-        if any(before.columns[name] != after.columns.get(name) for name in before.key or ()):
-            return False
-    has_state = any(operator.state != 'none' for operator in old.operators)
-    return can_convert(node.text, old, new, only_numbers=has_state)
+    has_same_spelling = [spec.spelling for spec in present.inputs] == [spec.spelling for spec in edited.plan.inputs]
+    is_first_schema = stored.untyped == node.untyped_digest_without_schema and has_same_spelling
+    if stored.untyped != edited.untyped and not is_first_schema:
+        if is_stored_plan and stored.converted and 'edit' not in head:
+            raise SqlError('its state has wider types than the schema file; restore them, or start over with --restart')
+        return None
+    # An edit from now on has other ways to continue, and a restore from a savepoint asks for no report.
+    is_judged_later = head.get('checksState') and 'edit' not in head
+    if not is_judged_later:
+        if head.get('mayPartition') or obstacle_in_plans(node, edited.schemas, present, edited.plan):
+            return None
+    return replace(stored, untyped=edited.untyped, converted=edited.encode())

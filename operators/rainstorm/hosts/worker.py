@@ -195,10 +195,9 @@ class Worker(Answering):
             self._migration.check_inputs()
             check_fields(self.built.operators)
         reports = []
-        if head.get('reportsEdits'):
-            for query in self.built.queries:
-                if query.edits and query.edits.is_pending:
-                    reports.append(query.edits.report())
+        for query in self.built.queries if head.get('last') else ():
+            if report := query.report_change(bool(head.get('reportsEdits'))):
+                reports.append(report)
         members: Head = {'edits': reports} if reports else {}
         self.connection.write('checked', b'', **members)
 

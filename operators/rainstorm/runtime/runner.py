@@ -289,12 +289,16 @@ class Runner:
         self._notices.deliver_end(index, self.ended)
 
     def apply_edits(self) -> None:
-        """Let the queries that were edited from now on switch to their new plans."""
+        """Let the queries that were edited from now on, or whose schema file was, switch to their new plans."""
         for query in self.built.queries:
             if query.edits and query.edits.is_pending:
                 self._prepare(self.context.input)
                 with self.context.unhurried:  # copying the state takes as long as DuckDB needs
                     query.edits.apply()
+            if query.may_predate_schema:
+                self._prepare(self.context.input)
+                with self.context.unhurried:
+                    query.apply_schema()
 
     def catch_up(self) -> None:
         """Let the queries stop waiting for the inputs that are other stages."""

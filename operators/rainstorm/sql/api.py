@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 
 from .compile.awaited import awaited_tables
 from .compile.compiler import compile_query
-from .compile.conversions import can_convert, can_give_types, needed_spellings, needs_text
+from .compile.conversions import can_convert, can_give_types, needed_spellings, needs_text, widens_numbers
 from .compile.copied_columns import copied_columns, loaded_columns
 from .compile.filenames import FILENAME
 from .compile.outline import Outline, find_tables, is_row_by_row, outline_of
@@ -86,7 +86,10 @@ if TYPE_CHECKING:
         outputs_of_statement,
         uncompiled_views,
     )
+    from .edit.gained_stores import recomputed_outputs, without_gained
     from .edit.repair import repair_or_switch
+    from .edit.replays import replays_for_gained
+    from .edit.stored_columns import has_same_state, is_stored
     from .edit.transition import (
         ADDED,
         AT_POSITION,
@@ -129,7 +132,10 @@ _IMPORTED_ON_USE = {
         'outputs_of_statement',
         'uncompiled_views',
     ],
+    '.edit.gained_stores': ['recomputed_outputs', 'without_gained'],
     '.edit.repair': ['repair_or_switch'],
+    '.edit.replays': ['replays_for_gained'],
+    '.edit.stored_columns': ['has_same_state', 'is_stored'],
     '.edit.transition': [
         'ADDED',
         'AT_POSITION',
@@ -276,6 +282,7 @@ __all__ = [
     'from_registry',
     'from_sample',
     'from_source',
+    'has_same_state',
     'having',
     'holds_calls',
     'index_of',
@@ -283,6 +290,7 @@ __all__ = [
     'is_last_resort',
     'is_number',
     'is_row_by_row',
+    'is_stored',
     'json_meanings',
     'loaded_columns',
     'marked',
@@ -302,7 +310,9 @@ __all__ = [
     'postponed',
     'profile_sample',
     'read_marks',
+    'recomputed_outputs',
     'repair_or_switch',
+    'replays_for_gained',
     'rounds_given',
     'sql_type',
     'stored_types',
@@ -314,9 +324,11 @@ __all__ = [
     'unused_values',
     'verdict_on',
     'watchable_columns',
+    'widens_numbers',
     'with_alternative',
     'with_changes',
     'with_guessed',
     'with_nulls',
     'with_partition',
+    'without_gained',
 ]

@@ -13,6 +13,7 @@ import { isPipe, type JobSpec } from '../../job/index.ts';
 import { isFollowed } from '../results/open-results.ts';
 import {
   type InputFacts,
+  obstaclesInFolders,
   obstaclesInInput,
   obstaclesInPlan,
   obstaclesToNewRun,
@@ -67,9 +68,9 @@ interface Version {
 }
 
 /**
- * The obstacles to a new version that the facts so far show. Its input is checked first, at the latest
- * when its code has been loaded (`opened`). Its sinks are checked once its queries are compiled
- * (`accepted`).
+ * The obstacles to a new version that the facts so far show. Its input and its folders are checked first,
+ * at the latest when its code has been loaded (`opened`). Its other sinks are checked once its queries are
+ * compiled (`accepted`).
  */
 function obstaclesToVersion(
   { opened, accepted }: Facts,
@@ -88,7 +89,7 @@ function obstaclesToVersion(
   if (!hasLostFiles && opened === undefined) return [];
   const next: JobSpec = opened?.job.spec ?? plan.spec;
   const inputObstacles = obstaclesInInput(plan, next.sources, input);
-  if (inputObstacles.length === 0) return [];
+  if (inputObstacles.length === 0) return obstaclesInFolders(plan.spec, next);
   // The new plan will not be made, so the old one stands in for it.
   const switched = replacingSinks(plan.spec, role, permissions);
   return [

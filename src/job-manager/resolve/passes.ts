@@ -91,6 +91,8 @@ export interface Resolving {
   readonly clock: Clock;
   readonly input?: InputAccess;
   readonly edit?: EditFacts | undefined;
+  /** Whether the caller will load the job's state into the result before it accepts that. */
+  readonly checksState?: boolean;
 }
 
 /** The spec and the notes so far, and what one pass hands to a later one. */
@@ -228,12 +230,13 @@ async function resolveQueries(draft: Draft & Resolving): Promise<Draft> {
 }
 
 async function compileQueries(draft: Draft & Resolving): Promise<Partial<Draft>> {
-  const { job, facts, clock, input, checked, edit } = draft;
+  const { job, facts, clock, input, checked, edit, checksState } = draft;
   const options = {
     clock,
     stored: facts.queries,
     checked,
     edit,
+    checksState,
     ...(input && { sampled: input }),
   };
   const { spec, skipped } = await withQueries(draft.spec, job, options);

@@ -41,6 +41,7 @@ export interface CompileOptions {
   /** The same job after the check of its sinks, if the queries depend on the findings. */
   readonly checked?: JobSpec | undefined;
   readonly edit?: EditFacts | undefined;
+  readonly checksState?: boolean | undefined;
 }
 
 /**
@@ -50,7 +51,7 @@ export interface CompileOptions {
 export async function withQueries(
   planned: JobSpec,
   { written, streams, commands }: DescribedJob,
-  { clock, stored = [], sampled, checked, edit }: CompileOptions,
+  { clock, stored = [], sampled, checked, edit, checksState }: CompileOptions,
 ): Promise<{ readonly spec: JobSpec; readonly skipped: SkippedFolders }> {
   const skipped = new Map<number, readonly string[]>();
   const queries: StoredQuery[] = [];
@@ -80,6 +81,7 @@ export async function withQueries(
         ...(checked && tableFacts(checked, script)),
         ...(wantsTasks(written.stages[i], written) && { mayPartition: true }),
         ...(sampled?.isPreview && { isPreview: true }),
+        ...(checksState && { checksState }),
         ...(edit && { edit: editFrame(edit, planned, script) }),
       };
       return compileQueries(commands[i], clock, request, data);

@@ -13,6 +13,7 @@ import {
   startsWithSnapshot,
 } from '../../connectors/index.ts';
 import {
+  isFolderSink,
   isPipe,
   isReplaceable,
   type JobPlan,
@@ -133,6 +134,18 @@ export function obstaclesInPlan(job: Job, sinks = sinkSpecs(job.spec)): string[]
   );
   const found = [obstacleInLookups(spec), ...ofSources, ...sinks.map(obstacleInSink)];
   return found.filter((obstacle) => obstacle !== null);
+}
+
+/** No plan lets a new version replace the parts of a folder. Its check would only find them in its way. */
+export function obstaclesInFolders(stored: JobSpec, next: JobSpec): string[] {
+  const kept = sinkSpecs(next).map(({ file }) => file);
+  return sinkSpecs(stored)
+    .filter((sink) => writesParts(sink) && kept.includes(sink.file))
+    .flatMap((sink) => obstacleInSink(sink) ?? []);
+}
+
+function writesParts(sink: SinkSpec): boolean {
+  return isFolderSink(sink) || sink.connector?.kind === 's3';
 }
 
 function obstacleInSource(job: Job, index: number): string | null {

@@ -36,7 +36,8 @@ export interface StateQuestion {
 }
 
 /**
- * Loads the state of one task at a time, so the check needs no more memory than a task does.
+ * Loads the state of one task at a time, so the check needs no more memory than a task does. The result
+ * always says how the queries would continue whose schema file has changed.
  * @throws as `StateCheck.check`
  */
 export async function checkState(

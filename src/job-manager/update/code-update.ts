@@ -25,6 +25,7 @@ import {
   type JobSpec,
   nextCode,
   planJob,
+  type QueryEdit,
   specFingerprint,
   stageOf,
   stageSpecOf,
@@ -37,6 +38,7 @@ import { storedState } from '../../worker/index.ts';
 import { withDefaultArguments } from '../package/default-arguments.ts';
 import { adoptPackage } from '../package/job-package.ts';
 import { checkSpec } from '../resolve/check-spec.ts';
+import { connectorHost } from '../resolve/external-systems.ts';
 import type { Version } from '../runs/script-digests.ts';
 import { markOutdated } from '../runs/script-versions.ts';
 import { type DescribeOptions, describeJob } from '../streams/describe-job.ts';
@@ -44,6 +46,7 @@ import { warningsOfFixedTables } from '../streams/lookup-tables.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
 import { adoptStagedFiles, type StagedFile, stagedFiles } from './added-endpoints.ts';
 import { type CheckStateOptions, checkDropped, checkState } from './check-state.ts';
+import { obstaclesInSinks } from './edited-sinks.ts';
 import { numbersOf, originsOf } from './endpoint-origins.ts';
 import { admitCode, isStale } from './loaded-code.ts';
 import { checkTables, withNextGeneration } from './reload-tables.ts';
@@ -128,13 +131,32 @@ export async function checkUpdate(
   const tasks = plan.tasks.filter(
     ({ stage, index }) => !record.tasks.get(taskKey(stage, index))?.done,
   );
-  await checkState(options, { plan, tasks, stateOf: (task) => storedState(fs, task) });
+  const conversions = await checkState(options, {
+    plan,
+    tasks,
+    stateOf: (task) => storedState(fs, task),
+  });
+  await checkConversions(options, plan, conversions);
   return {
     ...planned,
     spec,
     notes: [...stateNotes, ...planned.notes, ...tableNotes],
     isChecked: true,
   };
+}
+
+/** Refuses an edited schema file that the state or a sink cannot take. @throws UPDATE_UNSUPPORTED */
+async function checkConversions(
+  options: CodeUpdateOptions,
+  { id, spec }: JobPlan,
+  conversions: readonly QueryEdit[],
+): Promise<void> {
+  if (conversions.length === 0) return;
+  const [inState] = conversions.flatMap(({ obstacles }) => obstacles);
+  if (inState !== undefined) throw unsupportedChange(spec, inState.problem);
+  const job = { id, spec, fs: options.fs };
+  const [inSink] = await obstaclesInSinks(job, connectorHost(options, id), conversions);
+  if (inSink !== undefined) throw unsupportedChange(spec, `${inSink.problem} (${inSink.remedy})`);
 }
 
 /** @param judged the digests of the scripts that were checked; null if the job must be rebuilt before it runs them */

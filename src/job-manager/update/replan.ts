@@ -30,6 +30,7 @@ import { storedFacts } from '../streams/plan-streams.ts';
 import { openEditedInput } from './added-endpoints.ts';
 import { confirmsDetected } from './detected-parsing.ts';
 import { whyGraphIsFixed, withEditedGraph } from './edit-graph.ts';
+import { editedDecimals } from './edited-decimals.ts';
 import { type Origins, originsOf } from './endpoint-origins.ts';
 import { changedSink, withEditedOptions } from './sink-options.ts';
 import { differingSetting, type WrittenJob, writtenOf } from './written-job.ts';
@@ -87,7 +88,9 @@ export async function replan(
   const origins = originsOf(stored, job.spec);
   const graphMisfit = changedGraph(stored, job.spec, origins, edit !== undefined);
   if (graphMisfit !== null) return unfit(graphMisfit);
-  const parsingMisfit = parsing && changedParsing(stored, job, parsing, origins);
+  const decimals = editedDecimals(stored, job, origins);
+  if (decimals.misfit !== null && !edit) return unfit(decimals.misfit);
+  const parsingMisfit = parsing && changedParsing(decimals.sources, job, parsing, origins);
   if (parsingMisfit) return unfit(parsingMisfit);
   const planned = await planEdited(stored, job, origins, { parsing, clock, edit });
   const queryMisfit = edit ? changedFeeders(stored, planned) : changedQuery(stored, planned);
@@ -110,7 +113,7 @@ export async function replan(
     );
     return withEditedOptions(output.sink, edited);
   });
-  const sources = stored.sources.map((source, i) => {
+  const sources = decimals.sources.map((source, i) => {
     const edited = planned.sources[origins.sources.indexOf(i)];
     if (edited === undefined) return source;
     misfits.push(changedReading(source, edited));
@@ -131,7 +134,11 @@ async function planEdited(
   const { dataFormat, uploads } = stored;
   const written = keepingOneTask(job.written, stored);
   const facts = { ...storedFacts(stored), ordersUpserts: dataFormat !== undefined, dataFormat };
-  const given = { clock, edit: edit && { ...edit, stored, sourceOrigins: origins.sources } };
+  const given = {
+    clock,
+    checksState: true,
+    edit: edit && { ...edit, stored, sourceOrigins: origins.sources },
+  };
   if (edit === undefined || !origins.hasAdded) {
     const sources = job.spec.sources.map((source, i) => ({
       ...source,
@@ -220,7 +227,7 @@ function keepingOneTask(written: JobSpec, stored: JobSpec): JobSpec {
 }
 
 function changedParsing(
-  { sources }: JobSpec,
+  sources: readonly SourceSpec[],
   job: DescribedJob,
   before: WrittenJob['parsing'],
   origins: Origins,

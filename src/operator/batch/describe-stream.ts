@@ -69,6 +69,8 @@ interface CompileRequest extends QuerySteps {
   readonly isPreview?: boolean;
   /** Several tasks may share a query, so that none can convert its state. */
   readonly mayPartition?: boolean;
+  /** The job's state will be loaded into the result, and then judges an edited schema file. */
+  readonly checksState?: boolean;
 }
 
 type Question =

@@ -149,6 +149,13 @@ class Binding:
             return self.origin.signature
         return f'the query {self.plan.fingerprint if self.plan else digest}'
 
+    def latest(self) -> Binding:
+        """This binding with the schemas and the plan for the last schema file."""
+        if not self.converted:
+            return self
+        converted = Binding.decode(self.converted)
+        return replace(self, schemas=converted.schemas, plan=converted.plan)
+
     def with_handover(self, handover: Handover) -> Binding:
         return replace(self, plan=handover.combined(), handover=None if handover.is_over else handover)
 

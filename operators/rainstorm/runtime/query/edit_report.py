@@ -11,9 +11,11 @@ from __future__ import annotations
 
 from ..._dataclass import asdict
 from ...graph.fusion import FusedQuery
-from ...sql.api import ADDED, AT_POSITION, KEEP_STATE, UNDO, Obstacle
+from ...sql.api import ADDED, AT_POSITION, KEEP_STATE, UNDO, Obstacle, is_stored
+from .closed_tables import listed_fields
 from .consumers import output_names, output_operators, queries_after
 from .pending_edit import FUTURE_ROWS, WAITING_FOR_TABLE, WAITING_ROWS, PendingEdit, reads_any, stores_of
+from .schema_obstacles import column_changes, obstacle_to
 from .typed_tables import refusing
 
 TYPE_CHECKING = False
@@ -22,6 +24,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from ...sql.api import ShownView, Transition
+    from .binding import Binding
     from .step import QueryOperator
 
 
@@ -34,6 +37,8 @@ def report_edit(query: QueryOperator, edit: PendingEdit) -> dict[str, Any]:
         transition = edit.decide(binding, views)
 
     obstacles = [*transition.obstacles, *_later_query_obstacles(query, transition)]
+    if transition.obstacles:
+        obstacles += _retyped_state(query.state.binding, binding)
     if transition.reloads and not query.can_flush_early(within_transaction=True):
         obstacles.append(WAITING_FOR_TABLE)
     elif edit.changes_tables and query.state.view.has_new_rows(transition.needs_flush):
@@ -65,6 +70,18 @@ def _report_before_start(query: QueryOperator) -> dict[str, Any]:
     for name in output_names(query):
         outputs.append({'name': name, 'action': AT_POSITION, 'detail': 'the query has not begun', **same_columns})
     return {'step': query.name, 'views': [], 'obstacles': [], 'outputs': outputs}
+
+
+def _retyped_state(running: Binding, edited: Binding) -> list[Obstacle]:
+    """Names the columns whose new types are among the causes of a refusal."""
+    old = running.handover.plan if running.handover else running.plan
+    assert old is not None and edited.plan is not None
+    retyped = [change for change in column_changes(old, edited.plan) if change.before and change.after]
+    stored = [change for change in retyped if is_stored(old, change.table, change.name)]
+    if not stored or not listed_fields(edited.plan):
+        return []
+    problem = obstacle_to(stored, 'the state has the earlier type').problem
+    return [Obstacle(problem, 'keep that type, or widen a number in an update of its own, without --from-now')]
 
 
 def _later_query_obstacles(query: QueryOperator, transition: Transition) -> list[Obstacle]:

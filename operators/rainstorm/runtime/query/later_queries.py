@@ -11,10 +11,10 @@ from .schema import Schema
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from ...graph.graph import Graph
-    from ...sql.api import Plan
+    from ...sql.api import Plan, Verdict
     from ..context import Context
 
 
@@ -46,6 +46,18 @@ class LaterQueries:
 
     def error_after(self, plan: Plan) -> SqlError | None:
         """Why one of them would be invalid after this plan."""
+        return next((verdict.error for verdict in self._verdicts(plan) if verdict and verdict.error), None)
+
+    def read_alike(self, old: Plan, new: Plan) -> bool:
+        """Whether none of them reads a column in which the results of these plans differ."""
+        for before, after in zip(self._verdicts(old), self._verdicts(new)):
+            if not (before and before.plan and after and after.plan):
+                return False
+            if [spec.columns for spec in before.plan.inputs] != [spec.columns for spec in after.plan.inputs]:
+                return False
+        return True
+
+    def _verdicts(self, plan: Plan) -> Iterator[Verdict | None]:
         plans: dict[object, Plan | None] = {self._node: plan}
         for reader in self.readers:
             if reader not in self._schemas:
@@ -55,7 +67,5 @@ class LaterQueries:
                 if earlier := plans.get(table.origin):
                     schema.follow(earlier)
             verdict = known_verdict(reader, schemas)
-            if verdict and verdict.error:
-                return verdict.error
+            yield verdict
             plans[reader] = verdict.plan if verdict else None
-        return None

@@ -80,8 +80,9 @@ class PendingEdit:
         """The running binding with the edit's columns and revision. It keeps the types that the task has widened."""
         running = self._state.binding
         schemas = []
-        for side, edited in zip(self.previous_sides, self._edited.schemas):
-            schemas.append(edited if side is None else running.schemas[side].extended_by(edited))
+        for table, side, edited in zip(self._query.node.tables, self.previous_sides, self._edited.latest().schemas):
+            is_given = isinstance(table.origin, Query) and edited.columns is not None
+            schemas.append(edited if side is None or is_given else running.schemas[side].extended_by(edited))
         return replace(
             running,
             schemas=schemas,

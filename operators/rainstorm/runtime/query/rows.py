@@ -29,7 +29,7 @@ from .python_values import given_type
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
     from typing import Any
 
     from ...formats.connect import Version
@@ -113,15 +113,25 @@ def values_of(records: Sequence[Any]) -> Rows:
     return rows
 
 
-def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool, columns: tuple[str, ...] = ()) -> Rows:
-    """Converts the records of a table. A string is a line of JSON, or the column `line` if it comes from `lines()`."""
+def rows_of(
+    records: Sequence[Any],
+    table: TableInput,
+    form: str,
+    is_csv: bool,
+    columns: tuple[str, ...] = (),
+    convert: Callable[[Any], Any] | None = None,
+) -> Rows:
+    """Converts the records of a table. A string is a line of JSON, or the column `line` if it comes from `lines()`.
+
+    `convert` is applied to each CSV row first, and may reject it with a ValueError.
+    """
     rows = Rows()
     may_be_ordinary = form == ROWS and not table.has_lines and not is_csv
     if may_be_ordinary and (data := _ordinary_lines(records)):
         rows.data = data
         rows.picks = list(range(len(records)))
         return rows
-    objects = _objects_of(rows, records, table, form, is_csv, columns)
+    objects = _objects_of(rows, records, table, form, is_csv, columns, convert)
     written = _write_lines(rows, objects, records)
     if not is_csv:
         rows.given = given_type([fields for fields in written if type(fields) is not str], form != ROWS)
@@ -129,7 +139,13 @@ def rows_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool, 
 
 
 def _objects_of(
-    rows: Rows, records: Sequence[Any], table: TableInput, form: str, is_csv: bool, columns: tuple[str, ...]
+    rows: Rows,
+    records: Sequence[Any],
+    table: TableInput,
+    form: str,
+    is_csv: bool,
+    columns: tuple[str, ...],
+    convert: Callable[[Any], Any] | None,
 ) -> list[Any]:
     """The object or line to write for each record. Notes in `rows` which records they are, and which have failed."""
     objects = []
@@ -149,7 +165,8 @@ def _objects_of(
             else:
                 if is_csv and isinstance(record, Row):
                     check_row(record, table.declares_quote)
-                fields = {'line': record} if is_text else _fields_of(record, is_csv, columns)
+                row = convert(record) if convert else record
+                fields = {'line': row} if is_text else _fields_of(row, is_csv, columns)
                 if has_floats:
                     fields = _with_spelled_floats(fields)
             if fields is not None and form == MESSAGES:

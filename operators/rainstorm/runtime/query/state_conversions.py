@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from ...graph.graph import reachable
 from ...graph.query import Query
-from ...sql.api import Plan, can_convert, can_give_types, needed_spellings
+from ...sql.api import Plan, can_convert, can_give_types, has_same_state, needed_spellings
+from .later_queries import LaterQueries
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -31,14 +32,24 @@ class StateConversions:
 
     def can_cast(self, plan: Plan, only_numbers: bool) -> bool:
         """State becomes text only if each of its values was written as that text."""
+        if not (self._is_alone(plan) and self._keeps_keys(self._plan, plan)):
+            return False
         sides = {table.name: side for side, table in enumerate(self._node.tables)}
         needed = needed_spellings(self._plan, plan)
         is_spelled = all(name in self._state.as_written(sides[table], table) for table, name in needed)
-        is_possible = is_spelled and self._is_alone(plan) and self._keeps_keys(self._plan, plan)
-        return is_possible and can_convert(self._node.text, self._plan, plan, only_numbers)
+        if is_spelled and can_convert(self._node.text, self._plan, plan, only_numbers):
+            return True
+        return not only_numbers and self._leaves_state(plan)
 
     def can_fill(self, plan: Plan) -> bool:
-        return self._is_alone(plan) and can_give_types(self._node.text, self._plan, plan)
+        return self._is_alone(plan) and (can_give_types(self._node.text, self._plan, plan) or self._leaves_state(plan))
+
+    def _leaves_state(self, plan: Plan) -> bool:
+        """Whether only the types of columns change on which no state depends."""
+        old = self._plan
+        has_same_spelling = [spec.spelling for spec in old.inputs] == [spec.spelling for spec in plan.inputs]
+        is_alike = has_same_spelling and old.used == plan.used and list(old.columns) == list(plan.columns)
+        return is_alike and self._state.binding.handover is None and has_same_state(old, plan)
 
     def can_compute(self, plan: Plan) -> bool:
         view = self._state.view
@@ -52,8 +63,13 @@ class StateConversions:
         """Whether nothing else relies on the old types, as other tasks of this query or a later query may."""
         graph = self._context.graph
         later = reachable([self._node], lambda node: [consumer for consumer, _ in graph.consumers[node]])
-        has_reader = any(isinstance(node, Query) and node is not self._node for node in later)
-        return self._state.role is None and not (has_reader and plan.columns != self._plan.columns)
+        readers = {node for node in later if isinstance(node, Query) and node is not self._node}
+        if self._state.role is not None:
+            return False
+        if not readers or plan.columns == self._plan.columns:
+            return True
+        direct = LaterQueries.running(self._context, self._node)
+        return readers == set(direct.readers) and direct.read_alike(self._plan, plan)
 
     def _keeps_keys(self, old: Plan, new: Plan) -> bool:
         """Whether new results still replace the rows that the sinks hold.

@@ -45,6 +45,7 @@ if TYPE_CHECKING:
     from ..history_clock import HistoryClock
     from .applied import AppliedResults
     from .edits import Edits
+    from .schema_change import SchemaChange
     from .type_changes import TypeChanges
 
 # How long results may be postponed while batches keep coming.
@@ -84,6 +85,33 @@ class QueryOperator(QueryTables):
 
     def _fixed_columns(self, side: int) -> Collection[str]:
         return self.edits.fixed_columns(side) if self.edits else ()
+
+    @property
+    def may_predate_schema(self) -> bool:
+        """Whether the state may have other columns than the schema file, because either has changed."""
+        if not self._has_unchecked_schema:
+            return False
+        binding = self.state.binding
+        has_changed = binding.generation > 0 or self._has_new_schema
+        is_running = binding.plan is not None and self.watermark < FOREVER
+        return has_changed and is_running and binding.revision == self.state.newest_revision
+
+    def _schema_change(self) -> SchemaChange:
+        from .schema_change import SchemaChange
+
+        return SchemaChange(self, self._stored_binding)
+
+    def apply_schema(self) -> None:
+        with refusing():
+            self._schema_change().apply()
+        self._has_unchecked_schema = False
+
+    def report_change(self, reports_edits: bool) -> dict[str, Any] | None:
+        """How the restored state would continue under an edited query or schema file (`edit_report.py`)."""
+        if self.edits and self.edits.is_pending:
+            return self.edits.report() if reports_edits or self._stored_binding.converted else None
+        with refusing():
+            return self._schema_change().report() if self.may_predate_schema else None
 
     def running_number(self, output: int) -> int | None:
         """The number of an output in the running plan, which differs until an edit has been applied."""

@@ -49,6 +49,7 @@ from .originals import Original, RowError, describing
 from .plain_csv import csv_format, plain_csv
 from .planning import compile_sampled
 from .queue import Queue, QueuedBatch
+from .retried_decimals import note_comma_columns, with_points
 from .rows import Rows, as_columns, is_plain_json, rows_of, values_of
 from .state import ViewState
 from .typed_tables import refusing
@@ -112,6 +113,7 @@ class QueryTables(ViewFeeder):
         assert csv is not None
         if count:
             check_header(self.node.tables[side], csv['names'])
+            note_comma_columns(self.state, self.node.tables[side])
         if self.state.binding.schemas[side].form != ROWS:
             return False
         plain = plain_csv(data, csv)
@@ -312,8 +314,12 @@ class QueryTables(ViewFeeder):
 
     def _rows_of(self, side: int, records: Sequence[Any]) -> Rows:
         schema = self.state.binding.schemas[side]
+        later_commas = note_comma_columns(self.state, self.node.tables[side])
         if schema.has_values:
             rows = values_of(records)
+        elif later_commas and self.context.is_retried:
+            convert = partial(with_points, columns=later_commas)
+            rows = rows_of(records, self.node.tables[side], schema.form, schema.is_csv, self.columns(side), convert)
         else:
             rows = rows_of(records, self.node.tables[side], schema.form, schema.is_csv, self.columns(side))
         if self.context.is_retried and (reason := self._obstacle_to_retry(side)):

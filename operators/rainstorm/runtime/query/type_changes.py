@@ -31,7 +31,6 @@ from ...sql.api import (
     stored_types,
     transition,
 )
-from .closed_tables import continued_schemas, listed_fields
 from .planning import compile_final
 from .state_conversions import StateConversions, is_exact_number
 
@@ -84,20 +83,15 @@ class TypeChanges:
         """Call this if the job has been resumed with other declared types. The results that it has sent stay."""
         binding = self._state.binding
         assert binding.plan is not None
-        schemas = continued_schemas(self._node, binding.schemas)
-        wider = replace(binding, schemas=schemas).with_plan(compile_final(self._node, schemas, binding.plan))
+        wider = binding.with_plan(compile_final(self._node, binding.schemas, binding.plan))
         plan = wider.plan
         assert plan is not None
         if [table.columns for table in plan.inputs] == [table.columns for table in binding.plan.inputs]:
-            has_other_fields = listed_fields(plan) != listed_fields(binding.plan)
-            if has_other_fields and self._conversions.can_cast(plan, only_numbers=False):
-                self._state.convert(wider)
             return
         sent = self._sent_results(plan)
         if not (self._conversions.can_cast(plan, only_numbers=False) and self._conversions.is_lossless(plan)):
-            declaration = 'the schema file' if listed_fields(plan) else OPTIONS['types']
             raise UnsupportedError(
-                f'the state of the query cannot be converted to the types in {declaration}; '
+                f'the state of the query cannot be converted to the types in {OPTIONS["types"]}; '
                 'declare the types that it had, or start over with --restart'
             )
         self._state.convert(wider)

@@ -92,7 +92,11 @@ class TypedTables(StatefulOperator):
         self._has_new_types = is_edited and binding.untyped == node.untyped_digest
         if is_edited and not self._has_new_types:
             self._recompile(binding, is_stored=bool(stored))
-        self._has_unchecked_schema = any(table.listed_columns for table in node.tables)
+        has_schema = bool(binding.converted) or any(table.listed_columns for table in node.tables)
+        self._has_unchecked_schema = bool(stored) and has_schema
+        # With a schema file, `schema_change.py` converts it instead.
+        self._has_new_schema = has_schema and (self._has_new_types or bool(binding.converted))
+        self._has_new_types &= not has_schema
         return binding
 
     def _open_schemas(self) -> list[Schema]:
@@ -113,11 +117,6 @@ class TypedTables(StatefulOperator):
         binding.plan = compile_known(self.node, binding.schemas) if is_alike and not needs_sample else None
         if is_stored and not (before and binding.plan and before.fingerprint == binding.plan.fingerprint):
             raise IncompatibleJobError(self.name, 'the query has changed')
-
-    def _may_predate_schema(self) -> bool:
-        """A converted state has its own plan, which may be that of an earlier schema file."""
-        binding = self.state.binding
-        return self._has_unchecked_schema and binding.generation > 0 and binding.revision == self.state.newest_revision
 
     def _task(self, name: str) -> frozenset[Any]:
         """A set that the task has stored under this name."""
@@ -183,10 +182,10 @@ class TypedTables(StatefulOperator):
         # A function that hangs must still meet the deadline, so that its row becomes a dead letter.
         reading = nullcontext() if self.node.python_functions else self.context.unhurried
         with refusing():
-            if self._has_new_types or self._may_predate_schema():
+            if self._has_new_types:
                 with self.context.unhurried:
                     self._type_changes().apply_declared()
-                self._has_new_types = self._has_unchecked_schema = False
+                self._has_new_types = False
             while True:
                 if self._running_types is None or self._running_types.binding is not self.state.binding:
                     self._running_types = RunningTypes(self.context, self.node, self.state)

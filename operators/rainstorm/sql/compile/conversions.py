@@ -48,6 +48,8 @@ _CASTS = lazy_pattern(
     r'|(?<=\d)\.0+\b'  # the fraction of 1.0
     r"|[()'\s]"
 )
+# A column of another output (`outputs.py`), whose type may be nested.
+_PADDING = lazy_pattern(r'(?:(?<=SELECT )|(?<=, ))NULL::(?:"[^"]*"|(?! AS )[^"])+(?= AS c\d+, )')
 # Stands for the keys of a map in the path to a member.
 _ANY_KEY = ''
 _STORE = lazy_pattern(r'\bstore\d+\b')
@@ -113,8 +115,7 @@ def _widened_columns(old: Plan, new: Plan, only_numbers: bool) -> tuple[set[str]
     others: set[str] = set()
     for change in _changed_types(old, new):
         for path, narrow, wide in _changed_members(parse_type(change.before), parse_type(change.after), (change.name,)):
-            is_wider = common_type(narrow, wide) == wide or ('int' in narrow[0] and wide[0] == 'decimal')
-            if not is_wider:
+            if not _is_wider(narrow, wide):
                 return None
             if is_number(narrow) and is_number(wide):
                 numbers.update(path)
@@ -125,6 +126,17 @@ def _widened_columns(old: Plan, new: Plan, only_numbers: bool) -> tuple[set[str]
             else:
                 others.add(change.name)
     return numbers, others
+
+
+def widens_numbers(old: str, new: str) -> bool:
+    """Whether two types differ only in numbers that become wider, at any depth."""
+    members = _changed_members(parse_type(old), parse_type(new), ())
+    return all(is_number(narrow) and is_number(wide) and _is_wider(narrow, wide) for _, narrow, wide in members)
+
+
+def _is_wider(narrow: DataType, wide: DataType) -> bool:
+    """A decimal may have fewer digits than an integer, if it holds the stored values."""
+    return common_type(narrow, wide) == wide or ('int' in narrow[0] and wide[0] == 'decimal')
 
 
 def _changed_members(narrow: DataType, wide: DataType, path: Path) -> Iterator[tuple[Path, DataType, DataType]]:
@@ -264,7 +276,7 @@ def _shape(plan: Plan) -> object:
     """What two plans of a query have in common if their stores mean the same. A flush may compute in another way."""
     writers = []
     for table in plan.inputs:
-        writers += [(store, _CASTS.sub('', query)) for store, query in table.inserts]
+        writers += [(store, _CASTS.sub('', _PADDING.sub('NULL', query))) for store, query in table.inserts]
     for statement in plan.statements:
         stores_read = sorted(set(_STORE.findall(statement.query)))
         writers.append((statement.store, ' '.join(stores_read)))

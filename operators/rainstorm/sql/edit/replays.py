@@ -17,6 +17,7 @@ from ..._dataclass import replace
 from ..compile.event_time import BEFORE, NOW
 from ..duckdb.text import as_columns, commas, parameter
 from ..plan import CLOCK, START, TIME, Plan
+from .gained_stores import gained_stores, recomputed_outputs
 from .kept_stores import KeptStores
 from .store_graph import StoreGraph, Writer, output_store, with_stores
 
@@ -70,7 +71,24 @@ def retraction_of(stores: KeptStores, old: Plan, new: Plan, output: int) -> Retr
     """Takes back the results that an output has under the running plan `old`, in the columns of the edited one."""
     number = stores.previous[output]
     assert number is not None
-    graph = stores.old
+    return _retraction(stores.old, old, number, new, output)
+
+
+def replays_for_gained(old: Plan, new: Plan) -> tuple[list[Retraction], list[Writer]]:
+    """The retractions and the seeds with which a converted plan fills the stores that it gains (`gained_stores.py`)."""
+    outputs = recomputed_outputs(old, new)
+    if not outputs:
+        return [], []
+    graph = StoreGraph.of(new)
+    seeds = []
+    for store, partials in gained_stores(old, new).items():
+        (writer,) = graph.writers_to(store)
+        seeds.append(replace(writer, query=replaying(graph, writer, [partials], [store])))
+    return [_retraction(StoreGraph.of(old), old, number, new, number) for number in outputs], seeds
+
+
+def _retraction(graph: StoreGraph, old: Plan, number: int, new: Plan, output: int) -> Retraction:
+    """`graph` is that of `old`, in which the output has this `number`."""
     kept = lasting(graph, graph.stores)
     rows = [f'({replaying(graph, writer, kept)})' for writer in graph.writers_to(output_store(number))]
     old_positions = _positions(old, number)

@@ -20,11 +20,12 @@ from collections.abc import Collection, Sequence
 from ..._dataclass import dataclass, field, replace
 from ..._time import iso
 from ...formats.data_types import parse_type
+from ..compile.conversions import widens_numbers
 from ..duckdb.database import UTC
 from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax
 from ..plan import TIME, Plan
-from ..read.wider_types import common_type, is_number
+from ..read.wider_types import common_type
 from ..script.limits import deep_recursion
 from .handover import Handover
 from .kept_stores import KeptStores
@@ -444,7 +445,7 @@ def _awaits_passed_time(plan: Plan) -> bool:
 
 
 def _widens(old: str, new: str) -> bool:
-    """Whether a type stays the same, or is a number that only becomes wider."""
+    """Whether a type stays the same, or has numbers that only become wider."""
     narrow = parse_type(old)
     wide = parse_type(new)
-    return old == new or (is_number(narrow) and is_number(wide) and common_type(narrow, wide) == wide)
+    return old == new or (widens_numbers(old, new) and common_type(narrow, wide) == wide)

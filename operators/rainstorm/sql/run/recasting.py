@@ -3,21 +3,25 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 
 from ..._patterns import lazy_pattern
 from ..duckdb.database import Database
 from ..duckdb.text import commas
-from ..plan import Plan
+from ..edit.gained_stores import paired_stores
+from ..plan import RESULT, Plan
 from .state import State
 
 _ROWS_AT_ONCE = 1 << 16
 _HASH = lazy_pattern(r'SELECT (hash\(.*?\)) AS h, ', re.DOTALL)
 
 
-def is_lossless(database: Database, old: Plan, new: Plan) -> bool:
-    """Whether each value in the stores of `old` survives its cast, and each hash can be computed again."""
+def is_lossless(database: Database, old: Plan, new: Plan, stores: Collection[str] | None = None) -> bool:
+    """Whether each value in all or some `stores` of `old` survives its cast, and each hash can be computed again."""
     hashes = _hashes(old)
-    for before, after in zip(old.running_stores(), new.running_stores()):
+    for before, after in paired_stores(old, new):
+        if stores is not None and before.name not in stores:
+            continue
         lost = []
         for n, (narrow, wide) in enumerate(zip(before.types, after.types)):
             if _becomes_json(narrow, wide):
@@ -33,13 +37,15 @@ def is_lossless(database: Database, old: Plan, new: Plan) -> bool:
 def copy_state(old: State, old_plan: Plan, new: State, plan: Plan, database: Database) -> None:
     """`database` and `plan` are those of `new`. A key may be hashed in another type even if its store is unchanged."""
     hashes = _hashes(plan)
-    for before, after in zip(old_plan.running_stores(), plan.running_stores()):
-        name = before.name
+    for before, after in paired_stores(old_plan, plan):
+        name = after.name
+        if name == RESULT and not old.progress.unreleased and not before.merge:
+            continue  # its rows have left, and its columns may be others now
         quoted = []
         for n, (narrow, wide) in enumerate(zip(before.types, after.types)):
             if _becomes_json(narrow, wide):
                 quoted.append(f'to_json(c{n}::{narrow}) AS c{n}')
-        copy_rows(old, new, name, selected=f'* REPLACE ({commas(quoted)})' if quoted else '*')
+        copy_rows(old, new, before.name, name, selected=f'* REPLACE ({commas(quoted)})' if quoted else '*')
         if name in hashes:
             database.run(f'UPDATE {name} SET h = {hashes[name]}')
     new.continue_from(old.progress)

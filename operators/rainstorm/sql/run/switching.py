@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
+from ..compile.conversions import widens_numbers
 from ..duckdb.text import bind, commas, literal
-from ..plan import RESULT, START, TIME, deferred_store
+from ..plan import RESULT, START, TIME, Plan, deferred_store
 from .failures import reported
 from .progress import TableProgress
-from .recasting import copy_rows
+from .recasting import copy_rows, is_lossless
 from .view import View
 
 
@@ -65,6 +66,22 @@ class SwitchingView(View):
         file.write(exported)
         with reported():
             self._insert(store, bind(query, {**progress.parameters(), 'rows': f'read_parquet({literal(file.path)})'}))
+
+    def can_cast_stores(self, plan: Plan) -> bool:
+        """As `can_become`, apart from the results."""
+        stores = [store.name for store in self._plan.running_stores() if store.name != RESULT]
+        with reported():
+            return is_lossless(self._database, self._plan, plan, stores)
+
+    def holds_uncastable_results(self, plan: Plan) -> bool:
+        """Whether results are waiting that a cast cannot turn into those of `plan`."""
+        if not self._state.progress.unreleased:
+            return False
+        old = self._plan.columns
+        if list(old) != list(plan.columns) or not all(map(widens_numbers, old.values(), plan.columns.values())):
+            return True
+        with reported():
+            return not is_lossless(self._database, self._plan, plan, [RESULT])
 
     def has_new_rows(self, stores: Collection[str]) -> bool:
         """Whether results, deferred rows, or rows in one of these stores, are waiting for a flush."""
