@@ -129,7 +129,7 @@ class PassedTime(unittest.TestCase):
     def test_its_windows_cannot_be_edited_from_now_on(self):
         query = COUNTS.replace('@', 'timed(t)')
         running, edited = plan_after_rows(query), plan_after_rows(query.replace('count(*)', 'sum(id)'))
-        edit = Edit(Handover(running), edited, ['out'], [True], [0], [(None, None)])
+        edit = Edit(Handover(running), edited, ['out'], [0], [True], [0], [(None, None)])
         self.assertIn('earlier query', plan_transition(edit).obstacles[0].problem)
 
 
