@@ -14,6 +14,7 @@ CLOCKS = 'acts only on future times or silent partitions, which test_query_wrong
 # What the generator need not use, and why.
 EXEMPT = {
     **{f'{source}({option})': READ for source in ('lines', 'jsonl', 'csv') for option in ('encoding', 'skip')},
+    'csv(footer)': READ,
     **{f'csv({option})': READ for option in ('delimiter', 'header', 'decimal')},
     **{f'{source}({option})': READ for source in ('jsonl', 'csv') for option in ('columns', 'typed')},
     **{f'to({option})': WRITE for option in ('format', 'columns', 'keep', 'key', 'types', 'spreadsheet', 'again')},

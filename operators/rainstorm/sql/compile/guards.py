@@ -135,7 +135,9 @@ def _suspects(rows: str, step: Step, check_binding: Callable[[str], None]) -> li
 def _is_risky(syntax: Syntax, step: Step) -> bool:
     if step.joined or not step.can_fail:
         return step.can_fail
-    return may_fail(syntax.parse(f'SELECT {commas(step.expressions, step.condition or "true")}')['select_list'])
+    query = f'SELECT {commas(step.expressions, step.condition or "true")}'
+    has_parameter = '\0' in query  # such as the clock, with which the query cannot be parsed
+    return has_parameter or may_fail(syntax.parse(query)['select_list'])
 
 
 def may_fail(expressions: Tree | list[Tree] | None) -> bool:
