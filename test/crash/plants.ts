@@ -194,8 +194,8 @@ export const plants: readonly Plant[] = [
     patches: [
       patch(
         'worker/tasks/task-outputs.ts',
-        'opened[port].deliver(firstSeq, count, bytes);',
-        'void opened[port].numbersFor(firstSeq + count + bytes.length);',
+        'port.deliver(firstSeq, count, bytes);',
+        'void port.numbersFor(firstSeq + count + bytes.length);',
       ),
     ],
     noticed:

@@ -66,7 +66,7 @@ async function run(
     ...settings,
   };
   const options = sinkOptions.parse({ endpoint });
-  const isOfQuery = typeof records[0] !== 'string';
+  const takesQueryResults = typeof records[0] !== 'string';
   const context = {
     ...contextOf(KEYS),
     url,
@@ -74,7 +74,7 @@ async function run(
     jobName: 'j',
     spec,
     options,
-    isOfQuery,
+    takesQueryResults,
     note: () => {},
   };
   const checked = await s3Sink.check(context);

@@ -82,6 +82,7 @@ test('results that answer no record commit with the next part, and the newest fe
   const { answers, feedback } = session.take(1);
   t.is(Buffer.from(answers).toString(), '0 0 1 2\na\n0 1 1 2\nb\n');
   t.deepEqual(feedback, {
+    outliers: undefined,
     paused: [],
     satisfied: [1],
     postponed: undefined,
