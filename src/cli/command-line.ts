@@ -37,9 +37,9 @@ export function readCommandLine(
   argv: readonly string[],
   commands: readonly string[] = [],
 ): CommandLine {
-  const asksAboutOption = argv[0] === 'help' && OPTION_AS_TOPIC.test(argv[1] ?? '');
+  const asksAboutOption = argv[0] === 'help' && OPTION_AS_TOPIC.test(longForm(argv[1] ?? ''));
   if (asksAboutOption)
-    return { positional: false, words: argv, flags: defaults() as Flags, given: [] };
+    return { positional: false, words: argv.map(longForm), flags: defaults() as Flags, given: [] };
   // Only in `verify`, --source takes no value.
   const switched = argv.map((text) => (text === '--source' ? '--source=true' : text));
   if (argv.includes('--source') && wordsOf(switched)[0]?.text === 'verify')
@@ -83,14 +83,21 @@ function wordsOf(argv: readonly string[]): { readonly text: string; readonly at:
 
 /** True when `argv[i]` is the value of the option before it. */
 function followsFlag(argv: readonly string[], i: number): boolean {
-  const before = argv[i - 1];
-  if (before === undefined || !before.startsWith('--') || before.includes('=')) return false;
+  const before = longForm(argv[i - 1] ?? '');
+  if (!before.startsWith('--') || before.includes('=')) return false;
   const name = camelCase(before.slice(2));
   return isFlag(name) && options[name].type !== 'boolean';
 }
 
-function readFlags(argv: readonly string[]): Omit<CommandLine, 'positional'> {
-  const title = ['rainstorm', ...argv].join(' '); // what `ps` shows
+/** `-o` is the only short option. */
+function longForm(text: string): string {
+  return text.replace(/^-o(?==|$)/, '--output');
+}
+
+function readFlags(typed: readonly string[]): Omit<CommandLine, 'positional'> {
+  const title = ['rainstorm', ...typed].join(' '); // what `ps` shows
+  const own = beforeSeparator(typed);
+  const argv = [...own.map(longForm), ...typed.slice(own.length)];
   if (!argv.some((text) => text.startsWith('-'))) {
     // Skip meow, which takes several milliseconds, but set the title as it would.
     process.title = title;
@@ -116,7 +123,15 @@ function readFlags(argv: readonly string[]): Omit<CommandLine, 'positional'> {
   });
   refuseBadValues(cli.flags, given);
   const flags = { ...defaults(), ...cli.flags, ...(followed && { follow: true, followed }) };
-  return { words: cli.input, flags: flags as Flags, given };
+  return { words: cli.input, flags: withImplied(flags as Flags), given };
+}
+
+/** `-o` implies `--to`; `output-option.ts` adds the format. */
+function withImplied(flags: Flags): Flags {
+  const { output, to } = flags;
+  if (output !== undefined && to !== undefined)
+    throw fault('USAGE', { problem: '-o and --to both name the output; pass only -o' });
+  return { ...flags, ...(output !== undefined && { to: output }) };
 }
 
 /** Turns `--to -` into `--to=-`, because meow takes no lone dash for a value. */

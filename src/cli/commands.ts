@@ -46,17 +46,17 @@ const runCommand: Command = {
   help: `A local job runs in this process and reads local files. Ctrl-C suspends it, and the same command
 resumes it. With --cluster, or with the --data directory of a cluster node, the job runs on the
 cluster and writes HyDFS files. Its code is uploaded, and so is local input that is not in HyDFS;
-the file of --to is copied back while this command is attached. The job keeps running after this
+the file of -o is copied back while this command is attached. The job keeps running after this
 command exits; \`rainstorm attach\` reconnects to it. With --hosts the job runs on those hosts, and a
 cluster is started there if none is running.
 
 A Python file that uses the \`rainstorm\` package needs no job file. List its input files after it, or
-pipe the input to stdin. Results go to stdout, or to the file given with --to:
+pipe the input to stdin. Results go to stdout, or to the file given with -o:
 
-  rainstorm run revenue.py orders.csv --to revenue.jsonl
-  rainstorm run revenue.py orders.csv --to revenue.csv --format csv
+  rainstorm run revenue.py orders.csv -o revenue.csv
+  rainstorm run revenue.py orders.csv -o revenue.jsonl.gz
 
-Results are written as JSON Lines, or as CSV with a header row if you pass --format csv.
+The name chooses the format: .csv, .tsv, .jsonl or .parquet. Add .gz or .zst to compress text.
 A file may also name its own sources and sinks, and then needs no arguments. --source replaces the
 path of one of them:
 
@@ -89,6 +89,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
     'quiet',
     'detach',
     'print',
+    'output',
     'to',
     'format',
     'columns',
@@ -123,7 +124,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
     },
     to: {
       form: '--to FILE',
-      says: 'write the results of a query or a Python file to this file or URL instead of stdout',
+      says: 'like -o, but text is never compressed, and is JSON Lines unless you pass --format',
     },
   },
   words: [1, Number.POSITIVE_INFINITY],

@@ -87,6 +87,10 @@ export const options = {
     'start at this byte offset (multi-append: --from VM,... lists the nodes)',
   ),
   to: text('--to BYTE', 'stop before this byte offset'),
+  output: text(
+    '-o, --output FILE',
+    'write the results to this file or URL, in the format and compression that its name implies',
+  ),
   format: text('--format FORMAT', 'output format: json (default), csv or parquet'),
   columns: text('--columns LIST', 'comma-separated column names for CSV, Parquet or a table'),
   types: text(

@@ -50,9 +50,10 @@ export class Printer {
   /** The writer of an earlier connection must have been closed. */
   open(fs: LogFiles, output: JobSink): ResultWriter {
     const { stdout, clock } = this.#io;
-    // `--print` shows the records that a Parquet file is made from.
+    // `--print` shows the records that a Parquet or compressed file is made from.
     const isRows = output.sink.format === 'parquet' && !isUpsert(output.sink);
-    const sink = isRows ? ({ ...output.sink, format: 'value' } as const) : output.sink;
+    const format = isRows ? 'value' : output.sink.format;
+    const sink = { ...output.sink, format, compression: undefined };
     const isTable =
       stdout.isTTY &&
       this.#format === undefined &&

@@ -15,6 +15,7 @@ import {
 } from '../job/index.ts';
 import { refreshOf } from './job-settings.ts';
 import type { Flags } from './options.ts';
+import { chosenOutput } from './output-option.ts';
 import { streamJob } from './stream-job.ts';
 import { parseTypeList } from './type-list.ts';
 
@@ -23,6 +24,7 @@ const URL_IN_QUERY = /\b\w+:\/\/[^\s'"]+/g;
 export type QueryFlags = Partial<
   Pick<
     Flags,
+    | 'output'
     | 'to'
     | 'format'
     | 'columns'
@@ -49,11 +51,12 @@ export interface QueryJobOptions {
 
 /** @throws USAGE, URL_PASSWORD, and what `streamJob` throws */
 export function queryJob({ query, data, flags, cwd }: QueryJobOptions): JobSpec {
-  const { to, format, columns, spreadsheet = false, tasks, followed } = flags;
+  const { to, format, textOptions } = chosenOutput(flags);
+  const { columns, spreadsheet = false, tasks, followed } = flags;
   // `--follow=A,B` follows the files in `data` only if it lists '-'.
   const follow = followed?.includes('-') ?? flags.follow ?? false;
   const options = JSON.stringify(queryOptions(flags));
-  const job = { data, to, format, columns, spreadsheet, tasks, cwd };
+  const job = { data, to, format, textOptions, columns, spreadsheet, tasks, cwd };
   const common = { ...job, follow: follow && !data.every(isPipe) };
   if ('file' in query) return streamJob({ ...common, script: query.file, args: [options] });
   const { text } = query;
@@ -67,7 +70,8 @@ export function queryJob({ query, data, flags, cwd }: QueryJobOptions): JobSpec 
   }
   for (const [url] of text.matchAll(URL_IN_QUERY)) refusePassword(url);
   // The name is a hash of the command, so the same command resumes the job and another does not.
-  const identity = JSON.stringify([text, options, data, to, format, columns, spreadsheet, cwd]);
+  const command = [text, options, data, to, format, columns, spreadsheet, cwd];
+  const identity = JSON.stringify(textOptions ? [...command, textOptions] : command);
   const name = `sql-${createHash('sha256').update(identity).digest('hex').slice(0, 10)}`;
   return streamJob({ ...common, script: INLINE_QUERY, args: [options, text], name });
 }

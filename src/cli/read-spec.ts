@@ -2,7 +2,7 @@
  * Turns a command line into a job. There are four forms:
  *
  *   rainstorm run job.yaml                  a job file
- *   rainstorm run job.py in.csv --to out    a Python file, with its input and output
+ *   rainstorm run job.py in.csv -o out.csv  a Python file, with its input and output
  *   rainstorm sql "SELECT ..."              a query, which may also be a .sql file
  *   the positional form                     the original system's arguments; see `parsePositional`
  */
@@ -27,6 +27,7 @@ import { isStream } from '../operator/index.ts';
 import { type CommandLine, kebabCase } from './command-line.ts';
 import { type Io, write } from './io.ts';
 import { settingsOf } from './job-settings.ts';
+import { chosenOutput } from './output-option.ts';
 import { queryJob } from './query-job.ts';
 import { readSchema } from './schema-files.ts';
 import { outputNameWarning, streamJob } from './stream-job.ts';
@@ -37,6 +38,7 @@ const DATA_FILE = /\.(?:csv|tsv|jsonl|ndjson|log|gz|zst)$/i;
 const SQL_FILE_NAME = /^\S+\.sql$/;
 /** A job file has keys for these, so it does not take them as options. */
 const SCRIPT_OPTIONS = [
+  'output',
   'to',
   'format',
   'columns',
@@ -72,15 +74,14 @@ async function writtenSpec(line: CommandLine, io: Io): Promise<JobSpec> {
     return spec;
   }
   const [, job, ...data] = line.words;
-  const { to, format, columns, types, spreadsheet, tasks, follow } = line.flags;
+  const { columns, types, spreadsheet, tasks, follow } = line.flags;
   if (line.words[0] === 'sql' || isQuery(job)) return writtenQuery(line, io);
   refuseQueryOptions(line);
   if (job.endsWith('.py')) {
     const spec = streamJob({
       script: job,
       data,
-      to,
-      format,
+      ...chosenOutput(line.flags),
       columns,
       types,
       spreadsheet,
@@ -147,7 +148,8 @@ function writtenQuery(line: CommandLine, io: Io): Promise<JobSpec> {
 }
 
 async function warnOfName(spec: JobSpec, { flags }: CommandLine, io: Io): Promise<JobSpec> {
-  const warning = flags.format === undefined ? outputNameWarning(spec) : null;
+  const hasFormat = flags.format !== undefined || flags.output !== undefined;
+  const warning = hasFormat ? null : outputNameWarning(spec);
   if (warning !== null) await write(io.stderr, `${warning}\n`);
   return spec;
 }

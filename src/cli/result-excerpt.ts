@@ -2,7 +2,7 @@ import { open } from 'node:fs/promises';
 import type { Service } from '../api/index.ts';
 import { destinationFileName, jsonRuns, locateSink, resultBlocks } from '../connectors/index.ts';
 import { isFault } from '../core/index.ts';
-import { isUpsert, type JobSink, logFormat } from '../job/index.ts';
+import { isUpsert, isWrittenWhole, type JobSink, logFormat } from '../job/index.ts';
 
 /** Enough for a line of row groups. */
 const LOG_BYTES_MAX = 48 * 1024 * 1024;
@@ -16,7 +16,7 @@ export async function resultExcerpt(
   const { sink } = output;
   const location = locateSink(output);
   if (location.kind === 'pipe' || location.kind === 'url') return Buffer.alloc(0);
-  const isText = sink.format !== 'parquet';
+  const isText = !isWrittenWhole(sink);
   const differsFromLog = isUpsert(sink) || sink.format === 'csv';
   if (location.kind === 'local' && differsFromLog && isText)
     return beginningOf(location.path, most);
@@ -30,7 +30,7 @@ export async function resultExcerpt(
   return Buffer.concat(pieces);
 }
 
-/** The puts among the first `most` bytes of results in the log of a Parquet sink, as JSON Lines. */
+/** The puts among the first `most` bytes of results in the log of a Parquet or compressed sink, as JSON Lines. */
 async function firstPuts(service: Service, output: JobSink, most: number): Promise<string> {
   const log = readDestination(service, destinationFileName(output), { most: LOG_BYTES_MAX });
   let [lines, left] = ['', most];

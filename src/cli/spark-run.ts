@@ -31,13 +31,14 @@ import { type CommandLine, kebabCase } from './command-line.ts';
 import type { Io } from './io.ts';
 import { settingsOf } from './job-settings.ts';
 import type { FlagName } from './options.ts';
+import { chosenOutput } from './output-option.ts';
 import { queryOptions } from './query-job.ts';
 import { readSchema } from './schema-files.ts';
 
-/** The options that the driver takes; it has the same ones under `spark-submit`. */
+/** These are translated, or passed in the environment. */
+const INDIRECT_OPTIONS: readonly FlagName[] = ['spark', 'schema', 'output', 'to', 'format'];
+/** The other options that the driver takes; it has the same ones under `spark-submit`. */
 const DRIVER_OPTIONS: readonly FlagName[] = [
-  'to',
-  'format',
   'columns',
   'source',
   'tasks',
@@ -168,9 +169,14 @@ function queryEnvironment(
 
 /** The given options as arguments of the driver. @throws USAGE for one that only the engine has */
 function driverOptions({ flags, given }: CommandLine, skipped: readonly FlagName[]): string[] {
+  const { to, format, textOptions } = chosenOutput(flags);
+  if (textOptions !== undefined)
+    throw usage(`--spark cannot write ${to}; use a name that ends in .csv, .jsonl or .parquet`);
   const args: string[] = [];
+  if (to !== undefined) args.push(`--to=${to}`);
+  if (format !== undefined) args.push(`--format=${format}`);
   for (const name of new Set(given)) {
-    if (name === 'spark' || name === 'schema' || skipped.includes(name)) continue;
+    if (INDIRECT_OPTIONS.includes(name) || skipped.includes(name)) continue;
     const option = `--${kebabCase(name)}`;
     if (!DRIVER_OPTIONS.includes(name))
       throw usage(`${option} does not apply to --spark; leave it out`);

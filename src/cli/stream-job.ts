@@ -14,10 +14,13 @@ import {
   nameFrom,
   namesFiles,
   namesTable,
+  OUTPUT_NAMES,
   parseLocation,
   refuseForeignName,
   sinkSpecs,
   TASKS_MAX,
+  type TextOptions,
+  withSinks,
 } from '../job/index.ts';
 
 export interface StreamJobOptions {
@@ -31,6 +34,7 @@ export interface StreamJobOptions {
   readonly to: string | undefined;
   /** json (default), csv or parquet */
   readonly format?: string | undefined;
+  readonly textOptions?: TextOptions | undefined;
   /** of a table, with commas between them; undefined: as the file knows them */
   readonly columns?: string | undefined;
   /** of Parquet columns, as `NAME=TYPE,...` */
@@ -88,7 +92,8 @@ export function streamJob(options: StreamJobOptions): JobSpec {
   };
   const stages = [{ name, type: 'transform', run, tasks, ...(args && { args }) }];
   const job = { name, sources, stages, sink };
-  return checkJob(job, script, cwd);
+  const spec = checkJob(job, script, cwd);
+  return withSinks(spec, [{ ...sinkSpecs(spec)[0], ...options.textOptions }]);
 }
 
 /** `--spreadsheet` implies CSV, and so does `--columns` except for a table. @throws USAGE, DESTINATION_FORMAT */
@@ -99,12 +104,12 @@ function formatOf(options: StreamJobOptions): 'json' | 'csv' | 'parquet' {
     throw fault('USAGE', { problem: '--spreadsheet needs --format csv, not Parquet' });
   }
   if (types !== undefined) {
-    throw fault('USAGE', { problem: '--types needs Parquet output, as in --to out.parquet' });
+    throw fault('USAGE', { problem: '--types needs Parquet output, as in -o out.parquet' });
   }
   const hasCsvColumns = columns !== undefined && !namesTable(to);
   const csvOption = hasCsvColumns ? '--columns' : spreadsheet ? '--spreadsheet' : null;
   if (format === undefined) {
-    refuseForeignName(to, 'pass --format json or --format csv');
+    refuseForeignName(to, `use -o with ${OUTPUT_NAMES}, or pass --format json or --format csv`);
     return csvOption === null ? 'json' : 'csv';
   }
   if (format !== 'json' && format !== 'csv') {
@@ -144,10 +149,10 @@ export function outputNameWarning(spec: JobSpec): string | null {
   if (!namesFiles(sink.file)) return null;
   const isJson = sink.format !== 'csv';
   if (isJson && /\.csv$/i.test(sink.file)) {
-    return `warning: ${sink.file} will contain JSON Lines; pass --format csv to write CSV`;
+    return `warning: ${sink.file} will contain JSON Lines; pass --format csv to write CSV, or use -o instead of --to`;
   }
   if (!/\.(tsv|tab|psv|xml|html?|ya?ml|toml|sql)$/i.test(sink.file)) return null;
-  return `warning: ${sink.file} will contain ${isJson ? 'JSON Lines' : 'CSV'}; the output formats are --format json, csv and parquet`;
+  return `warning: ${sink.file} will contain ${isJson ? 'JSON Lines' : 'CSV'}; use -o with ${OUTPUT_NAMES}`;
 }
 
 /**

@@ -11,6 +11,7 @@ import {
   type FileLocation,
   isFolderSink,
   isUpsert,
+  isWrittenWhole,
   type JobPlan,
   type JobSink,
   type JobSpec,
@@ -36,13 +37,13 @@ type Places = Pick<JobSpec, 'baseDir' | 'names' | 'uploads'>;
  */
 export function destinationFileName(output: JobSink): string {
   const location = locateSink(output);
-  const { again, format, columns, header, spreadsheet } = output.sink;
+  const { again, columns, header, spreadsheet } = output.sink;
   const isPlain =
     !isUpsert(output.sink) &&
     columns.length === 0 &&
     header === undefined &&
     !spreadsheet &&
-    format !== 'parquet';
+    !isWrittenWhole(output.sink);
   const isDirect = location.kind === 'hydfs' && isPlain && again === 'fail';
   return isDirect ? location.name : outputFileName(output);
 }

@@ -45,7 +45,7 @@ export const resultFaults = {
   DESTINATION_FORMAT: {
     domain: 'user',
     exit: 2,
-    says: 'cannot write {destination}: the name suggests {kind}, but RainStorm writes only Parquet and uncompressed text, such as JSON Lines and CSV; choose a name such as out.jsonl, or {remedy} to write text under this name',
+    says: 'cannot write {destination}: the name suggests {kind}, but it would get plain text; {remedy}',
   },
   PARQUET_SINK_INVALID: {
     domain: 'user',

@@ -8,6 +8,7 @@ import type { FieldTypes } from './data-types.ts';
 import type { RemovedSink } from './edited-graph.ts';
 import type { QuerySink } from './query-sink.ts';
 import type { SlotOwner } from './slot-owner.ts';
+import type { TextOptions } from './text-options.ts';
 
 /** How a record is written to a sink. */
 export type SinkFormat = 'kv' | 'value' | 'tsv' | 'json' | 'csv' | 'parquet';
@@ -190,7 +191,7 @@ export interface SourceSpec {
 }
 
 /** Where the records of a stage without consumers go. */
-export interface SinkSpec extends QuerySink {
+export interface SinkSpec extends QuerySink, TextOptions {
   /** A local path, `hydfs:NAME` or a URL, see `parseLocation`. */
   readonly file: string;
   readonly connector?: ConnectorSpec | undefined;

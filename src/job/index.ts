@@ -291,10 +291,13 @@ export {
 } from './outlier-runs.ts';
 export {
   foreignFormat,
+  impliedByName,
   isParquetName,
   namesFiles,
   namesLocalFolder,
   namesTable,
+  OUTPUT_NAMES,
+  refuseDatabaseName,
   refuseForeignName,
 } from './output-name.ts';
 export {
@@ -391,6 +394,14 @@ export {
 export { checkStorable } from './storable-spec.ts';
 export { decodeJobSpec, STORED_STAGES_MAX } from './stored-schema.ts';
 export { suggest } from './suggest.ts';
+export {
+  describeFormat,
+  isExtensible,
+  isWrittenWhole,
+  SINK_COMPRESSIONS,
+  type SinkCompression,
+  type TextOptions,
+} from './text-options.ts';
 export { type Upload, uploadedName, uploadFolder, uploadOf, uploadSchema } from './uploads.ts';
 export { type JobWarning, readWarnings, warningsFileName } from './warnings.ts';
 export {

@@ -67,7 +67,10 @@ export function parseJobFile(
   const job = present(checked.data, 'a job without problems was parsed');
   for (const sink of sinkPaths(job)) {
     if (valueAt(value, [...sink, 'format']) !== undefined) continue;
-    refuseForeignName(String(valueAt(job, [...sink, 'file'])), 'set `format:` in the sink');
+    refuseForeignName(
+      String(valueAt(job, [...sink, 'file'])),
+      'choose a name such as out.jsonl, or set `format:` in the sink to write text under this name',
+    );
   }
   urls.restore(job);
   return normalise(job, path, baseDir);

@@ -1,7 +1,39 @@
-/** Classifies an output by its name: a table, a folder, Parquet, or a format that RainStorm does not write. */
+/** Classifies an output by its name: a table, a folder, a format and a compression, or something that RainStorm does not write. */
 
+import { basename } from 'node:path';
 import { fault } from '../core/index.ts';
 import { storedName, urlScheme } from './location.ts';
+import type { SinkCompression, TextOptions } from './text-options.ts';
+
+/** The choices, for a remedy. */
+export const OUTPUT_NAMES =
+  'a name that ends in .csv, .tsv or .jsonl (each with an optional .gz or .zst) or in .parquet';
+
+export interface Implied extends Pick<TextOptions, 'compression' | 'delimiter'> {
+  readonly format?: 'json' | 'csv' | 'parquet';
+  /** The extension of a compression that RainStorm does not write. */
+  readonly otherCompression?: string;
+}
+
+const FORMATS = new Map<string, Implied>([
+  ['csv', { format: 'csv' }],
+  ['tsv', { format: 'csv', delimiter: '\t' }],
+  ['jsonl', { format: 'json' }],
+  ['ndjson', { format: 'json' }],
+  ['json', { format: 'json' }],
+  ['parquet', { format: 'parquet' }],
+  ['parq', { format: 'parquet' }],
+  ['pq', { format: 'parquet' }],
+]);
+
+const COMPRESSIONS = new Map<string, SinkCompression>([
+  ['gz', 'gzip'],
+  ['gzip', 'gzip'],
+  ['zst', 'zstd'],
+  ['zstd', 'zstd'],
+]);
+
+const OTHER_COMPRESSIONS = ['bz2', 'xz', 'lz4', 'lzma', 'lz', 'br', 'snappy'];
 
 const EXTENSIONS: Readonly<Record<string, string>> = {
   'a Parquet file': 'parquet parq pq',
@@ -10,19 +42,38 @@ const EXTENSIONS: Readonly<Record<string, string>> = {
   'an Arrow file': 'arrow arrows feather ipc',
   'a spreadsheet': 'xlsx xlsm xlsb xls ods numbers',
   'a database': 'db db3 sqlite sqlite3 duckdb mdb accdb dbf',
-  'a compressed file': 'gz gzip zst zstd bz2 xz lz4 lzma lz br snappy',
+  'a compressed file': [...COMPRESSIONS.keys(), ...OTHER_COMPRESSIONS].join(' '),
   'an archive': 'zip tar tgz tbz2 txz 7z rar',
   'a binary data file':
     'pkl pickle npy npz h5 hdf5 nc mat msgpack bson cbor pb dta sav rds sas7bdat',
   'a document': 'pdf doc docx odt',
 };
 
+/** What the extensions of a file or folder say, as in `out.csv.gz` or `s3://bucket/out.csv/?again=append`. */
+export function impliedByName(output: string): Implied {
+  if (!namesFiles(output)) return {};
+  const isFolder = urlScheme(output) !== null || namesLocalFolder(output);
+  const path = isFolder ? output.replace(/^\w+:\/\/[^/?]*|\/?(?:\?.*)?$/gs, '') : output;
+  const [last, previous] = basename(path).toLowerCase().split('.').slice(1).reverse();
+  if (OTHER_COMPRESSIONS.includes(last)) return { otherCompression: last };
+  const compression = COMPRESSIONS.get(last);
+  return compression ? { ...FORMATS.get(previous), compression } : { ...FORMATS.get(last) };
+}
+
+/** @throws DESTINATION_FORMAT with the URL of a table, if `file` has the name of a SQLite database */
+export function refuseDatabaseName(file: string): void {
+  if (urlScheme(file) !== null || !/\.(?:db|sqlite)3?$/i.test(file)) return;
+  const remedy = `name a SQLite table in it, as in 'sqlite:${file}/results'`;
+  throw fault('DESTINATION_FORMAT', { destination: file, kind: 'a database', remedy });
+}
+
 /**
- * Refuses such a name. Only for a job whose user has not chosen a format.
+ * Refuses a name that plain text should not have. Only for a job whose user has not chosen a format.
  * @param remedy how the user chooses one
  * @throws DESTINATION_FORMAT
  */
 export function refuseForeignName(file: string, remedy: string): void {
+  refuseDatabaseName(file);
   const kind = foreignFormat(file);
   if (kind !== null) throw fault('DESTINATION_FORMAT', { destination: file, kind, remedy });
 }

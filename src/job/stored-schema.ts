@@ -28,6 +28,7 @@ import { NAME_FORM, nulFree } from './schema-fields.ts';
 import { stageSchema } from './schema-file.ts';
 import { STORED } from './spec-defaults.ts';
 import { stagePartSchema } from './stage-part.ts';
+import { SINK_COMPRESSIONS } from './text-options.ts';
 import { uploadSchema } from './uploads.ts';
 
 /** A Python file becomes a stage for each of its parts, and a sink may add a pass-through stage. */
@@ -63,6 +64,9 @@ const connector = z
   .optional();
 
 const storedSink = sink.extend({
+  compression: z.enum(SINK_COMPRESSIONS).optional(),
+  delimiter: z.string().length(1).optional(),
+  omitsHeader: z.literal(true).optional(),
   sourceTypes: z.record(z.string(), z.string()).optional(),
   infersNested: z.boolean().optional(),
   ofQuery: z.boolean().optional(),

@@ -41,17 +41,19 @@ export class TextCells {
   /** `appendLines` met a multi-line string in the form in which the line protocol carries it. */
   hasEscapedLineBreak = false;
   readonly #escapes: boolean;
+  readonly #delimiter: number;
   readonly #escaped = new ByteSink(256);
   readonly #unquoted = new ByteSink(256);
 
   /** @param escapes put an apostrophe before each formula, which makes it text to a spreadsheet */
-  constructor(escapes: boolean) {
+  constructor(escapes: boolean, delimiter = COMMA) {
+    this.#delimiter = delimiter;
     this.#escapes = escapes;
   }
 
   append(to: ByteSink, from: Bytes, at: number, end: number): void {
     if (isFormula(from.bytes, at, end)) this.#appendFormula(to, from, at, end);
-    else appendCsv(to, from, at, end);
+    else appendCsv(to, from, at, end, this.#delimiter);
   }
 
   /** Copies complete lines of CSV that have no line break in a cell, treating their formulas. */
@@ -61,7 +63,7 @@ export class TextCells {
     let copied = 0;
     for (let at = 0, lineEnd = -1; at < bytes.length; ) {
       if (at > lineEnd) lineEnd = bytes.indexOf(LF, at);
-      const end = columnEnd(bytes, at, lineEnd, COMMA);
+      const end = columnEnd(bytes, at, lineEnd, this.#delimiter);
       const hasQuotes = isQuoted(bytes, at, end);
       if (hasQuotes && isEscapedText(bytes, at, end)) this.hasEscapedLineBreak = true;
       if (hasQuotes ? isFormula(bytes, at + 1, end - 1) : isFormula(bytes, at, end)) {
@@ -85,13 +87,13 @@ export class TextCells {
   #appendFormula(to: ByteSink, from: Bytes, at: number, end: number): void {
     if (!this.#escapes) {
       this.formula ??= from.bytes.toString('utf8', at, Math.min(end, at + EXAMPLE_BYTES));
-      appendCsv(to, from, at, end);
+      appendCsv(to, from, at, end, this.#delimiter);
       return;
     }
     const text = this.#escaped;
     text.reset(SCRATCH_BYTES_KEPT);
     text.bytes[text.length++] = APOSTROPHE;
     text.append(from, at, end - at);
-    appendCsv(to, text, 0, text.length);
+    appendCsv(to, text, 0, text.length, this.#delimiter);
   }
 }

@@ -67,10 +67,10 @@ export function appendUnquoted(to: ByteSink, bytes: Buffer, at: number, end: num
 }
 
 /** The cells of one row, which has no line ending. */
-export function csvCells(row: Buffer): Buffer[] {
+export function csvCells(row: Buffer, delimiter = COMMA): Buffer[] {
   const cells: Buffer[] = [];
   for (let at = 0; at <= row.length; ) {
-    const end = columnEnd(row, at, row.length, COMMA);
+    const end = columnEnd(row, at, row.length, delimiter);
     const cell = new ByteSink(0);
     if (isQuoted(row, at, end)) appendUnquoted(cell, row, at, end);
     cells.push(
@@ -82,8 +82,14 @@ export function csvCells(row: Buffer): Buffer[] {
 }
 
 /** Appends a text as a field, in quotes where it needs them. */
-export function appendCsv(to: ByteSink, from: Bytes, at: number, end: number): void {
-  if (!needsQuotes(from, at, end)) {
+export function appendCsv(
+  to: ByteSink,
+  from: Bytes,
+  at: number,
+  end: number,
+  delimiter = COMMA,
+): void {
+  if (!needsQuotes(from, at, end, delimiter)) {
     to.append(from, at, end - at);
     return;
   }
@@ -100,10 +106,10 @@ export function appendCsv(to: ByteSink, from: Bytes, at: number, end: number): v
   to.length = length;
 }
 
-function needsQuotes(from: Bytes, at: number, end: number): boolean {
+function needsQuotes(from: Bytes, at: number, end: number, delimiter: number): boolean {
   for (let i = at; i < end; i++) {
     const byte = from.bytes[i];
-    if (byte === COMMA || byte === QUOTE || byte === CR || byte === LF) return true;
+    if (byte === delimiter || byte === QUOTE || byte === CR || byte === LF) return true;
   }
   return false;
 }

@@ -41,6 +41,8 @@ export interface CsvRowsOptions {
   /** The headers of the input files, if they differ (5). */
   readonly inputHeaders: readonly (readonly string[])[];
   readonly escapesFormulas: boolean;
+  /** One ASCII character. Default: a comma. */
+  readonly delimiter?: string | undefined;
 }
 
 interface Column {
@@ -68,6 +70,7 @@ export class CsvRows {
   /** The fields of the previous record, which the next one usually repeats. */
   readonly #expected: Field[] = [];
   readonly #otherFields = new Set<string>();
+  readonly #delimiter: number;
   readonly #cells: TextCells;
   readonly #cursor = new FieldCursor();
   readonly #out = new ByteSink(1024);
@@ -79,7 +82,8 @@ export class CsvRows {
 
   constructor(options: CsvRowsOptions) {
     this.#options = options;
-    this.#cells = new TextCells(options.escapesFormulas);
+    this.#delimiter = options.delimiter?.charCodeAt(0) ?? COMMA;
+    this.#cells = new TextCells(options.escapesFormulas, this.#delimiter);
     this.#byName = new Map();
     this.#columns = options.columns.map((text) => {
       const name = Buffer.from(text);
@@ -121,7 +125,7 @@ export class CsvRows {
     const out = this.#out;
     out.reset(SCRATCH_BYTES_KEPT);
     this.#columns.forEach(({ name }, place) => {
-      if (place > 0) appendByte(out, COMMA);
+      if (place > 0) appendByte(out, this.#delimiter);
       this.#cells.append(out, bytesOf(name), 0, name.length);
     });
     if (this.width > 0) this.#endRow(0);
@@ -144,7 +148,7 @@ export class CsvRows {
       at = this.#readRecord(from.bytes, at);
       const start = out.length;
       for (let place = 0; place < columns.length; place++) {
-        if (place > 0) appendByte(out, COMMA);
+        if (place > 0) appendByte(out, this.#delimiter);
         const column = columns[place];
         if (column.at >= 0) this.#appendValue(from, column.at, column.end);
       }
@@ -236,8 +240,12 @@ export class CsvRows {
     } else if (opensJson(bytes[at])) {
       this.#json.reset(SCRATCH_BYTES_KEPT);
       appendCompact(this.#json, bytes, at, end);
-      appendCsv(out, this.#json, 0, this.#json.length);
-    } else if (bytes[at] !== LETTER_N) out.append(from, at, end - at);
+      appendCsv(out, this.#json, 0, this.#json.length, this.#delimiter);
+    } else if (bytes[at] !== LETTER_N) {
+      // A number or a boolean has no comma, but may contain another delimiter.
+      if (this.#delimiter === COMMA) out.append(from, at, end - at);
+      else appendCsv(out, from, at, end, this.#delimiter);
+    }
   }
 
   /** Ends the row that starts at `start`, and quotes it if it is blank (4). */
@@ -245,7 +253,7 @@ export class CsvRows {
     const out = this.#out;
     let i = start;
     while (i < out.length && (out.bytes[i] === SPACE || out.bytes[i] === TAB)) i++;
-    if (i === out.length) {
+    if (i === out.length && this.width === 1) {
       out.reserve(2);
       out.bytes.copyWithin(start + 1, start, out.length);
       out.length += 2;

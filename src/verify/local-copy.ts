@@ -10,7 +10,7 @@ import {
   resultsOf,
 } from '../connectors/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
-import { exportedFileName, isUpsert, type JobSink } from '../job/index.ts';
+import { exportedFileName, isUpsert, isWrittenWhole, type JobSink } from '../job/index.ts';
 import { cutFile } from './cut.ts';
 import type { Findings } from './findings.ts';
 
@@ -60,8 +60,8 @@ async function checkLocalCopy(options: LocalCopyOptions): Promise<string | null>
   if (isUpsert(output.sink) && !exported) {
     return 'the latest results are rewritten until the job ends';
   }
-  if (output.sink.format === 'parquet' && !exported) {
-    return 'the Parquet file is rewritten until the job ends';
+  if (isWrittenWhole(output.sink) && !exported) {
+    return `the ${output.sink.compression ?? 'Parquet'} file is rewritten until the job ends`;
   }
   if (output.sink.header?.newFields === 'add' && !exported) {
     return 'the CSV file may gain columns until the job has ended';

@@ -27,7 +27,7 @@ test('mistakes are reported in terms of the command line, not of a job file', (t
 const job = { script: 'sums.py', data: ['a'], cwd: '/' };
 
 test('a name that promises another file format is refused unless --format is given', (t) => {
-  const names = ['o.orc', 'O.XLSX', 'o.avro', 'o.db', 'o.csv.gz', 'o.zst', 'hydfs:o.zip'];
+  const names = ['o.orc', 'O.XLSX', 'o.avro', 'o.duckdb', 'o.csv.gz', 'o.zst', 'hydfs:o.zip'];
   for (const to of names) {
     const refused = { code: 'DESTINATION_FORMAT', message: /pass --format json or --format csv/ };
     t.throws(() => streamJob({ ...job, to }), refused);

@@ -221,7 +221,7 @@ rows.run()
   const run = ['run', 'sums.py', 'in.csv', '--to', 'out.csv'];
   t.regex(
     await place.done(t, run),
-    /^warning: out\.csv will contain JSON Lines; pass --format csv to write CSV$/m,
+    /^warning: out\.csv will contain JSON Lines; pass --format csv to write CSV, or use -o/m,
   );
   t.deepEqual(JSON.parse(place.text('out.csv').split('\n')[0]), { k: 'b', sums: 4 });
   await place.done(t, [...run, '--format', 'csv']);

@@ -15,6 +15,7 @@ from .arguments import names_in
 from .keyed_steps import KeyedSteps
 from .running import check_steps, declare, is_skipped, start
 from .unused import note_use
+from .text_options import text_options
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -221,11 +222,14 @@ class Stream(KeyedSteps):
         typed: bool = False,
         every: Duration | None = None,
         partition_by: str | Sequence[str] | None = None,
+        header: bool | None = None,
+        delimiter: str | None = None,
+        compression: Literal['auto', 'none', 'gzip', 'zstd', 'snappy'] | None = None,
     ) -> Stream:
         """Write the stream, as it is at this line, to a path, URL or function. `rainstorm.run()` then runs the job.
 
         Args:
-            path: The sink. Its extension chooses the format; the default is JSON Lines.
+            path: The sink. Its extension, such as `.csv` or `.csv.gz`, chooses the format; the default is JSON Lines.
                 A path that ends with a slash is a folder, which grows by finished files.
                 A function is called as `fn(records, number)` with committed batches and rising numbers. After a
                 crash the last batch may come again, so store its number with the records to be exactly-once.
@@ -240,6 +244,9 @@ class Stream(KeyedSteps):
             typed: Give a function `Decimal`, `datetime` and the other types of the fields, instead of their JSON forms.
             every: Let results wait this long for a function, such as `'1min'`, so that its batches are larger.
             partition_by: For a folder or S3, the fields whose values name Hive partitions, such as `day=2026-03-01/`.
+            header: For CSV, False leaves out the header row.
+            delimiter: For CSV, the character between cells.
+            compression: 'gzip' or 'zstd' for text; 'auto' goes by the name. Parquet always has 'snappy'.
 
         Returns:
             This stream.
@@ -266,6 +273,7 @@ class Stream(KeyedSteps):
             'spreadsheet': spreadsheet,
         }
         options = {name: value for name, value in options.items() if value}
+        options.update(text_options(header, delimiter, compression))
         node = self._node
         if apply:
             from ..graph.mirrors import mirrored_input, query_before
@@ -293,7 +301,7 @@ class Stream(KeyedSteps):
         return self
 
     def run(self, *files: str | PathLike[str]) -> None:
-        """Run the graph that this stream is part of, and write this stream to stdout or `--to`.
+        """Run the graph that this stream is part of, and write this stream to stdout or `-o`.
 
         It returns when the outputs are complete. It does nothing while its file is being imported, as by a test.
 

@@ -109,11 +109,13 @@ def check_sink(sink: Sink) -> None:
         raise RefusedError(f'the sink {sink.label} is not a folder, and Spark writes only folders; give it a path')
     if options.get('keep') == 'last' or options.keys() & {'types', 'spreadsheet'}:
         raise RefusedError(f'the sink {sink.label} has keep=, types= or spreadsheet=, which Spark lacks; remove it')
+    if options.get('header') is False or options.keys() & {'delimiter', 'compression'}:
+        raise RefusedError(f'the sink {sink.label} sets a header, delimiter or compression; remove that for --spark')
     if 'partitionBy' in options:
         raise RefusedError(f'the sink {sink.label} has partition_by=, which --spark lacks; remove it')
     if is_sql_job() and URL_PARAMETER.search(path):
         raise RefusedError(f'the sink {sink.label} has parameters after its path, which --spark lacks; remove them')
-    options.setdefault('format', EXTENSIONS.get(extension, 'csv' if 'columns' in options else 'json'))
+    options.setdefault('format', EXTENSIONS.get(extension, 'csv' if options.keys() & {'columns', 'header'} else 'json'))
     if options['format'] not in ('csv', 'json', 'jsonl', 'parquet') or extension in OTHER_FORMATS:
         raise RefusedError(f'Spark cannot write {path or "stdout"} in this format; write JSON Lines, CSV or Parquet')
     if is_sql_job() and 'columns' in options and options['format'] in ('json', 'jsonl'):

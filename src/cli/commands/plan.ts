@@ -267,7 +267,7 @@ a stage of its own. It then says what \`rainstorm run\` would do to each source,
 \`rainstorm update\` if the job is running, and changes nothing. Python files are imported so that
 they can describe their steps. A Python file takes the same arguments as with \`rainstorm run\`:
 
-  rainstorm plan revenue.py orders.csv --to revenue.jsonl
+  rainstorm plan revenue.py orders.csv -o revenue.csv
 
 For SQL, it reads the column types or a sample of each source, including stdin, and shows each
 operator's rule, key and state, and says where the cost of a change grows with that state.
@@ -288,6 +288,7 @@ you can edit and commit. See \`rainstorm help schema-files\`.`,
     'restart',
     'dropState',
     'keepState',
+    'output',
     'to',
     'format',
     'columns',
@@ -310,7 +311,7 @@ you can edit and commit. See \`rainstorm help schema-files\`.`,
   optionTexts: {
     to: {
       form: '--to FILE',
-      says: 'the output file or URL of a query or a Python file, instead of stdout',
+      says: 'like -o, but text is never compressed, and is JSON Lines unless you pass --format',
     },
   },
   words: [1, Number.POSITIVE_INFINITY],

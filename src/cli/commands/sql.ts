@@ -13,6 +13,7 @@ export function sqlCommand(run: Command): Command {
     help: `The dialect is DuckDB's. A table name in single quotes is a source, and '-' is stdin:
 
   rainstorm sql "SELECT country, sum(price) FROM 'orders.csv' GROUP BY 1"
+  rainstorm sql "FROM 'orders.csv' WHERE price > 0" -o clean.parquet
 
 Results are JSON Lines, or an aligned table on a terminal. With --follow the query keeps reading
 its sources and updates its results. A query in a file NAME.sql is a job for \`run\`, \`plan\`,
@@ -20,7 +21,6 @@ its sources and updates its results. A query in a file NAME.sql is a job for \`r
     flags: run.flags.filter((flag) => !NOT_FOR_QUERIES.includes(flag)),
     optionTexts: {
       ...run.optionTexts,
-      to: { form: '--to FILE', says: 'write the results to a file, table or topic' },
       types: { form: '--types LIST', says: 'types of input columns, as in zip=VARCHAR,n=BIGINT' },
       follow: {
         form: '--follow[=TABLES]',

@@ -8,10 +8,8 @@
  *    and neither memory nor open files depend on the number of partitions.
  * 3. All results are judged before the first part of their batch is stored, and all its parts have the same columns.
  */
-import { promisify } from 'node:util';
-import zlib from 'node:zlib';
 import { failpoint } from '../../core/index.ts';
-import type { SinkFormat, SinkSpec } from '../../job/index.ts';
+import type { SinkCompression, SinkFormat, SinkSpec } from '../../job/index.ts';
 import type { CheckedContext } from '../connector.ts';
 import type { DeliveryBatch, Destination, DestinationOptions, Rejection } from '../destination.ts';
 import { failed } from '../external/errors.ts';
@@ -19,6 +17,7 @@ import { type Results, rowBatches } from '../parquet/logged-results.ts';
 import { type OutputColumn, OutputSchema } from '../parquet/output-schema.ts';
 import { SchemaSearch } from '../parquet/schema-search.ts';
 import { writeParquet } from '../parquet/write-parquet.ts';
+import { compress } from '../results/compress.ts';
 import { encodeRows, resultEncoder } from '../results/result-encoder.ts';
 import type { Chunks } from '../results/whole-lines.ts';
 import { RowReader } from '../types/row.ts';
@@ -46,6 +45,11 @@ const FILE_TYPES: Readonly<Record<SinkFormat, readonly [extension: string, conte
     parquet: ['parquet', 'application/vnd.apache.parquet'],
   };
 
+const COMPRESSED_EXTENSIONS: Readonly<Record<SinkCompression, string>> = {
+  gzip: 'gz',
+  zstd: 'zst',
+};
+
 type Context = CheckedContext<PartOptions, SinkSpec, EarlierParts>;
 /** Gives the content of a part that holds some results of the batch. */
 type Encode = (results: Results) => Promise<Buffer<ArrayBuffer>>;
@@ -57,6 +61,7 @@ export class PartWriter implements Destination {
   readonly #store: PartStore;
   /** The settings for the content of a part. */
   readonly #sink: SinkSpec;
+  readonly #compression: SinkCompression | undefined;
   /** The CSV or Parquet columns of the parts so far. Later parts only add to them. */
   #columns: unknown;
 
@@ -65,6 +70,7 @@ export class PartWriter implements Destination {
     this.#writer = writer;
     this.#store = store;
     this.#sink = withoutPartitionColumns(context.spec);
+    this.#compression = context.options.compression === 'gzip' ? 'gzip' : context.spec.compression;
     this.#columns = writer.remembered;
   }
 
@@ -147,10 +153,9 @@ export class PartWriter implements Destination {
       await this.#warnOfLateColumns(earlier ?? [], encoder.columns);
       await this.#remember(encoder.columns);
     }
-    const isCompressed = this.#context.options.compression === 'gzip';
-    return async (some) => {
-      const text = await joined(encodeRows(encoder, linesOf(some)));
-      return isCompressed ? promisify(zlib.gzip)(text) : text;
+    return (some) => {
+      const text = encodeRows(encoder, linesOf(some));
+      return joined(this.#compression ? compress(text, this.#compression) : text);
     };
   }
 
@@ -213,18 +218,22 @@ export class PartWriter implements Destination {
 
   /** A batch gets the same name in every attempt (1). */
   #nameOf(offset: number): string {
-    const { id, spec, options } = this.#context;
-    const [extension] = FILE_TYPES[spec.format];
+    const { id, spec } = this.#context;
+    const [extension] = fileTypeOf(spec);
     const name = `${PART_PREFIX}${id}-${String(offset).padStart(OFFSET_DIGITS, '0')}.${extension}`;
-    return options.compression === 'gzip' ? `${name}.gz` : name;
+    return this.#compression ? `${name}.${COMPRESSED_EXTENSIONS[this.#compression]}` : name;
   }
 
   async #create(path: string, content: Buffer<ArrayBuffer>): Promise<void> {
-    const { spec, options } = this.#context;
-    const type = options.compression === 'gzip' ? 'application/gzip' : FILE_TYPES[spec.format][1];
+    const { spec } = this.#context;
+    const type = this.#compression ? `application/${this.#compression}` : fileTypeOf(spec)[1];
     await this.#store.create(path, content, type);
     failpoint('part.stored');
   }
+}
+
+function fileTypeOf({ format, delimiter }: SinkSpec): (typeof FILE_TYPES)[SinkFormat] {
+  return FILE_TYPES[delimiter === '\t' ? 'tsv' : format];
 }
 
 /** Works on `PARTS_AT_ONCE` items at a time. After an error it starts no more, and lets the others end. */

@@ -11,17 +11,21 @@ import { isUpsert, type JobSink } from '../../job/index.ts';
 import { csvCells, isFormula } from '../../kernels/index.ts';
 import { locateSink } from '../locations.ts';
 import { type EarlierResults, readEarlier } from './earlier-results.ts';
-import { csvHeader } from './result-encoder.ts';
+import { type CsvStyle, csvHeader } from './result-encoder.ts';
 import type { Chunks } from './whole-lines.ts';
 
 const LF = 10;
 const CR = 13;
 const QUOTE = 34;
-const COMMA = 44;
 const CHUNK_BYTES = 256 * 1024;
 
+function delimiterOf({ delimiter = ',' }: CsvStyle): number {
+  return delimiter.charCodeAt(0);
+}
+
 /** The rows of a CSV file, each with its line ending; the last one may lack it. */
-async function* rowsOf(chunks: Chunks): AsyncGenerator<Buffer> {
+async function* rowsOf(chunks: Chunks, style: CsvStyle): AsyncGenerator<Buffer> {
+  const delimiter = delimiterOf(style);
   let parts: Uint8Array[] = [];
   let state: 'start' | 'plain' | 'quoted' = 'start';
   for await (const chunk of chunks) {
@@ -31,7 +35,7 @@ async function* rowsOf(chunks: Chunks): AsyncGenerator<Buffer> {
       // After a closing quote, as at the start of a cell, another quote opens a quoted part.
       if (state === 'quoted') state = byte === QUOTE ? 'start' : 'quoted';
       else if (byte === QUOTE && state === 'start') state = 'quoted';
-      else state = byte === COMMA || byte === LF ? 'start' : 'plain';
+      else state = byte === delimiter || byte === LF ? 'start' : 'plain';
       if (byte !== LF || state === 'quoted') continue;
       yield Buffer.concat([...parts, chunk.subarray(start, i + 1)]);
       parts = [];
@@ -49,14 +53,14 @@ export interface FoundHeader {
 }
 
 /** The first row of a CSV file. */
-export async function readCsvHeader(chunks: Chunks, escapesFormulas = false): Promise<FoundHeader> {
-  for await (const row of rowsOf(chunks)) {
-    const cells = csvCells(row.subarray(0, -1));
+export async function readCsvHeader(chunks: Chunks, style: CsvStyle): Promise<FoundHeader> {
+  for await (const row of rowsOf(chunks, style)) {
+    const cells = csvCells(row.subarray(0, -1), delimiterOf(style));
     const columns = cells.map((cell) => {
-      const isEscaped = escapesFormulas && cell[0] === 39 && isFormula(cell, 1, cell.length);
+      const isEscaped = style.spreadsheet && cell[0] === 39 && isFormula(cell, 1, cell.length);
       return cell.toString('utf8', isEscaped ? 1 : 0);
     });
-    const isOurs = row.equals(csvHeader(columns, escapesFormulas));
+    const isOurs = row.equals(csvHeader(columns, style));
     return { line: row.toString().trimEnd(), columns: isOurs ? columns : null };
   }
   return { line: '', columns: null };
@@ -67,11 +71,12 @@ export async function* widenRows(
   chunks: Chunks,
   header: Uint8Array,
   added: number,
+  style: CsvStyle,
 ): AsyncGenerator<Uint8Array> {
-  const padding = Buffer.alloc(added, COMMA);
+  const padding = Buffer.alloc(added, delimiterOf(style));
   let parts: Uint8Array[] | null = null;
   let bytes = 0;
-  for await (const row of rowsOf(chunks)) {
+  for await (const row of rowsOf(chunks, style)) {
     if (parts === null) {
       parts = [header];
       continue;
@@ -91,21 +96,21 @@ export async function* widenRows(
 /** What a job found at its sink, as it is now: with the columns that the job has added to it. */
 export async function currentEarlier(fs: WritableFiles, output: JobSink): Promise<EarlierResults> {
   const earlier = await readEarlier(fs, output);
-  const { header, spreadsheet } = output.sink;
+  const { header } = output.sink;
   const location = locateSink(output);
   const canWiden =
     header?.newFields === 'add' && !isUpsert(output.sink) && location.kind === 'local';
   if (!canWiden || earlier.kind !== 'append' || earlier.length === 0) return earlier;
   if (!existsSync(location.path)) return earlier;
   const before = earlier.columns ?? header.columns;
-  const { columns } = await readCsvHeader(createReadStream(location.path), spreadsheet);
+  const { columns } = await readCsvHeader(createReadStream(location.path), output.sink);
   const isWider = columns !== null && columns.length > before.length;
   if (!isWider || before.some((name, place) => name !== columns[place])) return earlier;
   let length = 0;
   let left = earlier.length;
-  for await (const row of rowsOf(createReadStream(location.path))) {
+  for await (const row of rowsOf(createReadStream(location.path), output.sink)) {
     const added = columns.length - before.length;
-    left -= length === 0 ? csvHeader(before, spreadsheet).length : row.length - added;
+    left -= length === 0 ? csvHeader(before, output.sink).length : row.length - added;
     length += row.length;
     if (left <= 0) break;
   }

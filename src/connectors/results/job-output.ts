@@ -1,11 +1,12 @@
 /** What a job contributes to its output file, derived from its output log. */
 import { isFault } from '../../core/index.ts';
 import type { WritableFiles } from '../../hydfs/index.ts';
-import { isUpsert, type JobSink, logFormat } from '../../job/index.ts';
+import { isUpsert, type JobSink, logFormat, type TextOptions } from '../../job/index.ts';
 import type { LatestLines } from '../../kernels/index.ts';
 import { destinationFileName } from '../locations.ts';
 import type { ResultBlock } from '../result-block.ts';
 import { resultBlocks } from '../result-reader.ts';
+import { compress } from './compress.ts';
 import { type EarlierResults, keptLength } from './earlier-results.ts';
 import { joinedChunks } from './joined-chunks.ts';
 import { encodeRows, type ResultEncoder, resultEncoder } from './result-encoder.ts';
@@ -63,9 +64,12 @@ export function encodeResults(
   encoder: ResultEncoder,
   results: Results,
   earlier: EarlierResults,
+  { compression }: TextOptions,
 ): AsyncIterable<Uint8Array> {
   const header = keptLength(earlier) === 0;
-  return encoder.file?.(results.blocks) ?? encodeRows(encoder, results.lines(), { header });
+  const content =
+    encoder.file?.(results.blocks) ?? encodeRows(encoder, results.lines(), { header });
+  return compression === undefined ? content : compress(content, compression);
 }
 
 /** The same for the results that a job has logged before the offset `to`. Of an upsert sink, the whole file. */
@@ -79,5 +83,5 @@ export async function* resultsOf(
   const results = isTable ? tableResults(await tableOf(fs, output)) : loggedResults(fs, output, to);
   const encoder = resultEncoder(output.sink, earlier, output.spec);
   await encoder.scan(results.lines);
-  yield* encodeResults(encoder, results, isTable ? { kind: 'none' } : earlier);
+  yield* encodeResults(encoder, results, isTable ? { kind: 'none' } : earlier, output.sink);
 }

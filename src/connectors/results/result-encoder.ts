@@ -29,7 +29,7 @@ export interface ResultEncoder {
   readonly fields: readonly string[];
   /** Grows when a result has a new field; the rows encoded before that are too short. */
   readonly width: number;
-  /** Empty if there are no columns. */
+  /** Empty if there are no columns, or the sink omits it. */
   header(): Uint8Array;
   /** Adds the columns of these results. Does not read them if the columns are fixed. */
   scan(log: () => Chunks): Promise<void>;
@@ -63,13 +63,17 @@ export function resultEncoder(
     isSelection: sink.header.newFields === 'ignore',
     inputHeaders: sink.header.inputHeaders ?? [],
     escapesFormulas: sink.spreadsheet === true,
+    delimiter: sink.delimiter,
   });
   return new RecordEncoder(sink, rows);
 }
 
+export type CsvStyle = Pick<SinkSpec, 'delimiter' | 'spreadsheet'>;
+
 /** The header line of a CSV file with these columns. */
-export function csvHeader(columns: readonly string[], escapesFormulas = false): Uint8Array {
-  return new CsvRows({ columns, isSelection: true, inputHeaders: [], escapesFormulas }).header();
+export function csvHeader(columns: readonly string[], style: CsvStyle = {}): Uint8Array {
+  const cells = { escapesFormulas: style.spreadsheet === true, delimiter: style.delimiter };
+  return new CsvRows({ columns, isSelection: true, inputHeaders: [], ...cells }).header();
 }
 
 /** The header, if wanted, and the rows of results that `encoder` has scanned. */
@@ -104,7 +108,7 @@ class RecordEncoder implements ResultEncoder {
   }
 
   header(): Uint8Array {
-    return this.#rows.header();
+    return this.#sink.omitsHeader ? new Uint8Array(0) : this.#rows.header();
   }
 
   async scan(log: () => Chunks): Promise<void> {

@@ -7,6 +7,7 @@
  */
 import {
   canonicalJson,
+  describeFormat,
   isPipe,
   type JobPlan,
   type JobSpec,
@@ -124,7 +125,7 @@ export function shownSource({ file, follow, isServerView }: SourceSpec): string 
 }
 
 function listSinks(spec: JobSpec): string[] {
-  return sinkSpecs(spec).map(({ file, format }) => `${file} (${format})`);
+  return sinkSpecs(spec).map((sink) => `${sink.file} (${describeFormat(sink)})`);
 }
 
 function shown(value: unknown): string {

@@ -10,6 +10,7 @@ import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   formatLocation,
   isUpsert,
+  isWrittenWhole,
   type JobSpec,
   type Location,
   sinkSpecs,
@@ -138,7 +139,7 @@ export async function checkWritable(output: Destination): Promise<void> {
   const location = locateSink(output);
   if (location.kind !== 'local') return;
   const { path } = location;
-  const isReplaced = isUpsert(output.sink) || output.sink.format === 'parquet';
+  const isReplaced = isUpsert(output.sink) || isWrittenWhole(output.sink);
   if (isReplaced) return tryToMake(await realpath(path)); // the new file is made beside it
   await access(path, constants.W_OK).catch((error: unknown) => {
     throw destinationFault(path, error);

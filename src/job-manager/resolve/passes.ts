@@ -42,6 +42,7 @@ import { withTableClocks } from '../streams/query-sources.ts';
 import { withoutPartitions } from '../streams/source-readers.ts';
 import { checkFields } from './check-fields.ts';
 import { checkSystems } from './check-systems.ts';
+import { checkTextOptions } from './check-text-options.ts';
 import { refuseCutJson } from './cut-json.ts';
 import { draftSchema } from './draft-schema.ts';
 import type { EditFacts } from './edit-facts.ts';
@@ -116,6 +117,7 @@ const PASSES: readonly Pass[] = [
   resolveQueries,
   reading(checkWhatIsRead),
   completeSinks,
+  ({ spec }) => ({ notes: checkTextOptions(spec) }),
   reading(({ spec, job }) => checkUnits(spec, bundledOf(spec, job.commands))),
   reading(({ spec, job }) => withSourceTypes(spec, bundledOf(spec, job.commands))),
   reading(checkNamedFields),

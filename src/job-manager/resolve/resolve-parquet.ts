@@ -27,7 +27,7 @@ export function resolveParquetSinks(spec: JobSpec): JobSpec {
 
 function checkSink({ file, again, connector }: SinkSpec): void {
   if (isPipe(file)) {
-    const problem = 'Parquet is a binary format; name a file, as in --to out.parquet';
+    const problem = 'Parquet is a binary format; name a file, as in -o out.parquet';
     throw fault('PARQUET_SINK_INVALID', { destination: 'stdout', problem });
   }
   if ((again === 'append' || again === 'new-files') && connector === undefined) {

@@ -6,9 +6,9 @@
  * 2. A file is current or stale. New rows are appended to a current file. A stale one is given its whole content
  *    when that is due, and the `OutputFile` decides how much of it needs writing.
  * 3. A file is stale at the start, when a result adds a CSV column, and after each batch if it is a snapshot: a table
- *    of the latest results, or Parquet.
+ *    of the latest results, Parquet, or compressed text.
  * 4. A file is not touched until the job has results or has ended, and never goes back to an earlier moment of the log.
- * 5. Writing snapshots takes at most a tenth of the time. A file that waits for the end of its job is drafted meanwhile.
+ * 5. Writing snapshots takes at most a tenth of the time. Parquet that waits for the end of its job is drafted meanwhile.
  */
 import {
   type BatchLimits,
@@ -32,7 +32,13 @@ import {
   wholeLines,
 } from '../../connectors/index.ts';
 import { type Clock, failpoint, fault } from '../../core/index.ts';
-import { isUpsert, type JobSink, logFormat, type SinkSpec } from '../../job/index.ts';
+import {
+  isUpsert,
+  isWrittenWhole,
+  type JobSink,
+  logFormat,
+  type SinkSpec,
+} from '../../job/index.ts';
 import type { KernelPool, LatestLines } from '../../kernels/index.ts';
 import { EarlyDraft } from './early-draft.ts';
 import { outputLength } from './markers.ts';
@@ -90,7 +96,7 @@ interface Run {
 
 /** Whether a file cannot be extended, so that each version is written as a whole (3). */
 export function isSnapshot(sink: SinkSpec): boolean {
-  return isUpsert(sink) || sink.format === 'parquet';
+  return isUpsert(sink) || isWrittenWhole(sink);
 }
 
 export class FileDestination implements LogDestination, ResultWriter {
@@ -196,7 +202,7 @@ export class FileDestination implements LogDestination, ResultWriter {
     // The log is scanned beyond what is delivered, so that many late fields cost one rewrite.
     await encoder.scan((this.#table === null ? loggedResults(this.fs, output) : results).lines);
     if (file.writeDraft && encoder.draft) await file.writeDraft(encoder.draft(results.blocks));
-    else await file.write(encodeResults(encoder, results, file.earlier), encoder);
+    else await file.write(encodeResults(encoder, results, file.earlier, this.#sink), encoder);
     return encoder;
   }
 

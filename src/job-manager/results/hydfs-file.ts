@@ -142,7 +142,8 @@ export class HydfsFile implements OutputFile {
     const { fs, output } = this.#options;
     // earlier runs' results are never replaced unless the job has a copy of them (U4)
     const isShared = this.earlier.kind === 'append' && !this.#hasCopy;
-    if (!isShared && isSnapshot(output.sink)) return null;
+    // only its header would show that a file has gained a column
+    if (!isShared && (isSnapshot(output.sink) || output.sink.omitsHeader)) return null;
     const options = isShared ? { create: true } : { creation: output.id };
     try {
       const epoch = await this.#nextEpoch();

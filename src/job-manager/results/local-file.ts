@@ -122,7 +122,7 @@ export class LocalFile implements OutputFile {
     checkRelated(output, encoder, this.#width);
     const path = await realpath(this.#options.path);
     const rows = createReadStream(path, { end: length - 1 });
-    const content = widenRows(rows, encoder.header(), encoder.width - this.#width);
+    const content = widenRows(rows, encoder.header(), encoder.width - this.#width, output.sink);
     const beforeRename = (): void => failpoint('export.before-widen');
     await replaceFile({ path, output, content, disk, beforeRename });
     await this.#handle.close();

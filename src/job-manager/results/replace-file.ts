@@ -39,7 +39,7 @@ export async function openLocalSnapshot(options: LocalOptions): Promise<OutputFi
     failpoint('table.before-rename');
     if ((await readEarlier(fs, output)).kind === 'replace') await claimDestination(fs, output);
   };
-  // Parquet encodes the whole log each time, which is wasted on a job that will end by itself.
+  // A snapshot encodes the whole log each time, which is wasted on a job that will end by itself.
   const isEndless = output.spec.sources.some(({ file, follow }) => follow || isPipe(file));
   const write = (content: Chunks | DraftChunks): Promise<void> =>
     replaceFile({ path, output, content, disk, beforeRename });
@@ -47,7 +47,7 @@ export async function openLocalSnapshot(options: LocalOptions): Promise<OutputFi
     earlier: { kind: 'none' },
     delay: isUpsert(output.sink) || isEndless ? SNAPSHOT_MS : 'end-of-job',
     write,
-    writeDraft: write,
+    ...(output.sink.format === 'parquet' && { writeDraft: write }),
     async finish(isComplete) {
       if (isComplete) await markExported(fs, output);
     },

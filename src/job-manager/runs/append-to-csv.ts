@@ -33,7 +33,7 @@ export async function fitToEarlierCsv(
     return { sink, destination };
   }
   const start = startOf(fs, output, Math.min(earlier.length, HEADER_BYTES_MAX));
-  const { line, columns } = await readCsvHeader(start, sink.spreadsheet);
+  const { line, columns } = await readCsvHeader(start, sink);
   const canGrow = locateSink(output).kind === 'local' || isUpsert(sink);
   if (columns === null || !fits(sink.header, columns)) {
     const wanted = sink.header.columns.join(',') || 'a header that RainStorm wrote';

@@ -19,6 +19,7 @@ import {
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   inputsFileName,
+  isExtensible,
   isPipe,
   isStateful,
   isUpsert,
@@ -86,9 +87,8 @@ export async function savedSinks(
         results: delivery.results,
         fingerprint: fingerprints.get(output.stage),
       };
-    const { file, format } = output.sink;
     if (isUpsert(output.sink)) return { kind: 'table' };
-    if (isPipe(file) || format === 'parquet' || publishedName(output) !== null)
+    if (isPipe(output.sink.file) || !isExtensible(output.sink) || publishedName(output) !== null)
       return { kind: 'log' };
     const isDirect = locateSink(output).kind === 'hydfs';
     return {

@@ -10,23 +10,18 @@ import {
   COLUMN_TYPES_RULE,
   clusterName,
   isColumnType,
-  isParquetName,
   isPipe,
   type JobSpec,
   NAME_FORM,
-  namesFiles,
-  namesTable,
   parseLocation,
   readsNewFiles,
-  refuseForeignName,
-  SINK_FORMATS,
-  type SinkFormat,
   type SinkSpec,
   type SourceSpec,
   suggest,
   WRITTEN,
 } from '../../job/index.ts';
 import type { DescribedSink, DescribedSource, StreamDescription } from '../../operator/index.ts';
+import { declaredFormat } from './declared-format.ts';
 
 type Paths = Pick<JobSpec, 'sourcePaths'>;
 
@@ -99,7 +94,7 @@ export function declaredSink(spec: JobSpec, { options }: DescribedSink, file: st
   checkTypes(file, options.types ?? {});
   return {
     file,
-    format: formatOf(file, options),
+    ...declaredFormat(file, options),
     columns: options.columns ?? [],
     keep: options.keep ?? 'all',
     keyBy: options.keyBy ?? [],
@@ -111,19 +106,6 @@ export function declaredSink(spec: JobSpec, { options }: DescribedSink, file: st
     ...(options.types && { types: options.types }),
     ...(options.spreadsheet === true && { spreadsheet: true }),
   };
-}
-
-/** The declared format, or the one that the columns or the file's extension imply. The default is JSON Lines. */
-function formatOf(file: string, { format, columns }: DescribedSink['options']): SinkFormat {
-  if (typeof format !== 'string' && isParquetName(file)) return 'parquet';
-  const extension = namesFiles(file) ? /\.(\w+)$/.exec(file)?.[1].toLowerCase() : undefined;
-  const impliesCsv = columns?.length && !namesTable(file);
-  const wanted = format ?? (impliesCsv ? 'csv' : extension);
-  // The results of a Python file are JSON lines already; `json` and `kv` would wrap them.
-  const known = SINK_FORMATS.find((name) => name === wanted && name !== 'json' && name !== 'kv');
-  if (known !== undefined) return known;
-  if (typeof format !== 'string') refuseForeignName(file, 'use a name that ends in .jsonl or .csv');
-  return 'value';
 }
 
 function checkTypes(file: string, types: Readonly<Record<string, string>>): void {

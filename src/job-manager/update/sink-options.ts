@@ -1,6 +1,6 @@
 /** Decides for each edited setting of a sink whether it takes effect or is refused. None is ignored. */
 import { connectorOf } from '../../connectors/index.ts';
-import { ownsRows, type SinkSpec } from '../../job/index.ts';
+import { describeFormat, ownsRows, type SinkSpec } from '../../job/index.ts';
 import { differingSetting } from './written-job.ts';
 
 /** The change with which a sink cannot continue, as a clause; null if there is none. */
@@ -16,22 +16,14 @@ export function withEditedOptions(stored: SinkSpec, { connector }: SinkSpec): Si
 }
 
 function fixedSetting(stored: SinkSpec, planned: SinkSpec): string | null {
-  const settingsOf = ({
-    format,
-    keep,
-    keyBy,
-    columns,
-    types,
-    spreadsheet,
-    header,
-  }: SinkSpec): unknown => ({
-    format,
-    keep,
-    key: keyBy.join(', '),
-    columns: columns.join(', '),
-    types,
-    spreadsheet,
-    header: stored.header?.newFields === 'fail' ? header?.columns.join(', ') : undefined,
+  const settingsOf = (sink: SinkSpec): unknown => ({
+    format: describeFormat(sink),
+    keep: sink.keep,
+    key: sink.keyBy.join(', '),
+    columns: sink.columns.join(', '),
+    types: sink.types,
+    spreadsheet: sink.spreadsheet,
+    header: stored.header?.newFields === 'fail' ? sink.header?.columns.join(', ') : undefined,
   });
   if (stored.apply !== planned.apply) return 'apply';
   if (stored.partitionBy?.join() !== planned.partitionBy?.join()) return 'partitionBy';

@@ -10,6 +10,7 @@ import {
   compiledQuery,
   PART_MODES,
   REFRESH_MODES,
+  SINK_COMPRESSIONS,
   SINK_KEEP,
   schemaOption,
 } from '../../job/index.ts';
@@ -115,6 +116,9 @@ const sink = z.object({
       apply: z.boolean().nullish(),
       /** The changes that it applies come from a query, by way of further steps. */
       ofQuery: z.boolean().nullish(),
+      header: z.boolean().optional(),
+      delimiter: text.optional(),
+      compression: z.enum(['auto', 'none', 'snappy', ...SINK_COMPRESSIONS]).optional(),
       spreadsheet: z.boolean().nullish(),
       types: z.record(text, text).nullish(),
     })

@@ -19,7 +19,12 @@ _CHOICES = {
     'format': ('json', 'jsonl', 'csv', 'parquet'),
     'keep': ('all', 'last'),
     'refresh': ('auto', 'engine', 'server'),
+    'compression': ('auto', 'none', 'uncompressed', 'gzip', 'zstd', 'snappy'),
 }
+# DuckDB's other names for an option.
+_ALIASES = {'delim': 'delimiter', 'sep': 'delimiter', 'separator': 'delimiter', 'codec': 'compression'}
+_TRUE = ('', 'true', 't', 'yes', 'y', '1')
+_FALSE = ('false', 'f', 'no', 'n', '0')
 # Each option, with the types that its value may have.
 _KINDS: dict[str, tuple[type, ...]] = {
     'format': (str,),
@@ -30,6 +35,9 @@ _KINDS: dict[str, tuple[type, ...]] = {
     'types': (dict,),
     'spreadsheet': (bool,),
     'refresh': (str,),
+    'header': (bool,),
+    'delimiter': (str,),
+    'compression': (str,),
 }
 _USAGE = "write COPY (SELECT ...) TO 'totals.csv', or COPY view TO 'totals.csv' (keep 'last', key (country, city))"
 
@@ -90,20 +98,22 @@ def _options(syntax: Syntax, listed: Span) -> dict[str, Any]:
 
 def _option(syntax: Syntax, item: Span) -> tuple[str, Any]:
     word, rest = item.take(NAME)
-    name = word.name.lower()
+    name = _ALIASES.get(word.name.lower(), word.name.lower())
     _, written = rest.take(':?=')
     if name not in _KINDS:
         raise item.error(f'COPY has no option {word.name}. Its options are: {", ".join(_KINDS)}.')
+    choice = re.sub('[\'"]', '', written.text).lower()
+    if name == 'header' and choice in _TRUE + _FALSE:
+        return name, choice in _TRUE
     if name in _CHOICES:
-        choice = re.sub('[\'"]', '', written.text).lower()
         if choice not in _CHOICES[name]:
             raise item.error(f'{name} of COPY must be one of: {", ".join(_CHOICES[name])}')
-        return name, choice
+        return name, 'none' if choice == 'uncompressed' else choice
     value = _value(written.expression(syntax)) if written else True
     if type(value) not in _KINDS[name]:
-        examples = {'types': "{price: 'decimal(9,2)'}", 'spreadsheet': 'true'}
+        examples = {'types': "{price: 'decimal(9,2)'}", 'spreadsheet': 'true', 'header': 'false', 'delimiter': "';'"}
         raise item.error(f'{name} of COPY is invalid; write {name} {examples.get(name, "(country, city)")}')
-    return name, value
+    return name, '\t' if (name, value) == ('delimiter', r'\t') else value
 
 
 def _value(node: Tree) -> Any:

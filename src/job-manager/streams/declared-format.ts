@@ -1,0 +1,88 @@
+/**
+ * Chooses the format of a sink that `to()` or COPY declares: by its options, and otherwise by its name.
+ *
+ * Earlier releases wrote some sinks without regard to `.gz`, `.zst` or `.tsv`: folders, and files with `format` or
+ * `columns`. Those keep their bytes, unless they set `header`, `delimiter` or `compression`.
+ */
+import { about, fault } from '../../core/index.ts';
+import {
+  impliedByName,
+  isParquetName,
+  namesFiles,
+  namesLocalFolder,
+  namesTable,
+  OUTPUT_NAMES,
+  refuseForeignName,
+  SINK_FORMATS,
+  type SinkCompression,
+  type SinkFormat,
+  type TextOptions,
+  urlScheme,
+} from '../../job/index.ts';
+import type { DescribedSink } from '../../operator/index.ts';
+
+type Options = DescribedSink['options'];
+
+/** @throws DESTINATION_FORMAT, USAGE */
+export function declaredFormat(
+  file: string,
+  options: Options,
+): TextOptions & { readonly format: SinkFormat } {
+  if (!readsWholeName(file, options)) return { format: formatOf(file, options) };
+  const implied = impliedByName(file);
+  const hasCsvOption = options.header !== undefined || options.delimiter !== undefined;
+  const format = formatOf(file, {
+    ...options,
+    format: options.format ?? implied.format ?? (hasCsvOption ? 'csv' : undefined),
+  });
+  if (hasCsvOption && (format !== 'csv' || !namesFiles(file)))
+    throw refusal(file, 'header and delimiter apply only to CSV files; remove them');
+  const delimiter = options.delimiter ?? implied.delimiter ?? ',';
+  const compression = compressionOf(file, format, options);
+  return {
+    format,
+    ...(compression && { compression }),
+    ...(format === 'csv' && delimiter !== ',' && { delimiter }),
+    ...(options.header === false && { omitsHeader: true }),
+  };
+}
+
+function readsWholeName(file: string, options: Options): boolean {
+  const { format, columns, header, delimiter, compression } = options;
+  if ([header, delimiter, compression].some((option) => option !== undefined)) return true;
+  const isFile = urlScheme(file) === null && !namesLocalFolder(file);
+  return isFile && typeof format !== 'string' && !columns?.length;
+}
+
+function compressionOf(
+  file: string,
+  format: SinkFormat,
+  { compression = 'auto' }: Options,
+): SinkCompression | undefined {
+  if (compression === 'auto') return impliedByName(file).compression;
+  if (!namesFiles(file)) throw refusal(file, 'compression applies only to files; remove it');
+  if (format === 'parquet') {
+    if (compression === 'snappy') return undefined;
+    throw refusal(file, 'Parquet is always compressed with Snappy; remove the option compression');
+  }
+  if (compression === 'snappy')
+    throw refusal(file, 'Snappy applies only to Parquet; use gzip or zstd');
+  return compression === 'none' ? undefined : compression;
+}
+
+function refusal(file: string, problem: string): Error {
+  return about(file, fault('USAGE', { problem: `cannot write ${file}: ${problem}` }));
+}
+
+/** The declared format, or the one that the columns or the file's extension imply. The default is JSON Lines. */
+function formatOf(file: string, { format, columns }: Options): SinkFormat {
+  if (typeof format !== 'string' && isParquetName(file)) return 'parquet';
+  const extension = namesFiles(file) ? /\.(\w+)$/.exec(file)?.[1].toLowerCase() : undefined;
+  const impliesCsv = columns?.length && !namesTable(file);
+  const wanted = format ?? (impliesCsv ? 'csv' : extension);
+  // The results of a Python file are JSON lines already; `json` and `kv` would wrap them.
+  const known = SINK_FORMATS.find((name) => name === wanted && name !== 'json' && name !== 'kv');
+  if (known !== undefined) return known;
+  if (typeof format !== 'string') refuseForeignName(file, `use ${OUTPUT_NAMES}`);
+  return 'value';
+}

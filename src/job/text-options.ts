@@ -1,0 +1,35 @@
+/** How a sink writes its text files. Only the encoder reads these options: the output log is the same without them. */
+
+export const SINK_COMPRESSIONS = ['gzip', 'zstd'] as const;
+
+export type SinkCompression = (typeof SINK_COMPRESSIONS)[number];
+
+export interface TextOptions {
+  readonly compression?: SinkCompression | undefined;
+  /** With `csv`: one ASCII character. Default: a comma. */
+  readonly delimiter?: string | undefined;
+  /** With `csv`: the file has no header row. */
+  readonly omitsHeader?: true | undefined;
+}
+
+type Encoded = TextOptions & { readonly format: string };
+
+/** Whether a file is valid only with its trailer, so that new results need a new file. */
+export function isWrittenWhole({ format, compression }: Encoded): boolean {
+  return format === 'parquet' || compression !== undefined;
+}
+
+/** Whether another job can append to the file. Without a header, it could not know the columns. */
+export function isExtensible(sink: Encoded): boolean {
+  return !isWrittenWhole(sink) && !sink.omitsHeader;
+}
+
+/** The format with its options, as in `csv, delimiter ";", gzip`. */
+export function describeFormat({ format, delimiter, omitsHeader, compression }: Encoded): string {
+  const options = [
+    delimiter && `delimiter ${JSON.stringify(delimiter)}`,
+    omitsHeader && 'no header',
+    compression,
+  ];
+  return [format, ...options.filter((option) => option !== undefined)].join(', ');
+}
