@@ -3,11 +3,11 @@
  *
  *   process.exitCode = await runCommandLine(process.argv.slice(2), processIo(process.exit), version);
  *
- * Results go to stdout, progress and errors to stderr; an error message is one sentence.
+ * Results go to stdout, progress and errors to stderr. `format/error-view.ts` lays out every error.
  */
 import {
   DATA_FORMAT,
-  Fault,
+  type Fault,
   fault,
   isFault,
   lacksOpenFiles,
@@ -16,7 +16,7 @@ import {
 import type { Command, ExitCode } from './command.ts';
 import { type CommandLine, kebabCase, readCommandLine } from './command-line.ts';
 import { commands } from './commands.ts';
-import { visibleLines } from './format/index.ts';
+import { renderError } from './format/index.ts';
 import { helpText, lookUp, noCommand } from './help.ts';
 import { type Io, write } from './io.ts';
 import { printNotices } from './notices.ts';
@@ -37,22 +37,22 @@ export async function runCommandLine(
     if (isFault(io.closed.reason)) throw io.closed.reason;
     return code;
   } catch (thrown) {
-    const error = lacksOpenFiles(thrown) ? outOfFiles(thrown) : thrown;
-    if (error instanceof Fault) {
-      await write(io.stderr, `rainstorm: ${visibleLines(error.message)}\n`);
-      return error.exit;
-    }
-    const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    await write(io.stderr, `rainstorm: internal error, please report it: ${text}\n`);
-    return 1;
+    const error = asFault(thrown);
+    const context = { terminal: io.terminal('stderr'), env: io.env, argv };
+    await write(io.stderr, `${renderError(error, context)}\n`);
+    return error.exit;
   } finally {
     stopNotices();
   }
 }
 
-/** The message names no file, because it is chance which one exceeds the limit. */
-function outOfFiles(error: unknown): Fault {
-  return fault('OPEN_FILES_EXHAUSTED', { doing: 'with', path: 'this command' }, error);
+function asFault(thrown: unknown): Fault {
+  // The message names no file, because it is chance which one exceeds the limit.
+  if (lacksOpenFiles(thrown))
+    return fault('OPEN_FILES_EXHAUSTED', { doing: 'with', path: 'this command' }, thrown);
+  if (isFault(thrown)) return thrown;
+  const trace = thrown instanceof Error ? (thrown.stack ?? thrown.message) : String(thrown);
+  return fault('INTERNAL_ERROR', { trace }, thrown);
 }
 
 async function dispatch(line: CommandLine, io: Io, version: string): Promise<ExitCode> {

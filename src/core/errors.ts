@@ -103,7 +103,11 @@ function formatMessage(
   const template = `${faultTable[code].says}{position}{releases}{also}`;
   return template.replace(PLACEHOLDER, (_, name: string, semicolon: string) => {
     const value = String(parameters[name] ?? '');
-    // Avoid ".;" where the value is a sentence of its own.
-    return semicolon ? `${value.replace(FULL_STOP, '')};` : value;
+    return semicolon ? `${withoutFullStop(value)};` : value;
   });
+}
+
+/** Avoids ".;" where the value before a remedy is a sentence of its own. */
+export function withoutFullStop(value: string): string {
+  return value.replace(FULL_STOP, '');
 }

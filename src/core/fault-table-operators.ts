@@ -70,12 +70,12 @@ export const operatorFaults = {
   QUERY_UNREADABLE: {
     domain: 'user',
     exit: 2,
-    says: 'cannot run {query}; correct this error: {problem}',
+    says: 'cannot run {query}: {problem}',
   },
   QUERY_UNAVAILABLE: {
     domain: 'environment',
     exit: 1,
-    says: 'cannot run SQL on this machine; fix this first: {problem}',
+    says: 'cannot run SQL on this machine: {problem}',
   },
   SQL_LIBRARY_MISSING: {
     domain: 'environment',

@@ -123,6 +123,11 @@ export const resultFaults = {
     exit: 2,
     says: 'job {name} has no dead letter {number}: its dead-letter queue holds {count}; `rainstorm dlq ls` lists their numbers',
   },
+  LETTER_MISSING: {
+    domain: 'user',
+    exit: 1,
+    says: 'job {job} has no dead letter {number}; list them with `rainstorm dlq ls {job}`',
+  },
   RETRY_LATER: {
     domain: 'user',
     exit: 2,

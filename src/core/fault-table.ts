@@ -136,6 +136,11 @@ export const faultTable = {
     exit: 1,
     says: 'the task {task} failed with an internal error ({reason}); run the same command again to resume, and report this as a bug',
   },
+  INTERNAL_ERROR: {
+    domain: 'internal',
+    exit: 1,
+    says: 'internal error, please report it: {trace}',
+  },
   // usage and job files
   INTERRUPTED: {
     domain: 'user',
@@ -151,7 +156,7 @@ export const faultTable = {
   SCHEMA_FILE_INVALID: {
     domain: 'user',
     exit: 2,
-    says: 'the schema file {path} is invalid; correct line {line}: {problem}',
+    says: 'the schema file {path} is invalid at line {line}: {problem}',
   },
   JOB_SPEC_INVALID: {
     domain: 'internal',

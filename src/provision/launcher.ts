@@ -6,6 +6,7 @@
  *   L3  It joins the hosts in `node.seeds`, so a host that has lost its data cannot begin a second
  *       cluster. Only the file `node.first` lifts that, and only for one start.
  *   L4  It reads `node.env` last, and then uses no variable, so the user's names cannot disturb it.
+ *   L5  The node prints an error as one line, because `up` quotes the last lines of its log.
  */
 import { shellCommand } from './quote.ts';
 
@@ -44,6 +45,7 @@ identify() { printf '%s %s\\n%s\\n' "$self" ${shellCommand([version])} "$boot"; 
 # A full disk has no room for a new file, but the old one can be overwritten.
 identify >node.pid.new && mv -f node.pid.new node.pid || identify 1<>node.pid ||
   { echo "cannot write node.pid"; exit 1; }
+export RAINSTORM_ERROR_FORMAT=plain
 [ ! -f node.env ] || . ./node.env
 exec "$@" >>node.log 2>&1
 `;

@@ -14,6 +14,7 @@
 # unit (remote-service.sh) is touched.
 set -u
 umask 077
+export RAINSTORM_ERROR_FORMAT=plain # an answer quotes the last line of an error
 
 say() { printf 'rainstorm:%s=%s\n' "$1" "$2"; }
 

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { silentLog } from '../../src/core/index.ts';
 import { ClusterNode } from '../../src/node/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { command } from './helpers.ts';
 
@@ -65,7 +66,7 @@ test('a cluster keeps the last results, goes on with them, replaces them and pri
   const piped = await run("'-'", "{ file: '-' }");
   t.is(piped.code, 2);
   t.regex(
-    piped.stderr,
+    oneLine(piped.stderr),
     /cannot read stdin; create a file with `rainstorm fs create NAME .*`, .*`rainstorm fs append NAME/,
   );
 });

@@ -6,6 +6,7 @@ import { isFault, silentLog } from '../../src/core/index.ts';
 import { ClusterNode } from '../../src/node/index.ts';
 import { freePort } from '../connectors/http/tools.ts';
 import { Turns } from '../crash/turns.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { pythonWithPip } from '../helpers/python-with-pip.ts';
 import { testUnless } from '../helpers/skip.ts';
@@ -119,7 +120,7 @@ test('the refusal of a source that is not in HyDFS has its position in a query',
     );
     const { code, stderr } = await ask('run', 'app.sql');
     t.is(code, 2, stderr);
-    t.regex(stderr, /in\.csv is not in HyDFS.* \(app\.sql:2:8\)/);
+    t.regex(oneLine(stderr), /in\.csv is not in HyDFS.* \(app\.sql:2:8\)/);
   }
 });
 
@@ -166,7 +167,7 @@ lines.run()
   const load = async (): Promise<string> => {
     const { code, stderr } = await ask('run', 'job.yaml', '--require-unchanged');
     t.is(code, 0, stderr);
-    return stderr;
+    return oneLine(stderr);
   };
   await load();
   t.regex((await ask('dlq', 'dismiss', 'load')).stderr, /dismissed 0 .* latest run stay/);
@@ -218,7 +219,7 @@ testUnless(
     const refused = await ask('run', 'job.yaml', '--overwrite');
     t.is(refused.code, 1);
     t.regex(
-      refused.stderr,
+      oneLine(refused.stderr),
       /the Python packages in requirements\.txt could not be installed on 127\.0\.0\.1:\d+ \(.*missing-1\.0/,
     );
   },
@@ -252,7 +253,7 @@ test('what a job cannot bring or run is told, and a refused job leaves nothing i
     writeJob(cwd, files);
     const ran = await ask('run', 'job.yaml');
     t.is(ran.code, 2);
-    t.regex(ran.stderr, says);
+    t.regex(oneLine(ran.stderr), says);
     t.deepEqual(await names(), ['in.txt']);
   }
   writeJob(cwd, '[helpers]');
@@ -391,7 +392,7 @@ test('a job in which everything fails has failed for all who ask, and runs anew 
   ]) {
     const { code, stderr } = await ask(...words);
     t.is(code, 1, stderr);
-    t.regex(stderr, why);
+    t.regex(oneLine(stderr), why);
     t.regex(stderr, /^ {2}File ".*words\.py", line 2, in loud$/m);
   }
   const listed = await ask('jobs');

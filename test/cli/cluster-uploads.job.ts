@@ -7,6 +7,7 @@ import { randomId, silentLog, systemRandom } from '../../src/core/index.ts';
 import { clusterSpec, parseJobFile, supportedFeatures, uploadedName } from '../../src/job/index.ts';
 import { ClusterNode } from '../../src/node/index.ts';
 import { type Ended, Place, same } from '../e2e/helpers/place.ts';
+import { oneLine } from '../helpers/one-line.ts';
 
 const data = mkdtempSync(join(tmpdir(), 'rainstorm-uploads-'));
 let node: ClusterNode;
@@ -167,7 +168,7 @@ test.serial(
     place.write('table.txt', 'new\n');
     const refused = await place.run(words);
     t.is(refused.code, 2);
-    t.regex(refused.stderr, /table\.txt has changed since it was uploaded .* --restart/);
+    t.regex(oneLine(refused.stderr), /table\.txt has changed since it was uploaded .* --restart/);
     t.regex(await place.done(t, [...words, '--restart']), /starts/);
     await node.service.stop('stale', 'now');
   },

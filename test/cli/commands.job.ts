@@ -1,6 +1,7 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { command, shell } from './helpers.ts';
 
@@ -42,8 +43,8 @@ for (const [words, code, says] of mistakes) {
     const cwd = tmpDir(t);
     const ended = await command(cwd, words.split(' '));
     t.is(ended.code, code, ended.stderr);
-    t.regex(ended.stderr, says);
-    t.regex(ended.stderr, /^rainstorm: [^\n]+\n$/);
+    t.regex(oneLine(ended.stderr), says);
+    t.regex(oneLine(ended.stderr), /^rainstorm: [^\n]+\n$/);
     t.is(ended.stdout, '');
     t.false(existsSync(join(cwd, '.rainstorm')));
   });
@@ -55,7 +56,7 @@ test('a path that leads through a file is reported as a missing file', async (t)
   for (const path of ['data.csv/q.sql', 'data.csv/more/q.sql', 'data.csv/job.yaml']) {
     const { code, stderr } = await command(cwd, ['run', path, 'data.csv']);
     t.is(code, 2, stderr);
-    t.true(stderr.includes(`there is no file ${path};`), stderr);
+    t.true(oneLine(stderr).includes(`there is no file ${path};`), stderr);
   }
 });
 
@@ -64,10 +65,10 @@ test('what does not exist is named', async (t) => {
   await command(cwd, ['fs', 'create', 'a']);
   const unknown = await command(cwd, ['verify', 'nobody']);
   t.is(unknown.code, 2);
-  t.regex(unknown.stderr, /^rainstorm: there is no job nobody; /);
+  t.regex(oneLine(unknown.stderr), /^rainstorm: there is no job nobody; /);
   const twice = await command(cwd, ['fs', 'create', 'a']);
   t.is(twice.code, 1);
-  t.regex(twice.stderr, /^rainstorm: the file a already exists; /);
+  t.regex(oneLine(twice.stderr), /^rainstorm: the file a already exists; /);
   const unreadable = await command(cwd, ['fs', 'append', 'a', 'nowhere.txt']);
   t.is(unreadable.code, 2);
   t.regex(unreadable.stderr, /^rainstorm: the source .*nowhere\.txt cannot be read /);
@@ -141,7 +142,7 @@ test('what is wrong with an operator is said in plain words', async (t) => {
   const table = await command(cwd, ['op', 'check', 'table.py']);
   t.is(table.code, 2);
   t.regex(
-    table.stderr,
+    oneLine(table.stderr),
     /table\.py reads a CSV file, .*; try it with `rainstorm run table\.py DATA`; /,
   );
   writeFileSync(join(cwd, 'broken.py'), "raise ValueError('no such luck')\n");

@@ -3,6 +3,7 @@ import { type Call, causeOf, type Outline, originOf } from '../../src/cli/crash-
 import { lineSetOf, surplusLine } from '../../src/cli/crash-test/line-sets.ts';
 import { type RunReport, runLine, verdictText } from '../../src/cli/crash-test/report.ts';
 import { Place } from '../e2e/helpers/place.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { rainstorm } from '../helpers/processes.ts';
 
 const RECORDS = Array.from({ length: 8 }, (_, n) => `{"k": ${n % 3}, "n": ${n}}\n`).join('');
@@ -90,7 +91,7 @@ test('crash-test refuses input that it cannot read several times', async (t) => 
   const script = `events = rainstorm.jsonl('kafka://127.0.0.1:1/events')\nevents.run()\n`;
   const { code, stderr } = await crashTest(t, script, []);
   t.is(code, 2);
-  t.regex(stderr, /cannot crash-test job\.py: every run needs .* --source events=FILE/);
+  t.regex(oneLine(stderr), /cannot crash-test job\.py: every run needs .* --source events=FILE/);
 });
 
 const graph: Outline = {

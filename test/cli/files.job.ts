@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { placesNow } from '../../src/cli/commands/fs.ts';
 import { type Clock, fault, systemClock } from '../../src/core/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { rainstorm, startRainstorm } from '../helpers/processes.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
@@ -61,7 +62,11 @@ test('a name that no file can have is refused before anybody is asked', async (t
   for (const verb of ['create', 'append', 'cat', 'tail', 'get', 'stat', 'merge', 'rm']) {
     const { code, stderr } = await command(cwd, ['fs', verb, long]);
     t.is(code, 2, verb);
-    t.regex(stderr, /^rainstorm: .*it is 2000 bytes long, and the limit is 255.*\n$/, verb);
+    t.regex(
+      oneLine(stderr),
+      /^rainstorm: .*it is 2000 bytes long, and the limit is 255.*\n$/,
+      verb,
+    );
   }
   t.deepEqual(readdirSync(cwd), []);
 });
@@ -99,7 +104,7 @@ test('a name cannot colour the screen or move its cursor, neither in a result no
   for (const [verb, code, said] of steps) {
     const ended = await command(cwd, ['fs', verb, name]);
     t.is(ended.code, code, ended.stderr);
-    t.true(`${ended.stdout}${ended.stderr}`.startsWith(said), ended.stdout + ended.stderr);
+    t.true(`${ended.stdout}${oneLine(ended.stderr)}`.startsWith(said), ended.stdout + ended.stderr);
   }
 });
 
@@ -133,14 +138,17 @@ test('what fetching finds is replaced only when told so, and never half', async 
   await command(cwd, ['fs', 'append', 'a'], { stdin: 'new\n' });
   const refused = await command(cwd, ['fs', 'get', 'a', 'mine.txt']);
   t.is(refused.code, 2);
-  t.regex(refused.stderr, /^rainstorm: the file .*mine\.txt already exists; .*--overwrite.*\n$/);
+  t.regex(
+    oneLine(refused.stderr),
+    /^rainstorm: the file .*mine\.txt already exists; .*--overwrite.*\n$/,
+  );
   t.is(readFileSync(join(cwd, 'mine.txt'), 'utf8'), 'precious\n');
   const replaced = await command(cwd, ['fs', 'get', 'a', 'mine.txt', '--overwrite']);
   t.is(replaced.code, 0, replaced.stderr);
   t.is(readFileSync(join(cwd, 'mine.txt'), 'utf8'), 'new\n');
   const missing = await command(cwd, ['fs', 'get', 'b', 'there.txt']);
   t.is(missing.code, 1);
-  t.regex(missing.stderr, /^rainstorm: there is no file b; create it first, .*\n$/);
+  t.regex(oneLine(missing.stderr), /^rainstorm: there is no file b; create it first, .*\n$/);
   t.deepEqual(readdirSync(cwd).sort(), ['.rainstorm', 'mine.txt']);
 });
 
@@ -187,7 +195,7 @@ test.serial('an output that cannot be written is an error', async (t) => {
   await command(cwd, ['fs', 'create', 'a']);
   const ended = await shell(t, cwd, 'rainstorm fs ls > /dev/full');
   t.is(ended.code, 1);
-  t.regex(ended.stderr, /^rainstorm: no space left while writing standard output; .*\n$/);
+  t.regex(oneLine(ended.stderr), /^rainstorm: no space left while writing standard output; .*\n$/);
 });
 
 test.serial('commands at the same time on a directory that nobody owns all succeed', async (t) => {

@@ -3,6 +3,7 @@ import { appendFileSync, readdirSync, readFileSync, statSync, watch, writeFileSy
 import { join } from 'node:path';
 import test from 'ava';
 import { Node } from '../../src/node/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { rainstorm, startRainstorm } from '../helpers/processes.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
@@ -62,7 +63,7 @@ test.serial(
     for (const clusterCommand of ['members', 'voters', 'points', 'leave']) {
       const refused = await ask(clusterCommand);
       t.is(refused.code, 3);
-      t.regex(refused.stderr, /this command needs a cluster, .* `rainstorm jobs`/);
+      t.regex(oneLine(refused.stderr), /this command needs a cluster, .* `rainstorm jobs`/);
     }
 
     const verdict = await ask('verify', 'copy');

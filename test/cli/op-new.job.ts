@@ -8,6 +8,7 @@ import test from 'ava';
 import { NEEDED_MODULES } from '../../src/cli/commands/op-new.ts';
 import { starter } from '../../src/cli/starter.ts';
 import { Place } from '../e2e/helpers/place.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { projectRoot } from '../helpers/processes.ts';
 
 /** The results of a stream over a source of the folder. */
@@ -135,7 +136,7 @@ test('a name that would hide a module which the package needs is refused, or nam
   place.write('in.jsonl', '1\n');
   const { code, stderr } = await place.run(['run', 'json.py', 'in.jsonl']);
   t.is(code, 1);
-  t.regex(stderr, /\njson\.py shadows the Python module json; rename the file/);
+  t.regex(oneLine(stderr), /\njson\.py shadows the Python module json; rename the file/);
 });
 
 test('the names that are refused are those of the modules which the package imports', (t) => {

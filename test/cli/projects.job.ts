@@ -15,6 +15,7 @@ import test, { type ExecutionContext } from 'ava';
 import { silentLog } from '../../src/core/index.ts';
 import { ClusterNode } from '../../src/node/index.ts';
 import { Place } from '../e2e/helpers/place.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { projectRoot, rainstorm, startProcess } from '../helpers/processes.ts';
 import { pythonWithPip } from '../helpers/python-with-pip.ts';
@@ -132,7 +133,7 @@ testUnless(
     t.regex(modest.stderr, /^warning: .*could not be installed.*absent/m);
     const needy = await onCluster(cwd, ['run', 'needy.py', 'in.txt']);
     t.is(needy.code, 1);
-    t.regex(needy.stderr, /No module named 'absent'.*could not be installed/s);
+    t.regex(oneLine(needy.stderr), /No module named 'absent'.*could not be installed/s);
     writeFileSync(join(cwd, 'pyproject.toml'), `${settings}[tool.rainstorm]\n`);
     const declared = await onCluster(cwd, ['run', 'modest.py', 'in.txt']);
     t.is(declared.code, 1);
@@ -171,7 +172,7 @@ test('a cluster job fails if it reads a variable that only its submitter has', a
   for (const script of ['early.py', 'late.py']) {
     const { code, stdout, stderr } = await onCluster(cwd, ['run', script, 'in.txt'], { ZONE: 'a' });
     t.deepEqual([code, stdout], [1, '']);
-    t.regex(stderr, /reads the environment variable ZONE.*--env ZONE=VALUE/);
+    t.regex(oneLine(stderr), /reads the environment variable ZONE.*--env ZONE=VALUE/);
   }
   t.is(resultOf(t, await onCluster(cwd, ['run', 'early.py', 'in.txt'], { OTHER: 'a' })), 'none');
 });
@@ -336,7 +337,7 @@ test('a variable by name is read on the node and never stored', async (t) => {
   t.deepEqual(holders, []);
   const { code, stderr } = await onCluster(cwd, [...words, '--env', 'UNSET']);
   t.is(code, 2);
-  t.regex(stderr, /UNSET is not set.*every node/);
+  t.regex(oneLine(stderr), /UNSET is not set.*every node/);
 });
 
 test('update changes arguments and variables, and dlq retry uses the stored ones', async (t) => {
@@ -389,7 +390,7 @@ test('arguments and variables that would store a secret or be misread are refuse
   ] as const) {
     const { code, stderr } = await command(cwd, ['plan', 'job.py', ...words]);
     t.is(code, 2, stderr);
-    t.regex(stderr, message);
+    t.regex(oneLine(stderr), message);
     t.false(stderr.includes('hunter2'));
   }
 });

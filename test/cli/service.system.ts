@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { command } from './helpers.ts';
@@ -65,6 +66,6 @@ test('a unit that could not work, or would discard results at each start, is ref
   for (const [line, wanted] of refusals) {
     const { code, stdout, stderr } = await command(cwd, ['service', ...line.split(' ')]);
     t.deepEqual([code, stdout], [2, '']);
-    t.regex(stderr, wanted);
+    t.regex(oneLine(stderr), wanted);
   }
 });

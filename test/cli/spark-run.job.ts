@@ -1,5 +1,6 @@
 import test from 'ava';
 import { Place } from '../e2e/helpers/place.ts';
+import { oneLine } from '../helpers/one-line.ts';
 
 const JOB = 'import rainstorm\nevents = rainstorm.jsonl()\nevents.run()\n';
 
@@ -31,7 +32,7 @@ test('options of the engine and of Spark cannot be mixed', async (t) => {
     [['job.yaml', '--spark', 'local'], /--spark needs a Python file/],
   ] as const) {
     const { code, stderr } = await place.run(['run', ...words]);
-    t.regex(stderr, message);
+    t.regex(oneLine(stderr), message);
     t.is(code, 2);
   }
 });

@@ -5,6 +5,7 @@ import type { ExecutionContext } from 'ava';
 import type { FilePlaces } from '../../src/api/index.ts';
 import { ringPointOf } from '../../src/control/index.ts';
 import { present } from '../../src/core/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import type { Cluster } from './cluster.ts';
 import { addressesOf, replicated } from './file-clients.ts';
@@ -57,7 +58,7 @@ export async function fileCommandsWork(t: ExecutionContext, cluster: Cluster): P
     ...['--cluster', nodes[0].address],
   ]);
   t.is(refused.code, 2);
-  t.regex(refused.stderr, /holds no replica of shared\.txt; use one of 127/);
+  t.regex(oneLine(refused.stderr), /holds no replica of shared\.txt; use one of 127/);
 
   for (const [i, node] of nodes.entries()) {
     const stored = JSON.parse(await says(i, 'fs', 'store', '--json'));
@@ -85,7 +86,7 @@ export async function fileCommandsWork(t: ExecutionContext, cluster: Cluster): P
   ]);
   t.is(partly.code, 1);
   t.regex(
-    partly.stderr,
+    oneLine(partly.stderr),
     new RegExp(`^${nodes.at(-1)?.address}: .*local\\.txt-none.* cannot be read`, 'm'),
   );
 

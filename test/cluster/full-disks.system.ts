@@ -4,6 +4,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { Cluster, type ClusterProcess, LONG_MS } from './cluster.ts';
@@ -50,7 +51,7 @@ async function run(first: ClusterProcess, ...words: string[]): Promise<string> {
   const addresses = [first, ...cluster.living].map(({ address }) => address);
   const { code, stdout, stderr } = await cluster.run([...words, '--cluster', addresses.join()]);
   if (code !== 0) throw new Error(`${words.join(' ')} failed: ${stderr}`);
-  return stdout + stderr;
+  return stdout + oneLine(stderr);
 }
 
 async function store(name: string, content: string | Buffer): Promise<void> {

@@ -11,6 +11,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 
 const [first, second, only = ''] = process.argv.slice(2);
@@ -98,7 +99,10 @@ class MixedCluster {
     const all = [...words, ...args, '--cluster', MixedCluster.address(place)];
     return new Promise((resolve) => {
       execFile(program, all, { cwd: this.#dir, timeout: LONG_MS }, (error, stdout, stderr) =>
-        resolve({ code: error === null ? 0 : Number(error.code ?? -1), text: stdout + stderr }),
+        resolve({
+          code: error === null ? 0 : Number(error.code ?? -1),
+          text: stdout + oneLine(stderr),
+        }),
       );
     });
   }

@@ -3,6 +3,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { linesOf, writeFollowJob } from '../cli/helpers.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { Cluster, type ClusterProcess, LONG_MS } from './cluster.ts';
 
@@ -81,7 +82,7 @@ test.serial('a survivor continues its job, and fences out the old majority', asy
   for (const node of returned) {
     const { code, stderr } = await node.ended;
     t.is(code, 3);
-    t.regex(stderr, /was replaced by `rainstorm recover`.*--join/);
+    t.regex(oneLine(stderr), /was replaced by `rainstorm recover`.*--join/);
     t.true(existsSync(join(node.data, 'control')));
   }
   const more = join(cluster.dir, 'more.txt');

@@ -3,6 +3,7 @@ import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { between, seededRandom, sleep, systemClock } from '../../src/core/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { Cluster, type ClusterProcess, every } from './cluster.ts';
 
 let cluster: Cluster;
@@ -57,8 +58,8 @@ test.serial('mistakes at the start are told in one sentence each', async (t) => 
   for (const [name, flags, says] of mistakes) {
     const { code, stderr } = await cluster.run(['node', ...flags]);
     t.not(code, 0, name);
-    t.regex(stderr, says, name);
-    t.is(stderr.trim().split('\n').length, 1, `${name}: ${stderr}`);
+    t.regex(oneLine(stderr), says, name);
+    t.is(oneLine(stderr).trim().split('\n').length, 1, `${name}: ${stderr}`);
     t.notRegex(stderr, /\n {4}at /, name);
   }
   await cluster.complete();

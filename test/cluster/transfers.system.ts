@@ -5,6 +5,7 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
 import { command, hurriedClock } from '../cli/helpers.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { rainstormCommand, startProcess } from '../helpers/processes.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
@@ -32,7 +33,7 @@ test.serial(
       const { code, stdout, stderr } = await command(cwd, asked, { clock });
       t.is(code, 0, stderr);
       t.notRegex(stdout, /elapsed/);
-      return stderr;
+      return oneLine(stderr);
     };
     const big = join(cwd, 'big');
     writeFileSync(big, Buffer.alloc(16 * MIB, 'some bytes\n'));
@@ -109,7 +110,7 @@ test.serial(
     const { code, stderr } = await appending.ended;
     t.is(code, 3);
     t.regex(
-      stderr,
+      oneLine(stderr),
       /^rainstorm: the append to c may or may not have completed \(.*\); check the end/m,
     );
   },

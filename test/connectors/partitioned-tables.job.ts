@@ -7,6 +7,7 @@ import { listFiles } from '../../src/connectors/index.ts';
 import { tableFiles } from '../../src/connectors/sets/list-files.ts';
 import type { FileInfo } from '../../src/hydfs/index.ts';
 import { linesOf, Place, same } from '../e2e/helpers/place.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { projectRoot } from '../helpers/processes.ts';
 
 const NO_HYDFS = { list: async () => [] };
@@ -86,7 +87,7 @@ test('a later file with a JSON array that is never closed fails the job', async 
   script(place, 'jsonl()');
   const { code, stderr } = await place.run(['run', 'read.py', 'in', '--to', 'out.txt']);
   t.not(code, 0);
-  t.regex(stderr, /2\.json.*never closed/);
+  t.regex(oneLine(stderr), /2\.json.*never closed/);
 });
 
 test('new-files reads the same content once in each partition', async (t) => {
@@ -188,7 +189,7 @@ test('a table with a log is refused by name, but its log and its neighbors can b
   };
   for (const [file, message] of Object.entries(refused)) {
     await t.throwsAsync(check(file), { code: 'SOURCE_TABLE_FORMAT', message });
-    t.regex(plainPython(place, file).stderr, message);
+    t.regex(oneLine(plainPython(place, file).stderr), message);
   }
   for (const file of ['lake/*/_delta_log/*.json', 'lake/plain/data']) {
     await t.notThrowsAsync(check(file));
@@ -291,7 +292,7 @@ test("only the committed files of Spark's streaming sink are read", async (t) =>
   t.regex(await place.done(t, ['run', 'read.py', 's', '--to', 'left.txt', '--quiet']), warning);
   t.deepEqual(await selected(t, place, 's/k=1'), ['s/k=1/a.json']);
   const plain = plainPython(place, 's');
-  t.regex(plain.stderr, warning);
+  t.regex(oneLine(plain.stderr), warning);
   t.is(plain.stdout.trim().split('\n').length, place.lines('left.txt').length);
   rmSync(place.path('s/_spark_metadata/10'));
   t.regex(plainPython(place, 's/*/*.json').stderr, /warning: .*_spark_metadata\/10 is missing/);

@@ -16,6 +16,7 @@ import {
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { between, seededRandom, sleep, systemClock } from '../../src/core/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { descendantsOf, signal } from '../helpers/process-tree.ts';
 import type { Running } from '../helpers/processes.ts';
@@ -69,7 +70,7 @@ async function isExact(t: ExecutionContext, run: KilledRun, ...more: string[]): 
 async function resumesWell(t: ExecutionContext, run: KilledRun): Promise<string> {
   const { code, stderr } = await run.resumes();
   t.is(code, 0, stderr);
-  return stderr;
+  return oneLine(stderr);
 }
 
 async function endsWell(t: ExecutionContext, running: Running): Promise<void> {
@@ -123,7 +124,7 @@ async function disturbed(
   signal(running.pid, 'SIGINT');
   await endsWell(t, running);
   await isExact(t, run);
-  return (await running.ended).stderr;
+  return oneLine((await running.ended).stderr);
 }
 
 test('an engine that is stopped for longer than a deadline and goes on is exact', async (t) => {
@@ -207,7 +208,7 @@ test('a source that has changed since the kill is an error, not a guess, until i
     change(source);
     const { code, stderr } = await run.resumes();
     t.not(code, 0, how);
-    t.regex(stderr, message, how);
+    t.regex(oneLine(stderr), message, how);
     if (existsSync(`${source}.away`)) renameSync(`${source}.away`, source);
     else writeFileSync(source, text);
     utimesSync(source, WRITTEN, WRITTEN);
@@ -276,7 +277,10 @@ test('a job with a finished source reports a deleted HyDFS sink', async (t) => {
   await deleteSink(t, run);
   const { code, stderr } = await run.resumes();
   t.is(code, 1);
-  t.regex(stderr, /the HyDFS file out with its results was deleted; start over with --restart/);
+  t.regex(
+    oneLine(stderr),
+    /the HyDFS file out with its results was deleted; start over with --restart/,
+  );
 });
 
 test('a file that took the name of the destination since the kill stays as it is', async (t) => {

@@ -1,5 +1,6 @@
 import { chmodSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { rainstorm } from '../helpers/processes.ts';
 import { type JobText, Place, same } from './helpers/place.ts';
 
@@ -159,8 +160,8 @@ for (const { what, words, job, text, code, says } of mistakes) {
     const before = place.files();
     const ended = await place.run(words ?? ['run', 'job.yaml']);
     t.is(ended.code, code, ended.stderr);
-    t.regex(ended.stderr, says);
-    t.regex(ended.stderr, /^rainstorm: [^\n]+\n(usage: [^\n]+\n)?$/);
+    t.regex(oneLine(ended.stderr), says);
+    t.regex(oneLine(ended.stderr), /^rainstorm: [^\n]+\n(usage: [^\n]+\n)?$/);
     t.is(ended.stdout, '');
     await leftNothing(t, place, before);
   });
@@ -173,7 +174,7 @@ for (const words of [['jobs'], ['members'], ['run', 'job.yaml'], ['run', 'job.ya
     const ended = await place.run([...words, '--data', 'in.txt']);
     t.is(ended.code, 3);
     t.regex(
-      ended.stderr,
+      oneLine(ended.stderr),
       /^rainstorm: the data directory \S+\/in\.txt cannot be used \([^\n]+\); make it a directory [^\n]+\n$/,
     );
   });
@@ -204,7 +205,7 @@ for (const [what, make, says] of pythons) {
     const before = place.files();
     const ended = await rainstorm(t, words, { cwd: place.dir, env });
     t.is(ended.code, 1);
-    t.regex(ended.stderr, says);
+    t.regex(oneLine(ended.stderr), says);
     await leftNothing(t, place, before);
   });
 }
@@ -216,7 +217,7 @@ test.serial('a query refuses Python 3.8, which is enough for other operators', a
   const options = { cwd: place.dir, env: { PYTHON: python } };
   const ended = await rainstorm(t, ['sql', "FROM 'in.txt'"], options);
   t.is(ended.code, 1);
-  t.regex(ended.stderr, /needs Python 3\.9 or newer but \S+ is 3\.8\.18; install/);
+  t.regex(oneLine(ended.stderr), /needs Python 3\.9 or newer but \S+ is 3\.8\.18; install/);
 });
 
 const faults: readonly (readonly [string, string, RegExp])[] = [
@@ -247,7 +248,7 @@ for (const [what, script, says] of faults) {
       const failed = await place.run(words);
       t.is(failed.code, 1, failed.stderr);
       t.regex(failed.stderr, /\nrainstorm: the job job failed: /);
-      t.regex(failed.stderr, says);
+      t.regex(oneLine(failed.stderr), says);
       const correct =
         "import sys\nfor line in sys.stdin:\n    print(('forward\\n' if line[0] == 'k' else '') + line, end='')\n";
       place.write('op.py', correct);

@@ -1,6 +1,7 @@
 /** A suspended job whose script is edited resumes only if its stored state still fits. */
 import { appendFileSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { Place } from './helpers/place.ts';
 
 const ORDER = '{"country":"FR","city":"Lyon","at":"2026-03-01T10:00:00Z"}\n';
@@ -52,8 +53,8 @@ for (const [what, before, after, reason] of [
     place.write('s.py', script(after));
     const { code, stderr } = await place.run(['run', 'job.yaml', '--quiet']);
     t.is(code, 1);
-    t.regex(stderr, /cannot restore the state of orders in s\.py.*--restart/);
-    t.true(stderr.includes(reason), stderr);
+    t.regex(oneLine(stderr), /cannot restore the state of orders in s\.py.*--restart/);
+    t.true(oneLine(stderr).includes(reason), stderr);
     t.is(place.lines().length, 1);
 
     place.write('s.py', script(`${before}, was='orders'`, 'renamed'));

@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { appendFileSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { Place, same } from './helpers/place.ts';
 
@@ -55,7 +56,7 @@ test.serial('a selected column that no result has is reported', async (t) => {
   const filter = placeWith(t, 'True', 'id,city\n1,Ulm\n', 'filter');
   const refused = await filter.run([...csv, '--columns', 'id,City']);
   t.like(refused, { code: 2, stdout: '' });
-  t.regex(refused.stderr, /no column 'City'; choose from id, city; did you mean 'city'\?/);
+  t.regex(oneLine(refused.stderr), /no column 'City'; choose from id, city; did you mean 'city'\?/);
 });
 
 test.serial("Python's csv module reads back every cell, also with keep: last", async (t) => {
@@ -108,7 +109,7 @@ test.serial('a job file must name a format to write text to out.orc', async (t) 
     place.job({ sources: ['in.txt'], stages: [same], sink: { file: 'out.orc', ...sink } });
   const refused = await place.run(job({}));
   t.is(refused.code, 2);
-  t.regex(refused.stderr, /the name suggests an ORC file.*set `format:` in the sink/);
+  t.regex(oneLine(refused.stderr), /the name suggests an ORC file.*set `format:` in the sink/);
   t.false(place.files().includes('out.orc'));
   await place.done(t, job({ format: 'value' }));
   t.is(place.text('out.orc'), 'a\n');
@@ -140,7 +141,7 @@ test.serial('results are not appended to a file with unrelated columns', async (
     const ran = await place.run(place.job({ sources: ['in.csv'], stages, sink }));
     t.is(ran.code, 2);
     t.regex(
-      ran.stderr,
+      oneLine(ran.stderr),
       /cannot append to out\.csv: its header is name,age, but the results need id;/,
     );
     t.is(place.text('out.csv'), 'name,age\nAda,36\n');
@@ -157,7 +158,7 @@ test.serial('a new field is an error when appending to a HyDFS file', async (t) 
   place.write('in.csv', 'id,extra\n4,b\n');
   const ran = await place.run(job);
   t.is(ran.code, 1);
-  t.regex(ran.stderr, /has the field 'b'.*`columns: \[id,a\]`/);
+  t.regex(oneLine(ran.stderr), /has the field 'b'.*`columns: \[id,a\]`/);
   t.is((await place.run(['fs', 'cat', 'out'])).stdout, 'id,a\n=1,\n2,x\n3,\n');
 });
 
@@ -184,7 +185,7 @@ test.serial('a followed job fails on a new field once it has printed its header'
   appendFileSync(place.path('in.csv'), '2,a\n');
   const ended = await running.ended;
   t.like(ended, { code: 1, stdout: 'id\n1\n' });
-  t.regex(ended.stderr, /cannot add the column 'a'.*--columns id,a /);
+  t.regex(oneLine(ended.stderr), /cannot add the column 'a'.*--columns id,a /);
 });
 
 test.serial('a line break that the line protocol has escaped is reported', async (t) => {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { type FileInfo, placeOf } from '../../src/hydfs/index.ts';
 import type { JobView } from '../../src/leader/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { Place, range, same } from './helpers/place.ts';
 
 test('a damaged log refutes its job, hides no other file, and is gone when the job begins anew', async (t) => {
@@ -58,7 +59,7 @@ test('a damaged record of jobs is left as it is, and its sentence leads to the f
       refused.stderr,
       /the control log in \S+control, which lists all jobs, is corrupt \(\S+ at byte \d+\)/,
     );
-    t.regex(refused.stderr, /rename that folder, then recover .* with `rainstorm fs ls`/);
+    t.regex(oneLine(refused.stderr), /rename that folder, then recover .* with `rainstorm fs ls`/);
   }
   t.deepEqual(readFileSync(join(control, segment)), bytes);
   renameSync(control, `${control}.damaged`);

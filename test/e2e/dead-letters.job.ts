@@ -1,6 +1,7 @@
 /** Dead letters that are taken in again after the script was mended: which results a job has then. */
 import { appendFileSync } from 'node:fs';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { holdSources } from './helpers/held-sources.ts';
 import { linesOf, Place, range } from './helpers/place.ts';
@@ -36,7 +37,7 @@ test('a stage without state gives the results behind the others, and what fails 
   const twice = await place.run(['dlq', 'retry', 'flat', '2']);
   t.is(twice.code, 0);
   t.regex(
-    twice.stderr,
+    oneLine(twice.stderr),
     /dead letter 2 of job flat .* already retried; 3 others are left to retry: 1, 3-4\n$/,
   );
   place.write('parse.py', `if True\n${mended}`);
@@ -72,7 +73,7 @@ test('a stage without state gives the results behind the others, and what fails 
   const missing = await place.run(['dlq', 'show', 'flat', '6']);
   t.is(missing.code, 1);
   t.regex(
-    missing.stderr,
+    oneLine(missing.stderr),
     /^rainstorm: job flat has no dead letter 6; list them with `rainstorm dlq ls flat`/,
   );
   const unknown = await place.run(['dlq', 'retry', 'flat', '6']);
@@ -110,7 +111,7 @@ print(f'emit\\nkey: all\\nvalue: {total}')
   const refused = await place.run(['dlq', 'retry', 'totals']);
   t.is(refused.code, 2);
   t.regex(
-    refused.stderr,
+    oneLine(refused.stderr),
     /because its output out\.txt has been modified since the job ended; .*--overwrite/,
   );
   t.is(place.text(), 'mine\n');
@@ -118,7 +119,7 @@ print(f'emit\\nkey: all\\nvalue: {total}')
   place.write('in.txt', `${lines}7\n`.slice(2));
   const changed = await place.run(['dlq', 'retry', 'totals']);
   t.is(changed.code, 2);
-  t.regex(changed.stderr, /because its source in\.txt has changed \(.*--overwrite/);
+  t.regex(oneLine(changed.stderr), /because its source in\.txt has changed \(.*--overwrite/);
   place.write('in.txt', lines);
   const { code, stderr } = await place.run(['dlq', 'retry', 'totals']);
   t.is(code, 0, stderr);

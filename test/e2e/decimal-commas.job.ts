@@ -1,5 +1,6 @@
 /** The engine checks `decimal=','` against each whole file, in the columns that the job may use. */
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { Place } from './helpers/place.ts';
 
 const REFUSAL = /cannot tell what '1\.234' in column 'v' of \S*b\.csv means/;
@@ -12,7 +13,7 @@ test.serial('a query fails for the columns that it reads, whatever other files h
     place.run(['sql', `SELECT sum(${column}) AS total FROM csv('*.csv', decimal := ',')`]);
   const refused = await sum('V');
   t.like(refused, { code: 1, stdout: '' });
-  t.regex(refused.stderr, REFUSAL);
+  t.regex(oneLine(refused.stderr), REFUSAL);
   t.like(await sum('n'), { code: 0, stdout: '{"total":2111}\n' });
 });
 
@@ -35,7 +36,7 @@ test.serial('values that different processes get still contradict each other', a
   for (const attempt of ['first', 'resumed']) {
     const { code, stderr } = await place.run(['run', 'job.py', '--tasks', '2']);
     t.is(code, 1, attempt);
-    t.regex(stderr, REFUSAL);
+    t.regex(oneLine(stderr), REFUSAL);
   }
 });
 

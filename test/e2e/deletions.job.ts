@@ -4,6 +4,7 @@ import { appendFileSync, renameSync } from 'node:fs';
 import { resolve } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { type JobView, recordsIn, recordsOut } from '../../src/leader/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { Place, range } from './helpers/place.ts';
 
@@ -128,7 +129,7 @@ test.serial('a deletion fails a job whose sink only appends', async (t) => {
   const { code, stderr } = await place.run(['run', 'j.py', 'in.jsonl', '--to', 'out.txt']);
   t.is(code, 1);
   t.regex(
-    stderr.replace(/\s+/g, ' '),
+    oneLine(stderr).replace(/\s+/g, ' '),
     /cannot write Delete\(\('north', 0\)\): .*out.txt only appends/,
   );
 });

@@ -1,6 +1,7 @@
 import { linkSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { holdSources } from './helpers/held-sources.ts';
 import { Place, range, same } from './helpers/place.ts';
@@ -41,7 +42,7 @@ test.serial('a file that is there is no destination, unless it is to be replaced
   const refused = await place.run(words);
   t.is(refused.code, 2);
   t.regex(
-    refused.stderr,
+    oneLine(refused.stderr),
     /^rainstorm: the output file \S+\/out\.txt already exists; .*--overwrite, .*`again: replace` or `again: append` in the job file's sink\n$/,
   );
   t.is(place.text(), 'precious\n');
@@ -62,7 +63,10 @@ test.serial(
       await place.done(t, words);
       const refused = await place.run(words);
       t.is(refused.code, 2, refused.stderr);
-      t.regex(refused.stderr, /^rainstorm: the output file \S+ already exists; .*--overwrite.*\n$/);
+      t.regex(
+        oneLine(refused.stderr),
+        /^rainstorm: the output file \S+ already exists; .*--overwrite.*\n$/,
+      );
       t.is(await output(), text);
       const kept = await place.run([...words, '--restart']);
       t.is(kept.code, 2, 'to begin anew is not to replace the results of a finished run');
@@ -115,7 +119,7 @@ test.serial('a job whose source is gone is not resumed, and goes on when it is b
   renameSync(place.path('in.txt'), place.path('away.txt'));
   const refused = await place.run(words);
   t.is(refused.code, 2);
-  t.regex(refused.stderr, /^rainstorm: the source \S+\/in\.txt does not exist; .*\n$/);
+  t.regex(oneLine(refused.stderr), /^rainstorm: the source \S+\/in\.txt does not exist; .*\n$/);
   const [view] = await place.list<{ state: string }[]>('jobs');
   t.is(view.state, 'suspended');
   renameSync(place.path('away.txt'), place.path('in.txt'));
@@ -134,7 +138,7 @@ test.serial(
     const refused = await place.run(changed);
     t.is(refused.code, 2);
     t.regex(
-      refused.stderr,
+      oneLine(refused.stderr),
       /^rainstorm: an unfinished job named job \(\w{8}\) exists with different settings \(rate was 20 and is now 0\); .*--restart.*\n$/,
     );
     t.is(place.text(), before);
@@ -177,13 +181,13 @@ test.serial(
       const refused = await place.run(second);
       t.is(refused.code, 2);
       t.regex(
-        refused.stderr,
+        oneLine(refused.stderr),
         /^rainstorm: the output file \S+ belongs to the unfinished job first \(\w{8}\); .*--overwrite\n$/,
       );
       await place.done(t, [...second, '--overwrite']);
       const back = await place.run(first);
       t.is(back.code, 2, back.stderr);
-      t.regex(back.stderr, /^rainstorm: the output file \S+ already exists; /);
+      t.regex(oneLine(back.stderr), /^rainstorm: the output file \S+ already exists; /);
     }
     t.is(place.text(), text);
   },
@@ -243,7 +247,7 @@ test.serial('what cannot be a destination is refused before there is a job', asy
       const words = place.job({ ...quick, sources: ['in.txt', 'real/in.txt'], sink: { file } });
       const { code, stderr } = await place.run([...words, ...flags]);
       t.is(code, 2, stderr);
-      t.regex(stderr, says);
+      t.regex(oneLine(stderr), says);
     }
   }
   t.deepEqual(await place.list('jobs'), []);
@@ -262,7 +266,10 @@ test.serial('a data directory that cannot be one is refused by its name', async 
     t.is(code, 3, stderr);
     const name = data.startsWith('/') ? data : join(place.dir, data);
     t.true(stderr.startsWith(`rainstorm: the data directory ${name} cannot be used (`), stderr);
-    t.regex(stderr, /^[^\n]+; make it a directory .*, or choose another one with --data\n$/);
+    t.regex(
+      oneLine(stderr),
+      /^[^\n]+; make it a directory .*, or choose another one with --data\n$/,
+    );
   }
   t.deepEqual(place.files(), ['file', 'in.txt', 'job.yaml']);
 });

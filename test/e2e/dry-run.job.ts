@@ -1,6 +1,7 @@
 /** A dry run says what the real command then does, and changes nothing itself. */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { EditedQuery, RUN, totals } from './helpers/edited-query.ts';
 import type { Place } from './helpers/place.ts';
@@ -53,7 +54,7 @@ test.serial('a refusal lists the obstacles of all sinks', async (t) => {
   );
   const { code, stderr } = await place.run(['run', 'q.sql']);
   t.is(code, 2);
-  t.regex(stderr, /out.csv already exists.*\nalso, .*shop.db\/t,.*\nalso, .*shop.db\/u,/);
+  t.regex(oneLine(stderr), /out.csv already exists.*\nalso, .*shop.db\/t,.*\nalso, .*shop.db\/u,/);
   t.is(readFileSync(place.path('out.csv'), 'utf8'), 'mine\n');
   await place.done(t, ['run', 'q.sql', '--overwrite', '--replace-rows']);
   t.is(job.rows('u'), '20 35 5');
@@ -123,7 +124,7 @@ test.serial('the advice to start over names the option that an appended table ne
   await job.suspend();
   const { stderr } = await place.run(['run', 'q.sql']);
   t.regex(
-    stderr,
+    oneLine(stderr),
     /--restart.*also needs --replace-rows, which deletes the rows of sqlite:shop.db\/t/,
   );
   await place.done(t, ['run', 'q.sql', '--restart', '--replace-rows']);

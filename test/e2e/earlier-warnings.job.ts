@@ -1,6 +1,7 @@
 /** A resumed job distinguishes the warnings of its earlier runs from new ones. */
 import { appendFileSync } from 'node:fs';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { Place } from './helpers/place.ts';
 
@@ -19,7 +20,7 @@ test.serial('a resumed job marks the warnings of an earlier run', async (t) => {
     appendFileSync(logs[field], `{"id":3,"${field}_field":1}\n`);
     await until(() => running.stderr().includes(`${field}_field`), { what: 'the warning' });
     running.interrupt();
-    return (await running.ended).stderr;
+    return oneLine((await running.ended).stderr);
   };
   t.notRegex(await runWith('first'), /earlier run/);
   const resumed = await runWith('second');

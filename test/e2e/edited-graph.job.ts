@@ -2,6 +2,7 @@
 import { appendFileSync, existsSync, mkdirSync, rmSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { sqlite } from '../connectors/sqlite/python-client.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { rainstorm } from '../helpers/processes.ts';
 import { Place, range } from './helpers/place.ts';
@@ -75,7 +76,7 @@ test('a Python file without state moves to other sinks and sources, and resumes 
   place.write('new.jsonl', 'precious');
   write(['more.jsonl', 'other.jsonl'], ['readings.jsonl', 'new.jsonl']);
   const refused = await place.run(['update', 'q', '--from-now']);
-  t.regex(refused.stderr, /^- the new output new.jsonl already exists; remove it/m);
+  t.regex(oneLine(refused.stderr), /^- the new output new.jsonl already exists; remove it/m);
   rmSync(place.path('new.jsonl'));
   await place.done(t, ['update', 'q', '--from-now']);
   addReadings(place, 2, 4);

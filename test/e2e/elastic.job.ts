@@ -1,6 +1,7 @@
 /** Stages that grow and shrink while tuples flow, with real processes. */
 import { appendFileSync } from 'node:fs';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { Place, same } from './helpers/place.ts';
 
 const KEYS = 40;
@@ -95,7 +96,10 @@ rows.run()
   const { code, stderr } = await place.run(['scale', 'windows', 'seen', '3']);
   t.is(code, 0, stderr);
   const refused = await place.run(['scale', 'windows', 'seen-read', '2']);
-  t.regex(refused.stderr, /cannot scale seen-read, .* for seen, the stage that is partitioned/);
+  t.regex(
+    oneLine(refused.stderr),
+    /cannot scale seen-read, .* for seen, the stage that is partitioned/,
+  );
   const more = visits(PART);
   lines.push(...more);
   appendFileSync(place.path('in.csv'), text([...more]));
@@ -122,7 +126,7 @@ test('what cannot change while a job runs is told with the remedy', async (t) =>
   const refused = async (stage: string, tasks: string): Promise<string> => {
     const { code, stderr } = await place.run(['scale', 'fixed', stage, tasks]);
     t.is(code, 2);
-    return stderr;
+    return oneLine(stderr);
   };
   t.regex(await refused('same', '3'), /cannot scale same to 3 tasks .* set `tasksMax: 3`/);
   t.regex(

@@ -1,5 +1,6 @@
 import test from 'ava';
 import type { JobView } from '../../src/leader/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { Place } from './helpers/place.ts';
 
@@ -109,7 +110,7 @@ test.serial(
     place.write('in.txt', 'one\n'.repeat(300));
     const failed = await place.run(words);
     t.is(failed.code, 1);
-    t.regex(failed.stderr, /nothing got through: slip\/say\[\d\]: .* in a row/);
+    t.regex(oneLine(failed.stderr), /nothing got through: slip\/say\[\d\]: .* in a row/);
     place.write('op.py', script('value'));
     await place.done(t, words);
     t.is(place.lines().length, 300);

@@ -1,6 +1,7 @@
 import { appendFileSync, mkdirSync, renameSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { holdSources } from './helpers/held-sources.ts';
 import { keepOpen } from './helpers/open-writer.ts';
 import { operator, Place, range, same } from './helpers/place.ts';
@@ -58,7 +59,7 @@ test.serial('a pattern that nothing matches is refused with its name', async (t)
   const ended = await place.run(place.job({ sources: ['logs/*.gz'], stages: [same] }));
   t.is(ended.code, 2);
   t.regex(
-    ended.stderr,
+    oneLine(ended.stderr),
     /^rainstorm: no file matches logs\/\*\.gz; check the spelling of the pattern/,
   );
 });

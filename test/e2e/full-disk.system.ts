@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import type { ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { type Ended, rainstormCommand, startProcess } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { Place, same } from './helpers/place.ts';
@@ -53,7 +54,7 @@ testUnless(
     ].join('\n');
     const ended = await startProcess(t, [...alone, 'bash', '-c', script], { cwd: place.dir }).ended;
     t.is(ended.stdout, 'first: 1\nsecond: 0\n', ended.stderr);
-    const [first, second] = ended.stderr.split('----\n');
+    const [first, second] = oneLine(ended.stderr).split('----\n');
     t.regex(
       first,
       /^job job \(\w+\) starts\nrainstorm: [^\n]*no space left while writing [^\n]*; free some disk space and run the same command again [^\n]*\n$/,
@@ -99,7 +100,7 @@ testUnless(
     ]);
     t.regex(ended.stdout, /\nfirst: 0\nsecond: 1\n$/, ended.stderr);
     t.regex(
-      ended.stderr,
+      oneLine(ended.stderr),
       /^rainstorm: no space left while writing [^\n]*data; free some disk space [^\n]*\n$/,
     );
   },
@@ -111,6 +112,6 @@ testUnless(
   async (t) => {
     const withoutCache = `XDG_CACHE_HOME=/dev/null ${rainstorm}`;
     const ended = await onSmallDisk(t, '256k', [`${withoutCache} fs create a --data small/data`]);
-    t.regex(ended.stderr, /^rainstorm: no space left while writing [^\n]*\n$/);
+    t.regex(oneLine(ended.stderr), /^rainstorm: no space left while writing [^\n]*\n$/);
   },
 );

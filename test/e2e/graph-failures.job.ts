@@ -2,6 +2,7 @@
 import { appendFileSync, rmSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import type { JobView } from '../../src/leader/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { scaled } from '../helpers/soak.ts';
 import { Place, range } from './helpers/place.ts';
@@ -77,7 +78,7 @@ for (const tasks of scaled(['2'], ['1', '2'])) {
       const words = ['run', 'job.py', '--tasks', tasks];
       const { code, stderr } = await place.run(words);
       t.is(code, 1);
-      t.regex(stderr, /repeatedly exited with 3 while it handled .* was not skipped/);
+      t.regex(oneLine(stderr), /repeatedly exited with 3 while it handled .* was not skipped/);
       const [{ stages }] = await place.list<JobView[]>('jobs');
       t.true(stages.reduce((sum, { counts }) => sum + (counts.dead ?? 0), 0) <= 2);
 

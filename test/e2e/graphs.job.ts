@@ -3,6 +3,7 @@ import { appendFileSync, symlinkSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import type { JobView } from '../../src/leader/index.ts';
 import { graphFiles, graphJob, graphOracle, graphResults } from '../helpers/graph-job.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { type JobText, linesOf, operator, Place, range, same } from './helpers/place.ts';
 
@@ -307,7 +308,7 @@ for (const [says, job] of Object.entries(refusals)) {
       place.job({ sources: [rows], stages: [same], ...job }),
     );
     t.is(code, 2);
-    t.true(stderr.includes(says), stderr);
+    t.true(oneLine(stderr).includes(says), stderr);
     t.false(place.files().includes('out.txt'));
   });
 }

@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { projectRoot, rainstorm } from '../helpers/processes.ts';
 import { scaled } from '../helpers/soak.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
@@ -83,7 +84,7 @@ async function grouped(t: ExecutionContext, source: string, keyBy: string) {
     `sources: [{ ${source} }]\nstages: [${stage}]\nsink: { file: out.txt }\n`,
   );
   const { code, stderr } = await place.run(['run', 'job.yaml', '--quiet']);
-  return [code, stderr.trimEnd().split('\n').at(-1)];
+  return [code, oneLine(stderr).trimEnd().split('\n').at(-1)];
 }
 
 for (const [source, keyBy, code, says] of [
@@ -135,6 +136,6 @@ test.serial('a column that project looks for, and no line has, is pointed out', 
       place.job({ sources: ['in.txt'], stages: [pick], sink }),
     );
     t.is(code, 0, stderr);
-    t.is(/pick uses .*/.exec(stderr)?.[0], says);
+    t.is(/pick uses .*/.exec(oneLine(stderr))?.[0], says);
   }
 });

@@ -1,6 +1,7 @@
 /** Followed files whose last line has no line end. */
 import { appendFileSync, utimesSync } from 'node:fs';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { Place, same } from './helpers/place.ts';
 
 const FOLDERS = {
@@ -43,7 +44,10 @@ test('a last row that has grown is a dead letter, and the job still verifies', a
   appendFileSync(path, 'o\nthree\n');
   await place.untilLines(3);
   await place.done(t, ['stop', 'job']);
-  t.regex((await running.ended).stderr, /last line of .*in.txt was read as a record .* has grown/);
+  t.regex(
+    oneLine((await running.ended).stderr),
+    /last line of .*in.txt was read as a record .* has grown/,
+  );
   t.deepEqual(place.lines(), ['one', 'tw', 'three']);
   const letters = await place.run(['dlq', 'show', 'job']);
   t.deepEqual(letters.stdout.match(/^value: .*/gm), ['value: two']);

@@ -3,6 +3,7 @@ import test from 'ava';
 import { SingleVoterLog } from '../../src/control/index.ts';
 import { silentLog, systemClock } from '../../src/core/index.ts';
 import { nodeDisk } from '../../src/storage/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { Place, range } from './helpers/place.ts';
 
 const script = (options = '', body = 'pass'): string => `import rainstorm
@@ -52,7 +53,7 @@ for (const [title, options, csv, says] of refused) {
     place.write('in.csv', csv);
     const failed = await place.run(RUN);
     t.not(failed.code, 0);
-    t.regex(failed.stderr, says);
+    t.regex(oneLine(failed.stderr), says);
     place.write('count.py', script());
     place.write('in.csv', SMALL);
     t.like(await place.run(RUN), { code: 0, stdout: '{"n": 1}\n' });

@@ -3,6 +3,7 @@ import { appendFileSync, existsSync, renameSync, rmSync, utimesSync } from 'node
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import type { JobView } from '../../src/leader/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { startRainstorm } from '../helpers/processes.ts';
 import { Place, type Running, range } from './helpers/place.ts';
@@ -35,7 +36,10 @@ test('with `again: new-files`, each run reads the whole table', async (t) => {
   await place.done(t, words);
   const { code, stderr } = await place.run(words);
   t.not(code, 0);
-  t.regex(stderr, /out of the lookup table prices\.csv.*give the join a source of its own/);
+  t.regex(
+    oneLine(stderr),
+    /out of the lookup table prices\.csv.*give the join a source of its own/,
+  );
 });
 
 /** A job that follows sales and looks up their prices. */
@@ -102,7 +106,7 @@ test('an update, a resumption and a savepoint each read the table again', async 
   shop.publish('name,price\ntea,4\n');
   const refused = await place.run(['update', 'job']);
   t.is(refused.code, 1);
-  t.regex(refused.stderr, /cannot reload the lookup table prices\.csv: .*'item'/);
+  t.regex(oneLine(refused.stderr), /cannot reload the lookup table prices\.csv: .*'item'/);
   shop.publish('price;item\n4;tea\n9;oil\n');
   t.deepEqual(await shop.prices('tea'), ['3']);
   await place.done(t, ['update', 'job']);

@@ -3,6 +3,7 @@ import { appendFileSync, copyFileSync, renameSync, rmSync, utimesSync } from 'no
 import { DatabaseSync } from 'node:sqlite';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { holdSources } from './helpers/held-sources.ts';
 import { Place, range, same } from './helpers/place.ts';
 import { tableRows } from './helpers/table-rows.ts';
@@ -175,7 +176,7 @@ test.serial('a repaired file is refused if it would repeat its rows', async (t) 
   const checkRefused = async (what: string): Promise<void> => {
     const { code, stderr } = await place.run(words);
     t.is(code, 2, what);
-    t.regex(stderr, /export\.csv has changed since it was loaded.*--replace-rows/, what);
+    t.regex(oneLine(stderr), /export\.csv has changed since it was loaded.*--replace-rows/, what);
   };
   write(rows.slice(0, 1000).with(0, '0,2'));
   await place.done(t, words);
@@ -208,7 +209,7 @@ test.serial('--require-unchanged lets a loaded file grow, and refuses any edit',
     place.write('in/1.txt', text);
     const { code, stderr } = await place.run(words);
     t.is(code, 2, stderr);
-    t.regex(stderr, /1\.txt has changed since it was loaded.*--overwrite/);
+    t.regex(oneLine(stderr), /1\.txt has changed since it was loaded.*--overwrite/);
   }
   t.deepEqual(place.lines(), ['a', 'b']);
   await place.done(t, [...words, '--overwrite']);

@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { holdSources } from './helpers/held-sources.ts';
 import { Place, same } from './helpers/place.ts';
@@ -28,7 +29,7 @@ function days(place: Place, statement = 'SELECT day FROM days ORDER BY amount'):
 async function checkRefused(t: ExecutionContext, place: Place, words: string[]): Promise<void> {
   const { code, stderr } = await place.run(words);
   t.is(code, 2, stderr);
-  t.regex(stderr, /a second time; .*--replace-rows/);
+  t.regex(oneLine(stderr), /a second time; .*--replace-rows/);
   t.notRegex(stderr, /--overwrite/);
 }
 
@@ -120,7 +121,7 @@ test.serial('again=new-files is refused beside an output that needs all files', 
   ] as const) {
     const { code, stderr } = await place.run(['run', script]);
     t.is(code, 2, stderr);
-    t.regex(stderr, reason);
+    t.regex(oneLine(stderr), reason);
   }
   t.false(existsSync(place.path('all.csv')));
 });
@@ -171,7 +172,7 @@ test.serial('a join is refused if it would skip all rows of one table', async (t
   place.write('in/2.csv', 'day,amount\ntue,2\n');
   const { code, stderr } = await place.run(NIGHTLY);
   t.is(code, 2, stderr);
-  t.regex(stderr, /skips all of names.csv.*JOIN lookup\('names.csv'\)/);
+  t.regex(oneLine(stderr), /skips all of names.csv.*JOIN lookup\('names.csv'\)/);
 
   place.write('load.sql', query("lookup('names.csv')"));
   t.notRegex(await place.done(t, NIGHTLY), /a join matches only/);
@@ -202,7 +203,10 @@ test.serial('a file that is corrected after a strict failure is loaded once', as
   const failed = await place.run(strict);
   t.is(failed.code, 1);
   t.regex(failed.stderr, /records in +3\n +records out +1\n/);
-  t.regex(failed.stderr, /all other results were written to .*corrected rows into a new file/);
+  t.regex(
+    oneLine(failed.stderr),
+    /all other results were written to .*corrected rows into a new file/,
+  );
   t.regex((await place.run(['dlq', 'show', 'load'])).stdout, /^1 {2}record 2 of in\/1\.csv /);
 
   place.write('in/1.csv', 'day,amount\nmon,1\ntue,2\nwed,3\n');
@@ -257,16 +261,16 @@ test.serial('a partly loaded file is neither skipped nor loaded again', async (t
   running.interrupt();
   await running.ended;
   release();
-  t.regex((await place.run([...words, '--restart', '--overwrite'])).stderr, refusal);
+  t.regex(oneLine((await place.run([...words, '--restart', '--overwrite'])).stderr), refusal);
   await place.done(t, ['stop', 'job', '--now']);
-  t.regex((await place.run(words)).stderr, refusal);
+  t.regex(oneLine((await place.run(words)).stderr), refusal);
 
   // The file is still known after a run without it.
   renameSync(place.path('in/1.txt'), place.path('1.txt'));
   place.write('in/2.txt', 'tue\n');
   t.regex(await place.done(t, words), /previous run was not completed/);
   renameSync(place.path('1.txt'), place.path('in/1.txt'));
-  t.regex((await place.run(words)).stderr, refusal);
+  t.regex(oneLine((await place.run(words)).stderr), refusal);
 });
 
 test.serial('an archive gets each file once, and names all retyped columns', async (t) => {

@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { rainstormCommand, startProcess } from '../helpers/processes.ts';
 import { Place } from './helpers/place.ts';
 
@@ -21,7 +22,7 @@ for (const limit of [24, 30, 36, 42]) {
       t.is(readFileSync(join(place.dir, 'out.txt'), 'utf8').length, 6);
       return;
     }
-    t.regex(stderr, /^rainstorm: [^\n]*too many open files[^\n]*ulimit -n/m);
+    t.regex(oneLine(stderr), /^rainstorm: [^\n]*too many open files[^\n]*ulimit -n/m);
     t.notRegex(stderr, /disk error|internal error/);
     t.true(existsSync(join(place.dir, 'in.txt')));
   });

@@ -1,6 +1,7 @@
 /** Python steps that keep state of their own, fail after other steps, or run in parallel. */
 import test, { type ExecutionContext } from 'ava';
 import type { TaskView } from '../../src/leader/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { holdSources } from './helpers/held-sources.ts';
 import { linesOf, Place, range } from './helpers/place.ts';
@@ -34,7 +35,7 @@ for (const [how, steps] of [
     const { code, stdout, stderr } = await place.run([...run, '--tasks', '2']);
     t.deepEqual([code, stdout], [1, '']);
     t.regex(
-      stderr,
+      oneLine(stderr),
       new RegExp(`changes seen .* several ${how}; declare the step with stateful=True`),
     );
     t.notRegex(stderr, /replays it after a crash/);
@@ -46,7 +47,7 @@ test.serial('undeclared state fails an at-least-once job', async (t) => {
   const stages = [{ name: 's', type: 'filter', run: 's.py' }];
   const ended = await place.run(place.job({ sources: ['in.txt'], stages, exactlyOnce: false }));
   t.is(ended.code, 1);
-  t.regex(ended.stderr, /changes seen .* the job is at-least-once/);
+  t.regex(oneLine(ended.stderr), /changes seen .* the job is at-least-once/);
 });
 
 test.serial('a stream without an aggregate may be scalable', async (t) => {
@@ -72,7 +73,10 @@ test.serial('--tasks runs a step with an unwatched cache in several tasks', asyn
   t.deepEqual(linesOf(stdout).sort(), repeated.map(String).sort(), stderr);
   t.notRegex(stderr, /warning/);
   t.is((await place.list<unknown[]>('tasks', 's')).length, 3);
-  t.regex((await place.run([...run, '--tasks', '0'])).stderr, /--tasks must be .* from 1 to 64/);
+  t.regex(
+    oneLine((await place.run([...run, '--tasks', '0'])).stderr),
+    /--tasks must be .* from 1 to 64/,
+  );
 });
 
 test.serial(

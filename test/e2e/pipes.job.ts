@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { type Ended, rainstormCommand, startProcess } from '../helpers/processes.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { range } from './helpers/place.ts';
@@ -67,7 +68,7 @@ test('a stream that comes again is gone on with, over kills, and another one is 
   t.is(other.code, 2);
   // a line in front may say that memory ran out, which is so when another test has had that happen
   t.regex(
-    other.stderr,
+    oneLine(other.stderr),
     /^rainstorm: cannot resume the unfinished job: stdin differs at byte 5 .*--restart\n$/m,
   );
   const ended = await sh('cat in.txt | run');

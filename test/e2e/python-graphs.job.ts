@@ -2,6 +2,7 @@
 import { appendFileSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { type JobView, queuedFor } from '../../src/leader/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { Place } from './helpers/place.ts';
 
@@ -70,7 +71,7 @@ test.serial(
     appendFileSync(place.path('large.csv'), 'edited,1\n');
     const edited = await place.run(['run', 'enrich.py']);
     t.regex(
-      edited.stderr,
+      oneLine(edited.stderr),
       /large.csv already exists; choose another one, or replace it with --overwrite/,
     );
   },
@@ -84,7 +85,7 @@ test.serial(
       const { code, stderr } = await place.run(['run', 'enrich.py', ...words]);
       t.is(code, 2, stderr);
       t.deepEqual(place.files(), ['customers.csv', 'enrich.py', 'orders.csv']);
-      return stderr;
+      return oneLine(stderr);
     };
     t.regex(await refusal(ENRICH, 'orders.csv'), /nothing reads orders.csv/);
     t.regex(await refusal(ENRICH, '--to', 'x.jsonl'), /nothing is written to x.jsonl/);
@@ -126,7 +127,10 @@ test.serial(
     t.like(await first.ended, { code: 0 });
 
     place.write('enrich.py', script.replace('large.csv', 'other.csv'));
-    t.regex((await place.run(['run', 'job.yaml'])).stderr, /cannot resume .*large.csv.*other.csv/);
+    t.regex(
+      oneLine((await place.run(['run', 'job.yaml'])).stderr),
+      /cannot resume .*large.csv.*other.csv/,
+    );
     place.write('enrich.py', script);
     appendFileSync(place.path('orders.csv'), 'a,1000\n');
     const second = place.start(['run', 'job.yaml']);
@@ -161,7 +165,7 @@ test.serial(
     place.write('in.jsonl', events([30, 1], [10, 2], [40, 0]));
     const { code, stderr } = await place.run(words);
     t.is(code, 1);
-    t.regex(stderr, /strict, and 1 record arrived too late for .*, and 1 record failed/);
+    t.regex(oneLine(stderr), /strict, and 1 record arrived too late for .*, and 1 record failed/);
 
     place.write('timed.py', TIMED.replace('# late', "events.late().to('late.jsonl')"));
     place.write('in.jsonl', events([30, 1], [10, 2], [40, 4]));

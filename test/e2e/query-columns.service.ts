@@ -3,6 +3,7 @@ import { appendFileSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import { PASSWORD, PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { Place, type Running } from './helpers/place.ts';
@@ -84,7 +85,7 @@ inBoth('bounded queries without results give a table their columns', async (t, p
     const { code, stderr } = await place.run(['run', 'q.sql', '--overwrite']);
     t.is(code, 0, stderr);
     t.is(await db.columns('loads'), spelled(db, columns));
-    return stderr.replace(/\s+/g, ' ');
+    return oneLine(stderr).replace(/\s+/g, ' ');
   };
   await load(`SELECT country, price, channel ${NONE}`, 'country|text price|bigint channel|bigint');
   await db.sql('CREATE VIEW of_loads AS SELECT channel FROM loads');

@@ -1,6 +1,7 @@
 /** Queries that copy other programs' exports into tables and Parquet. */
 import { DatabaseSync } from 'node:sqlite';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { Place } from './helpers/place.ts';
 
 test.serial('where every field is quoted, "" is null unless the column forbids it', async (t) => {
@@ -26,7 +27,9 @@ test.serial('where every field is quoted, "" is null unless the column forbids i
   const { stderr } = await place.run(['run', 'load.sql']);
   for (const [name, { last }] of Object.entries(loads))
     t.like(db.prepare(`SELECT * FROM ${name} ORDER BY id DESC`).get(), last, `${name}: ${stderr}`);
-  t.deepEqual(stderr.match(/\S+(?= quotes every field.*:= true.*:= false)/g), ['unsaid.csv']);
+  t.deepEqual(oneLine(stderr).match(/\S+(?= quotes every field.*:= true.*:= false)/g), [
+    'unsaid.csv',
+  ]);
 });
 
 test.serial('Parquet keeps partition dates, and numbers that are quoted later', async (t) => {

@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { Place } from './helpers/place.ts';
 
 const ITEMS = Array.from({ length: 6000 }, (_, id) => ({ id, amount: 2 }));
@@ -69,7 +70,10 @@ test('a query that failed on an empty file reads the rows that were added since'
   const command = ['sql', "SELECT name FROM 'names.csv' JOIN 'orders.jsonl' USING (id)"];
   const { code, stderr } = await place.run(command);
   t.is(code, 1);
-  t.regex(stderr, /no known columns.* types; fix that and run the same command again\n\nLINE 1/);
+  t.regex(
+    oneLine(stderr),
+    /no known columns.* types; fix that and run the same command again\n\nLINE 1/,
+  );
   place.write('orders.jsonl', '{"id": 1}\n');
   t.like(await place.run(command), { code: 0, stdout: '{"name":"tea"}\n' });
 });

@@ -5,6 +5,7 @@ import type { DryRun } from '../../src/api/index.ts';
 import { sqlite } from '../connectors/sqlite/python-client.ts';
 import { ARCHIVES, JOBS, runArguments } from '../fixtures/format-4-fcae8d84/contents.ts';
 import { LATER } from '../fixtures/format-4-fcae8d84/oracle.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { rainstorm, startRainstorm } from '../helpers/processes.ts';
 import { linesOf, Place, type Running, range } from './helpers/place.ts';
@@ -90,16 +91,28 @@ test('a refusal lists every obstacle, changes nothing, and its advice works', as
   place.write('q.sql', script('min(temp) AS low', 'count(*) FILTER (id > 3)'));
   const refused = await place.run(['update', 'q', '--from-now', '--drop-state', 'total']);
   t.is(refused.code, 2);
-  t.regex(refused.stderr, /^- totals is a result over all earlier rows.*--drop-state totals/m);
-  t.regex(refused.stderr, /^- RainStorm has not created sqlite:.*; add low with ALTER TABLE$/m);
-  t.regex(refused.stderr, /^- the edit removes n, which sqlite:.* declares NOT NULL .*; keep it/m);
-  t.regex(refused.stderr, /^- --drop-state total names no view.*readings, plain, mine, totals$/m);
+  t.regex(
+    oneLine(refused.stderr),
+    /^- totals is a result over all earlier rows.*--drop-state totals/m,
+  );
+  t.regex(
+    oneLine(refused.stderr),
+    /^- RainStorm has not created sqlite:.*; add low with ALTER TABLE$/m,
+  );
+  t.regex(
+    oneLine(refused.stderr),
+    /^- the edit removes n, which sqlite:.* declares NOT NULL .*; keep it/m,
+  );
+  t.regex(
+    oneLine(refused.stderr),
+    /^- --drop-state total names no view.*readings, plain, mine, totals$/m,
+  );
   t.regex(refused.stderr, /keeps running its old code/);
 
   place.write('q.sql', script('count(*) AS n, min(temp) AS low', 'count(*) FILTER (id > 3)'));
   await table(place, 'ALTER TABLE mine ADD COLUMN low INTEGER NOT NULL DEFAULT 0');
   const { stderr } = await place.run(['update', 'q', '--from-now', '--drop-state', 'totals']);
-  t.regex(stderr, /^- sqlite:.* declares low NOT NULL, .*; allow null in that column$/m);
+  t.regex(oneLine(stderr), /^- sqlite:.* declares low NOT NULL, .*; allow null in that column$/m);
   await table(place, 'ALTER TABLE mine DROP COLUMN low');
   await table(place, 'ALTER TABLE mine ADD COLUMN low INTEGER');
   await place.done(t, ['update', 'q', '--from-now', '--drop-state', 'totals']);
@@ -184,7 +197,7 @@ test('an update that cannot rebuild recommends --from-now, whose dry run changes
   const refused = await place.run(['update', 'q']);
   t.is(refused.code, 2);
   t.regex(
-    refused.stderr,
+    oneLine(refused.stderr),
     /; apply it to new input only with `rainstorm update q --from-now`, undo/,
   );
   const { views } = await place.list<DryRun>('update', 'q', '--from-now', '--dry-run');
@@ -324,7 +337,7 @@ test('a corrected function continues a failed job with its total and its dead le
   await totalIs(30);
   appendFileSync(place.path('in.csv'), 'hall,2\n');
   t.regex(
-    (await job.ended).stderr,
+    oneLine((await job.ended).stderr),
     /fee\(0, 0\) raised ZeroDivisionError.*--from-now --keep-state/,
   );
   t.regex((await place.run(['dlq', 'ls', 'q'])).stdout, /record 2 of in.csv: .*lab.*fee\(0, 10\)/);

@@ -1,6 +1,7 @@
 /** `JOIN lookup(...)` with a file as the table. */
 import { appendFileSync, closeSync, existsSync, openSync, writeSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { scaled } from '../helpers/soak.ts';
 import { holdSources } from './helpers/held-sources.ts';
@@ -77,7 +78,7 @@ test('a version is not used while it is written, or if it lacks a column', async
   await shop.untilPrice('jam', 6);
 
   shop.place.write('prices.csv', 'item,cost\ntea,7\n');
-  await until(() => /cannot reload .* has no column price/.test(job.stderr()), {
+  await until(() => /cannot reload .* has no column price/.test(oneLine(job.stderr())), {
     what: 'the warning',
   });
   t.is(await shop.sell('tea'), 4);
@@ -181,7 +182,7 @@ test('a JSON version in which no row has a field gives a warning', async (t) => 
   t.is(await shop.priceOf(0), 3);
   t.notRegex(job.stderr(), /has the field/);
   shop.place.write('prices.jsonl', '{"item": "tea", "cost": 4}\n');
-  await until(() => /no row of .*prices.jsonl has the field price,/.test(job.stderr()), {
+  await until(() => /no row of .*prices.jsonl has the field price,/.test(oneLine(job.stderr())), {
     what: 'the warning',
   });
 });

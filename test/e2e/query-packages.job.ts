@@ -1,6 +1,7 @@
 /** Upgrades of the packages that the functions of a query use. */
 import { appendFileSync, mkdirSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { EditedQuery } from './helpers/edited-query.ts';
 
 const RUN = ['run', 'q.py'];
@@ -35,7 +36,7 @@ async function started(t: ExecutionContext, query = TOTALS, rows = 'DE|2 FR|1') 
 
 async function outcome(job: EditedQuery, words: string[]): Promise<string> {
   const { code, stderr } = await job.place.run(words);
-  return `${code} ${stderr}`.replace(/\s+/g, ' ');
+  return `${code} ${oneLine(stderr)}`.replace(/\s+/g, ' ');
 }
 
 async function resumed(job: EditedQuery, rows: string, words = RUN): Promise<void> {

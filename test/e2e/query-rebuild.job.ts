@@ -11,6 +11,7 @@ import {
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import { sqlite } from '../connectors/sqlite/python-client.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { scaled } from '../helpers/soak.ts';
 import { Place, type Running } from './helpers/place.ts';
@@ -53,7 +54,7 @@ async function suspend(t: ExecutionContext, running: Running): Promise<void> {
 async function failure(t: ExecutionContext, running: Running): Promise<string> {
   const { code, stderr } = await running.ended;
   t.is(code, 1, stderr);
-  return stderr.replace(/\s+/g, ' ');
+  return oneLine(stderr).replace(/\s+/g, ' ');
 }
 
 test.serial('a rotated log is rebuilt only while its files are intact', async (t) => {

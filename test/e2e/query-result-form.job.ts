@@ -1,5 +1,6 @@
 /** Deduplication can give plain rows or changes, and each reader gets the form that it was written for. */
 import test, { type ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { Place } from './helpers/place.ts';
 
 const FIRSTS = "SELECT id FROM 'events.log' QUALIFY row_number() OVER (PARTITION BY id) = 1";
@@ -62,5 +63,5 @@ test('--emit refuses a form that the query cannot give', async (t) => {
   const words = ['sql', "SELECT count(*) FROM 'events.log'", '--follow', '--emit', 'rows'];
   const { code, stderr } = await place.run(words);
   t.is(code, 2);
-  t.regex(stderr, /cannot be plain rows; remove --emit rows/);
+  t.regex(oneLine(stderr), /cannot be plain rows; remove --emit rows/);
 });

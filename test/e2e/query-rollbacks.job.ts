@@ -1,6 +1,7 @@
 /** Restoring a changing query onto a table that does not have the rows of the savepoint. */
 import { appendFileSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { scaled } from '../helpers/soak.ts';
 import { dropFingerprints } from './helpers/earlier-savepoint.ts';
 import { EditedQuery, RUN, totals } from './helpers/edited-query.ts';
@@ -42,7 +43,7 @@ async function moveOn(job: EditedQuery): Promise<void> {
 
 async function refusal(job: EditedQuery, words: string[]): Promise<string> {
   const { code, stderr } = await job.start(words).ended;
-  return `${code} ${stderr}`.replace(/\s+/g, ' ');
+  return `${code} ${oneLine(stderr)}`.replace(/\s+/g, ' ');
 }
 
 const saveAndStop = (t: ExecutionContext, job: EditedQuery) => runAndSave(t, job, ['--stop']);

@@ -5,6 +5,7 @@ import { appendFileSync, existsSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { rainstorm, startRainstorm } from '../helpers/processes.ts';
 import { Place } from './helpers/place.ts';
@@ -97,7 +98,7 @@ test.serial('a URL does not take the value of a secret', async (t) => {
   const options = { cwd: place.dir, env: { DB: 'hidden' } };
   const { code, stderr } = await rainstorm(t, ['plan', 'shop.sql', '--env', 'DB'], options);
   t.is(code, 2);
-  t.regex(stderr, /the variable DB has no value.*LINE 3/s);
+  t.regex(oneLine(stderr), /the variable DB has no value.*LINE 3/s);
   t.notRegex(stderr, /hidden/);
 });
 
@@ -113,7 +114,7 @@ test.serial('the refusal of a source or sink has its position in the file', asyn
     ],
   ] as const) {
     place.write('app.sql', `CREATE VIEW a AS FROM 'a.jsonl';\n${statement};\nFROM a`);
-    t.regex((await place.run(['plan', 'app.sql', '--follow'])).stderr, expected);
+    t.regex(oneLine((await place.run(['plan', 'app.sql', '--follow'])).stderr), expected);
   }
 });
 
@@ -127,7 +128,7 @@ test.serial('a refused option or output has its position, also in Python', async
     place.write(file, text);
     const { code, stderr } = await place.run(['run', file]);
     t.is(code, 2, stderr);
-    return stderr;
+    return oneLine(stderr);
   };
   for (const [output, expected] of [
     ["'old.csv';\nCOPY a TO './older.csv'", /exists.*\(app\.sql:2:11\)\nalso.*\(app\.sql:3:11\)/],
@@ -167,7 +168,7 @@ test.serial('a refusal points at a wrong byte or source, or names its option', a
     writeFileSync(place.path('app.sql'), `-- report\r\n${query}`, 'latin1');
     const { code, stderr } = await place.run(['run', 'app.sql', ...flags]);
     t.is(code, exitCode, stderr);
-    t.regex(stderr, expected);
+    t.regex(oneLine(stderr), expected);
   }
 });
 
@@ -201,7 +202,7 @@ test.serial('a keyed task fails if wrong clocks have made its changes late', asy
   });
   const { code, stderr } = await place.run(job);
   t.is(code, 1, stderr);
-  t.regex(stderr, /sales\/q\[\d\].* its input began in the future, at 2236/);
+  t.regex(oneLine(stderr), /sales\/q\[\d\].* its input began in the future, at 2236/);
 });
 
 test.serial('an error about an option shows no password', async (t) => {

@@ -3,6 +3,7 @@ import { appendFileSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test from 'ava';
 import { Receiver } from '../connectors/http/receiver.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { Place } from './helpers/place.ts';
 
@@ -102,7 +103,7 @@ test.serial('a changing query over an empty source needs types to fill a table',
   place.write('in.jsonl', '');
   const query = "SELECT shelf, count(*) AS n FROM 'in.jsonl' GROUP BY 1";
   const { stderr } = await place.run(['sql', query, '--follow', '--to', 'sqlite:shop.db/stock']);
-  t.regex(stderr.replace(/\s+/g, ' '), /needs the key of the query's results.*--types/);
+  t.regex(oneLine(stderr).replace(/\s+/g, ' '), /needs the key of the query's results.*--types/);
 });
 
 test.serial('a query reads only its columns of a Parquet file', async (t) => {

@@ -1,6 +1,7 @@
 /** Edits of the Python steps around a running query. */
 import { appendFileSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { scaled } from '../helpers/soak.ts';
 import { EditedQuery } from './helpers/edited-query.ts';
@@ -33,7 +34,7 @@ ${APPLY}`;
 async function update({ place }: EditedQuery, text: string, ...flags: string[]): Promise<string> {
   place.write('q.py', text);
   const { code, stdout, stderr } = await place.run(['update', 'q', ...flags]);
-  return `${code} ${stderr} ${stdout}`.replace(/\s+/g, ' ');
+  return `${code} ${oneLine(stderr)} ${stdout}`.replace(/\s+/g, ' ');
 }
 
 test.serial('an edit of the steps after a query builds a new version', async (t) => {

@@ -3,6 +3,7 @@ import { appendFileSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import { PASSWORD, PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { Place, type Running } from './helpers/place.ts';
@@ -43,7 +44,7 @@ function shows(running: Running, sql: Sql, wanted: string): Promise<unknown> {
 
 async function messages(running: Running): Promise<string> {
   const { code, stderr } = await running.ended;
-  return `${code} ${stderr.replace(/\s+/g, ' ')}`;
+  return `${code} ${oneLine(stderr).replace(/\s+/g, ' ')}`;
 }
 
 test.serial('a query adds to a table with a warning, and --overwrite replaces it', async (t) => {
@@ -186,6 +187,6 @@ testUnless(postgresMissing, 'a maintained table is no other output or source', a
     place.write('j.sql', script);
     const { code, stderr } = await place.run(['run', 'j.sql', '--follow']);
     t.is(code, 2);
-    t.regex(stderr, problem);
+    t.regex(oneLine(stderr), problem);
   }
 });

@@ -1,6 +1,7 @@
 /** `timed()` in a query over files. The Kafka and PostgreSQL tests have topics and tables. */
 import { appendFileSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { Place } from './helpers/place.ts';
 
@@ -18,7 +19,7 @@ function follow(t: ExecutionContext, place: Place, ...flags: string[]): () => Pr
   const running = place.start(['run', 'job.sql', '--follow', '--to', 'out.txt', ...flags]);
   const suspend = async (): Promise<string> => {
     running.interrupt();
-    return (await running.ended).stderr;
+    return oneLine((await running.ended).stderr);
   };
   t.teardown(suspend);
   return suspend;

@@ -5,6 +5,7 @@ import test from 'ava';
 import type { JobView } from '../../src/leader/index.ts';
 import { sqlite } from '../connectors/sqlite/python-client.ts';
 import { placesOfVersions } from '../crash/failpoint-plan.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { startRainstorm } from '../helpers/processes.ts';
 import { EditedQuery, RUN, totals } from './helpers/edited-query.ts';
@@ -157,7 +158,7 @@ test.serial('the refusal of an occupied table names the job that writes it', asy
   job.place.write('rival.sql', COUNTS);
   const { code, stderr } = await job.place.run(['run', 'rival.sql', '--follow']);
   t.is(code, 2);
-  t.regex(stderr.replace(/\s+/g, ' '), /is not empty.*the job q writes it/);
+  t.regex(oneLine(stderr).replace(/\s+/g, ' '), /is not empty.*the job q writes it/);
 });
 
 test.serial(
@@ -191,7 +192,7 @@ test.serial('a savepoint from before a new version is refused, and the job stays
   add(job, 'DE,2,1');
   const { code, stderr } = await job.place.run([...RUN, '--from', 'saved', '--restart']);
   t.is(code, 2);
-  t.regex(stderr.replace(/\s+/g, ' '), /has taken over .*without --from and --restart/);
+  t.regex(oneLine(stderr).replace(/\s+/g, ' '), /has taken over .*without --from and --restart/);
   job.start();
   await job.shows('DE|26 FR|35');
 });
@@ -241,7 +242,10 @@ test.serial('a job that only adds rows commits nothing after the switch', async 
   await fenced.shows('DE|20 DE|5 FR|35');
   await sqlite(fenced.place.path('shop.db'), 'UPDATE rainstorm_progress SET delivered = -1');
   add(fenced, 'IT,1,1');
-  t.regex((await running.ended).stderr.replace(/\s+/g, ' '), /a new version .* has taken over/);
+  t.regex(
+    oneLine((await running.ended).stderr).replace(/\s+/g, ' '),
+    /a new version .* has taken over/,
+  );
   t.is(fenced.rows(), 'DE|20 DE|5 FR|35');
 });
 

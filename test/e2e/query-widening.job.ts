@@ -3,6 +3,7 @@ import { appendFileSync, renameSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test from 'ava';
 import { sqlite } from '../connectors/sqlite/python-client.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { scaled } from '../helpers/soak.ts';
 import { Place } from './helpers/place.ts';
@@ -66,7 +67,10 @@ test.serial('a query that cannot take text fails, and continues as declared', as
   place.write('in.csv', `${WHOLE}free,9,\n`);
   const words = ['sql', "SELECT amount + 1 AS next FROM 'in.csv'", '--to', 'out.txt'];
   const failed = await place.run(words);
-  t.regex(failed.stderr.replace(/\s+/g, ' '), /"free" does not fit.* --types amount=BIGINT/);
+  t.regex(
+    oneLine(failed.stderr).replace(/\s+/g, ' '),
+    /"free" does not fit.* --types amount=BIGINT/,
+  );
   t.is(failed.code, 1);
   const { stderr } = await place.run([...words, '--types', 'amount=BIGINT']);
   t.regex(stderr, /1 record failed/);
@@ -84,7 +88,7 @@ test.serial('a rotated log keeps its counts when it is resumed with --types', as
   renameSync(log, `${log}.1`);
   place.write('in.jsonl', '{"code":"a"}\n{"code":7}\n');
   t.regex(
-    (await first.ended).stderr.replace(/\s+/g, ' '),
+    oneLine((await first.ended).stderr).replace(/\s+/g, ' '),
     /written to out.txt; resume with --types code=VARCHAR/,
   );
   const second = place.start([...words, '--types', 'code=VARCHAR']);

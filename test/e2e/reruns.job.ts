@@ -2,6 +2,7 @@
 import { renameSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { startReceiver } from '../connectors/http/tools.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { Place, same } from './helpers/place.ts';
 
@@ -23,7 +24,7 @@ async function runUntil(
   running.interrupt();
   const { code, stderr } = await running.ended;
   t.is(code, 0, stderr);
-  return stderr;
+  return oneLine(stderr);
 }
 
 test('--restart keeps a copy of the results of a log only once it has been rotated', async (t) => {

@@ -1,6 +1,7 @@
 /** What a second command does to a table, in SQL and in Python. Each piece of advice in a refusal is followed. */
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { scaled } from '../helpers/soak.ts';
 import { Place } from './helpers/place.ts';
 
@@ -25,7 +26,7 @@ class Shop {
     const file = `${name}.${this.#kind}`;
     this.place.write(file, this.#kind === 'py' ? python : query);
     const { code, stderr } = await this.place.run(['run', file, '--quiet', '--to', ...words]);
-    return `${code} ${stderr}`.replace(/\s+/g, ' ');
+    return `${code} ${oneLine(stderr)}`.replace(/\s+/g, ' ');
   }
 
   export(...days: string[]) {

@@ -3,6 +3,7 @@ import { appendFileSync, cpSync, existsSync, renameSync, statSync, truncateSync 
 import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import { type Ending, type JobView, Leader } from '../../src/leader/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { startRainstorm } from '../helpers/processes.ts';
 import { patched } from '../sim/patched.ts';
@@ -55,7 +56,7 @@ test('a followed job moves to another folder with fewer tasks, and resumes there
   await old.untilLines(20);
   t.is((await old.run(['state', 'j', 'count', '3'])).stdout, '{"key": 3, "state": 4}\n');
   t.regex(
-    (await old.run(['state', 'j', 'total'])).stderr,
+    oneLine((await old.run(['state', 'j', 'total'])).stderr),
     /no stateful step total; choose one of count/,
   );
   appendFileSync(old.path('in.log'), records(20, 40));
@@ -151,7 +152,7 @@ test('a savepoint that does not fit is refused, and changes nothing', async (t) 
   const refuses = async (pattern: RegExp, ...options: string[]): Promise<void> => {
     const before = place.text();
     const { code, stderr } = await place.run([...FOLLOW, '--from', 'j.sp', ...options]);
-    t.regex(stderr, pattern);
+    t.regex(oneLine(stderr), pattern);
     t.deepEqual([code, place.text()], [2, before]);
   };
   await refuses(/did not start from it/);

@@ -5,6 +5,7 @@ import { gzipSync } from 'node:zlib';
 import test, { type ExecutionContext } from 'ava';
 import { silentLog } from '../../src/core/index.ts';
 import { ClusterNode } from '../../src/node/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { EditedQuery, RUN, totals } from './helpers/edited-query.ts';
@@ -219,7 +220,10 @@ rainstorm.run()`,
 
   declare('price: BIGINT');
   const { stderr } = await place.run(['update', 'q', ...USE]);
-  t.regex(stderr, /price of r would change from DECIMAL\(9,2\) to BIGINT, .* archive\/ cannot be/);
+  t.regex(
+    oneLine(stderr),
+    /price of r would change from DECIMAL\(9,2\) to BIGINT, .* archive\/ cannot be/,
+  );
   t.notRegex(stderr, /again=append/);
 
   declare("price: 'DECIMAL(12,3)', fee: DOUBLE");
@@ -275,5 +279,5 @@ test.serial('an edited schema is not overwritten, and a stale one is refused', a
   t.is(place.text('schema.yaml'), schema);
   const { code, stderr } = await place.run(['run', 'q.sql', ...USE]);
   t.is(code, 2);
-  t.regex(stderr, /^[^\n]*the schema file has sales, but the job reads in;/);
+  t.regex(oneLine(stderr), /^[^\n]*the schema file has sales, but the job reads in;/);
 });

@@ -1,6 +1,7 @@
 /** Operators that take their time: what they have answered counts, and nobody waits for the rest. */
 import { existsSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { Place, range } from './helpers/place.ts';
 
@@ -109,7 +110,7 @@ test('a total that does not stand for all inputs fails the job and names the rem
   place.write('go', '');
   const { code, stderr } = await place.run(words);
   t.is(code, 1);
-  t.regex(stderr, /was restarted and lost its state; use `type: aggregate` .* --restart/);
+  t.regex(oneLine(stderr), /was restarted and lost its state; use `type: aggregate` .* --restart/);
   t.deepEqual(place.lines(), []);
   await place.done(t, [...words, '--restart']);
   t.deepEqual(place.lines(), [`total: ${(INPUTS * (INPUTS - 1)) / 2}`]);

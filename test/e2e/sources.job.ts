@@ -8,6 +8,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { scaled } from '../helpers/soak.ts';
 import { holdSources } from './helpers/held-sources.ts';
 import { copiedLines, type SourceFile, sortedLines } from './helpers/oracle.ts';
@@ -104,7 +105,7 @@ for (const [what, ending] of [
       const ended = await place.run(place.job({ sources: ['in.txt'], stages: [same] }));
       t.is(ended.code, 1);
       t.regex(
-        ended.stderr,
+        oneLine(ended.stderr),
         /rainstorm: the job job failed: job\/source\[0\]: the line in\.txt:2 is longer than 16 MiB; split it .*\n$/,
       );
     },
@@ -138,10 +139,10 @@ test.serial(
       const { code, stderr } = await place.soon(running);
       t.is(code, 1);
       t.regex(
-        stderr,
+        oneLine(stderr),
         /rainstorm: the job job failed: job\/source\[0\]: the source .*in\.txt changed while .*: /,
       );
-      t.regex(stderr, how);
+      t.regex(oneLine(stderr), how);
     }
   },
 );
@@ -166,7 +167,7 @@ test.serial(
     });
     const failed = await place.run(words);
     t.is(failed.code, 1);
-    t.regex(failed.stderr, /a quote in record .* is never closed; close or remove it/);
+    t.regex(oneLine(failed.stderr), /a quote in record .* is never closed; close or remove it/);
     t.is((await place.run(words)).code, 1, 'the same file fails again');
     place.write('in.csv', 'n,text\n1,closed\n2,b\n');
     await place.done(t, words);
@@ -276,7 +277,7 @@ test.serial('what is no readable file is refused before there is a job', async (
   for (const [file, says] of refusals) {
     const { code, stderr } = await place.run(place.job({ sources: [file], stages: [same] }));
     t.is(code, 2, stderr);
-    t.regex(stderr, new RegExp(`^rainstorm: ${says.source}\n$`));
+    t.regex(oneLine(stderr), new RegExp(`^rainstorm: ${says.source}\n$`));
   }
   t.deepEqual(await place.list('jobs'), []);
   t.deepEqual(await place.list('fs', 'ls'), []);

@@ -1,5 +1,6 @@
 /** Spreadsheet exports under the engine. `test/sdk/formats/test_exports.py` has the rules in detail. */
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { Place, same } from './helpers/place.ts';
 
 const ADDRESS = '192.168.178.101';
@@ -28,8 +29,8 @@ test.serial('a query converts the text that it casts, and warns of doubtful valu
   const query = `SELECT host, try_cast(load AS INT) AS n, peer FROM csv('in.csv', decimal := ',') WHERE n > 0`;
   const { stdout, stderr } = await place.run(['sql', query, '--format', 'csv']);
   t.is(stdout, `host,n,peer\n${ADDRESS},1234,\nTotal,1234,192168178101\n`, stderr);
-  t.regex(stderr, /'192.168.178.101' in peer is converted.*decimal=\[/);
-  t.regex(stderr, /last row of .*in.csv begins with 'Total'.*footer=1/);
+  t.regex(oneLine(stderr), /'192.168.178.101' in peer is converted.*decimal=\[/);
+  t.regex(oneLine(stderr), /last row of .*in.csv begins with 'Total'.*footer=1/);
 });
 
 test.serial('a job file keeps its text, and skips a footer', async (t) => {

@@ -1,6 +1,7 @@
 /** `rainstorm sql` and NAME.sql. The manual's tutorial tests a kill. */
 import { appendFileSync, renameSync } from 'node:fs';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { startAtTerminal } from '../helpers/processes.ts';
 import { Place } from './helpers/place.ts';
@@ -32,9 +33,9 @@ test('an error shows its place and the columns, and no generated code', async (t
     place.run(['sql', "SELECT town FROM 'visits.csv'"]),
     place.run(['plan', 'broken.sql']),
   ]);
-  t.regex(unknown.stderr, /LINE 1: SELECT town .*\n {15}\^\n.*visits\.csv: city, minutes/);
+  t.regex(oneLine(unknown.stderr), /LINE 1: SELECT town .*\n {15}\^\n.*visits\.csv: city, minutes/);
   t.regex(
-    syntax.stderr,
+    oneLine(syntax.stderr),
     /cannot run broken\.sql.*\n\nLINE 2: {3}FROM FROM\n {15}\^ broken\.sql:2:8/,
   );
   t.deepEqual([unknown.code, syntax.code], [2, 2]);
@@ -43,7 +44,7 @@ test('an error shows its place and the columns, and no generated code', async (t
 
 test('a query that is too long for the command belongs in a file', async (t) => {
   const { code, stderr } = await new Place(t).run(['sql', 'SELECT 1'.padEnd(65_537)]);
-  t.regex(stderr, /has 65,537 characters.*save it as query\.sql/);
+  t.regex(oneLine(stderr), /has 65,537 characters.*save it as query\.sql/);
   t.is(code, 2);
 });
 
@@ -53,7 +54,7 @@ test('plan samples stdin, and messages name the options of the command', async (
   const { stdout } = await place.run(['plan', 'cities.sql'], VISITS);
   t.regex(stdout, /source: stdin\n[\s\S]*aggregate .* city .*\n[\s\S]*note: stdin is read as csv/);
   const { stderr } = await place.run(['sql', "FROM '-'", '--key', 'visits=city'], VISITS);
-  t.regex(stderr, /cannot run the query.*--key names 'visits'/);
+  t.regex(oneLine(stderr), /cannot run the query.*--key names 'visits'/);
 });
 
 test('update accepts a reformatted query and refuses one with other state', async (t) => {

@@ -1,5 +1,6 @@
 /** What files that use the Python package read and write is the same as under Python alone. */
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { alone } from './helpers/alone.ts';
 import { linesOf, Place, range } from './helpers/place.ts';
 
@@ -106,5 +107,5 @@ ${last}
   place.write('again.py', script('lines.run()'));
   const again = await place.run(['run', 'again.py', 'in.txt']);
   t.is(again.code, 1);
-  t.regex(again.stderr, /one run\(\) call per file; write each stream with to\(\)/);
+  t.regex(oneLine(again.stderr), /one run\(\) call per file; write each stream with to\(\)/);
 });

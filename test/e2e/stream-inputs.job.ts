@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { projectRoot } from '../helpers/processes.ts';
 import { alone } from './helpers/alone.ts';
 import { Place, range } from './helpers/place.ts';
@@ -36,7 +37,7 @@ test.serial('ambiguous numbers in a later file of a folder get a warning', async
   place.write('all.py', 'import rainstorm\nrainstorm.csv().run()\n');
   const { code, stderr } = await place.run(['run', 'all.py', 'part-*.csv']);
   t.is(code, 0);
-  t.regex(stderr, /part-2\.csv: numbers in people are not converted.*csv\(decimal=','\)/);
+  t.regex(oneLine(stderr), /part-2\.csv: numbers in people are not converted.*csv\(decimal=','\)/);
 });
 
 /** Sums a folder by city, with the engine and with plain Python. */
@@ -71,7 +72,7 @@ test.serial('each file of a folder may be written in its own way', async (t) => 
   place.write('8.csv', 'city;amount\nKöln;1.000\nKöln;2.000,50\n');
   for (const { code, stderr } of await sumsOfFolder(place)) {
     t.is(code, 1);
-    t.regex(stderr, /'1\.000' would be misread; use csv\(decimal=','\)/);
+    t.regex(oneLine(stderr), /'1\.000' would be misread; use csv\(decimal=','\)/);
   }
   for (const { stdout } of await sumsOfFolder(place, "decimal=','"))
     t.deepEqual(JSON.parse(stdout), { city: 'Köln', sum: 3032.5 });
@@ -168,7 +169,7 @@ rows.run()
   );
   const { stdout, stderr } = await place.run(['run', 'val.py', '1.csv', '2.csv']);
   t.is(stdout, '{"total": 12.0}\n', stderr);
-  t.regex(stderr, /2\.csv is read as csv: .*; column names are taken from 1\.csv/);
+  t.regex(oneLine(stderr), /2\.csv is read as csv: .*; column names are taken from 1\.csv/);
 });
 
 test.serial('a spreadsheet or a program is no text, with and without the engine', async (t) => {
@@ -185,7 +186,7 @@ test.serial('a spreadsheet or a program is no text, with and without the engine'
     place.write(file, Buffer.from(`${head}\x00\x01\n`, 'latin1'));
     const ran = await place.run(['run', 'all.py', file]);
     t.is(ran.code, 2);
-    t.regex(ran.stderr, said);
+    t.regex(oneLine(ran.stderr), said);
     const env = { ...process.env, PYTHONPATH: operators };
     const plain = spawnSync('python3', ['-B', 'all.py', file], { cwd: place.dir, env });
     t.is(plain.status, 1);
@@ -202,7 +203,7 @@ test.serial('a column that the table lacks is reported before anything runs', as
   const { code, stderr } = await place.run(['run', 'typo.py', 'rows.csv']);
   t.is(code, 2);
   t.regex(
-    stderr,
+    oneLine(stderr),
     /typo uses the field 'contry', but the columns of rows\.csv are country, city; did you mean 'country'\?/,
   );
   place.write('good.csv', 'contry\nFR\n');
@@ -212,7 +213,7 @@ test.serial('a column that the table lacks is reported before anything runs', as
   place.write('german.csv', 'contry;price\nDE;1.000\nDE;2.500,50\n');
   const german = await place.run(['run', 'float.py', 'german.csv']);
   t.is(german.code, 1);
-  t.regex(german.stderr, /'2\.500,50' in column 'price' .* csv\(decimal=','\)/);
+  t.regex(oneLine(german.stderr), /'2\.500,50' in column 'price' .* csv\(decimal=','\)/);
   place.write('empty.csv', '');
   t.is((await place.run(['run', 'typo.py', 'empty.csv'])).code, 0);
   const count = { name: 'count', type: 'aggregate', run: 'count_by_key', keyBy: 'country' };
@@ -249,7 +250,7 @@ rows.run()
     const refused = await place.run([...run, '--to', 'out.txt']);
     t.is(refused.code, 2);
     t.regex(
-      refused.stderr,
+      oneLine(refused.stderr),
       /in\.csv with encoding "euc-kr", which is now "windows-1252"; .*--restart/,
     );
     t.is((await place.run([...run, '--to', 'out.txt', '--restart'])).code, 0);

@@ -2,6 +2,7 @@
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { projectRoot } from '../helpers/processes.ts';
 import { alone } from './helpers/alone.ts';
 import { Place, range } from './helpers/place.ts';
@@ -71,7 +72,10 @@ test.serial(
       const text = place.text(to);
       const { code, stderr } = await run('one', '--to', to);
       t.is(code, 2);
-      t.regex(stderr, /already exists; choose another one, or replace it with --overwrite\n$/);
+      t.regex(
+        oneLine(stderr),
+        /already exists; choose another one, or replace it with --overwrite\n$/,
+      );
       t.is(place.text(to), text);
     };
     await isRefused('thesis');
@@ -281,7 +285,7 @@ orders.run()
   const { code, stdout, stderr } = await place.run(['run', 'halves.py', 'in.csv']);
   t.is(code, 0, stderr);
   t.is(stdout, '3.0\n');
-  t.regex(stderr, /failed on a result at the end of the input: .*FR/);
+  t.regex(oneLine(stderr), /failed on a result at the end of the input: .*FR/);
   const letters = (await place.run(['dlq', 'show', 'halves'])).stdout;
   t.regex(letters, /^1 {2}end:1\.0-1\n.*raised KeyError: 'FR'\n/);
   t.regex((await place.run(['verify', 'halves'])).stdout, /PROVED/);
@@ -314,7 +318,7 @@ lines.run()
   const refused = await place.run(job({}));
   t.is(refused.code, 2);
   t.regex(
-    refused.stderr,
+    oneLine(refused.stderr),
     /`keep: last` needs a key, but the results of sums have none; .*`keyBy:`/,
   );
   await place.done(t, job({ keyBy: 'key' }));
@@ -343,7 +347,7 @@ test.serial('a bad argument is reported without the frames of the package', asyn
     place.write('job.py', `import rainstorm\nrainstorm.${call}.run()\n`);
     const { code, stderr } = await place.run(['run', 'job.py']);
     t.is(code, 1);
-    t.regex(stderr, message);
+    t.regex(oneLine(stderr), message);
     t.notRegex(stderr, /query\.py|ZodError/);
   }
 });

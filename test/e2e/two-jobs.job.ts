@@ -3,6 +3,7 @@ import { appendFileSync, existsSync, writeFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
 import { readLock } from '../../src/storage/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { signal } from '../helpers/process-tree.ts';
 import {
@@ -209,7 +210,10 @@ test.serial('a job that runs, and its destination, are left alone by other runs'
   for (const line of [words, [...words, '--restart'], [...rival, '--overwrite']]) {
     const { code, stderr } = await rainstorm(t, line, { cwd: place.dir });
     t.is(code, 3, stderr);
-    t.regex(stderr, /^rainstorm: the job host \(\w{8}\) is running in another process; .*\n$/);
+    t.regex(
+      oneLine(stderr),
+      /^rainstorm: the job host \(\w{8}\) is running in another process; .*\n$/,
+    );
   }
   t.is((await host.kill('SIGINT')).code, 0);
   t.is(place.lines('host.out').length, 100);

@@ -3,6 +3,7 @@ import { appendFileSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import type { JobView } from '../../src/leader/index.ts';
 import { placesOfUpdates } from '../crash/failpoint-plan.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { startRainstorm } from '../helpers/processes.ts';
 import { type Ended, Place, type Running, range } from './helpers/place.ts';
 
@@ -129,7 +130,7 @@ test('code that does not load or fit is refused, and the old code keeps running'
     job.edit(steps);
     const { code, stderr } = await job.update(...options);
     t.not(code, 0);
-    t.regex(stderr, says);
+    t.regex(oneLine(stderr), says);
     t.regex(stderr, /keeps running its old code/);
   }
   await job.feed(10);
@@ -172,9 +173,9 @@ test('a job file may change arguments, and other settings are refused by name', 
   t.is(job.results().at(-1)?.count, 11);
   job.describe({ args: ['10'], tasks: 2 });
   const difference = /stages\[0\]\.tasks was 1 and is now 2/;
-  t.regex((await job.place.run(['update', 'job.yaml'])).stderr, difference);
+  t.regex(oneLine((await job.place.run(['update', 'job.yaml'])).stderr), difference);
   await suspend(running);
-  t.regex((await job.place.run(['run', 'job.yaml'])).stderr, difference);
+  t.regex(oneLine((await job.place.run(['run', 'job.yaml'])).stderr), difference);
   job.describe({ args: ['10'] });
   job.start(t);
   await job.feed(5);
@@ -226,7 +227,10 @@ test('--drop-state is not advised where it would not help', async (t) => {
   job.add(10);
   await job.place.untilLines(5);
   job.edit(steps('Renamed'));
-  t.regex((await job.update()).stderr, /cannot load .* with --drop-state timed, or run/);
+  t.regex(oneLine((await job.update()).stderr), /cannot load .* with --drop-state timed, or run/);
   const { stderr } = await job.update('--drop-state', 'timed');
-  t.regex(stderr, /cannot load the stored state of timed .*`\), or run the job from the start/);
+  t.regex(
+    oneLine(stderr),
+    /cannot load the stored state of timed .*`\), or run the job from the start/,
+  );
 });

@@ -1,5 +1,6 @@
-/** Commands print only the message of an error, so its code is found by the templates of the fault table. */
+/** Earlier releases print no code, so it is found by the templates of the fault table. */
 import { faultTable } from '../../src/core/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 
 const PARAMETER = /\{\w+\}/;
 
@@ -14,7 +15,7 @@ const TEMPLATES = Object.entries(faultTable)
 
 /** Null if `stderr` has no error. */
 export function errorCodeIn(stderr: string): string | null {
-  const message = /^rainstorm: (.*)\n/ms.exec(stderr)?.[1];
+  const message = /^rainstorm: (.*)\n/ms.exec(oneLine(stderr))?.[1];
   if (message === undefined) return null;
   return TEMPLATES.find(({ pattern }) => pattern.test(message))?.code ?? 'UNKNOWN';
 }

@@ -12,6 +12,7 @@ import test, { type ExecutionContext } from 'ava';
 import { command } from '../cli/helpers.ts';
 import { linesIn } from '../fixtures/old-release.ts';
 import { CONTAINER, noContainers } from '../helpers/container.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { projectRoot } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
@@ -158,7 +159,7 @@ test.serial('the executable reports user errors in one line', async (t) => {
   for (const [culprit, args] of Object.entries(mistakes)) {
     const { code, stderr } = await installation.start(t, dir, args).ended;
     t.is(code, 2, stderr);
-    t.true(stderr.includes(culprit), stderr);
+    t.true(oneLine(stderr).includes(culprit), stderr);
     t.regex(stderr, /^\S.*\n$/);
   }
   t.is(readFileSync(join(dir, 'taken.txt'), 'utf8'), 'mine\n');

@@ -8,6 +8,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { libraryNames } from '../../scripts/packaging/libraries.mjs';
+import { oneLine } from '../helpers/one-line.ts';
 import { type Surroundings, start } from './commands.ts';
 import { writeCopyJob } from './jobs.ts';
 
@@ -54,7 +55,7 @@ export async function probeLibraries(
     const file = writeCopyJob(cwd, name, { source: { file: 'in.jsonl' }, sink: sinkAt(port) });
     const { code, stderr } = await start(t, [command, 'run', file], surroundings).ended;
     const hasConnected = connections > before && /cannot reach/.test(stderr);
-    if (refused.includes(name)) t.regex(stderr, TOO_OLD, name);
+    if (refused.includes(name)) t.regex(oneLine(stderr), TOO_OLD, name);
     else t.true(code === 0 || hasConnected, `${name}: ${stderr}`);
   }
 }

@@ -10,6 +10,7 @@ import { metricsText } from '../../src/page/metrics.ts';
 import { makeKeyFile } from '../../src/transport/index.ts';
 import { WorkTotals } from '../../src/worker/work-totals.ts';
 import { command } from '../cli/helpers.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
@@ -228,7 +229,7 @@ test('the settings for Prometheus have the token of the node, which stays the sa
   const scrape = () => command(cwd, ['metrics', 'scrape', '10.0.0.1:7080']);
   const early = await scrape();
   t.is(early.code, 2);
-  t.regex(early.stderr, /has no web UI token .*--data.*--key-file/);
+  t.regex(oneLine(early.stderr), /has no web UI token .*--data.*--key-file/);
   t.deepEqual([early.stdout, readdirSync(cwd)], ['', []]);
   mkdirSync(join(cwd, '.rainstorm'));
   await makeKeyFile(join(cwd, '.rainstorm', 'page.key')); // as whoever serves a page does

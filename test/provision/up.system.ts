@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { RaftStore } from '../../src/control/raft/index.ts';
 import { silentLog, systemRandom } from '../../src/core/index.ts';
 import { nodeDisk } from '../../src/storage/index.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import type { Ended } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
@@ -161,7 +162,7 @@ testUnless(
     await place.run('keygen', 'other.key');
     const foreign = await place.run('up', '--bin', fresh, '--key-file', 'other.key');
     t.is(foreign.code, 3, foreign.stderr);
-    t.regex(foreign.stderr, /uses a different cluster key than .*other\.key/);
+    t.regex(oneLine(foreign.stderr), /uses a different cluster key than .*other\.key/);
     t.is((await place.run('down', '--clean')).code, 0);
   },
 );
@@ -176,7 +177,10 @@ testUnless(missing, 'a node that ends at once fails its host with its own words'
   place.spoilData(0);
   const spoiled = await place.run('up', '--bin', program);
   t.is(spoiled.code, 3, spoiled.stderr);
-  t.regex(spoiled.stderr, /the node on vm1 exited after starting, with the output: .*data/);
+  t.regex(
+    oneLine(spoiled.stderr),
+    /the node on vm1 exited after starting, with the output: .*data/,
+  );
   t.is((await place.run('down', '--clean')).code, 0);
 });
 

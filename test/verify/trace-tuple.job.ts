@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { command } from '../cli/helpers.ts';
+import { oneLine } from '../helpers/one-line.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 
 const CLEAN = `import sys
@@ -44,7 +45,7 @@ sink: { file: out.txt }
   t.is(code, 0, stderr);
   return async (tuple: string): Promise<string[]> => {
     const ended = await command(cwd, ['trace', 'sensors', tuple, '--json']);
-    if (ended.code !== 0) return [ended.stderr];
+    if (ended.code !== 0) return [oneLine(ended.stderr)];
     const steps: { where: string; says: string }[] = JSON.parse(ended.stdout);
     return steps.map(({ where, says }) => `${where} ${says}`);
   };

@@ -21,7 +21,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from ..formats.result_files import read_results
-from ..sql.duckdb.locate import wheel_program
+from ..sql.duckdb.locate import PLAIN_ERRORS, wheel_program
 from .unused import note_use
 
 TYPE_CHECKING = False
@@ -101,7 +101,7 @@ class _Command:
                 stdout=self.stdout,
                 stderr=self._stderr,
                 cwd=folder,
-                env={'PYTHON': sys.executable, **os.environ},
+                env={'PYTHON': sys.executable, **os.environ, **PLAIN_ERRORS},
                 start_new_session=True,
             )
         except OSError as error:

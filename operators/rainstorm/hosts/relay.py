@@ -24,7 +24,7 @@ from time import monotonic
 
 from .._encoding import Unreadable
 from .._report import say
-from ..sql.duckdb.locate import wheel_program
+from ..sql.duckdb.locate import PLAIN_ERRORS, wheel_program
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -121,7 +121,7 @@ class Relay:
                     stdin=subprocess.DEVNULL,
                     stdout=subprocess.DEVNULL,
                     stderr=subprocess.PIPE,
-                    env={**inherited, 'PYTHON': sys.executable, 'TMPDIR': self.folder},
+                    env={**inherited, **PLAIN_ERRORS, 'PYTHON': sys.executable, 'TMPDIR': self.folder},
                     start_new_session=True,
                 )
             except OSError as error:

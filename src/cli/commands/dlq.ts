@@ -99,9 +99,7 @@ async function show(line: CommandLine, io: Io): Promise<ExitCode> {
     await write(io.stderr, 'this job has no failed records\n');
     return 0;
   }
-  const message = `job ${job} has no dead letter ${wanted}; list them with \`rainstorm dlq ls ${job}\``;
-  await write(io.stderr, `rainstorm: ${message}\n`);
-  return 1;
+  throw fault('LETTER_MISSING', { job, number: wanted });
 }
 
 /** A row of `dlq show`. */

@@ -2,6 +2,7 @@
 import type { ExecutionContext } from 'ava';
 import type { DeadLetterLine } from '../../../src/job/index.ts';
 import { type Place, type Running, range } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 
 /** With it, a job fails at the third error in a row. */
@@ -109,7 +110,7 @@ function failsResumably(message: RegExp): Test<'temporary' | 'permanent'> {
     await setup.add([1, 2]);
     const { code, stderr } = await running.ended;
     t.is(code, 1, stderr);
-    const failure = stderr.slice(stderr.search(message));
+    const failure = oneLine(stderr).slice(oneLine(stderr).search(message));
     t.regex(failure, message);
     t.regex(failure, setup.cause);
     await setup.end();
@@ -167,7 +168,7 @@ export const rules: { readonly [R in Rule]: readonly [title: string, test: Test<
       await setup.add([1, 2]);
       await run.until('five tries', () => setup.tries() >= 5);
       await run.until('the reason', () => /waiting for /.test(run.running.stderr()));
-      t.regex(run.running.stderr(), setup.cause);
+      t.regex(oneLine(run.running.stderr()), setup.cause);
       await setup.end();
       await run.expect([0, 1, 2]);
     },

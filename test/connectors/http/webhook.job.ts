@@ -4,6 +4,7 @@ import test from 'ava';
 import type { DeadLetterLine } from '../../../src/job/index.ts';
 import type { JobView, TaskView } from '../../../src/leader/index.ts';
 import { Place, range, same } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { rainstorm } from '../../helpers/processes.ts';
 import { COPY, filesWith, startReceiver } from './tools.ts';
@@ -33,7 +34,7 @@ test('a Python file posts each result, and a second run has to be asked for', as
   for (const more of [[], ['--restart'], ['--overwrite']]) {
     const refused = await place.run([...words, url, ...more]);
     t.is(refused.code, 2);
-    t.regex(refused.stderr, /has sent results to .*again=append/);
+    t.regex(oneLine(refused.stderr), /has sent results to .*again=append/);
   }
   t.is(receiver.requests.length, 6);
   await place.done(t, [...words, `${url}&again=append`]);
@@ -233,7 +234,7 @@ rainstorm.run()
   t.regex((await run('')).stderr, /environment variable HOOK_TOKEN \(it is not set/);
   const refused = await run('wrong-secret');
   t.is(refused.code, 1);
-  t.regex(refused.stderr, /401 Unauthorized: unknown Bearer \*\*\*; check/);
+  t.regex(oneLine(refused.stderr), /401 Unauthorized: unknown Bearer \*\*\*; check/);
   t.notRegex(refused.stderr, /\) starts/);
   const accepted = await run('right-secret');
   t.is(accepted.code, 0, accepted.stderr);
@@ -298,7 +299,7 @@ test('mistakes in a URL or its options are refused at submission', async (t) => 
     const job = { sources: ['in.txt'], stages: [same], sink: { ...sink } };
     const { code, stderr } = await place.run(place.job(job));
     t.is(code, 2, stderr);
-    t.regex(stderr, says);
+    t.regex(oneLine(stderr), says);
     t.false(stderr.includes('hunter2'));
   }
   await receiver.stop();

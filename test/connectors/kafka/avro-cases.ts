@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { ExecutionContext } from 'ava';
+import { oneLine } from '../../helpers/one-line.ts';
 import { startReceiver } from '../http/tools.ts';
 import { copyJob, lettersOf, untilRead } from './jobs.ts';
 import { kafkaTest } from './shared-broker.ts';
@@ -89,7 +90,7 @@ kafkaTest(
     const job = copyJob(place, 'avro', { url: url('avro-in'), registry });
     place.write('password', 'wrong');
     t.regex(
-      (await place.run(job)).stderr,
+      oneLine((await place.run(job)).stderr),
       /status 401 .* check registry.user and registry.password/,
     );
     place.write('password', 'sesame');

@@ -3,6 +3,7 @@ import { seededRandom } from '../../../src/core/index.ts';
 import { EditedQuery, totals } from '../../e2e/helpers/edited-query.ts';
 import { range } from '../../e2e/helpers/place.ts';
 import { REPLACING, replaceTotals } from '../../e2e/helpers/replaced-totals.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { rainstormCommand } from '../../helpers/processes.ts';
 import { copyJob, follow, untilNoLag, untilRead } from './jobs.ts';
@@ -205,7 +206,7 @@ kafkaTest(
       ['7 {"shelf":7,"n":1}', '7 null', '8 {"shelf":8,"n":1}'],
     );
     const other = await place.run([...words, '--name', 'other']);
-    t.regex(other.stderr, /stock is not empty.*--overwrite/);
+    t.regex(oneLine(other.stderr), /stock is not empty.*--overwrite/);
   },
 );
 

@@ -5,6 +5,7 @@ import {
   loadPosition,
   storePosition,
 } from '../../../src/connectors/kafka/source/source-position.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { copyJob, follow, readAll, untilNoLag } from './jobs.ts';
 import { kafkaTest } from './shared-broker.ts';
@@ -49,7 +50,7 @@ kafkaTest('a bounded pattern reads the topics that match', async (t, { client, u
   t.deepEqual(await readAll(t, place, 'rest', rest), ['from us.stock']);
 
   const refusal = async (name: string, source: object, sink?: object): Promise<string> =>
-    (await place.run(copyJob(place, name, { ...source }, sink && { ...sink }))).stderr;
+    oneLine((await place.run(copyJob(place, name, { ...source }, sink && { ...sink }))).stderr);
   t.regex(await refusal('none', { url: url('asia.*') }), /no topic matches asia\.\*/);
   t.regex(await refusal('fan', rest, { url: url('eu.*') }), /a sink writes to one topic/);
   t.regex(
@@ -80,7 +81,8 @@ kafkaTest(
     const resumed = follow(t, place, job('skip'));
     await place.untilLines(3, 'skip.txt');
     await client.call('delete', 'tenant-a');
-    const isReported = (): boolean => /tenant-a was deleted .*ON_GAP=skip/.test(strict.stderr());
+    const isReported = (): boolean =>
+      /tenant-a was deleted .*ON_GAP=skip/.test(oneLine(strict.stderr()));
     await until(isReported, { what: 'the gap' });
     await strict.suspend();
     await client.create('tenant-a', 1);

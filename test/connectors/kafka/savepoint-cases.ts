@@ -1,6 +1,7 @@
 /** Restoring a changing query onto a topic, which cannot be rebuilt. */
 import { appendFileSync } from 'node:fs';
 import { dropFingerprints } from '../../e2e/helpers/earlier-savepoint.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { follow, untilRead } from './jobs.ts';
 import { kafkaTest } from './shared-broker.ts';
 
@@ -20,7 +21,7 @@ for (const release of ['this', 'an earlier']) {
           `COPY (SELECT k, sum(n) AS n FROM 'in.csv' GROUP BY 1) TO '${url(to)}'`,
         );
       const refusal = async () =>
-        (await follow(t, place, RESTORE).ended).stderr.replace(/\s+/g, ' ');
+        oneLine((await follow(t, place, RESTORE).ended).stderr).replace(/\s+/g, ' ');
       place.write('in.csv', 'k,n\na,1\nb,2\n');
       write(topic);
       const first = follow(t, place, RUN);

@@ -1,6 +1,7 @@
 /** TLS, SASL and ACLs, and what submission says when they or the address are wrong. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { oneLine } from '../../helpers/one-line.ts';
 import { copyJob, untilRead } from './jobs.ts';
 import { type Broker, freePorts } from './servers.ts';
 import { kafkaTest } from './shared-broker.ts';
@@ -102,7 +103,7 @@ kafkaTest(
     for (const [run, entry, cause] of cases) {
       const { code, stderr } = await run(entry);
       t.not(code, 0);
-      t.regex(stderr, cause);
+      t.regex(oneLine(stderr), cause);
       t.notRegex(stderr, /starts|not-the-password/);
     }
   },

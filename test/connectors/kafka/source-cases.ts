@@ -8,6 +8,7 @@ import { parseJobFile, planJob, type SourceSpec } from '../../../src/job/index.t
 import { serviceHere } from '../../../src/node/index.ts';
 import { metricsText } from '../../../src/page/metrics.ts';
 import { range } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { rainstorm, startRainstorm } from '../../helpers/processes.ts';
 import { copyJob, follow, lettersOf, readAll, untilNoLag } from './jobs.ts';
@@ -66,10 +67,10 @@ kafkaTest(
     const env = { RAINSTORM_RETRY_LIMIT: '1s' };
     const stalled = await rainstorm(t, job, { cwd: place.dir, env });
     t.is(stalled.code, 1);
-    t.regex(stalled.stderr, reason);
+    t.regex(oneLine(stalled.stderr), reason);
 
     const running = follow(t, place, job);
-    await until(() => reason.test(running.stderr()), { what: 'the reason for waiting' });
+    await until(() => reason.test(oneLine(running.stderr())), { what: 'the reason for waiting' });
     await client.produce('held', valued('after submission'));
     await client.call('end', 'slow', true);
     t.is((await running.ended).code, 0);

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Workshop } from '../../crash/program.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { start } from '../postgres/killed-job.ts';
 import { follow, lettersOf, readAll } from './jobs.ts';
@@ -110,7 +111,7 @@ kafkaTest(
     t.deepEqual(place.lines(), ['{"m":1,"n":1}', '{"m":2,"n":2}', '{"m":3,"n":1}']);
     await client.produce('beacons', [sent(2, 4)]);
     await until(() => /warning: .*dropped.*\n/.test(running.stderr()), { what: 'the late row' });
-    t.regex(running.stderr(), /because its watermark had reached .* raise late= or idle=/);
+    t.regex(oneLine(running.stderr()), /because its watermark had reached .* raise late= or idle=/);
     await running.suspend();
   },
 );

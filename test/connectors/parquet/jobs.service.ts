@@ -2,6 +2,7 @@
 import { appendFileSync, copyFileSync, mkdirSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { Place, same } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { oracle, readTables, toolsMissing } from './tools.ts';
@@ -104,7 +105,7 @@ test('Parquet output is refused where it cannot work', async (t) => {
   for (const [words, message] of refusals) {
     const { code, stderr } = await place.run(words);
     t.is(code, 2);
-    t.regex(stderr, message);
+    t.regex(oneLine(stderr), message);
   }
   const text = await place.run([...run, '--to', 'o.parquet']);
   t.is(text.code, 1);
@@ -126,7 +127,7 @@ testUnless(toolsMissing, 'a copy of a Parquet file keeps every type', async (t) 
     `import rainstorm\nrows = rainstorm.jsonl()\nrows.${step}(lambda row: row)\nrows.run()\n`;
   const run = ['run', 'pass.py', 'none.parquet', '--to', 'passed.parquet'];
   place.write('pass.py', script('transform'));
-  t.regex((await place.run(run)).stderr, /in 'bytes' as base64.*typed=True/);
+  t.regex(oneLine((await place.run(run)).stderr), /in 'bytes' as base64.*typed=True/);
   place.write('pass.py', script('filter'));
   const filtered = await place.run(run);
   t.deepEqual([filtered.code, filtered.stderr.includes('base64')], [0, false]);

@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 import test from 'ava';
 import { partitionFolder, partitionValues } from '../../../src/connectors/paths/partitions.ts';
 import { linesOf, Place, same } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { toolsMissing } from '../parquet/tools.ts';
@@ -101,10 +102,10 @@ test('no command deletes the parts of an earlier run', async (t) => {
     const { code, stdout, stderr } = await place.run([...run, ...flags]);
     t.not(code, 0);
     t.regex(stdout + stderr, /already has results, such as archive\/k=a\/part-/);
-    t.regex(stdout + stderr, /part-\S+; add to them with the option again=append/);
+    t.regex(stdout + oneLine(stderr), /part-\S+; add to them with the option again=append/);
   }
   const other = await place.run(archiving(place, { partitionBy: ['id'], again: 'append' }));
-  t.regex(other.stderr, /are partitioned by k; write the new ones in the same way/);
+  t.regex(oneLine(other.stderr), /are partitioned by k; write the new ones in the same way/);
   t.deepEqual(filesIn(place.path('archive')), first);
 
   await place.done(t, archiving(place, { partitionBy: ['k'], again: 'append' }));
@@ -130,7 +131,7 @@ test('settings that a folder cannot have are refused at once', async (t) => {
   ] as const) {
     const { code, stderr } = await place.run(archiving(place, sink));
     t.not(code, 0);
-    t.regex(stderr, problem);
+    t.regex(oneLine(stderr), problem);
   }
   t.false(existsSync(place.path('archive')));
 });
@@ -144,7 +145,7 @@ test('a folder refuses a query that retracts or lacks the partition column', asy
   ] as const) {
     const { code, stderr } = await place.run(['sql', statement, '--follow']);
     t.is(code, 2, stderr);
-    t.regex(stderr, problem);
+    t.regex(oneLine(stderr), problem);
   }
   t.false(existsSync(place.path('archive')));
 });

@@ -1,6 +1,7 @@
 /** The columns of a user's table may have other types than those of the source. */
 import test, { type ExecutionContext } from 'ava';
 import { Place } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
 
@@ -77,7 +78,7 @@ testUnless(
 rainstorm.changes(url('prices'), follow=True).to(url('amounts'), apply=True)`,
     );
     t.is(code, 1, stderr);
-    t.regex(stderr, /cannot use \S+amounts.*invalid input syntax for type numeric/);
+    t.regex(oneLine(stderr), /cannot use \S+amounts.*invalid input syntax for type numeric/);
     t.notRegex(stderr, /\[0\]: cannot use/);
   },
 );

@@ -2,6 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import { Place, type Running } from '../../e2e/helpers/place.ts';
 import { untilRecords } from '../../fixtures/format-4/checks.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { followedRun, serialTest } from './followed-run.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
 
@@ -36,7 +37,7 @@ async function jobOver(t: ExecutionContext, name: string, sink = '') {
     await server.sql(change);
     const { code, stderr } = await running.ended;
     t.is(code, 1);
-    return stderr.replace(/\s+/g, ' ');
+    return oneLine(stderr).replace(/\s+/g, ' ');
   };
   return { start, shows, failsAfter };
 }

@@ -4,6 +4,7 @@ import { appendFileSync, existsSync } from 'node:fs';
 import test from 'ava';
 import { Workshop } from '../../crash/program.ts';
 import { Place } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { scaled } from '../../helpers/soak.ts';
@@ -63,7 +64,7 @@ async function shopOf(t, schema: string) {
     const job = place.start([...words, ...options]);
     failure = null;
     job.ended.then(({ code, stderr }) => {
-      if (code === 1) failure = stderr;
+      if (code === 1) failure = oneLine(stderr);
     });
     t.teardown(async () => {
       job.interrupt();
@@ -170,7 +171,7 @@ testUnless(
     const { code, stderr } = await strict.ended;
     t.is(code, 1);
     t.regex(stderr, /warning: .*an update or delete there will fail the job/);
-    t.regex(stderr, /cannot apply the update .* inserts := true/);
+    t.regex(oneLine(stderr), /cannot apply the update .* inserts := true/);
     shop.writeQuery(', inserts := true');
     shop.run();
     await shop.matchesTruth();
@@ -178,7 +179,10 @@ testUnless(
     shop.writeQuery(', inserts := true', '2 * p.price');
     const edit = await shop.place.run(['update', 'updated']);
     t.not(edit.code, 0);
-    t.regex(edit.stderr, /lookup\(\) would enrich the earlier rows with .* as it is today/);
+    t.regex(
+      oneLine(edit.stderr),
+      /lookup\(\) would enrich the earlier rows with .* as it is today/,
+    );
   },
 );
 
@@ -214,7 +218,7 @@ testUnless(
     const [count] = await server.sql('SELECT count(*) - 2 FROM earlier.orders');
     const { code, stderr } = await shop.run().ended;
     t.deepEqual([code, shop.results().length], [1, 2]);
-    t.regex(stderr, new RegExp(`valid for ${count} rows of orders .* migration := 'old'`));
+    t.regex(oneLine(stderr), new RegExp(`valid for ${count} rows of orders .* migration := 'old'`));
     await shop.trade(100); // these come after the stored copy
     shop.writeQuery(', inserts := true', 'p.price', ", migration := 'old'");
     shop.run();
@@ -328,7 +332,7 @@ testUnless(postgresMissing, 'the job continues after a price column has widened'
     await server.sql('UPDATE widened.products SET price = 99 WHERE id = 1');
     const { stderr } = await job.ended;
     const declared = `products.price=${named}`;
-    t.true(stderr.includes(`run the same command with --types '${declared}'`), stderr);
+    t.true(oneLine(stderr).includes(`run the same command with --types '${declared}'`), stderr);
     job = shop.run('--types', declared);
     await shop.matchesTruth();
   }
@@ -355,7 +359,7 @@ testUnless(
     );
     const both = 'products.price=int64,orders.product=int64';
     const { stderr } = await second.ended;
-    t.true(stderr.includes(`--types '${both}'`), stderr);
+    t.true(oneLine(stderr).includes(`--types '${both}'`), stderr);
     shop.run('--types', both);
     await shop.matchesTruth();
   },

@@ -4,6 +4,7 @@ import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import { seededRandom } from '../../../src/core/index.ts';
 import { Place, type Running } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { Bank, comparable } from './bank.ts';
@@ -49,7 +50,7 @@ changes = rainstorm.changes(url('${table}'), follow=${follow ? 'True' : 'False'}
     await this.place.done(this.#t, ['stop', 'job']);
     const { code, stderr } = await running.ended;
     this.#t.is(code, 0, stderr);
-    return stderr;
+    return oneLine(stderr);
   }
 }
 
@@ -222,13 +223,16 @@ changes.to(url('staff'), apply=True)`;
     await server.sql("INSERT INTO people VALUES (2, 'B@x', 1), (3, NULL, 2), (4, 'Long@x', 1)");
     const failed = await first.ended;
     t.is(failed.code, 1);
-    t.regex(failed.stderr, /lower failed on .*AttributeError.*a mirror leaves out no change/s);
+    t.regex(
+      oneLine(failed.stderr),
+      /lower failed on .*AttributeError.*a mirror leaves out no change/s,
+    );
 
     const fixed = body("(row['email'] or '')");
     const rejected = await job.start(fixed).ended;
     t.is(rejected.code, 1);
     t.regex(
-      rejected.stderr,
+      oneLine(rejected.stderr),
       /cannot apply the change of .*long@x.*violates check constraint "short"/,
     );
     t.deepEqual(await rowsOf('staff'), ['1|a@x|NULL|1']);
@@ -291,7 +295,10 @@ changes.to(url('stepped'), apply=True)`;
     await server.sql("UPDATE probes SET due = 'infinity' WHERE id = 2");
     const unconverted = await job.start(edited, '--restart').ended;
     t.is(unconverted.code, 1);
-    t.regex(unconverted.stderr, /cannot convert 'infinity'.*A mirror leaves out no change/s);
+    t.regex(
+      oneLine(unconverted.stderr),
+      /cannot convert 'infinity'.*A mirror leaves out no change/s,
+    );
   },
 );
 
@@ -303,7 +310,7 @@ testUnless(
     CREATE TABLE stock (id int PRIMARY KEY); INSERT INTO stock VALUES (7)`);
     const job = new Job(t, 'items', { follow: false });
     const body = "changes.to(url('stock'), apply=True)";
-    t.regex((await job.start(body).ended).stderr, /stock is not empty.*--overwrite/);
+    t.regex(oneLine((await job.start(body).ended).stderr), /stock is not empty.*--overwrite/);
     t.is((await job.start("changes.to(url('stock', '&again=append'), apply=True)").ended).code, 0);
     t.deepEqual(await rowsOf('stock'), ['1', '2', '7']);
     await server.sql('DELETE FROM items');
@@ -331,7 +338,7 @@ testUnless(
         `changes.to('out.jsonl', apply=True${options})`,
       ).ended;
       t.is(code, 2, stderr);
-      t.regex(stderr, problem);
+      t.regex(oneLine(stderr), problem);
     }
   },
 );
@@ -428,7 +435,7 @@ testUnless(postgresMissing, 'a query fails if a column that it reads is altered'
     const { code, stderr } = await running.ended;
     t.is(code, 1);
     const sums = job.place.lines().map((line) => JSON.parse(line).after.n);
-    return `${sums} ${stderr}`;
+    return `${sums} ${oneLine(stderr)}`;
   };
   const [renamed, retyped, shared] = await Promise.all([
     failsAfter(

@@ -3,6 +3,7 @@ import test, { type ExecutionContext } from 'ava';
 import { postgresConnector } from '../../../src/connectors/postgres/postgres-connector.ts';
 import { NO_FIELD, type SinkSpec } from '../../../src/job/index.ts';
 import { Place } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { submitSink } from '../sql/table-sink.ts';
@@ -228,5 +229,5 @@ testUnless(postgresMissing, 'a table takes null groups from the start', async (t
   );
   const { code, stderr } = await job.ended;
   t.is(code, 1);
-  t.regex(stderr.replace(/\s+/g, ' '), /has a null key.* the view shops depends on it/);
+  t.regex(oneLine(stderr).replace(/\s+/g, ' '), /has a null key.* the view shops depends on it/);
 });

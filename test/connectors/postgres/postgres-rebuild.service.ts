@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import test, { type ExecutionContext } from 'ava';
 import { Place, type Running } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { serialTest } from './followed-run.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
@@ -113,7 +114,7 @@ serialTest('a query that appends resumes once the type is back', async (t) => {
   const { code, stderr } = await first.ended;
   t.is(code, 1);
   t.regex(
-    stderr.replace(/\s+/g, ' '),
+    oneLine(stderr).replace(/\s+/g, ' '),
     /int64; the query cannot be rebuilt, because results have already been written to out.jsonl; .* --types .stock.n=int64.; otherwise undo the migration/,
   );
   t.regex((await place.run(['stop', 'stock'])).stdout, /is failed .* cannot be rebuilt, because/);

@@ -3,6 +3,7 @@ import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import { Client } from 'pg';
 import { Place, type Running } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
 
@@ -98,7 +99,7 @@ def changes(name): return rainstorm.changes(url(name), follow=True)`;
 
 async function end(running: Running): Promise<string> {
   running.interrupt();
-  return (await running.ended).stderr.replace(/\s+/g, ' ');
+  return oneLine((await running.ended).stderr).replace(/\s+/g, ' ');
 }
 
 testSchema(
@@ -206,9 +207,15 @@ for (const kind of ['postgres', 'sqlite'] as const) {
       ]);
 
       const rekeyed = await run('SELECT n AS m, min(shop) AS shop FROM @ GROUP BY 1', keyed('m'));
-      t.regex(rekeyed.stderr.replace(/\s+/g, ' '), /child"? refers; drop that foreign key/);
+      t.regex(
+        oneLine(rekeyed.stderr).replace(/\s+/g, ' '),
+        /child"? refers; drop that foreign key/,
+      );
       const appended = await run('SELECT shop, n, 2 AS old FROM @');
-      t.regex(appended.stderr.replace(/\s+/g, ' '), /ON DELETE would change another table/);
+      t.regex(
+        oneLine(appended.stderr).replace(/\s+/g, ' '),
+        /ON DELETE would change another table/,
+      );
       t.deepEqual([rekeyed.code, appended.code], [2, 2]);
       t.deepEqual(await sql('SELECT * FROM child'), ['1']);
 
@@ -371,7 +378,10 @@ testSchema(
     t.like(JSON.parse(shown.stdout).obstacles, [{ code: 'CONNECTOR_FAILED', exit: 1 }]);
     const { code, stderr } = await db.place.run(words);
     t.is(code, 1);
-    t.regex(stderr.replace(/\s+/g, ' '), /row-level security would keep .*add a policy for DELETE/);
+    t.regex(
+      oneLine(stderr).replace(/\s+/g, ' '),
+      /row-level security would keep .*add a policy for DELETE/,
+    );
     t.deepEqual(await db.sql('TABLE totals'), ['9']);
     await db.sql('CREATE POLICY removes ON totals FOR DELETE USING (true)');
     const allowed = await db.place.run([...words, '--dry-run', '--json']);

@@ -5,6 +5,7 @@ import { present } from '../../../src/core/index.ts';
 import type { ExplainedPlan } from '../../../src/job/index.ts';
 import { READER_MARK } from '../../../src/views/definition/reader-mark.ts';
 import { Cluster } from '../../cluster/cluster.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { serialTest } from './followed-run.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
@@ -89,7 +90,7 @@ serialTest('plan shows each method, and other uses of such a view are refused', 
   for (const [script, refusal] of Object.entries(refusals)) {
     const { code, stderr } = await shop.place.run(shop.script(script));
     t.not(code, 0);
-    t.regex(stderr.replace(/\s+/g, ' '), refusal);
+    t.regex(oneLine(stderr).replace(/\s+/g, ' '), refusal);
   }
   t.deepEqual(await publications(shop), []);
 });

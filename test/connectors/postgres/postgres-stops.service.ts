@@ -3,6 +3,7 @@ import test from 'ava';
 import type { JobView } from '../../../src/leader/index.ts';
 import { Cluster } from '../../cluster/cluster.ts';
 import { Place } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { followedRun, serialTest } from './followed-run.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
@@ -67,7 +68,7 @@ function whenCommitWaits() {
 
 /** The exit code and the messages, in one line. */
 function outcome({ code, stdout, stderr }) {
-  return `${code} ${stderr} ${stdout}`.replace(/\s+/g, ' ');
+  return `${code} ${oneLine(stderr)} ${stdout}`.replace(/\s+/g, ' ');
 }
 
 serialTest('a stop completes the switch of a rebuild for wider types', async (t) => {

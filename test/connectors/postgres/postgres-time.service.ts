@@ -1,6 +1,7 @@
 /** `timed()` over a table whose rows change. */
 import test, { type ExecutionContext } from 'ava';
 import { Place } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
@@ -33,7 +34,7 @@ async function paidByDay(
   const running = place.start(['sql', query, '--follow', '--to', 'out.txt']);
   const suspend = async (): Promise<string> => {
     running.interrupt();
-    return (await running.ended).stderr;
+    return oneLine((await running.ended).stderr);
   };
   t.teardown(suspend);
   const upTo = async (count: number): Promise<number[]> => {

@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { postgresConnector } from '../../../src/connectors/postgres/postgres-connector.ts';
 import { Place } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
@@ -262,12 +263,12 @@ testUnless(
     const refused = await run('grid');
     t.is(refused.code, 1);
     t.regex(
-      refused.stderr,
+      oneLine(refused.stderr),
       /several dimensions; declare the column as JSON, or as INTEGER\[\]\[\]/,
     );
     const declared = await run('grid, shifted', '--types', 'grid=JSON');
     t.is(declared.stdout, '{"grid":[[1,2],[3,4]],"shifted":[5,6]}\n', declared.stderr);
-    t.regex((await run('shifted[1]')).stderr, /bounds of its own; .* as INTEGER\[\]/);
+    t.regex(oneLine((await run('shifted[1]')).stderr), /bounds of its own; .* as INTEGER\[\]/);
     t.regex((await run('shifted', '--to', url('grids_copy'))).stderr, /bounds of its own/);
     t.regex((await run('unnest(pages)')).stderr, /several dimensions/);
     const kept = await run('list_count(docs) AS n, pages');

@@ -4,6 +4,7 @@ import test from 'ava';
 import type { JobView } from '../../../src/leader/index.ts';
 import { Cluster } from '../../cluster/cluster.ts';
 import { Place, type Running } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { rainstormCommand } from '../../helpers/processes.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
@@ -45,7 +46,7 @@ serialTest(
     write("DATE '2024-01-01' + min(price)");
     const { stderr } = await place.run(['update', 'q']);
     t.regex(
-      stderr.replace(/\s+/g, ' '),
+      oneLine(stderr).replace(/\s+/g, ' '),
       /old code.*'price' must get the type date, but the view dear uses it/,
     );
     await shows('');
@@ -167,9 +168,15 @@ serialTest('the old version writes until an edit or a stop discards the new one'
   await shows('2');
   t.like(await place.list<JobView[]>('jobs'), [{ isPending: undefined }, { isPending: true }]);
   const second = await edit('max(id)');
-  t.regex((await first.ended).stderr.replace(/\s+/g, ' '), /was cancelled .* edited again/);
+  t.regex(
+    oneLine((await first.ended).stderr).replace(/\s+/g, ' '),
+    /was cancelled .* edited again/,
+  );
   await place.done(t, ['stop', 'q']);
-  t.regex((await second.ended).stderr.replace(/\s+/g, ' '), /was cancelled .* was stopped/);
+  t.regex(
+    oneLine((await second.ended).stderr).replace(/\s+/g, ' '),
+    /was cancelled .* was stopped/,
+  );
   t.is((await running.ended).code, 0);
   t.deepEqual(await own.sql('TABLE total'), ['2']);
   t.deepEqual(await own.sql('SELECT slot_name FROM pg_replication_slots'), []);
@@ -209,7 +216,7 @@ rainstorm.run()`,
       });
     const update = async (): Promise<string> => {
       const { code, stderr } = await place.run(['update', 'q']);
-      return `${code} ${stderr}`.replace(/\s+/g, ' ');
+      return `${code} ${oneLine(stderr)}`.replace(/\s+/g, ' ');
     };
     write('max(grams)');
     followedRun(t, place, ['run', 'q.py']);
@@ -303,7 +310,7 @@ serialTest('a savepoint continues only an exact copy of its table', async (t) =>
     INSERT INTO copied VALUES ('b', 2), ('a', 9); DROP TABLE sums`);
   write('copied');
   const { stderr } = await place.run([...run, '--from', 'saved']);
-  t.regex(stderr.replace(/\s+/g, ' '), /is not known to have the rows.*--keep-state/);
+  t.regex(oneLine(stderr).replace(/\s+/g, ' '), /is not known to have the rows.*--keep-state/);
   await server.sql("UPDATE copied SET n = 1 WHERE k = 'a'");
   appendFileSync(place.path('in.csv'), 'a,4\n');
   followedRun(t, place, [...run, '--from', 'saved']);

@@ -2,6 +2,7 @@
 
 import test from 'ava';
 import { Workshop } from '../../crash/program.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { scaled } from '../../helpers/soak.ts';
 import { serialTest } from './followed-run.ts';
@@ -115,7 +116,7 @@ serialTest('a view is refused at submission, and a dry run changes nothing', asy
     const words = ['sql', shop.withUrls(query), '--follow', '--to', shop.url('out')];
     const { code, stderr } = await shop.place.run([...words, ...IN_ENGINE]);
     t.not(code, 0);
-    t.regex(stderr.replace(/\s+/g, ' '), refusal);
+    t.regex(oneLine(stderr).replace(/\s+/g, ' '), refusal);
   }
   const [, ...file] = shop.copying(['sales', 'baskets']);
   const { sources } = await shop.place.list<{ sources: { file: string }[] }>('plan', ...file);
@@ -216,7 +217,7 @@ serialTest('a definition that cannot be matched fails the job until it is correc
   const { code, stderr } = await first.ended;
   t.is(code, 1);
   t.regex(
-    stderr.replace(/\s+/g, ' '),
+    oneLine(stderr).replace(/\s+/g, ' '),
     /new definition.* cannot follow .* view unmatched.paid: .*random/,
   );
   t.deepEqual(await shop.sql('TABLE live_sales ORDER BY 1'), before);
@@ -249,7 +250,7 @@ serialTest(
       const { code, stderr } = await running.ended;
       t.is(code, 1);
       t.regex(
-        stderr.replace(/\s+/g, ' '),
+        oneLine(stderr).replace(/\s+/g, ' '),
         /a row makes the query fail: .*division by zero.* run the same command again/i,
       );
       t.deepEqual(await shop.sql('TABLE live_baskets ORDER BY 1, 2, 3'), before);

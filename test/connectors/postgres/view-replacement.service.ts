@@ -1,6 +1,7 @@
 /** The table of a followed view takes the place of that view. */
 import test from 'ava';
 import type { SurveyedView } from '../../../src/connectors/index.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { serialTest } from './followed-run.ts';
 import { PostgresServer, postgresMissing } from './server.ts';
@@ -159,7 +160,10 @@ serialTest('readers keep their names and grants through a switch and a migration
   await shop.sql('CREATE MATERIALIZED VIEW later AS TABLE sums');
   const refused = await shop.place.run([...command, '--switch', '--undo']);
   t.like(refused, { code: 2, stdout: '' });
-  t.regex(refused.stderr.replace(/\s+/g, ' '), /switched.later uses .* over sums_definition/);
+  t.regex(
+    oneLine(refused.stderr).replace(/\s+/g, ' '),
+    /switched.later uses .* over sums_definition/,
+  );
   await shop.sql(`DROP MATERIALIZED VIEW later;
     CREATE MATERIALIZED VIEW later AS TABLE sums_definition`);
 

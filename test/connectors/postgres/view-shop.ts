@@ -2,6 +2,7 @@
 import type { ExecutionContext } from 'ava';
 import type { SourceVerdict } from '../../../src/verify/index.ts';
 import { Place, type Running } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { scaled } from '../../helpers/soak.ts';
 import { followedRun } from './followed-run.ts';
@@ -74,7 +75,7 @@ export class ViewShop {
     const rowsOf = (from: string) => `ARRAY(SELECT t::text FROM (${from}) t ORDER BY 1)`;
     let ended: string | null = null;
     void running?.ended.then(({ stderr }) => {
-      ended = stderr;
+      ended = oneLine(stderr);
     });
     await until(
       async () => {
@@ -96,7 +97,7 @@ export class ViewShop {
     });
     const isSaid = (): boolean => {
       if (hasEnded) throw new Error('the job has ended');
-      return message.test(running.stderr());
+      return message.test(oneLine(running.stderr()));
     };
     await until(isSaid, { what: String(message) }).catch((error: Error) => {
       throw new Error(`${error.message}: ${running.stderr()}`);

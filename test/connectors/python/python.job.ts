@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import test from 'ava';
 import { Place, range } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { projectRoot, rainstorm } from '../../helpers/processes.ts';
 import { problemsOf, stepsOf } from '../../manual/examples.ts';
 
@@ -79,7 +80,10 @@ rainstorm.run()
   place.write('job.py', script('1 / 0'));
   const failed = await place.run(run);
   t.is(failed.code, 1);
-  t.regex(failed.stderr, /python:\/\/show: it raised ZeroDivisionError.*job\.py", line 4/s);
+  t.regex(
+    oneLine(failed.stderr),
+    /python:\/\/show: it raised ZeroDivisionError.*job\.py", line 4/s,
+  );
   place.write('job.py', script('pass'));
   const resumed = await place.run(run);
   t.is(resumed.code, 0, resumed.stderr);

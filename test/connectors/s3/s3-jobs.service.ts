@@ -6,6 +6,7 @@ import test, { type ExecutionContext } from 'ava';
 import { EditedQuery, totals as totalsOf } from '../../e2e/helpers/edited-query.ts';
 import { Place, range, same } from '../../e2e/helpers/place.ts';
 import { REPLACING, replaceTotals } from '../../e2e/helpers/replaced-totals.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { startRainstorm } from '../../helpers/processes.ts';
 import { testUnless } from '../../helpers/skip.ts';
@@ -94,7 +95,7 @@ s3Test(
 
     const again = await place.run([...run, '--data', 'other']);
     t.is(again.code, 1);
-    t.regex(again.stderr, /already has results.*again=append/);
+    t.regex(oneLine(again.stderr), /already has results.*again=append/);
   },
 );
 
@@ -250,7 +251,7 @@ s3Test('an object that is replaced during a job fails it', async (t, place) => {
   await s3.put({ 'replaced/1': 'new\n'.repeat(1000) });
   const { code, stderr } = await place.run(run);
   t.is(code, 1);
-  t.regex(stderr, /s3:\/\/test\/replaced\/1 changed .*it was replaced/);
+  t.regex(oneLine(stderr), /s3:\/\/test\/replaced\/1 changed .*it was replaced/);
   t.notRegex(place.text(), /new/);
 });
 
@@ -282,7 +283,7 @@ s3Test('mistakes in an S3 URL fail the submission and name the cause', async (t,
       place.job({ sources: [source], stages: [same], sink }),
     );
     t.not(code, 0);
-    t.regex(stderr, message);
+    t.regex(oneLine(stderr), message);
     t.notRegex(stderr, /\) starts|not-the-secret/);
   }
 });
@@ -320,7 +321,7 @@ s3Test('an S3 folder is read as a partitioned table, unless it has a log', async
   for (const [key, format] of Object.entries(refused)) {
     const { code, stdout, stderr } = await place.run([...run, s3.url(`tables/${key}`)]);
     t.deepEqual([code > 0, stdout], [true, '']);
-    t.regex(stderr, format);
+    t.regex(oneLine(stderr), format);
   }
 });
 

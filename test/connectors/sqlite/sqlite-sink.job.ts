@@ -6,6 +6,7 @@ import test, { type ExecutionContext } from 'ava';
 import { sqliteConnector } from '../../../src/connectors/sqlite/sqlite-connector.ts';
 import { sleep, systemClock } from '../../../src/core/index.ts';
 import { Place, same } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
 import { type Database, submitSink, testTableSink } from '../sql/table-sink.ts';
@@ -258,5 +259,5 @@ test('a JSON key is what ->> gives, and two that become one fail the job', async
   );
   const merged = await run('merged', ['true', '1']);
   t.is(merged.code, 1);
-  t.regex(merged.stderr, /two results have the key .* cast k to VARCHAR/);
+  t.regex(oneLine(merged.stderr), /two results have the key .* cast k to VARCHAR/);
 });

@@ -1,6 +1,7 @@
 /** A followed query in `q.sql` that writes to SQLite, and is edited while it runs. */
 import { DatabaseSync } from 'node:sqlite';
 import type { ExecutionContext } from 'ava';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { Place, type Running } from './place.ts';
 
@@ -49,7 +50,7 @@ export class EditedQuery {
   async update(text: string, ...flags: string[]): Promise<string> {
     this.place.write('q.sql', text);
     const { code, stdout, stderr } = await this.place.run(['update', 'q', ...flags]);
-    return `${code} ${stderr} ${stdout}`.replace(/\s+/g, ' ');
+    return `${code} ${oneLine(stderr)} ${stdout}`.replace(/\s+/g, ' ');
   }
 
   /** Sorted, with `|` between the columns. */

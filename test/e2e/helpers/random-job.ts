@@ -8,6 +8,7 @@ import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
 import { command } from '../../cli/helpers.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { descendantsOf, identify, signal } from '../../helpers/process-tree.ts';
 import { projectRoot, type Running, startRainstorm } from '../../helpers/processes.ts';
@@ -217,7 +218,7 @@ class RandomJob {
     const { code, stdout, stderr } = await command(this.#place.dir, words, { env: this.#env });
     if (code !== 0)
       throw new Error(`${words.join(' ')}: ${stdout}${stderr}${this.#engine?.stderr()}`);
-    return stdout + stderr;
+    return stdout + oneLine(stderr);
   }
 
   /** @throws Error if the job has failed */

@@ -1,6 +1,7 @@
 /** The real program gives the expected outcome for the cases marked `replay`. */
 import test from 'ava';
 import { Place } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { rainstorm } from '../../helpers/processes.ts';
 import { allCases, type Outcome, type Run } from './case-file.ts';
 import { mismatchOf } from './mismatch.ts';
@@ -19,7 +20,7 @@ for (const { name, runs, expected } of allCases().filter(({ isReplayed }) => isR
     const place = new Place(t);
     writeJob(place, runs[0]);
     const { code, stderr } = await rainstorm(t, ['run', 'job.py'], { cwd: place.dir });
-    const message = stderr.replaceAll(/\s+/g, ' ');
+    const message = oneLine(stderr).replaceAll(/\s+/g, ' ');
     const rejected = Number(/(\d+) records? failed/.exec(message)?.[1] ?? 0);
     const outcome: Outcome =
       code === 0 || rejected > 0

@@ -9,6 +9,8 @@ import sys
 from .errors import LibraryError
 
 LIBRARY_VARIABLE = 'RAINSTORM_DUCKDB'
+# Makes the program print an error without its layout, as the message of an exception should be.
+PLAIN_ERRORS = {'RAINSTORM_ERROR_FORMAT': 'plain'}
 # Set by the engine: the command that extracts the library, and where to (src/operator/command/sql-library.ts).
 _EXTRACT_VARIABLE = 'RAINSTORM_EXTRACT_DUCKDB'
 
@@ -73,7 +75,9 @@ def _from_program(program: str | None) -> str | None:
 def _extract(command: list[str], cache: str | None) -> str:
     import subprocess
 
-    environment = {**os.environ, 'XDG_CACHE_HOME': cache} if cache else None
+    environment = {**os.environ, **PLAIN_ERRORS}
+    if cache:
+        environment['XDG_CACHE_HOME'] = cache
     try:
         done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, env=environment, check=False)
     except OSError as error:

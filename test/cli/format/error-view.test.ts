@@ -1,0 +1,83 @@
+import test from 'ava';
+import { plainTerminal, renderError, terminalOf } from '../../../src/cli/format/index.ts';
+import {
+  combinedFault,
+  Fault,
+  type FaultCode,
+  fault,
+  faultTable,
+} from '../../../src/core/index.ts';
+import { oneLine } from '../../helpers/one-line.ts';
+
+const PIPE = { terminal: plainTerminal, env: {}, argv: [] };
+
+function linesOf(error: Fault, argv: readonly string[] = []): string[] {
+  return renderError(error, { ...PIPE, argv }).split('\n');
+}
+
+test('an error is a headline with its code, a place and a remedy', (t) => {
+  const error = new Fault('SOURCE_MISSING', { source: 'a.csv', position: ' (app.sql:2:11)' });
+  t.deepEqual(linesOf(error), [
+    'rainstorm: the source a.csv does not exist [SOURCE_MISSING]',
+    '  at:   app.sql:2:11',
+    '  hint: check the path, or write hydfs:NAME for a file in HyDFS',
+    '  more: rainstorm help SOURCE_MISSING',
+  ]);
+});
+
+test('a semicolon, a line break or a placeholder in a name divides nothing', (t) => {
+  const error = fault('JOB_FILE_UNREADABLE', { path: 'a; use {also}\nb', reason: 'x; try y' });
+  t.deepEqual(linesOf(error).slice(0, -1), [
+    'rainstorm: the job file a; use {also}\\nb cannot be read (x; try y) [JOB_FILE_UNREADABLE]',
+    '  hint: check the path',
+  ]);
+});
+
+test('a remedy keeps a command with a semicolon on one line', (t) => {
+  const error = fault('KEY_FILE_EXPOSED', { path: 'k', reason: 'mode 644', user: 'app' });
+  t.regex(linesOf(error)[1], /`chown app k; chmod 600 k`$/);
+});
+
+test("the reason of a failed job is divided at its remedy, and not in the user's text", (t) => {
+  const problems = [
+    "the job's value 'it's; use b' is wrong",
+    'the value "a\\"; use b" is wrong',
+    'it raised (Error: busy (twice); try later)',
+    'cannot read north; south.csv',
+    'cannot read /data/a; copy of a.csv',
+  ];
+  for (const problem of problems) {
+    const reason = `${problem}; fix it\nLINE 1: select 1; select 2`;
+    const lines = linesOf(fault('JOB_FAILED', { name: 'q', reason }), ['a; copy of a.csv']);
+    t.deepEqual(lines.slice(0, -1), [
+      `rainstorm: the job q failed: ${problem} [JOB_FAILED]`,
+      '  hint: fix it',
+      'LINE 1: select 1; select 2',
+    ]);
+  }
+});
+
+test('each of several errors has its own remedy', (t) => {
+  const errors = ['a', 'b'].map((file) => fault('DESTINATION_IS_SOURCE', { file }));
+  t.deepEqual(linesOf(combinedFault(errors)).slice(1, -1), [
+    '  hint: choose another output file',
+    'also, b is both an input and the output file',
+    '  hint: choose another output file',
+  ]);
+});
+
+test('the layout of every code has all the words of its plain message', (t) => {
+  const plain = { ...PIPE, env: { RAINSTORM_ERROR_FORMAT: 'plain' } };
+  for (const [code, { says }] of Object.entries(faultTable)) {
+    const values = [...says.matchAll(/\{(\w+)\}/g)].map(([, name]) => [name, `${name}; use it`]);
+    const error = new Fault(code as FaultCode, Object.fromEntries(values));
+    t.is(renderError(error, plain), `rainstorm: ${error.message}`);
+    t.is(oneLine(renderError(error, PIPE)), `rainstorm: ${error.message}`);
+  }
+});
+
+test("a terminal gets colours, but not from the user's text", (t) => {
+  const terminal = terminalOf({ write: () => true, isTTY: true }, {});
+  const text = renderError(fault('JOB_UNKNOWN', { job: '\u001b[2J' }), { ...PIPE, terminal });
+  t.true(text.includes(terminal.style.bold('there is no job \\u001b[2J')));
+});
