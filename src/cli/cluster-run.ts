@@ -27,7 +27,7 @@ import type { ExitCode } from './command.ts';
 import { Following } from './following.ts';
 import { visibleLines } from './format/index.ts';
 import { Interrupts } from './interrupts.ts';
-import { type Io, write } from './io.ts';
+import { type Io, inform, write } from './io.ts';
 import { type CopyNames, copyNames, earlierCopy, LocalCopy, withCopiedSink } from './local-copy.ts';
 import type { Flags } from './options.ts';
 import { Printer } from './printed-results.ts';
@@ -69,12 +69,12 @@ export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
   }
   const { job } = submitted;
   const notes = notesOf(submitted);
-  for (const note of notes) await write(io.stderr, `${visibleLines(note)}\n`);
+  for (const note of notes) await inform(io, visibleLines(note));
   const says =
     submitted.kind === 'retried' || submitted.kind === 'unchanged'
       ? retriedText(submitted, spec.name, run.retry?.request.letters)
       : `job ${spec.name} (${job.slice(0, 8)}) ${stateOf(submitted)}`;
-  await write(io.stderr, `${says}\n`);
+  await inform(io, says);
   if (submitted.kind === 'unchanged') return 0;
   const isEndless = submitted.kind === 'retried' && spec.sources.some(({ follow }) => follow);
   if (isEndless || (submitted.kind === 'retried' && submitted.atWork)) return 0;

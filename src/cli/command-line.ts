@@ -126,12 +126,12 @@ function readFlags(typed: readonly string[]): Omit<CommandLine, 'positional'> {
   return { words: cli.input, flags: withImplied(flags as Flags), given };
 }
 
-/** `-o` implies `--to`; `output-option.ts` adds the format. */
+/** `--silent` implies `--quiet`, and `-o` implies `--to`; `output-option.ts` adds the format. */
 function withImplied(flags: Flags): Flags {
-  const { output, to } = flags;
+  const { output, to, quiet, silent } = flags;
   if (output !== undefined && to !== undefined)
     throw fault('USAGE', { problem: '-o and --to both name the output; pass only -o' });
-  return { ...flags, ...(output !== undefined && { to: output }) };
+  return { ...flags, quiet: quiet || silent, ...(output !== undefined && { to: output }) };
 }
 
 /** Turns `--to -` into `--to=-`, because meow takes no lone dash for a value. */

@@ -87,6 +87,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
     'transport',
     'sync',
     'quiet',
+    'silent',
     'detach',
     'print',
     'output',

@@ -37,6 +37,7 @@ import {
   type JobSummary,
   ProgressView,
   renderSummary,
+  summaryWarnings,
   visible,
   visibleLines,
 } from './format/index.ts';
@@ -210,7 +211,10 @@ export class Following {
       throw fault('JOB_FAILED', { name: view.name, reason: view.reason ?? '' });
     }
     const summary = await this.#summary(view, first);
-    await this.say(renderSummary(summary, io.terminal('stderr')));
+    const report = io.isSilent
+      ? summaryWarnings(summary, view.late ?? 0)
+      : [renderSummary(summary, io.terminal('stderr'))];
+    for (const text of report) await this.say(text);
     for (const warning of this.#newOutputWarnings()) await this.say(warning);
     for (const remark of view.remarks ?? []) await this.say(remark);
     const followed = this.#options.spec.sources.find(({ follow }) => follow);

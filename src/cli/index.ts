@@ -33,7 +33,7 @@ export async function runCommandLine(
   const stopNotices = printNotices(io);
   try {
     const line = readCommandLine(argv, [...Object.keys(commands), 'version', 'help']);
-    const code = await dispatch(line, io, version);
+    const code = await dispatch(line, line.flags.silent ? { ...io, isSilent: true } : io, version);
     if (isFault(io.closed.reason)) throw io.closed.reason;
     return code;
   } catch (thrown) {

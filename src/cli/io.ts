@@ -14,6 +14,8 @@ export interface Io {
   readonly cwd: string;
   /** the environment of the program */
   readonly env: Readonly<Record<string, string | undefined>>;
+  /** The command has --silent; see `inform`. */
+  readonly isSilent?: boolean;
   terminal(stream: 'stdout' | 'stderr'): Terminal;
   /** Exits at once with `code`. */
   exit(code: number): void;
@@ -67,4 +69,9 @@ export async function write(stream: NodeJS.WriteStream, text: string | Uint8Arra
   await new Promise<void>((resolve) => {
     stream.write(text, () => resolve());
   });
+}
+
+/** Prints a line about a run on stderr. With --silent, it prints only one that is marked as a warning. */
+export async function inform(io: Io, text: string): Promise<void> {
+  if (!io.isSilent || text.startsWith('warning: ')) await write(io.stderr, `${text}\n`);
 }

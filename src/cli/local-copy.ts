@@ -35,7 +35,7 @@ import {
   withSinks,
 } from '../job/index.ts';
 import { visible } from './format/index.ts';
-import { type Io, write } from './io.ts';
+import { type Io, inform, write } from './io.ts';
 import type { Flags } from './options.ts';
 
 const LOOK_MS = 250;
@@ -147,7 +147,7 @@ export class LocalCopy {
       this.#isGivenUp || this.#copied === null
         ? `warning: the results are written to the HyDFS file ${name}, but not to the local file ${to}; fetch them with \`${fetch}\``
         : `copied ${isComplete ? 'the results' : 'the results so far'} from the HyDFS file ${name} to the local file ${to}`;
-    await write(io.stderr, `${visible(text)}\n`);
+    await inform(io, visible(text));
   }
 
   async #isEarlierCopy(service: Service, size: number): Promise<boolean> {

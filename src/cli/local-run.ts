@@ -40,7 +40,7 @@ import { runAfterHere } from './after-run.ts';
 import type { ExitCode } from './command.ts';
 import { Following, warningsSoFar } from './following.ts';
 import { visibleLines } from './format/index.ts';
-import { type Io, write } from './io.ts';
+import { type Io, inform, write } from './io.ts';
 import type { Flags } from './options.ts';
 import { reportPackages } from './packages-note.ts';
 import { permissionsOf } from './permissions.ts';
@@ -239,24 +239,28 @@ export class LocalRun {
   async #announce(submitted: Submitted): Promise<void> {
     const { name } = this.#spec;
     const id = submitted.job.slice(0, 8);
-    for (const note of notesOf(submitted)) await this.#say(visibleLines(note));
-    if (submitted.kind === 'new') return this.#say(`job ${name} (${id}) starts`);
+    for (const note of notesOf(submitted)) await inform(this.#io, visibleLines(note));
+    if (submitted.kind === 'new') return inform(this.#io, `job ${name} (${id}) starts`);
     if (submitted.kind === 'ended') {
-      return this.#say(`job ${name} (${id}) has already finished; writing the rest of its output`);
+      return inform(
+        this.#io,
+        `job ${name} (${id}) has already finished; writing the rest of its output`,
+      );
     }
     if (submitted.kind === 'planned') return;
     if (submitted.kind === 'unchanged' && this.#retry === null) {
-      return this.#say(
+      return inform(
+        this.#io,
         `job ${name} (${id}) has already finished, and there is nothing new to load`,
       );
     }
     if (submitted.kind !== 'resumed') {
-      return this.#say(retriedText(submitted, name, this.#retry?.request.letters));
+      return inform(this.#io, retriedText(submitted, name, this.#retry?.request.letters));
     }
     const nameOf = (file: string): string => (isPipe(file) ? 'stdin' : file);
     const from = submitted.from.map(({ file, line }) => `${nameOf(file)} line ${line + 1}`);
     const where = from.length === 0 ? '' : ` at ${from.join(', ')}`;
-    await this.#say(`job ${name} (${id}) resumed${where}`);
+    await inform(this.#io, `job ${name} (${id}) resumed${where}`);
   }
 
   /** Opens stdin, after the part that an unfinished run has stored. @throws STDIN_OTHER, STDIN_SHORT */

@@ -80,6 +80,7 @@ export const options = {
     'when to fsync: group (default, group commit), always, or os (left to the OS)',
   ),
   quiet: flag('--quiet', 'do not show progress'),
+  silent: flag('--silent', 'print only results, warnings and errors'),
   hot: flag('--hot', 'list the most frequent keys of each task'),
   json: flag('--json', 'print JSON instead of text'),
   from: text(

@@ -4,7 +4,7 @@
  */
 import { fault } from '../core/index.ts';
 import {
-  impliedByName,
+  impliedByExtensions,
   isPipe,
   namesFiles,
   namesLocalFolder,
@@ -16,7 +16,7 @@ import {
 import type { Flags } from './options.ts';
 
 export type OutputFlags = Partial<
-  Pick<Flags, 'output' | 'to' | 'format' | 'columns' | 'spreadsheet'>
+  Pick<Flags, 'output' | 'to' | 'format' | 'columns' | 'spreadsheet' | 'spark'>
 >;
 
 export interface ChosenOutput {
@@ -30,14 +30,18 @@ export interface ChosenOutput {
 /** @throws USAGE, DESTINATION_FORMAT */
 export function chosenOutput(flags: OutputFlags): ChosenOutput {
   const { output: to } = flags;
-  if (to === undefined || isPipe(to) || !namesFiles(to))
+  // On Spark, every output is a folder, whatever its scheme.
+  if (to === undefined || isPipe(to) || !(flags.spark || namesFiles(to)))
     return { to: to ?? flags.to, format: flags.format };
-  const { format: implied, compression, delimiter, otherCompression } = impliedByName(to);
+  const { format: implied, compression, delimiter, otherCompression } = impliedByExtensions(to);
   if (otherCompression !== undefined)
     throw refusal(to, `RainStorm does not write .${otherCompression} files; use .gz or .zst`);
   if (flags.format === undefined) checkImplied(to, implied, flags);
-  const needsFormat = implied === 'csv' || compression !== undefined;
-  const format = flags.format ?? (needsFormat ? implied : undefined);
+  const isCsv = implied === 'csv' || (implied === 'text' && csvOption(flags) !== null);
+  // Otherwise --to would choose the same format.
+  const needsFormat = isCsv || compression !== undefined;
+  const named = implied === 'text' ? (isCsv ? 'csv' : 'json') : implied;
+  const format = flags.format ?? (needsFormat ? named : undefined);
   const textOptions = {
     ...(compression && { compression }),
     ...(delimiter && format === 'csv' && { delimiter }),
@@ -46,15 +50,20 @@ export function chosenOutput(flags: OutputFlags): ChosenOutput {
 }
 
 function checkImplied(to: string, implied: string | undefined, flags: OutputFlags): void {
-  const isFolder = namesLocalFolder(to) || urlScheme(to) !== null;
+  const isFolder = flags.spark !== undefined || namesLocalFolder(to) || urlScheme(to) !== null;
   if (implied === undefined && !isFolder) {
     refuseDatabaseName(to);
     throw refusal(to, `its name implies no output format; use ${OUTPUT_NAMES}, or pass --format`);
   }
-  if (implied === 'json' && (flags.columns !== undefined || flags.spreadsheet)) {
-    const option = flags.spreadsheet ? '--spreadsheet' : '--columns';
+  const option = csvOption(flags);
+  if (implied === 'json' && option !== null) {
     throw refusal(to, `${option} does not apply to JSON Lines; remove it, or write a .csv file`);
   }
+}
+
+function csvOption({ columns, spreadsheet }: OutputFlags): string | null {
+  if (columns !== undefined) return '--columns';
+  return spreadsheet ? '--spreadsheet' : null;
 }
 
 function refusal(to: string, problem: string): Error {

@@ -23,6 +23,7 @@ import {
   withSchema,
   withSettings,
 } from '../job/index.ts';
+import { namesPipedStdin } from '../job-manager/index.ts';
 import { isStream } from '../operator/index.ts';
 import { type CommandLine, kebabCase } from './command-line.ts';
 import { type Io, write } from './io.ts';
@@ -58,8 +59,15 @@ export function isScript(file: string): boolean {
 /** The job that `line` names. */
 export async function readSpec(line: CommandLine, io: Io): Promise<JobSpec> {
   for (const word of [...line.words, line.flags.to ?? '']) refusePassword(word);
-  const spec = withSettings(await writtenSpec(line, io), settingsOf(line.flags));
+  const spec = withSettings(withPipedStdin(await writtenSpec(line, io)), settingsOf(line.flags));
   return tagConnectors(withSchema(spec, await readSchema(line.flags, io.cwd)));
+}
+
+function withPipedStdin(spec: JobSpec): JobSpec {
+  const sources = spec.sources.map((source) =>
+    namesPipedStdin(source.file) ? { ...source, file: '-', follow: false } : source,
+  );
+  return { ...spec, sources };
 }
 
 async function writtenSpec(line: CommandLine, io: Io): Promise<JobSpec> {

@@ -2,7 +2,7 @@ import type { Service, Submitted } from '../api/index.ts';
 import type { WiderTypes } from '../job/index.ts';
 import { isResting, type JobView } from '../leader/index.ts';
 import { visible, visibleLines } from './format/index.ts';
-import { type Io, write } from './io.ts';
+import { type Io, inform, write } from './io.ts';
 import type { Printer } from './printed-results.ts';
 
 /**
@@ -27,7 +27,7 @@ export async function rebuild(
   printer.startOver(cause);
   const action =
     step === undefined ? 'rebuilding the query' : 'reading the input again with wider types';
-  await write(io.stderr, `${cause}; ${action}\n`);
+  await inform(io, `${cause}; ${action}`);
   // The wider types may have warnings of their own, such as that numbers are now sorted as text.
   for (const note of notesOf(submitted)) {
     if (shownNotes.has(note) || !note.startsWith('warning: ')) continue;
@@ -62,7 +62,6 @@ export async function nextVersion(
   io: Io,
 ): Promise<JobView | undefined> {
   const next = await successorOf(service, ended);
-  if (next !== undefined)
-    await write(io.stderr, `job ${next.name} continues as ${next.job.slice(0, 8)}\n`);
+  if (next !== undefined) await inform(io, `job ${next.name} continues as ${next.job.slice(0, 8)}`);
   return next;
 }

@@ -109,7 +109,7 @@ function formatOf(options: StreamJobOptions): 'json' | 'csv' | 'parquet' {
   const hasCsvColumns = columns !== undefined && !namesTable(to);
   const csvOption = hasCsvColumns ? '--columns' : spreadsheet ? '--spreadsheet' : null;
   if (format === undefined) {
-    refuseForeignName(to, `use -o with ${OUTPUT_NAMES}, or pass --format json or --format csv`);
+    refuseForeignName(to, `-o with ${OUTPUT_NAMES}, or pass --format json or --format csv`);
     return csvOption === null ? 'json' : 'csv';
   }
   if (format !== 'json' && format !== 'csv') {

@@ -65,7 +65,7 @@ export const operatorFaults = {
   QUERY_RESULTS_CHANGED: {
     domain: 'user',
     exit: 1,
-    says: 'the rows that were already printed differ with the wider types ({problem}); run the same command again to print all results, or write them to a file with --to',
+    says: 'the rows that were already printed differ with the wider types ({problem}); run the same command again to print all results, or write them to a file with -o',
   },
   QUERY_UNREADABLE: {
     domain: 'user',

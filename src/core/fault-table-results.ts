@@ -45,7 +45,7 @@ export const resultFaults = {
   DESTINATION_FORMAT: {
     domain: 'user',
     exit: 2,
-    says: 'cannot write {destination}: the name suggests {kind}, but it would get plain text; {remedy}',
+    says: 'cannot write {destination}: the name suggests {kind}, but it would get plain text; use {alternative}',
   },
   PARQUET_SINK_INVALID: {
     domain: 'user',

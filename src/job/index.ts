@@ -291,6 +291,7 @@ export {
 } from './outlier-runs.ts';
 export {
   foreignFormat,
+  impliedByExtensions,
   impliedByName,
   isParquetName,
   namesFiles,

@@ -69,7 +69,7 @@ export function parseJobFile(
     if (valueAt(value, [...sink, 'format']) !== undefined) continue;
     refuseForeignName(
       String(valueAt(job, [...sink, 'file'])),
-      'choose a name such as out.jsonl, or set `format:` in the sink to write text under this name',
+      'a name such as out.jsonl, or set `format:` in the sink to write text under this name',
     );
   }
   urls.restore(job);

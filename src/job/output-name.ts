@@ -10,7 +10,8 @@ export const OUTPUT_NAMES =
   'a name that ends in .csv, .tsv or .jsonl (each with an optional .gz or .zst) or in .parquet';
 
 export interface Implied extends Pick<TextOptions, 'compression' | 'delimiter'> {
-  readonly format?: 'json' | 'csv' | 'parquet';
+  /** `text` is written as JSON Lines, unless an option implies CSV. */
+  readonly format?: 'text' | 'json' | 'csv' | 'parquet';
   /** The extension of a compression that RainStorm does not write. */
   readonly otherCompression?: string;
 }
@@ -21,6 +22,8 @@ const FORMATS = new Map<string, Implied>([
   ['jsonl', { format: 'json' }],
   ['ndjson', { format: 'json' }],
   ['json', { format: 'json' }],
+  ['txt', { format: 'text' }],
+  ['log', { format: 'text' }],
   ['parquet', { format: 'parquet' }],
   ['parq', { format: 'parquet' }],
   ['pq', { format: 'parquet' }],
@@ -51,7 +54,11 @@ const EXTENSIONS: Readonly<Record<string, string>> = {
 
 /** What the extensions of a file or folder say, as in `out.csv.gz` or `s3://bucket/out.csv/?again=append`. */
 export function impliedByName(output: string): Implied {
-  if (!namesFiles(output)) return {};
+  return namesFiles(output) ? impliedByExtensions(output) : {};
+}
+
+/** The same for a URL of any scheme. */
+export function impliedByExtensions(output: string): Implied {
   const isFolder = urlScheme(output) !== null || namesLocalFolder(output);
   const path = isFolder ? output.replace(/^\w+:\/\/[^/?]*|\/?(?:\?.*)?$/gs, '') : output;
   const [last, previous] = basename(path).toLowerCase().split('.').slice(1).reverse();
@@ -63,19 +70,19 @@ export function impliedByName(output: string): Implied {
 /** @throws DESTINATION_FORMAT with the URL of a table, if `file` has the name of a SQLite database */
 export function refuseDatabaseName(file: string): void {
   if (urlScheme(file) !== null || !/\.(?:db|sqlite)3?$/i.test(file)) return;
-  const remedy = `name a SQLite table in it, as in 'sqlite:${file}/results'`;
-  throw fault('DESTINATION_FORMAT', { destination: file, kind: 'a database', remedy });
+  const alternative = `the URL of a SQLite table, as in 'sqlite:${file}/results'`;
+  throw fault('DESTINATION_FORMAT', { destination: file, kind: 'a database', alternative });
 }
 
 /**
  * Refuses a name that plain text should not have. Only for a job whose user has not chosen a format.
- * @param remedy how the user chooses one
+ * @param alternative what to use instead
  * @throws DESTINATION_FORMAT
  */
-export function refuseForeignName(file: string, remedy: string): void {
+export function refuseForeignName(file: string, alternative: string): void {
   refuseDatabaseName(file);
   const kind = foreignFormat(file);
-  if (kind !== null) throw fault('DESTINATION_FORMAT', { destination: file, kind, remedy });
+  if (kind !== null) throw fault('DESTINATION_FORMAT', { destination: file, kind, alternative });
 }
 
 /** What the name of `file` promises, such as 'a Parquet file'; null if text may have that name. */

@@ -14,6 +14,7 @@ for (const [file, title] of [
   ['formats/library_values_test.py', 'NumPy and pandas scalars follow the rule for values'],
   ['formats/orjson_test.py', 'orjson changes no value and no line of output'],
   ['graph/aggregations_test.py', 'every aggregation in every kind of window equals DuckDB'],
+  ['query/frame_tables_test.py', 'the frame of each library is a table of a query'],
   ['sql/nexmark_test.py', "the Nexmark examples in SQL give the oracle's rows"],
 ]) {
   testUnless(missing, title, async (t) => {

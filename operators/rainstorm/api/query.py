@@ -45,7 +45,7 @@ def sql(
     emit: str | None = None,
     refresh: str = 'auto',
     name: str = 'sql',
-    **tables: Stream,
+    **tables: Any,
 ) -> Stream:
     """Return a new stream with the results of a query in DuckDB's dialect.
 
@@ -64,7 +64,7 @@ def sql(
         emit: 'rows' or 'changes', for a followed deduplication or window function, which can give either.
         refresh: Who computes a followed PostgreSQL view: 'engine', 'server', or with 'auto' the engine if it can.
         name: The name of the step.
-        tables: The stream of each table name without quotes.
+        tables: For each table name without quotes, a stream or a pandas, Polars or Arrow frame.
 
     Returns:
         A new stream.
@@ -147,7 +147,7 @@ def query_node(
     keys: Mapping[str, str | Sequence[str]] | None = None,
     changes: Sequence[str] = (),
     name: str = 'sql',
-    tables: Mapping[str, Stream] | None = None,
+    tables: Mapping[str, Any] | None = None,
     time_zone: str = 'UTC',
     emit: str | None = None,
     file: QueryFile | None = None,
@@ -177,6 +177,7 @@ def query_node(
         options = reference.source or {}
         key = names_in('a key in keys=', keys.get(table, options.get('key', ())))
         is_changes = table in changes or options.get('changes', False)
+        frame_types: dict[str, str] = {}
         if reference.is_quoted:
             is_followed = table in followed or options.get('follow', False)
             quoted = _quoted_source(reference, paths[table], outline, is_followed, key, is_changes)
@@ -184,8 +185,8 @@ def query_node(
             quoted.mention = mention_at(query, outline.places[table], file)
             node: Node = quoted
         else:
-            node = _stream_node(table, tables)
-        written_types = _parsed(options.get('types', {}))
+            node, frame_types = _passed_table(table, tables)
+        written_types = _parsed({**frame_types, **options.get('types', {})})
         declared = {**not_overridden(table, written_types, shared_types), **own_types.get(table, {})}
         return TableInput(table, node, declared, key, CHANGES if is_changes else ROWS)
 
@@ -284,9 +285,11 @@ def _check_names(option: str, given: Sequence[str], known: Sequence[str]) -> Non
             raise GraphError(f'{option} names {name!r}, which is not a table of the query; {choice}')
 
 
-def _stream_node(table: str, streams: Mapping[str, Stream]) -> Node:
-    """A JSON source that no step has changed gives the query its text."""
+def _passed_table(table: str, streams: Mapping[str, Any]) -> tuple[Node, dict[str, str]]:
+    """Its node, and the types of a frame. A JSON source that no step has changed gives the query its text."""
     stream = next((given for name, given in streams.items() if name.lower() == table.lower()), None)
+    if stream is None and table.lower() == 'stdin':
+        raise GraphError(f"there is no table {table}; to read standard input, write FROM '-' or FROM '/dev/stdin'")
     if stream is None:
         remedy = f"name a source in quotes, as in FROM '{table}.csv'"
         if not OPTIONS['keys'].startswith('--'):
@@ -296,8 +299,12 @@ def _stream_node(table: str, streams: Mapping[str, Stream]) -> Node:
             'as a view there and name that view'
         )
         raise GraphError(f'there is no table {table}; {remedy}')
+    if hasattr(type(stream), 'columns'):
+        from .frame_tables import frame_table
+
+        return frame_table(table, stream)
     node = node_of(stream, f'the table {table}')
-    return node.inputs[0] if node.is_hidden and node.kind == 'transform' else node
+    return (node.inputs[0] if node.is_hidden and node.kind == 'transform' else node), {}
 
 
 def _settle_form(table: TableInput) -> None:

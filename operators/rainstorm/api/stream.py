@@ -15,7 +15,6 @@ from .arguments import names_in
 from .keyed_steps import KeyedSteps
 from .running import check_steps, declare, is_skipped, start
 from .unused import note_use
-from .text_options import text_options
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -273,7 +272,10 @@ class Stream(KeyedSteps):
             'spreadsheet': spreadsheet,
         }
         options = {name: value for name, value in options.items() if value}
-        options.update(text_options(header, delimiter, compression))
+        if (header, delimiter, compression) != (None, None, None):
+            from .text_options import text_options
+
+            options.update(text_options(header, delimiter, compression))
         node = self._node
         if apply:
             from ..graph.mirrors import mirrored_input, query_before
@@ -349,7 +351,7 @@ class Stream(KeyedSteps):
         raised.
 
         Args:
-            records: The records of the only source.
+            records: The records of the only source. Rows of CSV or JSON may also be one list.
             until: Advance the watermarks to this time instead of ending the input.
             sources: The records of each source, under the name of its variable.
 

@@ -20,7 +20,7 @@ import weakref
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from ..formats.result_files import read_results
+from ..formats.result_files import decompressed, named_form, read_results
 from ..sql.duckdb.locate import PLAIN_ERRORS, wheel_program
 from .unused import note_use
 
@@ -227,7 +227,7 @@ class Job:
         return JobStatus(view['state'], counts[0].get('in', 0) if counts else 0, dead, view['reason'], view)
 
     def results(self, timeout: float | None = None) -> list[Any]:
-        """Wait for the job, and read what it has written to stdout or to the file given as `to`.
+        """Wait for the job, and read what it has written to stdout or to the file given as `output` or `to`.
 
         Args:
             timeout: As for `wait`.
@@ -236,10 +236,12 @@ class Job:
             The records: JSON values and strings, or dictionaries for CSV and Parquet rows.
         """
         texts = self._texts(self.wait(timeout))
-        to = os.fspath(self._options.get('to') or '-')
+        to = os.fspath(self._options.get('output') or self._options.get('to') or '-')
         path = os.path.join(self._folder, to)
         is_csv = self._options.get('columns') or self._options.get('spreadsheet')
         form = self._options.get('format') or ('parquet' if to.endswith('.parquet') else 'csv' if is_csv else 'json')
+        if self._options.get('output'):
+            form = named_form(to, self._options.get('format')) or form
         if to == '-' and self._has_stdout():
             self._command.stdout.seek(0)
             return read_results(self._command.stdout, form, to, texts)
@@ -248,12 +250,12 @@ class Job:
             command = self._start('fs', 'cat', to.removeprefix('hydfs:'))
             command.wait()
             command.stdout.seek(0)
-            return read_results(command.stdout, form, to, texts)
+            return read_results(decompressed(command.stdout, to), form, to, texts)
         if to == '-' or not os.path.isfile(path):
             where = 'the sinks that it names' if to == '-' else to
             raise JobError(f"the job's results are in {where}, not on stdout or in a local file; read them there")
         with open(path, 'rb') as file:
-            return read_results(file, form, to, texts)
+            return read_results(decompressed(file, to), form, to, texts)
 
     def stop(self, now: bool = False) -> JobStatus:
         """Stop the job for good, after it has processed all that it has read. A job that has ended stays as it is.
@@ -301,7 +303,7 @@ def submit(file: str | os.PathLike[str], /, *inputs: str | os.PathLike[str], **o
     Args:
         file: A Python file, an SQL file or a job file.
         inputs: The files, folders, patterns or URLs to read.
-        options: Any option of `rainstorm run`, as in `to='out.jsonl'`, `key_file='key'` or `from_='savepoint'`. True
+        options: Any option of `rainstorm run`, as in `output='a.csv'`, `key_file='key'` or `from_='savepoint'`. True
             sets a flag, and a list or a dictionary gives several values: `source={'shops': 'new.csv'}`.
 
     Returns:
@@ -328,7 +330,8 @@ def submit(file: str | os.PathLike[str], /, *inputs: str | os.PathLike[str], **o
     note_use()
     given = [os.fspath(path) for path in (file, *inputs)]
     paths = [f'./{path}' if path.startswith('-') else path for path in given]
-    return Job(program, [*paths, *_option_words({'quiet': True, **options})], options)
+    # Job reads the messages of the command, and shows only its warnings.
+    return Job(program, [*paths, *_option_words({'quiet': True, **options, 'silent': False})], options)
 
 
 def _option_words(options: Mapping[str, Any]) -> Iterator[str]:

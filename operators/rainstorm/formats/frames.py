@@ -187,19 +187,29 @@ def records_of(frame: Any) -> list[Any]:
     """The rows of any library's frame, with None for NaN. A list is taken as it is."""
     if frame is None or isinstance(frame, list):
         return frame or []
+    columns = columns_of(frame)
+    names = [name for name, _, _ in columns]
+    return [Record(zip(names, row)) for row in zip(*(values for _, _, values in columns))]
+
+
+def columns_of(frame: Any) -> list[tuple[Any, Any, list[Any]]]:
+    """The name, the library's type and the values of each column."""
     if hasattr(type(frame), 'notna') and hasattr(type(frame), 'columns'):
         frame = frame.reset_index() if any(name is not None for name in frame.index.names) else frame
         names, columns = list(frame.columns), [frame.iloc[:, at] for at in range(len(frame.columns))]
         values = [(one.astype(object).where(one.notna(), None) if one.hasnans else one).tolist() for one in columns]
+        types = frame.dtypes
     elif hasattr(frame, 'to_dicts') or hasattr(frame, 'collect'):
         frame = frame.collect() if hasattr(frame, 'collect') else frame
         names = frame.columns
         values = list(map(_values_of_polars, frame.get_columns()))
+        types = frame.dtypes
     elif hasattr(frame, 'to_pylist') and hasattr(frame, 'schema'):
         names, values = frame.schema.names, list(map(_values_of_arrow, frame.columns))
+        types = frame.schema.types
     else:
         raise TypeError(f'the function must return a DataFrame, a Table or a list, not {type(frame).__name__}')
-    return [Record(zip(names, row)) for row in zip(*values)]
+    return list(zip(names, types, values))
 
 
 def _values_of_polars(column: Any) -> list[Any]:

@@ -7,7 +7,7 @@ from os.path import normpath
 from .._bytecode import kept_bytecode
 from .._markers import markers
 from .lookups import check_reloads
-from .nodes import GraphError, Node, Sink, Source, keeps_records
+from .nodes import GraphError, Node, Sink, Source, keeps_records, function_path
 from .routes import Route, depends_on_order, is_direct, routes_of
 from .time import Timed
 
@@ -48,6 +48,9 @@ class Graph:
             _name_after_variable(source, variables)
         others = [node for node in self.nodes if node.is_hidden and not isinstance(node, (Source, Sink))]
         self.names = {**_unique([*self.steps, *self.sources, *others], ' '), **_unique(self.sinks, '-')}
+        for source in self.sources:
+            if source.frame_rows is not None:  # two queries may give their frames the same name
+                source.path = function_path(self.names[source])
         # Adding a stateless step of the same name must not change where state is stored.
         self.state_names = _unique([node for node in self.nodes if node.is_stateful], ' ', self.pinned_names)
         for source in self.sources:

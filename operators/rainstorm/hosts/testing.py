@@ -8,6 +8,7 @@ from .._files import pieces_of
 from .._pieces import Piece
 from .._results import text_of, value_of
 from .._rows import row_of
+from .._warnings import warn
 from ..graph.planner import plan
 from ..graph.short_input import is_short
 from ..runtime.builder import Builder
@@ -61,11 +62,23 @@ def _records_by_source(
     for name in named:
         if name not in by_name:
             raise TypeError(f'test() got records for {name!r}, which is not a source of this stream; pass {listed}')
-    fed = {by_name[name]: list(given) for name, given in named.items()}
+    fed = {source: source.frame_rows for source in graph.sources if source.frame_rows is not None}
+    fed.update({by_name[name]: list(given) for name, given in named.items()})
     missing = [source for source in graph.sources if source not in fed]
     if len(missing) > 1 or bool(missing and named and not records) or records and not missing:
         raise TypeError(f'test() needs the records of each source once; pass {listed}')
-    return {**fed, **dict.fromkeys(missing, list(records))}
+    return {**fed, **{source: _listed(source.form, records) for source in missing}}
+
+
+def _listed(form: Format, records: Sequence[Any]) -> list[Any]:
+    """Unpacks `test([row, row])` where a list cannot be a record. The JSON reader unpacks a list of objects itself."""
+    if len(records) != 1 or type(records[0]) not in (list, tuple):
+        return list(records)
+    if form.dialect is not None or form.typed or form.columns is not None:
+        return list(records[0])
+    if records[0] and all(isinstance(item, str) for item in records[0]):
+        warn('list in test', 'test() takes this list as one JSON array; to pass its items as lines, write test(*lines)')
+    return list(records)
 
 
 def pieces_of_records(source: Source, records: list[Any], name: str) -> Iterator[Piece]:

@@ -21,7 +21,7 @@ export const attachCommand: Command = {
   summary: 'show the progress of a cluster job until it ends',
   help: `JOB is a name, an id, or at least the first six characters of an id. --print streams all results to
 stdout, starting with the first. Ctrl-C asks whether to detach or to stop the job.`,
-  flags: [...REACH_FLAGS, 'print', 'quiet'],
+  flags: [...REACH_FLAGS, 'print', 'quiet', 'silent'],
   words: [1, 1],
   run: attach,
 };

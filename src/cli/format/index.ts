@@ -25,7 +25,7 @@ export { type HostStep, HostsView, type HostsViewOptions } from './hosts-view.ts
 export type { ProgressSnapshot, StageProgress } from './progress-frame.ts';
 export { ProgressView, type ProgressViewOptions } from './progress-view.ts';
 export { ResultTable } from './result-table.ts';
-export { FIRST_LINES_MAX, type JobSummary, renderSummary } from './summary.ts';
+export { FIRST_LINES_MAX, type JobSummary, renderSummary, summaryWarnings } from './summary.ts';
 export {
   type Cell,
   type Column,

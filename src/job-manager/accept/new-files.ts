@@ -117,7 +117,7 @@ export function warningsOfNewFiles(
   if (!readsNewFiles(spec)) return [];
   if (!skipsSeenFiles(spec, written)) {
     return [
-      'warning: this run reads all files, because again=new-files in COPY or to() does not apply to an output with keep=last; to read only new files, name the output with --to',
+      'warning: this run reads all files, because again=new-files in COPY or to() does not apply to an output with keep=last; to read only new files, name the output with -o',
     ];
   }
   // The stage of a query has the type `aggregate` even if it only copies rows.

@@ -22,16 +22,18 @@ import {
 } from '../../job/index.ts';
 import type { DescribedSink, DescribedSource, StreamDescription } from '../../operator/index.ts';
 import { declaredFormat } from './declared-format.ts';
+import { namesPipedStdin } from './stdin-path.ts';
 
-type Paths = Pick<JobSpec, 'sourcePaths'>;
+type Paths = Pick<JobSpec, 'sourcePaths' | 'names'>;
 
 /** The path of `source` after `--source`; null if it reads the inputs of its stage. */
 export function pathOf(
-  { sourcePaths = {} }: Paths,
+  { sourcePaths = {}, names }: Paths,
   { name, path }: DescribedSource,
 ): string | null {
   if (Object.hasOwn(sourcePaths, name)) return sourcePaths[name];
-  return path !== null && isPipe(path) ? null : path;
+  if (path === null || isPipe(path)) return null;
+  return names !== 'hydfs' && namesPipedStdin(path) ? null : path;
 }
 
 /** The source that reads the command line's files, stdin, or the inputs of a stage in a job file. */

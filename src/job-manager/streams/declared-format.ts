@@ -31,10 +31,10 @@ export function declaredFormat(
   if (!readsWholeName(file, options)) return { format: formatOf(file, options) };
   const implied = impliedByName(file);
   const hasCsvOption = options.header !== undefined || options.delimiter !== undefined;
-  const format = formatOf(file, {
-    ...options,
-    format: options.format ?? implied.format ?? (hasCsvOption ? 'csv' : undefined),
-  });
+  const isOpen = implied.format === undefined || implied.format === 'text';
+  const wantsCsv = hasCsvOption || Boolean(options.columns?.length);
+  const fallback = isOpen && wantsCsv ? 'csv' : implied.format;
+  const format = formatOf(file, { ...options, format: options.format ?? fallback });
   if (hasCsvOption && (format !== 'csv' || !namesFiles(file)))
     throw refusal(file, 'header and delimiter apply only to CSV files; remove them');
   const delimiter = options.delimiter ?? implied.delimiter ?? ',';
@@ -59,8 +59,8 @@ function compressionOf(
   format: SinkFormat,
   { compression = 'auto' }: Options,
 ): SinkCompression | undefined {
-  if (compression === 'auto') return impliedByName(file).compression;
   if (!namesFiles(file)) throw refusal(file, 'compression applies only to files; remove it');
+  if (compression === 'auto') return impliedByName(file).compression;
   if (format === 'parquet') {
     if (compression === 'snappy') return undefined;
     throw refusal(file, 'Parquet is always compressed with Snappy; remove the option compression');
@@ -83,6 +83,6 @@ function formatOf(file: string, { format, columns }: Options): SinkFormat {
   // The results of a Python file are JSON lines already; `json` and `kv` would wrap them.
   const known = SINK_FORMATS.find((name) => name === wanted && name !== 'json' && name !== 'kv');
   if (known !== undefined) return known;
-  if (typeof format !== 'string') refuseForeignName(file, `use ${OUTPUT_NAMES}`);
+  if (typeof format !== 'string') refuseForeignName(file, OUTPUT_NAMES);
   return 'value';
 }

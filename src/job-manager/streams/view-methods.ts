@@ -41,7 +41,7 @@ export async function chooseMethod(
   const advice =
     obstacle === null
       ? "PostgreSQL can compute it instead; set refresh to 'auto' or 'server'"
-      : `PostgreSQL can compute a view only into a table of its own database, and ${obstacle}; keep such a table current with \`rainstorm sql "FROM '${url}'" --follow --to ${url}_live\`, and follow that table here`;
+      : `PostgreSQL can compute a view only into a table of its own database, and ${obstacle}; keep such a table current with \`rainstorm sql "FROM '${url}'" --follow -o ${url}_live\`, and follow that table here`;
   const problem = engine.kind === 'refused' && mode !== 'server' ? `${engine.problem}\n` : '';
   throw fault('CONNECTOR_FAILED', { url, problem: problem + advice });
 }

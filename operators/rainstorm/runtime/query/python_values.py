@@ -66,7 +66,7 @@ def _type_of(values: Sequence[Any], depth: int) -> DataType:
         is_binary = any(BINARY.search(data.decode('utf-8', 'surrogateescape')) for data in byte_strings)
         return BYTES if is_binary else TEXT_BYTES
     if any(issubclass(kind, Decimal) for kind in kinds):
-        return _type_of_numbers(values)
+        return type_of_numbers(values)
     return SECONDS  # of the known kinds, only timedelta is left
 
 
@@ -94,7 +94,7 @@ def _type_of_objects(objects: Sequence[dict[Any, Any]], depth: int) -> DataType:
     return ('struct', given) if given else NOT_GIVEN
 
 
-def _type_of_numbers(values: Sequence[Any]) -> DataType:
+def type_of_numbers(values: Sequence[Any]) -> DataType:
     exact = [Decimal(value) for value in values if isinstance(value, Decimal) or type(value) is int]
     floats = [Decimal(repr(value)) for value in values if type(value) is float]
     exact_places = _places(exact)

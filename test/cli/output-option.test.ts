@@ -1,0 +1,102 @@
+/** How `-o`, COPY and `to()` choose the format and the compression of a sink. */
+import test from 'ava';
+import { readCommandLine } from '../../src/cli/command-line.ts';
+import { chosenOutput } from '../../src/cli/output-option.ts';
+import { queryJob } from '../../src/cli/query-job.ts';
+import { describeFormat, type JobSpec, type SinkSpec } from '../../src/job/index.ts';
+import { checkTextOptions } from '../../src/job-manager/resolve/check-text-options.ts';
+import { declaredFormat } from '../../src/job-manager/streams/declared-format.ts';
+
+type Options = Parameters<typeof declaredFormat>[1];
+
+function jobOf(options: string): JobSpec {
+  const { flags } = readCommandLine(['sql', 'SELECT 1', ...options.split(' ')]);
+  return queryJob({ query: { text: 'SELECT 1' }, data: [], flags, cwd: '/' });
+}
+
+test('-o takes the format and the compression from the name, and --to does not', (t) => {
+  const formats = {
+    '-o a.csv': 'csv',
+    '-o=A.CSV.GZ': 'csv, gzip',
+    '--output a.tsv.zst': 'csv, delimiter "\\t", zstd',
+    '-o hydfs:a.jsonl.gz': 'value, gzip',
+    '-o a.log.gz': 'value, gzip',
+    '-o a.parquet': 'parquet',
+    '-o a.dat.gz --format csv': 'csv, gzip',
+    '-o a.tsv --format json': 'value',
+    '-o -': 'value',
+    '-o folder/': 'value',
+    '-o a.csv/?roll.every=1s': 'csv',
+    '-o s3://lake/a.csv.gz?again=append': 'csv, gzip',
+    '-o s3://lake.csv/': 'value',
+    '-o kafka://broker/orders.csv': 'value',
+    '--to a.csv': 'value',
+    '--to a.csv.gz --format csv': 'csv',
+  };
+  for (const [options, format] of Object.entries(formats))
+    t.is(describeFormat(jobOf(options).sink), format, options);
+  t.is(chosenOutput({ output: 'hdfs:///a.csv', spark: 'local' }).format, 'csv');
+});
+
+test('-o and --to are the same job if they write the same bytes', (t) => {
+  t.deepEqual(jobOf('-o a.csv'), jobOf('--to a.csv --format csv'));
+  for (const name of ['a.jsonl', 'a.parquet', 'sqlite:shop.db/a'])
+    t.deepEqual(jobOf(`-o ${name}`), jobOf(`--to ${name}`));
+  t.not(jobOf('-o a.csv.gz').name, jobOf('--to a.csv.gz --format csv').name);
+});
+
+test('a refused output names the right spelling', (t) => {
+  const messages = {
+    '-o a.xlsx': /\.csv, \.tsv or \.jsonl .* \.parquet/,
+    '-o a.gz': /implies no output format/,
+    '-o a.csv.xz --format csv': /\.gz or \.zst/,
+    '-o a.jsonl --columns a': /--columns does not apply/,
+    '-o shop.db': /sqlite:shop\.db\/results/,
+    '--to shop.db': /sqlite:shop\.db\/results/,
+    '--to a.csv.gz': /use -o/,
+    '-o a.csv --to b.csv': /both name the output/,
+    '-o': /requires a value/,
+  };
+  for (const [options, message] of Object.entries(messages))
+    t.throws(() => jobOf(options), { message }, options);
+});
+
+test('-o is left alone among the arguments of a script', (t) => {
+  t.is(readCommandLine(['op', 'check', 'grep', '-o']).words.at(-1), '-o');
+  t.is(readCommandLine(['run', 'job.py', '--', '-o']).words.at(-1), '-o');
+});
+
+test('a declared sink follows its options and its name, unless a release wrote it otherwise', (t) => {
+  const cases: [string, Options, string][] = [
+    ['a.csv.gz', {}, 'csv, gzip'],
+    ['a.tsv', {}, 'csv, delimiter "\\t"'],
+    ['a.txt', { header: false, delimiter: '|' }, 'csv, delimiter "|", no header'],
+    ['a.csv.gz', { format: 'csv', header: true }, 'csv, gzip'],
+    ['a.csv.gz', { compression: 'none' }, 'csv'],
+    ['a.jsonl', { compression: 'zstd' }, 'value, zstd'],
+    ['a.parquet', { compression: 'snappy' }, 'parquet'],
+    ['a.csv.gz', { format: 'csv' }, 'csv'],
+    ['a.tsv', { columns: ['a'] }, 'csv'],
+    ['a.csv/', {}, 'value'],
+    ['s3://lake/a.csv.gz', {}, 'value'],
+  ];
+  for (const [file, options, format] of cases)
+    t.is(describeFormat(declaredFormat(file, options)), format, file);
+});
+
+test('an option that does not apply to its sink is refused', (t) => {
+  const cases: [string, Options, RegExp][] = [
+    ['a.jsonl', { header: true }, /only to CSV files/],
+    ['sqlite:a.db/t', { delimiter: ';' }, /only to CSV files/],
+    ['kafka://broker/t', { compression: 'gzip' }, /only to files/],
+    ['a.parquet', { compression: 'zstd' }, /always compressed with Snappy/],
+    ['a.csv', { compression: 'snappy' }, /only to Parquet/],
+  ];
+  for (const [file, options, message] of cases)
+    t.throws(() => declaredFormat(file, options), { message });
+  const job = jobOf('-o a.csv.gz');
+  const check = (change: Partial<SinkSpec>) => () =>
+    checkTextOptions({ ...job, sink: { ...job.sink, ...change } });
+  t.throws(check({ again: 'new-files' }), { message: /cannot be extended/ });
+  t.throws(check({ format: 'parquet' }), { message: /compressed already/ });
+});

@@ -1,0 +1,38 @@
+"""Spellings that a new user tries first."""
+
+import gzip
+import io
+import unittest
+from unittest import mock
+
+import rainstorm
+from rainstorm.formats.result_files import decompressed, named_form, read_results
+from rainstorm.graph.nodes import GraphError
+
+
+class FirstGuesses(unittest.TestCase):
+    def test_a_test_takes_its_rows_as_one_list(self) -> None:
+        rows = [{'a': 'x'}, {'a': 'y'}]
+        for stream in rainstorm.csv(), rainstorm.jsonl(), rainstorm.jsonl(typed=True):
+            self.assertEqual(stream.test(rows), rows)
+            self.assertEqual(stream.test([]), [])
+        self.assertEqual(rainstorm.csv(header=True).test(['a', 'x', 'y']), rows)
+
+    def test_a_list_of_strings_stays_one_line_of_json_with_a_warning(self) -> None:
+        with mock.patch('rainstorm.hosts.testing.warn') as warn:
+            self.assertEqual(rainstorm.lines().test(['a', 'b']), ['["a", "b"]'])
+        self.assertIn('test(*lines)', warn.call_args.args[1])
+
+    def test_the_table_stdin_names_the_right_spelling(self) -> None:
+        with self.assertRaisesRegex(GraphError, "FROM '-'"):
+            rainstorm.sql('FROM STDIN')
+
+    def test_a_delimiter_is_one_ascii_character(self) -> None:
+        for delimiter in '', '||', '"', '§':
+            with self.assertRaisesRegex(GraphError, 'one ASCII character'):
+                rainstorm.csv().to('out.csv', delimiter=delimiter)
+
+    def test_the_results_of_a_job_are_read_as_their_name_implies(self) -> None:
+        name = 'out.tsv.gz'
+        file = decompressed(io.BytesIO(gzip.compress(b'a\tb\n1,2\t3\n')), name)
+        self.assertEqual(read_results(file, named_form(name, None) or '', name, 0), [{'a': '1,2', 'b': '3'}])

@@ -1,0 +1,56 @@
+"""Frames as tables of `rainstorm.sql`. `libraries.service.ts` runs this file with a Python that has the libraries."""
+
+import unittest
+from datetime import date, datetime, timedelta, timezone
+from decimal import Decimal
+
+import pandas
+import polars
+import pyarrow
+
+import rainstorm
+from rainstorm.api.frame_tables import frame_table
+
+# Each value with its type and its text in SQL.
+VALUES = [
+    ('2026-03-01', 'VARCHAR 2026-03-01'),
+    (2**60 + 1, 'BIGINT 1152921504606846977'),
+    (float('inf'), 'DOUBLE inf'),
+    (True, 'BOOLEAN true'),
+    (Decimal('1.50'), 'DECIMAL(38,2) 1.50'),
+    (b'\xff', r'BLOB \xFF'),
+    (date(2026, 3, 1), 'DATE 2026-03-01'),
+    (datetime(2026, 3, 1, tzinfo=timezone.utc), 'TIMESTAMP WITH TIME ZONE 2026-03-01 00:00:00+00'),
+    (timedelta(seconds=90), 'INTERVAL 00:01:30'),
+    ([1], 'BIGINT[] [1]'),
+]
+
+
+class FrameTables(unittest.TestCase):
+    def test_the_columns_of_each_library_keep_their_types(self) -> None:
+        columns = {f'c{place}': [value] for place, (value, _) in enumerate(VALUES)}
+        query = "SELECT typeof(COLUMNS(*)) || ' ' || COLUMNS(*)::VARCHAR FROM t"
+        for make in pandas.DataFrame, polars.DataFrame, polars.LazyFrame, pyarrow.table:
+            with self.subTest(make):
+                [row] = rainstorm.sql(query, t=make(columns)).collect()
+                self.assertEqual(list(row.values()), [text for _, text in VALUES])
+
+    def test_an_empty_frame_has_its_columns(self) -> None:
+        empty = pyarrow.table({'n': [1], 'unused': ['a']})[:0]
+        self.assertEqual(rainstorm.sql('SELECT sum(n) AS n FROM t', t=empty).collect(), [{'n': None}])
+
+    def test_a_frame_joins_a_stream_and_may_share_its_name_with_another(self) -> None:
+        first = rainstorm.sql('FROM s JOIN t USING (k)', s=rainstorm.csv(), t=pyarrow.table({'k': [1], 'a': [2]}))
+        second = rainstorm.sql('FROM s JOIN t USING (k)', s=first, t=pyarrow.table({'k': [1], 'b': [3]}))
+        self.assertEqual(second.test([{'k': 1}, {'k': 5}]), [{'k': 1, 'a': 2, 'b': 3}])
+
+    def test_only_an_unchanged_frame_is_resumed(self) -> None:
+        first, same, changed = (frame_table('t', pyarrow.table({'n': [1, n]}))[0].function for n in (2, 2, 3))
+        _, position = next(first())
+        self.assertEqual([row for row, _ in same(position)], [{'n': 2}])
+        with self.assertRaisesRegex(ValueError, 'has changed'):
+            next(changed(position))
+
+
+if __name__ == '__main__':
+    unittest.main()
