@@ -50,7 +50,7 @@ export function dryRunLines(dryRun: DryRun, subject: string): string[] {
     ...rows.map(
       (row) => `  ${row.kind.padEnd(kindWidth)}  ${row.name.padEnd(nameWidth)}  ${row.text}`,
     ),
-    ...obstacles.map(({ message }) => `  - ${message}`),
+    ...obstacles.map(({ message }) => `  - ${message.replaceAll('\n', '\n    ')}`),
     ...notes.map(noteLine),
   ];
 }

@@ -4,7 +4,7 @@
  * 1. A template is `problem; remedy; remedy`. It is divided before its parameters are filled in,
  *    so a semicolon in a name or a value divides nothing.
  * 2. A name with a line break stays on one line. Only the parameters in `MULTILINE` add lines.
- * 3. A `{problem}` or `{reason}` outside parentheses is a message of its own, which may have a
+ * 3. A parameter in `MESSAGES` outside parentheses is a message of its own, which may have a
  *    remedy too. So is each item of `{obstacles}` and `{also}`. `message-clauses.ts` divides those.
  */
 import { type Fault, withoutFullStop } from './errors.ts';
@@ -24,7 +24,7 @@ export interface FaultParts {
   readonly lines: readonly FaultLine[];
 }
 
-const MESSAGES = ['problem', 'reason'];
+const MESSAGES = ['problem', 'reason', 'orFromNow'];
 const MESSAGE_LISTS = ['obstacles', 'also'];
 const MULTILINE = [
   ...MESSAGES,

@@ -190,7 +190,7 @@ export const operatorFaults = {
   OPERATOR_BUFFERS_OUTPUT: {
     domain: 'user',
     exit: 1,
-    says: 'the operator {operator} buffers its output and answers only when its input ends; flush after each answer (awk: fflush(), mawk: also -W interactive, C: fflush(stdout), Python: do not read all input first), or use `type: aggregate` for a script that summarizes its whole input, or `protocol: text` for a Unix filter{trace}',
+    says: 'the operator {operator} buffers its output and answers only when its input ends; flush after each answer; or use `type: aggregate` for a script that summarizes its whole input, or `protocol: text` for a Unix filter{trace}',
   },
   OPERATOR_REBUILD_FAILED: {
     domain: 'user',

@@ -86,7 +86,7 @@ export const stageFaults = {
   STAGE_KEEPS_STATE: {
     domain: 'user',
     exit: 2,
-    says: 'cannot scale {stage} while it runs, because the state of this aggregate cannot move between tasks; set the number of tasks before the job starts (`tasks:` in a job file, --tasks for a Python or SQL file), or let a Python aggregate or a query scale with `tasksMax:` in a job file, and run it with --restart',
+    says: 'cannot scale {stage} while it runs, because the state of this aggregate cannot move between tasks; set the number of tasks with --tasks, or `tasks:` or `tasksMax:` in a job file, and run it with --restart',
   },
   /** {behind} is the name of the later stage that can be scaled instead. */
   STAGE_HAS_TIMES: {

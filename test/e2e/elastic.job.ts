@@ -131,7 +131,7 @@ test('what cannot change while a job runs is told with the remedy', async (t) =>
   t.regex(await refused('same', '3'), /cannot scale same to 3 tasks .* set `tasksMax: 3`/);
   t.regex(
     await refused('count', '3'),
-    /cannot scale count .* this aggregate .*`tasks:` in a job file/,
+    /cannot scale count .* this aggregate .*`tasks:` .* in a job file/,
   );
   t.regex(await refused('sum', '3'), /has no stage sum; choose one of same, count/);
   t.regex(await refused('same', 'many'), /a whole number of at least 1, not many/);

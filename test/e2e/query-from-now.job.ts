@@ -198,7 +198,7 @@ test('an update that cannot rebuild recommends --from-now, whose dry run changes
   t.is(refused.code, 2);
   t.regex(
     oneLine(refused.stderr),
-    /; apply it to new input only with `rainstorm update q --from-now`, undo/,
+    /; apply it to new input only with `rainstorm update q --from-now`; otherwise undo/,
   );
   const { views } = await place.list<DryRun>('update', 'q', '--from-now', '--dry-run');
   t.like(views, [{ kind: 'output', action: 'switch-at-position' }]);

@@ -123,7 +123,7 @@ test('code that does not load or fit is refused, and the old code keeps running'
     [counting("name='other'"), /has been removed.*was='count'/],
     [counting("was='count', version=2"), /version=2 has no upgrade= function/],
     [UPGRADED.replace("{'n': n}", "n['n']"), /upgrade= raised TypeError: .* for the key \d/],
-    [`${COUNT}\ns.branch().to('copy.jsonl')`, /the sinks were .*`rainstorm savepoint`/],
+    [`${COUNT}\ns.branch().to('copy.jsonl')`, /it adds the sink copy.*`rainstorm savepoint`/s],
     [COUNT, /no stateful step of that name \(it has count\)/, '--drop-state', 'cuont'],
   ];
   for (const [steps, says, ...options] of refusals) {

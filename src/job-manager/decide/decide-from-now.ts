@@ -57,7 +57,7 @@ export function withAdviceFromNow(
   if (obstaclesInScripts(scripts, { verb }, earlier).length > 0) return refused;
   if (fromNow === undefined) return { kind: 'inspect', topic: 'fromNow' };
   if (fromNow.code === null) return refused;
-  const orFromNow = `apply it to new input only with \`rainstorm update ${view.name} --from-now\`, `;
+  const orFromNow = `apply it to new input only with \`rainstorm update ${view.name} --from-now\`; otherwise `;
   return refuse(new Fault(first.code, { ...first.parameters, orFromNow }, first.cause), ...others);
 }
 

@@ -14,7 +14,8 @@
  */
 import { type Fault, fault, present } from '../../core/index.ts';
 import { isFollowed } from '../results/open-results.ts';
-import { listed, obstaclesToNewRun } from '../runs/obstacles.ts';
+import { obstaclesToNewRun } from '../runs/obstacles.ts';
+import { obstacleLines } from '../runs/short-lists.ts';
 import type { Permissions } from './command.ts';
 import { decideEdit, decideInPlace } from './decide-edit.ts';
 import { decideFromNow, withAdviceFromNow } from './decide-from-now.ts';
@@ -118,7 +119,7 @@ function decideWiderTypes(facts: Facts, permissions: Permissions, earlier: Earli
         return refuse(inPlace.misfit);
       return decideStart(facts, permissions, rebuild);
     case 'continue':
-      return hasOtherTypes ? inPlace : { ...inPlace, obstacle: listed(obstacles) };
+      return hasOtherTypes ? inPlace : { ...inPlace, obstacle: obstacleLines(obstacles) };
     default:
       return inPlace;
   }

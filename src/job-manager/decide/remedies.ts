@@ -2,8 +2,8 @@
 import { type Fault, fault } from '../../core/index.ts';
 import { isUpsert, ownsRows, sinksOf } from '../../job/index.ts';
 import { isResting, type JobView } from '../../leader/index.ts';
-import { listed } from '../runs/obstacles.ts';
 import { isAppendedTo, isQueryTable, isReloadable, maintainsRows } from '../runs/row-holders.ts';
+import { mergedClauses, obstacleLines } from '../runs/short-lists.ts';
 import type { EarlierJob, Facts } from './facts.ts';
 
 export const RUN_AGAIN = ' run its command again to build a new version,';
@@ -18,7 +18,7 @@ export type RebuildCause =
 type Job = Pick<EarlierJob, 'plan' | 'written' | 'canBeSaved'>;
 
 export function refusedRebuild(cause: RebuildCause, job: Job, obstacles: readonly string[]): Fault {
-  const obstacle = listed(obstacles);
+  const obstacle = obstacleLines(obstacles);
   const needs = restartNeeds(job);
   if (cause.kind === 'misfit') return refusedEdit(cause.misfit, job, { obstacle });
   if (cause.kind !== 'steps') return fault('VERSION_REFUSED', { obstacle, needs });
@@ -36,8 +36,7 @@ export function refusedEdit(
   if (misfit.code === 'SOURCE_SETTING_CHANGED' && obstacle === undefined) return misfit;
   const { setting, before, now, orMove = '' } = misfit.parameters;
   const { change = `${setting} were ${before} and are now ${now}` } = misfit.parameters;
-  const noVersion =
-    obstacle === undefined ? '' : `, and a new version cannot be built, as ${obstacle}`;
+  const noVersion = obstacle === undefined ? '' : `\na new version cannot be built, as ${obstacle}`;
   const ofSavepoint = job.canBeSaved ? orMove : '';
   return fault('UPDATE_UNSUPPORTED', {
     name: job.plan.spec.name,
@@ -50,18 +49,20 @@ export function refusedEdit(
 
 /** What `--restart` needs besides, because the job has sent results that a new run would send again. */
 export function restartNeeds({ plan, written }: Job): string {
-  const needs: string[] = [];
-  for (const [index, output] of sinksOf(plan).entries()) {
+  const filled = sinksOf(plan)
+    .filter((_, index) => written[index])
+    .map((output) => ({ output, file: output.sink.file }));
+  const needs = mergedClauses(filled, ({ output }, name) => {
     const { sink } = output;
-    if (sink.connector === undefined || !written[index] || maintainsRows(sink)) continue;
-    if (isUpsert(sink) && !ownsRows(sink)) continue;
+    if (sink.connector === undefined || maintainsRows(sink)) return null;
+    if (isUpsert(sink) && !ownsRows(sink)) return null;
     if (isAppendedTo(sink) && !isReloadable(plan.spec))
-      needs.push(`--overwrite, which repeats the results in ${sink.file}`);
-    else if (isQueryTable(output))
-      needs.push(`--replace-rows, which deletes the rows of ${sink.file}`);
-    else needs.push(`a new sink instead of ${sink.file}`);
-  }
-  return needs.length === 0 ? '' : ` (that also needs ${listed(needs)})`;
+      return `--overwrite, which repeats the results in ${name}`;
+    if (isQueryTable(output)) return `--replace-rows, which deletes the rows of ${name}`;
+    return `a new sink instead of ${name}`;
+  });
+  if (needs.length > 1) return [', which also needs:', ...needs].join('\n  - ');
+  return needs.length === 0 ? '' : ` (that also needs ${needs[0]})`;
 }
 
 /** Whether a local process is running the job. One that is being suspended or cancelled no longer counts. */

@@ -5,6 +5,7 @@
  * and runs the command again expects the new value, so resuming with the stored one would be wrong. This file
  * resolves the job a second time, and compares the two.
  */
+
 import {
   canonicalJson,
   describeFormat,
@@ -17,6 +18,7 @@ import {
 import { withFormerHeaders } from '../../old-formats/index.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
+import { abridgedLists, addedOrRemoved } from './abridged-lists.ts';
 import { checkSources } from './checks.ts';
 import { openJob, type ResolveJobOptions, resolveJob } from './resolve-job.ts';
 
@@ -103,16 +105,26 @@ export function mayChange({ follow, connector, reload }: SourceSpec): boolean {
 }
 
 /** Reports whether an edited Python file names other sources or sinks than the stored job has. */
-export function changedFiles(stored: JobSpec, spec: JobSpec): ChangedSetting | null {
-  // An edit adds sources and sinks at the end, wherever the file has them.
-  const listed = (names: string[]): string =>
-    (stored.editedGraph ? names.sort() : names).join(', ');
+export function changedFiles(
+  stored: JobSpec,
+  spec: JobSpec,
+): (ChangedSetting & { readonly change: string }) | null {
   const lists = [
-    { setting: 'the sources', before: listed(listSources(stored)), now: listed(listSources(spec)) },
-    { setting: 'the sinks', before: listed(listSinks(stored)), now: listed(listSinks(spec)) },
+    { noun: 'source', before: listSources(stored), now: listSources(spec) },
+    { noun: 'sink', before: listSinks(stored), now: listSinks(spec) },
   ];
-  const changed = lists.find(({ before, now }) => before !== now);
-  return changed === undefined ? null : { source: 'its data', ...changed };
+  for (const { noun, before, now } of lists) {
+    // An edit adds sources and sinks at the end, wherever the file has them.
+    if (stored.editedGraph) for (const names of [before, now]) names.sort();
+    if (before.join(', ') === now.join(', ')) continue;
+    const setting = `the ${noun}s`;
+    const abridged = abridgedLists(before, now);
+    const change =
+      addedOrRemoved(noun, before, now) ??
+      `${setting} were ${abridged.before} and are now ${abridged.now}`;
+    return { source: 'its data', setting, ...abridged, change };
+  }
+  return null;
 }
 
 function listSources({ sources }: JobSpec): string[] {

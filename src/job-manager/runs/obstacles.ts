@@ -28,6 +28,7 @@ import {
 } from '../../job/index.ts';
 import { isFollowed } from '../results/open-results.ts';
 import { isAppendedTo, sinksWithoutPlan, withSwitchedFiles } from './row-holders.ts';
+import { mergedClauses } from './short-lists.ts';
 
 type Job = Pick<JobPlan, 'id' | 'spec'>;
 
@@ -60,19 +61,27 @@ export function obstaclesToNewRun(
 ): string[] {
   const inLookups = obstacleInLookups(spec);
   const obstacles = inLookups === null ? [] : [inLookups];
-  for (const [index, { file, isRemoved }] of spec.sources.entries()) {
-    if (!isRemoved && !canRebuildFrom({ id: '', spec }, index))
-      obstacles.push(`${file} may no longer have all that was read from it`);
-  }
+  const unrepeatable = spec.sources.filter(
+    ({ isRemoved }, index) => !isRemoved && !canRebuildFrom({ id: '', spec }, index),
+  );
   const isRestored = spec.savepoint !== undefined; // the results before a savepoint count too
-  for (const [index, sink] of sinkSpecs(spec).entries()) {
+  const filled = sinkSpecs(spec).filter((sink, index) => {
     const isRewritten = rewritesFiles && sink.connector === undefined && !isRestored;
     const hasResults = isRestored || written[index];
-    if (isRewritten || isReplaceable(spec, sink) || !hasResults) continue;
-    const name = isPipe(sink.file) ? 'stdout' : sink.file;
-    obstacles.push(`results have already been written to ${name}`);
-  }
-  return [...obstacles, ...gone.map(lostRows)];
+    return hasResults && !isRewritten && !isReplaceable(spec, sink);
+  });
+  return [
+    ...obstacles,
+    ...mergedClauses(
+      unrepeatable,
+      (_, name) => `${name} may no longer have all that was read from it`,
+    ),
+    ...mergedClauses(
+      filled,
+      ({ file }, name) => `results have already been written to ${isPipe(file) ? 'stdout' : name}`,
+    ),
+    ...lostRows(gone),
+  ];
 }
 
 /** The obstacles to rebuilding a job with its present plan. Without `input`, only its spec is checked. */
@@ -89,9 +98,10 @@ export function obstaclesToRebuild(job: JobPlan, input: InputFacts | null): stri
   const obstacles = [
     ...obstaclesInPlan({ id: job.id, spec }, others),
     ...(input === null ? [] : obstaclesInInput(job, spec.sources, input)),
-    ...shared.map(
-      ({ file }) =>
-        `an untyped query cannot replace the rows of ${file} (declare its input with types=, then use \`update --rebuild\` while it runs)`,
+    ...mergedClauses(
+      shared,
+      (_, name) =>
+        `an untyped query cannot replace the rows of ${name} (declare its input with types=, then use \`update --rebuild\` while it runs)`,
     ),
   ];
   return [...new Set(obstacles)];
@@ -111,7 +121,7 @@ export function obstaclesInInput(
   sources: readonly SourceSpec[],
   { gone, lost }: InputFacts,
 ): string[] {
-  const obstacles = gone.map(lostRows);
+  const obstacles = lostRows(gone);
   const piped = [...old.spec.sources, ...sources].find(({ file }) => isPipe(file));
   if (piped !== undefined) obstacles.unshift(cannotReadAgain(piped));
   for (const [index, source] of old.spec.sources.entries()) {
@@ -129,50 +139,52 @@ export function obstaclesInInput(
 export function obstaclesInPlan(job: Job, sinks = sinkSpecs(job.spec)): string[] {
   const { spec } = job;
   if (spec.queries === undefined) return ['it would have no query'];
-  const ofSources = spec.sources.map(({ isRemoved }, index) =>
-    isRemoved ? null : obstacleInSource(job, index),
+  const ofSources = mergedClauses(spec.sources, (source, name) =>
+    source.isRemoved ? null : obstacleInSource(job, spec.sources.indexOf(source), name),
   );
-  const found = [obstacleInLookups(spec), ...ofSources, ...sinks.map(obstacleInSink)];
+  const found = [obstacleInLookups(spec), ...ofSources, ...mergedClauses(sinks, obstacleInSink)];
   return found.filter((obstacle) => obstacle !== null);
 }
 
 /** No plan lets a new version replace the parts of a folder. Its check would only find them in its way. */
 export function obstaclesInFolders(stored: JobSpec, next: JobSpec): string[] {
   const kept = sinkSpecs(next).map(({ file }) => file);
-  return sinkSpecs(stored)
-    .filter((sink) => writesParts(sink) && kept.includes(sink.file))
-    .flatMap((sink) => obstacleInSink(sink) ?? []);
+  const folders = sinkSpecs(stored).filter((sink) => writesParts(sink) && kept.includes(sink.file));
+  return mergedClauses(folders, obstacleInSink);
 }
 
 function writesParts(sink: SinkSpec): boolean {
   return isFolderSink(sink) || sink.connector?.kind === 's3';
 }
 
-function obstacleInSource(job: Job, index: number): string | null {
+function obstacleInSource(job: Job, index: number, name: string): string | null {
   const source = job.spec.sources[index];
   if (canRebuildFrom(job, index) || knowsLosses(source)) return null;
-  if (!startsWithSnapshot(source)) return cannotReadAgain(source);
+  if (!startsWithSnapshot(source)) return cannotReadAgain(source, name);
   const need = needOfHistory(job, index);
-  return need && `a new snapshot of ${source.file} lacks its earlier changes, and ${need}`;
+  return need && `a new snapshot of ${name} lacks its earlier changes, and ${need}`;
 }
 
-function obstacleInSink(sink: SinkSpec): string | null {
+function obstacleInSink(sink: SinkSpec, name: string): string | null {
   const { file, connector, again } = sink;
   if (isPipe(file)) return 'results on stdout cannot be taken back';
   if (connector !== undefined && !namesTable(file))
-    return `the results in ${file} cannot be replaced at once, as those in a table can`;
+    return `the results in ${name} cannot be replaced at once, as those in a table can`;
   if (ownsRows(sink) && again !== 'new-files') return null;
   if (namesTable(file) && !isAppendedTo(sink))
-    return `results are only added to ${file}, unless you pass --replace-rows to replace all of its rows`;
-  return `results are only added to ${file}, so the new ones cannot replace them`;
+    return `results are only added to ${name}, unless you pass --replace-rows to replace all of its rows`;
+  return `results are only added to ${name}, so the new ones cannot replace them`;
 }
 
-function cannotReadAgain({ file }: SourceSpec): string {
+function cannotReadAgain({ file }: SourceSpec, name = file): string {
   return isPipe(file)
     ? 'stdin cannot be read again'
-    : `${file} may no longer have all the records that the results depend on`;
+    : `${name} may no longer have all the records that the results depend on`;
 }
 
-function lostRows(file: string): string {
-  return `rows that were read from ${file} have been deleted or changed`;
+function lostRows(gone: readonly string[]): string[] {
+  return mergedClauses(
+    gone.map((file) => ({ file })),
+    (_, name) => `rows that were read from ${name} have been deleted or changed`,
+  );
 }

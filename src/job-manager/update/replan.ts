@@ -178,7 +178,7 @@ function changedGraph(
 ): string | null {
   const moved = changedFiles(stored, edited);
   if (moved === null) return null;
-  const change = `${moved.setting} were ${moved.before} and are now ${moved.now}`;
+  const { change } = moved;
   if (!isFromNow || origins.isSameGraph) return change;
   const reason = whyGraphIsFixed(stored) ?? whyGraphIsFixed(edited);
   if (reason !== null) return `${change}, but ${reason}`;
