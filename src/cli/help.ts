@@ -2,8 +2,10 @@
 import { fault } from '../core/index.ts';
 import { suggest } from '../job/index.ts';
 import {
+  errorPage,
   type HelpName,
   helpNames,
+  isErrorCode,
   isHelpName,
   readPage,
   renderPage,
@@ -12,13 +14,14 @@ import {
   wrap,
 } from '../manual/index.ts';
 import type { Command } from './command.ts';
+import { COMMAND_GROUPS, groupOptions } from './help-groups.ts';
 import { options } from './options.ts';
 
 type Commands = Readonly<Record<string, Command>>;
 
 /** Manual pages are wrapped at this width. */
 const PAGE_COLUMNS = 80;
-/** In a list of commands, the summaries start at this column, like those of the topics. */
+/** In a list of commands or options, the summaries start at this column, like those of the topics. */
 const SUMMARY_COLUMN = 22;
 const JOB_FILE = /\.(py|sql|ya?ml)$/;
 
@@ -44,7 +47,7 @@ export function helpText(commands: Commands, words: readonly string[] = []): str
 }
 
 /**
- * What `rainstorm help WORDS` prints: a topic, the help of a command, or else the passages of the manual with these words.
+ * What `rainstorm help WORDS` prints: a topic, the help of a command or an error code, or else the passages of the manual with these words.
  * @throws USAGE when there are none
  */
 export function lookUp(commands: Commands, words: readonly string[]): string {
@@ -52,6 +55,8 @@ export function lookUp(commands: Commands, words: readonly string[]): string {
   if (first === undefined) return overview(commands);
   if (words.length === 1 && isHelpName(first)) return topicText(first);
   const query = words.join(' ');
+  if (isErrorCode(query))
+    return renderPage(errorPage(query, readPage('errors')), PAGE_COLUMNS).trimEnd();
   const groups = Object.keys(commands).map((name) => name.split(' ')[0]);
   const isCommand = [...groups, 'help', 'version'].includes(first) && words.length === 1;
   const isSearch = !(isCommand || Object.hasOwn(commands, query) || JOB_FILE.test(query));
@@ -77,13 +82,14 @@ export function noCommand(name: string, commands: Commands, rest: readonly strin
 
 function about({ usage, summary, help, flags, optionTexts }: Command): string {
   const more = help === undefined ? '' : `\n\n${help}`;
-  const list = [...flags, 'help' as const].map((flag) => optionTexts?.[flag] ?? options[flag]);
-  const width = Math.max(...list.map(({ form }) => form.length));
-  const lines = list.map(({ form, says }) => `  ${form.padEnd(width)}  ${says}`);
-  return `Usage: rainstorm ${usage}\n\n${capital(summary)}.${more}\n\nOptions\n${lines.join('\n')}`;
+  const groups = groupOptions([...flags, 'help']).map((group) => {
+    const texts = group.flags.map((flag) => optionTexts?.[flag] ?? options[flag]);
+    return `${group.title}\n${rows(texts.map(({ form, says }) => ({ usage: form, summary: says })))}`;
+  });
+  return [`Usage: rainstorm ${usage}`, `${capital(summary)}.${more}`, ...groups].join('\n\n');
 }
 
-/** Lists commands with their summaries. A usage that reaches the column of the summaries gets a line of its own. */
+/** Lists commands or options with their summaries. A usage that reaches the column of the summaries gets a line of its own. */
 function rows(commands: readonly Pick<Command, 'usage' | 'summary'>[]): string {
   const lines: string[] = [];
   for (const { usage, summary } of commands) {
@@ -110,14 +116,20 @@ function overview(commands: Commands): string {
     summary: 'print the version; --json adds the commit and data format',
   };
   const help = {
-    usage: 'help [COMMAND|TOPIC|WORD]',
-    summary: 'explain a command, or print or search the manual',
+    usage: 'help [COMMAND|TOPIC|CODE|WORD]',
+    summary: 'explain a command or an error, or print or search the manual',
   };
+  const all = Object.entries({ ...commands, version, help });
+  const named = (word: string) =>
+    all.filter(([name]) => `${name} `.startsWith(`${word} `)).map(([, command]) => command);
+  const groups = Object.entries(COMMAND_GROUPS).map(
+    ([title, words]) => `${title}\n${rows(words.flatMap(named))}`,
+  );
   return `RainStorm: exactly-once stream processing in one executable.
 
 Usage: rainstorm [options] <command>
 
-${rows([...Object.values(commands), version, help])}
+${groups.join('\n\n')}
 
 The original positional command line also runs a job:
   rainstorm [run] [options] <WorkerBinPath> <NStages> <NTasks>

@@ -7,6 +7,7 @@
  * the Markdown that `markdown.ts` parses. `test/manual/examples.ts` describes how to write an example
  * so that the tests run it.
  */
+export { errorPage, isErrorCode } from './error-pages.ts';
 export { type Block, parseBlocks } from './markdown.ts';
 export { renderPage, wrap } from './render.ts';
 export { searchManual } from './search.ts';

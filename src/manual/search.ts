@@ -8,7 +8,6 @@
  * so that `late` ranks the section "Late records" above a passing mention. The title of the page and the rest of
  * the section count too, since a passage seldom repeats its subject.
  */
-import { isErrorCode } from './error-list.ts';
 import { type Block, parseBlocks } from './markdown.ts';
 import { patternsOf } from './search-terms.ts';
 import { groups, readPage, type Topic, topics } from './topics.ts';
@@ -48,7 +47,7 @@ interface Passage {
 /** The best matches as a page of Markdown, or null if the manual has none of the words. */
 export function searchManual(query: string): string | null {
   // The messages of all errors would crowd out the pages that explain a word.
-  const searched = topics.filter((topic) => (topic === 'errors') === isErrorCode(query));
+  const searched = topics.filter((topic) => topic !== 'errors');
   const sections = searched.flatMap(sectionsOf);
   const ranked = rank(sections.flatMap(passagesOf), query);
   if (ranked.length === 0) return null;

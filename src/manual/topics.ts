@@ -1,7 +1,7 @@
 /** The topics of the manual and where their pages are stored. */
 import { readFileSync } from 'node:fs';
 import { assert, embedded } from '../core/index.ts';
-import { errorList } from './error-list.ts';
+import { errorList } from './error-pages.ts';
 
 /** The packager embeds all pages as one JSON object under this name, which only `help TOPIC` reads. */
 const MANUAL = 'manual.json';
@@ -80,7 +80,7 @@ export const groups = {
     'kafka-failures': 'what a job does when a broker, topic or transaction fails',
     api: 'the Python package, with every parameter',
     commands: 'commands, options, environment variables and exit codes',
-    errors: 'the code and the message of every error',
+    errors: 'how to read an error, and what each code means',
     'job-files': 'YAML job files, and operators in any language',
     formats: 'format detection, time formats and column types',
     semantics: 'keys, order, failed calls, retries and state in Python',
