@@ -53,13 +53,21 @@ export async function readDelivery(
   sink: SinkRef,
 ): Promise<DeliveryState> {
   const name = deliveryFileName(sink);
-  const length = (await lengthOf(fs, name)) ?? 0;
+  const length = await deliveryLogBytes(fs, sink);
   let state = START;
   if (length === 0) return state;
   for await (const { kind, data } of fs.entries(name, { fromOffset: length - 1 })) {
     if (kind === 'append') state = JSON.parse(Buffer.from(data).toString()) as DeliveryState;
   }
   return state;
+}
+
+/** The length of a sink's delivery log, which grows with each change of its state. */
+export async function deliveryLogBytes(
+  fs: Pick<FileSystem, 'stat'>,
+  sink: SinkRef,
+): Promise<number> {
+  return (await lengthOf(fs, deliveryFileName(sink))) ?? 0;
 }
 
 /** Like `readDelivery`, for a client, which cannot read single entries and so reads the whole log. */

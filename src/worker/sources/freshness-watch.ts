@@ -19,7 +19,7 @@ import {
   sourceReaders,
   sourcesReadBy,
 } from '../../job/index.ts';
-import { readDelivery } from '../delivery/delivery-log.ts';
+import { deliveryLogBytes, readDelivery } from '../delivery/delivery-log.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import type { Rest } from './rest.ts';
 
@@ -42,6 +42,7 @@ export class FreshnessWatch {
   readonly #hasLaterQuery: boolean;
   /** The external sinks that run a delivery. */
   readonly #sinks: readonly JobSink[];
+  #loggedBytes = 0;
   #deliveredBytes = 0;
   #deliveriesMs: number[] = [];
 
@@ -87,7 +88,11 @@ export class FreshnessWatch {
   /** Records how long the slowest sink took, if anything was delivered since the last look. */
   async #lookAtSinks(): Promise<void> {
     const { fs } = this.#context.services;
+    const lengths = await Promise.all(this.#sinks.map((sink) => deliveryLogBytes(fs, sink)));
+    const loggedBytes = lengths.reduce((sum, length) => sum + length, 0);
+    if (loggedBytes === this.#loggedBytes) return;
     const states = await Promise.all(this.#sinks.map((sink) => readDelivery(fs, sink)));
+    this.#loggedBytes = loggedBytes;
     const deliveredBytes = states.reduce((sum, { delivered }) => sum + delivered, 0);
     if (deliveredBytes === this.#deliveredBytes) return;
     this.#deliveredBytes = deliveredBytes;

@@ -15,6 +15,8 @@ from unittest import mock
 from rainstorm.sql.api import CHANGES, JSON_LINES, Plan, SqlError, Table, View, compile_query
 from rainstorm.sql.compile import clock, clock_calls
 from rainstorm.sql.duckdb.database import Database
+from rainstorm.sql.run.stores import StoredRows
+from rainstorm.sql.run.ticks import ClockBounds
 from soak import scaled
 
 COLUMNS = {
@@ -165,6 +167,7 @@ class AgainstTheBatchAnswer(unittest.TestCase):
             (FILTERS, 6, mock.patch.object(test, 'is_final', too_early)),
             (QUERIES[5], 0, mock.patch.object(test, 'is_crossing', open_range)),
             (QUERIES[5], 0, mock.patch.object(test, 'expires', True)),
+            (WINDOW, 0, mock.patch.object(ClockBounds, 'may_have_moved', return_value=False)),
             (LOCAL, 1, mock.patch.object(clock_calls, 'LOCAL_MARGIN_SECONDS', 0)),
         )
         for sql, exposing_seed, bug in bugs:
@@ -178,6 +181,19 @@ class Rules(unittest.TestCase):
         view = View(compiled(sql, **options), slack=slack)
         self.addCleanup(view.close)
         return view
+
+    def test_a_tick_reads_no_rows_until_its_bound_moves(self) -> None:
+        view = self.view('SELECT id FROM o WHERE ts::DATE = current_date AND v BETWEEN least(c, 1) AND greatest(c, 1)')
+        view.tick(START * 10**6)
+        view.absorb('o', lines([{'id': 1, 'c': 3, 'v': 2, 'ts': iso(START)}]), JSON_LINES)
+        self.assertEqual([change['op'] for change in results(view)], ['insert'])
+        midnight = START + 3 * 3600
+        with mock.patch.object(StoredRows, 'insert') as insert:
+            view.tick((midnight - 1) * 10**6)
+            self.assertEqual(results(view), [])
+        insert.assert_not_called()
+        view.tick(midnight * 10**6)
+        self.assertEqual([change['op'] for change in results(view)], ['delete'])
 
     def test_the_state_stays_level(self) -> None:
         view, sizes = self.view(UNPAID, slack=0), []

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import os
 import weakref
-from time import monotonic
+from time import monotonic, thread_time
 
 from ...sql.api import (
     FILLED,
@@ -54,6 +54,9 @@ VIEW = 'view'
 MEMORY_BYTES_MIN = 256 * 1024 * 1024
 # Counting the stored rows reads all of them.
 COUNT_SECONDS = 5.0
+# Counting reads the stores, so large ones are counted less often: for this share of the time, but once a minute.
+COUNT_SHARE_MAX = 0.002
+COUNT_SECONDS_MAX = 60
 # Entries of the changelog are restored together, up to about this size.
 RESTORED_BYTES_MAX = 1 << 20
 
@@ -207,8 +210,10 @@ class ViewState(StepState):
 
     def rows(self) -> int:
         if self._view is not None and monotonic() >= self._next_count:
+            began = thread_time()
             self._rows = self.view.state_rows
-            self._next_count = monotonic() + COUNT_SECONDS
+            rest = (thread_time() - began) / COUNT_SHARE_MAX
+            self._next_count = monotonic() + min(max(COUNT_SECONDS, rest), COUNT_SECONDS_MAX)
         return self._rows
 
     def is_loading(self) -> bool:

@@ -80,7 +80,7 @@ def is_usual(raw: str, value: str, data_type: DataType, skipped: str) -> str:
     """A quick condition for most values that are plain and exact. The cast has checked the other characters."""
     kind = data_type[0]
     if kind == 'boolean':
-        return f"{raw} = 'true' OR {raw} = 'false' OR {raw} = 'True' OR {raw} = 'False'"
+        return _any_of([f"{raw} = '{text}'" for text in ('true', 'false', 'True', 'False')])
     if kind in ('int64', 'integer'):
         return f'{value}::VARCHAR = {raw}'
     if kind == 'double':
@@ -92,11 +92,17 @@ def is_usual(raw: str, value: str, data_type: DataType, skipped: str) -> str:
     return 'false'
 
 
+def _any_of(conditions: list[str]) -> str:
+    """Like OR, after which DuckDB would sort the numbers of the matching rows."""
+    *first, last = conditions
+    return f'CASE {" ".join(f"WHEN {condition} THEN true" for condition in first)} ELSE {last} END'
+
+
 def _is_usual_double(raw: str, value: str, skipped: str) -> str:
     # This rules out a leading space, plus sign or needless zero. In ASCII, ':' follows '9'.
-    begins_well = f"{raw} >= '1' OR prefix({raw}, '0.') OR prefix({raw}, '-0.') OR {raw} BETWEEN '-1' AND '-:'"
+    beginnings = [f"{raw} >= '1'", f"prefix({raw}, '0.')", f"prefix({raw}, '-0.')", f"{raw} BETWEEN '-1' AND '-:'"]
     keeps_whole_digits = f'abs({value}) < 1e15'
-    tests = [f'({begins_well})', keeps_whole_digits]
+    tests = [_any_of(beginnings), keeps_whole_digits]
     if '_' in skipped:
         tests.append(f"NOT contains({raw}, '_')")
     if skipped.strip('_'):  # the text may end with white space

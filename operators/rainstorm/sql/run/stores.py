@@ -45,6 +45,11 @@ HOT_KEYS_ROWS_MIN = 2000
 _FIXED_SIZE = lazy_pattern(r'(U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|BOOLEAN|DOUBLE|FLOAT|DECIMAL|DATE|TIME)[^[]*')
 
 
+def total_size(row_sizes: list[str]) -> str:
+    """A query that adds up several of `StoredRows.row_sizes`."""
+    return f'SELECT coalesce(sum(size), 0)::BIGINT FROM ({union_all(row_sizes)})'
+
+
 class _Compaction(NamedTuple):
     """A compacted copy that is being made in the background."""
 
@@ -137,6 +142,11 @@ class StoredRows:
 
     def size(self, condition: str, values: Mapping[str, str], row_bytes: int = 0) -> int:
         """Estimates the bytes of the rows that meet a condition and are still needed. Each has `row_bytes` more."""
+        rows = self.row_sizes(f'{condition} AND {self._is_live}', row_bytes)
+        return int(self._database.value(bind(total_size([rows]), values)))
+
+    def row_sizes(self, condition: str, row_bytes: int = 0) -> str:
+        """A query for the estimated `size` of each row that meets a condition."""
         types = self._layout.types
         texts = [
             f'coalesce(strlen(c{n}::VARCHAR), 0)'
@@ -144,8 +154,7 @@ class StoredRows:
             if not _FIXED_SIZE.fullmatch(type_name)
         ]
         size = ' + '.join([f'{row_bytes + 8 * len(types) + 1}::BIGINT', *texts])
-        rows = f'FROM {self._layout.name} WHERE {condition} AND {self._is_live}'
-        return int(self._database.value(bind(f'SELECT coalesce(sum({size}), 0)::BIGINT {rows}', values)))
+        return f'SELECT {size} AS size FROM {self._layout.name} WHERE {condition}'
 
     def export(self, condition: str, values: Mapping[str, str]) -> bytes:
         """The rows that meet a condition and are still needed, as Parquet, or nothing if there are none."""

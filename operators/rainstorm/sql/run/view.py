@@ -21,18 +21,19 @@ from ..duckdb.library import LIBRARY_VERSION
 from ..duckdb.optimizers import FOR_CHANGES, allow_optimizers
 from ..duckdb.python_functions import Probes, PythonFunction, register_functions
 from ..duckdb.text import bind
-from ..plan import RESULT, START, Plan, Statement
+from ..plan import CLOCK, RESULT, START, Plan, Statement
 from ..read.parquet_results import PARQUET
 from ..read.results import Lines, ResultForm, check_form
 from .deferred_rows import table_statements
 from .failures import reported
 from .first_rows import first_query
 from .growth import GrowthLimit
-from .large_flushes import added_rows, divided
+from .large_flushes import added_rows, divided, is_small
 from .progress import LargeFlush, Progress
 from .recasting import copy_state, is_lossless
 from .result_reader import ResultReader
 from .state import State
+from .ticks import ClockBounds
 from .view_input import ViewInput
 
 if TYPE_CHECKING:
@@ -89,6 +90,7 @@ class View(ViewInput):
             database.run('SET max_expression_depth = 2000')
         self._table_statements = table_statements(plan)
         self._growth = GrowthLimit(database, plan)
+        self._bounds = ClockBounds(database, plan)
         self._reader = ResultReader(database, state, plan, self._outputs)
         super().__init__(database, state, plan)
 
@@ -138,6 +140,9 @@ class View(ViewInput):
             state.discard_staged()
             if is_last:
                 state.cancel_compactions()
+            has_ticked = CLOCK in progress.causes and progress.flushed_clock is not None
+            if has_ticked and not self._bounds.may_have_moved(values):
+                progress.causes.remove(CLOCK)
             self._run_statements(values, stored_rows=sum(counts.values()))
             for name, query in self._plan.late_counts.items():
                 if name in progress.causes:
@@ -223,7 +228,9 @@ class View(ViewInput):
             if self._encoded:
                 return
         label_bytes = sum(map(len, self._plan.columns)) if self._has_results else None
-        if rows := divided(state, counts, label_bytes, PART_BYTES):
+        added = sum(added_rows(state, counts).values())
+        fits = before.flushed and is_small(self._database, state, before, added, label_bytes or 0, PART_BYTES)
+        if not fits and (rows := divided(state, counts, label_bytes, PART_BYTES)):
             state.large_flush = LargeFlush(before, rows)
             progress.sent = 0
         else:

@@ -385,7 +385,8 @@ export class ChangeStream {
       ({ serverLsn, marks }) => {
         this.serverLsn = serverLsn;
         this.checkedAt = wall;
-        this.#marks = marks;
+        // Equal marks keep their identity, which saves `#hasNewMarks` a comparison at each step.
+        if (!isDeepStrictEqual(marks, this.#marks)) this.#marks = marks;
         this.#isChecking = false;
       },
       (error: unknown) => {

@@ -22,6 +22,8 @@ import { followedViews } from './view-watch.ts';
  */
 const OPEN_POLL_MS = 1000;
 const CLOSED_POLL_MS = 50;
+/** A source that reports the time looks at each tick of the clock anyway, unless its task is busy. */
+const TICKING_POLL_MS = 2000;
 
 interface GateEvents {
   arrived(): void;
@@ -136,8 +138,9 @@ export class GateWatch {
   #schedule(): void {
     this.#timer?.cancel();
     if (!this.#isWatching) return;
+    const openPollMs = this.#needsTime ? TICKING_POLL_MS : OPEN_POLL_MS;
     this.#timer = this.#table.context.clock.timer(
-      this.isOpen ? OPEN_POLL_MS : CLOSED_POLL_MS,
+      this.isOpen ? openPollMs : CLOSED_POLL_MS,
       () => void this.look().catch((error: unknown) => this.#events.failed(error)),
     );
   }
