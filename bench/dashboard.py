@@ -1,12 +1,14 @@
 """What a dashboard of eight views over a shop costs (`shop.py`), as CPU time of all the job's processes.
 
-    test/servers/lake-tools.sh run bench/dashboard.py bin/rainstorm [change] [trickle] [refresh] [--baseline OTHER]
-        [--orders 10000,500000] [--rounds 5] [--rates 20] [--freshness 1,10] [--seconds 30] [--port 21950]
+    test/servers/lake-tools.sh run bench/dashboard.py bin/rainstorm [change] [trickle] [idle] [refresh]
+        [--baseline OTHER] [--orders 10000,500000] [--rounds 5] [--rates 20] [--freshness 1,10]
+        [--seconds 30] [--port 21950]
 
 | Case | Measures |
 |---|---|
 | change | One transaction of seven rows, with `--freshness 0`. A round has ten, and each waits for its results. |
 | trickle | The share of a core at a steady rate of such transactions, at the first size, and how far results trail. |
+| idle | The share of a core for one view that compares with `current_date`, over 1,500,000 rows that do not change. |
 | refresh | The server's time for `REFRESH MATERIALIZED VIEW` of the same eight queries. |
 
 In `change`, the jobs of all sizes and executables take turns, and the figures are medians of the rounds. `trickle` also
@@ -23,6 +25,7 @@ from contextlib import ExitStack
 from pathlib import Path
 from statistics import median
 
+from idle_view import idle_share
 from process_usage import cpu_seconds_of
 from shop import Dashboard, Shop, dashboard
 from steady_load import steady_load
@@ -97,6 +100,12 @@ def trickle(options: argparse.Namespace, folder: Path) -> None:
                 )
 
 
+def idle(options: argparse.Namespace, folder: Path) -> None:
+    for number, executable in enumerate(filter(None, (options.executable, options.baseline))):
+        share = idle_share(executable, options.port, folder / f'idle{number}', options.seconds)
+        print(f'idle, {executable}: {share:.1%} of a core', flush=True)
+
+
 def refresh(options: argparse.Namespace, _folder: Path) -> None:
     for orders in options.orders:
         shop = Shop(options.port, f'refresh_{orders}', orders)
@@ -104,7 +113,7 @@ def refresh(options: argparse.Namespace, _folder: Path) -> None:
         print(f'refresh, {orders:,} orders: {1000 * seconds:.0f} ms', flush=True)
 
 
-CASES = {'change': change, 'trickle': trickle, 'refresh': refresh}
+CASES = {'change': change, 'trickle': trickle, 'idle': idle, 'refresh': refresh}
 
 
 def integers(text: str) -> list[int]:

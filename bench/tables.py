@@ -1,12 +1,13 @@
 """Loading and mirroring tables, against the tools of the database itself.
 
     test/servers/lake-tools.sh run bench/tables.py bin/rainstorm [--rows 1000000] [--rounds 3]
-        [--cases copy,backlog,csv,sqlite,join] [--shapes plain,wide,text,json,types,nulls] [--port 21600]
+        [--cases copy,backlog,adjacent,csv,sqlite,join] [--shapes plain,wide,text,json,types,nulls] [--port 21600]
 
 | Case | RainStorm | Peer |
 |---|---|---|
 | copy | a mirror's first copy | a PostgreSQL subscription |
 | backlog | the stopped mirror applies a fifth as many updates, ten to a transaction | the same subscription |
+| adjacent | the same, but each transaction updates ten adjacent rows instead of scattered ones | the same |
 | csv | `FROM 'in.csv'` into a PostgreSQL table with a primary key | `\\copy` |
 | sqlite | the same into SQLite | Python's `csv` and `executemany` |
 | join | the first grouped sum over a join of followed tables, one with 3 times the rows | `\\copy`, then DuckDB |
@@ -41,6 +42,7 @@ SERVER_SCRIPT = Path(__file__).parent.parent / 'test/servers/postgres.sh'
 PASSWORD = 'test-secret'
 POLL_SECONDS = 0.02
 UPDATES_PER_TRANSACTION = 10
+BACKLOG_STRIDES = {'adjacent': 1, 'backlog': 7919}
 
 # Each column has a type, and its value in the row with the number n.
 KEYS = {'id': ('bigint PRIMARY KEY', 'n'), 'customer': ('integer', 'n * 7919 % 50000')}
@@ -197,16 +199,18 @@ class Round:
             )
 
         times = {'copy': self.catch_up(subscribe, f'SELECT 1 FROM t WHERE id = {self.rows}')}
-        if 'backlog' in self.options.cases:
-            self.wait(lambda: self.value('peer', "SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel"))
-            self.sql('peer', 'ALTER SUBSCRIPTION copy DISABLE')
-            self.wait(lambda: self.value('peer', 'SELECT count(pid) FROM pg_stat_subscription') == 0)
-            self.update()
-            enable = 'ALTER SUBSCRIPTION copy ENABLE'
-            times['backlog'] = self.catch_up(
-                lambda: self.sql('peer', enable), 'SELECT 1 FROM t WHERE id = 1 AND customer < 0'
-            )
+        for case, stride in BACKLOG_STRIDES.items():
+            if case in self.options.cases:
+                times[case] = self.backlog(stride)
         return times
+
+    def backlog(self, stride: int) -> Seconds:
+        self.wait(lambda: self.value('peer', "SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel"))
+        self.sql('peer', 'ALTER SUBSCRIPTION copy DISABLE')
+        self.wait(lambda: self.value('peer', 'SELECT count(pid) FROM pg_stat_subscription') == 0)
+        self.update(stride)
+        last_row = f'SELECT 1 FROM t WHERE id = 1 AND customer = -{stride}'
+        return self.catch_up(lambda: self.sql('peer', 'ALTER SUBSCRIPTION copy ENABLE'), last_row)
 
     def catch_up(self, start_peer: Callable[[], object], last_row: str) -> Seconds:
         """Times the mirror and then the subscription, each until the query `last_row` finds a row in its copy."""
@@ -218,9 +222,10 @@ class Round:
         self.compare()
         return Seconds(*seconds)
 
-    def update(self) -> None:
-        """Creates the backlog: updates of scattered rows, and a last one that marks its end."""
-        ids = f'ARRAY(SELECT (n + i) * 7919 % {self.rows} + 1 FROM generate_series(1, {UPDATES_PER_TRANSACTION}) i)'
+    def update(self, stride: int) -> None:
+        """Creates the backlog: updates of rows whose keys are `stride` apart, and a last one that marks its end."""
+        key = f'(n + i) * {stride} % {self.rows} + 1'
+        ids = f'ARRAY(SELECT {key} FROM generate_series(1, {UPDATES_PER_TRANSACTION}) i)'
         self.sql('source', 'SET synchronous_commit = off')
         self.sql(
             'source',
@@ -229,7 +234,7 @@ class Round:
                   COMMIT; n := n + {UPDATES_PER_TRANSACTION};
                 END LOOP; END $$""",
         )
-        self.sql('source', 'SET synchronous_commit = on; UPDATE t SET customer = -1 WHERE id = 1')
+        self.sql('source', f'SET synchronous_commit = on; UPDATE t SET customer = -{stride} WHERE id = 1')
 
     def csv(self) -> Times:
         self.psql('source', r"\copy t TO 'in.csv' CSV HEADER")
@@ -281,7 +286,12 @@ class Round:
         return {'join': Seconds(*seconds)}
 
 
-METHODS = {'copy': Round.mirror, 'backlog': Round.mirror, 'csv': Round.csv, 'sqlite': Round.sqlite, 'join': Round.join}
+METHODS = {
+    **dict.fromkeys(('copy', *BACKLOG_STRIDES), Round.mirror),
+    'csv': Round.csv,
+    'sqlite': Round.sqlite,
+    'join': Round.join,
+}
 
 
 def check(ours: object, peers: object) -> None:

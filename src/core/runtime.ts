@@ -19,6 +19,9 @@ const ROOM_BYTES = 32 * 2 ** 20;
 const FLOW_ROOM_BYTES = 64 * 2 ** 20;
 /** Tuples flow when two full collections are no further apart. */
 const FLOW_MS = 5000;
+/** During a bulk load, they would still come this close together, and take a fifth of the processor time. */
+const BULK_MS = 700;
+const BULK_ROOM_BYTES = 144 * 2 ** 20;
 /** Where whole files pass, memory up to this size is left alone. */
 const FILES_BYTES = 176 * 2 ** 20;
 
@@ -62,7 +65,7 @@ export function tuneGarbageCollector(): void {
   setGrowth(ROOM_BYTES);
   const collections = new PerformanceObserver((list) => {
     for (const { startTime } of list.getEntries().filter(isFull)) {
-      setGrowth(startTime - lastFullAt < FLOW_MS ? FLOW_ROOM_BYTES : ROOM_BYTES);
+      setGrowth(roomAfter(startTime - lastFullAt));
       lastFullAt = startTime;
     }
     if (!isNewSpaceFixed) fixNewSpace();
@@ -77,6 +80,12 @@ export function tuneGarbageCollector(): void {
 export function collectSeldom(): void {
   uncollectedBytes = FILES_BYTES;
   setGrowth(ROOM_BYTES);
+}
+
+/** @param gapMs the time between the last two full collections */
+function roomAfter(gapMs: number): number {
+  if (gapMs < BULK_MS) return BULK_ROOM_BYTES;
+  return gapMs < FLOW_MS ? FLOW_ROOM_BYTES : ROOM_BYTES;
 }
 
 function isFull(collection: PerformanceEntry): boolean {

@@ -24,7 +24,7 @@ from .compile.partitioning import SLOTS
 from .compile.references import Reference
 from .duckdb.database import GROUP_FILES
 from .duckdb.errors import DataError, LibraryError, MalformedError, Place, SqlError, at_place
-from .duckdb.libc import contains
+from .duckdb.libc import contains, contains_any
 from .duckdb.library import LIBRARY_VERSION
 from .duckdb.python_functions import Declared, Probes, PythonFunction, check_function_names
 from .duckdb.text import default_alias
@@ -274,6 +274,7 @@ __all__ = [
     'common_type',
     'compile_query',
     'contains',
+    'contains_any',
     'copied_columns',
     'default_alias',
     'describe_views',

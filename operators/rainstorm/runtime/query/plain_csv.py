@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from codecs import BOM_UTF8
 
-from ...sql.api import Csv
+from ...sql.api import Csv, contains_any
 from .rows import as_columns, is_utf8
 
 TYPE_CHECKING = False
@@ -32,9 +32,11 @@ def plain_csv(data: bytes, layout: Mapping[str, Any]) -> bytes | None:
             data = data.replace(b'\r\n', b'\n')
         if skips_spaces:
             data = data.replace(delimiter + b' ', delimiter)
-    if len(delimiter) > 1 or not is_utf8(data):
+    is_ascii = data.isascii()
+    if len(delimiter) > 1 or not (is_ascii or is_utf8(data)):
         return None
-    if _has_skipped_row(data, delimiter, layout.get('repeated')):
+    absent = (b'' if has_quotes else b'"') + (BOM_UTF8 if is_ascii else b'')
+    if _has_skipped_row(data, delimiter, layout.get('repeated'), absent):
         return None
     if skips_spaces and data.startswith(b' '):
         return None
@@ -75,8 +77,11 @@ def csv_format(
     return Csv(names[: len(own)], layout['delimiter'][0], '"', has_line_breaks, decimals, constants, empty_strings)
 
 
-def _has_skipped_row(data: bytes, delimiter: bytes, header: Sequence[str] | None) -> bool:
-    """Whether a line may be blank or repeat the header. DuckDB would also drop a byte order mark from the first."""
+def _has_skipped_row(data: bytes, delimiter: bytes, header: Sequence[str] | None, absent: bytes) -> bool:
+    """Whether a line may be blank or repeat the header. DuckDB would also drop a byte order mark from the first.
+
+    `absent` has bytes that are known not to occur.
+    """
     starts = [b'[ %b]*\n' % re.escape(delimiter), BOM_UTF8]  # patterns for such lines
     initials = b' \n' + delimiter + BOM_UTF8[:1]  # the bytes with which they can begin
     if header:
@@ -87,5 +92,5 @@ def _has_skipped_row(data: bytes, delimiter: bytes, header: Sequence[str] | None
         initials += b'"' + names[0][:1]
     if re.match(b'|'.join(starts), data):
         return True
-    suspect = re.search(b'\n[%b]' % re.escape(initials), data)  # twice as fast as the whole pattern
-    return bool(suspect and re.compile(b'\n(?:%b)' % b'|'.join(starts)).search(data, suspect.start()))
+    is_suspect = contains_any(data, [b'\n%c' % byte for byte in initials if byte not in absent])
+    return is_suspect and re.search(b'\n(?:%b)' % b'|'.join(starts), data) is not None

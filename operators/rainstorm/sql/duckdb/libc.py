@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import functools
+import re
 import sys
 
 # The parameters of mallopt().
@@ -21,6 +22,8 @@ def _library() -> ctypes.CDLL | None:
         return None
     library.memmem.restype = ctypes.c_void_p
     library.memmem.argtypes = [ctypes.c_char_p, ctypes.c_size_t] * 2
+    library.strstr.restype = ctypes.c_void_p
+    library.strstr.argtypes = [ctypes.c_char_p] * 2
     return library
 
 
@@ -28,6 +31,14 @@ def contains(data: bytes, part: bytes) -> bool:
     """`part in data`, in a third of the time."""
     library = _library()
     return part in data if library is None else bool(library.memmem(data, len(data), part, len(part)))
+
+
+def contains_any(data: bytes, parts: list[bytes]) -> bool:
+    """For short parts without NUL. strstr() compares many places at once, which memmem() does not."""
+    library = _library()
+    if library is None or b'\0' in data:
+        return re.search(b'|'.join(map(re.escape, parts)), data) is not None
+    return any(library.strstr(data, part) for part in parts)
 
 
 @functools.cache

@@ -24,11 +24,15 @@ export class Inbox<Item> {
     return this.#items;
   }
 
+  get isFull(): boolean {
+    return this.#bytes > BYTES_MAX;
+  }
+
   push(item: Item, bytes: number): void {
     this.receivedBytes += bytes;
     this.#items.push(item);
     this.#bytes += bytes;
-    if (this.#bytes > BYTES_MAX) this.#socket.pause();
+    if (this.isFull) this.#socket.pause();
     this.#notify();
   }
 
