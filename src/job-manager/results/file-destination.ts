@@ -8,7 +8,7 @@
  * 3. A file is stale at the start, when a result adds a CSV column, and after each batch if it is a snapshot: a table
  *    of the latest results, Parquet, or compressed text.
  * 4. A file is not touched until the job has results or has ended, and never goes back to an earlier moment of the log.
- * 5. Writing snapshots takes at most a tenth of the time. Parquet that waits for the end of its job is drafted meanwhile.
+ * 5. Writing snapshots takes at most a tenth of the time.
  */
 import {
   type BatchLimits,
@@ -26,7 +26,6 @@ import {
   type OutputWarning,
   type ResultEncoder,
   type Results,
-  resultBlocks,
   resultEncoder,
   tableResults,
   wholeLines,
@@ -40,7 +39,6 @@ import {
   type SinkSpec,
 } from '../../job/index.ts';
 import type { KernelPool, LatestLines } from '../../kernels/index.ts';
-import { EarlyDraft } from './early-draft.ts';
 import { outputLength } from './markers.ts';
 
 /** The least time between two snapshots. */
@@ -111,7 +109,6 @@ export class FileDestination implements LogDestination, ResultWriter {
   readonly #options: FileDestinationOptions;
   readonly #sink: SinkSpec;
   #run: Run | null = null;
-  #draft: EarlyDraft<ResultEncoder> | null = null;
   /** The length of the log at the start, which the file may cover already (4); null until it is known. */
   #startLength: number | null = null;
   #table: LatestLines | null = null;
@@ -134,12 +131,7 @@ export class FileDestination implements LogDestination, ResultWriter {
   }
 
   start(broken: (error: unknown) => void): void {
-    const { file, output } = this.#options;
-    if (typeof file.delay === 'number') this.#follow().done.catch(broken);
-    if (file.delay !== 'end-of-job' || file.writeDraft === undefined) return;
-    this.#draft = new EarlyDraft(this.fs, output, (log) =>
-      this.#write({ lines: log, blocks: () => resultBlocks(log(), logFormat(output)) }),
-    );
+    if (typeof this.#options.file.delay === 'number') this.#follow().done.catch(broken);
   }
 
   async finish(isComplete: boolean): Promise<void> {
@@ -169,7 +161,6 @@ export class FileDestination implements LogDestination, ResultWriter {
     run?.stop.abort();
     await Promise.allSettled([run?.done]); // a failure has gone to `broken` or out of `finish`
     this.#run = null;
-    await this.#takeDraft()?.cancel();
     await this.#options.file.close?.();
   }
 
@@ -186,12 +177,11 @@ export class FileDestination implements LogDestination, ResultWriter {
   async refresh(): Promise<void> {
     const { output, clock } = this.#options;
     const startedAt = clock.now();
-    const drafted = await this.#takeDraft()?.complete(this.delivered);
     // The leader of a cluster has to answer while it sorts.
     await this.#table?.sort(() => new Promise((resolve) => setImmediate(resolve)));
     const logged = loggedResults(this.fs, output, this.delivered);
     const results = this.#table === null ? logged : tableResults(this.#table);
-    this.#encoder = drafted ?? (await this.#write(results));
+    this.#encoder = await this.#write(results);
     this.#staleSince = null;
     if (isSnapshot(this.#sink)) this.#restMs = REST * (clock.now() - startedAt);
   }
@@ -204,12 +194,6 @@ export class FileDestination implements LogDestination, ResultWriter {
     if (file.writeDraft && encoder.draft) await file.writeDraft(encoder.draft(results.blocks));
     else await file.write(encodeResults(encoder, results, file.earlier, this.#sink), encoder);
     return encoder;
-  }
-
-  #takeDraft(): EarlyDraft<ResultEncoder> | null {
-    const draft = this.#draft;
-    this.#draft = null;
-    return draft;
   }
 
   get #isBehind(): boolean {
