@@ -13,6 +13,7 @@ export const groups = {
     tutorial: 'from a file to a live dashboard in SQL, in ten minutes',
     concepts: 'terms and guarantees; a table for Flink users',
     cookbook: 'short recipes',
+    comparison: 'features, and when to choose another system',
   },
   'SQL guides': {
     sql: 'query files, folders and logs, and write the results',
@@ -63,6 +64,7 @@ export const groups = {
     production: 'what to decide before a job runs unattended',
     upgrading: 'move a job or a cluster to a new release',
     clusters: 'start a cluster; fault tolerance and security',
+    'positional-jobs': 'the positional command line on a cluster, with failures',
     'cluster-operations': 'reboot, drain, add, repair and recover nodes',
     spark: 'run a query or a Python job on Apache Spark',
     monitoring: 'the web UI, Prometheus metrics and alerts',
