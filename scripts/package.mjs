@@ -12,7 +12,7 @@
  */
 
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { recordingInputs } from './lib/packaged.mjs';
 import { Complaint, environment, node24, root, setUp, withComplaints } from './lib/setup.mjs';
@@ -41,6 +41,7 @@ async function makeAll() {
   const program = await bundleProgram(texts);
   await makeFor(process.arch, 'rainstorm', program, texts.version);
   makeWheel('other systems', []);
+  removeOtherWheels(texts.version);
   if (process.argv.includes('--no-arm64')) return;
   try {
     await makeFor('arm64', 'rainstorm-arm64', program, texts.version);
@@ -80,6 +81,14 @@ function makeWheel(target, executable) {
   if (error?.code === 'ENOENT') console.log('skipped the wheel: python3 is not installed');
   else if (status === 0) console.log(`bin/${stdout.trim()}, for pip`);
   else throw new Complaint(`cannot build the wheel for ${target}: ${error?.message ?? stderr}`);
+}
+
+/** A pattern such as `bin/rainstorm-*_x86_64.whl` must match only the wheel of this version. */
+function removeOtherWheels(version) {
+  for (const name of readdirSync(join(root, 'bin'))) {
+    const built = /^rainstorm-([^-]+)-.*\.whl$/.exec(name)?.[1];
+    if (built !== undefined && built !== version) rmSync(join(root, 'bin', name));
+  }
 }
 
 function againOnNode24() {

@@ -5,6 +5,7 @@ So installing needs no network, and leaves no files beside the sources.
 import base64
 import hashlib
 import io
+import json
 import re
 import tarfile
 import zipfile
@@ -12,10 +13,20 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent.parent
 FILES = [*sorted(HERE.glob('rainstorm/**/*.py')), HERE / 'rainstorm/py.typed', HERE / 'rainstorm_fields.py']
+DYNAMIC_VERSION = 'dynamic = ["version"]'
+
+
+def project_file():
+    """pyproject.toml with its version, which the source tree has only in package.json. An exported copy states it."""
+    text = (HERE / 'pyproject.toml').read_text()
+    if DYNAMIC_VERSION not in text:
+        return text
+    version = json.loads((HERE.parent / 'package.json').read_bytes())['version']
+    return text.replace(DYNAMIC_VERSION, f'version = "{version}"')
 
 
 def setting(name):
-    found = re.search(f'^{name} = "(.*)"$', (HERE / 'pyproject.toml').read_text(), re.MULTILINE)
+    found = re.search(f'^{name} = "(.*)"$', project_file(), re.MULTILINE)
     return found.group(1)
 
 
@@ -65,10 +76,11 @@ def build_editable(wheel_directory, config_settings=None, metadata_directory=Non
 def build_sdist(sdist_directory, config_settings=None):
     name = folder('.tar.gz')
     with tarfile.open(Path(sdist_directory) / name, 'w:gz') as archive:
-        for path in [*FILES, HERE / 'pyproject.toml', HERE / 'wheel/backend.py']:
+        for path in [*FILES, HERE / 'wheel/backend.py']:
             archive.add(path, f"{folder('')}/{path.relative_to(HERE)}")
-        info = tarfile.TarInfo(f"{folder('')}/PKG-INFO")
-        content = metadata().encode()
-        info.size = len(content)
-        archive.addfile(info, io.BytesIO(content))
+        for path, text in {'pyproject.toml': project_file(), 'PKG-INFO': metadata()}.items():
+            info = tarfile.TarInfo(f"{folder('')}/{path}")
+            content = text.encode()
+            info.size = len(content)
+            archive.addfile(info, io.BytesIO(content))
     return name

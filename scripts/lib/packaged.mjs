@@ -5,7 +5,7 @@ import { run } from './children.mjs';
 import { Complaint, environment, node24, root } from './setup.mjs';
 import { hashOf } from './test-build.mjs';
 
-const INPUTS = ['src', 'operators', 'native-proto', 'scripts', 'package-lock.json'];
+const INPUTS = ['src', 'operators', 'native-proto', 'scripts', 'package.json', 'package-lock.json'];
 const STAMP = join(root, 'dist', 'packaged.hash');
 
 /** Runs `build`, and then records from which inputs it has made the executables. */

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import { releaseVersion } from '../../src/core/index.ts';
 import { rainstorm } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { whyNoVenv, writeWheel } from '../helpers/wheel.ts';
@@ -67,4 +68,5 @@ async function installsPackage(t: ExecutionContext, place: Place): Promise<void>
   place.write('all.py', 'import rainstorm\nrainstorm.lines().run()\n');
   t.is(run('python3', ['all.py'], 'one\n'), 'one\n');
   t.true(readdirSync(place.path('site/rainstorm')).includes('py.typed'));
+  t.true(readdirSync(place.path('site')).includes(`rainstorm-${releaseVersion()}.dist-info`));
 }

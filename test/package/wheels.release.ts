@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { installedSqlLibrary } from '../../scripts/packaging/sql-library.mjs';
+import { releaseVersion } from '../../src/core/index.ts';
 import { projectRoot } from '../helpers/processes.ts';
 import { run } from './commands.ts';
 import { BIN, linkShell } from './installation.ts';
@@ -15,6 +16,13 @@ rainstorm.csv().aggregate({'total': rainstorm.agg.sum('price')}).run()
 const QUERY = `import rainstorm
 rainstorm.sql("SELECT count(*) AS n FROM 'in.csv'").run()
 `;
+/** Has the name and the layout of the 0.1.0 wheels. Its package is empty, and its command only prints the version. */
+const WRITE_OLD_WHEEL = `import backend
+project = backend.project_file().replace(backend.setting('version'), '0.1.0')
+backend.project_file = lambda: project
+files = {'rainstorm/__init__.py': b'', 'rainstorm-0.1.0.data/scripts/rainstorm': b'#!/bin/sh\\necho 0.1.0'}
+print(backend.write_wheel('.', files, 'manylinux_2_28_x86_64'))
+`;
 
 const cwd = mkdtempSync(join(tmpdir(), 'rainstorm-wheels-'));
 const bin = join(cwd, 'env', 'bin');
@@ -22,23 +30,35 @@ const python = join(bin, 'python3');
 test.before(() => execFileSync('python3', ['-m', 'venv', 'env'], { cwd }));
 test.after.always(() => rmSync(cwd, { recursive: true, force: true }));
 
-/** Installs the wheel whose name ends with `suffix`. pip first removes the other one. */
-async function install(t: ExecutionContext, suffix: string): Promise<void> {
+function wheel(t: ExecutionContext, suffix: string): string {
   const wheels = readdirSync(BIN).filter((name) => name.endsWith(suffix));
   t.is(wheels.length, 1, `bin has one wheel that ends with ${suffix}`);
-  const pip = [join(bin, 'pip'), 'install', '-q', '--no-index', '--force-reinstall'];
-  await run(t, [...pip, join(BIN, wheels[0])], { cwd, env: { PATH: process.env.PATH } });
+  return join(BIN, wheels[0]);
+}
+
+/** pip skips a wheel whose version is already installed. */
+async function install(t: ExecutionContext, path: string): Promise<void> {
+  const pip = [join(bin, 'pip'), 'install', '-q', '--no-index'];
+  await run(t, [...pip, path], { cwd, env: { PATH: process.env.PATH } });
 }
 
 test.serial('the pure wheel works without the modules that macOS and Windows lack', async (t) => {
-  await install(t, '-any.whl');
+  await install(t, wheel(t, '-any.whl'));
   t.false(readdirSync(bin).includes('rainstorm'), 'it has no executable');
   const tests = join(projectRoot, 'test/sdk/api/test_other_systems.py');
   await run(t, [python, '-B', tests], { cwd, env: { RAINSTORM_DUCKDB: installedSqlLibrary() } });
 });
 
-test.serial('the wheel for Linux gives both the package and the command', async (t) => {
-  await install(t, '_x86_64.whl');
+test.serial('the wheel for Linux upgrades both the package and the command', async (t) => {
+  const backend = { cwd, env: { PYTHONPATH: join(projectRoot, 'operators', 'wheel') } };
+  const old = await run(t, [python, '-B', '-c', WRITE_OLD_WHEEL], backend);
+  await install(t, old.stdout.trim());
+  const version = async (): Promise<string> =>
+    (await run(t, [join(bin, 'rainstorm'), 'version'], { cwd, env: {} })).stdout.trim();
+  t.is(await version(), '0.1.0');
+  await install(t, wheel(t, '_x86_64.whl'));
+  t.is(await version(), releaseVersion());
+
   writeFileSync(join(cwd, 'in.csv'), 'item,price\ntea,0.1\njam,0.2\n');
   writeFileSync(join(cwd, 'job.py'), JOB);
   writeFileSync(join(cwd, 'query.py'), QUERY);

@@ -15,10 +15,12 @@ import { isRunning, Provisioned } from './helpers/provisioned.ts';
 
 const [old, current, only = ''] = process.argv.slice(2);
 
-const { commit, dataFormat } = JSON.parse(
-  execFileSync(old, ['version', '--json'], { encoding: 'utf8' }),
-);
-const OLD_VERSION = `0.1.0+${commit.slice(0, 7)}`;
+const {
+  version: oldNumber,
+  commit,
+  dataFormat,
+} = JSON.parse(execFileSync(old, ['version', '--json'], { encoding: 'utf8' }));
+const OLD_VERSION = `${oldNumber}+${commit.slice(0, 7)}`;
 
 /** Records per second and job; the input lasts longer than any upgrade. */
 const RATE = 500;

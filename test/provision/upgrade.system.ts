@@ -1,6 +1,14 @@
-/** A rolling upgrade while a job runs. `upgrade-under-load.ts` does the same from an earlier release. */
+/**
+ * A rolling upgrade to this version while a job runs. The old nodes are this program, built as version 0.1.0.
+ * `upgrade-under-load.ts` does the same from the executable of an earlier release.
+ */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { PROGRAM_FLAGS } from '../../scripts/lib/node-flags.mjs';
+import { bundle } from '../../scripts/packaging/bundle.mjs';
+import { textsInside } from '../../scripts/packaging/test-program.mjs';
+import type { MemberRow } from '../../src/api/index.ts';
+import { releaseVersion } from '../../src/core/index.ts';
 import { command } from '../cli/helpers.ts';
 import { linesOf, range } from '../e2e/helpers/place.ts';
 import { until } from '../helpers/poll.ts';
@@ -9,6 +17,8 @@ import { scriptProgram } from './helpers/executable.ts';
 import { isRunning, LONG_MS, Provisioned } from './helpers/provisioned.ts';
 import { whyNoSshd } from './helpers/sshd.ts';
 
+const OLD_VERSION = '0.1.0';
+const NODE_MAJOR = 24;
 const KEYS = 5;
 /** Records per second. The input outlasts the test. */
 const RATE = 10;
@@ -18,12 +28,19 @@ stages: [{ name: count, type: aggregate, run: count_by_key, keyBy: k, tasks: 2 }
 sink: { file: counts.txt }
 `;
 
+async function oldProgram(folder: string): Promise<string> {
+  const main = join(folder, 'old.cjs');
+  const texts = { ...(await textsInside(NODE_MAJOR)), version: OLD_VERSION };
+  writeFileSync(main, await bundle('src/main.ts', texts, NODE_MAJOR));
+  const start = [process.execPath, ...PROGRAM_FLAGS, main];
+  return scriptProgram(join(folder, 'old'), OLD_VERSION, start);
+}
+
 testUnless(whyNoSshd(), 'a running job stays exact while three nodes are upgraded', async (t) => {
   t.timeout(LONG_MS);
   const place = await Provisioned.make(t, 3);
   const nodes = place.addresses.map((address) => `${address}:7070`).join();
-  const up = async (version: string, ...flags: string[]): Promise<void> => {
-    const program = scriptProgram(join(place.home, version), version);
+  const up = async (program: string, ...flags: string[]): Promise<void> => {
     const { code, stderr } = await place.run('up', '--bin', program, ...flags);
     t.is(code, 0, stderr);
   };
@@ -41,8 +58,17 @@ testUnless(whyNoSshd(), 'a running job stays exact while three nodes are upgrade
     await until(async () => (await counted()) >= goal, { what: `${goal} results` });
     return goal;
   };
+  const untilAllRun = async (wanted: string): Promise<void> => {
+    const allRun = async (): Promise<boolean> => {
+      const members: MemberRow[] = JSON.parse(await ask('members', '--json'));
+      const alive = members.filter(({ status }) => status === 'alive');
+      return alive.length === 3 && alive.every(({ version }) => version?.split('+')[0] === wanted);
+    };
+    await until(allRun, { what: `three nodes of version ${wanted}` });
+  };
 
-  await up('0.0.1');
+  await up(await oldProgram(place.home));
+  await untilAllRun(OLD_VERSION);
   const rows = range(0, ROWS).map((id) => `k${id % KEYS},${id}\n`);
   writeFileSync(join(place.home, 'in.csv'), `k,id\n${rows.join('')}`);
   writeFileSync(join(place.home, 'counts.yaml'), JOB);
@@ -51,7 +77,8 @@ testUnless(whyNoSshd(), 'a running job stays exact while three nodes are upgrade
   await countsMore();
 
   const pids = place.pids();
-  await up('0.0.2', '--restart');
+  await up(scriptProgram(join(place.home, 'new'), releaseVersion()), '--restart');
+  await untilAllRun(releaseVersion());
   t.false(pids.some(isRunning));
   const least = await countsMore();
   await ask('stop', 'counts');

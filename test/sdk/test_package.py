@@ -42,6 +42,14 @@ class Package(unittest.TestCase):
                                    env={'PYTHONPATH': str(wheel)}, capture_output=True, check=True)
             self.assertEqual(ended.stdout, b'{"country": "DE", "revenue": 5.0}\n')
 
+    def test_a_source_distribution_keeps_the_version_outside_the_tree(self):
+        with tempfile.TemporaryDirectory() as folder:
+            name = load(OPERATORS / 'wheel' / 'backend.py').build_sdist(folder)
+            subprocess.run(['tar', '-xzf', name], cwd=folder, check=True)
+            version = json.loads((ROOT / 'package.json').read_text())['version']
+            backend = load(Path(folder) / f'rainstorm-{version}/wheel/backend.py')
+            self.assertEqual(backend.build_wheel(folder), f'rainstorm-{version}-py3-none-any.whl')
+
     def test_the_bench_runs_and_its_loops_agree(self):
         said = subprocess.run([sys.executable, '-B', ROOT / 'bench/stream.py', '--small'], capture_output=True, check=True).stdout
         self.assertEqual(len(said.splitlines()), 4)

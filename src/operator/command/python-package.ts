@@ -4,9 +4,12 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { embedded } from '../../core/index.ts';
+import { embedded, releaseVersion } from '../../core/index.ts';
 
 const FOLDER = 'operators/';
+const PROJECT = 'pyproject.toml';
+/** In the source tree, the build backend reads the version from package.json, which a copy lacks. */
+const DYNAMIC_VERSION = 'dynamic = ["version"]';
 const PARTS =
   /^(?:pyproject\.toml|wheel\/backend\.py|rainstorm_fields\.py|rainstorm(?:\/\w+)+\.(?:py|typed))$/;
 
@@ -21,5 +24,8 @@ export function pythonPackage(): ReadonlyMap<string, string> {
           .map((name) => name.slice(FOLDER.length));
   const textOf = (name: string): string =>
     embedded?.[FOLDER + name] ?? readFileSync(new URL(name, root), 'utf8');
-  return new Map(names.filter((name) => PARTS.test(name)).map((name) => [name, textOf(name)]));
+  const parts = names.filter((name) => PARTS.test(name));
+  const files = new Map(parts.map((name) => [name, textOf(name)]));
+  files.set(PROJECT, textOf(PROJECT).replace(DYNAMIC_VERSION, `version = "${releaseVersion()}"`));
+  return files;
 }

@@ -9,13 +9,15 @@ const FILLING_BYTES = 600_000;
 export const PACKAGED_PROGRAM = join(projectRoot, 'bin', 'rainstorm');
 
 /**
- * A script that stands for the program of release `version`: it starts the program that the tests run. It is
+ * A script that stands for the program of release `version`: it starts `command`. It is
  * as long as a few pieces of a copy, and cannot be packed.
  */
-export function scriptProgram(path: string, version = '0.0.1'): string {
-  const program = rainstormCommand()
-    .map((word) => `'${word}'`)
-    .join(' ');
+export function scriptProgram(
+  path: string,
+  version = '0.0.1',
+  command = rainstormCommand(),
+): string {
+  const program = command.map((word) => `'${word}'`).join(' ');
   const lines = [
     '#!/bin/sh',
     `[ "$1" = version ] && echo ${version} && exit`,
