@@ -6,6 +6,7 @@ import { readCommandLine } from '../../src/cli/command-line.ts';
 import { commands } from '../../src/cli/commands.ts';
 import { commandOf } from '../../src/cli/index.ts';
 import { proxyFor } from '../../src/connectors/external/proxy-settings.ts';
+import { parsePositional } from '../../src/job/index.ts';
 import { parseBlocks, readPage } from '../../src/manual/index.ts';
 import { projectRoot } from '../helpers/processes.ts';
 import { readSource } from '../helpers/tidy/source.ts';
@@ -44,7 +45,9 @@ function checkRainstormCommand(line: string): void {
   assert.equal(words.length, tokens.length, 'the shell would interpret an unquoted character');
   const [program, ...args] = words.slice(words.findIndex((word) => !ASSIGNMENT.test(word)));
   assert.equal(program, 'rainstorm', 'there is no check for this command');
-  commandOf(readCommandLine(args, Object.keys(commands)));
+  const parsed = readCommandLine(args, Object.keys(commands));
+  if (parsed.positional) parsePositional(parsed.words);
+  else commandOf(parsed);
 }
 
 /** @throws Error if the command is wrong, or of an unknown kind */
@@ -75,6 +78,7 @@ test('a mistake in such a command is found', (t) => {
     'TZ=UTC rainstorm stop job --follow': /--follow is not an option/,
     'rainstorm sql FROM t --to kafka://b/t?a=1&b=2': /unquoted character/,
     'rainstorm update  # the job': /an argument is missing/,
+    'rainstorm bin/rainstorm 1 1 identity none transform': /N_SRC\) is missing/,
     'npm run pack': /no such script/,
     'pip install ./rainstorm-0.0.1-py3-none-any.whl': /another version/,
     'sudo systemctl enable --now other': /no example writes/,
