@@ -230,8 +230,8 @@ export const SOAKS = {
   },
   upgrade: {
     usage: '[OLD_EXECUTABLE [NEW_EXECUTABLE [SCENARIO]]]',
-    about: 'Upgrades a loaded cluster over SSH, from 30461201 (the default) or another release.',
-    steps: ([old = buildRelease('30461201'), current = 'bin/rainstorm', scenario = '']) => [
+    about: 'Upgrades a loaded cluster over SSH, from 67db2d49 (the default) or d6f554d.',
+    steps: ([old = buildRelease('67db2d49'), current = 'bin/rainstorm', scenario = '']) => [
       node('test/provision/upgrade-under-load.ts', [resolve(old), resolve(current), scenario]),
     ],
   },
