@@ -11,6 +11,7 @@ import { sinksOf } from './job-sinks.ts';
 import type { JobSpec } from './job-spec.ts';
 import { isMainPart, type QueryResults, queriesOf, type StoredQuery } from './queries.ts';
 import type { StagePart } from './stage-part.ts';
+import { describeFormat } from './text-options.ts';
 
 type QueryPlan = NonNullable<StoredQuery['plan']>;
 type StoredOperator = QueryPlan['operators'][number];
@@ -101,12 +102,13 @@ export function explainPlan(spec: JobSpec, guarantees: Guarantees): ExplainedPla
     })),
     ...(views.length > 0 && { views }),
     stages: plan.stages.slice(1).map(({ index }) => explainStage(plan, index)),
-    sinks: sinksOf(plan).map(({ name, stage, sink: { file, format, keep, keyBy, again } }, i) => {
+    sinks: sinksOf(plan).map(({ name, stage, sink }, i) => {
+      const { file, keep, keyBy, again } = sink;
       return {
         name,
         stage: stageOf(plan, stage).name,
         file,
-        format,
+        format: describeFormat(sink),
         keep,
         ...(keyBy.some((field) => field !== NO_FIELD) && { keyBy }),
         again,

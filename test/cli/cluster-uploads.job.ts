@@ -2,6 +2,7 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
 import test from 'ava';
 import { randomId, silentLog, systemRandom } from '../../src/core/index.ts';
 import { clusterSpec, parseJobFile, supportedFeatures, uploadedName } from '../../src/job/index.ts';
@@ -62,6 +63,16 @@ test.serial('files, folders, patterns and paths give the records of a local run'
   t.is((await uploaded()).length, 7, 'those of the first run are gone');
   await place.done(t, there('clean', 'kinds', '--yes'));
   t.deepEqual(await uploaded(), []);
+});
+
+test.serial('the copy of -o is compressed, and --print shows its text', async (t) => {
+  const place = new Place(t);
+  place.write('loud.py', UPPER);
+  place.write('soft.txt', 'one\n');
+  const words = there('run', 'loud.py', 'soft.txt', '-o', 'loud.txt.gz', '--print', '--silent');
+  t.like(await place.run(words), { code: 0, stdout: 'ONE\n', stderr: '' });
+  t.is(gunzipSync(place.bytes('loud.txt.gz')).toString(), 'ONE\n');
+  await place.done(t, there('clean', 'loud', '--yes'));
 });
 
 test.serial('a name in HyDFS keeps its meaning, and a path means the local file', async (t) => {

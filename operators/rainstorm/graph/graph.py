@@ -7,7 +7,7 @@ from os.path import normpath
 from .._bytecode import kept_bytecode
 from .._markers import markers
 from .lookups import check_reloads
-from .nodes import GraphError, Node, Sink, Source, keeps_records, function_path
+from .nodes import GraphError, Node, Sink, Source, function_path, keeps_records
 from .routes import Route, depends_on_order, is_direct, routes_of
 from .time import Timed
 
