@@ -47,7 +47,8 @@ FAIL, SKIP = 'fail', 'skip'
 FIRST_EDITION = 0
 LEVEL_COST = 1  # the cost of a change does not grow with the state
 GUARDED_ROWS = 2  # a row that fails after a deduplication or a lookup is rejected
-LATEST_EDITION = GUARDED_ROWS
+FIRST_ARRIVALS = 3  # a deduplication keeps the first row to arrive, also before a filter and over bounded input
+LATEST_EDITION = FIRST_ARRIVALS
 # The members that are stored only if they are set.
 _OPTIONAL_OF_INPUTS = (
     'is_closed',

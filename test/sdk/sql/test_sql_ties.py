@@ -48,6 +48,20 @@ class Ties(unittest.TestCase):
     def test_a_bounded_distinct_on_gives_a_tie_to_the_earlier_row(self):
         self.check('SELECT DISTINCT ON (k) k, id FROM a ORDER BY k, v {, id}', ['bounded'])
 
+    def test_a_duplicate_never_replaces_a_first_row_that_a_later_condition_drops(self):
+        firsts = '(SELECT DISTINCT ON (k, ts) * FROM a {ORDER BY id})'
+        for mode in ('bounded', 'appending'):
+            self.check(f'SELECT id FROM {firsts} WHERE v = 1', [mode])
+            self.check(f'WITH f AS {firsts} SELECT id FROM f WHERE v = 1 UNION SELECT id FROM f WHERE v = 2', [mode])
+        # DuckDB itself needs the OFFSET.
+        joined = 'SELECT DISTINCT ON (k, ts) a.* FROM a JOIN (SELECT DISTINCT v FROM a) USING (v) ORDER BY id {OFFSET 0}'
+        self.check(f'SELECT id FROM ({joined}) JOIN (SELECT min(v) AS v FROM a) USING (v)', ['bounded'])
+        self.check(f'SELECT id FROM {firsts} WHERE v = 1 AND random() < 2', ['bounded'])  # computed as a whole
+
+    def test_a_bounded_row_number_gives_a_tie_to_the_earlier_row(self):
+        for window in ('{ORDER BY id}) = 1', 'ORDER BY v {, id}) = 1', 'ORDER BY v, ts {, id}) < 2', '{ORDER BY id}) > 1'):
+            self.check(f'SELECT id FROM a QUALIFY row_number() OVER (PARTITION BY k {window}', ['bounded'])
+
     def test_unnested_items_keep_the_order_of_their_list(self):
         items = 'unnest([v + 2, v, v + 1]) {WITH ORDINALITY} u(x {, n})'
         self.check(f'SELECT k, first(x {{ORDER BY id, n}}) FROM a, {items} GROUP BY 1', ['appending'])

@@ -24,7 +24,7 @@ from ..duckdb.syntax import Tree, ctes_of, walk
 from ..duckdb.text import parameter, without_nul
 from ..duckdb.types import from_duck, parse_duck
 from ..meaning import json_meanings
-from ..plan import LATEST_EDITION, LEVEL_COST, RESULT, Output, Plan, Table
+from ..plan import FIRST_ARRIVALS, LATEST_EDITION, LEVEL_COST, RESULT, Output, Plan, Table
 from ..read.new_fields import known_fields
 from ..script.copies import check_key
 from ..script.limits import deep_recursion
@@ -39,6 +39,7 @@ from .clock import check_no_marker
 from .clock_calls import CLOCK_WORDS, MARKER, clock_calls, with_clock_time, with_markers
 from .clock_pins import with_pinned_markers
 from .doubts import cast_warnings, list_warnings, text_order_warnings
+from .first_arrivals import remove_fences, with_fences
 from .folded_columns import folded_columns
 from .inputs import inputs_of
 from .join_order import is_lateral
@@ -287,10 +288,14 @@ class _Compiler(BoundQuery):
         allow_optimizers(self.database, optimizers)
         try:
             text = with_session_markers(self.syntax, sql)
-            explained = self.database.texts(f'EXPLAIN (SQL) {text}')[0][1]
-            return self.syntax.parse(without_nul(explained) if self.edition >= LEVEL_COST else explained)
+            fenced = with_fences(self.syntax, text, will_run=False) if self.edition >= FIRST_ARRIVALS else text
+            explained = self.database.texts(f'EXPLAIN (SQL) {fenced}')[0][1]
+            plan = self.syntax.parse(without_nul(explained) if self.edition >= LEVEL_COST else explained)
         except SqlError as error:
             raise UnreadablePlan("DuckDB's plan") from error
+        if fenced != text:
+            remove_fences(plan)
+        return plan
 
     def _followed(self, optimized: Tree) -> tuple[Plan, Builder]:
         """Compiles a followed query. With a lateral join, DuckDB offers two plans, and the cheaper one is used."""

@@ -22,9 +22,10 @@ from collections.abc import Collection, Sequence
 from ..._dataclass import replace
 from ..duckdb.errors import UnreadablePlan
 from ..duckdb.text import commas, consolidated, union_all
-from ..plan import LEVEL_COST
+from ..plan import FIRST_ARRIVALS, LEVEL_COST
 from .builder import Builder
 from .cast_keys import keeps_distinct
+from .first_arrivals import FENCE
 from .general_rule import Recomputation, recompute
 from .guards import leading_traces, traces_of, with_traces
 from .leaders import with_leaders
@@ -235,10 +236,11 @@ def distinct_on(builder: Builder, relation: Relation, key: Sequence[int], order:
     operator = with_leaders(builder, operator, relation, Ranking(key, order, 1))
     if relation.is_static:
         # These rows have no tiebreakers. Unlike a window, DuckDB's own DISTINCT ON gives a tie to the earlier row.
+        fence = f' {FENCE}' if builder.edition >= FIRST_ARRIVALS else ''
         operator = replace(
             operator,
             body=lambda rows: f'SELECT {names} FROM ({rows})',
-            merge=lambda rows: f'SELECT DISTINCT ON ({by}) * FROM ({rows}) {ordering}',
+            merge=lambda rows: f'SELECT DISTINCT ON ({by}) * FROM ({rows}) {ordering}{fence}',
         )
     first_store = len(builder.stores)
     output = recompute(builder, operator, relation)

@@ -14,8 +14,9 @@ from collections.abc import Sequence
 from ..._dataclass import replace
 from ..duckdb.syntax import Syntax, Tree, arguments, column, column_index, columns_in, comparisons, substituted
 from ..duckdb.text import as_columns, commas
-from ..plan import LEVEL_COST
+from ..plan import FIRST_ARRIVALS, LEVEL_COST
 from .builder import Builder
+from .first_arrivals import keeping_first_arrivals, numbering_by_arrival, numbers_partitions
 from .frames import RANKS, direction_of
 from .general_rule import Recomputation, recompute
 from .guards import leading_traces, with_rank, with_traces
@@ -55,6 +56,11 @@ def window(builder: Builder, relation: Relation, calls: list[Tree], condition: T
     elif winners:
         last_rank = _last_rank(builder, calls[0], condition, width)
         operator = _changing_top(builder, operator, stored, calls[0], last_rank)
+    if relation.is_static and builder.edition >= FIRST_ARRIVALS and all(map(numbers_partitions, calls)):
+        if only_first_wins:
+            operator = keeping_first_arrivals(builder.syntax, operator, calls[0])
+        elif not winners:  # a later filter may still pick the first rows, or the duplicates
+            operator = numbering_by_arrival(builder.syntax, operator, calls)
 
     unique_keys = _unique_keys(stored, key, calls, only_first_wins)
     first_store = len(builder.stores)
