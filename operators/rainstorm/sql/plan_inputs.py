@@ -118,15 +118,15 @@ class ComputedTime:
 
 @dataclass
 class Guard:
-    """Queries that try a batch on the expressions after a deduplication or a lookup (`compile/guards.py`)."""
+    """Queries that try a batch on the expressions that a flush will evaluate (`compile/guards.py`)."""
 
-    # Both fail if a row does, but `quick` may also fail for a duplicate that would be dropped.
+    # Both fail if a row does, but `quick` may also fail for a row that would be dropped, such as a duplicate.
     quick: str
     exact: str
     # For each step, a query for the numbers of the rows that fail it. It fails if a row fails an earlier step.
     suspects: list[str]
     has_lookup: bool
-    # The store that gets the rows.
+    # The store that gets the rows. Without one, the guard ends with its plan (`edit/old_guards.py`).
     store: str = field(compare=False)
 
 

@@ -1,4 +1,4 @@
-"""A row that fails after a deduplication or a lookup costs only itself, and a repair keeps all state."""
+"""A row that would fail in a flush costs only itself, and a repair keeps all state."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ class Job(EditedJob):
 
     def _ask(self, head: Row, data: bytes = b'\n', commits: bool = True) -> None:
         first = len(self.sent)
-        if head.get('input') == 0 and 'retried' not in head:
+        if head.get('input') == self._sources.index('in') and 'retried' not in head:
             head = {**head, 'line': first, 'offsets': [[first, 'in/0', 100 + first]]}
             self.sent += map(json.loads, data.splitlines() if commits else ())
         super()._ask(head, data, commits)
@@ -129,6 +129,38 @@ class BadRows(unittest.TestCase):
                 job = Job(sql)
                 job.send([row(1, 'bad'), row(2, '1')])
                 self.assertEqual((job.total, job.letters), (1, [0]))
+
+    def test_the_operands_of_calls_that_keep_their_rows_are_guarded(self) -> None:
+        queries = [
+            "SELECT median(k::INT) AS total FROM 'in'",
+            f'SELECT len(list(v ORDER BY k::INT)) AS total FROM ({UNIQUE})',
+            "SELECT median(v) FILTER (k::INT > 0) AS total FROM 'in'",
+            f'SELECT sum(x) AS total FROM (SELECT sum(k::INT) OVER (ORDER BY ts) AS x FROM {TIMED})',
+            "SELECT sum(x) AS total FROM (SELECT k::INT * rank() OVER (ORDER BY v) AS x FROM 'in')",
+            f"SELECT median(k::INT) AS total FROM session({TIMED}, ts, '1min', key := v)",
+        ]
+        for sql in queries:
+            with self.subTest(sql):
+                job = Job(sql)
+                job.send([row(1, 'bad'), row(2, '1')])
+                job.end()
+                self.assertEqual((job.total, job.letters), (1, [0]))
+
+    def test_a_join_rejects_the_rows_whose_own_values_are_sure_to_fail(self) -> None:
+        cases = [
+            ('a.k::INT * b.v', "'in' a JOIN 'more' b USING (id)", [0]),
+            ('a.k::INT * b.v', f"'more' b LEFT JOIN ({UNIQUE}) a USING (id)", [0]),
+            ('a.k::INT * b.v', "'in' a LEFT JOIN 'more' b USING (id)", [0, 2]),
+            ('b.v', "'in' a JOIN 'more' b ON a.id = b.id AND a.k::INT + b.v > 0", [0]),
+            ('if(b.id = 2, a.k::INT, 0)', "'in' a LEFT JOIN 'more' b USING (id)", []),
+            ('a.k::INT', "'in' a LEFT JOIN 'more' b USING (id) WHERE coalesce(b.id, 0) + a.v = 3", []),
+        ]
+        for value, joined, letters in cases:
+            with self.subTest(value=value, joined=joined):
+                job = Job(f'SELECT sum({value}) AS total FROM {joined}')
+                job.send([row(1, ''), row(2, '')], source='more')
+                job.send([row(1, 'bad'), row(2, '1'), row(3, 'unmatched')])
+                self.assertEqual((job.total, job.letters), (1, letters))
 
     def test_a_row_is_judged_by_the_table_that_it_is_joined_with(self) -> None:
         job = Job(script("FROM 'in' JOIN lookup('dim') USING (k)", 'name::INT * k::INT'))
@@ -248,6 +280,22 @@ class Repairs(unittest.TestCase):
                 job.restart()
                 job.send([row(1, '6')])
                 self.assertEqual((job.ids(0), job.total), ([1, 1, 2, 3], total + 1))
+
+    def test_a_join_continues_with_a_bad_row_that_was_stored_before_its_match(self) -> None:
+        queries = [
+            "SELECT sum({} * b.v) AS total FROM 'in' a JOIN 'more' b USING (id)",
+            "SELECT 2 * median({} * b.v) AS total FROM 'more' b LEFT JOIN 'in' a USING (id)",
+            "SELECT 6 * count(*) AS total FROM 'in' a JOIN 'more' b ON a.id = b.id AND {} + b.v > 0",
+        ]
+        for sql in queries:
+            with self.subTest(sql):
+                job = Job(sql.format('a.k::INT'))
+                job.send([row(1, '5'), row(2, '$7')])
+                job.send([row(1, '')], source='more')
+                self.assertRaisesRegex(UnsupportedError, '--keep-state', job.send, [row(2, '')], source='more')
+                job.edit(sql.format("ltrim(a.k, '$')::INT"), repair='if-possible')
+                job.send([row(2, '')], source='more')
+                self.assertEqual((job.total, job.letters), (12, []))
 
     def test_other_edits_are_no_repair(self) -> None:
         job = self.failed_job()

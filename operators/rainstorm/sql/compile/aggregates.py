@@ -23,6 +23,7 @@ from .aggregate_calls import from_partials
 from .aggregate_totals import Totals
 from .builder import Builder
 from .general_rule import Recomputation, recompute
+from .guards import guard_operands
 from .partials import with_sum_for_count_if
 from .relation import Relation, Step, smallest_keys
 from .rules import concatenate, distinct
@@ -169,6 +170,7 @@ def _from_rows(builder: Builder, relation: Relation, query: _GroupBy) -> Relatio
         grouped = f'SELECT {selected} FROM ({stored_rows}) GROUP BY {_grouping_sets(query.sets)}'
         return f'SELECT * FROM ({grouped}) AS t({output_columns})'
 
+    guard_operands(builder, builder.next_store, relation, query.calls)
     # A subtotal spans all values of a group that its set omits, so only the groups in every set divide the work.
     common_groups = sorted(set(range(group_count)).intersection(*query.sets))
     return recompute(builder, Recomputation('aggregate', results, query.labels, common_groups), rows_to_store)

@@ -40,7 +40,7 @@ from ..plan import GROWS, LATEST_EDITION, LEVEL_COST, START, Closing, Input, Ope
 from .batch_checks import add_checks
 from .cast_keys import keeps_distinct, with_cast_keys
 from .event_time import BEFORE, NOW
-from .guards import add_guards, traces_of
+from .guards import add_guards, partial_traces
 from .labels import label_of
 from .notes import Notes
 from .partitioning import KeyedOperator, Partitioner
@@ -222,6 +222,10 @@ class Builder:
         self.has_optional_keys |= (keyed.keys, keyed.not_null) != (after.keys, after.not_null)
         return keyed
 
+    @property
+    def next_store(self) -> str:
+        return f'store{len(self.stores)}'
+
     def store(
         self,
         relation: Relation,
@@ -242,7 +246,7 @@ class Builder:
             is_hashed: False saves computing the hash, if no row is ever looked up.
             shared_key: The key by which tasks share the store, if that is not `key`.
         """
-        name = name or f'store{len(self.stores)}'
+        name = name or self.next_store
         self.notes.add_store(name, relation, key)
         self._store_keys[name] = key if shared_key is None else shared_key
         key = key if is_hashed else ()
@@ -286,7 +290,7 @@ class Builder:
         if all(term.origins for term in relation.terms):
             for term in relation.terms:
                 origins += term.origins
-        traces = tuple(traces_of(self, relation))
+        traces = tuple(partial_traces(self, relation))
         term = replace(store.changes()[0], origins=tuple(origins), complete=relation.complete, traces=traces)
         return replace(relation, terms=(term,))
 

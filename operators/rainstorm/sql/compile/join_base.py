@@ -87,6 +87,8 @@ class JoinBase:
         self.left_names = commas('left_h', spec.left.columns, 'w')
         self.right_names = commas('right_h', spec.right_columns, 'right_w')
         self.outputs = spec.output_columns
+        # The stores of the 'left' and 'right' rows, if the rule keeps those for later matches.
+        self.stored: dict[str, Store] = {}
         # Whether that side has at most one row for each key.
         self.is_left_unique = is_unique_on(builder, spec.left, [equality.left for equality in self.equalities])
         self.is_right_unique = is_unique_on(builder, spec.right, [equality.right for equality in self.equalities])
@@ -101,7 +103,9 @@ class JoinBase:
         spec = self.spec
         left = _netted(builder, spec.left) if self._left_fans_out else spec.left
         right = _netted(builder, spec.right) if self._right_fans_out else spec.right
-        return builder.store(left, self.left_key, dead=left_dead), builder.store(right, self.right_key, dead=right_dead)
+        self.stored['left'] = builder.store(left, self.left_key, dead=left_dead)
+        self.stored['right'] = builder.store(right, self.right_key, dead=right_dead)
+        return self.stored['left'], self.stored['right']
 
     def _net(self, rows: str, only_cancels: bool = False) -> str:
         """Merges equal output rows. With `only_cancels`, it is enough that inserts and retractions cancel out."""

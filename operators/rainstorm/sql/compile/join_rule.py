@@ -103,7 +103,8 @@ class JoinRule(JoinBase):
         return self.builder.store(rows, self.left_key, dead=dead)
 
     def _store_right(self) -> Store:
-        return self.builder.store(self.spec.right, self.right_key)
+        self.stored['right'] = self.builder.store(self.spec.right, self.right_key)
+        return self.stored['right']
 
     def _looked_up(self, rows: str, left: Store, right: Store) -> str:
         """The results for `rows`, which are the new ones of `left`."""
@@ -206,11 +207,12 @@ class JoinRule(JoinBase):
             # The right rows of a key are versions, and an old one can be dropped once no left row can choose it.
             versions = versions_of(self.builder, spec.left.floors, spec.right, self.comparisons)
         self._describe_closing(right_expires=bool(right_expiry.limits), drops_versions=bool(versions))
-        left = self.builder.store(spec.left, self.left_key, dead=left_expiry.dead)
+        left = self.stored['left'] = self.builder.store(spec.left, self.left_key, dead=left_expiry.dead)
         if versions:
             right_rows = versions.stored(self.builder, self.right_key, right_expiry.dead)
         else:
-            right_rows = self.builder.store(spec.right, self.right_key, dead=right_expiry.dead).all
+            self.stored['right'] = self.builder.store(spec.right, self.right_key, dead=right_expiry.dead)
+            right_rows = self.stored['right'].all
         is_pending = f'(step > {FLUSHED} OR NOT {left_expiry.condition(BEFORE)})'
         closing = f'{left.all} WHERE {left_expiry.condition(NOW)} AND {is_pending}'
         query = self._joined(closing, with_keys_of(right_rows, closing))

@@ -11,6 +11,7 @@ from ..duckdb.errors import UnreadablePlan
 from .builder import Builder
 from .join_base import Join
 from .join_counts import counting_rule
+from .join_guards import traced_join
 from .join_keys import full_join_key, joined_keys
 from .join_rule import JoinRule
 from .relation import Relation, Step
@@ -51,14 +52,15 @@ def _by_cheapest_rule(rule: JoinRule) -> Relation:
     if spec.kind == 'FULL':
         return _full(rule.builder, spec)
     if spec.right.is_static:
-        return (counting_rule(rule) or rule).lookup()
+        rule = counting_rule(rule) or rule
+        return traced_join(rule, rule.lookup())
     if spec.is_inner:
-        return rule.inner()
+        return traced_join(rule, rule.inner())
     if closed := rule.when_closed():
-        return closed
+        return traced_join(rule, closed)
     if counting := counting_rule(rule):
-        return counting.changes()
-    return rule.redoing()
+        return traced_join(counting, counting.changes())
+    return traced_join(rule, rule.redoing())
 
 
 def _with_keys(rule: JoinRule, output: Relation) -> Relation:

@@ -81,8 +81,7 @@ class Step:
 
     def inputs_of(self, outputs: Iterable[int]) -> set[int]:
         """The input columns that these output columns mention: {0, 2} for the expression `c0 + c2`."""
-        expressions = commas(self.expressions[position] for position in outputs)
-        return {int(number) for number in _COLUMN_NAME.findall(expressions)}
+        return mentioned_columns(commas(self.expressions[position] for position in outputs))
 
     def moved(self, column_sets: Iterable[frozenset[int]]) -> list[frozenset[int]]:
         """Where these sets of input columns are in the output. A set that loses a column is left out."""
@@ -116,12 +115,19 @@ class Trace:
     """Queries for what a batch of `table` would become, with the number of each row as `w` (`guards.py`)."""
 
     table: int
-    # Only `exact` drops duplicates.
+    # Only `exact` drops duplicates, and rows without a match in a join.
     quick: str
     exact: str
     has_lookup: bool = False
     # Whether the condition of its last lookup may fail.
     may_fail: bool = False
+    # After a join or a window function, it may lack some rows, and the `foreign` columns lack their values.
+    is_partial: bool = False
+    foreign: frozenset[int] = frozenset()
+    # Whether `exact` reads the other side of a join.
+    has_join: bool = False
+    # How many of its term's steps it has passed.
+    passed_steps: int = 0
 
     def then(self, wrap: Callable[[str], str]) -> Trace:
         return replace(self, quick=wrap(self.quick), exact=wrap(self.exact))
@@ -151,7 +157,7 @@ class Term:
     is_judged: bool = False
     # If set, `query` only stands in for the rows of these sessions, until their aggregate chooses what to store.
     sessions: Sessions | None = None
-    # The rows before `steps`, if they have passed only deduplications and lookups.
+    # The arriving rows that are sure to reach `steps`.
     traces: tuple[Trace, ...] = ()
 
     def then(self, step: Step) -> Term:
@@ -299,6 +305,10 @@ class Sessions:
     @property
     def key_names(self) -> list[str]:
         return [f'c{position}' for position in self.key]
+
+
+def mentioned_columns(sql: str) -> set[int]:
+    return {int(number) for number in _COLUMN_NAME.findall(sql)}
 
 
 def plain_column(expression: str) -> int | None:

@@ -32,6 +32,7 @@ from .aggregates import aggregate
 from .builder import Builder
 from .clock import filtered, with_outcomes
 from .frames import direction_of
+from .guards import guard_operands, passing_all_rows
 from .scopes import Scope, name_of, resolved
 from .select_kinds import depends_on_order, has_window, is_aggregate, is_window
 from .sessions import gap_of, sessions, without_marker_casts
@@ -161,11 +162,14 @@ class SelectClauses:
         from .ordered_windows import ordered_window
 
         condition = window_functions.window_condition(builder, rows, wanted, self._outputs, lifted.calls)
+        guard_operands(builder, builder.next_store, rows, lifted.calls)
         if emitted_once := ordered_window(builder, rows, lifted.calls, tie_order, condition):
             self._relation = emitted_once
         else:
             calls = [with_tiebreakers(call, tie_order) for call in lifted.calls]
             self._relation = window_functions.window(builder, rows, calls, condition)
+        if condition is None:
+            self._relation = passing_all_rows(builder, rows, self._relation)
 
     def result(self, shows_order: bool) -> Sorted:
         """Computes the outputs, and applies DISTINCT. With `shows_order`, the rows keep their tiebreakers."""

@@ -26,6 +26,7 @@ from ..script.window_bounds import END, SESSION_TAG, START, session_bounds
 from .builder import Builder, Store
 from .extents import store_extents
 from .general_rule import Recomputation, recompute
+from .guards import passing_all_rows
 from .relation import Relation, Sessions, Term
 
 RULE = 'emits each session once, when the watermark has passed it'
@@ -79,7 +80,7 @@ def sessions(builder: Builder, relation: Relation, calls: list[Tree], is_aggrega
     rows = spec.rows
     has_watermark = spec.time in rows.floors
     if not (rows.append_only and has_watermark):  # any session may still change
-        output = _recomputed(builder, spec)
+        output = passing_all_rows(builder, rows, _recomputed(builder, spec))
     elif is_aggregated:
         output = _stand_in(spec)
     else:
@@ -167,7 +168,7 @@ def _when_closed(builder: Builder, spec: Sessions) -> Relation:
     output = builder.keyed([(rows, spec.key_names)], output, [frozenset({n}) for n in spec.key])
     output = builder.shared(output)
     _free(builder, spec, held, output.terms[0])
-    return output
+    return passing_all_rows(builder, rows, output)
 
 
 def _rows_of_closed(spec: Sessions, held: Store, extents: Store) -> str:

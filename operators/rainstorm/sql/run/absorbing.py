@@ -6,7 +6,7 @@ statement, and DuckDB does not say which. So after a failure:
 1. The plan's `suspects` queries list the rows that probably fail. Each is tried alone, to get its message.
 2. The rest is inserted. If that fails too, it is halved again and again until single rows are to blame.
 
-The plan's *guards* do the same for the expressions after a deduplication or a lookup (`compile/guards.py`).
+The plan's *guards* do the same for the expressions that only a flush evaluates (`compile/guards.py`).
 """
 
 from __future__ import annotations
