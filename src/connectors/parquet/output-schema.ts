@@ -12,7 +12,7 @@ import { type Field, jsonOf, type Row } from '../types/row.ts';
 import { integerOf, isEmptyCell } from '../types/values.ts';
 import { type ColumnType, columnType, physical } from './column-types.ts';
 import { type InferenceRules, TypeInference, typeWithoutValues } from './type-inference.ts';
-import { fitsDouble, largeIntegerPaths, widerType } from './wider-types.ts';
+import { fitsDouble, largeIntegerPaths, widerColumn } from './wider-types.ts';
 
 /** As many as a CSV output may have. */
 const COLUMNS_MAX = 16_384;
@@ -208,7 +208,7 @@ export class OutputSchema {
     const { canWiden, largeIntegers } = this.#column(name);
     const mayBecomeDouble = (path: string): boolean =>
       path === '' ? canWiden : !largeIntegers.has(path);
-    const type = widerType(fixed.column.type, field, { ...this.#rules, mayBecomeDouble });
+    const type = widerColumn(fixed.column.type, field, { ...this.#rules, mayBecomeDouble });
     if (type === null || cellOf(columnType(type), field) === undefined) return null;
     return { column: columnType(type, true), isInferred: true };
   }

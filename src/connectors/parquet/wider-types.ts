@@ -6,6 +6,7 @@
  * 2. A query's column takes the type that the query now gives it if that holds the earlier values, and otherwise text.
  * 3. Structs, lists and maps keep their shape, because pyarrow and Spark cannot cast them to text. Their members widen
  *    by these same rules, and a struct may gain members.
+ * 4. If a query's value has another shape, its whole column becomes text after all, so that no row is lost.
  *
  *   struct<price:int64> and {"price": 2.5, "code": "A"} -> struct<price:double,code:string>
  */
@@ -35,11 +36,18 @@ export interface WideningRules extends InferenceRules {
 }
 
 /** A type for `field` and for the earlier values of the type `before`; null if there is none. */
-export function widerType(
+export function widerColumn(before: DataType, field: Field, rules: WideningRules): DataType | null {
+  const wider = widerType(before, field, rules, '');
+  if (wider !== null && physical(columnType(wider), field) !== undefined) return wider;
+  const isNested = before.kind === 'struct' || before.kind === 'list' || before.kind === 'map';
+  return isNested ? widerScalar(before, field, rules, '') : wider; // (4)
+}
+
+function widerType(
   before: DataType,
   field: Field,
   rules: WideningRules,
-  path = '',
+  path: string,
 ): DataType | null {
   if (before.kind === 'null') {
     const inference = new TypeInference(rules);

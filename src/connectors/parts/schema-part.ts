@@ -15,9 +15,9 @@ interface Named {
 }
 
 /** Above the width of any flat schema. */
-const WIDTH_LIMIT = 9_999_999;
+const WIDTH_LIMIT = 99_999_999_999;
 /** With a leading zero, these numbers sort before those of five digits, which earlier releases wrote. */
-const NUMBER_DIGITS = 8;
+const NUMBER_DIGITS = 12;
 /** A column only ever gets a type of a greater width. An exact number adds its digits, and a nested type its members. */
 const WIDTHS: Readonly<Record<string, number | undefined>> = {
   null: 1,
@@ -27,6 +27,8 @@ const WIDTHS: Readonly<Record<string, number | undefined>> = {
   json: 53,
 };
 const OTHER_WIDTH = 3;
+/** Added for a column of text, which may replace a nested one with any number of members. */
+const TEXT_COLUMN_WIDTH = 1_000_000;
 const NAMES_SHOWN = 5;
 
 /** Whether parts with the `earlier` columns exist, and would not show readers the schema `now`. */
@@ -65,6 +67,7 @@ export function textColumnWarning(
   now: readonly OutputColumn[],
 ): JobWarning | null {
   const types = new Map(earlier.flatMap(scalarsOf));
+  for (const { name, type } of earlier) types.set(name, type);
   const names: string[] = [];
   const changes: string[] = [];
   for (const [name, type] of now.flatMap(scalarsOf)) {
@@ -78,9 +81,8 @@ export function textColumnWarning(
   return { topic: `text column ${url} ${names[0]}`, message };
 }
 
-/** Whether a column got the type of `one` after that of `other`. Earlier releases turned nested columns into text too. */
+/** Whether a column got the type of `one` after that of `other`. */
 export function isWider(one: OutputColumn, other: OutputColumn): boolean {
-  if (isText(one.type) !== isText(other.type)) return isText(one.type);
   return widthOf([one]) > widthOf([other]);
 }
 
@@ -94,7 +96,10 @@ function scalarsOf({ name, type }: OutputColumn): [name: string, type: string][]
 }
 
 function widthOf(columns: readonly OutputColumn[]): number {
-  return columns.reduce((sum, { type }) => sum + widthOfType(storedType(type).type), 0);
+  let width = 0;
+  for (const { type } of columns)
+    width += widthOfType(storedType(type).type) + (isText(type) ? TEXT_COLUMN_WIDTH : 0);
+  return width;
 }
 
 function widthOfType(type: DataType): number {

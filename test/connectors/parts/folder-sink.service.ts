@@ -228,8 +228,8 @@ testUnless(toolsMissing, 'nested fields widen, and the archive stays readable', 
   ]);
   t.regex(widened, /changed their type: 'p\.big' \(int64 to string\);/);
   // The warning about a new member recommends this declaration.
-  const asJson = ['{"id":3,"p":{"price":1,"big":7,"coupon":"A"}}', '{"id":4,"p":"none"}'];
-  t.regex(await append('c.jsonl', asJson, '--types', 'p=JSON'), /"none" does not fit/);
+  const asJson = ['{"id":3,"p":{"price":1,"big":7,"coupon":"A"}}'];
+  await append('c.jsonl', asJson, '--types', 'p=JSON');
   const expected = [
     {
       id: 1,
@@ -242,9 +242,17 @@ testUnless(toolsMissing, 'nested fields widen, and the archive stays readable', 
     arrow: expected,
     duckdb: expected,
   });
-  const { stdout } = await place.run(['sql', "FROM 'archive/' ORDER BY id"]);
-  t.deepEqual(
-    linesOf(stdout).map((line) => JSON.parse(line)),
-    expected,
-  );
+  const read = async (): Promise<unknown[]> => {
+    const { stdout } = await place.run(['sql', "FROM 'archive/' ORDER BY id"]);
+    return linesOf(stdout).map((line) => JSON.parse(line));
+  };
+  t.deepEqual(await read(), expected);
+
+  // A value of another shape costs the column its type, but no row.
+  const reshaped = await append('d.jsonl', ['{"id":4,"p":[1]}', '{"id":5,"p":"none"}']);
+  t.regex(reshaped, /changed their type: 'p' \(struct<.*> to json\);/);
+  t.deepEqual((await read()).slice(3), [
+    { id: 4, p: [1] },
+    { id: 5, p: 'none' },
+  ]);
 });

@@ -9,6 +9,7 @@ test("an archive takes a query's wider number, and its schema part sorts first",
     ['list<decimal(9,2)>', 'list<decimal(10,2)>', '[12345678]'],
     ['decimal(9,2)', 'double', '0.125'],
     ['int32', 'int64', '3000000000'],
+    ['struct<a:double,b:double>', 'json', '[1]'],
     ['int32', 'decimal(10,0)', '3000000000'],
   ]) {
     const sink = { columns: [], sourceTypes: { n: narrow }, widensToText: true };
