@@ -31,7 +31,8 @@ class Letters:
         place = Place(failure)
         record = None if failure.line is None else failure.line - answered
         origin = failure.origin if isinstance(failure.origin, tuple) else None
-        letter: dict[str, Any] = {'record': record, 'step': place.role, 'reason': cause_of(failure)}
+        step = place.role or (failure.retry[0] if failure.retry else 'a step')
+        letter: dict[str, Any] = {'record': record, 'step': step, 'reason': cause_of(failure)}
         letter.update(trace=place.trace(), value=shown(failure.record))
         if origin is not None:
             index, line, raw, *offsets = origin

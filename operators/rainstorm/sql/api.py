@@ -52,7 +52,7 @@ from .infer.policies import NUMBER_TYPES
 from .infer.profile.sample import profile_sample
 from .infer.profile.texts import infer_columns
 from .infer.profile.whole_values import are_maps, as_column
-from .infer.profiles import CAST_COMMA, FILLED, FIRST_VALUE, NESTED, REFUSED, Profiles, having, marked, merge
+from .infer.profiles import CAST_COMMA, FILLED, FIRST_VALUE, MISFIT, NESTED, REFUSED, Profiles, having, marked, merge
 from .infer.question import TYPED, QueryTable, Verdict
 from .infer.running import Abilities, Choice, RunningTable
 from .infer.thresholds import NESTING_MAX, SAMPLE_BYTES
@@ -187,6 +187,7 @@ __all__ = [
     'LATEST_EDITION',
     'LIBRARY_VERSION',
     'MERGE',
+    'MISFIT',
     'NESTED',
     'NESTING_MAX',
     'NOT_GIVEN',

@@ -9,7 +9,8 @@ from unittest import mock
 
 from test_query_sample import rows
 
-from query_task import Task
+from edited_job import EditedJob
+from query_task import Task, lines
 from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.runtime.query import planning
 from rainstorm.sql.read.input_formats import JsonLines
@@ -37,6 +38,29 @@ class Poison(unittest.TestCase):
         self.assertEqual((read.call_count, compile_query.call_count), (1, 0))
         task.restart().send(rows('ERR', 0.5))
         self.assertEqual((task.results, task.failed), (result(2.5), 4))
+
+    def test_another_shape_is_rejected_once_results_have_been_appended(self) -> None:
+        good = {'tags': ['a'], 'meter': {'volts': 1}, 'version': 3}
+        odd = [{'tags': 'x'}, {'meter': [1]}, {'meter': {'volts': {'a': 1}}}, {'version': [1]}]
+        with self.assertRaises(NarrowTypesError):  # the engine may still rebuild it
+            Task('FROM t WHERE version > 3', [good]).send([good]).send([{**good, **odd[0]}])
+        task = Task('FROM t', [good]).send([good]).restart()
+        task.send([{**good, **fields} for fields in odd] + [{**good, 'meter': {'volts': 1.5}}])
+        self.assertEqual((len(task.results), task.failed), (2, len(odd)))
+
+    def test_a_job_with_late_rows_widens_or_names_the_type_that_keeps_its_state(self) -> None:
+        def event(number: int, **fields: Any) -> dict[str, Any]:
+            return {'id': number, 'ts': f'2026-01-01 00:00:0{number}', 'meter': {'volts': 1}, **fields}
+
+        sql = """CREATE VIEW events AS FROM timed('in', ts);
+            COPY (FROM events QUALIFY row_number() OVER (PARTITION BY id, ts) = 1) TO 'out.jsonl';
+            COPY (FROM late(events)) TO 'late.jsonl'"""
+        job = EditedJob(sql, sample=lines([event(1)]))
+        job.send([event(1)])
+        job.send([event(2, meter={'volts': 1.5})])
+        with self.assertRaisesRegex(NarrowTypesError, 'resume with .*BIGINT.* to send such rows'):
+            job.send([event(3, id='4b')])
+        self.assertEqual(job.failed, 0)
 
     def test_a_bounded_query_and_a_column_of_words_are_still_errors(self) -> None:
         class Bounded(Task):

@@ -106,6 +106,7 @@ class OutputWriter:
     def __init__(self, operator: Operator, plan: Plan, is_followed: bool, state: ViewState) -> None:
         self._operator = operator
         self._plan = plan
+        self._state = state
         self._consumers = _Consumers(operator, plan)
         self._transactional = transactional_sinks(operator) if is_followed else []
         self.applied: list[AppliedResults] = []
@@ -124,6 +125,8 @@ class OutputWriter:
         self.form = self._choose_form()
         self._encoding = self._shared_encoding(sinks)
         self.partition_by = [name for sink in sinks for name in sink.partition_by]
+
+        self._is_final = is_followed and not all(map(_takes_key, self._consumers.appending))
 
         # The state of the current flush.
         self._open: dict[LineSink, None] = {}  # the sinks that are in a transaction
@@ -205,6 +208,8 @@ class OutputWriter:
 
     def take(self, lines: Lines) -> None:
         self._open_transaction()
+        if self._is_final and lines.data and 'has appended' not in self._state.task.data:
+            self._state.task.put('has appended', True)
         tap = self._operator.context.tap
         if tap and lines.kind not in ('preview', 'delete') and not lines.encoding:
             tap.results(self._operator.node, lines.data)

@@ -16,6 +16,7 @@ from ...sql.api import (
     FILLED,
     FIRST_VALUE,
     LABELS_REQUEST,
+    MISFIT,
     NESTED,
     REFUSED,
     REQUEST,
@@ -127,12 +128,12 @@ class TypeChanges:
         if first.request:
             cast = f'{first.column}::{sql_type(first.request.removeprefix(REQUEST))}'
             return f'cast the column in the query, as in {cast}, and start over with --restart'
-        advice = self._advice_to_declare(table, changes)
+        advice = self._advice_to_declare(table, changes, can_reject=table.rejects_unusable and choice.cause == MISFIT)
         if purpose := {FIRST_VALUE: 'keep its type', NESTED: 'read them as text'}.get(choice.cause):
             return f'{advice}; to {purpose} instead, resume with {self._declaration(table, _present(table, changes))}'
         return advice
 
-    def _advice_to_declare(self, table: RunningTable, changes: Sequence[Candidate]) -> str:
+    def _advice_to_declare(self, table: RunningTable, changes: Sequence[Candidate], can_reject: bool) -> str:
         """Recommends resuming only if `apply_declared` would accept these types."""
         plan = table.query.verdict(changes).accepted_plan()
         commas = {change.column: 'string' for change in changes if change.commas}
@@ -142,7 +143,12 @@ class TypeChanges:
         if self._conversions.can_cast(plan, only_numbers=False) and self._state.view.can_become(plan):
             sent = self._sent_results(plan)
             return f'resume with {declaration}' + (f' to keep {sent}' if sent else '')
-        return f'the state cannot be converted, so start over with {declaration} and --restart'
+        rejecting = f'{self._advice_to_reject(table, changes)}, or ' if can_reject else ''
+        return f'the state cannot be converted, so {rejecting}start over with {declaration} and --restart'
+
+    def _advice_to_reject(self, table: RunningTable, changes: Sequence[Candidate]) -> str:
+        declaration = self._declaration(table, _present(table, changes))
+        return f'resume with {declaration} to send such rows to the dead-letter queue'
 
     def _advice_without_type(self, table: RunningTable, choice: Choice, error: SqlError) -> str:
         present = _present(table, choice.changes)
@@ -151,7 +157,7 @@ class TypeChanges:
         advice = f'the query does not accept {wanted} ({cause})'
         if not present:
             return advice
-        rejecting = f'resume with {self._declaration(table, present)} to send such rows to the dead-letter queue'
+        rejecting = self._advice_to_reject(table, choice.changes)
         if isinstance(error, TextOrderError):
             advice = f'{cause}; to confirm that, start over with {wanted} and --restart'
             return f'{advice}; otherwise convert the column with try_cast(), or {rejecting}'

@@ -30,6 +30,7 @@ class Abilities(NamedTuple):
     is_followed: bool = False
     can_rebuild: bool = False  # it can read its input again
     has_sent: bool = False  # it has sent results
+    has_appended: bool = False  # some of them cannot be replaced, so it will never be rebuilt
     can_add_fields: bool = False
     can_forget_rows: bool = True  # False without a key, because a later delete could not tell that its row was rejected
 

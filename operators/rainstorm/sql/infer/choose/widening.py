@@ -5,6 +5,7 @@
    so only for odd values, so `+5` stays a number in `sum(n)`. Otherwise it fails.
 3. As in a sample, scalars beside objects are JSON, and a time of day with nanoseconds is text, if those are accepted.
 4. A row that an earlier column rejects widens no later one.
+5. Only a rebuild can give a place another shape. A followed query that has ruled one out rejects those rows.
 """
 
 from __future__ import annotations
@@ -31,6 +32,8 @@ def holding_misfits(table: RunningTable) -> Choice:
     lost = frozenset[int]()  # (4)
     for name, profile in having(table.profiles, MISFIT):
         readings = [found._replace(rejected=found.rejected - lost) for found in profile.readings_of(MISFIT)]
+        if table.rejects_unusable and table.abilities.has_appended and table.abilities.can_forget_rows:  # (5)
+            readings = [reading for reading in readings if _keeps_shape(table, name, reading)]
         values = [value for value in profile.values_of(MISFIT) if value.row not in lost]
         if values:
             kind, rejected = _widened(table, name, readings, must_accept=table.rejects_unusable)
@@ -40,6 +43,13 @@ def holding_misfits(table: RunningTable) -> Choice:
                 _add_change(choice, table, name, kind, first._replace(problem=problem))
             lost |= rejected
     return choice
+
+
+def _keeps_shape(table: RunningTable, name: str, reading: Reading) -> bool:
+    present = type_at(table.known_type(name), reading.place)
+    if present is None or reading.kind == format_type(present) or reading.kind not in ('json', 'string'):
+        return True
+    return not (is_nested(present) or reading.has_objects)
 
 
 def holding_odd_values(table: RunningTable) -> Choice:
