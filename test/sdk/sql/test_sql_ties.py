@@ -54,12 +54,13 @@ class Ties(unittest.TestCase):
             self.check(f'SELECT id FROM {firsts} WHERE v = 1', [mode])
             self.check(f'WITH f AS {firsts} SELECT id FROM f WHERE v = 1 UNION SELECT id FROM f WHERE v = 2', [mode])
         # DuckDB itself needs the OFFSET.
-        joined = 'SELECT DISTINCT ON (k, ts) a.* FROM a JOIN (SELECT DISTINCT v FROM a) USING (v) ORDER BY id {OFFSET 0}'
-        self.check(f'SELECT id FROM ({joined}) JOIN (SELECT min(v) AS v FROM a) USING (v)', ['bounded'])
+        joined = 'SELECT DISTINCT ON (k, ts) a.* FROM a JOIN (SELECT DISTINCT v FROM a) USING (v) ORDER BY id'
+        self.check(f'SELECT id FROM ({joined} {{OFFSET 0}}) JOIN (SELECT min(v) AS v FROM a) USING (v)', ['bounded'])
         self.check(f'SELECT id FROM {firsts} WHERE v = 1 AND random() < 2', ['bounded'])  # computed as a whole
 
     def test_a_bounded_row_number_gives_a_tie_to_the_earlier_row(self):
-        for window in ('{ORDER BY id}) = 1', 'ORDER BY v {, id}) = 1', 'ORDER BY v, ts {, id}) < 2', '{ORDER BY id}) > 1'):
+        windows = '{ORDER BY id}) = 1', 'ORDER BY v {, id}) = 1', 'ORDER BY v, ts {, id}) < 2', '{ORDER BY id}) > 1'
+        for window in windows:
             self.check(f'SELECT id FROM a QUALIFY row_number() OVER (PARTITION BY k {window}', ['bounded'])
 
     def test_unnested_items_keep_the_order_of_their_list(self):
