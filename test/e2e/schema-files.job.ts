@@ -222,7 +222,7 @@ rainstorm.run()`,
   const { stderr } = await place.run(['update', 'q', ...USE]);
   t.regex(
     oneLine(stderr),
-    /price of r would change from DECIMAL\(9,2\) to BIGINT, .* archive\/ cannot be/,
+    /price of r would change from DECIMAL\(9,2\) to BIGINT, .* archive\/ cannot be/s,
   );
   t.notRegex(stderr, /again=append/);
 
