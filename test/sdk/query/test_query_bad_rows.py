@@ -132,7 +132,7 @@ class BadRows(unittest.TestCase):
 
     def test_the_operands_of_calls_that_keep_their_rows_are_guarded(self) -> None:
         queries = [
-            "SELECT median(k::INT) AS total FROM 'in'",
+            "SELECT median(k::INT) FILTER (id = 2) AS total FROM 'in'",
             f'SELECT len(list(v ORDER BY k::INT)) AS total FROM ({UNIQUE})',
             "SELECT median(v) FILTER (k::INT > 0) AS total FROM 'in'",
             f'SELECT sum(x) AS total FROM (SELECT sum(k::INT) OVER (ORDER BY ts) AS x FROM {TIMED})',
@@ -152,6 +152,7 @@ class BadRows(unittest.TestCase):
             ('a.k::INT * b.v', f"'more' b LEFT JOIN ({UNIQUE}) a USING (id)", [0]),
             ('a.k::INT * b.v', "'in' a LEFT JOIN 'more' b USING (id)", [0, 2]),
             ('b.v', "'in' a JOIN 'more' b ON a.id = b.id AND a.k::INT + b.v > 0", [0]),
+            ('k::INT', "'in' WHERE id IN (SELECT id FROM 'more')", [0]),
             ('if(b.id = 2, a.k::INT, 0)', "'in' a LEFT JOIN 'more' b USING (id)", []),
             ('a.k::INT', "'in' a LEFT JOIN 'more' b USING (id) WHERE coalesce(b.id, 0) + a.v = 3", []),
         ]

@@ -147,14 +147,15 @@ def add_guards(builder: Builder, store: str, term: Term, key: Sequence[str]) -> 
 
 def guard_operands(builder: Builder, store: str, rows: Relation, calls: Sequence[Tree]) -> None:
     """Guards what aggregate or window calls will compute from each of the `rows` in a store, as in median(v::INT)."""
-    operands: dict[str | None, list[str]] = {}  # by the FILTER of their call
+    operands: dict[str | None, list[str]] = {}  # by the condition under which they are computed
     for call in calls:
         condition = call.get('filter') or call.get('filter_expr')
         values = [*arguments(call), *(order['expression'] for order in call.get('order_bys', {}).get('orders', ()))]
         if call.get('function_name') in ('lag', 'lead'):  # most rows do not evaluate the default
             values = values[:1]
         window_keys = [*call.get('partitions', ()), *(order['expression'] for order in call.get('orders', ()))]
-        for passes, expressions in ((condition, values), (None, [condition, *window_keys])):
+        # An aggregate computes its arguments even for the rows that its FILTER drops. A window function may not.
+        for passes, expressions in ((call.get('filter_expr'), values), (None, [condition, *window_keys])):
             for expression in filter(may_fail, expressions):
                 operands.setdefault(passes and builder.syntax.text(passes), []).append(builder.syntax.text(expression))
     for condition, texts in operands.items():

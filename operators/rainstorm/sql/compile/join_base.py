@@ -18,7 +18,7 @@ from collections.abc import Mapping
 from ..._dataclass import dataclass, replace
 from ..duckdb.errors import UnreadablePlan
 from ..duckdb.syntax import Tree, column, column_index, columns_in, conjuncts, substituted
-from ..duckdb.text import as_columns, cancelled, columns, commas, consolidated
+from ..duckdb.text import as_columns, cancelled, columns, commas, consolidated, with_keys_of
 from ..plan import LEVEL_COST
 from .builder import Builder, Store
 from .event_time import Floor
@@ -87,7 +87,7 @@ class JoinBase:
         self.left_names = commas('left_h', spec.left.columns, 'w')
         self.right_names = commas('right_h', spec.right_columns, 'right_w')
         self.outputs = spec.output_columns
-        # The stores of the 'left' and 'right' rows, if the rule keeps those for later matches.
+        # The stores of the 'left' and 'right' rows, or of the 'counts', if the rule keeps those for later matches.
         self.stored: dict[str, Store] = {}
         # Whether that side has at most one row for each key.
         self.is_left_unique = is_unique_on(builder, spec.left, [equality.left for equality in self.equalities])
@@ -106,6 +106,17 @@ class JoinBase:
         self.stored['left'] = builder.store(left, self.left_key, dead=left_dead)
         self.stored['right'] = builder.store(right, self.right_key, dead=right_dead)
         return self.stored['left'], self.stored['right']
+
+    def with_stored_match(self, rows: str, is_left: bool) -> str | None:
+        """The columns and `w` of those `rows` of one side that match a stored row. None if the stores cannot tell."""
+        other = self.stored.get('right' if is_left else 'left')
+        if other is None or self.spec.is_asof:
+            return None
+        near = other.merge(with_keys_of(other.all, rows))
+        own, others = (self.left_names, self.right_names) if is_left else (self.right_names, self.left_names)
+        hash_name = 'left_h' if is_left else 'right_h'
+        joined = f'({rows}) AS l({own}) SEMI JOIN ({near}) AS r({others}) ON {self.on}'
+        return f'SELECT * EXCLUDE ({hash_name}) FROM {joined}'
 
     def _net(self, rows: str, only_cancels: bool = False) -> str:
         """Merges equal output rows. With `only_cancels`, it is enough that inserts and retractions cancel out."""

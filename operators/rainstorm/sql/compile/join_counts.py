@@ -166,7 +166,14 @@ class CountingRule(JoinRule):
 
     def _store_right(self) -> Store:
         values = [self.builder.syntax.text(equality.right) for equality in self.matched]
-        return self._store_counts(self.spec.right, values)
+        self.stored['counts'] = self._store_counts(self.spec.right, values)
+        return self.stored['counts']
+
+    def with_stored_match(self, rows: str, is_left: bool) -> str | None:
+        counts = self.stored.get('counts')
+        if not (counts and is_left and self.spec.kind == 'SEMI'):
+            return super().with_stored_match(rows, is_left)
+        return self._with_counts(rows, 'SEMI JOIN', counts.merge(with_keys_of(counts.all, rows)), ['w'])
 
     def _store_counts(self, matches: Relation, values: Sequence[str]) -> Store:
         """Adds a store of keys whose weights are the counts. Equal values, such as 0.0 and -0.0, share a count."""

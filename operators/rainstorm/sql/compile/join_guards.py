@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from ..._dataclass import replace
 from ..duckdb.syntax import columns_in, conjuncts
-from ..duckdb.text import commas, hashed, with_keys_of
+from ..duckdb.text import commas, hashed
 from ..plan import Guard
 from .guards import add_guard, check_of, may_fail, partial_traces, with_foreign_columns, with_traces
 from .join_base import JoinBase
@@ -44,15 +44,12 @@ def _matched(rule: JoinBase, trace: Trace, is_left: bool) -> Trace | None:
     """Keeps the rows that have a stored match, and guards the condition. None if the matches cannot be found."""
     spec = rule.spec
     side, key, start = (spec.left, rule.left_key, 0) if is_left else (spec.right, rule.right_key, spec.left.width)
-    other = rule.stored.get('right' if is_left else 'left')
+    joined = rule.with_stored_match('FROM joining', is_left)
     reads_foreign = any(n - start in trace.foreign for n in columns_in(spec.condition))
-    if other is None or spec.is_asof or reads_foreign:
+    if joined is None or reads_foreign:
         return None
-    names, other_names = (rule.left_names, rule.right_names) if is_left else (rule.right_names, rule.left_names)
     arriving = f'SELECT {commas(f"{hashed(key)} AS h", side.columns, "w")} FROM ({trace.exact})'
-    near = other.merge(with_keys_of(other.all, 'FROM joining'))
-    joined = f'FROM joining AS own({names}) SEMI JOIN ({near}) AS other({other_names}) ON {rule.on}'
-    exact = f'FROM (WITH joining AS MATERIALIZED ({arriving}) {joined}) AS matched({commas("h", side.columns, "w")})'
+    exact = f'FROM (WITH joining AS MATERIALIZED ({arriving}) {joined}) AS matched({commas(side.columns, "w")})'
     matched = replace(trace, exact=exact, has_join=True)
     _guard_condition(rule, matched, start, side.width)
     return matched
