@@ -23,6 +23,7 @@ class Task:
     """Stands for the engine, with a followed source that cannot be read again. `rows` are the current results."""
 
     can_rebuild = False
+    never_rebuilds = False
     is_followed = True
     facts: ClassVar[dict[str, Any]] = {}  # about the source
     wider: tuple[Any, ...] = ()  # the requests of the jobs that this one rebuilds
@@ -74,6 +75,7 @@ class Task:
         part = {'name': self._part['name'], 'plan': PLAN, 'outputs': self._part['outputs']}
         followed = [name] if self.is_followed else []
         members = {'followed': followed, 'queries': self.stored, 'dataFormat': 4, 'canRebuild': self.can_rebuild}
+        members['neverRebuilds'] = self.never_rebuilds
         process.ask({'kind': 'open', 'state': True, 'part': part, 'inputs': [source], **members})
         for changes in self.log:
             process.ask({'kind': 'restore'}, changes)

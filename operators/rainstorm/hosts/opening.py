@@ -106,6 +106,7 @@ def _context(
     context.checks_input = not _predates_input_checks(head)
     context.queries = head.get('queries', {})
     context.can_rebuild = head.get('canRebuild', False)
+    context.never_rebuilds = head.get('neverRebuilds', False)
     context.inherited_outliers = head.get('outliers', {})
     context.dropped = head.get('dropped', {})
     context.reloaded = [_reloaded(graph, name, sources) for name in head.get('reloaded', ())]

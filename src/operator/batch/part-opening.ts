@@ -76,6 +76,8 @@ export interface PartOpening {
   readonly outliers?: InheritedOutliers;
   /** Whether a query may have the job rebuilt with wider types. */
   readonly canRebuild?: boolean;
+  /** Its sources rule that out. Without either member, the engine finds out when it is asked. */
+  readonly neverRebuilds?: boolean;
   /** The file's sources that are followed or read a pipe, whichever part reads them. */
   readonly unbounded: readonly string[];
   /** The file's sources that are followed. */

@@ -6,6 +6,7 @@
  * file refers to its sources by name. `part.inputs` maps each name to what really feeds it: sources
  * of the job (`numbers`), or other stages. Stage 0 has one task for each source of the job.
  */
+import { canRebuildFrom } from '../../connectors/index.ts';
 import { present } from '../../core/index.ts';
 import {
   ALL_ROWS,
@@ -15,6 +16,7 @@ import {
   isPipe,
   type JobPlan,
   namesTable,
+  obstacleInLookups,
   queriesOf,
   type SourceSpec,
   type StagePart,
@@ -59,6 +61,7 @@ export function partOpening(plan: JobPlan, stage: number): PartOpening | undefin
     ...(dataFormat && { dataFormat }),
     ...(queries.length > 0 && { queries: Object.fromEntries(queries) }),
     ...(queries.length > 0 && canRebuild(plan.spec) && { canRebuild: true }),
+    ...(queries.length > 0 && neverRebuilds(plan) && { neverRebuilds: true }),
     ...(views.length > 0 && { views }),
     inputs,
     sinks: sinkFeeds(plan.spec, stage),
@@ -66,6 +69,13 @@ export function partOpening(plan: JobPlan, stage: number): PartOpening | undefin
     unbounded: sourcesFedBy(plan, part, isUnbounded),
     followed: sourcesFedBy(plan, part, ({ follow }) => follow),
   };
+}
+
+function neverRebuilds({ spec }: JobPlan): boolean {
+  const losesInput = spec.sources.some(
+    ({ isRemoved }, index) => !isRemoved && !canRebuildFrom({ id: '', spec }, index),
+  );
+  return losesInput || obstacleInLookups(spec) !== null;
 }
 
 function transactionsOf(plan: JobPlan, stage: number): Pick<PartOpening, 'transactions'> {

@@ -73,5 +73,25 @@ class Poison(unittest.TestCase):
                 kind(SUM, sample)
 
 
+class TopicTask(Task):
+    never_rebuilds = True
+
+
+class WithoutRebuild(unittest.TestCase):
+    def test_a_value_of_another_shape_costs_only_its_row(self) -> None:
+        good = {'load': 1, 'tags': [{'n': 1}]}
+        poison = ['none', [1], {**good, 'tags': 'none'}, {**good, 'tags': [7]}]
+        task = TopicTask('SELECT v AS r FROM t', rows(good))
+        task.send(rows(*poison)).restart().send(rows(*poison, {**good, 'load': 0.5}))
+        self.assertEqual((task.results, task.failed), (result({**good, 'load': 0.5}), 8))
+
+    def test_a_state_that_cannot_be_converted_can_still_be_kept(self) -> None:
+        task = TopicTask('SELECT sum(v // 2) AS r FROM t', rows(5)).send(rows(5))
+        with self.assertRaisesRegex(NarrowTypesError, "dead letters instead, resume with types={'v': 'BIGINT'}"):
+            task.send(rows(0.5))
+        task.declare({'v': 'BIGINT'}).send(rows(0.5, 3))
+        self.assertEqual((task.results, task.failed), (result(3), 1))
+
+
 if __name__ == '__main__':
     unittest.main()

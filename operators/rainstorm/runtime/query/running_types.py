@@ -57,6 +57,7 @@ class RunningTypes:
         return Abilities(
             is_followed=is_followed,
             can_rebuild=self._context.can_rebuild,
+            never_rebuilds=self._context.never_rebuilds,
             has_sent='has flushed' in self._state.task.data,
             has_appended='has appended' in self._state.task.data and not self._context.can_rebuild,
             can_add_fields=may_grow and self._context.can_rebuild and not is_followed,
