@@ -13,13 +13,13 @@ from typing import NamedTuple
 from ..._patterns import lazy_pattern
 from ...formats.data_types import parse_type
 from ..duckdb.scratch import scratch_database
-from ..duckdb.syntax import Syntax, Tree, case_results, function_name, member_name
+from ..duckdb.syntax import Syntax, Tree, case_results, function_name, member_name, walk
 from ..duckdb.types import DataType
 from ..plan import RESULT, Input, Plan
 from ..read.conversion import Path
 from ..read.members import paths_to, with_members
 from ..read.wider_types import common_type, is_number
-from ..uses.query_index import index_of
+from ..uses.query_index import QueryIndex, index_of
 from ..uses.value_flow import ValueFlow, dependent_nodes, is_joined_by_name
 from .tiers import has_tiers
 
@@ -31,6 +31,8 @@ _OF_NUMBERS = _OF_ANY_TYPE | frozenset(
     'stddev stddev_samp stddev_pop variance var_samp var_pop row_number rank dense_rank count_star count_if '
     'unnest struct_extract list_extract len length list_sum list_avg list_min list_max'.split()
 )
+# Functions that take a table, and pass on its rows.
+_OF_TABLES = ('timed', 'late', 'lookup')
 # Functions whose result can depend on the type of an argument that is null, as in ifnull(x, 0).
 _WITH_DEFAULT = frozenset('if ifnull least greatest lag lead list_value array_value typeof'.split())
 # A cast of a string literal. One that is left in a plan fails, because DuckDB's planner has evaluated all others.
@@ -77,8 +79,16 @@ def can_convert(sql: str, old: Plan, new: Plan, only_numbers: bool) -> bool:
         numbers.update(member_name(node) for node in query.nodes if len(node.get('column_names', ())) > 1)
     with scratch_database() as database:
         syntax = Syntax(database)
-        is_numeric = all(_is_numeric(use, syntax) for use in dependent_nodes(query, numbers))
-    return is_numeric and all(map(_ignores_type, dependent_nodes(query, others)))
+        is_numeric = all(_is_numeric(use, syntax) for use in _uses(query, numbers))
+    return is_numeric and all(map(_ignores_type, _uses(query, others)))
+
+
+def _uses(query: QueryIndex, columns: Collection[str]) -> list[Tree]:
+    """The nodes that may depend on the columns. The `v` in `FROM late(v)` looks like a row, but names a table."""
+    calls = [node['function'] for node in query.nodes if node.get('type') == 'TABLE_FUNCTION']
+    of_tables = [call for call in calls if function_name(call) in _OF_TABLES]
+    ignored = {id(node) for node in walk(of_tables) if function_name(node) in _OF_TABLES}
+    return [node for node in dependent_nodes(query, columns) if id(node) not in ignored]
 
 
 def _texts_becoming_json(old: Plan, new: Plan) -> set[str]:
@@ -290,8 +300,8 @@ def _shape(plan: Plan) -> object:
 def _is_numeric(node: Tree, syntax: Syntax) -> bool:
     """Whether equal numbers give equal results, whatever their types are."""
     kind = node.get('class')
-    if kind in ('FUNCTION', 'WINDOW'):  # the first argument of timed() only looks like a row
-        return str(node['function_name']).lower() in (*_OF_NUMBERS, 'timed')
+    if kind in ('FUNCTION', 'WINDOW'):
+        return str(node['function_name']).lower() in _OF_NUMBERS
     if kind == 'CAST':  # a cast to an integer rounds a half differently from a double and from a decimal
         return bool(_CAST_TO_FRACTION.search(syntax.text({**node, 'alias': ''})))
     return kind is None or kind in (*_TRANSPARENT, *_NUMERIC_CLASSES)
