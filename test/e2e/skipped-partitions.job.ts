@@ -31,6 +31,16 @@ test('a query reads only the Parquet partitions that pass its filter', async (t)
   t.deepEqual(await sum("timed('t/', 'ts') WHERE day <> '2026-03-02'"), ['{"n":4}', 2]);
 });
 
+test('the partitions of a history are skipped too', async (t) => {
+  const place = new Place(t);
+  await writeArchive(place);
+  place.write('new.jsonl', '{"n":3,"ts":"2026-03-03T10:00:00","day":"2026-03-03"}\n');
+  const sum = (timed: string) =>
+    outcome(place, `SELECT sum(n) AS n FROM timed(${timed}) WHERE day >= '2026-03-02'`);
+  t.deepEqual(await sum("'t/', 'ts', history := true"), ['{"n":5}', 2]);
+  t.deepEqual(await sum("'new.jsonl', 'ts', history := 't/', key := n"), ['{"n":5}', 3]);
+});
+
 test('text partitions are skipped too, unless their files have the column', async (t) => {
   const place = new Place(t);
   for (const k of [1, 2]) {

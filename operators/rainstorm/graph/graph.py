@@ -20,6 +20,12 @@ if TYPE_CHECKING:
     from .fusion import Fusions
     from .query import Query
 
+_OWN_HISTORY = (
+    'the job would write its history into the same archive again; run the new metric as a second job beside this one: '
+    'move it to a file with the same source and the history, but without the archive as an output, '
+    'and start that with `rainstorm run FILE --follow` (see `rainstorm help backfills`)'
+)
+
 
 class Graph:
     """`variables` are further places, besides each source's module, where the name of a source may be found."""
@@ -109,9 +115,8 @@ class Graph:
         written = {_folder(sink.path) for sink in self.sinks if sink.path}
         histories = [node.history for node in self.nodes if isinstance(node, Timed) and node.history]
         for node in reachable(histories, lambda each: each.inputs):
-            if isinstance(node, Source) and node.path and _folder(node.path) in written:
-                problem = 'the job would write its history into the same archive again'
-                raise GraphError(f'{problem}; read the history in a separate job')
+            if isinstance(node, Source) and node.path and _is_within(node.path, written):
+                raise GraphError(_OWN_HISTORY)
 
     def check_followed(self, followed: Sequence[Source]) -> None:
         """Raise GraphError if a step would wait for the end of one of these sources."""
@@ -210,6 +215,11 @@ def reachable(first: Iterable[Node], neighbours: Callable[[Node], Iterable[Node]
 def _folder(path: str) -> str:
     """A path or URL without its options."""
     return normpath(path.partition('?')[0])
+
+
+def _is_within(path: str, folders: Iterable[str]) -> bool:
+    """Also true for a partition or a pattern, such as `archive/*/*.parquet`."""
+    return any(f'{_folder(path)}/'.startswith(f'{folder}/') for folder in folders)
 
 
 def _unique(nodes: Sequence[Node], separator: str, pinned: Mapping[Node, str] | None = None) -> dict[Node, str]:

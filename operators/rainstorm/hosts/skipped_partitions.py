@@ -11,6 +11,8 @@ reading a partition is always safe. Skipping one is safe only if the filtered ro
 
 from __future__ import annotations
 
+from copy import copy
+
 from ..graph.nodes import Source
 from ..graph.query import ROWS
 from .new_tables import NewTable
@@ -18,12 +20,13 @@ from .source_tables import tables_reading
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterator, Mapping
     from typing import Any
 
     from ..graph.graph import Graph
-    from ..graph.query import Query
+    from ..graph.query import Query, TableInput
     from ..runtime.query.binding import Binding
+    from ..runtime.query.schema import Schema
     from ..sql.api import Input, Plan
 
     Facts = dict[str, Any]
@@ -35,12 +38,12 @@ def skipped_partitions(
     """The folders to skip, by the name of their source."""
     skipped = {}
     for node, binding in bindings.items():
-        for table, schema in zip(node.tables, binding.schemas):
-            name = graph.names[table.origin]
+        for table, schema, source in _sources_of(node, binding):
+            name = graph.names[source]
             facts = sources.get(name, {})
-            if not (binding.plan and isinstance(table.origin, Source) and facts.get('partitionFolders')):
+            if not (binding.plan and facts.get('partitionFolders')):
                 continue
-            is_alone = facts['isSole'] and len(tables_reading(graph, table.origin, sources) or ()) == 1  # (1)
+            is_alone = facts['isSole'] and len(tables_reading(graph, source, sources) or ()) == 1  # (1)
             has_fields = schema.form == ROWS and not (table.has_lines or schema.has_values)
             spec = next(spec for spec in binding.plan.inputs if spec.name == table.name)
             if not (is_alone and has_fields and _only_filters(binding.plan, spec, facts)):
@@ -48,12 +51,22 @@ def skipped_partitions(
             names = [column['name'] for column in facts['partitions'] if column['name'] in spec.columns]
             if not _unused_folders(binding.plan, spec, names, facts):  # usually so, which saves reading the samples
                 continue
-            in_files = NewTable(graph, node, table, {**sources, name: {**facts, 'partitions': []}}, samples).schema
+            only_files = {**sources, graph.names[table.origin]: {**facts, 'partitions': []}}
+            in_files = NewTable(graph, node, copy(table), only_files, samples).schema
             stored = set(map(str.lower, in_files.columns or ()))
             names = [column for column in names if column.lower() not in stored]  # (4)
             if folders := _unused_folders(binding.plan, spec, names, facts):
                 skipped[name] = folders
     return skipped
+
+
+def _sources_of(node: Query, binding: Binding) -> Iterator[tuple[TableInput, Schema, Source]]:
+    """Each table with its source, and again with its history, whose rows pass through the same filters."""
+    for table, schema in zip(node.tables, binding.schemas):
+        history = table.clock.history if table.clock else None
+        for source in dict.fromkeys([table.origin, history]):
+            if isinstance(source, Source):
+                yield table, schema, source
 
 
 def _only_filters(plan: Plan, spec: Input, facts: Facts) -> bool:

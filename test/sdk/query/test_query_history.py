@@ -206,6 +206,7 @@ class History(unittest.TestCase):
             (timed("'ts', history='old/'"), 'history and key= need each other'),
             (timed("'ts', history=True"), 'is followed, so it would never end'),
             (timed("'ts', history='./out/', key='id'"), 'into the same archive again'),
+            (timed("'ts', history='out/*/*.parquet', key='id'"), 'run the new metric as a second job'),
             (timed("rainstorm.ARRIVAL, history='old/', key='id'"), 'has no arrival times'),
             (timed("'ts', history=rainstorm.csv('old/'), key='id'"), 'read both in the same way'),
             (sql("FROM timed(t, 'ts', history := 'old/')"), 'needs a key'),

@@ -26,6 +26,7 @@ from ...sql.api import (
 )
 from ..chunk import FOREVER
 from ..context import UnsupportedError
+from ..stamps import warn_of_late
 from ..wrong_clocks import SplitCheck, WrongClocks
 from .key_spellings import KeySpellings
 from .originals import RowError
@@ -135,6 +136,8 @@ class ViewFeeder(TypedTables):
         elif absorbed.late:
             self._wrong_clocks(side).refuse_strays(is_sql=True)
             self.context.late[self.node] += absorbed.late
+            if absorbed.first_late and table.clock and not table.has_late_reader:
+                warn_of_late(table.clock.label, *absorbed.first_late, table.clock)
         return [(index, RowError(message)) for index, message in absorbed.rejected]
 
     def _spellings_of(self, side: int, layout: Format) -> KeySpellings | None:

@@ -146,7 +146,7 @@ def find_late(
 
     late = f'SELECT n FROM (SELECT n, {" OR ".join(conditions)} AS is_late FROM ({times})) WHERE is_late'
     count = database.run(f'CREATE OR REPLACE TEMP TABLE late AS {late}')
-    if count and split is not None and spec.late is None:  # the caller keeps the clock, and warns of the first row
+    if count and split is not None:
         first = '(SELECT min(n) FROM late)'
         ((time, newest),) = database.rows(f'SELECT arg_max(time, n), max(time) FROM ({times}) WHERE n <= {first}')
         split.first_late = time, _latest(newest, earlier)

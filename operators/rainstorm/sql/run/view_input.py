@@ -45,6 +45,7 @@ class Absorbed:
         is_truncating: It has emptied the table.
         respelled: The columns with a value such as +7, whose text cannot be restored from the state.
         deferred: Set if the next flush may reject further rows; see `take_admitted`.
+        first_late: As in `Split`.
     """
 
     late: int
@@ -53,6 +54,7 @@ class Absorbed:
     is_truncating: bool = False
     respelled: Sequence[str] = ()
     deferred: DeferredBatch | None = None
+    first_late: tuple[int, int] | None = None
 
 
 class ViewInput:
@@ -127,11 +129,14 @@ class ViewInput:
             if isinstance(format, Changes) and spec.key and _may_omit_columns(blocks):
                 batch.store_changes()
                 batch.reject(fill_unchanged(self._database, spec, bind(spec.known, self._state.progress.parameters())))
+            if spec.is_timed and spec.late is not None and is_ordered:
+                split = Split(spec.late, progress.highest)
             late, highest, deferred = self._insert_batch(index, batch, split, horizon, is_ordered)
             self._state.compact()
         rejected = batch.rejected()
         intake.had_problems = bool(rejected)
-        return Absorbed(late, rejected, highest, batch.is_truncating, batch.respelled, deferred)
+        first_late = split.first_late if split else None
+        return Absorbed(late, rejected, highest, batch.is_truncating, batch.respelled, deferred, first_late)
 
     def _defers(self, index: int) -> bool:
         """Whether the rows of a table wait for the next flush. None may overtake those of an earlier plan."""
@@ -190,8 +195,6 @@ class ViewInput:
         highest = None
         insertion = Insertion(self._database, self._state, spec, index, batch)
         if spec.is_timed:
-            if spec.late is not None and is_ordered:
-                split = Split(spec.late, progress.highest)
             late, highest = self._judge_times(index, batch, insertion.times, split, horizon, is_ordered)
         deferred = None
         if self._defers(index):
