@@ -86,12 +86,19 @@ class WithoutRebuild(unittest.TestCase):
         self.assertEqual((task.results, task.failed), (result({**good, 'load': 0.5}), 8))
 
     def test_a_view_in_late_is_no_use_of_its_columns(self) -> None:
-        def event(value: Any, hour: int) -> list[dict[str, Any]]:
-            return [{'v': {'load': value}, 'ts': f'2026-03-01T{hour}:00:00Z'}]
+        def event(value: Any, hour: int, build: Any = 7) -> list[dict[str, Any]]:
+            return [{'v': {'load': value}, 'build': build, 'ts': f'2026-03-01T{hour}:00:00Z'}]
 
         query = "CREATE VIEW e AS FROM timed(t, 'ts'); SELECT max(v.load) AS r FROM late(e)"
         task = TopicTask(query, event(1, 12)).send(event(9, 12) + event(1, 10)).send(event(1.5, 10))
         self.assertEqual((task.results, task.failed), (result(1.5), 0))
+
+        query = query.replace('max(v.load)', 'DISTINCT build')
+        task = TopicTask(query, event(1, 12)).send(event(1, 12) + event(1, 10))
+        with self.assertRaisesRegex(NarrowTypesError, "resume with types={'build': 'VARCHAR'}"):
+            task.send(event(1, 10, '7-rc'))
+        task.declare({'build': 'VARCHAR'}).send(event(1, 10, '7-rc') + event(1, 10))
+        self.assertEqual(task.results, result('7-rc') + result(7))
 
     def test_a_state_that_cannot_be_converted_can_still_be_kept(self) -> None:
         task = TopicTask('SELECT sum(v // 2) AS r FROM t', rows(5)).send(rows(5))
