@@ -111,6 +111,15 @@ export const SOAKS = {
     needs: ['services'],
     steps: (args) => [withKafkaClient('test/sdk/sql_soak/telemetry.py', args)],
   },
+  month: {
+    usage: '[EVENTS [SEED]] [--plants]',
+    about: 'Runs an application on Kafka and S3 through bad rows, ten edits, a backfill and kills.',
+    needs: ['services'],
+    steps: (args) => {
+      const options = ['bin/rainstorm', ...sized(args, ['--plants'])];
+      return [withKafkaClient('test/sdk/sql_soak/second_month.py', options)];
+    },
+  },
   spark: {
     usage: '[EXECUTABLE]',
     about: 'Compares jobs and random queries on Spark with the engine.',

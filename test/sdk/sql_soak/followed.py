@@ -25,6 +25,8 @@ class Mismatch(Exception):
 class Job:
     """`rainstorm run NAME.sql --follow` in a folder of its own."""
 
+    patience_seconds = PATIENCE_SECONDS
+
     def __init__(self, executable, folder, name, sink, options=(), is_strict=True):
         self._executable, self._folder, self._name, self._sink = executable, folder, name, sink
         self._options = [*options, '--strict'] if is_strict else options
@@ -56,7 +58,7 @@ class Job:
             cwd=self._folder,
             capture_output=True,
             text=True,
-            timeout=PATIENCE_SECONDS,
+            timeout=self.patience_seconds,
         )
         if done.returncode != 0:
             raise Mismatch(f'rainstorm {" ".join(words)} exited with {done.returncode}: {done.stdout}{done.stderr}')
@@ -64,7 +66,7 @@ class Job:
 
     def wait_until(self, condition, what, poll_seconds=POLL_SECONDS):
         """`what` is a text, or a function that returns one."""
-        deadline, is_overdue = time.monotonic() + PATIENCE_SECONDS, False
+        deadline, is_overdue = time.monotonic() + self.patience_seconds, False
         while not condition():
             if self._process.poll() is not None:
                 raise self._exited()
@@ -81,14 +83,17 @@ class Job:
         self.kills += 1
 
     def stop(self):
-        """Drains the job, and checks that it was a single one, and its logs."""
+        self.drain()
+        self.command('verify', self._name)
+
+    def drain(self):
+        """Also checks that the job was a single one."""
         stopped = json.loads(self.command('stop', self._name, '--json'))
-        if self._process.wait(PATIENCE_SECONDS) != 0:
+        if self._process.wait(self.patience_seconds) != 0:
             raise self._exited()
         jobs = [one['job'] for one in json.loads(self.command('jobs', '--json'))]
         if jobs != [stopped['job']]:
             raise Mismatch(f'a restart did not resume the job: there are {len(jobs)} jobs')
-        self.command('verify', self._name)
 
     def _exited(self):
         log = (self._folder / 'run.log').read_text()

@@ -1,0 +1,1 @@
+"""The parts of the soak in `second_month.py`."""
