@@ -102,7 +102,7 @@ class WithoutRebuild(unittest.TestCase):
 
     def test_a_state_that_cannot_be_converted_can_still_be_kept(self) -> None:
         task = TopicTask('SELECT sum(v // 2) AS r FROM t', rows(5)).send(rows(5))
-        with self.assertRaisesRegex(NarrowTypesError, "dead letters instead, resume with types={'v': 'BIGINT'}"):
+        with self.assertRaisesRegex(NarrowTypesError, "resume with types={'v': 'BIGINT'} to send such rows"):
             task.send(rows(0.5))
         task.declare({'v': 'BIGINT'}).send(rows(0.5, 3))
         self.assertEqual((task.results, task.failed), (result(3), 1))

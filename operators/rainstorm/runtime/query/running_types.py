@@ -54,12 +54,12 @@ class RunningTypes:
         schema = self.binding.schemas[side]
         is_followed = any(other.followed for other in self.binding.schemas)
         may_grow = bool(schema.types.guessed) and schema.schema_id is None
+        has_appended = 'has appended' in self._state.task.data and not self._context.can_rebuild
         return Abilities(
             is_followed=is_followed,
             can_rebuild=self._context.can_rebuild,
-            never_rebuilds=self._context.never_rebuilds,
             has_sent='has flushed' in self._state.task.data,
-            has_appended='has appended' in self._state.task.data and not self._context.can_rebuild,
+            never_rebuilds=has_appended or self._context.never_rebuilds,
             can_add_fields=may_grow and self._context.can_rebuild and not is_followed,
             can_forget_rows=not schema.has_old_rows,
         )

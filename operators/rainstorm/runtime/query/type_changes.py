@@ -131,10 +131,6 @@ class TypeChanges:
         advice = self._advice_to_declare(table, changes, can_reject=table.rejects_unusable and choice.cause == MISFIT)
         if purpose := {FIRST_VALUE: 'keep its type', NESTED: 'read them as text'}.get(choice.cause):
             return f'{advice}; to {purpose} instead, resume with {self._declaration(table, _present(table, changes))}'
-        present = _present(table, changes)
-        if present and self._context.never_rebuilds and table.abilities.can_forget_rows:
-            keeping = self._declaration(table, present)
-            return f'{advice}; to keep all state and make such rows dead letters instead, resume with {keeping}'
         return advice
 
     def _advice_to_declare(self, table: RunningTable, changes: Sequence[Candidate], can_reject: bool) -> str:

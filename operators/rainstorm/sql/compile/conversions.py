@@ -23,8 +23,8 @@ from ..uses.query_index import QueryIndex, index_of
 from ..uses.value_flow import ValueFlow, dependent_nodes, is_joined_by_name
 from .tiers import has_tiers
 
-# Functions that only count values or pass them on. The view in late(view) only looks like a row.
-_OF_ANY_TYPE = frozenset('count first last any_value lag lead first_value last_value late'.split())
+# Functions that only count values or pass them on.
+_OF_ANY_TYPE = frozenset('count first last any_value lag lead first_value last_value'.split())
 # Functions that give equal results for equal numbers of different types.
 _OF_NUMBERS = _OF_ANY_TYPE | frozenset(
     '+ - * / abs round floor ceil least greatest nullif sum avg mean min max arg_min arg_max min_by max_by '

@@ -30,10 +30,9 @@ class Abilities(NamedTuple):
     is_followed: bool = False
     can_rebuild: bool = False  # it can read its input again
     has_sent: bool = False  # it has sent results
-    has_appended: bool = False  # some of them cannot be replaced, so it will never be rebuilt
+    never_rebuilds: bool = False  # some of them cannot be replaced, or its input cannot be read again
     can_add_fields: bool = False
     can_forget_rows: bool = True  # False without a key, because a later delete could not tell that its row was rejected
-    never_rebuilds: bool = False  # without this and `can_rebuild`, the engine finds out when it is asked
 
 
 @dataclass(frozen=True)
@@ -99,10 +98,6 @@ class RunningTable:
         return has_numbers and not dialect.is_sqlite and any(are_codes)
 
     def accepts(self, name: str, kind: str, misfits: Iterable[str] = ()) -> bool:
-        """An object or list becomes JSON or text only in a rebuild, so a job that has none rejects other shapes."""
-        keeps_shapes = self.abilities.never_rebuilds and self.rejects_unusable and self.abilities.can_forget_rows
-        if keeps_shapes and _loses_shape(self.known_type(name), parse_type(kind)):
-            return False
         if kind == 'string' and self.abilities.can_rebuild and self.has_codes(name, misfits):
             return self.query.accepts(Candidate(name, kind, path=name, order=CODES))
         return self.query.accepts(Candidate(name, kind))
@@ -112,17 +107,6 @@ class RunningTable:
         time = self.spec.computed_time.column if self.spec.computed_time else self.spec.time
         is_event_time = list(self.spec.columns).index(name) == time
         return self.types.has_had(name, kind) or (kind == 'string' and is_event_time)
-
-
-def _loses_shape(old: DataType, new: DataType) -> bool:
-    """Whether an object or list becomes JSON or text, at any depth."""
-    if old[0] not in ('struct', 'list', 'map'):
-        return False
-    if old[0] != new[0]:
-        return new[0] in ('json', 'string')
-    if old[0] == 'struct':
-        return any(_loses_shape(member, new[1].get(name, member)) for name, member in old[1].items())
-    return _loses_shape(old[-1], new[-1])
 
 
 @dataclass

@@ -27,7 +27,10 @@ _VERSION = "split_part(agent, '/', 2)"
 _KINDS = "COPY (SELECT kind, count(*) AS n FROM events GROUP BY kind) TO 'sqlite:kinds.db/kinds';"
 _SDKS = "COPY (SELECT sdk, count(*) AS n FROM events GROUP BY sdk) TO 'sqlite:app.db/sdks'"
 _REFUNDS = "COPY (SELECT count(*) AS n, sum(cents) AS cents FROM '${KAFKA}/refunds') TO 'sqlite:app.db/refunds'"
-_CARTS = {' AS bought': " AS bought, count(*) FILTER (kind = 'cart') AS carts", ' AS buyers': ' AS buyers, sum(carts) AS carts'}
+_CARTS = {
+    ' AS bought': " AS bought, count(*) FILTER (kind = 'cart') AS carts",
+    ' AS buyers': ' AS buyers, sum(carts) AS carts',
+}
 _MEAN = {'AS cents FROM events': 'AS cents, sum(cents) // count(*) AS mean FROM events', 'every=5s': 'every=2s'}
 
 EDITS = {

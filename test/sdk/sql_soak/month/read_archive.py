@@ -1,4 +1,4 @@
-"""Prints each row of the archive at the given BUCKET/FOLDER as a JSON array. PyArrow reads it, as the manual advises."""
+"""Prints each row of the archive at BUCKET/FOLDER as a JSON array. PyArrow reads it, as the manual advises."""
 
 import json
 import os

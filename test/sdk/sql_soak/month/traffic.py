@@ -1,4 +1,4 @@
-"""Thirty days of product analytics. A day ends at 12:20, so that windows and sessions are open when the job is edited."""
+"""Thirty days of product analytics. A day ends at 12:20, so windows and sessions are open during each edit."""
 
 from __future__ import annotations
 

@@ -32,7 +32,7 @@ def holding_misfits(table: RunningTable) -> Choice:
     lost = frozenset[int]()  # (4)
     for name, profile in having(table.profiles, MISFIT):
         readings = [found._replace(rejected=found.rejected - lost) for found in profile.readings_of(MISFIT)]
-        if table.rejects_unusable and table.abilities.has_appended and table.abilities.can_forget_rows:  # (5)
+        if table.rejects_unusable and table.abilities.never_rebuilds and table.abilities.can_forget_rows:  # (5)
             readings = [reading for reading in readings if _keeps_shape(table, name, reading)]
         values = [value for value in profile.values_of(MISFIT) if value.row not in lost]
         if values:
