@@ -38,23 +38,28 @@ _BY_NAME = (
     ('bool', 'BOOLEAN'),
     (r'u?int\d', 'BIGINT'),
     ('float|double|decimal', 'DOUBLE'),
+    (r"datetime64\[.*,|timestamp\[.*tz=|datetime\(.*time_zone='", 'TIMESTAMPTZ'),
     ('datetime|timestamp', 'TIMESTAMP'),
     ('date', 'DATE'),
     ('duration|timedelta', 'INTERVAL'),
     ('time', 'TIME'),
+    ('(large_|fixed_size_)?binary', 'BLOB'),
     ('', 'VARCHAR'),
 )
 
 
 def frame_table(table: str, frame: Any) -> tuple[Source, dict[str, str]]:
-    """A source with a copy of the rows, and the SQL types of their columns. Nested and mixed columns are left out."""
+    """A source with a copy of the rows, and the SQL types of their columns. Those that are left out are inferred."""
     types: dict[str, str] = {}
     columns: dict[str, list[Any]] = {}
     for label, dtype, values in columns_of(frame):
-        name = str(label)
+        name = _name_of(label)
         if name in columns:
             raise GraphError(f'the frame {table} has two columns named {name}; rename one')
-        sql_type = _type_of([value for value in values if value is not None], str(dtype))
+        value_type = _type_name(dtype)
+        if value_type.startswith(('period[', 'interval[')):  # SQL has no such types
+            values = [None if value is None else str(value) for value in values]
+        sql_type = _type_of([value for value in values if value is not None], value_type)
         if sql_type is not None:
             types[name] = sql_type
         columns[name] = list(map(_spelled, values)) if sql_type in ('DOUBLE', 'BLOB') else values
@@ -75,10 +80,25 @@ def frame_table(table: str, frame: Any) -> tuple[Source, dict[str, str]]:
     return source, types
 
 
+def _name_of(label: Any) -> str:
+    """A label with several levels, such as `('price', 'sum')` after `agg()`, becomes `price_sum`."""
+    levels = label if isinstance(label, tuple) else (label,)
+    return '_'.join(filter(None, map(str, levels)))
+
+
+def _type_name(dtype: Any) -> str:
+    """A categorical column of pandas has the type of its categories."""
+    return str(dtype.categories.dtype if str(dtype) == 'category' else dtype)
+
+
 def _type_of(values: Sequence[Any], dtype: str) -> str | None:
     if not values:
         return next(name for pattern, name in _BY_NAME if re.match(pattern, dtype.lower()))
     found = {_type_of_class(kind) for kind in set(map(type, values))}
+    if found == {'BIGINT', 'DOUBLE'}:
+        return 'DOUBLE'
+    if 'VARCHAR' in found and found <= {'VARCHAR', 'BIGINT', 'DOUBLE', 'BOOLEAN'}:
+        return 'VARCHAR'
     sql_type = found.pop() if len(found) == 1 else None
     if sql_type == 'BIGINT' and not -(2**63) <= min(values) <= max(values) < 2**63:
         return 'HUGEINT'

@@ -195,7 +195,7 @@ def records_of(frame: Any) -> list[Any]:
 def columns_of(frame: Any) -> list[tuple[Any, Any, list[Any]]]:
     """The name, the library's type and the values of each column."""
     if hasattr(type(frame), 'notna') and hasattr(type(frame), 'columns'):
-        frame = frame.reset_index() if any(name is not None for name in frame.index.names) else frame
+        frame = _with_index_columns(frame)
         names, columns = list(frame.columns), [frame.iloc[:, at] for at in range(len(frame.columns))]
         values = [(one.astype(object).where(one.notna(), None) if one.hasnans else one).tolist() for one in columns]
         types = frame.dtypes
@@ -210,6 +210,19 @@ def columns_of(frame: Any) -> list[tuple[Any, Any, list[Any]]]:
     else:
         raise TypeError(f'the function must return a DataFrame, a Table or a list, not {type(frame).__name__}')
     return list(zip(names, types, values))
+
+
+def _with_index_columns(frame: Any) -> Any:
+    """Makes columns of a named index of pandas, except for copies of columns, as after `set_index(drop=False)`."""
+    index = frame.index
+    if all(name is None for name in index.names):
+        return frame
+    levels = []
+    for level, name in enumerate(index.names):
+        is_copy = name in list(frame.columns) and index.get_level_values(level).equals(frame.set_index(name).index)
+        if not is_copy:
+            levels.append(level)
+    return frame.reset_index(levels) if levels else frame
 
 
 def _values_of_polars(column: Any) -> list[Any]:

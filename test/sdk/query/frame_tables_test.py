@@ -39,6 +39,31 @@ class FrameTables(unittest.TestCase):
         empty = pyarrow.table({'n': [1], 'unused': ['a']})[:0]
         self.assertEqual(rainstorm.sql('SELECT sum(n) AS n FROM t', t=empty).collect(), [{'n': None}])
 
+    def test_a_column_without_values_keeps_its_time_zone(self) -> None:
+        for make in pandas.DataFrame, polars.DataFrame, pyarrow.table:
+            frame = make({'utc': [datetime(2026, 3, 1, tzinfo=timezone.utc)], 'local': [datetime(2026, 3, 1)]})
+            self.assertEqual(frame_table('t', frame[:0])[1], {'utc': 'TIMESTAMPTZ', 'local': 'TIMESTAMP'})
+
+    def test_bins_periods_and_mixed_objects_can_be_queried(self) -> None:
+        columns = {
+            'bin': pandas.cut([1, 9], [0, 5]),
+            'month': pandas.period_range('2026-01', periods=2, freq='M'),
+            'number': pandas.Series([1, float('inf')], dtype=object),
+            'code': [1, '2'],
+        }
+        query = 'SELECT bin, month, isinf(number), code FROM t ORDER BY month'
+        rows = [list(row.values()) for row in rainstorm.sql(query, t=pandas.DataFrame(columns)).collect()]
+        self.assertEqual(rows, [['(0, 5]', '2026-01', False, '1'], [None, '2026-02', True, '2']])
+
+    def test_each_index_and_label_of_pandas_gives_one_plain_name(self) -> None:
+        frame = pandas.DataFrame({'k': [1], 'v': [2]})
+        for reshaped, names in [
+            (frame.set_index('k', drop=False), ['k', 'v']),
+            (frame.set_index(['v', 'k'], drop=False)[['k']], ['v', 'k']),
+            (frame.groupby('k').agg({'v': ['sum', 'max']}), ['k', 'v_sum', 'v_max']),
+        ]:
+            self.assertEqual(list(frame_table('t', reshaped)[1]), names)
+
     def test_a_frame_joins_a_stream_and_may_share_its_name_with_another(self) -> None:
         first = rainstorm.sql('FROM s JOIN t USING (k)', s=rainstorm.csv(), t=pyarrow.table({'k': [1], 'a': [2]}))
         second = rainstorm.sql('FROM s JOIN t USING (k)', s=first, t=pyarrow.table({'k': [1], 'b': [3]}))
