@@ -6,7 +6,8 @@
  * 2. A field that is not a column yet becomes the last one, unless the columns were selected. Rows
  *    returned before that are too short: the caller compares `width` and starts over.
  * 3. A selected column such as `geo.country` is a path (`fields.ts`).
- * 4. A row is never blank, because CSV readers skip blank lines: its only cell is quoted.
+ * 4. A row is never blank, because CSV readers skip blank lines: its only cell is quoted. With another
+ *    delimiter than the comma, so is an only cell in which a reader could detect a delimiter.
  * 5. If the first record contains the header of an input file, as `{**row, 'x': 1}` does, the input
  *    columns stay together and in the order of the files, whichever file is read first.
  *
@@ -32,6 +33,7 @@ const SPACE = 32;
 const QUOTE = 34;
 const COMMA = 44;
 const LETTER_N = 110;
+const USUAL_DELIMITERS: ReadonlySet<number> = new Set(Buffer.from(',;|\t'));
 
 export interface CsvRowsOptions {
   /** The columns that are known before the first record. */
@@ -248,18 +250,26 @@ export class CsvRows {
     }
   }
 
-  /** Ends the row that starts at `start`, and quotes it if it is blank (4). */
+  /** Ends the row that starts at `start`, and quotes it if it would be misread (4). */
   #endRow(start: number): void {
     const out = this.#out;
-    let i = start;
-    while (i < out.length && (out.bytes[i] === SPACE || out.bytes[i] === TAB)) i++;
-    if (i === out.length && this.width === 1) {
+    if (this.width === 1 && this.#isAmbiguous(start)) {
       out.reserve(2);
       out.bytes.copyWithin(start + 1, start, out.length);
       out.length += 2;
       out.bytes[start] = out.bytes[out.length - 1] = QUOTE;
     }
     appendByte(out, LF);
+  }
+
+  #isAmbiguous(start: number): boolean {
+    const { bytes, length } = this.#out;
+    let i = start;
+    while (i < length && (bytes[i] === SPACE || bytes[i] === TAB)) i++;
+    if (i === length) return true;
+    // Comma-separated files keep the bytes that earlier releases wrote.
+    if (this.#delimiter === COMMA || bytes[start] === QUOTE) return false;
+    return bytes.subarray(start, length).some((byte) => USUAL_DELIMITERS.has(byte));
   }
 }
 

@@ -37,6 +37,13 @@ test('a cell is quoted if it contains the delimiter', (t) => {
   t.is(rows('.'), 'x\ty,."1.5"\n.\n');
 });
 
+test('a single column of TSV cannot be taken for several columns of CSV', (t) => {
+  const options = { columns: [], isSelection: false, inputHeaders: [], escapesFormulas: false };
+  const lines = ['Lee, Ann', 'a;b', '5", 6', 'plain'].map((a) => `${JSON.stringify({ a })}\n`);
+  const rows = new CsvRows({ ...options, delimiter: '\t' }).rows(Buffer.from(lines.join('')));
+  t.is(Buffer.from(rows).toString(), '"Lee, Ann"\n"a;b"\n"5"", 6"\nplain\n');
+});
+
 test('the rows of an earlier run are read and widened with their delimiter', async (t) => {
   const file = [Buffer.from('a,b;c\n1;"x\ny"\n')];
   const style = { delimiter: ';' };
