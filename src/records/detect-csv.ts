@@ -49,6 +49,8 @@ export interface DetectedCsv {
   readonly found: readonly string[];
   /** those parts that warn a Python stream about decimals */
   readonly warnings: readonly string[];
+  /** `found` has a guess that may lose or misread data, so the user should check it. */
+  readonly isDoubtful?: boolean;
   /** the first rows, for `checkTitle` */
   readonly rows: Rows;
   readonly hasHeader: boolean;
@@ -113,17 +115,13 @@ export function detectCsv(
   if (skipsHeaders) refuseOtherOrder(source, headerRow, records);
   const texts = source.decimal === ',' ? textColumns(records, names, stream?.uses?.parsed) : [];
   const decimals = decimalsFor({ ...source, delimiter }, records, names, { stream, texts });
+  const sampled =
+    source.decimal === ',' && sampledDecimals(records, names, decimals.columns, delimiter);
   const fields: TableFields = {
     delimiter,
     header: names,
     decimal: decimals.columns.length === 0 ? '.' : decimals.columns,
-    ...(source.decimal === ',' && {
-      checksDecimals: {
-        ...sampledDecimals(records, names, decimals.columns, delimiter),
-        ...stream?.uses,
-        texts,
-      },
-    }),
+    ...(sampled && { checksDecimals: { ...sampled, ...stream?.uses, texts } }),
     skip: given + columns.skip,
     ...(escapes !== undefined && { escapes }),
     ...(skipsHeaders && { skipsHeaders }),
@@ -139,16 +137,20 @@ export function detectCsv(
   const isUndeclared = stream !== null && !stream.saysDecimal && source.decimal === '.';
   const warnings = isUndeclared ? decimalWarnings(records, names, delimiter) : [];
   const option = stream === null ? jobFileOption : stream.isQuery ? queryOption : pythonOption;
+  const header = aboutHeader(columns, records, { given, isCertain, option });
+  const quotes = source.quote === undefined ? quoteDoubts(sample, delimiter, rows) : [];
   const found = [
     delimiter[0] === '\t' ? 'tab-separated' : `delimiter '${delimiter[0]}'`,
-    ...aboutHeader(columns, records, { given, isCertain, option }),
+    ...header.found,
     ...(records.length < below.length ? ['repeated header rows are skipped'] : []),
     ...(escapes ? ['quotes are escaped with a backslash'] : []),
-    ...(source.quote === undefined ? quoteDoubts(sample, delimiter, rows) : []),
+    ...quotes,
     ...decimals.found,
+    ...decimals.doubts,
     ...warnings,
   ];
-  return { ...layout, found, warnings, rows: tableRows(columns, below) };
+  const isDoubtful = header.isDoubtful || [...quotes, ...decimals.doubts, ...warnings].length > 0;
+  return { ...layout, found, warnings, isDoubtful, rows: tableRows(columns, below) };
 }
 
 /** Spells a setting the way the user would write it. */
@@ -162,11 +164,11 @@ function aboutHeader(
   { names, titles, skip, hasHeader, headerRow }: FoundColumns,
   records: readonly SampleRow[],
   { given, isCertain, option }: { given: number; isCertain: boolean; option: Option },
-): string[] {
+): { found: string[]; isDoubtful: boolean } {
   const columns = `${names.length === 1 ? '1 column' : `${names.length} columns`} (${listed(names)})`;
   if (!hasHeader) {
     const why = `: the first row looks like the rows below it (${option(true)} overrides this)`;
-    return [columns, `no header${isCertain ? '' : why}`];
+    return { found: [columns, `no header${isCertain ? '' : why}`], isDoubtful: !isCertain };
   }
   const isSure = isCertain || isAboveNumbers(headerRow, records);
   const below = records.map(({ fields }) => fields);
@@ -176,7 +178,8 @@ function aboutHeader(
       ? ''
       : `, although '${truncate(value, TEXT_SHOWN)}' could be data (${option(false)} overrides this)`;
   const title = titles === 0 ? [] : ['the title above it is skipped'];
-  return [columns, `header in line ${given + skip}${doubt}`, ...title];
+  const found = [columns, `header in line ${given + skip}${doubt}`, ...title];
+  return { found, isDoubtful: value !== undefined || titles > 0 };
 }
 
 /** Whether quotes inside quotes have a backslash in front; undefined where none has. */
@@ -289,6 +292,7 @@ export function recordsOf(rows: readonly SampleRow[], skip: SourceSpec['skip']):
 interface Decimals {
   readonly columns: readonly FieldRef[];
   readonly found: readonly string[];
+  readonly doubts: readonly string[];
 }
 
 function decimalsFor(
@@ -297,10 +301,10 @@ function decimalsFor(
   names: readonly string[],
   { stream, texts }: { stream: StreamTable | null; texts: readonly string[] },
 ): Decimals {
-  if (decimal === '.') return { columns: [], found: [] };
+  if (decimal === '.') return { columns: [], found: [], doubts: [] };
   if (typeof decimal === 'object') {
     const inFile = decimal.filter((column) => !partitions.some(({ name }) => name === column));
-    return { columns: decimal, found: unknownColumns(inFile, names) };
+    return { columns: decimal, found: [], doubts: unknownColumns(inFile, names) };
   }
   const describePlaces = (places: readonly number[]): string[] =>
     places.length > 0 ? [`decimal comma in ${namesAt(places, names)}`] : [];
@@ -308,7 +312,7 @@ function decimalsFor(
     const choice = { includesText: stream !== null, kept: texts };
     const { read, shown, left } = commaColumns(records, names, delimiter, choice);
     const columns = read.map((place) => names[place]);
-    return { columns, found: [...describePlaces(shown), ...leftAsWritten(left, names)] };
+    return { columns, found: describePlaces(shown), doubts: leftAsWritten(left, names) };
   }
   const isQuery = stream?.isQuery === true;
   const { sure, open } = decimalsOf(records, names.length, delimiter, isQuery);
@@ -318,7 +322,8 @@ function decimalsFor(
   const doubts = open.length > 0 ? [openDecimals(open, names, remedy)] : [];
   return {
     columns: sure.map((place) => names[place]),
-    found: [...describePlaces(sure), ...doubts],
+    found: describePlaces(sure),
+    doubts,
   };
 }
 

@@ -156,7 +156,7 @@ async function columnsOf(
     const codes = ['CONNECTOR_FAILED', 'PARQUET_UNREADABLE', 'SOURCE_UNREADABLE'] as const;
     if (!isFault(error) || !codes.some((code) => error.code === code)) throw error;
     context.note(
-      `the new ${noun}s may get other column types than ${file.shown}: ${error.message}`,
+      `warning: the new ${noun}s may get other column types than ${file.shown}: ${error.message}`,
     );
     return [];
   }

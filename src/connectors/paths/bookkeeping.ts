@@ -45,5 +45,5 @@ export function noteOnUnderscores(source: string, files: readonly string[]): str
   const odd = paths.filter((path) => /(?:^|\/)_[^=/]*(?:\/|$)/.test(path));
   const isTable = paths.some((path) => /=.*\/|\.parquet$/.test(path));
   if (odd.length === 0 || odd.length === paths.length || !isTable) return null;
-  return `${source} includes ${odd[0]}, although Spark and pyarrow skip names that start with an underscore; if it is not data, move it or use a pattern that leaves it out`;
+  return `warning: ${source} includes ${odd[0]}, although Spark and pyarrow skip names that start with an underscore; if it is not data, move it or use a pattern that leaves it out`;
 }

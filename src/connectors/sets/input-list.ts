@@ -224,7 +224,7 @@ function notesOnSeen(source: string, files: readonly ListedFile[], earlier: Seen
     .filter(({ isCut }) => isCut === true)
     .map(({ name, seen }) => {
       const line = seen !== undefined && 'lines' in seen ? ` ${seen.lines}` : '';
-      return `${name}: line${line} was read before it was complete, so the rest of it is skipped; correct its result manually`;
+      return `warning: ${name}: line${line} was read before it was complete, so the rest of it is skipped; correct its result manually`;
     });
   // Other content is expected of a rotated log. Any other file may be a correction.
   const rotatedLogs = new Set(files.flatMap(({ name }) => allLogsOf(name)));
@@ -232,7 +232,7 @@ function notesOnSeen(source: string, files: readonly ListedFile[], earlier: Seen
     .filter(({ name }) => earlier.hasRead(name) && !rotatedLogs.has(name))
     .map(
       ({ name }) =>
-        `${name} has changed since an earlier run read it, so all of it counts as new; its earlier results are not removed`,
+        `warning: ${name} has changed since an earlier run read it, so all of it counts as new; its earlier results are not removed`,
     );
   return [
     `${source}: ${fresh.length} of ${files.length} files are new${rest}`,

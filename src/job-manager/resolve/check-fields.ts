@@ -108,7 +108,7 @@ async function absentFields(
   const shown = truncate(first.first ?? '', SHOWN_CHARS_MAX);
   return absent.map((field) => {
     const name = typeof field === 'number' ? `column ${field} (counted from 0)` : `'${field}'`;
-    return `${stage} uses ${name}, which none of the first records has; the first record is ${shown}`;
+    return `warning: ${stage} uses ${name}, which none of the first records has; the first record is ${shown}`;
   });
 }
 

@@ -42,6 +42,7 @@ import { checkFieldOptions } from './source-fields.ts';
 import {
   aboutEncoding,
   aboutPeriods,
+  asWarning,
   isGuessed,
   LINE_ENDS,
   nameOf,
@@ -132,7 +133,7 @@ export async function resolveSource(
     },
     types,
     rows,
-    note: decimalWarning === null ? note : `${note}; ${decimalWarning}`,
+    note: decimalWarning === null ? note : asWarning(`${note}; ${decimalWarning}`),
   };
 }
 
@@ -225,12 +226,12 @@ function resolveFromFirstFile(
     if (encoding === null) throw fault('SOURCE_ENCODING_UNKNOWN', { source: nameOf(source) });
     const delimiter = await delimiterToRewrite(source, sample, encoding);
     const { text, isAll } = await sample.withDelimiter(delimiter).text(encoding);
-    const { fields, found, rows } =
+    const { fields, found, rows, isDoubtful } =
       source.format === 'json'
-        ? { fields: { skip: skipOf(source) }, found: [], rows: [] }
+        ? { fields: { skip: skipOf(source) }, found: [], rows: [], isDoubtful: false }
         : detectCsv({ ...source, delimiter }, text, isAll, options.table);
     const parts = [...aboutEncoding(source, encoding, text), ...found];
-    const prefix = isGuessed(source, encoding) ? 'warning: ' : '';
+    const prefix = isDoubtful || isGuessed(source, encoding) ? 'warning: ' : '';
     const note = `${prefix}${nameOf(source)} is read as ${source.format}: ${parts.join('; ')}`;
     return {
       source: { ...source, ...fields, encoding },

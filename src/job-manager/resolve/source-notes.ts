@@ -21,6 +21,11 @@ export function nameOf({ file }: SourceSpec): string {
   return isPipe(file) ? 'stdin' : file;
 }
 
+/** Marks a note so that --silent prints it. */
+export function asWarning(note: string): string {
+  return note.startsWith('warning: ') ? note : `warning: ${note}`;
+}
+
 export function quotedLine(line: string): string {
   return JSON.stringify(truncate(line, SHOWN_CHARS_MAX));
 }
@@ -76,7 +81,7 @@ export async function noteOnRawLines(
   if (isUndecoded) doubts.push(`its text is not UTF-8${guess}`);
   if (doubts.length === 0) return usesColumns ? noteOnWords(source, sample, encoding) : null;
   const remedy = isCsv ? '`format: csv`' : `\`encoding: ${found ?? 'NAME'}\``;
-  return `${nameOf(source)} is read line by line, but ${doubts.join(' and ')}; set ${remedy} on the source to read it correctly`;
+  return `warning: ${nameOf(source)} is read line by line, but ${doubts.join(' and ')}; set ${remedy} on the source to read it correctly`;
 }
 
 /** In lines without commas, column 0 is the whole line, although the user may expect the first word. */
@@ -89,7 +94,7 @@ async function noteOnWords(
   const lines = Buffer.from(text).toString().split(LINE_ENDS);
   const first = lines.find((line) => SEVERAL_WORDS.test(line));
   if (first === undefined || lines.some((line) => line.includes(','))) return null;
-  return `the lines of ${nameOf(source)} have no commas, so column 0 is the whole line, such as ${quotedLine(first)}; to group by the first word, add an upstream stage that makes it the key`;
+  return `warning: the lines of ${nameOf(source)} have no commas, so column 0 is the whole line, such as ${quotedLine(first)}; to group by the first word, add an upstream stage that makes it the key`;
 }
 
 /** Describes the features of CSV in a source that splitting at newlines and commas would get wrong. */

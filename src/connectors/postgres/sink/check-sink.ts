@@ -170,7 +170,7 @@ async function noteUnlogged(
     ? 'the job then fails'
     : `the job cannot notice that without CREATE on the schema ${schema}`;
   context.note(
-    `${context.url} is unlogged, so a crash of the server empties it, and ${outcome}; to keep the results, use ALTER TABLE ... SET LOGGED`,
+    `warning: ${context.url} is unlogged, so a crash of the server empties it, and ${outcome}; to keep the results, use ALTER TABLE ... SET LOGGED`,
   );
 }
 

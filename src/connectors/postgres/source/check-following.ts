@@ -145,7 +145,9 @@ async function checkNewPartitions(
   if (identity === 'primary key') return;
   const problem = `${table.table} has no primary key, so a new partition has no usable replica identity, and publishing it makes UPDATE and DELETE fail`;
   if (identity === null) throw failed(context, `${problem}; add a primary key`);
-  context.note(`${problem}; set each partition's identity in the transaction that creates it`);
+  context.note(
+    `warning: ${problem}; set each partition's identity in the transaction that creates it`,
+  );
 }
 
 async function checkReplication(context: SourceContext): Promise<void> {
