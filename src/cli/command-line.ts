@@ -9,7 +9,7 @@
  */
 import meow from 'meow';
 import { fault } from '../core/index.ts';
-import { looksPositional, suggest } from '../job/index.ts';
+import { looksPositional, STDOUT_PATHS, suggest } from '../job/index.ts';
 import { type FlagName, type Flags, options } from './options.ts';
 
 /** Any long option but `--help`. */
@@ -128,10 +128,11 @@ function readFlags(typed: readonly string[]): Omit<CommandLine, 'positional'> {
 
 /** `--silent` implies `--quiet`, and `-o` implies `--to`; `output-option.ts` adds the format. */
 function withImplied(flags: Flags): Flags {
-  const { output, to, quiet, silent } = flags;
+  const { to, quiet, silent } = flags;
+  const output = STDOUT_PATHS.includes(flags.output ?? '') ? '-' : flags.output;
   if (output !== undefined && to !== undefined)
     throw fault('USAGE', { problem: '-o and --to both name the output; pass only -o' });
-  return { ...flags, quiet: quiet || silent, ...(output !== undefined && { to: output }) };
+  return { ...flags, quiet: quiet || silent, ...(output !== undefined && { output, to: output }) };
 }
 
 /** Turns `--to -` into `--to=-`, because meow takes no lone dash for a value. */
@@ -189,10 +190,17 @@ function refuseUnknown(argv: readonly string[]): void {
     if (!text.startsWith('-') || text === '-') continue;
     const name = flagName(text);
     if (text.startsWith('--') && isFlag(name)) continue;
-    const near = suggest(name, Object.keys(options));
-    const hint = near === null ? '' : ` (did you mean --${kebabCase(near)}?)`;
+    const meant = meantOption(text);
+    const hint = meant === null ? '' : ` (did you mean ${meant}?)`;
     throw fault('USAGE', { problem: `unknown option ${text.split('=')[0]}${hint}` });
   }
+}
+
+function meantOption(text: string): string | null {
+  if (text === '-q') return '--quiet or --silent';
+  const near = suggest(flagName(text), Object.keys(options));
+  if (near !== null) return `--${kebabCase(near)}`;
+  return text.startsWith('-o') ? '-o FILE' : null;
 }
 
 /** An option without its value would silently mean its default. */

@@ -6,6 +6,7 @@ import { fault } from '../core/index.ts';
 import {
   impliedByExtensions,
   isPipe,
+  misplacedOptions,
   namesFiles,
   namesLocalFolder,
   OUTPUT_NAMES,
@@ -33,6 +34,10 @@ export function chosenOutput(flags: OutputFlags): ChosenOutput {
   // On Spark, every output is a folder, whatever its scheme.
   if (to === undefined || isPipe(to) || !(flags.spark || namesFiles(to)))
     return { to: to ?? flags.to, format: flags.format };
+  if (to === '/dev/null')
+    throw refusal(to, 'it is not a regular file; leave out -o, and redirect stdout there');
+  const misplaced = misplacedOptions(to);
+  if (misplaced !== null) throw refusal(to, misplaced);
   const { format: implied, compression, delimiter, otherCompression } = impliedByExtensions(to);
   if (otherCompression !== undefined)
     throw refusal(to, `RainStorm does not write .${otherCompression} files; use .gz or .zst`);

@@ -113,7 +113,9 @@ function formatOf(options: StreamJobOptions): 'json' | 'csv' | 'parquet' {
     return csvOption === null ? 'json' : 'csv';
   }
   if (format !== 'json' && format !== 'csv') {
-    throw fault('USAGE', { problem: `--format must be json, csv or parquet, not ${format}` });
+    const remedy = format === 'tsv' ? '; use -o with a name that ends in .tsv instead' : '';
+    const problem = `--format must be json, csv or parquet, not ${format}${remedy}`;
+    throw fault('USAGE', { problem });
   }
   if (format === 'json' && csvOption !== null) {
     throw fault('USAGE', { problem: `${csvOption} needs --format csv, not --format json` });
@@ -151,6 +153,7 @@ export function outputNameWarning(spec: JobSpec): string | null {
   if (isJson && /\.csv$/i.test(sink.file)) {
     return `warning: ${sink.file} will contain JSON Lines; pass --format csv to write CSV, or use -o instead of --to`;
   }
+  if (!isJson && /\.tsv$/i.test(sink.file)) return null; // `checkTextOptions` warns of that
   if (!/\.(tsv|tab|psv|xml|html?|ya?ml|toml|sql)$/i.test(sink.file)) return null;
   return `warning: ${sink.file} will contain ${isJson ? 'JSON Lines' : 'CSV'}; use -o with ${OUTPUT_NAMES}`;
 }

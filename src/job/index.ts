@@ -294,12 +294,14 @@ export {
   impliedByExtensions,
   impliedByName,
   isParquetName,
+  misplacedOptions,
   namesFiles,
   namesLocalFolder,
   namesTable,
   OUTPUT_NAMES,
   refuseDatabaseName,
   refuseForeignName,
+  STDOUT_PATHS,
 } from './output-name.ts';
 export {
   formatPositional,

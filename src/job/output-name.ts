@@ -9,10 +9,12 @@ import type { SinkCompression, TextOptions } from './text-options.ts';
 export const OUTPUT_NAMES =
   'a name that ends in .csv, .tsv or .jsonl (each with an optional .gz or .zst) or in .parquet';
 
+export const STDOUT_PATHS = ['/dev/stdout', '/dev/fd/1'];
+
 export interface Implied extends Pick<TextOptions, 'compression' | 'delimiter'> {
   /** `text` is written as JSON Lines, unless an option implies CSV. */
   readonly format?: 'text' | 'json' | 'csv' | 'parquet';
-  /** The extension of a compression that RainStorm does not write. */
+  /** The extension of a compression or an archive that RainStorm does not write. */
   readonly otherCompression?: string;
 }
 
@@ -37,6 +39,8 @@ const COMPRESSIONS = new Map<string, SinkCompression>([
 ]);
 
 const OTHER_COMPRESSIONS = ['bz2', 'xz', 'lz4', 'lzma', 'lz', 'br', 'snappy'];
+const ARCHIVES = ['zip', 'tar', 'tgz', 'tbz2', 'txz', '7z', 'rar'];
+const DATABASE_NAME = /\.(?:db|sqlite)3?$/i;
 
 const EXTENSIONS: Readonly<Record<string, string>> = {
   'a Parquet file': 'parquet parq pq',
@@ -46,7 +50,7 @@ const EXTENSIONS: Readonly<Record<string, string>> = {
   'a spreadsheet': 'xlsx xlsm xlsb xls ods numbers',
   'a database': 'db db3 sqlite sqlite3 duckdb mdb accdb dbf',
   'a compressed file': [...COMPRESSIONS.keys(), ...OTHER_COMPRESSIONS].join(' '),
-  'an archive': 'zip tar tgz tbz2 txz 7z rar',
+  'an archive': ARCHIVES.join(' '),
   'a binary data file':
     'pkl pickle npy npz h5 hdf5 nc mat msgpack bson cbor pb dta sav rds sas7bdat',
   'a document': 'pdf doc docx odt',
@@ -62,14 +66,26 @@ export function impliedByExtensions(output: string): Implied {
   const isFolder = urlScheme(output) !== null || namesLocalFolder(output);
   const path = isFolder ? output.replace(/^\w+:\/\/[^/?]*|\/?(?:\?.*)?$/gs, '') : output;
   const [last, previous] = basename(path).toLowerCase().split('.').slice(1).reverse();
-  if (OTHER_COMPRESSIONS.includes(last)) return { otherCompression: last };
+  if ([...OTHER_COMPRESSIONS, ...ARCHIVES].includes(last)) return { otherCompression: last };
   const compression = COMPRESSIONS.get(last);
   return compression ? { ...FORMATS.get(previous), compression } : { ...FORMATS.get(last) };
 }
 
+/** The problem and the remedy if a file's name ends in the options of a URL, as in `out.csv?again=append`. */
+export function misplacedOptions(output: string): string | null {
+  if (urlScheme(output) !== null || namesLocalFolder(output)) return null;
+  const options = /\?[A-Za-z][\w.-]*=[^/]*$/.exec(output)?.[0];
+  if (options === undefined) return null;
+  const file = output.slice(0, -options.length);
+  const problem = `a file takes no options, so '${options}' is part of its name`;
+  if (storedName(file) !== file) return `${problem}; set them on the sink of a job file`;
+  const url = DATABASE_NAME.test(file) ? `sqlite:${file}/results` : `${file}/`;
+  return `${problem}; write to a folder or a table, as in -o '${url}${options}', or set them on the sink of a job file`;
+}
+
 /** @throws DESTINATION_FORMAT with the URL of a table, if `file` has the name of a SQLite database */
 export function refuseDatabaseName(file: string): void {
-  if (urlScheme(file) !== null || !/\.(?:db|sqlite)3?$/i.test(file)) return;
+  if (urlScheme(file) !== null || !DATABASE_NAME.test(file)) return;
   const alternative = `the URL of a SQLite table, as in 'sqlite:${file}/results'`;
   throw fault('DESTINATION_FORMAT', { destination: file, kind: 'a database', alternative });
 }

@@ -42,6 +42,7 @@ test('-o and --to are the same job if they write the same bytes', (t) => {
   t.deepEqual(jobOf('-o a.csv'), jobOf('--to a.csv --format csv'));
   for (const name of ['a.jsonl', 'a.parquet', 'sqlite:shop.db/a'])
     t.deepEqual(jobOf(`-o ${name}`), jobOf(`--to ${name}`));
+  t.deepEqual(jobOf('-o /dev/stdout'), jobOf('--to -'));
   t.not(jobOf('-o a.csv.gz').name, jobOf('--to a.csv.gz --format csv').name);
 });
 
@@ -55,10 +56,30 @@ test('a refused output names the right spelling', (t) => {
     '--to shop.db': /sqlite:shop\.db\/results/,
     '--to a.csv.gz': /use -o/,
     '-o a.csv --to b.csv': /both name the output/,
+    '-o a.csv?again=append': /-o 'a\.csv\/\?again=append'/,
+    '-o a.csv?again=append --format csv': /takes no options/,
+    '-o shop.db?again=append': /'sqlite:shop\.db\/results\?again=append'/,
+    '-o a.csv.zip --format csv': /\.gz or \.zst/,
+    '-o /dev/null': /redirect stdout/,
+    '-oa.csv': /did you mean -o FILE/,
+    '-q': /--quiet or --silent/,
+    '--format tsv': /ends in \.tsv/,
     '-o': /requires a value/,
   };
   for (const [options, message] of Object.entries(messages))
     t.throws(() => jobOf(options), { message }, options);
+});
+
+test('a released spelling gets a warning if its name misleads', (t) => {
+  const warningsOf = (options: string): string => {
+    const job = jobOf(options);
+    return checkTextOptions({ ...job, stages: [{ ...job.stages[0], protocol: 'batch' }] }).join();
+  };
+  t.regex(warningsOf('--to a.jsonl?again=append'), /^warning: .*takes no options/);
+  t.regex(warningsOf('--to a.tsv --format csv'), /^warning: .*commas instead of tabs/);
+  t.regex(warningsOf('--to a.zip --format csv'), /^warning: .*not be compressed with zip/);
+  for (const name of ['a.tsv', 'why?.csv', 'a.tsv/?again=append'])
+    t.is(warningsOf(`-o ${name}`), '');
 });
 
 test('-o is left alone among the arguments of a script', (t) => {

@@ -77,3 +77,26 @@ test.serial('/dev/stdin reads a pipe, and --silent still reports dead letters', 
   t.regex(ran.stderr, /^warning: .*1 record failed/);
   t.notRegex(ran.stderr, /records in|starts/);
 });
+
+test.serial('--silent reports a doubtful guess about a file, and no other', async (t) => {
+  const place = new Place(t);
+  place.write('plain.csv', 'a,b\n1,2\n');
+  place.write('names.tsv', 'name\nLee, Ann\nRoe, Bo\n');
+  place.write('amounts.csv', 'k;v\nDE;1.234\nDE;2.500\n');
+  const query = "SELECT count(*) FROM 'plain.csv', 'names.tsv', 'amounts.csv'";
+  const stderr = await place.done(t, ['sql', query, '--silent']);
+  t.regex(stderr, /^warning: names\.tsv .*the title above it is skipped/m);
+  t.regex(stderr, /^warning: amounts\.csv .*numbers in v are not converted/m);
+  t.notRegex(stderr, /plain\.csv/);
+});
+
+test.serial('stdin is refused under two names', async (t) => {
+  const { code, stderr } = await new Place(t).run(['sql', "FROM '-' a, '/dev/stdin' b"]);
+  t.is(code, 2);
+  t.regex(stderr, /two sources read stdin/);
+});
+
+test.serial('COPY writes to /dev/stdout', async (t) => {
+  const script = "COPY (SELECT 1 AS a, 2 AS b) TO '/dev/stdout' (DELIMITER '|')";
+  t.like(await new Place(t).run(['sql', script]), { code: 0, stdout: 'a|b\n1|2\n' });
+});

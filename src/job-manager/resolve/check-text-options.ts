@@ -6,11 +6,12 @@ import {
   isExtensible,
   isPipe,
   type JobSpec,
+  misplacedOptions,
   type SinkSpec,
   sinkSpecs,
 } from '../../job/index.ts';
 
-/** Returns a warning for each name that promises a compression that its file will lack. @throws USAGE */
+/** Returns a warning for each name that promises something that its file will lack. @throws USAGE */
 export function checkTextOptions(spec: JobSpec): string[] {
   for (const sink of sinkSpecs(spec)) {
     const obstacle = obstacleOf(sink);
@@ -39,7 +40,19 @@ function obstacleOf(sink: SinkSpec): string | null {
   return `again=${again} appends, and ${kind} cannot be extended; write to a folder, such as out/`;
 }
 
-function nameWarning({ file, format, compression, connector }: SinkSpec): string | null {
+function nameWarning(sink: SinkSpec): string | null {
+  const misplaced = misplacedOptions(sink.file);
+  if (misplaced !== null) return `warning: ${sink.file}: ${misplaced}`;
+  return compressionWarning(sink) ?? delimiterWarning(sink);
+}
+
+function delimiterWarning({ file, format, delimiter }: SinkSpec): string | null {
+  const hasCommas = format === 'csv' && delimiter === undefined;
+  if (!hasCommas || impliedByName(file).delimiter === undefined) return null;
+  return `warning: ${file} will have commas instead of tabs; name it with -o, or set delimiter to '\\t' in COPY or to()`;
+}
+
+function compressionWarning({ file, format, compression, connector }: SinkSpec): string | null {
   const implied = impliedByName(file);
   const promised = implied.compression ?? implied.otherCompression;
   if (promised === undefined || promised === (compression ?? connector?.options.compression))

@@ -18,7 +18,7 @@ import {
   sourcesOfStage,
 } from '../../job/index.ts';
 import type { StreamDescription } from '../../operator/index.ts';
-import { checkSourcePaths, pathlessSource } from './declared-files.ts';
+import { checkSourcePaths, checkStdinReaders, pathlessSource } from './declared-files.ts';
 
 /** By written stage, counted from 0; null where the operator is no Python stream. */
 export type Streams = readonly (StreamDescription | null)[];
@@ -43,6 +43,7 @@ export interface Connected {
 /** @throws USAGE, GRAPH_UNSUPPORTED */
 export function connectStreams(spec: JobSpec, streams: Streams): Connected {
   checkSourcePaths(spec, streams);
+  for (const stream of streams) if (stream !== null) checkStdinReaders(spec, stream);
   const inputs = streams.map((stream, i): StageInputs => {
     if (stream !== null && pathlessSource(spec, stream) === undefined)
       return { numbers: [], stages: [] };

@@ -22,7 +22,7 @@ import {
 } from '../../job/index.ts';
 import type { DescribedSink, DescribedSource, StreamDescription } from '../../operator/index.ts';
 import { declaredFormat } from './declared-format.ts';
-import { namesPipedStdin } from './stdin-path.ts';
+import { namesPipedStdin, namesPipedStdout } from './standard-streams.ts';
 
 type Paths = Pick<JobSpec, 'sourcePaths' | 'names'>;
 
@@ -42,6 +42,15 @@ export function pathlessSource(
   stream: StreamDescription,
 ): DescribedSource | undefined {
   return stream.sources.find((source) => pathOf(spec, source) === null);
+}
+
+/** @throws USAGE if a path such as `/dev/stdin` makes a second source read stdin */
+export function checkStdinReaders(spec: Paths, stream: StreamDescription): void {
+  const readers = stream.sources.filter((source) => pathOf(spec, source) === null);
+  const named = readers.find(({ path }) => path !== null && !isPipe(path));
+  if (readers.length < 2 || named === undefined) return;
+  const problem = `two sources read stdin, one of them as '${named.path}'; write '-' for both in a query, or read it once and branch the stream`;
+  throw fault('USAGE', { problem });
 }
 
 /** @throws USAGE when `--source` names a source that no Python file has */
@@ -91,7 +100,8 @@ export function followed(source: SourceSpec): SourceSpec {
  * The spec of a declared sink. Like `--to`, it replaces the results of an earlier run.
  * @throws LOCATION_INVALID, PATH_IN_CLUSTER, DESTINATION_FORMAT, USAGE
  */
-export function declaredSink(spec: JobSpec, { options }: DescribedSink, file: string): SinkSpec {
+export function declaredSink(spec: JobSpec, { options }: DescribedSink, path: string): SinkSpec {
+  const file = spec.names !== 'hydfs' && namesPipedStdout(path) ? '-' : path;
   checkLocation(spec, file);
   checkTypes(file, options.types ?? {});
   return {

@@ -173,6 +173,7 @@ class Errors(unittest.TestCase):
             "COPY a TO 'x' (→header off)": 'header of COPY is invalid',
             "COPY a TO 'x' (→compression xz)": 'must be one of: auto',
             "COPY a TO 'x' (→format xml)": 'must be one of',
+            "COPY a TO 'x' WITH →CSV HEADER": 'need parentheses',
             "COPY a TO 'x' →COPY a TO 'y'": 'semicolon',
             'CREATE VIEW v AS FROM a; CREATE VIEW →V AS FROM b; FROM v': 'defined twice',
             "COPY (FROM timed(a, ts)) TO 'x'; FROM →a": r'with and without timed\(\)',

@@ -64,6 +64,9 @@ def read_copy(syntax: Syntax, copy: Span) -> tuple[Tree, Destination]:
         raise rest.error(f'invalid COPY; {_USAGE}')
     _, rest = rest.take(r'WITH\b')
     listed, rest = rest.take_group()
+    bare_option, _ = rest.take(rf'(?:{"|".join([*_KINDS, *_ALIASES, *_CHOICES["format"]])})\b')
+    if bare_option:
+        raise rest.error("the options of COPY need parentheses; write them as in (FORMAT csv, HEADER, DELIMITER '|')")
     if rest:
         raise rest.error('invalid SQL: the COPY has ended before this. Is a semicolon missing?')
     options = _options(syntax, listed) if listed else {}
