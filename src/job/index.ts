@@ -401,6 +401,7 @@ export {
   describeFormat,
   isExtensible,
   isWrittenWhole,
+  type ParquetCodec,
   SINK_COMPRESSIONS,
   type SinkCompression,
   type TextOptions,

@@ -28,7 +28,7 @@ import { NAME_FORM, nulFree } from './schema-fields.ts';
 import { stageSchema } from './schema-file.ts';
 import { STORED } from './spec-defaults.ts';
 import { stagePartSchema } from './stage-part.ts';
-import { SINK_COMPRESSIONS } from './text-options.ts';
+import { PARQUET_CODECS, SINK_COMPRESSIONS } from './text-options.ts';
 import { uploadSchema } from './uploads.ts';
 
 /** A Python file becomes a stage for each of its parts, and a sink may add a pass-through stage. */
@@ -66,6 +66,7 @@ const connector = z
 const storedSink = sink.extend({
   compression: z.enum(SINK_COMPRESSIONS).optional(),
   delimiter: z.string().length(1).optional(),
+  parquetCodec: z.enum(PARQUET_CODECS).optional(),
   omitsHeader: z.literal(true).optional(),
   sourceTypes: z.record(z.string(), z.string()).optional(),
   infersNested: z.boolean().optional(),

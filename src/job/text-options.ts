@@ -1,10 +1,17 @@
-/** How a sink writes its text files. Only the encoder reads these options: the output log is the same without them. */
+/** How a sink writes its files. Only the encoder reads these options: the output log is the same without them. */
 
 export const SINK_COMPRESSIONS = ['gzip', 'zstd'] as const;
 
 export type SinkCompression = (typeof SINK_COMPRESSIONS)[number];
 
+export const PARQUET_CODECS = ['uncompressed', ...SINK_COMPRESSIONS] as const;
+
+export type ParquetCodec = (typeof PARQUET_CODECS)[number];
+
 export interface TextOptions {
+  /** With `parquet`: the compression of its pages. Default: Snappy. */
+  readonly parquetCodec?: ParquetCodec | undefined;
+  /** Of a whole text file. */
   readonly compression?: SinkCompression | undefined;
   /** With `csv`: one ASCII character. Default: a comma. */
   readonly delimiter?: string | undefined;
@@ -25,11 +32,12 @@ export function isExtensible(sink: Encoded): boolean {
 }
 
 /** The format with its options, as in `csv, delimiter ";", gzip`. */
-export function describeFormat({ format, delimiter, omitsHeader, compression }: Encoded): string {
+export function describeFormat(sink: Encoded): string {
+  const { format, delimiter, omitsHeader, compression, parquetCodec } = sink;
   const options = [
     delimiter && `delimiter ${JSON.stringify(delimiter)}`,
     omitsHeader && 'no header',
-    compression,
+    compression ?? parquetCodec,
   ];
   return [format, ...options.filter((option) => option !== undefined)].join(', ');
 }

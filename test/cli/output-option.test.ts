@@ -96,6 +96,8 @@ test('a declared sink follows its options and its name, unless a release wrote i
     ['a.csv.gz', { compression: 'none' }, 'csv'],
     ['a.jsonl', { compression: 'zstd' }, 'value, zstd'],
     ['a.parquet', { compression: 'snappy' }, 'parquet'],
+    ['a.parquet', { compression: 'zstd' }, 'parquet, zstd'],
+    ['a.parquet', { compression: 'none' }, 'parquet, uncompressed'],
     ['a.csv.gz', { format: 'csv' }, 'csv'],
     ['a.tsv', { columns: ['a'] }, 'csv'],
     ['a.csv/', {}, 'value'],
@@ -110,7 +112,6 @@ test('an option that does not apply to its sink is refused', (t) => {
     ['a.jsonl', { header: true }, /only to CSV files/],
     ['sqlite:a.db/t', { delimiter: ';' }, /only to CSV files/],
     ['kafka://broker/t', { compression: 'gzip' }, /only to files/],
-    ['a.parquet', { compression: 'zstd' }, /always compressed with Snappy/],
     ['a.csv', { compression: 'snappy' }, /only to Parquet/],
   ];
   for (const [file, options, message] of cases)

@@ -245,7 +245,7 @@ class Stream(KeyedSteps):
             partition_by: For a folder or S3, the fields whose values name Hive partitions, such as `day=2026-03-01/`.
             header: For CSV, False leaves out the header row.
             delimiter: For CSV, the character between cells.
-            compression: 'gzip' or 'zstd' for text; 'auto' goes by the name. Parquet always has 'snappy'.
+            compression: 'gzip', 'zstd' or 'none'; 'auto' goes by the name. The default for Parquet is 'snappy'.
 
         Returns:
             This stream.

@@ -43,7 +43,7 @@ export class ParquetEncoder {
   async *draft(log: () => Blocks): DraftChunks {
     const options = this.#options(log);
     const search = await SchemaSearch.start(options);
-    const file = new ParquetFile(search.guess);
+    const file = new ParquetFile(search.guess, this.#sink.parquetCodec);
     for await (const group of search.groups(file)) {
       file.isValid &&= haveSameTypes(search.schema.columns, search.guess);
       if (file.isValid) yield await file.writeGroup(group);

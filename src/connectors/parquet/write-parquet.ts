@@ -1,12 +1,14 @@
 /** Writes results as a Parquet file, one row group at a time. The same rows always give the same bytes. */
 import type { ByteWriter, ParquetWriter } from 'hyparquet-writer';
 import { assert, present } from '../../core/index.ts';
+import type { ParquetCodec, TextOptions } from '../../job/index.ts';
 import { mapLeaves } from '../types/forms.ts';
 import { type Row, RowReader, type RowSettings } from '../types/row.ts';
 import { type ColumnType, columnType } from './column-types.ts';
 import { hyparquet } from './hyparquet.ts';
 import type { Blocks, Kernels } from './logged-results.ts';
 import { cellOf, type OutputColumn, storedType } from './output-schema.ts';
+import { recompress } from './recompress.ts';
 import { type Converted, type Group, rowGroups } from './row-groups.ts';
 import type { SchemaElement } from './scalar-types.ts';
 import { arrowMetadata } from './write-arrow-schema.ts';
@@ -17,13 +19,18 @@ import { LARGE_INTEGERS_KEY, WIDENING_KEY } from './writer-metadata.ts';
 /** These types get no statistics, because their bytes have no order, or the library would count empty lists as nulls. */
 const WITHOUT_STATISTICS = ['null', 'json', 'interval', 'list', 'map', 'struct'];
 
+interface WriteOptions {
+  readonly sink: RowSettings & Pick<TextOptions, 'parquetCodec'>;
+  readonly kernels?: Kernels | undefined;
+}
+
 /** @param blocks each value must fit its column */
 export async function* writeParquet(
   columns: readonly OutputColumn[],
   blocks: Blocks,
-  { sink, kernels }: { readonly sink: RowSettings; readonly kernels?: Kernels | undefined },
+  { sink, kernels }: WriteOptions,
 ): AsyncGenerator<Uint8Array> {
-  const file = new ParquetFile(columns);
+  const file = new ParquetFile(columns, sink.parquetCodec);
   const groups = rowGroups(blocks, {
     columns,
     reader: new RowReader(sink),
@@ -42,14 +49,16 @@ export class ParquetFile {
   isValid = true;
   readonly #columns: readonly OutputColumn[];
   readonly #types: readonly ColumnType[];
+  readonly #codec: ParquetCodec | undefined;
   readonly #writer: ByteWriter;
   readonly #file: ParquetWriter;
   /** By column, the values of the next row group that the library has to encode. */
   #values: unknown[][];
 
-  constructor(columns: readonly OutputColumn[]) {
+  constructor(columns: readonly OutputColumn[], codec: ParquetCodec | undefined) {
     const library = hyparquet();
     this.#columns = columns;
+    this.#codec = codec;
     this.#types = columns.map(({ type }) => storedType(type));
     this.#values = columns.map(() => []);
     this.#writer = new library.ByteWriter();
@@ -95,7 +104,9 @@ export class ParquetFile {
         }
       }
     }
-    const columns = file.pendingIndexes.slice(firstChunk).map(({ chunk }) => chunk);
+    const chunks = file.pendingIndexes.slice(firstChunk);
+    if (this.#codec !== undefined) await recompress(writer, chunks, this.#codec);
+    const columns = chunks.map(({ chunk }) => chunk);
     if (columns.length > 0) {
       file.row_groups.push({
         columns,

@@ -26,12 +26,12 @@ export function checkTextOptions(spec: JobSpec): string[] {
 
 function obstacleOf(sink: SinkSpec): string | null {
   const { file, format, compression, again, connector } = sink;
+  if ((compression ?? sink.parquetCodec) === 'zstd' && zlib.createZstdCompress === undefined)
+    return `Node ${process.versions.node} does not support zstd; use gzip, or Node 22.15 or newer`;
   if (format === 'parquet')
     return compression ? 'Parquet is compressed already; use a name that ends in .parquet' : null;
   if (compression !== undefined && isPipe(file))
     return `only files are compressed; name a file, or pipe the results to ${compression}`;
-  if (compression === 'zstd' && zlib.createZstdCompress === undefined)
-    return `Node ${process.versions.node} does not support zstd; use gzip, or Node 22.15 or newer`;
   if (compression === 'zstd' && connector?.options.compression === 'gzip')
     return 'it asks for both zstd and gzip; remove compression=gzip';
   const appends = again === 'append' || again === 'new-files';
@@ -52,12 +52,13 @@ function delimiterWarning({ file, format, delimiter }: SinkSpec): string | null 
   return `warning: ${file} will have commas instead of tabs; name it with -o, or set delimiter to '\\t' in COPY or to()`;
 }
 
-function compressionWarning({ file, format, compression, connector }: SinkSpec): string | null {
+function compressionWarning(sink: SinkSpec): string | null {
+  const { file, format, compression, connector, parquetCodec = 'snappy' } = sink;
   const implied = impliedByName(file);
   const promised = implied.compression ?? implied.otherCompression;
   if (promised === undefined || promised === (compression ?? connector?.options.compression))
     return null;
-  if (format === 'parquet' && promised === 'snappy') return null;
+  if (format === 'parquet' && promised === parquetCodec) return null;
   const remedy =
     implied.compression === undefined || format === 'parquet'
       ? 'choose another name'

@@ -14,7 +14,6 @@ import {
   OUTPUT_NAMES,
   refuseForeignName,
   SINK_FORMATS,
-  type SinkCompression,
   type SinkFormat,
   type TextOptions,
   urlScheme,
@@ -38,10 +37,9 @@ export function declaredFormat(
   if (hasCsvOption && (format !== 'csv' || !namesFiles(file)))
     throw refusal(file, 'header and delimiter apply only to CSV files; remove them');
   const delimiter = options.delimiter ?? implied.delimiter ?? ',';
-  const compression = compressionOf(file, format, options);
   return {
     format,
-    ...(compression && { compression }),
+    ...compressionOf(file, format, options),
     ...(format === 'csv' && delimiter !== ',' && { delimiter }),
     ...(options.header === false && { omitsHeader: true }),
   };
@@ -58,16 +56,19 @@ function compressionOf(
   file: string,
   format: SinkFormat,
   { compression = 'auto' }: Options,
-): SinkCompression | undefined {
+): TextOptions {
   if (!namesFiles(file)) throw refusal(file, 'compression applies only to files; remove it');
-  if (compression === 'auto') return impliedByName(file).compression;
+  if (compression === 'auto') {
+    const implied = impliedByName(file).compression;
+    return implied ? { compression: implied } : {};
+  }
   if (format === 'parquet') {
-    if (compression === 'snappy') return undefined;
-    throw refusal(file, 'Parquet is always compressed with Snappy; remove the option compression');
+    if (compression === 'snappy') return {};
+    return { parquetCodec: compression === 'none' ? 'uncompressed' : compression };
   }
   if (compression === 'snappy')
     throw refusal(file, 'Snappy applies only to Parquet; use gzip or zstd');
-  return compression === 'none' ? undefined : compression;
+  return compression === 'none' ? {} : { compression };
 }
 
 function refusal(file: string, problem: string): Error {
