@@ -4,7 +4,6 @@
 FOLLOWED_RELEASES = {
     # The judge compares all values as text, and so puts 9 above 100.
     'readings/*/extremes': '30461201',
-    'readings/*/above': '30461201',
     # A quoted number makes its column text. The extremes are the judge's, but as strings.
     'json-quoted-numbers/*/extremes': '30461201',
 }

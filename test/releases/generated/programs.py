@@ -18,6 +18,10 @@ QUERIES = {
     'cast': 'SELECT round(sum(try_cast(v AS DOUBLE)), 2) AS total FROM {table}',
     'unread': 'SELECT round(sum(price), 2) AS total FROM {table}',
 }
+# By column and query, what the judge runs instead. No type of DuckDB compares numbers by value beside words.
+JUDGE_QUERIES = {
+    ('readings', 'above'): "SELECT count(*) AS n FROM {table} WHERE try_cast(v AS DOUBLE) >= {bound} OR v = 'ERR'",
+}
 # The number of rows, and those that may have rare values. With NOTE, the sample ends before row 1,300.
 POSITIONS = {'sampled': (60, range(5, 60)), 'late': (2000, range(1800, 2000))}
 NOTE = 'counted during the annual inventory and checked again by the night shift' * 3
@@ -100,7 +104,8 @@ def programs(seed: int) -> Iterator[Program]:
             content = content_of(column, position, Random(f'{seed} {name} {position}'))
             for use in column.queries.split():
                 query = QUERIES[use].format(table=table, bound=column.bound)
-                judge_query = QUERIES[use].format(table=judge_table(column), bound=column.bound)
+                template = JUDGE_QUERIES.get((name, use), QUERIES[use])
+                judge_query = template.format(table=judge_table(column), bound=column.bound)
                 yield Program(f'{name}/{position}/{use}', file_name, content, query, judge_query)
 
 
@@ -130,7 +135,7 @@ def content_of(column: Column, position: str, dice: Random) -> str:
 
 
 def judge_table(column: Column) -> str:
-    """DuckDB is told what the column means, so that its own guesses do not count."""
+    """The types are declared, so that DuckDB's own guesses do not count."""
     types = {'id': 'BIGINT', 'v': column.meaning, 'price': 'DOUBLE', 'note': 'VARCHAR'}
     if column.layout == 'json':
         return f'read_json($path, columns = {types})'

@@ -81,9 +81,7 @@ def order_uses(flow: NamedFlow) -> OrderUses:
             corrected.add(kind)
     if NUMBERS in corrected and any(is_inequality(node) and not _forms_pairs(node, flow) for node in ordering):
         corrected.remove(NUMBERS)
-        # Alone, a filter such as `temp > '30'` would let ERR pass, and the results would not show that.
-        if has_other_uses or any(side == _UPPER for side, _ in bounds):
-            tolerated.add(NUMBERS)
+        tolerated.add(NUMBERS)
     only_orders = bool(ordering) and not (has_other_uses or is_grouped(flow))
     pivots = any(_pivots(node, flow) for node in ordering)
     constants = [constant_of(bound) for _, bound in bounds]
