@@ -156,9 +156,11 @@ def query_node(
     """`paths` has the path or URL of each quoted table. The other arguments are those of `sql`."""
     _check_choices(emit, refresh)
     tables = tables or {}
+    types = types or {}
+    warnings: list[str] = []
     with about_option(OPTIONS['types']):
-        own_types = {table: _parsed(given) for table, given in (types or {}).items() if not isinstance(given, str)}
-        shared_types = _parsed({column: given for column, given in (types or {}).items() if isinstance(given, str)})
+        own_types = {table: _parsed(given, warnings) for table, given in types.items() if not isinstance(given, str)}
+        shared_types = _parsed({column: given for column, given in types.items() if isinstance(given, str)}, warnings)
     with about_option(OPTIONS['time_zone']):
         zone = time_zone_named(time_zone)
     followed = _followed_tables(follow, references, paths)
@@ -186,7 +188,7 @@ def query_node(
             node: Node = quoted
         else:
             node, frame_types = _passed_table(table, tables)
-        written_types = _parsed({**frame_types, **options.get('types', {})})
+        written_types = {**_parsed(frame_types, warnings=[]), **_parsed(options.get('types', {}), warnings)}
         declared = {**not_overridden(table, written_types, shared_types), **own_types.get(table, {})}
         return TableInput(table, node, declared, key, CHANGES if is_changes else ROWS)
 
@@ -202,6 +204,7 @@ def query_node(
     nodes = [table.node for table in inputs] or [node_of(source(_no_table, bounded=True), 'sql()')]
     step = Query(query, inputs, nodes, shared_types, name)
     step.query_file = file
+    step.type_warnings = warnings
     timed_tables = {reference.name for reference in references if reference.time is not None}
     step.handles_late = bool(timed_tables) and timed_tables <= set(outline.late_tables)
     step.time_zone = zone
@@ -269,13 +272,19 @@ def _table_name(given: str, references: Sequence[Reference]) -> str:
     return matches[0] if given not in names and len(matches) == 1 else given
 
 
-def _parsed(types: Mapping[str, str]) -> dict[str, str]:
+def _parsed(types: Mapping[str, str], warnings: list[str]) -> dict[str, str]:
+    """Adds to `warnings` for each type that a schema file would refuse. Released programs may declare those."""
     if not types:
         return {}
     with kept_bytecode():
-        from ..sql.api import parse_sql_type
+        from ..sql.api import parse_sql_type, sql_type
 
-    return {column: parse_sql_type(text) for column, text in types.items()}
+    kinds = {}
+    for column, text in types.items():
+        kinds[column], problem = parse_sql_type(text)
+        if problem:
+            warnings.append(f'{column} is read as {sql_type(kinds[column])}, because {problem}')
+    return kinds
 
 
 def _check_names(option: str, given: Sequence[str], known: Sequence[str]) -> None:

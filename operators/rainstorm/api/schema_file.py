@@ -109,15 +109,17 @@ def _close(query: Query, table: TableInput, types: dict[str, str]) -> None:
 
 
 def _parsed_columns(columns: Sequence[tuple[str, str]]) -> dict[str, str]:
-    from ..sql.api import parse_exact_type
+    from ..sql.api import parse_sql_type
 
-    parse = cache(parse_exact_type)  # a wide table has few different types
+    parse = cache(parse_sql_type)  # a wide table has few different types
     types = {}
     for name, text in columns:
         try:
-            types[name] = parse(text)
+            types[name], problem = parse(text)
         except LibraryError:
             raise
         except SqlError as error:
             raise ValueError(f'for the column {name}, {error}') from None
+        if problem:
+            raise ValueError(f'for the column {name}, {problem}')
     return types

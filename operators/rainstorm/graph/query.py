@@ -186,6 +186,7 @@ class Query(Node):
     refresh = 'auto'  # who computes the views that it follows, unless a COPY says otherwise
     expansion: Expansion | None = None  # set by the host if it follows views
     result_readers: ResultReaders | None = None  # set by the host that compiles it
+    type_warnings: Sequence[str] = ()  # about the types that it declares
     stored_edition: int | None = None  # the edition of the compiler's rules that made its stored plan
 
     def __init__(

@@ -39,9 +39,10 @@ def converted_binding(node: Query, stored: Binding, edited: Binding, head: Mappi
     is_stored_plan = edited.plan.fingerprint == stored.plan.fingerprint
     if is_stored_plan and not (stored.converted or column_changes(present, edited.plan)):
         return None
-    has_same_spelling = [spec.spelling for spec in present.inputs] == [spec.spelling for spec in edited.plan.inputs]
+    has_same_spelling = present.spellings == edited.plan.spellings
     is_first_schema = stored.untyped == node.untyped_digest_without_schema and has_same_spelling
-    if stored.untyped != edited.untyped and not is_first_schema:
+    is_reworded = bool(stored.converted) and 'edit' not in head and _runs_alike(stored.latest(), edited)
+    if stored.untyped != edited.untyped and not (is_first_schema or is_reworded):
         if is_stored_plan and stored.converted and 'edit' not in head:
             raise SqlError('its state has wider types than the schema file; restore them, or start over with --restart')
         return None
@@ -51,3 +52,11 @@ def converted_binding(node: Query, stored: Binding, edited: Binding, head: Mappi
         if head.get('mayPartition') or obstacle_in_plans(node, edited.schemas, present, edited.plan):
             return None
     return replace(stored, untyped=edited.untyped, converted=edited.encode())
+
+
+def _runs_alike(present: Binding, edited: Binding) -> bool:
+    """Whether the text of the query has changed without any effect, as with a new comment."""
+    assert present.plan is not None and edited.plan is not None
+    has_same_inputs = present.plan.to_json()['inputs'] == edited.plan.to_json()['inputs']
+    has_same_lateness = present.lateness == edited.lateness
+    return has_same_inputs and has_same_lateness and present.plan.fingerprint == edited.plan.fingerprint

@@ -69,7 +69,7 @@ from .read.members import column_of_path
 from .read.new_fields import unlisted_field
 from .read.postgres_values import ALL_PLACES, FEWER_PLACES
 from .read.results import Lines, ResultForm
-from .read.type_names import parse_exact_type, parse_sql_type, sql_type
+from .read.type_names import parse_sql_type, sql_type
 from .read.watched_values import watchable_columns
 from .read.wider_types import common_type, is_number
 from .script.loads import Load
@@ -304,7 +304,6 @@ __all__ = [
     'needs_text',
     'outline_of',
     'outputs_of_statement',
-    'parse_exact_type',
     'parse_line',
     'parse_sql_type',
     'plan_transition',

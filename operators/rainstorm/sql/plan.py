@@ -303,6 +303,11 @@ class Plan:
         return not (self.needs_order or self.passes_rows)
 
     @property
+    def spellings(self) -> list[dict[str, object]]:
+        """Equal for two plans that give each value the same meaning. `declared_commas` only admits further values."""
+        return [{**table.spelling, 'declared_commas': []} for table in self.inputs]
+
+    @property
     def fingerprint(self) -> str:
         """Equal for two plans if one can continue with the state and the emitted results of the other."""
         inputs = [(list(table.columns), table.key, table.time, table.inserts) for table in self.inputs]

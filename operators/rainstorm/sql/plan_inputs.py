@@ -25,6 +25,8 @@ class Spelling(TypedDict, total=False):
     ambiguous: list[str]
     # The columns with decimal commas that the reader has not converted.
     commas: list[str]
+    # The columns for which both a number type and a decimal comma are declared, so that ,50 is a number too.
+    declared_commas: list[str]
     # The text columns that the query casts to a number. The compiler fills it if it is there.
     cast: list[str]
     # Those of `commas` in which 1,200 is not a number either, because little else in the file suggests decimal commas.

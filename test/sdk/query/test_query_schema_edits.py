@@ -87,6 +87,16 @@ class Declared(unittest.TestCase):
         with self.assertRaisesRegex(Refused, '--drop-state total.*\nv of in would change'):
             Job(COLUMNS).declare(from_now=True, v='BIGINT')
 
+    def test_a_converted_query_continues_with_a_new_comment(self) -> None:
+        job = Job(COLUMNS)
+        job.declare(v='DECIMAL(12,3)')
+        job.send([{'k': 'a', 'v': 0.125}])
+        job.edit(f'-- Totals\n{job._sql}', from_now=False)
+        job.send([{'k': 'a', 'v': 0.125}])
+        job.restart()
+        job.send([{'k': 'a', 'v': 1}])
+        self.assertEqual((job.totals, job.failed), ([2.25], 0))
+
     def test_a_stored_value_must_fit(self) -> None:
         job = Job({**COLUMNS, 'v': 'BIGINT'}, TOTAL.replace('sum', 'max'))
         job.send([{'k': 'a', 'v': 10**10}])

@@ -19,17 +19,17 @@ def entry(kind, columns=None, name='in', **options):
     return {'name': name, 'format': kind, 'options': options, 'columns': columns and list(columns.items())}
 
 
-def script(query):
-    return f'import rainstorm\nrainstorm.sql({query!r}).to("out")'
+def script(query, types=None):
+    return f'import rainstorm\nrainstorm.sql({query!r}, types={types!r}).to("out")'
 
 
-def run(query, files, *schema):
+def run(query, files, *schema, types=None):
     """The results, the number of dead letters, and the messages."""
     files = {'in': files} if isinstance(files, str) else files
     encoded = {name: text.encode() for name, text in files.items()}
     with mock.patch.object(_warnings, '_reported', set()), mock.patch.object(new_fields, '_reported', set()):
         with redirect_stderr(io.StringIO()) as said:
-            ran = run_job(script(query), encoded, random.Random(1), 1000, schema=schema)
+            ran = run_job(script(query, types), encoded, random.Random(1), 1000, schema=None if types else schema)
     return ran.sinks['out'], len(ran.letters), said.getvalue()
 
 
@@ -125,6 +125,38 @@ class Values(unittest.TestCase):
         results, _, said = run(query, 'n\n1\n', entry('csv', {'n': 'BIGINT'}))
         self.assertEqual(results, [{'n': '1'}])
         self.assertIn('n of in is BIGINT in the schema file, but the job declares it as VARCHAR', said)
+
+
+class WithoutSchemaFile(unittest.TestCase):
+    """`types` follows the same rules, but keeps the spellings that earlier releases read correctly."""
+
+    def declared(self, kind, values, options=''):
+        query = f"SELECT v::VARCHAR AS v FROM csv('in', delimiter := ';'{options})"
+        results, rejected, said = run(query, '\n'.join(['v', *values, '']), types={'v': kind})
+        return sorted(row['v'] for row in results), rejected, said
+
+    def test_a_spelling_that_the_cast_misreads_is_a_dead_letter(self):
+        for kind, good, bad in (
+            ('DOUBLE', {'1_000.5': '1000.5', '+1': '1.0', '007': '7.0'}, ['2026_01', '1_2', '+-1', ' +-1']),
+            ('DATE', {'2026-3-1': '2026-03-01'}, ['epoch']),
+            ('TIMESTAMPTZ', {'2026-01-01 10:00:00 EST': '2026-01-01 15:00:00+00'}, ['2026-07-01 10:00:00 BST']),
+            ('INTERVAL', {'1.5 years': '1 year 6 months', '1.5 ms': '00:00:00.0015'}, ['1.1 years', '1.5y 1.5us']),
+        ):
+            with self.subTest(kind):
+                self.assertEqual(self.declared(kind, [*good, *bad])[:2], (sorted(good.values()), len(bad)))
+
+    def test_a_type_that_cannot_be_checked_gets_a_warning(self):
+        for kind, used in ('UINTEGER', 'BIGINT'), ("ENUM('1')", 'VARCHAR'):
+            values, _, said = self.declared(kind, ['1'])
+            self.assertEqual(values, ['1'])
+            self.assertIn(f'v is read as {used}, because values cannot be checked against {kind}; declare {used}', said)
+
+    def test_only_a_declared_number_with_a_declared_comma_may_begin_with_it(self):
+        values = [',50', '-,25']
+        for decimal in "','", "['V']":
+            self.assertEqual(self.declared('DECIMAL(3,2)', values, f', decimal := {decimal}')[0], ['-0.25', '0.50'])
+        self.assertEqual(self.declared('VARCHAR', values, ", decimal := ','")[0], values)
+        self.assertEqual(self.declared('DOUBLE', values, ", decimal := '.'")[:2], ([], 2))
 
 
 class Mistakes(unittest.TestCase):

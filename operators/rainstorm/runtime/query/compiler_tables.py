@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from ...formats.data_types import parse_type
+from ...graph.nodes import Source
 from ...graph.query import CHANGES, OPTIONS, ROWS
 from ...graph.refusals import about_table
 from ...sql.api import (
@@ -14,6 +16,7 @@ from ...sql.api import (
     Table,
     column_of_path,
     comma_columns,
+    is_number,
     json_meanings,
 )
 from .declarations import declared_types, spelled_column, table_columns
@@ -63,7 +66,7 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
         doubts={path: example for path, example in schema.types.doubts.items() if column_of_path(path) in inferred},
         is_open=schema.columns is not None and not table.listed_columns,
         filename=schema.filename,
-        spelling=_spelling(table, schema, columns, commas),
+        spelling=_spelling(table, schema, columns, commas, declared),
         lists={name: columns[name] for name in lists},
         meanings=_meanings(schema, columns, inferred),
         is_versioned=schema.is_versioned,
@@ -88,7 +91,9 @@ def _check_changing(table: TableInput, schema: Schema, key: Sequence[str]) -> No
         raise SqlError(f'{table.name} changes, but has no primary key. {remedy}')
 
 
-def _spelling(table: TableInput, schema: Schema, columns: Mapping[str, str], commas: list[str]) -> Spelling:
+def _spelling(
+    table: TableInput, schema: Schema, columns: Mapping[str, str], commas: list[str], declared: Mapping[str, str]
+) -> Spelling:
     """How the table writes numbers and dates. `commas` are the columns with decimal commas."""
     dialect = schema.types.dialect
     spelling = dialect.spelling(table.spelling).copy()
@@ -98,7 +103,18 @@ def _spelling(table: TableInput, schema: Schema, columns: Mapping[str, str], com
         spelling.update({'commas': commas, 'cast': [], 'unsure': unsure})
     if digits := [name for name, kind in schema.copied.items() if kind == DIGITS and columns[name] == 'string']:
         spelling['digits'] = digits
+    if numbers := _declared_comma_numbers(table, declared):
+        spelling['declared_commas'] = numbers
     return spelling
+
+
+def _declared_comma_numbers(table: TableInput, declared: Mapping[str, str]) -> list[str]:
+    dialect = table.origin.form.dialect if isinstance(table.origin, Source) else None
+    if dialect is None or dialect.decimal in ('auto', '.'):
+        return []
+    names = declared if dialect.decimal == ',' else dialect.decimal or ()
+    with_commas = {str(name).lower() for name in names}
+    return [name for name, kind in declared.items() if name.lower() in with_commas and is_number(parse_type(kind))]
 
 
 def _meanings(schema: Schema, columns: Mapping[str, str], inferred: Sequence[str]) -> dict[str, Meaning]:

@@ -223,6 +223,7 @@ def _compile(node: Query, schemas: Sequence[Schema], tables: Mapping[str, Table]
 
     plan = compile_in_form(node, compile_plan, like is not None)
     plan.warnings = [located_warning(node, warning) for warning in plan.warnings]
+    plan.warnings += node.type_warnings
     if any(schema.followed for schema in schemas):
         plan.warnings += lost_time_warnings(node, tables, plan)
         check_form(node, plan)

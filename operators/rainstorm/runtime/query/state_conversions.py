@@ -47,8 +47,7 @@ class StateConversions:
     def _leaves_state(self, plan: Plan) -> bool:
         """Whether only the types of columns change on which no state depends."""
         old = self._plan
-        has_same_spelling = [spec.spelling for spec in old.inputs] == [spec.spelling for spec in plan.inputs]
-        is_alike = has_same_spelling and old.used == plan.used and list(old.columns) == list(plan.columns)
+        is_alike = old.spellings == plan.spellings and old.used == plan.used and list(old.columns) == list(plan.columns)
         return is_alike and self._state.binding.handover is None and has_same_state(old, plan)
 
     def can_compute(self, plan: Plan) -> bool:

@@ -116,7 +116,7 @@ class Choice:
     Attributes:
         changes: The candidates that the table should take. `transition` decides whether it can.
         cause, paths: The kind of value that asks for them, and where it is.
-        problem: A sentence about such a value, for the user.
+        problem: The error message for such a value.
         learned: What the job must remember if it continues.
         rejected: The problem of each row that is left out.
         warnings: By topic.

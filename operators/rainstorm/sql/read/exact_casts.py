@@ -5,6 +5,7 @@ the text `raw` beside the result `value`; both are SQL expressions. Regular expr
 have the form `CASE WHEN <a quick test for the usual spelling> THEN true ELSE <the full test> END`.
 
 The rules depend on the `origin` of the type. Only a 'declared' number may drop a leading zero, or round to a float.
+A 'listed' timestamp takes no abbreviation of a time zone, and a 'declared' one those that DuckDB reads as is customary.
 """
 
 from __future__ import annotations
@@ -23,6 +24,10 @@ _CLOCK = r'\d+:\d\d?(:\d\d?(\.\d*|,0+)?)?'
 _UTC = r'\s*(?i:Z|UTC|GMT|h\.?)?([+-][0:]+)?( UTC| GMT)?\s*'
 _MORNING = r'\s*(0?[1-9]|1[01]):\d\d(:\d\d(\.\d*)?)?\s*(?i:a\. ?m\.?|a)\s*'
 _ZONE_ABBREVIATION = r"' ([A-Za-z]{3,4})\s*$'"
+# DuckDB takes these from Java, where BST is in Bangladesh, AST in Alaska, ART in Egypt and NST in New Zealand.
+_MISREAD_ZONES = "'ACT|ART|AST|BST|ECT|MIT|NST|SST'"
+# A second sign, or an underscore that does not separate thousands as in 1_000.
+_NO_NUMBER = r"'\+-|^[^.]*(\d{4}_|_\d{4}|_\d\d?(\D|$))'"
 # A double holds every integer up to this one, and any number of this many digits.
 _SAFE_INTEGER_MAX = 2**53 - 1
 _SAFE_DIGITS = 15
@@ -37,19 +42,24 @@ _MICROSECONDS_LENGTH = len('2026-01-31 12:00:00.123456')
 def is_exact(raw: str, value: str, data_type: DataType, origin: TypeOrigin) -> str | None:
     """A condition that the cast was exact, or None if every successful cast to this type is."""
     keeps_all = _keeps_all(raw, value, data_type, origin)
-    is_clear = _is_unambiguous(raw, value, data_type[0]) if origin == 'listed' else None
+    # An inferred column widens at such spellings (`plain_values.py`).
+    is_clear = None if origin == 'inferred' else _is_unambiguous(raw, value, data_type[0], origin)
     return keeps_all if is_clear is None else f'{is_clear} AND {keeps_all}'
 
 
-def _is_unambiguous(raw: str, value: str, kind: str) -> str | None:
+def _is_unambiguous(raw: str, value: str, kind: str, origin: TypeOrigin) -> str | None:
     """The cast reads 2026_01 and +-1 as numbers, 1e-400 as zero, and BST as the time of Bangladesh."""
     if kind in ('float', 'double'):
-        is_nonzero = f"regexp_matches({raw}, '^[^eE]*[1-9]')"
-        keeps_size = _either(f'{value} <> 0', f'NOT {is_nonzero}')
-        return f"NOT contains({raw}, '_') AND NOT contains({raw}, '+-') AND {keeps_size}"
+        # Text with a leading plus sign or space sorts before '-'.
+        is_number = _either(f"{raw} >= '-' AND NOT contains({raw}, '_')", f'NOT regexp_matches({raw}, {_NO_NUMBER})')
+        keeps_size = _either(f'{value} <> 0', f"NOT regexp_matches({raw}, '^[^eE]*[1-9]')")
+        return f'{is_number} AND {keeps_size}' if origin == 'listed' else is_number
     if kind.startswith('timestamp') and 'tz' in kind:
+        has_no_name = f"suffix({raw}, 'Z') OR suffix({raw}, '0') OR {raw}[-1] BETWEEN '1' AND '9'"
         zone = f'upper(regexp_extract({raw}, {_ZONE_ABBREVIATION}, 1))'
-        return _either(f"suffix({raw}, 'Z') OR suffix({raw}, '0')", f"{zone} IN ('', 'UTC', 'GMT')")
+        if origin == 'listed':
+            return _either(has_no_name, f"{zone} IN ('', 'UTC', 'GMT')")
+        return _either(has_no_name, f'NOT regexp_full_match({zone}, {_MISREAD_ZONES})')
     return None
 
 
@@ -122,7 +132,7 @@ def _keeps_whole_number(raw: str, value: str) -> str:
 
 def _begins_with_year(raw: str, origin: TypeOrigin) -> str:
     """DuckDB would read 05/01/26 as a day of the year 5, and the word epoch as 1970-01-01."""
-    misread = f'{_SHORT_YEAR}|(?i:epoch)' if origin == 'listed' else _SHORT_YEAR
+    misread = _SHORT_YEAR if origin == 'inferred' else f'{_SHORT_YEAR}|(?i:epoch)'
     # Usual years avoid the slow regular expression.
     is_usual = f"prefix({raw}, '202') OR {raw} GLOB '[0-9][0-9][0-9]*'"
     return f"CASE WHEN {is_usual} THEN true ELSE NOT regexp_matches({raw}, '{misread}') END"

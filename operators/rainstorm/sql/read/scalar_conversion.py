@@ -22,8 +22,16 @@ RANGE_ENDS = {
 _MICROSECONDS_PER_UNIT = {None: 1_000_000, 's': 1_000_000, 'ms': 1000, 'us': 1}
 # An ISO 8601 duration, such as P1Y2M3DT4H5M6.5S.
 _ISO_INTERVAL = r"'P(-?\d+[YMWD])*(T(-?\d+[HM])*(-?\d+(\.\d{1,6})?S)?)?'"
-# An empty duration, or a fraction in JSON or of a unit that the cast rounds, as in 1.1 years.
+# An empty duration, or a fraction in JSON or of a unit that the cast may round, as in 1.1 years.
 _INEXACT_INTERVAL = r"'(?i)^PT?$|\.\d*[1-9]\d*\s*([,}]|y|mon|q|dec|c|mil|mic|ms|us)'"
+# These fractions come to whole months, days or microseconds, as 1.5 years does.
+_EXACT_FRACTIONS = (
+    r'(25|5|75)0*\s*(y|dec)',
+    r'\d0*\s*(q|dec)',
+    r'\d{1,2}0*\s*c',
+    r'\d{1,3}0*\s*(mil|ms)',
+    r'\d{1,6}0*\s*mon',
+)
 # The patterns that find each number in it. M means months before the T, and minutes after it.
 _ISO_UNITS = {
     r'^P[^T]*?(-?\d+)Y': 'years',
@@ -44,8 +52,6 @@ def converted_scalar(raw: str, data_type: DataType, origin: TypeOrigin = 'declar
         return raw
     if kind == 'binary':
         return _binary(raw, encoding=data_type[1])
-    if kind == 'interval' and origin == 'listed':
-        return f'CASE WHEN NOT regexp_matches({raw}, {_INEXACT_INTERVAL}) THEN {_interval(raw)} END'
     if duck == 'INTERVAL':
         return _interval(raw) if kind == 'interval' else _duration(raw, unit=data_type[1])
     if (kind == 'date' or kind.startswith('timestamp')) and origin != 'inferred':
@@ -99,8 +105,11 @@ def _interval(raw: str) -> str:
 
     iso = ' + '.join(part(pattern, unit) for pattern, unit in _ISO_UNITS.items())
     parts = ' + '.join(f"to_{unit}(({raw}->>'{unit}')::INTEGER)" for unit in ('months', 'days', 'milliseconds'))
+    exact_fraction = literal(rf'\.({"|".join(_EXACT_FRACTIONS)})')
+    is_inexact = f"regexp_matches(regexp_replace({raw}, {exact_fraction}, ' ', 'gi'), {_INEXACT_INTERVAL})"
     return (
-        f'try(CASE WHEN regexp_full_match({raw}, {_ISO_INTERVAL}) THEN {iso} '
+        f'try(CASE WHEN {is_inexact} THEN NULL '
+        f'WHEN regexp_full_match({raw}, {_ISO_INTERVAL}) THEN {iso} '
         f"WHEN starts_with({raw}, '{{') THEN {parts} "
         f"WHEN {keeps_interval(raw)} THEN replace({raw}, '+', '')::INTERVAL END)"
     )

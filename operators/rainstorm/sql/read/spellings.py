@@ -60,6 +60,11 @@ def without_comma(raw: str) -> str:
     return f'CASE WHEN {is_ambiguous(raw)} THEN {raw} ELSE {with_decimal_point(raw)} END'
 
 
+def with_leading_zero(raw: str) -> str:
+    """Rewrites ,50 as 0.50. The CSV reader leaves it, because it does not know whether its column has numbers."""
+    return rf"regexp_replace({raw}, '^([+-]?),(\d+)$', '\10.\2')"
+
+
 def _parsed(raw: str, date_format: str) -> str:
     """The date or time as ISO text. A year before 1000 gives null, because `%Y` would take 26 for the year 26."""
     cast = '' if _TIME_OF_DAY.search(date_format) else '::DATE'

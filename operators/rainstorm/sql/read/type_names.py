@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from ...formats.data_types import format_type, parse_type
 from ..duckdb.errors import DuckError, SqlError
 from ..duckdb.scratch import scratch_database
@@ -9,22 +11,23 @@ from ..duckdb.syntax import Syntax
 from ..duckdb.types import DuckType, from_duck, parse_duck, to_duck
 
 
-def parse_sql_type(text: str) -> str:
+class DeclaredType(NamedTuple):
+    kind: str
+    problem: str = ''  # set if `kind` is another type than the declared one, as text is for an enum
+
+
+def parse_sql_type(text: str) -> DeclaredType:
     """The RainStorm type for an SQL type, such as 'decimal(9,2)' for 'NUMERIC(9, 2)'.
 
     Raises:
         SqlError: The text is not a type.
     """
-    return format_type(from_duck(_duck_type(text)))
-
-
-def parse_exact_type(text: str) -> str:
-    """Like `parse_sql_type`, but refuses a type that would become another, as an enum becomes text."""
     declared = _duck_type(text)
     kind = format_type(from_duck(declared))
-    if parse_duck(to_duck(parse_type(kind))) != declared:
-        raise SqlError(f'values cannot be checked against {text}; declare {sql_type(kind)}, and cast it in the query')
-    return kind
+    if parse_duck(to_duck(parse_type(kind))) == declared:
+        return DeclaredType(kind)
+    remedy = f'declare {sql_type(kind)}, and cast it in the query'
+    return DeclaredType(kind, f'values cannot be checked against {text}; {remedy}')
 
 
 def _duck_type(text: str) -> DuckType:

@@ -29,7 +29,7 @@ from .input_formats import Blocks, Changes, CommittedChanges, Csv, Format, JsonL
 from .long_numbers import written_json
 from .plain_values import SKIPPED, is_bare, is_plain, is_usual, matches_pattern, pattern_of
 from .rejections import NO_DELETED_KEY, NO_KEY, NO_OP, NO_TIME, UNREADABLE, Rejection, rejection
-from .spellings import as_digits, respelled, without_comma
+from .spellings import as_digits, respelled, with_leading_zero, without_comma
 from .value_checks import ValueChecks, fails_when
 
 # SQL lists of the values that the field `op` of a change may have.
@@ -171,6 +171,8 @@ class TypedRows:
             written = f'written{n}'
             parts.raws.append(f'{text} AS {written}')
             text = without_comma(text)
+        if n not in raw.typed and not self._is_strict and name in spelling.get('declared_commas', ()):
+            text = with_leading_zero(text)
         if name in spelling.get('digits', ()):
             text = as_digits(text, spelling)
         if n not in raw.typed:
