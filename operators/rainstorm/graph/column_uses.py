@@ -68,9 +68,9 @@ def _parts(node: Node) -> list[Any]:
 
 
 def _parsed_by_query(query: Any, later: set[str]) -> set[str]:
-    from ..sql.uses.number_names import number_names
+    from ..sql.uses.column_uses import parsed_names
 
-    parsed = number_names(query.text, later, [function.name for function in query.python_functions])
+    parsed = parsed_names(query.text, later, [function.name.lower() for function in query.python_functions])
     for types in (query.types, *(table.types for table in query.tables)):
         for name in (name.lower() for name, kind in types.items() if kind != 'string'):
             parsed.update((name, name.rpartition('.')[2]))

@@ -10,7 +10,7 @@ import rainstorm
 from rainstorm import agg
 from rainstorm._encoding import Unreadable
 from rainstorm.formats import footer, mixed_decimals
-from rainstorm.sql.uses.number_names import number_names
+from rainstorm.sql.uses.column_uses import parsed_names
 
 HOSTS = ['host;load', 'web;off', 'db;off', '192.168.178.101;1.234']
 CONTRADICTED = ['version;amount', *[';1,50'] * 2_100, '1.5;1,00', '1.234;1,00']
@@ -62,7 +62,7 @@ class DecimalCommas(unittest.TestCase):
             "SELECT host, sum(a) FILTER (host = 'web'), max(try_cast(x AS DOUBLE)), id::VARCHAR "
             'FROM (SELECT *, trim(b) AS x FROM t) WHERE c > 1.5 AND length(host) + 1 > 2'
         )
-        self.assertEqual(number_names(query, (), ()), {'a', 'b', 'c', 'x'})
+        self.assertEqual(parsed_names(query, (), ()), {'a', 'b', 'c', 'x'})
 
     def test_only_a_column_that_is_read_fails_the_job(self) -> None:
         self.assertEqual(german(lambda row: 2 * amount_of(row)).test(*CONTRADICTED)[-1], 2)

@@ -13,8 +13,8 @@ from typing import NamedTuple
 from ..._dataclass import replace
 from ...sql.api import (
     UNDO,
+    Accepts,
     Obstacle,
-    SqlError,
     can_convert,
     has_same_state,
     is_stored,
@@ -100,7 +100,4 @@ def _plan_without(node: Query, schemas: Sequence[Schema], new: Plan, undone: Seq
     for change in undone:
         table = tables[change.table]
         tables[change.table] = replace(table, columns={**table.columns, change.name: str(change.before)})
-    try:
-        return QueryQuestion(node, schemas, like=new).compile([schema.types for schema in schemas], tables)
-    except SqlError:
-        return None
+    return Accepts(QueryQuestion(node, schemas, like=new)).with_inputs(tables).plan

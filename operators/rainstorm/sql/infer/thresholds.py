@@ -8,6 +8,8 @@ BATCH_VALUES_MAX = 1000
 MOSTLY = 0.5
 # With more different words in its sample, a column is ordinary text, even if some of its values are numbers.
 FEW_WORDS_MAX = 20
+# With more digits after its plus sign, a whole number may be a phone number.
+SIGNED_DIGITS_MAX = 7
 
 # Deeper objects and arrays stay JSON, because each level of lists doubles the time that DuckDB needs for planning.
 NESTING_MAX = 10

@@ -9,13 +9,8 @@ Whole numbers in CSV are left out. Nothing in such a file tells them from codes,
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any
-
 from ..._patterns import lazy_pattern
 from ..duckdb.types import DataType
-from .conversion import MISSING
-from .plain_values import is_plain_text
 from .wider_types import is_number
 
 NUMBERS = 'numbers'
@@ -29,8 +24,6 @@ UNSORTED_TIMES = 'times'  # those with UTC offsets, or of unknown spelling
 # A zero before another digit, as in the code 038.9.
 LEADING_ZERO = lazy_pattern(r'0\d')
 _VERSION = lazy_pattern(r'\d+\.\d+(\.\w|-[a-z]|(a|b|rc)\d)')  # 2.0.1, 2.1-beta, 2.1rc1
-# With more digits, it may be a phone number.
-_SIGNED_NUMBER = lazy_pattern(r'\+(0|[1-9]\d{0,6}|(0|[1-9]\d*)\.\d+)')
 _DATE_CODE = lazy_pattern(r'\d{4}-(00-\d\d|\d\d-00)')  # MySQL writes zeros for the unknown parts of a date
 
 
@@ -52,16 +45,3 @@ def is_date_code(text: str) -> bool:
 def is_word(text: str) -> bool:
     """Whether it is no number or time in any spelling."""
     return bool(text) and not any(map(str.isdigit, text))
-
-
-def is_signed_number(text: str) -> bool:
-    return _SIGNED_NUMBER.fullmatch(text) is not None
-
-
-def are_signed_numbers(fields: Sequence[Any]) -> bool:
-    """Whether only values such as +5 keep some CSV fields from being read as numbers."""
-    texts = [str(field) for field in fields if field not in (None, '', *MISSING)]
-    odd = [text for text in texts if LEADING_ZERO.match(text) or not is_plain_text(text, ('double',))]
-    # Without a negative number, a column of mostly plus signs may hold dialing codes.
-    are_amounts = 2 * len(odd) <= len(texts) or any(text.startswith('-') for text in texts)
-    return bool(odd) and are_amounts and all(map(is_signed_number, odd))

@@ -13,10 +13,11 @@ from collections.abc import Collection
 
 from ..._patterns import lazy_pattern
 from ..duckdb.text import commas, literal
-from ..duckdb.types import INTEGERS, DataType, to_duck
+from ..duckdb.types import DataType
 from ..plan import Spelling
 from .conversion import MISSING
 from .number_texts import with_decimal_point
+from .wider_types import is_number
 
 # A number such as 1.200, which is twelve hundred where decimals follow a comma, and 1.2 elsewhere.
 AMBIGUOUS = r' *[+-]?[1-9]\d{0,2}\.\d{3} *'
@@ -25,10 +26,6 @@ _FRACTION = r' *[+-]?\d*\.\d+ *'
 _TIME_OF_DAY = lazy_pattern(r'%-?[HIMScXTfgn]')
 # A spreadsheet writes one of these where the user sees a space or an apostrophe.
 _LOOK_ALIKES = {' ': ' \u00a0\u202f', "'": "'’"}
-
-
-def is_number(data_type: DataType) -> bool:
-    return data_type[0] in ('decimal', 'float', 'double') or to_duck(data_type) in INTEGERS
 
 
 def is_calendar(data_type: DataType) -> bool:

@@ -26,7 +26,8 @@ from .members import any_member, paths_to
 from .plain_values import SKIPPED, is_plain, pattern_of
 from .postgres_values import misfit_of, typed_value
 from .rejections import MISFIT, NO_MEANING, TWO_MEANINGS, rejection
-from .spellings import is_ambiguous, is_number
+from .spellings import is_ambiguous
+from .wider_types import is_number
 
 # An IN list would become a join, and list_contains() slows down even a batch without such values.
 _MISSING_PATTERN = literal('|'.join(map(re.escape, MISSING)))

@@ -26,6 +26,8 @@ from .query_index import QueryIndex, column_aliases, is_unnamed
 _SORTING_FUNCTIONS = frozenset('min max mode nullif list_sort list_distinct'.split())
 # These return a value of their first argument, whatever its order, and change at most the spaces around it.
 _PICKING = frozenset('first last any_value mode lag lead first_value last_value nullif ifnull trim ltrim rtrim'.split())
+# The result of these may be the number in any of their arguments.
+_KEEPING_NUMBERS = _PICKING.union('min max arg_min arg_max replace regexp_replace regexp_extract'.split())
 
 
 class ValueFlow:
@@ -133,6 +135,16 @@ class TextFlow(ValueFlow):
         """A cast changes how a column is read, so a name that may only match it by position does not count."""
         if node.get('alias') and self.carries(node):
             yield node['alias']
+
+
+class NumberFlow(TextFlow):
+    """Also follows strings through the calls and operators that may keep a number, such as `replace(v, '$', '')`."""
+
+    def carries(self, expression: Tree) -> bool:
+        if function := called_name(expression):
+            return function in _KEEPING_NUMBERS and any(map(self.carries, arguments(expression)))
+        operands = [expression['child']] if expression.get('child') else expression.get('children')
+        return any(map(self.carries, operands)) if operands else super().carries(expression)
 
 
 class DerivedFlow(ValueFlow):

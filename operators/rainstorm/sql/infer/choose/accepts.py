@@ -26,20 +26,21 @@ from .misreadings import misreading_of_changes, misreading_of_sample
 from .numbers_in_text import ordered_texts
 
 
+def _tried(compile_plan: Callable[[Mapping[str, Table]], Plan], inputs: Mapping[str, Table]) -> Verdict:
+    """Compiles a query with exactly these inputs."""
+    try:
+        return Verdict((), inputs, compile_plan(inputs))
+    except SqlError as error:
+        return Verdict((), inputs, error=error)
+
+
 def verdict_on(sql: str, inputs: Mapping[str, Table], compile_plan: Callable[[Mapping[str, Table]], Plan]) -> Verdict:
     """Compiles a query with the stand-ins that it needs."""
-
-    def compiled(tables: Mapping[str, Table]) -> Verdict:
-        try:
-            return Verdict((), tables, compile_plan(tables))
-        except SqlError as error:
-            return Verdict((), tables, error=error)
-
-    verdict = compiled(with_comma_numbers(sql, inputs))
+    verdict = _tried(compile_plan, with_comma_numbers(sql, inputs))
     while error := verdict.error:
         offers = [rule.stand_ins(verdict.inputs, error) for rule in RULES if rule.stand_ins]
         for stand_in in chain.from_iterable(offers):
-            trial = compiled(stand_in.inputs)
+            trial = _tried(compile_plan, stand_in.inputs)
             if trial.error is None or stand_in.helps(trial.error):
                 break
         else:
@@ -74,6 +75,11 @@ class Accepts:
                 verdict = verdict._replace(error=error or (self._question.reader_error(plan) if with_readers else None))
             self._judged[picks, with_readers] = verdict
         return self._judged[picks, with_readers]
+
+    def with_inputs(self, inputs: Mapping[str, Table]) -> Verdict:
+        """Whether it compiles with these in place of its own."""
+        types = [table.types for table in self._question.tables]
+        return _tried(partial(self._question.compile, types), inputs)
 
     def final_inputs(self) -> Mapping[str, Table]:
         """Those of the verdict, without compiling if no column can have a stand-in. Raises SqlError."""

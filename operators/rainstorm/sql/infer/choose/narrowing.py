@@ -10,10 +10,10 @@ from collections.abc import Callable, Iterator
 
 from ....formats.data_types import format_type, parse_type
 from ...duckdb.text import default_alias
-from ...read.ordered_values import are_signed_numbers
 from ...read.type_names import sql_type
 from ...read.wider_types import is_number, with_text_for_null
 from ..column_types import BESIDE_OBJECTS, BESIDE_WORDS, NARROWEST, Candidate
+from ..profile.orders import are_signed_numbers
 from ..profile.places import path_to, type_at
 from ..question import Picks, QueryTable, Question, Verdict
 from .columns import can_narrow

@@ -16,9 +16,8 @@ from ...read.conversion import converted, is_nested
 from ...read.given_types import NOT_GIVEN, given_member, given_replacement
 from ...read.input_formats import JsonLines, has_bare_values
 from ...read.rejections import Rejection
-from ...read.spellings import is_number
 from ...read.typed_rows import TypedRows
-from ...read.wider_types import common_type, replacements, with_text_for_null
+from ...read.wider_types import common_type, is_number, replacements, with_text_for_null
 from ..profiles import BEYOND_MEANING, MISFIT, Profiles, Reading, Value, seen
 from .commas import commas_among, may_be_about_commas
 from .places import SHAPES, Values, misfits_in, places, rows_of, table_of, with_type_at

@@ -16,7 +16,8 @@ from ...duckdb.types import DataType, to_duck
 from ...plan import Spelling
 from ...read.input_formats import JSON_LINES
 from ...read.plain_values import TEXT_PATTERNS, TIME_PATTERNS
-from ...read.spellings import is_ambiguous, is_number, respelled
+from ...read.spellings import is_ambiguous, respelled
+from ...read.wider_types import is_number
 from ..profiles import MIXED, Place, Reading
 from .places import Values, misfits_in, places, rows_of, table_of
 from .texts import infer_column

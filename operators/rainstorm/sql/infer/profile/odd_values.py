@@ -11,13 +11,13 @@ from ...duckdb.types import DataType
 from ...read.input_formats import has_bare_values
 from ...read.long_numbers import SHOWN_CHARS_MAX
 from ...read.members import paths_to
-from ...read.ordered_values import is_signed_number
 from ...read.plain_values import is_bare, is_plain_text, pattern_of
 from ...read.rejections import misfit_message
 from ...read.wider_types import wider_types
 from ..profiles import ODD, SIGNED, Place, Profiles, Reading, Value, key_of, seen
 from ..question import TYPED
 from .empty_objects import parsed_lines, values_at
+from .orders import is_signed_number
 from .places import Values, places, text_of
 from .raw_batch import RawBatch
 

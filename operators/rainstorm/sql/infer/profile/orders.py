@@ -10,9 +10,10 @@ from ...._patterns import lazy_pattern
 from ...read.conversion import MISSING
 from ...read.ordered_values import CODES, ISO_TIMES, LEADING_ZERO, NUMBERS, SPACED_TIMES, UNSORTED_TIMES, is_version
 from ...read.plain_values import TIME_PATTERNS, is_plain_text
-from ..thresholds import MOSTLY
+from ..thresholds import MOSTLY, SIGNED_DIGITS_MAX
 
 _OFFSET = lazy_pattern(r':\d\d(\.\d+)? ?[+-](?!00)\d\d')
+_SIGNED_NUMBER = lazy_pattern(rf'\+(0|[1-9]\d{{0,{SIGNED_DIGITS_MAX - 1}}}|(0|[1-9]\d*)\.\d+)')
 
 
 class OrderedValues(NamedTuple):
@@ -33,6 +34,19 @@ def ordered_values(values: Sequence[Any], is_csv: bool) -> OrderedValues | None:
     if times and len(times) >= MOSTLY * len(present):
         return OrderedValues(_kind_of_times(times), times)
     return None
+
+
+def is_signed_number(text: str) -> bool:
+    return _SIGNED_NUMBER.fullmatch(text) is not None
+
+
+def are_signed_numbers(fields: Sequence[Any]) -> bool:
+    """Whether only values such as +5 keep some CSV fields from being read as numbers."""
+    texts = [str(field) for field in fields if field not in (None, '', *MISSING)]
+    odd = [text for text in texts if LEADING_ZERO.match(text) or not is_plain_text(text, ('double',))]
+    # Without a negative number, a column of mostly plus signs may hold dialing codes.
+    are_amounts = len(odd) <= MOSTLY * len(texts) or any(text.startswith('-') for text in texts)
+    return bool(odd) and are_amounts and all(map(is_signed_number, odd))
 
 
 def _kind_of_times(times: Sequence[str]) -> str:

@@ -17,14 +17,14 @@ from ...read.given_types import given_member
 from ...read.input_formats import CSV_OBJECTS, JSON_LINES, Blocks, Csv, Format
 from ...read.long_numbers import written_json
 from ...read.members import paths_to
-from ...read.ordered_values import NUMBERS, are_signed_numbers
+from ...read.ordered_values import NUMBERS
 from ...read.rejections import Rejection
 from ...read.watched_values import Watch
 from ..profiles import Shown
 from ..running import RunningTable
 from ..thresholds import BATCH_VALUES_MAX
 from .empty_objects import parsed_lines, values_at
-from .orders import ordered_values
+from .orders import are_signed_numbers, ordered_values
 from .places import Values
 from .texts import infer_column
 

@@ -29,7 +29,8 @@ from ...read.given_types import BYTES, NOT_GIVEN, given_member, with_given
 from ...read.input_formats import JSON_LINES, JsonLines, Raw
 from ...read.members import PATH_SEPARATOR, paths_to, text_members, with_members
 from ...read.plain_values import TEXT_PATTERNS, TIME_PATTERNS
-from ...read.spellings import is_ambiguous, is_number, respelled
+from ...read.spellings import is_ambiguous, respelled
+from ...read.wider_types import is_number
 from ..thresholds import MOSTLY
 from .json_types import json_columns
 
