@@ -38,6 +38,10 @@ def over_file(query, text, **options):
 
 
 class MissingValues(unittest.TestCase):
+    def test_declared_types_do_not_hide_the_other_columns_from_typeof(self):
+        query = rainstorm.sql('SELECT typeof(COLUMNS(*)) FROM t', t=rainstorm.jsonl(), types={'a': 'INT'})
+        self.assertEqual(query.test({'a': 1, 'l': [1]}), [{'a': 'INTEGER', 'l': 'BIGINT[]'}])
+
     def test_markers_are_null_in_any_column_but_text(self):
         rows = 'land,mm,day', 'NA,9,2026-03-01', 'DE,NA,-', 'NA,10,#N/A', 'NA,\\N,2026-02-01'
         found = over_csv('SELECT count(land) AS n, max(mm) AS mm, min(day) AS day FROM t', *rows)

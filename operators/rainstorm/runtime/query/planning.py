@@ -169,7 +169,10 @@ def _has_enough_columns(node: Query, schemas: Sequence[Schema]) -> bool:
     # The declared columns suffice unless the query would read a further one, as `SELECT *` does.
     # If the query is at fault, its error returns once the columns are known.
     probe = Accepts(QueryQuestion(node, schemas, extra={UNDECLARED: 'string'}))().plan
-    return probe is not None and not any(UNDECLARED in columns for columns in probe.used.values())
+    if probe is None or any(UNDECLARED in columns for columns in probe.used.values()):
+        return False
+    # `typeof(COLUMNS(*))` reads no value, but has a result for each column.
+    return not any(UNDECLARED in output.columns for output in probe.each_output())
 
 
 def _compile_checked(node: Query, schemas: Sequence[Schema], inputs: Mapping[str, Table], like: Plan | None) -> Plan:
