@@ -130,6 +130,11 @@ interface Side<Options, Spec, Checked> {
   /** A `z.strictObject`. Query parameters become numbers, booleans or lists where it needs them. */
   readonly options: z.ZodType<Options> & { readonly shape: object };
   /**
+   * The options that an edit may change: each attempt reads them again, and no stored position, result of `check` or
+   * repeated batch depends on them. An edit of any other is refused.
+   */
+  readonly editableOptions?: readonly string[];
+  /**
    * The guarantee that `rainstorm plan` prints, such as `exactly-once for read_committed
    * consumers`. It is called first and does no I/O, so it also refuses a bad URL or combination of
    * settings.
@@ -407,11 +412,6 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
 
 export interface SinkConnector<Options = unknown, Checked = unknown>
   extends Side<Options, SinkSpec, Checked> {
-  /**
-   * The options that an edit may change: each attempt reads them again, and neither `check` nor a repeated batch
-   * depends on them. An edit of any other is refused.
-   */
-  readonly editableOptions?: readonly string[];
   /** True if it encodes files itself, and so can take `format: parquet`. */
   readonly writesFiles?: boolean;
   /**

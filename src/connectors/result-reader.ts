@@ -64,6 +64,8 @@ interface State {
   readonly transaction: Transaction | null;
   /** If the line before is a commit mark, the sinks that commit together at it. */
   readonly sinks?: readonly number[];
+  /** The revision of the job's graph in that mark. */
+  readonly revision?: number;
 }
 
 /** What the put of row groups that ends at `offset` counts for, beyond one result of its own length (4). */
@@ -133,13 +135,16 @@ export class ResultReader {
   }
 
   /**
-   * The end of the first commit mark after the offset `after`, and the sinks that it names; null if
+   * The end of the first commit mark of `revision` after the offset `after`, and the sinks that it names; null if
    * none has been read.
    */
-  markAfter(after: number): { readonly to: number; readonly sinks: readonly number[] } | null {
+  markAfter(
+    after: number,
+    revision: number,
+  ): { readonly to: number; readonly sinks: readonly number[] } | null {
     for (let index = this.#statesUpTo(after); index < this.#states.length; index++) {
-      const { offset, sinks } = this.#states[index];
-      if (sinks !== undefined) return { to: offset, sinks };
+      const { offset, sinks, revision: own } = this.#states[index];
+      if (sinks !== undefined && own === revision) return { to: offset, sinks };
     }
     return null;
   }
@@ -295,8 +300,9 @@ export class ResultReader {
     if (isResult(code)) return;
     let { types, transaction } = this.#states[this.#states.length - 1];
     if (code === CONTROL.commit) {
-      const sinks = line.length === 2 ? [] : line.toString('latin1', 2).split(',').map(Number);
-      this.#states.push({ offset, types, transaction, sinks });
+      const [numbers, revision = 0] = line.toString('latin1', 2).split(';');
+      const sinks = numbers === '' ? [] : numbers.split(',').map(Number);
+      this.#states.push({ offset, types, transaction, sinks, revision: Number(revision) });
       return;
     }
     if (code === CONTROL.types) {

@@ -5,6 +5,7 @@
  * 2. One Python process writes them all. Whenever their results are complete up to the same source transaction, it puts a
  *    commit mark into the log of each sink that has new results, and names those sinks in a mark in the lead's log.
  * 3. They are mirrors and tables of changing queries, which have no dead letters.
+ * 4. A mark has the revision of the job's graph. After an edit, the first commit ends at the first marks of that revision.
  */
 import { inputsOf, sourcesOfStage } from './job-graph.ts';
 import { type JobSink, sinkSpecs, sinksOf, withSinks } from './job-sinks.ts';
@@ -42,9 +43,10 @@ export function withCommitGroups(
     const database = typeof part === 'string' ? null : databaseOf(output);
     return database === null ? null : `${part} ${database}`;
   });
+  const numbers = sinksOf(job).map(sinkNumber);
   const sinks = sinkSpecs(job.spec).map(({ committedBy: _, ...sink }, i) => {
     const [first, last] = [keys.indexOf(keys[i]), keys.lastIndexOf(keys[i])];
-    return keys[i] === null || first === last ? sink : { ...sink, committedBy: first };
+    return keys[i] === null || first === last ? sink : { ...sink, committedBy: numbers[first] };
   });
   return withSinks(job.spec, sinks);
 }

@@ -50,9 +50,13 @@ export {
 } from './dead-letter.ts';
 export { FRESHNESS_MS_MAX, formatDuration, formatFreshness, parseDuration } from './duration.ts';
 export {
+  earlierWriters,
+  type FormerWriter,
+  formerWriter,
   graphRevision,
-  SCRIPT_STAGE,
-  successorOfScript,
+  isRemovedStage,
+  partStages,
+  predecessorOf,
   writesRemovedSink,
 } from './edited-graph.ts';
 export {

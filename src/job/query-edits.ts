@@ -23,13 +23,24 @@ export const queryEdit = z.strictObject({
   /**
    * With the names of the columns that change. A number that only becomes wider is not `retyped`.
    * The `nulled` ones are null in some results while an earlier version finishes its windows.
+   * The `extended` ones are structs that gain members.
    */
   outputs: z
-    .array(change.extend({ added: names, removed: names, retyped: names, nulled: names }))
+    .array(
+      change.extend({
+        added: names,
+        removed: names,
+        retyped: names,
+        nulled: names,
+        extended: names.default([]),
+      }),
+    )
     .readonly(),
   obstacles: z.array(editObstacle).readonly(),
   /** Whether its state depends on earlier results of its Python functions. */
   holdsCalls: z.boolean().optional(),
+  /** A node without the feature `edited-graphs` would switch in another way, or not at all. */
+  needsNewNodes: z.boolean().optional(),
 });
 
 export type QueryEdit = z.output<typeof queryEdit>;

@@ -65,6 +65,8 @@ export interface StagePart {
   /** The name of the stage as the user wrote it. */
   readonly of: string;
   readonly name: string;
+  /** Its place in the plan of its file, once an edit may have put the stages in another order. */
+  readonly place?: number | undefined;
   readonly mode: PartMode;
   readonly plan: PlanRequest;
   /** For display only. */
@@ -82,6 +84,7 @@ const names = z.array(z.string());
 export const stagePartSchema = z.strictObject({
   of: z.string(),
   name: z.string(),
+  place: z.int().min(0).optional(),
   mode: z.enum(PART_MODES),
   plan: z.strictObject({
     parallel: z.boolean(),

@@ -130,5 +130,8 @@ export function writtenStage(
 ): number {
   const isLastOfItsFile = ({ times, part }: (typeof stages)[number], i: number): boolean =>
     times !== 'given' && (part === undefined || part.of !== stages[i + 1].part?.of);
-  return stages.slice(0, stage - 1).filter(isLastOfItsFile).length + 1;
+  // An edit adds the further parts of a file after all other stages.
+  const file = stages[stage - 1]?.part?.of;
+  const first = file === undefined ? stage - 1 : stages.findIndex(({ part }) => part?.of === file);
+  return stages.slice(0, first).filter(isLastOfItsFile).length + 1;
 }

@@ -7,7 +7,7 @@
  *                  / "X" [ TAB columns ]             ; truncate; the SQL types of a mirror's next rows
  *                  / "T" [ encoding ] types          ; of the following results (`encodings.ts`); empty: none
  *                  / "B" / "E"                       ; begin and end of a transaction
- *                  / "C" [ number *( "," number ) ] ) ; commit mark (`job/commit-groups.ts`)
+ *                  / "C" [ number *( "," number ) ] [ ";" revision ] ) ; commit mark (`job/commit-groups.ts`)
  *
  * 1. The log of an upsert sink has keys, which are escaped as for tsv. Its mark is a backslash, because no escaped key
  *    starts with one of these pairs. A stored table has the same form. For a database table, all keys may be empty.

@@ -28,11 +28,10 @@ import { present } from '../core/index.ts';
 import {
   consumersOf,
   consumerTasks,
+  earlierWriters,
   producersOf,
-  SCRIPT_STAGE,
   stageOf,
   storedSpec,
-  successorOfScript,
   type TaskRef,
   tasksOf,
   topologicalOrder,
@@ -136,8 +135,11 @@ function pendingAssignments(job: JobTurn): number {
 function assign(job: JobTurn, { stage, index }: TaskPlace, node: string): void {
   const { at, state } = job.turn;
   // A sink fences by epoch, so its new writer must begin above the old one.
-  const takesOver = stage === successorOfScript(job.plan.spec) && !job.taskRecord({ stage, index });
-  const former = takesOver ? job.taskRecord({ stage: SCRIPT_STAGE, index: 0 }) : undefined;
+  const earlier = earlierWriters(job.plan.spec, stage);
+  const above = Math.max(
+    0,
+    ...earlier.map((writer) => job.taskRecord({ stage: writer, index: 0 })?.epoch ?? 0),
+  );
   const command = {
     kind: 'assign',
     term: state.term,
@@ -147,7 +149,7 @@ function assign(job: JobTurn, { stage, index }: TaskPlace, node: string): void {
     node,
     at,
   } as const;
-  job.turn.propose(former === undefined ? command : { ...command, above: former.epoch });
+  job.turn.propose(above === 0 ? command : { ...command, above });
 }
 
 /** Gives a task a new attempt on `node`. The present one runs until that is durable. */

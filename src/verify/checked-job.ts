@@ -97,10 +97,10 @@ export class CheckedJob {
     const plan = this.plan;
     return consumerTasks(plan, stage).map((to) => {
       const { name } = stageOf(plan, to.stage);
-      const output = stageSpecOf(plan, stage).part?.outputs.find(({ stages }) =>
-        stages.includes(name),
-      );
-      return (output?.stages ?? consumersOf(plan, stage)).length;
+      const { part } = stageSpecOf(plan, stage);
+      if (part === undefined) return consumersOf(plan, stage).length;
+      // An output that an edit has removed had one consumer.
+      return part.outputs.find(({ stages }) => stages.includes(name))?.stages.length ?? 1;
     });
   }
 

@@ -57,6 +57,7 @@ export async function checkLocalCopies(
  */
 async function checkLocalCopy(options: LocalCopyOptions): Promise<string | null> {
   const { findings, fs, path, exported, output } = options;
+  if (output.sink.removed) return 'an edit has removed this output';
   if (isUpsert(output.sink) && !exported) {
     return 'the latest results are rewritten until the job ends';
   }

@@ -1,6 +1,13 @@
 /** The checks that need several logs at once: what one task has sent, another task or a sink must have. */
 import { taskKey } from '../control/index.ts';
-import { consumerTasks, type JobPlan, type TaskRef, taskWriterName } from '../job/index.ts';
+import {
+  consumerTasks,
+  isRemovedStage,
+  type JobPlan,
+  sendingSources,
+  type TaskRef,
+  taskWriterName,
+} from '../job/index.ts';
 import { checkChannel } from './channels.ts';
 import type { CheckedJob } from './checked-job.ts';
 import type { DeadLetterCheck } from './dead-letter-check.ts';
@@ -27,7 +34,7 @@ export class LogComparison {
       if (destination.isTrimmed)
         this.#findings.note('sink', 'delivered results are not kept, so they were not compared');
       if (destination.isTrimmed && this.#job.lastCommit(stage) === 'append') lost.add(stage);
-      if (!this.#job.atWork && this.#job.lastCommit(stage) === 'log') destination.conclude(unseen);
+      if (!this.#job.atWork) destination.conclude(unseen);
     }
     for (const task of this.#plan.tasks) if (lost.has(task.stage)) unseen.add(taskWriterName(task));
     if (!this.#job.atWork) deadLetters.conclude(unseen);
@@ -48,10 +55,18 @@ export class LogComparison {
         findings: this.#findings,
         from: this.#producerSide(from, task),
         to: { name: this.#job.nameOf(task), rules, producer },
-        complete: this.#job.complete,
+        complete: this.#job.complete && !this.#isCutOff(from, task),
         atWork: this.#job.atWork,
       });
     });
+  }
+
+  /** Whether an edit has left a channel unused, so that its records and its end need not have arrived. */
+  #isCutOff(from: TaskRef, to: TaskRef): boolean {
+    const { spec } = this.#plan;
+    if (spec.editedGraph === undefined) return false;
+    const isUnread = from.stage === 0 && !sendingSources(spec, to.stage).includes(from.index);
+    return isUnread || isRemovedStage(spec, to.stage);
   }
 
   #checkRetriedLetters(task: TaskRef, rules: TaskRules): void {

@@ -24,6 +24,8 @@ export interface OutputCheckOptions {
   /** Default: plain. */
   readonly format?: LogFormat;
   readonly commit: LastCommit;
+  /** The tasks that wrote the sink before an edit, if they committed by their logs. */
+  readonly loggingWriters?: readonly string[];
   /** The log of an external sink is trimmed behind delivery; then only its entries are checked. */
   readonly isTrimmed?: boolean;
   /** The newest epoch given out to a writer; undefined when it is no task of the last stage. */
@@ -66,7 +68,8 @@ export class OutputCheck {
   }
 
   take(entry: FileEntry): void {
-    const { findings, newest, commit } = this.#options;
+    const { findings, newest, loggingWriters } = this.#options;
+    const commit = loggingWriters?.includes(entry.writer) ? 'log' : this.#options.commit;
     if (isRejectedWriter(entry.writer)) return; // results that `dlq retry` has sent again
     const known = newest(entry.writer) !== undefined;
     const whose = findings.expect('sink', known, () => {

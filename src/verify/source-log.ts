@@ -89,7 +89,7 @@ export class SourceLog {
     const onward =
       position.line >= before.line &&
       (!this.#isOneFile || position.offset >= before.offset) &&
-      position.placed.every((seq, i) => seq >= before.placed[i]);
+      position.placed.every((seq, i) => seq >= (before.placed.at(i) ?? 0));
     this.#findings.expect('inputs', onward, () => {
       return `${where}: the source went back from line ${before.line} to line ${position.line}`;
     });

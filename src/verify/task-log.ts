@@ -1,9 +1,9 @@
 /** The write-ahead log of one stage task, read into `TaskRules`. */
 import type { FileEntry, FileSystem } from '../hydfs/index.ts';
-import type { LogFormat } from '../job/index.ts';
+import { formerWriter, type JobSpec, type LogFormat } from '../job/index.ts';
 import { countResults, decodeRecord, type WalOutput, type WalRecord } from '../kernels/index.ts';
 import { decodeBinaryBlock, decodeBlock, isBinaryBlock } from '../tuples/index.ts';
-import { recordState } from '../worker/index.ts';
+import { inPresentLayout, isForFormerSink, presentProducer, recordState } from '../worker/index.ts';
 import { type CutFile, eachEntry } from './cut.ts';
 import type { Findings } from './findings.ts';
 import type { Batch, PlacedOutput, TaskRules } from './task-rules.ts';
@@ -13,12 +13,14 @@ export interface TaskLogOptions {
   readonly findings: Findings;
   readonly file: CutFile;
   readonly rules: TaskRules;
-  /** in the last stage, outputs are appends to an output log of this format; else null */
+  /** the format of the output log that the task writes or has written; else null */
   readonly output: LogFormat | null;
+  /** converts the records from before an edit of the job's graph */
+  readonly edited?: { readonly spec: JobSpec; readonly stage: number };
   /** the newest epoch given out to the task; null when it is not looked at */
   readonly newest: number | null;
   /** takes every record, with the number of its first dead letter */
-  readonly recorded: (record: WalRecord, firstLetter: number) => void;
+  readonly recorded: (record: WalRecord, firstLetter: number, toFile: boolean) => void;
 }
 
 export class TaskLog {
@@ -47,12 +49,40 @@ export class TaskLog {
     const standing: Standing = this.#writers.take(entry);
     if (entry.kind === 'open' || standing === 'repeat') return;
     if (standing === 'after-hole') this.incomplete = true;
-    const { rules, recorded, output, file } = this.#options;
-    const record = decodeRecord(entry.data);
+    const { rules, recorded, file, edited } = this.#options;
+    const logged = decodeRecord(entry.data);
+    const former = edited && formerWriter(edited.spec, edited.stage);
+    const toFormerSink = edited !== undefined && isForFormerSink(logged, edited.spec, edited.stage);
+    const output = former === undefined || toFormerSink ? this.#options.output : null;
+    const record = edited
+      ? { ...inPresentLayout(logged, edited.spec, edited.stage), outputs: logged.outputs }
+      : logged;
     const where = `${file.name}: record ${entry.seq}`;
-    rules.take(batchOf(record, { where, continues: standing === 'next', output }));
-    recorded(record, recordState(record).counts.dead - record.dead.length + 1);
+    const batch = {
+      ...batchOf(record, { where, continues: standing === 'next', output }),
+      toFormerSink,
+    };
+    if (toFormerSink && former?.hadLog === false) {
+      // This record only repeats the task's last append to the sink, which may have been trimmed.
+      this.incomplete ||= rules.batches === 0;
+      rules.take({ ...batch, dead: [], continues: rules.batches > 0 });
+      return;
+    }
+    rules.take(batch);
+    recorded(record, recordState(record).counts.dead - record.dead.length + 1, output !== null);
   }
+}
+
+/** A batch that a task committed to its sink, before an edit gave it a log and possibly further sources. */
+export function beforeFirstLog(batch: Batch, spec: JobSpec, stage: number): Batch {
+  const moved = (producer: number): number => presentProducer(spec, stage, producer);
+  return {
+    ...batch,
+    toFormerSink: true,
+    inputs: batch.inputs.map(({ producer, seq }) => ({ producer: moved(producer), seq })),
+    ended: batch.ended.map(moved),
+    retry: batch.retry && { ...batch.retry, producers: moved(batch.retry.producers - 1) + 1 },
+  };
 }
 
 function batchOf(

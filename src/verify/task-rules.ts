@@ -43,6 +43,8 @@ export interface Batch {
   readonly absolute: boolean;
   readonly ended: readonly number[];
   readonly outputs: readonly PlacedOutput[];
+  /** the outputs went to a sink that another stage has taken over since; `OutputCheck` checks their numbers */
+  readonly toFormerSink?: boolean;
   /** tuples or lines of all outputs */
   readonly tuples: number;
   /** true when an input may have given several outputs */
@@ -109,7 +111,7 @@ export class TaskRules {
     if (isReopened) this.#reopen(batch.retry);
     this.#order(batch, isReopened ? batch.ended : []);
     const consumed = this.#inputs(batch);
-    this.#outputs(batch);
+    if (!batch.toFormerSink) this.#outputs(batch);
     this.#counted(batch, consumed);
     if (batch.full !== null) this.#checkpoint(batch, batch.full);
     this.counts = batch.counts;
@@ -203,7 +205,8 @@ export class TaskRules {
 
   /** Checks the counters against the inputs consumed and the outputs logged (V2, V3, V4). */
   #counted(batch: Batch, consumed: number | null): void {
-    const { findings, toFile, copies, isStream } = this.#options;
+    const { findings, copies, isStream } = this.#options;
+    const toFile = this.#options.toFile || batch.toFormerSink;
     if (this.counts === null) return;
     const grew = (name: 'in' | 'out' | 'filtered' | 'dead'): number =>
       batch.counts[name] - (this.counts?.[name] ?? 0);

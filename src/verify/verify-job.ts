@@ -9,16 +9,18 @@
 
 import { destinationFileName, isExternal } from '../connectors/index.ts';
 import { type JobRecord, taskKey } from '../control/index.ts';
-import { fault, isFault } from '../core/index.ts';
+import { isFault } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
 import {
   allSinksOf,
   deadLettersFileName,
+  formerWriter,
   isLastStage,
   isStateful,
   type JobPlan,
   type JobSink,
   logFormat,
+  predecessorOf,
   type RetryEntry,
   readRetries,
   retriesFileName,
@@ -42,7 +44,7 @@ import { PartitionCheck } from './partition-check.ts';
 import { sourceLines } from './source-lines.ts';
 import { SourceLog } from './source-log.ts';
 import { summaryOf } from './summary.ts';
-import { TaskLog } from './task-log.ts';
+import { beforeFirstLog, TaskLog } from './task-log.ts';
 import type { Verdict } from './verdict.ts';
 
 export interface VerifyOptions {
@@ -67,16 +69,6 @@ export async function verifyJob(options: VerifyOptions): Promise<Verdict> {
   }
 }
 
-/** The checks compare logs by the numbers of their channels, which such an edit changes (`job/edited-graph.ts`). */
-function refuseRenumbered({ spec: { name, sources, editedGraph } }: JobPlan): void {
-  if (editedGraph === undefined) return;
-  const hasOtherSources =
-    sources.length > editedGraph.firstSources || sources.some(({ isRemoved }) => isRemoved);
-  if (!hasOtherSources && !editedGraph.scriptWroteSink) return;
-  const problem = `the logs of ${name} cannot be compared, because an edit has changed its sources or its only output; move it to a new job with a savepoint to verify it from there on`;
-  throw fault('USAGE', { problem });
-}
-
 class Verification {
   readonly #job: CheckedJob;
   readonly #fs: FileSystem;
@@ -94,7 +86,6 @@ class Verification {
 
   async run(): Promise<Verdict> {
     const plan = this.#plan;
-    refuseRenumbered(plan);
     const findings = this.#findings;
     const deadLetters = new DeadLetterCheck(findings, deadLettersFileName(plan.id), this.#newestOf);
     const lettersFile = await cutFile(this.#fs, deadLettersFileName(plan.id));
@@ -127,18 +118,25 @@ class Verification {
     this.#job.newestAmong(writer, this.#plan.tasks) ?? null;
 
   #outputCheck(sink: JobSink, deadLetters: DeadLetterCheck, isTrimmed: boolean): OutputCheck {
-    const tasks = tasksOf(this.#plan, sink.stage);
+    const former = predecessorOf(this.#plan.spec, sink.stage);
+    const formerTasks = former ? tasksOf(this.#plan, former.stage) : [];
+    const tasks = [...formerTasks, ...tasksOf(this.#plan, sink.stage)];
     return new OutputCheck({
       findings: this.#findings,
       name: destinationFileName(sink),
       format: logFormat(sink),
       commit: this.#job.lastCommit(sink.stage),
+      loggingWriters: former?.hadLog ? formerTasks.map(taskWriterName) : [],
       isTrimmed,
       newest: (writer) => this.#job.newestAmong(writer, tasks),
       committed: (writer, batch) => {
         const task = tasks.find((each) => taskWriterName(each) === writer);
         if (task === undefined) return;
-        this.#job.rulesOf(task, true).take(batch);
+        this.#job
+          .rulesOf(task, true)
+          .take(
+            formerTasks.includes(task) ? beforeFirstLog(batch, this.#plan.spec, task.stage) : batch,
+          );
         const first = batch.counts.dead - batch.dead.length + 1;
         batch.dead.forEach((letter, i) => {
           deadLetters.claim(writer, first + i, letter, this.#job.complete);
@@ -173,6 +171,7 @@ class Verification {
   }
 
   #missingLog(task: TaskRef): void {
+    if (task.stage === 0 && this.#plan.spec.sources[task.index].isRemoved) return; // it may never have run
     const name = walFileName(task);
     this.#findings.expect('intact', !this.#job.complete, () => `the log ${name} is missing`);
     if (!this.#job.complete) this.#findings.note('intact', `${name} has not been created yet`);
@@ -199,24 +198,28 @@ class Verification {
   /** Returns whether entries are missing from the log. */
   async #readTask(task: TaskRef, file: CutFile, deadLetters: DeadLetterCheck): Promise<boolean> {
     const writer = taskWriterName(task);
-    const destination = this.#job.outputChecks.get(task.stage);
-    const toFile = destination !== undefined;
-    const partitioning = toFile ? null : new PartitionCheck(this.#findings, this.#plan, task);
+    const { spec } = this.#plan;
+    const sinkStage = formerWriter(spec, task.stage)?.successor ?? task.stage;
+    const destination = this.#job.outputChecks.get(sinkStage);
+    const partitioning = isLastStage(this.#plan, task.stage)
+      ? null
+      : new PartitionCheck(this.#findings, this.#plan, task);
     const log = new TaskLog({
       findings: this.#findings,
       file,
       rules: this.#job.rulesOf(task, file.trimmedTo === 0),
-      output: toFile ? logFormat(sinkAt(this.#plan, task.stage)) : null,
+      output: destination ? logFormat(sinkAt(this.#plan, sinkStage)) : null,
+      edited: { spec, stage: task.stage },
       newest: this.#job.newest(task),
-      recorded: (record, firstLetter) => {
+      recorded: (record, firstLetter, toFile) => {
         this.#groupsOf(task.stage)?.take(task.index, record);
-        partitioning?.take(record);
+        if (!toFile) partitioning?.take(record);
         record.dead.forEach((letter, i) => {
           deadLetters.claim(writer, firstLetter + i, letter, this.#job.complete);
         });
         if (!toFile) return;
         for (const { firstSeq, block } of record.outputs) {
-          destination.claim(writer, firstSeq, block, this.#job.complete);
+          destination?.claim(writer, firstSeq, block, this.#job.complete);
         }
       },
     });
@@ -238,12 +241,23 @@ class Verification {
       file,
       newest: this.#job.newest(task),
       isOneFile: !source.follow && source.pattern !== true && !isExternal(source) && !source.reload,
-      consumerStages: (index = task.index) => sourceReaders(this.#plan.spec.stages, index).length,
+      // A removed source was declared by one stage.
+      consumerStages: (index = task.index) =>
+        Math.max(1, sourceReaders(this.#plan.spec.stages, index).length),
     });
     await log.read(this.#fs);
     const name = `source ${source.file}`;
     const state = log.last;
     if (state === null) return;
+    if (source.isRemoved) {
+      this.#findings.note(
+        'counts',
+        `${name} has been removed, so its lines were not counted again`,
+      );
+      const placed = log.isWriteAhead ? state.position.placed : null;
+      this.#job.sources[task.index] = { name, placed, acked: log.acked };
+      return;
+    }
     const recount = await sourceLines({
       plan: this.#plan,
       fs: this.#fs,

@@ -13,6 +13,7 @@
  */
 
 export { firstSlots } from './channels/tuple-routes.ts';
+export { inPresentLayout, isForFormerSink, presentProducer } from './commits/log-layout.ts';
 export { decodeLogMeta } from './commits/log-meta.ts';
 export type { RecordState } from './commits/recovered-task.ts';
 export { recordState, storedRecordState } from './commits/recovered-task.ts';

@@ -31,6 +31,7 @@ import {
   decodeJobSpec,
   type JobPlan,
   planJob,
+  sourcesReadBy,
   taskName,
 } from '../job/index.ts';
 import type { KernelPool } from '../kernels/index.ts';
@@ -56,6 +57,7 @@ import { openDiagnostics, reportOf } from './attempt-reports.ts';
 import { ChannelHub, type Consumer, isChannelMessage } from './channels/channel-hub.ts';
 import type { ChannelPort } from './channels/output-port.ts';
 import { Peers } from './channels/peers.ts';
+import { connectOrEnd } from './channels/removed-consumers.ts';
 import { Routes } from './channels/routes.ts';
 import type { TaskCounts } from './counts.ts';
 import { IdleReports } from './idle-reports.ts';
@@ -346,7 +348,8 @@ export class Worker {
       services: this.#options,
       log: this.#options.log.child({ attempt: attemptName(plan, attempt) }),
       diagnostics,
-      connect: (port: ChannelPort) => this.#hub.connect(attempt, port),
+      connect: (port: ChannelPort) =>
+        connectOrEnd(plan.spec, port, () => this.#hub.connect(attempt, port)),
       disconnect: (inbox) => this.#hub.disconnect(inbox),
       waitsFor: (reason) => {
         const running = this.#running.get(key);
@@ -360,7 +363,8 @@ export class Worker {
       },
     };
     if (attempt.stage > 0) return new StageTask(context);
-    const { isRemoved } = plan.spec.sources[attempt.index];
+    const read = [attempt.index, ...sourcesReadBy(plan.spec, attempt.index)];
+    const isRemoved = read.every((source) => plan.spec.sources[source].isRemoved);
     return isRemoved ? new RemovedSource(context) : new SourceTask(context);
   }
 

@@ -5,7 +5,7 @@ import { sqlite } from '../connectors/sqlite/python-client.ts';
 import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { rainstorm } from '../helpers/processes.ts';
-import { Place, range } from './helpers/place.ts';
+import { Place, range, same } from './helpers/place.ts';
 import { addReadings, readings, rowsIn } from './helpers/readings.ts';
 
 function idsIn(place: Place, file: string): unknown[] {
@@ -56,6 +56,7 @@ test('a killed query gains a second output and a source, and loses them again', 
   t.is((await job.ended).code, 0);
   t.deepEqual(await totals(), ['1', '4']);
   t.deepEqual(idsIn(place, 'plain.jsonl'), [4]);
+  await place.done(t, ['verify', 'q']);
 });
 
 test('a Python file without state moves to other sinks and sources, and resumes with them', async (t) => {
@@ -88,11 +89,126 @@ test('a Python file without state moves to other sinks and sources, and resumes 
   rmSync(place.path('old.jsonl'));
   appendFileSync(place.path('q.py'), '  # an edit makes the job plan again');
   addReadings(place, 4, 5);
-  follow(t, place, 'q.py');
+  const resumed = follow(t, place, 'q.py');
   await place.untilLines(3, 'new.jsonl');
   await place.untilLines(2, 'other.jsonl');
   await place.done(t, ['stop', 'q']);
+  await resumed.ended;
   t.deepEqual(idsIn(place, 'new.jsonl'), range(2, 5));
   t.deepEqual(idsIn(place, 'other.jsonl'), [10, 11]);
   t.false(existsSync(place.path('old.jsonl')));
+  await place.done(t, ['verify', 'q']);
+});
+
+function writeScript(place: Place, ...lines: string[]): void {
+  const source = "rows = rainstorm.jsonl('readings.jsonl', follow=True)";
+  const end = lines.includes('rows.run()') ? '' : 'rainstorm.run()';
+  place.write('q.py', ['import rainstorm', source, ...lines, end].join('\n'));
+}
+
+/** Writes a running count for each room to the file of that name. */
+function counting(name: string, stream = 'rows'): string {
+  const step = `lambda row, n=0: n + 1, key='room', emit='each', name='${name}'`;
+  return `${name} = ${stream}.branch(); ${name}.aggregate(${step}); ${name}.to('${name}.jsonl')`;
+}
+
+function countsIn(place: Place, name: string): string {
+  return rowsIn(place, `${name}.jsonl`)
+    .map((row) => row[name])
+    .sort()
+    .join('');
+}
+
+test('a killed job with several tasks gains and loses whole stages', async (t) => {
+  t.timeout(900_000);
+  const place = new Place(t);
+  const run = ['q.py', '--tasks', '2'];
+  writeScript(place, counting('kept'));
+  addReadings(place, 0, 1);
+  const options = { cwd: place.dir, env: { RAINSTORM_FAILPOINT: 'sink.before-redelivery:1' } };
+  t.is((await rainstorm(t, ['run', ...run], options)).signal, 'SIGKILL');
+
+  place.write('more.jsonl', `broken\n${readings(10, 12)}`);
+  const more = counting('other', "rainstorm.jsonl('more.jsonl', follow=True)");
+  writeScript(place, more, counting('added'), counting('kept'));
+  t.regex(
+    await place.done(t, ['update', 'q', '--from-now']),
+    /the step added is new and starts from now/,
+  );
+  addReadings(place, 1, 6);
+  const job = follow(t, place, ...run);
+  await place.untilLines(2, 'other.jsonl');
+  await place.untilLines(5, 'added.jsonl');
+  await until(async () => (await place.run(['dlq', 'show', 'q'])).stdout.includes('broken'), {
+    what: 'the dead letter',
+  });
+
+  writeScript(place, counting('kept'), "rows.to('plain.jsonl')");
+  t.regex(
+    await place.done(t, ['update', 'q', '--from-now']),
+    /1 dead letter belongs to what this edit removes/,
+  );
+  addReadings(place, 6, 8);
+  await place.untilLines(8, 'kept.jsonl');
+  await place.run(['stop', 'q']);
+  await job.ended;
+  t.deepEqual(
+    ['kept', 'added', 'other'].map((name) => countsIn(place, name)),
+    ['11223344', '11223', '11'],
+  );
+  t.deepEqual(idsIn(place, 'plain.jsonl'), [6, 7]);
+  await place.done(t, ['verify', 'q']);
+});
+
+test('a file gains its first stateful step, and resumes with that state', async (t) => {
+  t.timeout(900_000);
+  const place = new Place(t);
+  writeScript(place, "rows.to('plain.jsonl')");
+  addReadings(place, 0, 2);
+  const job = follow(t, place, 'q.py');
+  await place.untilLines(2, 'plain.jsonl');
+  writeScript(place, counting('added'), "rows.to('plain.jsonl')");
+  await place.done(t, ['update', 'q', '--from-now']);
+  addReadings(place, 2, 4);
+  await place.untilLines(2, 'added.jsonl');
+  job.interrupt();
+  await job.ended;
+
+  addReadings(place, 4, 6);
+  const resumed = follow(t, place, 'q.py');
+  await place.untilLines(4, 'added.jsonl');
+  await place.done(t, ['stop', 'q']);
+  t.is((await resumed.ended).code, 0);
+  t.is(countsIn(place, 'added'), '1122');
+  t.deepEqual(idsIn(place, 'plain.jsonl'), range(0, 6));
+  await place.done(t, ['verify', 'q']);
+});
+
+test('the first stage of an at-least-once job gains and loses an output', async (t) => {
+  t.timeout(900_000);
+  const place = new Place(t);
+  const stages = [
+    { name: 'first', type: 'transform', run: './q.py' },
+    { ...same, tasks: 2 },
+  ];
+  place.write(
+    'q.yaml',
+    JSON.stringify({ name: 'q', exactlyOnce: false, stages, sink: { file: 'out.txt' } }),
+  );
+  writeScript(place, 'rows.run()');
+  addReadings(place, 0, 2);
+  const job = follow(t, place, 'q.yaml');
+  await place.untilLines(2);
+  writeScript(place, "rows.branch().to('plain.jsonl')", 'rows.run()');
+  await place.done(t, ['update', 'q', '--from-now']);
+  addReadings(place, 2, 4);
+  await until(() => idsIn(place, 'plain.jsonl').includes(3), { what: 'the new output' });
+  writeScript(place, 'rows.run()');
+  await place.done(t, ['update', 'q', '--from-now']);
+  addReadings(place, 4, 6);
+  await until(() => place.text().includes('105'), { what: 'the last reading' });
+  await place.done(t, ['stop', 'q']);
+  t.is((await job.ended).code, 0);
+  t.is(new Set(place.text().match(/"id": ?\d/g)).size, 6);
+  t.is(idsIn(place, 'plain.jsonl').at(-1), 3);
 });

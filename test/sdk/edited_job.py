@@ -111,6 +111,7 @@ class EditedJob:
             raise Refused('\n'.join(f'{obstacle["problem"]}; {obstacle["remedy"]}' for obstacle in obstacles))
         self._sql, self._queries, self._generation = sql, queries, self._generation + 1
         parts = [part for report in reports for part in (*report['views'], *report['outputs'])]
+        self.needs_new_nodes = any(report.get('needsNewNodes') for report in reports)
         self.details = {part['name']: part['detail'] for part in parts}
         self.restart()
         self._send_table()

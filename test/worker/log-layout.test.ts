@@ -23,7 +23,14 @@ function record(inputs: WalRecord['inputs'], state: Partial<RecordState>): WalRe
 test('retried dead letters keep their progress while two edits add a source each', (t) => {
   const spec = {
     sources: [{}, {}, {}],
-    editedGraph: { revision: 2, firstSources: 1 },
+    stages: [{ name: 'script', from: [] }],
+    editedGraph: {
+      revision: 2,
+      firstSources: 1,
+      formerWriters: [],
+      removedStages: [],
+      groupWriters: [],
+    },
   };
   const layout = { sources: 2, hasLeftSink: false };
   const log = [

@@ -234,6 +234,10 @@ class Query(Node):
         return self.digest_with({})
 
     @property
+    def table_names(self) -> list[str]:
+        return [table.name for table in self.tables]
+
+    @property
     def untyped_digest(self) -> str:
         """Equal for two declarations that differ only in their types."""
         return self._untyped_digest(self._code)

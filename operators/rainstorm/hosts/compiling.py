@@ -102,7 +102,7 @@ def _bind(
     because its state fits only the statements that made it, and this release may generate others.
     """
     name = graph.names[node]
-    stored = Binding.decode(head['stored'][name]) if name in head['stored'] else None
+    stored = Binding.decode(head['stored'][name], node.table_names) if name in head['stored'] else None
     sinks = head.get('sinks', {})
     keeps_rows = stored is not None and stored.keeps_rows
     node.result_readers = ResultReaders(graph, node, sinks, keeps_rows)
@@ -167,7 +167,7 @@ def _schemas(
 ) -> tuple[list[Schema], list[NewTable]]:
     """A schema for each table of the query, and the tables that the job has not stored."""
     sources = head['sources']
-    if stored and stored.plan and 'edit' in head and stored.table_names != [table.name for table in node.tables]:
+    if stored and stored.plan and 'edit' in head and stored.table_names != node.table_names:
         return _with_other_tables(graph, node, stored, head, samples)
     if stored and _has_tables(node, stored):
         schemas = continued_schemas(node, stored.schemas)

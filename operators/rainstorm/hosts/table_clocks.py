@@ -39,7 +39,7 @@ def _keep_state_names(graph: Graph, query: Query, stored: Mapping[str, Any]) -> 
     """After an edit has added or removed tables, the order of the clocks no longer gives their names."""
     from ..runtime.query.binding import Binding
 
-    names = Binding.decode(stored['binding']).lineage.clocks
+    names = Binding.decode(stored['binding'], query.table_names).lineage.clocks
     pinned = {table.node: names[table.name] for table in query.tables if table.has_own_clock and table.name in names}
     if pinned:
         graph.pinned_names.update(pinned)
@@ -55,6 +55,6 @@ def _stored_clocks(query: Query, stored: Mapping[str, Any]) -> dict[int, bool]:
         clocks = dict(zip(sides, choice))
         if query.digest_with(clocks) == stored['digest']:
             return clocks
-    plan = Binding.decode(stored['binding']).plan
+    plan = Binding.decode(stored['binding'], query.table_names).plan
     had_clock = {one.name: one.late is None for one in (plan.inputs if plan else ()) if one.is_timed}
     return {side: had_clock[name] for side in sides if (name := query.tables[side].name) in had_clock}

@@ -141,6 +141,7 @@ class Worker(Answering):
             store.memory = head['spill']['memory']
             store.folder = head['spill']['folder']
         formats = [(given or {}).get('records', {'format': 'lines'}) for given in head.get('inputs', [head])]
+        self._unread = {index for index, given in enumerate(head.get('inputs', ())) if given is None}
         self._readers = SourceReaders(formats, self.context.inputs, self.graph)
         self._delimiters = {index: form['delimiter'] for index, form in enumerate(formats) if 'delimiter' in form}
         self.watch = self.context.watch = Watch(fn for node in builder.part.nodes for fn in node.functions())
@@ -255,6 +256,8 @@ class Worker(Answering):
         is_retry = head.get('retry') or head.get('retried')
         index = -1 if is_retry else head.get('input', 0)  # a retried record belongs to no input
         notice = head.get('notice')
+        if head.get('input') in self._unread and not head.get('retry'):
+            return  # an edit has removed this table from a channel that it shared with others
         gate = self._await_turn and self._run_ahead(index, head, data, self._await_turn)
         if not (head.get('restored') and self.built.histories):  # a clock would take it for the start of input 0
             self.runner.notify(index, notice or {}, False)

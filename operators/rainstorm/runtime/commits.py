@@ -25,6 +25,8 @@ class CommitGroup:
     def __init__(self, built: Builder, sinks: Mapping[int, LineSink]) -> None:
         upstream = {node for sink in sinks.values() for node in built.graph.upstream(sink.node)}
         (_, self._lead), *self._others = sorted(sinks.items())
+        revision = built.context.transactions[built.graph.names[self._lead.node]].get('revision')
+        self._suffix = b';%d' % revision if revision else b''
         self._inputs = {index for index, one in enumerate(built.context.inputs) if one.source in upstream}
         self._open: set[int] = set()
         self._queries: Sequence[QueryOperator] = [one for one in built.queries if one.node in upstream]
@@ -64,12 +66,12 @@ class CommitGroup:
             return
         named = [(number, sink) for number, sink in self._others if sink.is_unmarked]
         for _, sink in named:
-            _write(sink, b'')
-        _write(self._lead, b','.join(b'%d' % number for number, _ in named))
+            _write(sink, self._suffix)
+        _write(self._lead, b','.join(b'%d' % number for number, _ in named) + self._suffix)
 
 
-def _write(sink: LineSink, numbers: bytes) -> None:
-    sink.write(1, b'%s%s\n' % (_MARK, numbers))
+def _write(sink: LineSink, text: bytes) -> None:
+    sink.write(1, b'%s%s\n' % (_MARK, text))
     sink.is_unmarked = False
 
 

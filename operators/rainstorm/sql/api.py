@@ -87,6 +87,7 @@ if TYPE_CHECKING:
         uncompiled_views,
     )
     from .edit.gained_stores import recomputed_outputs, without_gained
+    from .edit.older_nodes import suits_older_nodes
     from .edit.repair import repair_or_switch
     from .edit.replays import replays_for_gained
     from .edit.stored_columns import has_same_state, is_stored
@@ -133,6 +134,7 @@ _IMPORTED_ON_USE = {
         'uncompiled_views',
     ],
     '.edit.gained_stores': ['recomputed_outputs', 'without_gained'],
+    '.edit.older_nodes': ['suits_older_nodes'],
     '.edit.repair': ['repair_or_switch'],
     '.edit.replays': ['replays_for_gained'],
     '.edit.stored_columns': ['has_same_state', 'is_stored'],
@@ -317,6 +319,7 @@ __all__ = [
     'rounds_given',
     'sql_type',
     'stored_types',
+    'suits_older_nodes',
     'text_uses',
     'transition',
     'uncompiled_views',

@@ -85,7 +85,7 @@ async function awaitEnd(
     );
   }
   const sources = view.state === 'stopping' ? (await service.spec(view.job)).sources : [];
-  const followed = sources.find(({ follow }) => follow);
+  const followed = sources.find(({ follow, isRemoved }) => follow && !isRemoved);
   if (followed !== undefined) {
     await write(
       io.stderr,

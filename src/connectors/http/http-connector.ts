@@ -22,6 +22,7 @@ const REQUEST_BYTES = 1024 * 1024;
 
 const source: SourceConnector<HttpSourceOptions, null> = {
   options: sourceOptions,
+  editableOptions: ['maxBytes', 'cert', 'key', 'token', 'ca', 'timeout'],
   isEndless: ({ listen }) => listen,
   isDownload: ({ listen }) => !listen,
   download,

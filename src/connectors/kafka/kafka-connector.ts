@@ -39,6 +39,7 @@ const DESCRIBED_BYTES = 256 * 1024;
 
 export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedSource> = {
   options: sourceOptions,
+  editableOptions: ['tls', 'sasl', 'onGap', 'group'],
   target: topicTarget,
   guarantee(endpoint) {
     checkOptions(endpoint);

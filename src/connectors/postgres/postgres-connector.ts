@@ -3,11 +3,13 @@
  * hooks that `connector.ts` describes to their implementations in `source/`, `sink/`,
  * `refresh/` and `verify/`.
  */
+
 import type { Connector, SourceConnector } from '../connector.ts';
 import { failed, invalid } from '../external/errors.ts';
 import { parseAddress, quoteTable, tableTarget } from './client/address.ts';
 import { databaseIdentity, describeTable } from './client/catalog.ts';
 import { Connection } from './client/connection.ts';
+import { EDITABLE_OPTIONS } from './client/connection-options.ts';
 import { lastingLock } from './client/lasting-lock.ts';
 import { findView } from './refresh/find-view.ts';
 import { serverViewConnector } from './refresh/server-view-connector.ts';
@@ -35,6 +37,7 @@ import { pinTable } from './verify/pinned-table.ts';
 
 const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
   options: sourceOptions,
+  editableOptions: EDITABLE_OPTIONS,
   isTable: true,
   target: tableTarget,
   canReread: true,
@@ -121,7 +124,7 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
   handoverProblem,
 
   async release(context) {
-    if (context.spec.follow) await releaseSlot(context);
+    if (context.spec.follow || context.spec.isRemoved) await releaseSlot(context);
   },
 };
 

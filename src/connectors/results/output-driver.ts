@@ -182,12 +182,16 @@ export class OutputDriver {
    * @param how `read` gives null if the log has none by now, and `wait` only if the driver is flushed too. After either,
    *   the next batch cannot end before that mark. `peek` looks only as far as the log can be held, and has no such effect.
    */
-  async nextMark(after: number, how: 'peek' | 'read' | 'wait'): Promise<CommitMark | null> {
+  async nextMark(
+    after: number,
+    revision: number,
+    how: 'peek' | 'read' | 'wait',
+  ): Promise<CommitMark | null> {
     const reader = this.#reader;
     const { fs, signal } = this.#options;
     for (let length = -1, isFlushed = false; ; ) {
       signal.throwIfAborted();
-      const mark = reader.markAfter(after);
+      const mark = reader.markAfter(after, revision);
       if (mark !== null) {
         const results = (this.#staged?.results ?? 0) + reader.countBefore(mark.to);
         return { end: reader.positionAt(mark.to), results, sinks: mark.sinks };

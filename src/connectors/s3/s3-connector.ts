@@ -30,6 +30,7 @@ const SIZED_PAGES_MAX = 10;
 
 const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
   options: sourceOptions,
+  editableOptions: ['poll', 'keyId', 'secret', 'token'],
   hasPresentEnd: true,
   lost: lostObjects,
   partitionFolders,

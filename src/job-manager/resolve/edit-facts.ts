@@ -1,6 +1,6 @@
 /** What the compiler must know about a job that is edited with `update --from-now` (`hosts/query_lineage.py`). */
 import { type JobSink, type JobSpec, sinksOf, stepsOfFile } from '../../job/index.ts';
-import type { QueryInput } from './query-facts.ts';
+import type { QueryFacts, QueryInput } from './query-facts.ts';
 
 export interface EditFacts {
   /** The views and outputs whose state is dropped. */
@@ -77,4 +77,30 @@ export function withStoredSources(spec: JobSpec, { stored, sourceOrigins }: Edit
     return { ...stage, part: { ...part, inputs } };
   });
   return { ...spec, stages, sources: stored.sources };
+}
+
+/** The number of the source whose task will read table `index` of the edited job. New tables form groups of their own. */
+export function readerAfterEdit(
+  { stored, sourceOrigins }: Pick<EditFacts, 'stored' | 'sourceOrigins'>,
+  { sources }: JobSpec,
+  index: number,
+): number | undefined {
+  if (sourceOrigins[index] >= 0) return stored.sources[sourceOrigins[index]].readBy;
+  const { readBy } = sources[index];
+  if (readBy === undefined) return undefined;
+  const added = sources.filter((_, i) => sourceOrigins[i] < 0);
+  return stored.sources.length + added.findIndex((source) => source.readBy === readBy);
+}
+
+/** The facts about each table, in which only tables of one group have the same `database`. */
+export function withStoredDatabases(
+  tables: Record<string, object>,
+  facts: QueryFacts,
+  edit: EditFacts,
+): Record<string, object> {
+  const entries = Object.entries(tables).map(([name, table]) => {
+    if (!('database' in table) || table.database === undefined) return [name, table];
+    return [name, { ...table, database: readerAfterEdit(edit, facts.spec, facts.sourceOf(name)) }];
+  });
+  return Object.fromEntries(entries);
 }

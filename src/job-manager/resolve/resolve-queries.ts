@@ -28,7 +28,7 @@ import { compileQueries } from '../../operator/index.ts';
 import { unsupported } from '../streams/connect-streams.ts';
 import type { DescribedJob, InspectedStream } from '../streams/describe-job.ts';
 import { hasQuery } from '../streams/limit-tasks.ts';
-import { type EditFacts, editFrame, withStoredSources } from './edit-facts.ts';
+import { type EditFacts, editFrame, withStoredDatabases, withStoredSources } from './edit-facts.ts';
 import { wantsTasks } from './partition-queries.ts';
 import { QueryFacts, type QueryInput } from './query-facts.ts';
 
@@ -70,7 +70,7 @@ export async function withQueries(
     const compile = (known = facts) => {
       const { sources, data } = known.frame();
       const request = {
-        sources,
+        sources: edit && sampled ? withStoredDatabases(sources, known, edit) : sources,
         stored: bindings,
         digests,
         clocks: stream.clocks,

@@ -45,6 +45,7 @@ import {
 import { isResting, type Leader } from '../../leader/index.ts';
 import { modifiedOutput } from '../results/own-output.ts';
 import { hasEnded, removeFile } from '../stored/job-disk.ts';
+import { isStranded } from '../update/stranded-letters.ts';
 import { hasWholeStream, reasonToRerun, refusedRetry } from './rerun.ts';
 import { resendRejected } from './resend-rejected.ts';
 
@@ -247,9 +248,12 @@ export class LetterRetry {
           if (isWanted) firstUnsendable ??= number;
           continue;
         }
-        if (isOfRemovedSource(plan, letter)) {
+        if (isStranded(plan, letter)) {
           if (numbers?.has(number))
-            throw refusedRetry(plan, `an edit has removed the source of dead letter ${number}`);
+            throw refusedRetry(
+              plan,
+              `an edit has removed the source or the step of dead letter ${number}`,
+            );
           continue;
         }
         openCount += 1;
@@ -339,10 +343,6 @@ export class LetterRetry {
 function canResend(plan: JobPlan, letter: DeadLetterLine): boolean {
   const output = rejectingSink(plan, letter);
   return output !== undefined && !isUpsert(output.sink);
-}
-
-function isOfRemovedSource({ spec }: JobPlan, letter: DeadLetterLine): boolean {
-  return !isRejected(letter) && spec.sources[letter.resend?.input ?? 0]?.isRemoved === true;
 }
 
 function taken(letters: number): Retried {

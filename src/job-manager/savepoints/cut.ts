@@ -9,6 +9,7 @@ import { type JobRecord, taskKey } from '../../control/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   consumerTasks,
+  isRemovedStage,
   type JobPlan,
   outputFileName,
   type RetryEntry,
@@ -67,6 +68,7 @@ export async function readCut(
 /** Why `cut` is not consistent, as a clause; null if it is. */
 export function inconsistency(plan: JobPlan, cut: Cut): string | null {
   for (const task of plan.tasks.filter(({ stage }) => stage > 0)) {
+    if (isRemovedStage(plan.spec, task.stage)) continue;
     const { name } = stageOf(plan, task.stage);
     const { isFinished, isWritten, isPostponed, pendingRetries, hasWrittenLetters } =
       cut.stages[task.stage][task.index];

@@ -21,6 +21,7 @@ import {
   inputsFileName,
   isExtensible,
   isPipe,
+  isRemovedStage,
   isStateful,
   isUpsert,
   type JobPlan,
@@ -28,6 +29,8 @@ import {
   requestKeysFileName,
   sinksOf,
   stageSpecOf,
+  type TaskRef,
+  writtenStage,
 } from '../../job/index.ts';
 import { encodeCbor } from '../../wire/index.ts';
 import { arrivedStates, storedState } from '../../worker/index.ts';
@@ -126,8 +129,10 @@ export async function* savedFrames(
       }
     }
   }
-  for (const task of plan.tasks) {
-    if (task.stage === 0 || !stageSpecOf(plan, task.stage).logsState) continue;
+  const fileOf = ({ stage }: TaskRef): number => writtenStage(plan.spec.stages, stage);
+  const tasks = plan.tasks.filter(({ stage }) => stage > 0 && !isRemovedStage(plan.spec, stage));
+  for (const task of tasks.sort((a, b) => fileOf(a) - fileOf(b))) {
+    if (!stageSpecOf(plan, task.stage).logsState) continue;
     const { isFinished, moved } = cut.stages[task.stage][task.index];
     if (isFinished) continue; // it has emitted all of its state
     const head = { kind: 'state', stage: task.stage, task: task.index } as const;

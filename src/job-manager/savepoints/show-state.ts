@@ -10,7 +10,13 @@ import { isDeepStrictEqual } from 'node:util';
 import type { StateQuery, StoredView } from '../../api/index.ts';
 import { fault, isFault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { isMainPart, type JobPlan, type TaskRef, tasksOf } from '../../job/index.ts';
+import {
+  isMainPart,
+  isRemovedStage,
+  type JobPlan,
+  type TaskRef,
+  tasksOf,
+} from '../../job/index.ts';
 import { arrivedStates, stageProgress, storedState } from '../../worker/index.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { hasEnded } from '../stored/job-disk.ts';
@@ -73,7 +79,7 @@ export async function* showState(
 
 function statefulSteps(plan: JobPlan): Step[] {
   return plan.spec.stages.flatMap(({ part, logsState }, i) => {
-    if (!logsState || part === undefined) return [];
+    if (!logsState || part === undefined || isRemovedStage(plan.spec, i + 1)) return [];
     const stateful = (part.details ?? []).filter(
       ({ kind }) => !STATELESS_KINDS.includes(kind) && (kind !== 'sql' || isMainPart(part)),
     );

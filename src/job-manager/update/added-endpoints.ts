@@ -2,6 +2,7 @@
  * Prepares the sources and sinks that an edit adds to a job. They are resolved as those of a new job are, under the id of
  * the edit. The files that this stores for a new source move to the job when the edit is applied.
  */
+
 import { type ConnectorHost, isExternal, resolveInputLists } from '../../connectors/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
@@ -13,6 +14,7 @@ import {
 import { checkSources } from '../resolve/checks.ts';
 import type { InputAccess } from '../resolve/passes.ts';
 import { removeFile } from '../stored/job-disk.ts';
+import { withEditedOptions } from './endpoint-options.ts';
 import { numbersOf, type Origins } from './endpoint-origins.ts';
 
 const SOURCE_FILES = [inputsFileName, pipedInputFileName, pipedEndFileName];
@@ -38,7 +40,7 @@ export async function openEditedInput(
     const isChecked = origins.sources[i] >= 0 && isExternal(source);
     if (!isChecked) return source;
     const { connector, pattern, types, key } = stored.sources[origins.sources[i]];
-    return { ...source, connector, pattern, types, key };
+    return withEditedOptions({ ...source, connector, pattern, types, key }, source);
   });
   const ahead = sources.map(() => null);
   return {

@@ -4,6 +4,7 @@
  */
 import { type Clock, closingAfter, Fault, fault, isFault } from '../../core/index.ts';
 import {
+  isRemovedStage,
   type JobPlan,
   type JobSpec,
   type QueryEdit,
@@ -47,6 +48,7 @@ export async function checkState(
   const edits: QueryEdit[] = [];
   const stages = new Set(tasks.map((task) => task.stage).filter((stage) => stage > 0));
   for (const stage of stages) {
+    if (isRemovedStage(plan.spec, stage)) continue;
     const command = await operators.of(plan, stage);
     if (command.protocol !== 'batch') continue;
     const { logsState } = stageSpecOf(plan, stage);
@@ -126,10 +128,12 @@ export function checkDropped(names: readonly string[], before: JobSpec, now: Job
 }
 
 /** The Python steps that keep state, each with its written stage. */
-export function statefulSteps({ stages }: JobSpec): { name: string; stage: string | undefined }[] {
+export function statefulSteps({
+  stages,
+}: JobSpec): { name: string; kind: string; stage: string | undefined }[] {
   return stages.flatMap(({ part }) =>
     (part?.details ?? [])
       .filter(({ kind }) => STATEFUL_KINDS.includes(kind))
-      .map(({ name }) => ({ name, stage: part?.of })),
+      .map(({ name, kind }) => ({ name, kind, stage: part?.of })),
   );
 }

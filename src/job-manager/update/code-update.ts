@@ -46,11 +46,12 @@ import { warningsOfFixedTables } from '../streams/lookup-tables.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
 import { adoptStagedFiles, type StagedFile, stagedFiles } from './added-endpoints.ts';
 import { type CheckStateOptions, checkDropped, checkState } from './check-state.ts';
+import { codeOf } from './edit-graph.ts';
 import { obstaclesInSinks } from './edited-sinks.ts';
 import { numbersOf, originsOf } from './endpoint-origins.ts';
 import { admitCode, isStale } from './loaded-code.ts';
 import { checkTables, withNextGeneration } from './reload-tables.ts';
-import { codeOf, type Replanned, type Replanning, replan, unsupportedChange } from './replan.ts';
+import { type Replanned, type Replanning, replan, unsupportedChange } from './replan.ts';
 import {
   differingSetting,
   readWritten,

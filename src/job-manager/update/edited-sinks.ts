@@ -6,7 +6,12 @@
  * has a remedy.
  */
 
-import { type ConnectorHost, checkConnectors, type TableFindings } from '../../connectors/index.ts';
+import {
+  type ConnectorHost,
+  checkConnectors,
+  connectorOf,
+  type TableFindings,
+} from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   type EditObstacle,
@@ -99,14 +104,16 @@ function columnsOf(output: JobSink, edits: readonly QueryEdit[]): ColumnChanges 
   const own = edit.outputs.filter(({ name }) => name === outputNameOf(output));
   const candidates = own.length > 0 ? own : edit.outputs;
   const { columns } = output.sink;
-  const written = (change: keyof ColumnChanges): string[] =>
+  const written = (change: keyof ColumnChanges | 'extended'): string[] =>
     candidates
       .flatMap((candidate) => candidate[change])
       .filter((name) => columns.length === 0 || columns.includes(name));
+  // Each part of an archive has a schema of its own.
+  const isArchive = connectorOf(output.sink)?.sink?.writesFiles === true;
   return {
     added: written('added'),
     removed: written('removed'),
-    retyped: written('retyped'),
+    retyped: [...written('retyped'), ...(isArchive ? [] : written('extended'))],
     nulled: written('nulled'),
   };
 }

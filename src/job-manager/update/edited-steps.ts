@@ -1,5 +1,11 @@
 /** The stateful steps and queries that an edit from now on adds to a Python file, or removes with their outputs. */
-import { type JobSpec, sinkSpecs, sinksOf } from '../../job/index.ts';
+import {
+  type EditObstacle,
+  isRemovedStage,
+  type JobSpec,
+  sinkSpecs,
+  sinksOf,
+} from '../../job/index.ts';
 import { outputNameOf } from '../resolve/edit-facts.ts';
 import { statefulSteps } from './check-state.ts';
 
@@ -25,7 +31,11 @@ export function notesOnSteps(stored: JobSpec, spec: JobSpec): string[] {
   const { revision, dropped = {} } = spec.code ?? {};
   const before = namesWithState(stored);
   const added = (spec.queries ?? []).filter(({ step }) => !before.includes(step));
+  const steps = statefulSteps(spec).filter(
+    ({ name, kind }) => holdsResults(kind) && !before.includes(name),
+  );
   return [
+    ...steps.map(({ name }) => `the step ${name} is new and starts from now`),
     ...Object.keys(dropped)
       .filter((step) => dropped[step] === revision)
       .map((step) => `the state of ${step} is dropped`),
@@ -34,6 +44,22 @@ export function notesOnSteps(stored: JobSpec, spec: JobSpec): string[] {
         `the query ${step} is new and starts from now, so its totals and first windows lack earlier rows`,
     ),
   ];
+}
+
+/** No process loads the state of a removed stage, so none would notice that it gets lost. */
+export function obstaclesInRemovedStages(stored: JobSpec, spec: JobSpec): EditObstacle[] {
+  const { revision, dropped = {} } = spec.code ?? {};
+  const stages = stored.stages.filter((_, i) => isRemovedStage(spec, i + 1));
+  return statefulSteps({ ...stored, stages })
+    .filter(({ name, kind }) => holdsResults(kind) && dropped[name] !== revision)
+    .map(({ name }) => ({
+      problem: `the state of ${name} would be lost with its stage`,
+      remedy: `pass --drop-state ${name}, or rename the step in an edit of its own`,
+    }));
+}
+
+function holdsResults(kind: string): boolean {
+  return kind !== 'timed' && kind !== 'union';
 }
 
 function namesWithState(spec: JobSpec): string[] {
@@ -45,7 +71,8 @@ function namesWithState(spec: JobSpec): string[] {
 
 /** The stored steps that lead to a sink which the edit keeps. */
 function stepsOfKeptSinks(stored: JobSpec, spec: JobSpec): Set<string | undefined> {
-  const { outputs = [], details = [] } = stored.stages[0].part ?? {};
+  const outputs = stored.stages.flatMap(({ part }) => part?.outputs ?? []);
+  const details = stored.stages.flatMap(({ part }) => part?.details ?? []);
   const files = sinkSpecs(spec).map(({ file }) => file);
   const kept = sinksOf({ id: '', spec: stored })
     .filter(({ sink }) => files.includes(sink.file))

@@ -11,6 +11,7 @@
 import { type JobRecord, taskKey } from '../../control/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
+  canonicalJson,
   decodeJobSpec,
   type EditChange,
   type EditObstacle,
@@ -39,15 +40,17 @@ import {
   planCode,
 } from './code-update.ts';
 import { obstaclesInSinks } from './edited-sinks.ts';
-import { notesOnSteps, withoutRemovedState } from './edited-steps.ts';
+import { notesOnSteps, obstaclesInRemovedStages, withoutRemovedState } from './edited-steps.ts';
 import {
   graphChanges,
+  notesOnDatabases,
   notesOnGraph,
   obstaclesInGraph,
   withAbandonedSinks,
 } from './graph-changes.ts';
 import { checkTables, withNextGeneration } from './reload-tables.ts';
 import { repairMode } from './repair.ts';
+import { warningsOfLetters } from './stranded-letters.ts';
 import { readWritten } from './written-job.ts';
 
 export interface EditedPart extends EditChange {
@@ -87,7 +90,7 @@ export async function inspectFromNow(
   const stored = decodeJobSpec(record.spec);
   if (stored.code?.id === id) return { parts: [], obstacles: [], code: null };
   checkUpdatable(record);
-  if (stored.names === 'hydfs') options.leader.requireFeature('edited-graphs', 'use --from-now');
+  if (stored.names === 'hydfs') options.leader.requireFeature('edits-from-now', 'use --from-now');
   const jobObstacles = await obstaclesInJob(fs, planJob(job, stored), change);
   if (jobObstacles.length > 0) return { parts: [], obstacles: jobObstacles, code: null };
 
@@ -119,13 +122,15 @@ export async function inspectFromNow(
   const obstacles = [
     ...misfits,
     ...edits.flatMap((query) => query.obstacles),
+    ...obstaclesInRemovedStages(stored, spec),
     ...(await obstaclesInGraph(options, stored, plan)),
     ...(await obstaclesInSinks({ id: job, spec, fs }, host, edits)),
     ...unknownNames(dropped, [...knownNames, ...steps]),
   ];
+  if (stored.names === 'hydfs' && obstacles.length === 0 && needsNewNodes(stored, spec, edits))
+    options.leader.requireFeature('edited-graphs', 'apply this edit with --from-now');
   const notes = [
-    ...notesOnGraph(graphChanges(stored, plan)),
-    ...notesOnSteps(stored, spec),
+    ...(await notesOnChanges(fs, stored, plan)),
     ...planned.warnings,
     ...tableNotes,
     ...warningsOfSteps(spec),
@@ -142,6 +147,27 @@ export async function inspectFromNow(
     .filter(({ holdsCalls }) => holdsCalls === false)
     .map(({ step }) => step);
   return { parts, obstacles, independent, code: obstacles.length === 0 ? code : null };
+}
+
+async function notesOnChanges(fs: FileSystem, stored: JobSpec, plan: JobPlan): Promise<string[]> {
+  return [
+    ...notesOnGraph(graphChanges(stored, plan)),
+    ...notesOnDatabases(stored, plan),
+    ...notesOnSteps(stored, plan.spec),
+    ...(await warningsOfLetters(fs, planJob(plan.id, stored), plan)),
+  ];
+}
+
+/** Whether the edit is beyond a node that has only the feature `edits-from-now`. */
+function needsNewNodes(stored: JobSpec, spec: JobSpec, edits: readonly QueryEdit[]): boolean {
+  // To such a node, a URL with other options is another table.
+  const outlineOf = ({ queries = [], sources }: JobSpec): string =>
+    canonicalJson([
+      queries.map(({ step }) => step),
+      sources.map(({ connector }) => connector?.options),
+    ]);
+  const hasOtherGraph = spec.editedGraph !== undefined || outlineOf(spec) !== outlineOf(stored);
+  return hasOtherGraph || edits.some((edit) => edit.needsNewNodes);
 }
 
 /** The obstacles in the job itself, which apply whatever the edit is. */

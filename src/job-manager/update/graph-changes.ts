@@ -1,10 +1,11 @@
 /** Lists the sources and sinks that an edit from now on adds or removes, and finds the *obstacles* that forbid it. */
-import { connectorOf, sharedTargets } from '../../connectors/index.ts';
+import { connectorOf, notesOnSeparateCommits, sharedTargets } from '../../connectors/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   allSinksOf,
   drainedFileName,
   type EditObstacle,
+  inputsOf,
   isPipe,
   type JobPlan,
   type JobSink,
@@ -14,14 +15,13 @@ import {
   queryBefore,
   type SinkSpec,
   type SourceSpec,
-  sourcesReadBy,
+  sourcesOfStage,
+  sourcesReaching,
 } from '../../job/index.ts';
 import { findDestination } from '../resolve/checks.ts';
 import { incompleteSinks } from '../results/open-results.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { findingsOf } from '../runs/row-holders.ts';
-
-const REBUILD = 'run `rainstorm update` without --from-now to build a new version';
 
 export interface GraphChanges {
   readonly addedSources: readonly SourceSpec[];
@@ -76,7 +76,7 @@ export async function obstaclesInGraph(
 ): Promise<EditObstacle[]> {
   const { addedSinks, removedSinks } = graphChanges(stored, plan);
   const obstacles = [
-    ...obstaclesInDatabases(stored, plan.spec),
+    ...obstaclesInEndedStages(stored, plan.spec),
     ...removedSinks.flatMap(obstaclesToRemoving),
   ];
   if (addedSinks.length === 0) return obstacles;
@@ -98,29 +98,40 @@ export async function obstaclesInGraph(
   return obstacles;
 }
 
-/** One task reads the followed tables of a database from one position, so they come and go only together. */
-function obstaclesInDatabases(stored: JobSpec, spec: JobSpec): EditObstacle[] {
-  const statusOf = (i: number): string =>
-    `${i < stored.sources.length} ${spec.sources[i].isRemoved}`;
-  return [...spec.sources.keys()].flatMap((reader) => {
-    const group = sourcesReadBy(spec, reader);
-    if (new Set(group.map(statusOf)).size <= 1) return [];
-    const tables = group.map((i) => spec.sources[i].file).join(', ');
-    return {
-      problem: `${tables} are read together, so none can be added or removed alone`,
-      remedy: REBUILD,
-    };
+/** A stage that has ended never runs again, so a new consumer or source would wait for it forever. */
+function obstaclesInEndedStages(stored: JobSpec, spec: JobSpec): EditObstacle[] {
+  const added = [...spec.stages.keys()].slice(stored.stages.length);
+  const feeding = added.flatMap((i) => inputsOf(spec.stages, i + 1));
+  return stored.stages.flatMap(({ name }, i) => {
+    const hasNewSource = sourcesOfStage(spec, i + 1).some(
+      (source) => source >= stored.sources.length,
+    );
+    const isFollowing = sourcesReaching(stored, i + 1).some(
+      (source) => stored.sources[source].follow,
+    );
+    if (isFollowing || !(hasNewSource || feeding.includes(i + 1))) return [];
+    const problem = `the stage ${name} follows no source, so it cannot get other inputs or outputs`;
+    return { problem, remedy: 'run the new part as a job of its own' };
   });
 }
 
+/** Says which transactions no longer stay whole. */
+export function notesOnDatabases(stored: JobSpec, job: Pick<JobPlan, 'id' | 'spec'>): string[] {
+  const { addedSources, addedSinks } = graphChanges(stored, job);
+  const isTable = ({ readBy, follow }: SourceSpec): boolean => follow && readBy !== undefined;
+  const apart = job.spec.sources.slice(0, stored.sources.length).some(isTable)
+    ? addedSources.filter(isTable)
+    : [];
+  return [
+    ...apart.map(
+      ({ file }) =>
+        `${file} is read through a new replication slot, so a transaction that also changes an earlier table may arrive in two parts`,
+    ),
+    ...(addedSinks.length > 0 ? notesOnSeparateCommits(job) : []),
+  ];
+}
+
 function obstaclesToRemoving({ name, sink }: JobSink): EditObstacle[] {
-  if (sink.committedBy !== undefined)
-    return [
-      {
-        problem: `${sink.file} commits together with other tables`,
-        remedy: `keep it, or ${REBUILD}`,
-      },
-    ];
   if (sink.connector?.kind !== 'python' || sink.removed?.isAbandoned) return [];
   const problem = `the edited file cannot deliver the results that may be waiting for ${sink.file}`;
   return [{ problem, remedy: `pass --drop-state ${name} to give them up` }];

@@ -29,16 +29,24 @@ import { oneTask } from '../streams/part-settings.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
 import { openEditedInput } from './added-endpoints.ts';
 import { confirmsDetected } from './detected-parsing.ts';
-import { whyGraphIsFixed, withEditedGraph } from './edit-graph.ts';
+import { codeOf, whyGraphIsFixed, withEditedGraph } from './edit-graph.ts';
 import { editedDecimals } from './edited-decimals.ts';
+import {
+  changedConnection,
+  changedSink,
+  changedSource,
+  editedSource,
+  withEditedOptions,
+} from './endpoint-options.ts';
 import { type Origins, originsOf } from './endpoint-origins.ts';
-import { changedSink, withEditedOptions } from './sink-options.ts';
+import {
+  changedLinks,
+  changedTasks,
+  type GraphEdit,
+  gainsState,
+  pairStages,
+} from './stage-origins.ts';
 import { differingSetting, type WrittenJob, writtenOf } from './written-job.ts';
-
-/** What belongs to the code of a stage. A job file may change these too. */
-export function codeOf({ run, args, env, files, schema }: StageSpec): Partial<StageSpec> {
-  return { run, args, env, files, ...(schema && { schema }) };
-}
 
 const CHANGED_QUERY = 'its query would keep other state or give other results';
 const OR_MOVE =
@@ -96,9 +104,11 @@ export async function replan(
   const queryMisfit = edit ? changedFeeders(stored, planned) : changedQuery(stored, planned);
   if (queryMisfit !== null) return unfit(queryMisfit);
   const plannedSinks = sinkSpecs(planned);
-  const stageMisfit = origins.isSameGraph
-    ? changedStages(stored, planned)
-    : changedScript(stored, planned);
+  const graphEdit = { stored, planned, origins };
+  const isSameGraph = origins.isSameGraph && !(edit && firstStateful(graphEdit));
+  const stageMisfit =
+    changedState(graphEdit, edit !== undefined) ??
+    (isSameGraph ? changedStages(stored, planned) : changedLinks(graphEdit));
   if (stageMisfit !== null)
     return { ...unfit(stageMisfit), queriesFit: sinkSpecs(stored).length === plannedSinks.length };
 
@@ -116,11 +126,13 @@ export async function replan(
   const sources = decimals.sources.map((source, i) => {
     const edited = planned.sources[origins.sources.indexOf(i)];
     if (edited === undefined) return source;
-    misfits.push(changedReading(source, edited));
-    return withReading(source, edited);
+    misfits.push(changedSource(source, edited));
+    return editedSource(source, edited);
   });
-  const spec = withCode(withSinks({ ...stored, sources }, sinks), planned, origins);
+  const adjusted = withSinks({ ...stored, sources }, sinks);
+  const spec = withCode({ ...graphEdit, stored: adjusted }, isSameGraph);
   misfits.push(...sinksOf({ id: '', spec }).map((output) => changedPassThrough(output, job)));
+  misfits.push(changedConnection(origins.hasRemoved ? spec : adjusted));
   return { spec, canLoadState: true, misfits: misfits.filter((misfit) => misfit !== null) };
 }
 
@@ -158,16 +170,12 @@ async function planEdited(
 }
 
 /** Gives the stored job the edited code, steps and queries. */
-function withCode({ queries: _, ...stored }: JobSpec, planned: JobSpec, origins: Origins): JobSpec {
-  const { queries, sqlVersion } = planned;
+function withCode(edit: GraphEdit, isSameGraph: boolean): JobSpec {
+  const { queries: _, ...stored } = edit.stored;
+  const { queries, sqlVersion, stages } = edit.planned;
   const spec = { ...(queries && { queries, sqlVersion }), ...stored };
-  if (origins.isSameGraph)
-    return {
-      ...spec,
-      stages: stored.stages.map((stage, i) => withSteps(stage, planned.stages[i])),
-    };
-  const stages = stored.stages.with(0, { ...stored.stages[0], ...codeOf(planned.stages[0]) });
-  return withEditedGraph({ ...spec, stages }, planned, origins);
+  if (!isSameGraph) return withEditedGraph({ ...edit, stored: spec });
+  return { ...spec, stages: stored.stages.map((stage, i) => withSteps(stage, stages[i])) };
 }
 
 function changedGraph(
@@ -188,19 +196,6 @@ function changedGraph(
       shownSource(source) === shownSource(stored.sources[origins.sources[i]] ?? source),
   );
   return isReadAlike ? null : change;
-}
-
-function changedReading(before: SourceSpec, { splits, reload }: SourceSpec): string | null {
-  if (before.reload === undefined && reload?.everyMs !== undefined)
-    return `${before.file} is read only once, and would now be reloaded`;
-  const gainsTime = splits !== undefined && before.splits === undefined;
-  return gainsTime ? `${before.file} would now be read for event time` : null;
-}
-
-/** Takes over the two settings of a source that an edit may adjust: its reload interval and its splits. */
-function withReading(before: SourceSpec, { splits, reload }: SourceSpec): SourceSpec {
-  const source = before.reload === undefined ? before : { ...before, reload: reload ?? {} };
-  return splits === undefined ? source : { ...source, splits };
 }
 
 /**
@@ -241,8 +236,9 @@ function changedParsing(
     const origin = origins.sources[i];
     if (origin < 0) continue;
     const old = before[origin];
-    if (hasSchema && old && now[i] && confirmsDetected(sources[origin], old, now[i])) continue;
-    const setting = differingSetting(asRead(old), asRead(now[i]));
+    const edited = now[i] && { ...now[i], url: old?.url && now[i].url };
+    if (hasSchema && old && edited && confirmsDetected(sources[origin], old, edited)) continue;
+    const setting = differingSetting(asRead(old), asRead(edited));
     if (setting !== null) return `${file} would be parsed differently (${setting.trim()})`;
   }
   return null;
@@ -273,10 +269,20 @@ function changedFeeders(stored: JobSpec, planned: JobSpec): string | null {
   return null;
 }
 
-/** For a job whose graph is edited: only the stage of its script has to stay as it is. */
-function changedScript(stored: JobSpec, planned: JobSpec): string | null {
-  if (whyGraphIsFixed(planned) !== null) return 'its script would now run as several stages';
-  return changedStage(stored.stages[0], planned.stages[0], true);
+/** A stored stage that the edit gives its first state. */
+function firstStateful(edit: GraphEdit): StageSpec | undefined {
+  for (const [next, origin] of pairStages(edit)) {
+    const stage = edit.stored.stages[origin - 1];
+    if (gainsState(stage, edit.planned.stages[next - 1])) return stage;
+  }
+  return undefined;
+}
+
+function changedState(edit: GraphEdit, isFromNow: boolean): string | null {
+  if (edit.planned.exactlyOnce && !edit.stored.exactlyOnce)
+    return 'it runs at-least-once and now has state';
+  const stage = isFromNow ? undefined : firstStateful(edit);
+  return stage === undefined ? null : `the stage ${stage.name} had no state so far`;
 }
 
 function changedStages(stored: JobSpec, planned: JobSpec): string | null {
@@ -285,9 +291,8 @@ function changedStages(stored: JobSpec, planned: JobSpec): string | null {
     const now = planned.stages.map(partName).join(', ');
     return `its stages were ${before} and would now be ${now}`;
   }
-  if (planned.exactlyOnce && !stored.exactlyOnce) return 'it runs at-least-once and now has state';
   for (const [i, stage] of stored.stages.entries()) {
-    const misfit = changedStage(
+    const misfit = changedTasks(
       stage,
       planned.stages[i],
       sameJson(edgesOf(stored, i), edgesOf(planned, i)),
@@ -297,20 +302,8 @@ function changedStages(stored: JobSpec, planned: JobSpec): string | null {
   return null;
 }
 
-function changedStage(stage: StageSpec, next: StageSpec, doEdgesFit: boolean): string | null {
-  if (next.logsState && !stage.logsState) return `the stage ${stage.name} had no state so far`;
-  // A stage that has lost its last stateful step can run as it is.
-  const isEmptied = stage.part?.mode === 'serial' && next.part?.mode === 'stateless';
-  const isSame = doEdgesFit && (isEmptied || sameJson(scalingOf(stage), scalingOf(next)));
-  return isSame ? null : `the stage ${stage.name} would get other inputs, outputs or tasks`;
-}
-
 function partName({ name, part }: StageSpec): string {
   return part?.name === undefined || part.name === 'main' ? name : part.name;
-}
-
-function scalingOf({ part, protocol, tasks, tasksMax, processes, keyBy }: StageSpec): unknown {
-  return [part?.mode, protocol, tasks, tasksMax, processes, keyBy];
 }
 
 /** The inputs and outputs of a stage, for comparison. They are numbers, because renaming a step renames stages. */

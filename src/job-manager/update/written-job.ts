@@ -13,6 +13,8 @@ import {
   canonicalJson,
   type JobSpec,
   jsonLines,
+  type SourceSpec,
+  sourceSettings,
   specFingerprint,
   writtenFileName,
 } from '../../job/index.ts';
@@ -21,18 +23,28 @@ import { withWrittenArguments } from '../package/default-arguments.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
 import { readingSources } from '../streams/source-readers.ts';
 
+/** `url` has the settings of files that a URL declares, such as `?delimiter=;`. Earlier releases did not store it. */
+type Parsing = DescribedSource['options'] & { readonly url?: object | undefined };
+
 export interface WrittenJob {
   readonly spec: JobSpec;
   /** By source of the expanded job, how a Python file opens it; null if none does. */
-  readonly parsing: readonly (DescribedSource['options'] | null)[];
+  readonly parsing: readonly (Parsing | null)[];
 }
 
 export function writtenOf({ written, spec, streams }: DescribedJob): WrittenJob {
-  const parsing = spec.sources.map(
-    (_, i) => readingSources(spec, streams, i).at(0)?.options ?? null,
-  );
+  const parsing = spec.sources.map((source, i) => {
+    const options = readingSources(spec, streams, i).at(0)?.options ?? null;
+    return options && source.connector ? { ...options, url: parsingInUrl(source) } : options;
+  });
   const { uploads: _, code: __, replaces: ___, ...given } = withWrittenArguments(written);
   return { spec: given, parsing };
+}
+
+export function parsingInUrl({ rate, follow, ...source }: SourceSpec): object {
+  return Object.fromEntries(
+    Object.entries(source).filter(([name]) => name in sourceSettings.shape),
+  );
 }
 
 export async function storeWritten(

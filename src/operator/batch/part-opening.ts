@@ -65,6 +65,7 @@ export interface PartOpening {
         readonly isOverwritten?: true;
         readonly committedBy?: number;
         readonly number?: number;
+        readonly revision?: number;
       }
     >
   >;

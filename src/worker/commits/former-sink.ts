@@ -1,9 +1,9 @@
 /**
- * Ends the work of a script's task on the sink that it wrote itself, once a pass-through stage has taken that over
+ * Ends the work of a task on the sink that it wrote itself, once a pass-through stage has taken that over
  * (`job/edited-graph.ts`). All of this precedes the task's first new commit, so the results stay in order.
  */
 import { openSink, type Sink } from '../../connectors/index.ts';
-import { isStateful, SCRIPT_STAGE, successorOfScript, walFileName } from '../../job/index.ts';
+import { formerWriter, walFileName } from '../../job/index.ts';
 import { encodeRecord, type WalRecord } from '../../kernels/index.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import { storedRecordState } from './recovered-task.ts';
@@ -12,10 +12,10 @@ import { decodeSinkMeta } from './sink-commit.ts';
 /** Fences the attempts that wrote the sink. Null if the task has had none. @throws FENCED */
 export async function openFormerSink(context: TaskContext): Promise<Sink | null> {
   const { plan, attempt, services } = context;
-  const stage = successorOfScript(plan.spec);
-  if (stage === null || attempt.stage !== SCRIPT_STAGE) return null;
-  const sink = await openSink({ plan, attempt, fs: services.fs, stage });
-  if (!isStateful(plan, attempt.stage) && sink.held.seq > 0) await beginLog(context, sink);
+  const former = formerWriter(plan.spec, attempt.stage);
+  if (former === undefined) return null;
+  const sink = await openSink({ plan, attempt, fs: services.fs, stage: former.successor });
+  if (!former.hadLog && sink.held.seq > 0) await beginLog(context, sink);
   return sink;
 }
 

@@ -1,20 +1,23 @@
 /**
- * Reads the log of a script whose sources or sinks an edit has changed (`job/edited-graph.ts`).
+ * Reads the log of a task in a job whose sources or sinks an edit has changed (`job/edited-graph.ts`).
  *
  * A record names its producers and ports by number. Retried dead letters are the producer after the sources, so a new
- * source moves them up. And port 0 was the sink while the script wrote that itself, but is a channel afterwards. Each
+ * source moves them up. And port 0 was the sink while the stage wrote that itself, but is a channel afterwards. Each
  * record of such a job therefore has its *layout*, and older ones are converted as they are read.
  */
-import { type JobSpec, SCRIPT_STAGE } from '../../job/index.ts';
+import { formerWriter, inputsOf, type JobSpec, type StageSpec } from '../../job/index.ts';
 import type { WalRecord } from '../../kernels/index.ts';
 import { type LogLayout, recordState, storedRecordState } from './recovered-task.ts';
 
-type Graph = Pick<JobSpec, 'editedGraph'> & { readonly sources: readonly unknown[] };
+type Graph = Pick<JobSpec, 'editedGraph'> & {
+  readonly sources: readonly unknown[];
+  readonly stages: readonly Pick<StageSpec, 'name' | 'from'>[];
+};
 
 /** The layout in which a stage writes its records; undefined if that has never changed. */
-export function layoutOf({ editedGraph, sources }: Graph, stage: number): LogLayout | undefined {
-  if (editedGraph === undefined || stage !== SCRIPT_STAGE) return undefined;
-  return { sources: sources.length, hasLeftSink: editedGraph.scriptWroteSink === true };
+export function layoutOf(spec: Graph, stage: number): LogLayout | undefined {
+  if (spec.editedGraph === undefined) return undefined;
+  return { sources: spec.sources.length, hasLeftSink: formerWriter(spec, stage) !== undefined };
 }
 
 /** Whether the outputs of a record went to a sink that another stage writes now. */
@@ -22,13 +25,24 @@ export function isForFormerSink(record: WalRecord, spec: Graph, stage: number): 
   return layoutOf(spec, stage)?.hasLeftSink === true && !recordState(record).layout?.hasLeftSink;
 }
 
+/** The number that a producer has now, given the one that it had when the job had `sources`. */
+export function presentProducer(
+  spec: Graph,
+  stage: number,
+  producer: number,
+  sources = spec.editedGraph?.firstSources ?? spec.sources.length,
+): number {
+  const hasMoved = producer >= sources && inputsOf(spec.stages, stage).includes(0);
+  return hasMoved ? producer + spec.sources.length - sources : producer;
+}
+
 /** The record as the stage would write it now. It loses the outputs for a former sink. */
 export function inPresentLayout(record: WalRecord, spec: Graph, stage: number): WalRecord {
-  if (spec.editedGraph === undefined || stage !== SCRIPT_STAGE) return record;
+  if (spec.editedGraph === undefined) return record;
   const state = recordState(record);
   const sources = state.layout?.sources ?? spec.editedGraph.firstSources;
-  const added = spec.sources.length - sources;
-  const moved = (producer: number): number => (producer < sources ? producer : producer + added);
+  const moved = (producer: number): number => presentProducer(spec, stage, producer, sources);
+  const added = moved(sources) - sources;
   const widened = <T>(values: readonly T[], blank: T): T[] =>
     values.toSpliced(sources, 0, ...new Array<T>(added).fill(blank));
   const hasPorts = !isForFormerSink(record, spec, stage);

@@ -27,7 +27,7 @@ import {
   Outage,
 } from '../../connectors/index.ts';
 import { present } from '../../core/index.ts';
-import { sinkNumber } from '../../job/index.ts';
+import { graphRevision, sinkNumber } from '../../job/index.ts';
 import { BatchSize } from './batch-size.ts';
 import type { DeliveryLog } from './delivery-log.ts';
 import { awaitsOtherOutputs, Rehearsal } from './rehearsal.ts';
@@ -42,6 +42,8 @@ export class GroupDelivery {
   readonly #log: DeliveryLog;
   /** By the number of a sink, its index in `#members`. */
   readonly #indexes: ReadonlyMap<number, number>;
+  /** Only the marks of this revision of the job's graph were written for this group. */
+  readonly #revision: number;
   readonly #outage: Outage;
   readonly #size: BatchSize;
   readonly #rehearsal: Rehearsal;
@@ -57,6 +59,7 @@ export class GroupDelivery {
     const heldBytes = Math.max(held / members.length, Math.min(held, HELD_BYTES_MIN));
     this.#members = members.map((member) => ({ ...member, limits: { ...limits, heldBytes } }));
     this.#log = deliveryLog;
+    this.#revision = graphRevision(members[0].output.spec);
     this.#indexes = new Map(members.map(({ output }, i) => [sinkNumber(output), i]));
     this.#outage = new Outage({ ...host, url: bound.endpoint.url, signal });
     this.#size = new BatchSize(limits.records);
@@ -170,7 +173,7 @@ export class GroupDelivery {
       const canCommit = marks > 0 && ends.every(({ inTransaction }) => !inTransaction);
       if (canCommit && this.#isFull(ends, results)) return ends;
       const lead = await (canCommit
-        ? sinks[0].driver.nextMark(ends[0].offset, 'peek')
+        ? sinks[0].driver.nextMark(ends[0].offset, this.#revision, 'peek')
         : this.#awaitMark(0, ends[0].offset));
       if (lead === null) return marks > 0 ? ends : null;
       ends[0] = lead.end;
@@ -191,13 +194,13 @@ export class GroupDelivery {
 
   async #awaitMark(index: number, after: number) {
     const { driver } = this.#sinks[index];
-    const found = await driver.nextMark(after, 'read');
+    const found = await driver.nextMark(after, this.#revision, 'read');
     if (found !== null) return found;
     // Log that the group waits for input, so that no sink holds its input back (G4).
     if (!this.#log.state.awaitsInput) await this.#log.write({ awaitsInput: true });
     this.#awaitsLead = index === 0;
     try {
-      return await driver.nextMark(after, 'wait');
+      return await driver.nextMark(after, this.#revision, 'wait');
     } finally {
       this.#awaitsLead = false;
     }

@@ -211,7 +211,8 @@ function openPorts(
 ): ChannelPort[] {
   const recycle = (bytes: Uint8Array): void => spareBytes.give(bytes);
   return consumerTasks(plan, attempt.stage).map(({ stage: toStage, index: toIndex }, port) => {
-    const placedSeq = state.progress.placed[port]; // the last sequence number assigned on this port
+    // The last sequence number assigned on this port. An edit may have added it since.
+    const placedSeq = state.progress.placed.at(port) ?? 0;
     const firstResent = outputs.find(({ consumer }) => consumer === port);
     // A block's buffer can be reused only if no log holds it, since logs may be read from memory.
     const canRecycle = isReplayable && rebuildingFrom(plan, toStage) !== 'log';

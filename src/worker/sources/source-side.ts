@@ -212,7 +212,7 @@ export class SourceSide {
 
   /** How many markers each consumer has been sent, including those in `blocks`. */
   #markerCountsAfter(blocks: readonly RoutedBlock[]): readonly number[] {
-    const markers = [...(this.log.current.markers ?? this.ports.map(() => 0))];
+    const markers = this.ports.map((_, port) => this.log.current.markers?.[port] ?? 0);
     for (const { consumer, bytes } of blocks) if (isMarker(bytes)) markers[consumer] += 1;
     return markers;
   }

@@ -125,7 +125,9 @@ export class StateSnapshots {
     const { snapshot } = log;
     const parts = snapshot === null ? [] : snapshotParts(fs, context.attempt, snapshot);
     for await (const state of parts) yield { state };
-    const entries = appendsFrom(fs, walFileName(context.attempt), snapshot?.offset ?? 0);
+    const name = walFileName(context.attempt);
+    // A stage that an edit has made stateful may have trimmed its log before that.
+    const entries = appendsFrom(fs, name, snapshot?.offset ?? (await fs.stat(name)).trimmedTo);
     for await (const entry of entries) {
       for (const state of decodeRecord(entry.data).changes ?? []) yield { state };
     }

@@ -1,6 +1,12 @@
 /** The processes that a node keeps for the code after `run()` (`operator/batch/continuation.ts`). */
 import { type Clock, fault } from '../../core/index.ts';
-import { type Attempt, type JobPlan, stageSpecOf, writtenStage } from '../../job/index.ts';
+import {
+  type Attempt,
+  isRemovedStage,
+  type JobPlan,
+  stageSpecOf,
+  writtenStage,
+} from '../../job/index.ts';
 import {
   AFTER_RUN,
   AFTER_RUN_WITH_STATE,
@@ -11,10 +17,12 @@ import {
 } from '../../operator/index.ts';
 
 /** The first task of the last stage of each Python file keeps its process. */
-export function keepsProcess({ spec: { stages } }: JobPlan, { stage, index }: Attempt): boolean {
-  const isLast =
-    stage === stages.length || writtenStage(stages, stage + 1) !== writtenStage(stages, stage);
-  return index === 0 && isLast;
+export function keepsProcess({ spec }: JobPlan, { stage, index }: Attempt): boolean {
+  const written = writtenStage(spec.stages, stage);
+  const last = spec.stages.findLastIndex(
+    (_, i) => writtenStage(spec.stages, i + 1) === written && !isRemovedStage(spec, i + 1),
+  );
+  return index === 0 && stage === last + 1;
 }
 
 /** A stage whose file has code after `run()`. */

@@ -26,7 +26,7 @@ import { decodeBlock, isBinaryBlock, positionBlock, type TextForm } from '../../
 import type { StagedOutput } from '../commits/staged-batch.ts';
 import type { OutputShape } from './output-shape.ts';
 import type { PartBlocks } from './part-blocks.ts';
-import { type PartOutputs, routesTo } from './part-outputs.ts';
+import { type OutputConsumer, type PartOutputs, routesTo } from './part-outputs.ts';
 import { readSections, type Section } from './sections.ts';
 import type { TaskContext } from './task-context.ts';
 
@@ -103,16 +103,38 @@ export class OutputBuilder {
     return this.#partition(answered, shape.routes);
   }
 
-  /** Leaves out the other consumer stages, whose sinks an edit has removed. */
+  /** Leaves out the other consumer stages, which an edit has removed. */
   async #routeOnlyOutput(
     answered: Answered,
     routes: TupleRoutes,
     partOutputs: PartOutputs,
   ): Promise<BuiltOutputs> {
-    const [consumer] = partOutputs.at(0).consumers;
-    const built = await this.#partition(answered, routesTo(routes, consumer));
-    const outputs = built.outputs.map((output) => ({ ...output, port: consumer.firstPort }));
-    return { ...built, outputs };
+    const outputs: StagedOutput[] = [];
+    const missing = new Array<number>(partOutputs.fields).fill(0);
+    const [built] = await this.#routeResults(answered, routes, partOutputs.at(0).consumers, {
+      outputs,
+      missing,
+    });
+    return { ...built, outputs, missing };
+  }
+
+  /** Adds the blocks and the counts for each of `consumers` to `all`. */
+  async #routeResults(
+    results: Answered,
+    routes: TupleRoutes,
+    consumers: readonly OutputConsumer[],
+    all: { readonly outputs: StagedOutput[]; readonly missing: number[] },
+  ): Promise<BuiltOutputs[]> {
+    const shares: BuiltOutputs[] = [];
+    for (const consumer of consumers) {
+      const built = await this.#partition(results, routesTo(routes, consumer));
+      // `built` numbers its ports and key fields within this one consumer stage.
+      for (const output of built.outputs)
+        all.outputs.push({ ...output, port: consumer.firstPort + output.port });
+      all.missing.splice(consumer.firstField, built.missing.length, ...built.missing);
+      shares.push(built);
+    }
+    return shares;
   }
 
   async #formatForSink(answered: Answered, shape: SinkShape): Promise<BuiltOutputs> {
@@ -191,14 +213,8 @@ export class OutputBuilder {
       }
       controls += this.#boundariesIn(bytes);
       extraGroupRows += this.#extraGroupRowsIn(bytes);
-      for (const consumer of consumers) {
-        const results = asAnswerToFirstInput(answered, bytes);
-        const built = await this.#partition(results, routesTo(routes, consumer));
-        // `built` numbers its ports and key fields within this one consumer stage.
-        for (const output of built.outputs)
-          outputs.push({ ...output, port: consumer.firstPort + output.port });
-        missing.splice(consumer.firstField, built.missing.length, ...built.missing);
-      }
+      const results = asAnswerToFirstInput(answered, bytes);
+      await this.#routeResults(results, routes, consumers, { outputs, missing });
     }
     const filtered = Math.max(0, answered.count - out);
     const counted = sentCounts({ controls, extraGroupRows, filtered });

@@ -17,6 +17,7 @@ import {
   type JobPlan,
   namesTable,
   obstacleInLookups,
+  partStages,
   queriesOf,
   type SourceSpec,
   type StagePart,
@@ -45,8 +46,10 @@ export function partOpening(plan: JobPlan, stage: number): PartOpening | undefin
     const isUnreadSource = from.stage === 0 && !read.includes(from.index);
     return isUnreadSource ? null : openedInput(plan, { stage, part }, from);
   });
-  const { code, stages, pythonApi, dataFormat } = plan.spec;
-  const names = stages.flatMap((each) => (each.part?.of === part.of ? each.part.name : []));
+  const { code, pythonApi, dataFormat } = plan.spec;
+  const names = partStages(plan.spec, part.of).flatMap(
+    (number) => stageSpecOf(plan, number).part?.name ?? [],
+  );
   const reloaded = reloadedSources(plan, part);
   const queries = queriesOf(plan.spec, { part }).map(({ step, digest, binding, threads }) => [
     step,
@@ -90,6 +93,7 @@ function transactionsOf(plan: JobPlan, stage: number): Pick<PartOpening, 'transa
       ...(sink.committedBy !== undefined && {
         committedBy: sink.committedBy,
         number: sinkNumber(output),
+        ...(plan.spec.editedGraph && { revision: plan.spec.editedGraph.revision }),
       }),
     },
   ]);

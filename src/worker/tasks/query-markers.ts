@@ -1,11 +1,16 @@
 /** The markers that let a query emit what it has postponed (T9 and T10 of `stage-task.ts`). */
-import { type JobPlan, queriesOf, stageSpecOf } from '../../job/index.ts';
+import { type JobPlan, queriesOf, stageSpecOf, transactionalOutputs } from '../../job/index.ts';
 import type { Operator } from '../../operator/index.ts';
 import { CAUGHT_UP, CLOSING, type InboxBatch, RESTORED } from '../channels/input-queue.ts';
 
-/** Whether the stage may postpone results: it has a query, or a `timed` step with a history. */
+/**
+ * Whether the stage may postpone results: it has a query, or a `timed` step with a history. After an edit, results may
+ * also be waiting for its first commit mark.
+ */
 export function needsMarkers(plan: JobPlan, stage: number): boolean {
   const spec = stageSpecOf(plan, stage);
+  const sinks = plan.spec.editedGraph ? [...transactionalOutputs(plan, stage).values()] : [];
+  if (sinks.some(({ sink }) => sink.committedBy !== undefined)) return true;
   const steps = spec.part?.details ?? [];
   return queriesOf(plan.spec, spec).length > 0 || steps.some(({ hasHistory }) => hasHistory);
 }

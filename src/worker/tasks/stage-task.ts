@@ -29,7 +29,12 @@
  *     and a move of its state wait. The same holds for the history of a `timed` step.
  */
 import { type Fault, failpoint } from '../../core/index.ts';
-import { readInheritedOutliers, stageSpecOf, type TaskRetries } from '../../job/index.ts';
+import {
+  isRemovedStage,
+  readInheritedOutliers,
+  stageSpecOf,
+  type TaskRetries,
+} from '../../job/index.ts';
 import type { InputFeedback, Operator, OperatorCommand, Watermark } from '../../operator/index.ts';
 import type { TaskLag } from '../../wire/index.ts';
 import type { Inbox } from '../channels/inbox.ts';
@@ -211,6 +216,7 @@ export class StageTask implements Task {
   /** Feeds the retried dead letters into the inbox. */
   async #retryDeadLetters({ inbox }: Live): Promise<void> {
     if (this.#retries === null || this.#retries.letters === 0) return;
+    if (isRemovedStage(this.#context.plan.spec, this.#context.attempt.stage)) return;
     const feed = new RetryFeed(this.#context, this.#retries, inbox);
     this.#life.own(() => feed.close());
     await feed.run();

@@ -11,6 +11,7 @@ import {
   consumerTasks,
   deadLettersFileName,
   isLastStage,
+  isRemovedStage,
   isStateful,
   logFormat,
   matchesKeysByValue,
@@ -22,7 +23,6 @@ import {
   takesControlLines,
   taskWriterName,
   walFileName,
-  writesRemovedSink,
 } from '../../job/index.ts';
 import { decodeRecord } from '../../kernels/index.ts';
 import {
@@ -197,7 +197,7 @@ async function openLog(
     rebuildsFrom,
     states,
     redeliver: () => {
-      redeliverOutputs(context, recovered, opened);
+      redeliverOutputs(recovered, opened);
       deadLetters.rewrite(recovered.deadLetters);
       // Must follow the redelivery, because a checkpoint records what has been acknowledged.
       if (isReopened) strategy.reopened().catch(broken);
@@ -205,16 +205,11 @@ async function openLog(
   });
 }
 
-/** Resends what the receivers may lack. Nothing follows that on the channel to a removed sink. */
-function redeliverOutputs(
-  { plan }: TaskContext,
-  recovered: RecoveredTask,
-  ports: readonly OutputPort[],
-): void {
+/** Resends what the receivers may lack. */
+function redeliverOutputs(recovered: RecoveredTask, ports: readonly OutputPort[]): void {
   for (const [number, port] of ports.entries()) {
     for (const { firstSeq, count, bytes } of recovered.unacked[number].splice(0))
       port.deliver(firstSeq, count, bytes);
-    if (port instanceof ChannelPort && writesRemovedSink(plan.spec, port.toStage)) port.end();
   }
 }
 
@@ -296,7 +291,9 @@ function makeOutputs(
 ): TaskOutputs {
   let lines: OutputShape | null = null;
   return {
-    recovered: own.recovered,
+    recovered: isRemovedStage(context.plan.spec, context.attempt.stage)
+      ? withoutInput(own.recovered)
+      : own.recovered,
     rebuildsFrom: own.rebuildsFrom,
     states: own.states ?? null,
     moves: own.moves ?? null,
@@ -321,6 +318,10 @@ function makeOutputs(
       for (const port of ports) port.close();
     },
   };
+}
+
+function withoutInput(recovered: RecoveredInputs): RecoveredInputs {
+  return { ...recovered, ended: recovered.ended.map(() => true), isOver: true };
 }
 
 function sinkShape({ plan, attempt }: TaskContext): OutputShape {

@@ -175,6 +175,54 @@ testInTurn(
 );
 
 testInTurn(
+  'tables still commit together after edits have removed the first one and added another',
+  async (t) => {
+    const sales = new Sales(t, 'edited');
+    const { place } = sales;
+    const edit = async (from: string, to: string): Promise<string> => {
+      place.write('edited.py', place.text('edited.py').replace(from, to));
+      const update = start(program, place.dir, 'update', 'edited', '--from-now');
+      await update.ends(0);
+      return update.said();
+    };
+    const untilCount = (rows: string, count: number) =>
+      until(async () => (await sales.sql(`SELECT count(*) FROM ${rows}`))[0] === `${count}`, {
+        what: `${count} rows in ${rows}`,
+      });
+    const slots = "pg_replication_slots WHERE slot_name LIKE 'rainstorm_edited_%'";
+    const [program] = await Promise.all([workshop.build(), sales.create()]);
+    await sales.sql(`CREATE TABLE extra (id int PRIMARY KEY); INSERT INTO extra VALUES (1);
+      CREATE TABLE copied_extra (id int PRIMARY KEY)`);
+    let job = sales.run({
+      ...program,
+      env: { RAINSTORM_FAILPOINT: 'delivery.appended-not-logged:2' },
+    });
+    t.teardown(() => job.child.kill('SIGKILL'));
+    await sales.caughtUp(job);
+    await sales.change(20);
+    await job.ends('SIGKILL');
+
+    await sales.sql('INSERT INTO quiet VALUES (1); DROP TABLE quiet');
+    t.regex(await edit("'quiet'", "'extra'"), /extra is read through a new replication slot/);
+    job = sales.run(program);
+    await sales.change(10);
+    await sales.caughtUp(job);
+    await untilCount('copied_extra', 1);
+    await untilCount(slots, 2);
+
+    await edit("'extra', ", '');
+    await untilCount(slots, 1);
+    await sales.change(10);
+    await sales.caughtUp(job);
+    await place.done(t, ['stop', 'edited']);
+    await job.ends(0);
+    await untilCount(slots, 0);
+    await place.done(t, ['verify', 'edited']);
+    t.deepEqual(await sales.wrongSums(await sales.sql('SELECT sums FROM commits')), []);
+  },
+);
+
+testInTurn(
   'sinks commit together through PgBouncer, also after a kill',
   async (t) => {
     await server.startPooler();

@@ -4,8 +4,11 @@ import json
 import unittest
 from collections import Counter
 from datetime import datetime, timedelta
+from unittest import mock
 
 from edited_job import EditedJob, Refused
+from rainstorm.runtime.query import planning
+from rainstorm.sql.plan import LEVEL_COST
 from soak import scaled
 
 EVENTS = "CREATE VIEW events AS FROM timed('in', 'ts');"
@@ -96,6 +99,23 @@ class Fields(unittest.TestCase):
         before = script(views, out=MINUTES.format('kept'))
         self.assertEqual(table(run(before, before.replace('count(*)', 'sum(u)')).results['out']), [[6]] * 3 + [[237]])
 
+    def test_a_struct_gains_a_member_unless_it_is_compared(self):
+        source = "source('in', types := {m: 'STRUCT(a BIGINT)'})"
+        views = f'CREATE VIEW kept AS SELECT DISTINCT ON (id) id, m FROM {source};'
+        before = script(views, plain='FROM kept', total='SELECT sum(m.a) FROM kept')
+        sample = b'{"id": 1, "m": {"a": 1}}\n'
+        job = EditedJob(before, sample=sample)
+        job.send([json.loads(sample)])
+        job.edit(before.replace('(a BIGINT', '(b BIGINT, a BIGINT'))
+        job.send([{'id': number, 'm': {'a': 2, 'b': 7}} for number in (1, 2)])
+        job.restart()
+        self.assertEqual(table(job.end()['total']), [[3]])
+        self.assertEqual([row['m'] for row in job.results['plain']], [{'a': 1}, {'a': 2, 'b': 7}])
+
+        grouped = script('', out=f'SELECT count(*) FROM {source} GROUP BY m')
+        with self.assertRaisesRegex(Refused, 'pass --drop-state out'):
+            EditedJob(grouped, sample=sample).edit(grouped.replace('(a BIGINT', '(b BIGINT, a BIGINT'))
+
     def test_results_never_change_for_lack_of_a_field_in_stored_rows(self):
         joined = "SELECT a.{} AS n FROM 'in' a JOIN 'in' b USING (id)"
         median = "SELECT k, median(v) AS n{} FROM 'in' GROUP BY 1"
@@ -166,6 +186,52 @@ class Outputs(unittest.TestCase):
         self.assertEqual(table(job.end()['out']), [[6]] * 3 + [[12]] * 2)
 
 
+class Aggregates(unittest.TestCase):
+    def grouped(self, calls, rest='GROUP BY 1'):
+        return script('', out=f"SELECT k, {calls} FROM 'in' {rest}")
+
+    def test_a_new_aggregate_starts_from_now_while_the_others_continue(self):
+        added = {'min(u)': (116, 115), 'avg(v / 2)': (11, 11), 'arg_min(u, v)': (116, 115)}
+        for call, (of_x, of_y) in added.items():
+            with self.subTest(call):
+                job = run(self.grouped('count(*) AS n'), self.grouped(f'{call} AS a, count(*) AS n'), postpones=True)
+                self.assertEqual(table(job.results['out'], without='a'), [['x', 15], ['y', 15]])
+                latest = {change['after']['k']: change['after'].get('a') for change in job.results['out']}
+                self.assertEqual(latest, {'x': of_x, 'y': of_y})
+                self.assertRegex(job.details['out'], 'only the rows from now on count for a$')
+
+    def test_a_total_without_a_key_gains_an_aggregate(self):
+        before = script('', out="SELECT sum(v / 2) AS n FROM 'in'")
+        results = run(before, before.replace('AS n', 'AS n, count(u) AS a')).results['out']
+        self.assertEqual(table(results, without='a'), [[217.5]])
+        self.assertEqual(results[-1]['after'], {'n': 217.5, 'a': 15})
+
+    def test_a_new_aggregate_never_affects_what_counts_all_rows(self):
+        edits = [self.grouped('count(v) AS n, avg(v) AS a'), self.grouped('count(u) AS n')]
+        edits.append(self.grouped('count(v) AS n', 'GROUP BY 1 HAVING max(u) > 0'))
+        job = EditedJob(self.grouped('count(v) AS n'))
+        job.send(rows(0, 4))
+        for edited in edits:
+            with self.subTest(edited), self.assertRaisesRegex(Refused, 'pass --drop-state out'):
+                job.edit(edited)
+
+
+class OlderNodes(unittest.TestCase):
+    def test_only_the_edits_that_they_would_apply_otherwise_need_an_upgrade(self):
+        def version(fields, calls):
+            kept = f'CREATE VIEW kept AS SELECT DISTINCT ON (id) {fields} FROM events ORDER BY id, ts;'
+            minutes = MINUTES.format('events').replace('count(*) AS n', calls)
+            return script(EVENTS + kept, plain='FROM kept', minutes=minutes)
+
+        with mock.patch.object(planning, 'LATEST_EDITION', LEVEL_COST):
+            job = EditedJob(version('id', 'count(*) AS n'))
+        job.send(rows(0, 9))
+        job.edit(version('id', 'max(v) AS n'))
+        self.assertFalse(job.needs_new_nodes)
+        job.edit(version('id, u', 'max(v) AS n'))
+        self.assertTrue(job.needs_new_nodes)
+
+
 class Sources(unittest.TestCase):
     def test_windows_keep_their_clock_while_a_source_comes_and_goes_before_theirs(self):
         more = "CREATE VIEW more AS FROM timed('more', 'ts');"
@@ -196,6 +262,18 @@ class Sources(unittest.TestCase):
         job.send(rows(0, 16), source='more')
         self.assertEqual(table(job.end()['once']), [['x', 8], ['y', 8]])
         self.assertEqual(table(job.results['all']), [['x', 17], ['y', 17]])
+
+    def test_a_table_keeps_its_state_when_its_url_gets_other_options(self):
+        def version(options):
+            events = EVENTS.replace("'in'", f"'kafka://broker/in{options}'")
+            return script(events, total=TOTAL.format('events'), late='SELECT v FROM late(events)')
+
+        job = EditedJob(version(''), splits=('a',))
+        for first, options, from_now in ((0, '?group=a', False), (4, '?onGap=skip', True), (8, '', False)):
+            job.send(rows(first, first + 4), 'a')
+            job.edit(version(options), from_now=from_now)
+        job.send(rows(12, 14), 'a')
+        self.assertEqual(table(job.end()['total']), [['x', 7], ['y', 7]])
 
     def test_a_lookup_table_comes_and_goes(self):
         plain = script('', out="SELECT v FROM 'in'", total=TOTAL.format("'in'"))

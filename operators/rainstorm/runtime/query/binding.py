@@ -25,6 +25,7 @@ from ...sql.api import (
 )
 from .result_form import has_final_rows
 from .schema import Schema
+from .table_urls import with_present_urls
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -153,7 +154,7 @@ class Binding:
         """This binding with the schemas and the plan for the last schema file."""
         if not self.converted:
             return self
-        converted = Binding.decode(self.converted)
+        converted = Binding.decode(self.converted, self.table_names)
         return replace(self, schemas=converted.schemas, plan=converted.plan)
 
     def with_handover(self, handover: Handover) -> Binding:
@@ -199,8 +200,11 @@ class Binding:
         return b64encode(zlib.compress(json.dumps(data).encode())).decode()
 
     @staticmethod
-    def decode(text: str) -> Binding:
+    def decode(text: str, tables: Sequence[str] = ()) -> Binding:
+        """`tables` are the names that the query's tables have now."""
         data = json.loads(zlib.decompress(b64decode(text)))
+        if data['plan']:
+            data = with_present_urls(data, [spec['name'] for spec in data['plan']['inputs']], tables)
         schemas = _decode_schemas(data)
         optional = ('untyped', 'generation', 'sinks', 'revision', 'lateness', 'converted')
         others = {name: data[name] for name in optional if name in data}

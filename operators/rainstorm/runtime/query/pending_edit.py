@@ -12,7 +12,7 @@ from __future__ import annotations
 from ..._dataclass import replace
 from ...graph.query import Query
 from ...graph.refusals import locating
-from ...sql.api import Edit, Handover, Obstacle, describe_views, repair_or_switch
+from ...sql.api import Edit, Handover, Obstacle, describe_views, repair_or_switch, suits_older_nodes
 from ..chunk import END, NEVER
 from ..clock import Clock
 from ..split_times import newest_of_all
@@ -117,6 +117,12 @@ class PendingEdit:
 
     def decide(self, binding: Binding, views: Sequence[ShownView]) -> Transition:
         """How each output would continue under `binding`. The `views` are needed only if state is dropped."""
+        return repair_or_switch(self._facts(binding, views), self._edited.repair)
+
+    def suits_older_nodes(self, binding: Binding, views: Sequence[ShownView], transition: Transition) -> bool:
+        return not self.changes_tables and suits_older_nodes(self._facts(binding, views), transition)
+
+    def _facts(self, binding: Binding, views: Sequence[ShownView]) -> Edit:
         running = self._state.binding
         assert running.plan is not None and binding.plan is not None
         dropped = self.dropped_names
@@ -129,7 +135,7 @@ class PendingEdit:
         outputs = [view for view in views if view.kind == 'output']
         sides = input_sides(self._query.node, binding.plan)
         old_lateness = _lateness(running)
-        edit = Edit(
+        return Edit(
             running=running.handover or Handover(running.plan),
             plan=binding.plan,
             outputs=names,
@@ -140,8 +146,8 @@ class PendingEdit:
             named=[number for number, name in enumerate(names) if name in dropped],
             covered=[number for number, output in enumerate(outputs) if reads_any(output, dropped_views, views)],
             named_stores=dropped_stores,
+            text=self._query.node.text,
         )
-        return repair_or_switch(edit, self._edited.repair)
 
     def lost_future_rows(self, binding: Binding, transition: Transition) -> str | None:
         """A phrase for the rows from wrong clocks that the switch would lose without the user's consent, or None.
@@ -217,5 +223,3 @@ def reads_any(reader: ShownView, wanted: Sequence[ShownView], views: Sequence[Sh
         if is_read and (view in wanted or reads_any(view, wanted, views)):
             return True
     return False
-
-

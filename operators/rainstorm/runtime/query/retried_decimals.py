@@ -25,7 +25,7 @@ def note_comma_columns(state: ViewState, table: TableInput) -> set[str]:
     if dialect is None or not table.listed_columns:
         return set()
     listed = set() if isinstance(dialect.decimal, str) else {name.lower() for name in dialect.decimal or ()}
-    known = state.task.data.get('comma columns', {})
+    known = state.by_table('comma columns')
     lasting = sorted(listed.intersection(known.get(table.name, listed)))
     if known.get(table.name) != lasting:
         state.task.put('comma columns', {**known, table.name: lasting})

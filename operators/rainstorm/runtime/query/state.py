@@ -36,6 +36,7 @@ from ...state.store import IncompatibleJobError, IncompatibleStateError, StepSta
 from ..query_state import ViewChange
 from .binding import Binding
 from .originals import Originals
+from .table_urls import with_present_urls
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -68,6 +69,7 @@ class ViewState(StepState):
         self._threads = threads
         self.role: str | None = None
         self.newest_revision = 0  # that of the job's binding
+        self.table_names: Sequence[str] = ()  # as the query spells them now
         self.functions: Sequence[PythonFunction] = ()
         self.writes_lines = True
         self.may_convert = True  # False if other views must have the same types
@@ -194,6 +196,11 @@ class ViewState(StepState):
         """These paths, which were empty in the sample, keep their present types for good."""
         self.learn(side, marked(paths, FILLED))
 
+    def by_table(self, entry: str) -> dict[str, list[str]]:
+        """An entry of the task that lists columns by the name of their table."""
+        stored = self.task.data.get(entry, {})
+        return dict(with_present_urls(stored, stored, self.table_names))
+
     def as_written(self, side: int, table: str) -> set[str]:
         """The columns whose original text can be restored from the state, because no value was spelled like +7."""
         assert self.binding.plan is not None
@@ -201,11 +208,11 @@ class ViewState(StepState):
         if 'respelled' not in self.task.data:
             self.task.put('respelled', policies.unwatched_columns(self.binding.plan, self.view.state_rows > 0))
         watchable = watchable_columns(inputs[table], self.binding.schemas[side].followed)
-        return set(watchable).difference(self.task.data['respelled'].get(table, ()))
+        return set(watchable).difference(self.by_table('respelled').get(table, ()))
 
     def note_respelled(self, table: str, columns: Collection[str]) -> None:
         if columns:
-            known = self.task.data['respelled']
+            known = self.by_table('respelled')
             self.task.put('respelled', {**known, table: [*known.get(table, ()), *columns]})
 
     def rows(self) -> int:
@@ -310,7 +317,7 @@ class ViewState(StepState):
 
     def _decoded(self, text: str) -> Binding:
         """All revisions of a query share a signature, so the first one could otherwise load a later one's state."""
-        binding = Binding.decode(text)
+        binding = Binding.decode(text, self.table_names)
         if binding.revision > self.newest_revision:
             raise IncompatibleStateError(self.name, 'it was stored by a later edit of the query')
         return binding

@@ -72,8 +72,9 @@ class TypedTables(StatefulOperator):
         signature = binding.signature(stored.get('digest', node.digest))
         self._stored_binding = binding
         # After `update --from-now`, the log still begins with the query's first plan.
-        first = binding if binding.origin is None else Binding.decode(binding.origin.binding)
+        first = binding if binding.origin is None else Binding.decode(binding.origin.binding, node.table_names)
         self.state = ViewState(context.store, self.state.name, signature, first, stored.get('threads', 1))
+        self.state.table_names = node.table_names
         self.state.role = self.role
         context.store.steps[self.state.name] = self.state
         self.state.functions = node.python_functions
@@ -84,7 +85,10 @@ class TypedTables(StatefulOperator):
     def _load_binding(self, stored: Mapping[str, Any]) -> Binding:
         """The binding that the job has stored, or a new one. It is compiled again if the query has been edited."""
         node = self.node
-        binding = Binding.decode(stored['binding']) if stored else Binding(self._open_schemas(), sinks={})
+        if stored:
+            binding = Binding.decode(stored['binding'], node.table_names)
+        else:
+            binding = Binding(self._open_schemas(), sinks={})
         node.result_readers = ResultReaders(self.context.graph, node, binding.sinks or {}, binding.keeps_rows)
         node.stored_edition = binding.stored_edition if stored else None
         is_edited = not stored or stored['digest'] != node.digest

@@ -188,6 +188,11 @@ class Totals:
         return f'SELECT {commas(self._key, olds, news)} FROM {from_item} GROUP BY {commas(self._key)}'
 
 
+def merges_plain_totals(merge: str | None) -> bool:
+    """Whether a store's `merge` is that of `Totals`, with no partial result from which a delete is subtracted."""
+    return merge is not None and merge.endswith(' HAVING sum(t.w) <> 0')
+
+
 def _grouped(selected: str, from_item: str, group_by: str, names: Sequence[str]) -> str:
     """A grouping query whose columns are `names` and `w`. HAVING drops the row that `GROUP BY ()` makes of no input."""
     return f'FROM (SELECT {selected} FROM {from_item} {group_by} HAVING count(*) > 0) t({commas(names, "w")})'

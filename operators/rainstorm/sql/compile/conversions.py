@@ -68,7 +68,7 @@ def can_convert(sql: str, old: Plan, new: Plan, only_numbers: bool) -> bool:
     if _shape(old) != _shape(new):
         return False
     if not only_numbers and (quoted := _texts_becoming_json(old, new)):
-        return _only_passes_on(sql, old, quoted)
+        return only_passes_on(sql, old, quoted)
     widened = _widened_columns(old, new, only_numbers)
     if widened is None:
         return False
@@ -105,7 +105,7 @@ def _texts_becoming_json(old: Plan, new: Plan) -> set[str]:
     return names
 
 
-def _only_passes_on(sql: str, plan: Plan, names: Collection[str]) -> bool:
+def only_passes_on(sql: str, plan: Plan, names: Collection[str]) -> bool:
     """Whether no stored value is compared with a later one. The number 5 has been stored like the string "5"."""
     if has_tiers(plan) or any(table.changing and not _are_outside_key(table, names) for table in plan.inputs):
         return False

@@ -6,7 +6,7 @@ A *retraction* takes back a row that was sent earlier.
 
 1. A store is *carried*, and keeps its rows, if the running plan has one with its signature, and the state before
    it is carried too. It may have fewer columns. A store of plain rows may also be *padded* with columns, which are null
-   in the rows that it has.
+   in the rows that it has. So may the partial results of a total (`added_aggregates.py`).
 2. If a store of a looked-up file is new, all stores of such files start empty, because the engine sends them again.
 3. A store that is *dropped* starts empty although it could be carried. Every store downstream of it is dropped too.
    So are the stores that send it retractions, because it must never see the retraction of a row that it has not had.
@@ -22,8 +22,9 @@ send those retractions, and then the customers per number of orders, which are d
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 
+from ..compile.aggregate_totals import merges_plain_totals
 from ..duckdb.syntax import Syntax
 from ..plan import Plan
 from .handover import Handover
@@ -42,7 +43,13 @@ class KeptStores:
     """
 
     def __init__(
-        self, syntax: Syntax, running: Handover, plan: Plan, previous: Sequence[int | None], tables: TableNumbers
+        self,
+        syntax: Syntax,
+        running: Handover,
+        plan: Plan,
+        previous: Sequence[int | None],
+        tables: TableNumbers,
+        signing: type[Signatures],
     ) -> None:
         self._syntax = syntax
         self._running = running
@@ -51,8 +58,8 @@ class KeptStores:
         self.tables = tables
         self.old = running.graph()
         self.new = StoreGraph.of(plan)
-        self.old_signatures = Signatures(syntax, running.plan, self.old, tables.removed)
-        self.new_signatures = Signatures(syntax, plan, self.new, tables.added)
+        self.old_signatures = signing(syntax, running.plan, self.old, tables.removed)
+        self.new_signatures = signing(syntax, plan, self.new, tables.added)
         self.origins: dict[str, str] = {}
         self.reshaped: dict[str, list[int | None]] = {}
         self._match_signatures()
@@ -70,7 +77,8 @@ class KeptStores:
             for origin in old_by_rows.get(self.new_signatures.of_store(store).source, ()):
                 positions = self._positions(store, origin)
                 is_reshaped = positions != list(range(len(self.old.stores[origin].types)))
-                if not is_reshaped or self._may_reshape(store, is_padded=None in positions):
+                may_reshape = self._may_reshape(store, is_padded=None in positions)
+                if not is_reshaped or may_reshape or (origin in own and self._is_total(store)):
                     # Equal stores may have begun at different edits, so an output prefers its own.
                     rank = origin not in own, positions.count(None), is_reshaped, origin in self.origins.values()
                     ranked.append((rank, origin, positions if is_reshaped else None))
@@ -109,6 +117,17 @@ class KeptStores:
         is_of_changes = any(self._plan.inputs[table].changing for table in graph.tables(store, only_followed=True))
         return takes_plain_rows and not (is_aggregated or is_of_changes)
 
+    def _is_total(self, store: str) -> bool:
+        """Whether it has the partial results of groups that never close, over rows that are never retracted."""
+        graph = self.new
+        layout = graph.stores[store]
+        if not merges_plain_totals(layout.merge) or layout.dead or store in self._plan.closings:
+            return False
+        for number, output in enumerate(self._plan.each_output()):
+            if output.append_only and store in graph.upstream(output_store(number)):
+                return False
+        return not self.is_reloaded(graph, store)
+
     def _require_upstream(self) -> None:
         """A store cannot continue if the state from which its rows are computed starts empty (1)."""
         graph = self.new
@@ -131,12 +150,31 @@ class KeptStores:
                 found[store] = [number for number, position in enumerate(positions) if position is None]
         return found
 
+    @property
+    def padded_rows(self) -> dict[str, list[int]]:
+        """`padded`, without the stores of totals."""
+        return {store: positions for store, positions in self.padded.items() if not self._is_total(store)}
+
+    def padded_totals(self, output: int) -> dict[str, list[int]]:
+        """`padded`, with only the stores of the totals that an output reads."""
+        read = self.new.upstream(output_store(output))
+        return {store: positions for store, positions in self.padded.items() if store in read and self._is_total(store)}
+
     def reads_padding(self, output: int, names: Collection[str] | None = None) -> bool:
         """Whether padded columns decide which rows an output has, or the values of its columns (those in `names`)."""
-        if self.new.upstream(output_store(output)).isdisjoint(self.padded):
+        return self.depends_on(self.padded, output, names)
+
+    def depends_on(
+        self, marked: Mapping[str, Collection[int]], output: int, names: Collection[str] | None = None
+    ) -> bool:
+        """The same for any columns, given by store and position."""
+        if self.new.upstream(output_store(output)).isdisjoint(marked):
             return False
-        marked = Signatures(self._syntax, self._plan, self.new, self.tables.added, self.padded)
-        return marked.of_output(output, names) != self.new_signatures.of_output(output, names)
+        return self.marking(marked).of_output(output, names) != self.new_signatures.of_output(output, names)
+
+    def marking(self, marked: Mapping[str, Collection[int]]) -> Signatures:
+        """Signatures that differ from `new_signatures` wherever these columns matter."""
+        return Signatures(self._syntax, self._plan, self.new, self.tables.added, marked)
 
     def old_output(self, output: int) -> str:
         """The `output_store` of an output in the running plan. For a new output, a name without writers."""

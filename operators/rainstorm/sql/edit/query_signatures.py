@@ -63,7 +63,8 @@ class QuerySignatures(ABC):
 
     def _select(self, node: Tree) -> Rows:
         rows = self._table(node['from_table'], NO_COLUMNS)
-        tests = [self._condition(test, rows) for test in conjuncts(node['where_clause'])]
+        filters = [] if _only_skips_unchanged(node) else conjuncts(node['where_clause'])
+        tests = [self._condition(test, rows) for test in filters]
         rows = replace(rows, conditions=rows.conditions.union(tests))
         selected = []
         for item in node['select_list']:
@@ -241,6 +242,15 @@ def _value_in(part: Rows, wanted: str | int, name: str) -> str:
         value = next((column.value for column in part.columns if column.name == wanted), 'null')
     # A store that retracts its own rows copies each column to itself, wherever that is.
     return 'itself' if part.is_cycle and value == digest(part.source, name) else value
+
+
+def _only_skips_unchanged(select: Tree) -> bool:
+    """Whether its filter is that of `Totals._result_changes`, which only omits changes that would cancel out."""
+    test = select['where_clause']
+    if not test or test['type'] != 'CONJUNCTION_OR' or select['select_list'][-1]['alias'] != 'w':
+        return False
+    first = test['children'][0]
+    return bool(first['type'] == 'COMPARE_DISTINCT_FROM' and first['left'].get('column_names') == ['old0'])
 
 
 def _groups(select: Tree) -> bool:

@@ -6,6 +6,8 @@ keeps running, because it would fail again. Two kinds of edit count:
 1. One that only adds try() or TRY_CAST. All stored rows have passed the expression, so they are the same in both plans.
 2. With --keep-state, any edit of scalar expressions, filters and Python functions. The user vouches for the earlier
    results. Each stored column must still have the same type, and come from the same columns by the same operators.
+
+An edit that only extends a STRUCT continues in the same way (`added_members.py`).
 """
 
 from __future__ import annotations
@@ -22,10 +24,11 @@ from ..duckdb.scratch import scratch_database
 from ..duckdb.syntax import Syntax, Tree, function_name
 from ..plan import Plan
 from ..script.limits import deep_recursion
+from .added_members import with_added_members
 from .old_guards import with_old_guards
 from .signatures import Signatures
 from .store_graph import StoreGraph, writers_of
-from .transition import KEEP_STATE, Edit, OutputChange, Transition, plan_transition
+from .transition import AT_POSITION, KEEP_STATE, Edit, OutputChange, Transition, plan_transition
 
 # When --keep-state makes a repair. An ordinary switch needs no promise, but it keeps the old expression for a while.
 IF_REFUSED, IF_POSSIBLE = 'if-refused', 'if-possible'
@@ -39,6 +42,8 @@ def repair_or_switch(edit: Edit, declared: str) -> Transition:
     new = edit.plan
     ordinary = plan_transition(edit)
     ordinary.handover = with_old_guards(edit.running, ordinary.handover, ordinary.origins)
+    if _only_adds_members(edit):
+        return _repair(edit, 'the new members are null in earlier rows')
     if edit.named or edit.covered or old.fingerprint == new.fingerprint or _outline(old) != _outline(new):
         return ordinary
     if list(edit.previous) != list(range(len(edit.outputs))):  # a new output lacks the earlier results
@@ -55,13 +60,24 @@ def repair_or_switch(edit: Edit, declared: str) -> Transition:
     return replace(ordinary, obstacles=[*others, replace(last, remedy=remedy)])
 
 
+def _only_adds_members(edit: Edit) -> bool:
+    has_same_outputs = list(edit.previous) == list(range(len(edit.outputs)))
+    if edit.named or edit.covered or not (has_same_outputs and edit.running.is_over):
+        return False
+    retyped = with_added_members(edit.text, edit.running.plan, edit.plan)
+    return retyped is not None and _outline(retyped) == _outline(edit.plan) and _are_alike(retyped, edit.plan, Syntax)
+
+
 def _repair(edit: Edit, reason: str) -> Transition:
     functions = {name: edit.plan.functions.get(name, code) for name, code in edit.running.functions.items()}
     handover = replace(edit.running, plan=edit.plan, functions=functions)
     outputs = []
     for number, name in enumerate(edit.outputs):
         detail = f'it keeps its state; {reason}'
-        outputs.append(OutputChange(name, KEEP_STATE, detail, nulled=handover.nulled_columns(number)))
+        old, new = (plan.each_output()[number].columns for plan in (edit.running.plan, edit.plan))
+        extended = [column for column, kind in new.items() if kind != old[column]]
+        action = AT_POSITION if extended else KEEP_STATE
+        outputs.append(OutputChange(name, action, detail, nulled=handover.nulled_columns(number), extended=extended))
     stores = [layout.name for layout in handover.combined().running_stores()]
     return Transition(handover, outputs, origins=dict(zip(stores, stores)), is_repair=True)
 

@@ -92,14 +92,18 @@ class Signatures(QuerySignatures):
 
     def of_output(self, number: int, names: Collection[str] | None = None) -> str:
         """The signature of an output's rows with all of its columns, or with those in `names`."""
+        shown = [column for column in self.of_columns(number).items() if names is None or column[0] in names]
+        return digest(shown, [(rows.selection, rows.value('w')) for rows in self._writes(output_store(number))])
+
+    def of_columns(self, number: int) -> dict[str, str]:
+        """The signature of each column of an output."""
         described = self._plan.each_output()[number]
         positions = self._plan.outputs[number].positions if self._plan.outputs else range(len(described.columns))
         written = self._writes(output_store(number))
-        shown = []
+        found = {}
         for position, (name, kind) in zip(positions, described.columns.items()):
-            if names is None or name in names:
-                shown.append((name, kind, [rows.value(f'c{position}') for rows in written]))
-        return digest(shown, [(rows.selection, rows.value('w')) for rows in written])
+            found[name] = digest(kind, [rows.value(f'c{position}') for rows in written])
+        return found
 
     def of_session(self, session: Session) -> str:
         """Equal if the sessions have the same bounds, whatever else is stored about their rows."""

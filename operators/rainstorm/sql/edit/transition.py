@@ -27,10 +27,12 @@ from ..duckdb.syntax import Syntax
 from ..plan import TIME, Plan
 from ..read.wider_types import common_type
 from ..script.limits import deep_recursion
+from .added_aggregates import columns_from_now, mixes_periods
 from .handover import Handover
 from .kept_stores import KeptStores
 from .old_versions import NEEDS_HISTORY, Inexact, OldVersions
 from .replays import Retraction, is_replayable, lasting, retraction_of, seeds_of
+from .signatures import Signatures
 from .store_graph import Writer, output_store
 from .table_numbers import TableNumbers
 
@@ -59,6 +61,7 @@ class Edit:
         named: The outputs that --drop-state names.
         covered: The outputs that read a view that --drop-state names.
         named_stores: The stores of those views.
+        text: The edited query.
     """
 
     running: Handover
@@ -71,6 +74,7 @@ class Edit:
     named: Collection[int] = ()
     covered: Collection[int] = ()
     named_stores: Collection[str] = ()
+    text: str = ''
 
     def may_drop(self, output: int) -> bool:
         return output in self.named or output in self.covered
@@ -96,6 +100,7 @@ class OutputChange:
     removed: Sequence[str] = ()
     retyped: Sequence[str] = ()
     nulled: Sequence[str] = ()
+    extended: Sequence[str] = ()  # the structs that gain members
 
 
 @dataclass
@@ -127,19 +132,19 @@ class Transition:
 
 
 @deep_recursion()
-def plan_transition(edit: Edit) -> Transition:
+def plan_transition(edit: Edit, signing: type[Signatures] = Signatures) -> Transition:
     if edit.running.plan.time_zone != edit.plan.time_zone:
         return Transition(edit.running, obstacles=[Obstacle('the query would have another time zone', UNDO)])
     tables = TableNumbers(edit.running.plan, edit.plan)
     edit = replace(edit, running=tables.renumbered(edit.running))
     with scratch_database(edit.plan.time_zone or UTC) as database:
-        return _Decision(Syntax(database), edit, tables).transition()
+        return _Decision(Syntax(database), edit, tables, signing).transition()
 
 
 class _Decision:
-    def __init__(self, syntax: Syntax, edit: Edit, tables: TableNumbers) -> None:
+    def __init__(self, syntax: Syntax, edit: Edit, tables: TableNumbers, signing: type[Signatures]) -> None:
         self._edit = edit
-        self._stores = KeptStores(syntax, edit.running, edit.plan, edit.previous, tables)
+        self._stores = KeptStores(syntax, edit.running, edit.plan, edit.previous, tables, signing)
         self._versions = OldVersions(syntax, edit.running, edit.plan, self._stores, edit.newest)
         self._obstacles: list[Obstacle] = []
         self._rewindowed: set[int] = set()
@@ -256,8 +261,12 @@ class _Decision:
 
     def _added_output(self, number: int) -> OutputChange:
         self._can_restart(number)
+        if mixes_periods(self._stores, number):
+            self._refuse(f'{self._edit.outputs[number]} would combine a new aggregate with one over all earlier rows')
         is_whole = not self._new_outputs[number].append_only and self._follows_from_totals(number)
-        if is_whole:
+        if self._stores.new.tables(output_store(number)).issubset(self._stores.tables.added):
+            notes = ['it is new, and reads only new sources']
+        elif is_whole:
             notes = ['it is new, and begins with the results of the state that the job already has']
         else:
             notes = ['it is new and starts from now, so its results count only the rows from now on']
@@ -273,6 +282,9 @@ class _Decision:
         return all(map(stores.takes_retractions, fresh)) and is_replayable(stores.new, output_store(number), kept)
 
     def _notes_on_padding(self, number: int) -> list[str]:
+        if self._stores.padded_totals(number):
+            columns = ', '.join(columns_from_now(self._stores, number))
+            return [f'only the rows from now on count for {columns}'] if columns else []
         is_affected = self._stores.reads_padding(number)
         return ['the new fields are null in the earlier rows that the job still holds'] if is_affected else []
 
@@ -344,8 +356,10 @@ class _Decision:
             all(_widens(kind, new.get(column, kind)) for column, kind in old.items())
             and is_replayable(stores.old, stores.old_output(number), lasting(stores.old, stores.old.stores))
             and is_replayable(stores.new, output_store(number), kept)
+            and not stores.reads_padding(number, old)
             # New state would sum up the nulls of the earlier rows.
-            and not stores.reads_padding(number, None if fresh else old)
+            and not (fresh and stores.depends_on(stores.padded_rows, number))
+            and not mixes_periods(stores, number)
         )
 
     def _can_restart(self, number: int) -> bool:

@@ -85,6 +85,13 @@ export const connectionOptions = z.strictObject({
   uselibpqcompat: ignored,
 });
 
+/** These decide which table a URL names, or who owns what the job creates. */
+const ADDRESS_OPTIONS = ['host', 'hostaddr', 'port', 'user', 'dbname', 'schema', 'options'];
+
+export const EDITABLE_OPTIONS = Object.keys(connectionOptions.shape).filter(
+  (name) => !ADDRESS_OPTIONS.includes(name),
+);
+
 export type ConnectionOptions = z.output<typeof connectionOptions>;
 export type PostgresContext = ConnectorContext<ConnectionOptions, unknown>;
 

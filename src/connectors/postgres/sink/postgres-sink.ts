@@ -14,7 +14,11 @@ import type { TableSink } from '../../sql/table-writer.ts';
 import { parseAddress, type TableName, tableTarget } from '../client/address.ts';
 import { loginOf } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
-import { type ConnectionOptions, connectionOptions } from '../client/connection-options.ts';
+import {
+  type ConnectionOptions,
+  connectionOptions,
+  EDITABLE_OPTIONS,
+} from '../client/connection-options.ts';
 import { Alterations } from './alterations.ts';
 import { CatalogCache } from './catalog-cache.ts';
 import { type CheckedTarget, checkSink } from './check-sink.ts';
@@ -28,15 +32,10 @@ import { ValueWarnings } from './value-warnings.ts';
 
 type Sink = OpeningSink<ConnectionOptions, CheckedTarget>;
 
-/** These decide which table the sink writes, or who owns it. */
-const ADDRESS_OPTIONS = ['host', 'hostaddr', 'port', 'user', 'dbname', 'schema', 'options'];
-
 /** The schema is fixed at submission, so that a changed search path cannot move the table. */
 export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
   options: connectionOptions,
-  editableOptions: Object.keys(connectionOptions.shape).filter(
-    (name) => !ADDRESS_OPTIONS.includes(name),
-  ),
+  editableOptions: EDITABLE_OPTIONS,
   batch: () => TABLE_BATCH,
   target: tableTarget,
   hasRows: ({ hasRows }) => hasRows === true,

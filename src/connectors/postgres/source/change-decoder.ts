@@ -19,6 +19,8 @@ export class ChangeDecoder {
   readonly #context: CheckedSource;
   /** By OID. Several streams may name one table, each with its own options. */
   readonly #tables: ReadonlyMap<number, readonly ChangeRecords[]>;
+  /** Their changes still count, because the position may be from before the edit that has removed them. */
+  readonly #removed: readonly number[];
   #lsn: Lsn;
   /** The partly read transaction, and how many of its changes any connection has decoded. */
   #partial: { readonly commit: Lsn; readonly count: number } | null;
@@ -36,6 +38,7 @@ export class ChangeDecoder {
     const withOid = (oid: number) => tables.filter(({ table }) => table.oid === oid);
     this.#context = context;
     this.#tables = new Map(tables.map(({ table: { oid } }) => [oid, withOid(oid)]));
+    this.#removed = tables[0].table.removedPeers;
     this.#lsn = parseLsn(lsn);
     this.#copied = copied;
     this.#partial = partial && { commit: parseLsn(partial.commit), count: partial.count };
@@ -120,7 +123,7 @@ export class ChangeDecoder {
     this.#justDescribed = [];
     const tables: ChangeRecords[] = [];
     for (const oid of oids) tables.push(...(this.#tables.get(oid) ?? []));
-    if (tables.length === 0) return tables;
+    if (tables.length === 0 && !oids.some((oid) => this.#removed.includes(oid))) return tables;
     const open = this.#transaction;
     open.count += 1;
     const wasReadBefore = open.count <= (this.#partial?.count ?? 0);

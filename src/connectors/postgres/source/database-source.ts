@@ -33,7 +33,12 @@ import { dueCopy, MigrationGap } from './migration-gap.ts';
 import { parseLsn } from './pgoutput.ts';
 import { checkSlot, enableFailover, unpublishOthers, whenSlotIsFree } from './replication-slot.ts';
 import { takeSavedSlot } from './slot-handover.ts';
-import { storeFollowedSnapshot, storeSnapshot, storeStaleTables } from './snapshot.ts';
+import {
+  storeFollowedSnapshot,
+  storeSnapshot,
+  storeStaleTables,
+  withRemovedTables,
+} from './snapshot.ts';
 import type { SnapshotFile } from './snapshot-file.ts';
 import { SnapshotSteps, snapshotEnd } from './snapshot-steps.ts';
 import type {
@@ -72,6 +77,8 @@ export class DatabaseSource implements Source {
   /** The number of rows copied so far, while a snapshot is being stored. */
   copying: number | undefined;
   readonly #tables: readonly SourceTable[];
+  /** The same, with null for each table that an edit has removed. A snapshot has an entry for each of these. */
+  readonly #members: readonly (SourceTable | null)[];
   /** The context and the task options of the first table, which stands for the whole source. */
   readonly #context: CheckedSource;
   readonly #task: SourceOptions;
@@ -92,9 +99,12 @@ export class DatabaseSource implements Source {
   private constructor(members: readonly Member[]) {
     const [{ context, task }] = members;
     const signal = AbortSignal.any([context.signal, this.#closed.signal]);
-    this.#tables = members.map(
-      (member) => new SourceTable({ ...member.context, signal }, member.task),
+    this.#members = members.map((member) =>
+      member.context.spec.isRemoved
+        ? null
+        : new SourceTable({ ...member.context, signal }, member.task),
     );
+    this.#tables = this.#members.filter((table) => table !== null);
     this.#context = this.#tables[0].context;
     this.#task = task;
     this.#file = `jobs/${task.plan.id}/snapshot-${task.index}`;
@@ -211,7 +221,7 @@ export class DatabaseSource implements Source {
     if (position.kind === 'changes' && dueCopy(this.#tables, position))
       return this.#reopenAt(position);
     if (position.kind !== 'changes' || this.isInTransaction) return stream.take(most);
-    const stale = this.#tables.filter((table) => table.staleness(position) !== undefined);
+    const stale = this.#staleAt(position);
     if (stale.length === 0) return stream.take(most);
     for (const table of stale) {
       const message = `${table.staleness(position)}, so the table is copied again`;
@@ -220,6 +230,10 @@ export class DatabaseSource implements Source {
     // The source drops its slot only if no table needs it.
     const kept = stale.length < this.#tables.length && { changes: position };
     return this.#reopenAt({ kind: 'start', isRepeated: true, ...kept });
+  }
+
+  #staleAt(position: ChangePosition): SourceTable[] {
+    return this.#tables.filter((table) => table.staleness(position) !== undefined);
   }
 
   /** An empty step that moves to `position`. The source is opened again once that is durable. */
@@ -237,6 +251,8 @@ export class DatabaseSource implements Source {
       await this.#continueAt(position);
     } else if (position.changes && position.copy) {
       await this.#crossGap(position.changes, position.copy);
+    } else if (position.changes && this.#staleAt(position.changes).length === 0) {
+      await this.#continueAt(position.changes); // an edit has removed the stale table
     } else {
       const { sessions, writer } = await this.#connect();
       this.#copyInBackground(position, sessions, writer);
@@ -254,7 +270,7 @@ export class DatabaseSource implements Source {
         sessions.data.close();
         sessions.control.close();
       })
-      .then((stored) => this.#onStored(position, stored))
+      .then((stored) => this.#onStored(position, withRemovedTables(this.#members, stored)))
       .catch((error: unknown) => this.#fail(error));
   }
 
@@ -296,7 +312,7 @@ export class DatabaseSource implements Source {
     const from = at.offset;
     const to = snapshotEnd(at);
     const chunks = from === to ? [] : this.#task.fs.read(this.#file, { from, to });
-    this.#enter({ kind: 'snapshot', steps: new SnapshotSteps(this.#tables, at, chunks) });
+    this.#enter({ kind: 'snapshot', steps: new SnapshotSteps(this.#members, at, chunks) });
   }
 
   /** Takes the next rows of the snapshot. After the last, the source ends or starts to follow. */
@@ -321,7 +337,7 @@ export class DatabaseSource implements Source {
 
   async #follow(from: ChangePosition): Promise<void> {
     const { sessions } = await this.#connect();
-    if (this.#task.plan.spec.savepoint !== undefined) {
+    if (this.#task.plan.spec.savepoint !== undefined || this.#members.includes(null)) {
       const contexts = this.#tables.map(({ context }) => context);
       await sessions.control.run(async (connection) => {
         // Without the slot, the publication belongs to another restore.

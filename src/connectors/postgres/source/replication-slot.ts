@@ -72,8 +72,8 @@ export async function prepareSlot(
 }
 
 /**
- * Removes the tables that a restored job no longer reads from the publication that it has taken
- * over. Nothing would notice if they lost their replica identity (1).
+ * Removes the tables that a restored or edited job no longer reads from its publication.
+ * Nothing would notice if they lost their replica identity (1).
  */
 export async function unpublishOthers(
   tables: readonly CheckedSource[],

@@ -22,17 +22,20 @@ export function snapshotEnd({ end, rest }: SnapshotPosition): number {
 
 export class SnapshotSteps {
   at: SnapshotPosition;
+  /** With null for a removed table, whose rows are skipped. */
+  readonly #members: readonly (SourceTable | null)[];
   readonly #tables: readonly SourceTable[];
   readonly #sqlTypes: SnapshotPosition['sqlTypes'];
   readonly #chunks: AsyncIterator<Uint8Array>;
   #buffer: Buffer = Buffer.alloc(0);
 
   /** @param chunks the file from `at` on */
-  constructor(tables: readonly SourceTable[], at: SnapshotPosition, chunks: Chunks) {
+  constructor(members: readonly (SourceTable | null)[], at: SnapshotPosition, chunks: Chunks) {
     const { sqlTypes, ...position } = at;
     this.at = position;
     this.#sqlTypes = sqlTypes;
-    this.#tables = tables;
+    this.#members = members;
+    this.#tables = members.filter((table) => table !== null);
     this.#chunks = wholeLines(chunks);
   }
 
@@ -42,7 +45,7 @@ export class SnapshotSteps {
     const loaded = this.#tables.filter((table) =>
       copied ? table.isAmong(copied) : table.isLoadedWhole,
     );
-    if (loaded.length === 0 && this.#tables.length === 1) return null;
+    if (loaded.length === 0 && this.#members.length === 1) return null;
     const transaction = { hasEnded: false, beginsSnapshot: !isRepeated };
     const shareOf = (table: SourceTable): Share => {
       const sqlTypes = table.downstream.needsSqlTypes ? this.#sqlTypes?.[table.oid] : undefined;
@@ -66,7 +69,8 @@ export class SnapshotSteps {
     const offset = this.at.offset + text.length;
     this.at = { ...this.at, offset };
     const { end, types, cells } = this.at;
-    const table = this.#tables[this.#current];
+    const table = this.#members[this.#current];
+    if (table === null) return this.#step([]);
     const joined = cells ? copiedRecords(table.context, cells, text, lines) : { text, lines };
     const transaction = table.isLoadedWhole ? { hasEnded: false } : undefined;
     const last = offset === end && { snapshotBytes: end };
@@ -79,7 +83,7 @@ export class SnapshotSteps {
 
   /** The index of the table that is being read. */
   get #current(): number {
-    return this.#tables.length - 1 - (this.at.rest?.length ?? 0);
+    return this.#members.length - 1 - (this.at.rest?.length ?? 0);
   }
 
   /** Moves past the tables that have no more rows, and adds their ends to `shares`. */
@@ -96,7 +100,7 @@ export class SnapshotSteps {
       const transaction = table.isLoadedWhole
         ? { ...share.transaction, hasEnded: true }
         : undefined;
-      return { ...share, transaction, isComplete: !isFollowed && this.#tables.length > 1 };
+      return { ...share, transaction, isComplete: !isFollowed && this.#members.length > 1 };
     });
     const open = shares.filter(({ table }) => !ending.includes(table));
     return { shares: [...open, ...ends], position: this.at };
@@ -107,7 +111,8 @@ export class SnapshotSteps {
     const isOver = this.at.offset === this.at.end;
     const isBounded = this.at.lsn === null;
     // Each bounded table ends as soon as it has been passed.
-    if (isBounded) return this.#tables.slice(first, isOver ? this.#current + 1 : this.#current);
+    const passed = this.#members.slice(first, isOver ? this.#current + 1 : this.#current);
+    if (isBounded) return passed.filter((table) => table !== null);
     // Followed tables end their transaction together.
     if (!isOver || this.at.copied !== undefined) return [];
     return this.#tables.filter((table) => table.isLoadedWhole);

@@ -138,10 +138,21 @@ export async function storeStaleTables(
   };
 }
 
+/** Adds an empty entry for each removed table, so that a position means the same before and after a further edit. */
+export function withRemovedTables(
+  members: readonly (SourceTable | null)[],
+  stored: SnapshotPosition,
+): SnapshotPosition {
+  if (!members.includes(null)) return stored;
+  const copied = members.filter((table) => table !== null);
+  const [{ end, types, cells }, ...rest] = withEmptyEntries(members, copied, stored);
+  return { ...stored, end, types, cells, rest };
+}
+
 /** A position needs an entry for each of `tables`, so this adds empty ones for those that were not copied. */
 function withEmptyEntries(
-  tables: readonly SourceTable[],
-  copied: readonly SourceTable[],
+  tables: readonly (SourceTable | null)[],
+  copied: readonly (SourceTable | null)[],
   stored: SlotCopy['stored'],
 ): StoredTable[] {
   const { offset, end, types, cells, rest = [] } = stored;

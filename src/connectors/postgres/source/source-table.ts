@@ -5,7 +5,15 @@
  * The source reads in steps, each of which may have rows of several tables. The part that belongs
  * to one table is its *share*. A *mirror* is a sink that keeps a copy of the table.
  */
-import { type FieldTypes, type JobSpec, type JobWarning, recordTypes } from '../../../job/index.ts';
+
+import {
+  type FieldTypes,
+  type JobSpec,
+  type JobWarning,
+  readerOfSource,
+  recordTypes,
+  sourcesReadBy,
+} from '../../../job/index.ts';
 import { LINE_BYTES_MAX } from '../../../tuples/index.ts';
 import { failed } from '../../external/errors.ts';
 import { type JoinedLines, routeOrReject, routeText } from '../../external/route-lines.ts';
@@ -20,6 +28,7 @@ import { START_OVER } from './replication-slot.ts';
 import { takesCopy } from './snapshot-lines.ts';
 import type { CheckedSource, CopiedTables, TablePosition } from './source-options.ts';
 import { type CatalogMarks, marksOfTable } from './table-marks.ts';
+import type { FoundTable } from './table-state.ts';
 
 export interface Share
   extends Pick<TableRecords, 'transaction' | 'isUnordered' | 'snapshotBytes' | 'isComplete'> {
@@ -73,6 +82,15 @@ export class SourceTable {
 
   get oid(): number {
     return this.context.checked.oid;
+  }
+
+  /** The OIDs of the tables that were read together with it until an edit removed them. */
+  get removedPeers(): number[] {
+    const { sources } = this.job;
+    return sourcesReadBy(this.job, readerOfSource(this.job, this.#task.index)).flatMap((peer) => {
+      const { isRemoved, connector } = sources[peer];
+      return isRemoved && connector ? (connector.checked as FoundTable).oid : [];
+    });
   }
 
   /** Whether its snapshot is one transaction. */

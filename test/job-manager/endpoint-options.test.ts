@@ -1,10 +1,24 @@
-/** An edited option of a sink takes effect or is refused. The options come from the schemas, so none can be forgotten. */
+/** An edited option of a source or a sink takes effect or is refused. The options come from the schemas, so none can be forgotten. */
+
 import { isDeepStrictEqual } from 'node:util';
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import * as z from 'zod';
 import { connectors } from '../../src/connectors/registry.ts';
-import { type SinkSpec, sinkSettings } from '../../src/job/index.ts';
-import { changedSink, withEditedOptions } from '../../src/job-manager/update/sink-options.ts';
+import {
+  type SinkSpec,
+  type SourceSpec,
+  sinkSettings,
+  sourceSettings,
+  WRITTEN,
+} from '../../src/job/index.ts';
+import { shownSource } from '../../src/job-manager/resolve/changed-settings.ts';
+import {
+  changedSink,
+  changedSource,
+  editedSource,
+  withEditedOptions,
+} from '../../src/job-manager/update/endpoint-options.ts';
+import { parsingInUrl } from '../../src/job-manager/update/written-job.ts';
 
 const SINK: SinkSpec = {
   file: 'out',
@@ -14,11 +28,15 @@ const SINK: SinkSpec = {
   keyBy: [],
   again: 'fail',
 };
+const SOURCE: SourceSpec = { ...WRITTEN.source, file: 'in', rate: 0, follow: true };
 /** Each option accepts one of these, or a value of its enum. */
 const VALUES = [
   true,
   7,
   '7',
+  ';',
+  ',',
+  'latin1',
   '1',
   '7s',
   'name',
@@ -49,26 +67,51 @@ function editsOf(schema: z.ZodObject): [name: string, edits: Record<string, unkn
   });
 }
 
-test('each option of each connector reaches the stored job, or is refused by its name', (t) => {
-  for (const { kind, sink: side } of connectors) {
+function checkOptions<Spec extends SourceSpec | SinkSpec>(
+  t: ExecutionContext,
+  role: 'source' | 'sink',
+  rules: {
+    blank: Spec;
+    changed(stored: Spec, edited: Spec): string | null;
+    applied(stored: Spec, edited: Spec): Spec;
+  },
+): void {
+  for (const { kind, [role]: side } of connectors) {
     if (side === undefined) continue;
     const { options: schema, editableOptions = [] } = side;
-    const stored = { ...SINK, connector: { kind, options: {}, checked: 'kept' } };
+    const stored = { ...rules.blank, connector: { kind, options: {}, checked: 'kept' } };
     for (const name of editableOptions) t.true(name in schema.shape, `${kind} ${name}`);
     for (const [name, edits] of editsOf(z.strictObject(schema.shape))) {
       t.not(edits.length, 0, `add a value for ${name} of ${kind}`);
       for (const options of edits) {
-        const edited = { ...SINK, connector: { kind, options } };
-        const refusal = changedSink(stored, edited);
+        const edited = { ...rules.blank, connector: { kind, options } };
+        const refusal = rules.changed(stored, edited);
         t.is(refusal === null, editableOptions.includes(name), `${kind} ${name}`);
         if (refusal !== null) t.true(refusal.includes(`(${name}`), refusal);
         else
-          t.deepEqual(withEditedOptions(stored, edited).connector, {
-            kind,
-            options,
-            checked: 'kept',
-          });
+          t.deepEqual(rules.applied(stored, edited).connector, { kind, options, checked: 'kept' });
       }
+    }
+  }
+}
+
+test('each option of each source reaches the stored job, or is refused by its name', (t) => {
+  checkOptions(t, 'source', { blank: SOURCE, changed: changedSource, applied: editedSource });
+});
+
+test('each option of each sink reaches the stored job, or is refused by its name', (t) => {
+  checkOptions(t, 'sink', { blank: SINK, changed: changedSink, applied: withEditedOptions });
+});
+
+test('each setting that all sources have is compared or takes effect', (t) => {
+  const stored = { ...SOURCE, ...sourceSettings.parse({}) };
+  for (const [name, edits] of editsOf(sourceSettings)) {
+    t.not(edits.length, 0, `add a value for ${name}`);
+    for (const edit of edits) {
+      const edited = { ...stored, ...sourceSettings.parse(edit) };
+      if (name === 'rate') t.like(editedSource(stored, edited), edit);
+      else if (name === 'follow') t.not(shownSource(stored), shownSource(edited));
+      else t.notDeepEqual(parsingInUrl(stored), parsingInUrl(edited), name);
     }
   }
 });
