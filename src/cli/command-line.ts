@@ -11,6 +11,7 @@ import meow from 'meow';
 import { fault } from '../core/index.ts';
 import { looksPositional, STDOUT_PATHS, suggest } from '../job/index.ts';
 import { type FlagName, type Flags, options } from './options.ts';
+import { remedyForOption } from './other-spellings.ts';
 
 /** Any long option but `--help`. */
 const OPTION_AS_TOPIC = /^--(?!help$)\w/;
@@ -149,7 +150,10 @@ function refuseRepeats(given: readonly FlagName[]): void {
   for (const [i, name] of given.entries()) {
     const mayRepeat = options[name].type === 'boolean' || 'isMultiple' in options[name];
     if (mayRepeat || given.indexOf(name) === i) continue;
-    throw fault('USAGE', { problem: `--${kebabCase(name)} is given twice; pass it once` });
+    const further = name === 'output' ? ', and write further outputs with COPY or to()' : '';
+    throw fault('USAGE', {
+      problem: `--${kebabCase(name)} is given twice; pass it once${further}`,
+    });
   }
 }
 
@@ -190,14 +194,17 @@ function refuseUnknown(argv: readonly string[]): void {
     if (!text.startsWith('-') || text === '-') continue;
     const name = flagName(text);
     if (text.startsWith('--') && isFlag(name)) continue;
+    const [option] = text.split('=');
+    const remedy = remedyForOption(option);
+    if (remedy !== undefined)
+      throw fault('USAGE', { problem: `unknown option ${option}; ${remedy}` });
     const meant = meantOption(text);
     const hint = meant === null ? '' : ` (did you mean ${meant}?)`;
-    throw fault('USAGE', { problem: `unknown option ${text.split('=')[0]}${hint}` });
+    throw fault('USAGE', { problem: `unknown option ${option}${hint}` });
   }
 }
 
 function meantOption(text: string): string | null {
-  if (text === '-q') return '--quiet or --silent';
   const near = suggest(flagName(text), Object.keys(options));
   if (near !== null) return `--${kebabCase(near)}`;
   return text.startsWith('-o') ? '-o FILE' : null;

@@ -16,6 +16,7 @@ import {
 import type { Command } from './command.ts';
 import { COMMAND_GROUPS, groupOptions } from './help-groups.ts';
 import { options } from './options.ts';
+import { remedyForCommand } from './other-spellings.ts';
 
 type Commands = Readonly<Record<string, Command>>;
 
@@ -76,6 +77,8 @@ export function noCommand(name: string, commands: Commands, rest: readonly strin
     );
     return `${name} is not a command; to run this file, use: rainstorm run ${words.join(' ')}`;
   }
+  const remedy = remedyForCommand(name);
+  if (remedy !== undefined) return `unknown command ${name}; ${remedy}`;
   const near = suggest(name, Object.keys(commands));
   return `unknown command ${name}${near === null ? '' : ` (did you mean ${near}?)`}`;
 }

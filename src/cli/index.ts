@@ -20,6 +20,7 @@ import { renderError } from './format/index.ts';
 import { helpText, lookUp, noCommand } from './help.ts';
 import { type Io, write } from './io.ts';
 import { printNotices } from './notices.ts';
+import type { FlagName } from './options.ts';
 import { run } from './run.ts';
 
 export { type Io, processIo } from './io.ts';
@@ -115,10 +116,15 @@ function checkUse(command: Command, line: CommandLine, nameLength: number): void
     throw fault('USAGE', { problem: `${wrong} (usage: rainstorm ${command.usage})` });
   }
   for (const flag of line.given) {
-    if (!command.flags.includes(flag)) {
-      throw fault('USAGE', {
-        problem: `--${kebabCase(flag)} is not an option of rainstorm ${command.usage}`,
-      });
-    }
+    if (command.flags.includes(flag)) continue;
+    const problem = `--${kebabCase(flag)} is not an option of rainstorm ${command.usage}`;
+    throw fault('USAGE', { problem: `${problem}; ${remedyFor(flag, command)}` });
   }
+}
+
+/** What to do instead of passing `flag`, which only other commands take. */
+function remedyFor(flag: FlagName, { flags }: Command): string {
+  const choosesOutput = flag === 'format' || flag === 'output';
+  if (!choosesOutput || !flags.includes('json')) return 'remove it';
+  return 'remove it; use --json to print JSON, and for another format pipe that to `rainstorm sql "FROM \'-\'" -o FILE`';
 }

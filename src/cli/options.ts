@@ -92,7 +92,7 @@ export const options = {
     '-o, --output FILE',
     'write the results to this file or URL, in the format and compression that its name implies',
   ),
-  format: text('--format FORMAT', 'output format: json (default), csv or parquet'),
+  format: text('--format FORMAT', 'output format: json (default), csv, tsv or parquet'),
   columns: text('--columns LIST', 'comma-separated column names for CSV, Parquet or a table'),
   types: text(
     '--types LIST',

@@ -30,6 +30,19 @@ export interface ChosenOutput {
 
 /** @throws USAGE, DESTINATION_FORMAT */
 export function chosenOutput(flags: OutputFlags): ChosenOutput {
+  if (flags.format === 'jsonl' || flags.format === 'ndjson')
+    return namedOutput({ ...flags, format: 'json' });
+  if (flags.format !== 'tsv') return namedOutput(flags);
+  const csv = namedOutput({ ...flags, format: 'csv' });
+  if (flags.spark !== undefined || !namesFiles(csv.to ?? '-')) {
+    const problem =
+      '--format tsv applies only to files and stdout, without --spark; use --format csv';
+    throw fault('USAGE', { problem });
+  }
+  return { ...csv, textOptions: { ...csv.textOptions, delimiter: '\t' } };
+}
+
+function namedOutput(flags: OutputFlags): ChosenOutput {
   const { output: to } = flags;
   // On Spark, every output is a folder, whatever its scheme.
   if (to === undefined || isPipe(to) || !(flags.spark || namesFiles(to)))

@@ -113,9 +113,7 @@ function formatOf(options: StreamJobOptions): 'json' | 'csv' | 'parquet' {
     return csvOption === null ? 'json' : 'csv';
   }
   if (format !== 'json' && format !== 'csv') {
-    const remedy = format === 'tsv' ? '; use -o with a name that ends in .tsv instead' : '';
-    const problem = `--format must be json, csv or parquet, not ${format}${remedy}`;
-    throw fault('USAGE', { problem });
+    throw fault('USAGE', { problem: `--format must be json, csv, tsv or parquet, not ${format}` });
   }
   if (format === 'json' && csvOption !== null) {
     throw fault('USAGE', { problem: `${csvOption} needs --format csv, not --format json` });

@@ -2,6 +2,7 @@
 import test from 'ava';
 import { readCommandLine } from '../../src/cli/command-line.ts';
 import { commands } from '../../src/cli/commands.ts';
+import { commandOf } from '../../src/cli/index.ts';
 
 const names = Object.keys(commands);
 
@@ -46,4 +47,17 @@ test('--follow takes a list of tables, and another switch refuses a value', (t) 
   t.like(flagsOf('--follow=orders,items'), { follow: true, followed: ['orders', 'items'] });
   t.like(flagsOf('--follow=false'), { follow: false, followed: undefined });
   t.throws(() => flagsOf('--overwrite=yes'), { message: /--overwrite takes no value/ });
+});
+
+test('the options and commands of other tools are refused with our spelling', (t) => {
+  const remedies = {
+    'rm old': /rainstorm clean JOB --yes/,
+    'jobs --format json': /; use --json/,
+    'dlq show load -o bad.csv': /pipe that to `rainstorm sql/,
+    'run a.sql --no-header': /HEADER false/,
+    'run a.sql --param=day=1': /--param; put the value into the query/,
+    'run a.sql -o a.csv -o b.csv': /further outputs with COPY/,
+  };
+  for (const [words, message] of Object.entries(remedies))
+    t.throws(() => commandOf(readCommandLine(words.split(' '), names)), { code: 'USAGE', message });
 });

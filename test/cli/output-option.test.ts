@@ -25,6 +25,9 @@ test('-o takes the format and the compression from the name, and --to does not',
     '-o a.dat.gz --format csv': 'csv, gzip',
     '-o a.tsv --format json': 'value',
     '-o -': 'value',
+    '--format tsv': 'csv, delimiter "\\t"',
+    '-o a.dat.gz --format tsv': 'csv, delimiter "\\t", gzip',
+    '-o a.dat --format jsonl': 'value',
     '-o folder/': 'value',
     '-o a.csv/?roll.every=1s': 'csv',
     '-o s3://lake/a.csv.gz?again=append': 'csv, gzip',
@@ -63,7 +66,7 @@ test('a refused output names the right spelling', (t) => {
     '-o /dev/null': /redirect stdout/,
     '-oa.csv': /did you mean -o FILE/,
     '-q': /--quiet or --silent/,
-    '--format tsv': /ends in \.tsv/,
+    '-o kafka://broker/t --format tsv': /only to files and stdout/,
     '-o': /requires a value/,
   };
   for (const [options, message] of Object.entries(messages))
