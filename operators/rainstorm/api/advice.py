@@ -39,10 +39,13 @@ _REMEDIES = {
         'write @stream.join(other, key=...) above a function of a record and its match'
     ),
     'split sideoutput getsideoutput': 'write other = stream.branch(), and filter each of the two',
-    'sink addsink sinkto output write writestream totopic tocsv tojson saveastextfile foreach foreachbatch': (
+    'sink addsink sinkto output write writestream totopic tocsv tojson toparquet tosql writecsv writeparquet save '
+    'saveastextfile foreach foreachbatch': (
         'write stream.to(path, URL or function), and end the file with rainstorm.run()'
     ),
     'print pprint show inspect': 'stream.run() prints the results, and stream.collect() returns them',
+    'df todf fetchdf todataframe topandas pl arrow': 'write stream.to_pandas(), to_polars() or to_arrow()',
+    'fetchall fetchone tolist todicts topylist': 'write stream.collect(), which returns a list',
     'execute start': 'write stream.run()',
 }
 

@@ -51,6 +51,11 @@ def declare(node: Node) -> None:
         unused.warn_at_exit('nothing was written, because the program never called run(); add rainstorm.run()')
 
 
+def note_collected(graph: Graph) -> None:
+    """The program uses these sources, so a later `run()` does not need a sink for them."""
+    declared[:] = [node for node in declared if node not in graph.sources]
+
+
 def is_skipped(caller: FrameType) -> bool:
     """Whether `run()` must do nothing, because its file is being imported."""
     importing = importing_frame(caller)

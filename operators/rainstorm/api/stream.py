@@ -13,7 +13,7 @@ from .advice import remedy_for
 from .aliases import Head
 from .arguments import names_in
 from .keyed_steps import KeyedSteps
-from .running import check_steps, declare, is_skipped, start
+from .running import check_steps, declare, is_skipped, note_collected, start
 from .unused import note_use
 
 TYPE_CHECKING = False
@@ -302,7 +302,7 @@ class Stream(KeyedSteps):
         declare(sink)
         return self
 
-    def run(self, *files: str | PathLike[str]) -> None:
+    def run(self, *files: str | PathLike[str], output: str | PathLike[str] | None = None) -> None:
         """Run the graph that this stream is part of, and write this stream to stdout or `-o`.
 
         It returns when the outputs are complete. It does nothing while its file is being imported, as by a test.
@@ -310,6 +310,7 @@ class Stream(KeyedSteps):
         Args:
             files: Under plain Python, the files for the source without a path, instead of those on the command line or
                 stdin, which is '-'. Under `rainstorm run`, the command or the job file chooses the input.
+            output: A path or URL to write this stream to instead, as with `to`.
 
         Example:
             >>> import rainstorm
@@ -320,7 +321,7 @@ class Stream(KeyedSteps):
             return
         end = self._end()
         connected = reachable([end], lambda node: (*node.inputs, *node.readers))
-        start(caller, [*(node for node in connected if isinstance(node, Sink)), Sink(end, None, {})], files)
+        start(caller, [*(node for node in connected if isinstance(node, Sink)), Sink(end, output, {})], files)
 
     def collect(self, *inputs: Any, **sources: Any) -> list[Any]:
         """Run the steps that lead to this stream in this process, and return its results: for notebooks and scripts.
@@ -342,7 +343,67 @@ class Stream(KeyedSteps):
         """
         from ..hosts.collecting import collect
 
-        return collect(self._graph(sys._getframe(1).f_locals), inputs, sources)
+        return collect(self._collected_graph(sys._getframe(1).f_locals), inputs, sources)
+
+    def to_pandas(self, *inputs: Any, **sources: Any) -> Any:
+        """Like `collect`, but return a pandas DataFrame.
+
+        Args:
+            inputs: As for `collect`.
+            sources: As for `collect`.
+
+        Returns:
+            One row for each result, and one column for each field.
+
+        Example:
+            >>> import rainstorm
+            >>> rainstorm.jsonl().to_pandas([{'id': 1}, {'id': 2}]).shape  # doctest: +SKIP
+            (2, 1)
+        """
+        from ..formats.result_frames import pandas_frame
+        from ..hosts.collecting import collect_columns
+
+        return pandas_frame(collect_columns(self._collected_graph(sys._getframe(1).f_locals), inputs, sources))
+
+    def to_polars(self, *inputs: Any, **sources: Any) -> Any:
+        """Like `collect`, but return a Polars DataFrame.
+
+        Args:
+            inputs: As for `collect`.
+            sources: As for `collect`.
+
+        Returns:
+            One row for each result, and one column for each field.
+
+        Example:
+            >>> import rainstorm
+            >>> rainstorm.jsonl().to_polars([{'id': 1}, {'id': 2}]).shape  # doctest: +SKIP
+            (2, 1)
+        """
+        from ..formats.result_frames import polars_frame
+        from ..hosts.collecting import collect_columns
+
+        return polars_frame(collect_columns(self._collected_graph(sys._getframe(1).f_locals), inputs, sources))
+
+    def to_arrow(self, *inputs: Any, **sources: Any) -> Any:
+        """Like `collect`, but return an Arrow table.
+
+        Args:
+            inputs: As for `collect`.
+            sources: As for `collect`.
+
+        Returns:
+            One row for each result, and one column for each field.
+
+        Example:
+            >>> import rainstorm
+            >>> rainstorm.jsonl().to_arrow([{'id': 1}, {'id': 2}]).shape  # doctest: +SKIP
+            (2, 1)
+        """
+        from ..formats.result_frames import arrow_table
+        from ..hosts.collecting import collect_columns
+
+        return arrow_table(collect_columns(self._collected_graph(sys._getframe(1).f_locals), inputs, sources))
 
     def test(self, *records: Any, until: Any = None, **sources: Iterable[Any]) -> list[Any]:
         """Run the steps that lead to this stream on some records, and write to no sink.
@@ -376,6 +437,11 @@ class Stream(KeyedSteps):
         note_use()
         graph = Graph([Sink(self._end(), None, {})], variables)
         check_steps(graph.nodes)
+        return graph
+
+    def _collected_graph(self, variables: Mapping[str, object]) -> Graph:
+        graph = self._graph(variables)
+        note_collected(graph)
         return graph
 
     def _end(self) -> Node:

@@ -28,16 +28,28 @@ last_inputs: WeakKeyDictionary[Source, list[str | list[Any]]] = WeakKeyDictionar
 
 def collect(graph: Graph, inputs: Sequence[Any], named: Mapping[str, Any] | None = None) -> list[Any]:
     """The results of the only sink. Errors are raised, and stdin is read only for the path '-'."""
+    return list(map(value_of, _collected(graph, inputs, named or {}).values))
+
+
+def collect_columns(graph: Graph, inputs: Sequence[Any], named: Mapping[str, Any]) -> dict[str, list[Any]]:
+    """The same results by column."""
+    from ..formats.result_frames import result_columns
+
+    results = _collected(graph, inputs, named)
+    return result_columns(list(map(value_of, results.values)), results.fields)
+
+
+def _collected(graph: Graph, inputs: Sequence[Any], named: Mapping[str, Any]) -> Collector:
     given = {
         source: [one for value in values for one in _input(source, value)]
-        for source, values in _inputs_by_source(graph, inputs, named or {}).items()
+        for source, values in _inputs_by_source(graph, inputs, named).items()
     }
     for source, values in given.items():
         last_inputs[source] = [one if isinstance(one, str) else one[: SAMPLE_RECORDS + 1] for one in values]
     results = Collector()
     replaced = {source: [as_path(graph, source, one) for one in values] for source, values in given.items()}
     process(graph, source_paths(graph, (), replaced), results)
-    return list(map(value_of, results.values))
+    return results
 
 
 def as_path(graph: Graph, source: Source, given: str | list[Any]) -> str:

@@ -26,6 +26,8 @@ if TYPE_CHECKING:
     from .latest import LatestLines
 
 OTHER_EXTENSIONS = ('.gz', '.zst', '.bz2', '.xz', '.zip', '.xlsx', '.tsv', '.parq', '.pq')
+GZIP_NAMES = ('.csv.gz', '.jsonl.gz', '.ndjson.gz', '.json.gz', '.txt.gz', '.log.gz')
+GZIP_LEVEL = 6  # as in the engine
 
 
 class OutputFile:
@@ -33,7 +35,9 @@ class OutputFile:
 
     def __init__(self, sink: Sink) -> None:
         path = self.path = sink.path or ''
-        extension = os.path.splitext(path)[1].lower()
+        name = path.lower()
+        self._is_compressed = name.endswith(GZIP_NAMES) and sink.options.keys().isdisjoint(('format', 'columns'))
+        extension = os.path.splitext(name.removesuffix('.gz') if self._is_compressed else name)[1]
         self.columns: Sequence[str] = sink.options.get('columns', ())
         self.format = sink.options.get('format') or ('csv' if extension == '.csv' or self.columns else 'json')
         names_other_format = 'format' not in sink.options and extension in OTHER_EXTENSIONS
@@ -66,6 +70,17 @@ class OutputFile:
             with open(self._partial, 'wb') as file:
                 file.writelines(self._selected_rows() if self.columns else self._all_rows(inputs, declared))
         self.file.close()
+        if self._is_compressed:
+            self._compress()
+
+    def _compress(self) -> None:
+        from gzip import GzipFile
+        from shutil import copyfileobj
+
+        with open(self._partial, 'rb') as text:
+            os.unlink(self._partial)
+            with open(self._partial, 'wb') as file, GzipFile('', 'wb', GZIP_LEVEL, file, mtime=0) as compressed:
+                copyfileobj(text, compressed)
 
     def commit(self) -> None:
         os.replace(self._partial, self.path)

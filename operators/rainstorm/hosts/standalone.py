@@ -151,12 +151,19 @@ class _Writer:
 class Collector:
     def __init__(self) -> None:
         self.values: list[Any] = []
+        self._sink: ListSink | None = None
 
     def __len__(self) -> int:
         return len(self.values)
 
     def sink(self, context: Context, node: Sink) -> Operator:
-        return ListSink(context, node, self.values)
+        self._sink = ListSink(context, node, self.values)
+        return self._sink
+
+    @property
+    def fields(self) -> Sequence[str]:
+        """The columns of the results, if they come straight from a query."""
+        return () if self._sink is None else self._sink.fields
 
 
 def take_stdout() -> BinaryIO:

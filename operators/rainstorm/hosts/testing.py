@@ -6,6 +6,7 @@ import io
 
 from .._files import pieces_of
 from .._pieces import Piece
+from .._report import about_field
 from .._results import text_of, value_of
 from .._rows import row_of
 from .._warnings import warn
@@ -126,7 +127,10 @@ def _csv_text(records: Sequence[Any]) -> str:
 
 
 def _raise(failure: Failure) -> NoReturn:
-    raise failure.error
+    error = failure.error
+    if isinstance(error, AttributeError) and (remedy := about_field(error)):
+        error.args = (f'{error}{remedy}',)
+    raise error
 
 
 def _nothing(index: int, piece: Piece) -> None:

@@ -184,6 +184,7 @@ class ListSink(Operator):
     def __init__(self, context: Context, node: Node, results: list[Any]) -> None:
         super().__init__(context, node)
         self.results = results
+        self.fields: Sequence[str] = ()  # as in `LineSink`
 
     def push(self, side: int, chunk: Chunk) -> None:
         boundaries = set(_boundaries_in(chunk.values))

@@ -2,7 +2,12 @@
 
 import gzip
 import io
+import os
+import subprocess
+import sys
+import tempfile
 import unittest
+from pathlib import Path
 from unittest import mock
 
 import rainstorm
@@ -36,3 +41,17 @@ class FirstGuesses(unittest.TestCase):
         name = 'out.tsv.gz'
         file = decompressed(io.BytesIO(gzip.compress(b'a\tb\n1,2\t3\n')), name)
         self.assertEqual(read_results(file, named_form(name, None) or '', name, 0), [{'a': '1,2', 'b': '3'}])
+
+    def test_a_test_says_how_to_read_a_field_of_a_dictionary(self) -> None:
+        events = rainstorm.jsonl()
+        events.filter(lambda event: event.tags)
+        with self.assertRaisesRegex(AttributeError, r"event is a dictionary: event\['tags'\]\)$"):
+            events.test({'tags': []})
+
+    def test_run_takes_an_output_and_plain_python_compresses_it(self) -> None:
+        program = "import rainstorm; rainstorm.jsonl().to('a.jsonl.gz').run(output='b.csv.gz')"
+        env = {**os.environ, 'PYTHONPATH': str(Path(rainstorm.__file__).resolve().parent.parent)}
+        with tempfile.TemporaryDirectory() as folder:
+            subprocess.run([sys.executable, '-c', program], input=b'{"n": 1}\n', cwd=folder, env=env, check=True)
+            written = {path.name: gzip.decompress(path.read_bytes()) for path in Path(folder).iterdir()}
+        self.assertEqual(written, {'a.jsonl.gz': b'{"n": 1}\n', 'b.csv.gz': b'n\n1\n'})

@@ -251,6 +251,10 @@ class OtherLibraries(unittest.TestCase):
         for chain in chains:
             self.assertRegex(run_script(chain)[1], r'line [34](.|\n)*a line of its own: write stream.transform\(')
 
+    def test_a_collected_stream_needs_no_sink(self):
+        body = "rainstorm.lines().collect(['a'])\ntrips.to(lambda records, number: None)\nrainstorm.run()"
+        self.assertEqual(run_script(body), (0, ''))
+
     def test_other_attribute_errors_are_unchanged(self):
         self.assertTrue(run_script("trips.filter(len)\n''.transform")[1].endswith("has no attribute 'transform'\n"))
 

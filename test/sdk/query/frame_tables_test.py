@@ -10,6 +10,7 @@ import pyarrow
 
 import rainstorm
 from rainstorm.api.frame_tables import frame_table
+from rainstorm.formats.frames import records_of
 
 # Each value with its type and its text in SQL.
 VALUES = [
@@ -34,6 +35,25 @@ class FrameTables(unittest.TestCase):
             with self.subTest(make):
                 [row] = rainstorm.sql(query, t=make(columns)).collect()
                 self.assertEqual(list(row.values()), [text for _, text in VALUES])
+
+    def test_results_become_a_frame_with_their_values(self) -> None:
+        table = pyarrow.table({f'c{place}': [None, value] for place, (value, _) in enumerate(VALUES)})
+        query = rainstorm.sql('FROM t', t=table)
+        for frame in query.to_pandas(), query.to_polars(), query.to_arrow():
+            self.assertEqual(records_of(frame), table.to_pylist())
+
+    def test_a_frame_has_the_fields_of_all_results(self) -> None:
+        stream = rainstorm.jsonl()
+        for convert in stream.to_pandas, stream.to_polars, stream.to_arrow:
+            frame = convert([{'a': 1}, {'a': 1.5, 'b': '07'}])
+            self.assertEqual(records_of(frame), [{'a': 1, 'b': None}, {'a': 1.5, 'b': '07'}])
+        with self.assertRaisesRegex(TypeError, 'needs a dictionary, not str'):
+            rainstorm.lines().to_pandas(['a'])
+
+    def test_a_query_without_results_gives_a_frame_with_its_columns(self) -> None:
+        query = rainstorm.sql('FROM t WHERE a > 1', t=pyarrow.table({'a': [1], 'b': [2]}))
+        for frame in query.to_pandas(), query.to_polars(), query.to_arrow():
+            self.assertEqual(frame.shape, (0, 2))
 
     def test_an_empty_frame_has_its_columns(self) -> None:
         empty = pyarrow.table({'n': [1], 'unused': ['a']})[:0]

@@ -183,9 +183,14 @@ class CsvOptions(unittest.TestCase):
         query = "SELECT count(*) AS n FROM timed(csv('rain.csv', header := false), '0')"
         self.assertEqual(over_file(query, '2026-03-01,a\n2026-03-02,b\n'), [{'n': 2}])
 
+    def test_options_may_have_the_names_of_other_libraries(self):
+        query = "SELECT y::INT AS y FROM csv('rain.csv', sep = ';', decimal_separator := ',', skiprows := 1)"
+        self.assertEqual(over_file(query, 'a;b\nx;y\nDE;1.500\n'), [{'y': 1500}])
+
     def test_mistakes_are_named(self):
         for query, message in {
-            "FROM csv('a.csv', sep := ';')": 'invalid option sep',
+            "FROM csv('a.csv', split := ';')": 'invalid option split',
+            "FROM csv('a.csv', delimiter := ',', sep := ';')": 'repeated or invalid option delimiter',
             "FROM csv('a.csv', delimiter := 'ab')": 'must be one character',
             "FROM csv('a.csv', skip := 1), 'a.csv'": 'read twice, with different options',
         }.items():

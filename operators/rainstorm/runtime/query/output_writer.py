@@ -30,7 +30,7 @@ from ...graph.query import OPTIONS
 from ..chunk import CHUNK_RECORDS, Chunk
 from ..context import UnsupportedError
 from ..operator import Operator
-from ..sinks import LineSink
+from ..sinks import LineSink, ListSink
 from .consumers import event_times, is_query, transactional_sinks
 from .followed_views import rows_of_changes
 from .sink_keys import SinkKeys, is_proven
@@ -69,6 +69,8 @@ class _Consumers:
                 self._add_sink(consumer, plan)
             else:
                 self.steps.append((consumer, side))
+            if isinstance(consumer, ListSink):
+                consumer.fields = list(plan.columns)
 
     def _add_sink(self, sink: LineSink, plan: Plan) -> None:
         sink.fields = list(plan.columns)

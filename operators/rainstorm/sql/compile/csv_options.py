@@ -23,6 +23,18 @@ CSV_OPTIONS: dict[str, tuple[type, ...]] = {
     'thousands': (str,),
     'dateformat': (str, list),
 }
+# The names that DuckDB, pandas and Polars have for the same options.
+_ALIASES = {
+    'delim': 'delimiter',
+    'sep': 'delimiter',
+    'separator': 'delimiter',
+    'decimal_separator': 'decimal',
+    'date_format': 'dateformat',
+    'has_header': 'header',
+    'quotechar': 'quote',
+    'skiprows': 'skip',
+    'skipfooter': 'footer',
+}
 _LINES_OPTIONS = {name: CSV_OPTIONS[name] for name in ('skip', 'encoding')}
 _SOURCE_OPTIONS: dict[str, tuple[type, ...]] = {
     'key': (str, list),
@@ -67,6 +79,8 @@ def _options(call: Tree, known: dict[str, tuple[type, ...]], usage: str) -> dict
         if not name and node['type'] == 'COMPARE_EQUAL':  # header = true
             name = '.'.join(node['left'].get('column_names', ())).lower()
             node = node['right']
+        if _ALIASES.get(name) in known:
+            name = _ALIASES[name]
         value = constant_of(node)
         if name in options or type(value) not in known.get(name, ()):
             problem = f'{function}() has an unknown, repeated or invalid option {name or "without a name"}'
