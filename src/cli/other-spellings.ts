@@ -20,7 +20,8 @@ const OPTIONS: Remedies = {
 };
 
 const COMMANDS: Remedies = {
-  'rm remove delete prune': 'remove a finished job with `rainstorm clean JOB --yes`',
+  'rm remove delete prune':
+    'free the disk space of a finished job with `rainstorm clean JOB --yes`',
   'ls list ps status': 'list the jobs with `rainstorm jobs`',
   'cancel kill': 'stop a job with `rainstorm stop JOB`',
   'start submit resume': 'start or resume a job with `rainstorm run FILE`',
