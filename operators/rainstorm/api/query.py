@@ -156,11 +156,7 @@ def query_node(
     """`paths` has the path or URL of each quoted table. The other arguments are those of `sql`."""
     _check_choices(emit, refresh)
     tables = tables or {}
-    types = types or {}
-    warnings: list[str] = []
-    with about_option(OPTIONS['types']):
-        own_types = {table: _parsed(given, warnings) for table, given in types.items() if not isinstance(given, str)}
-        shared_types = _parsed({column: given for column, given in types.items() if isinstance(given, str)}, warnings)
+    own_types, shared_types, warnings = _types_option(types or {})
     with about_option(OPTIONS['time_zone']):
         zone = time_zone_named(time_zone)
     followed = _followed_tables(follow, references, paths)
@@ -270,6 +266,17 @@ def _table_name(given: str, references: Sequence[Reference]) -> str:
     names = [reference.name for reference in references]
     matches = [name for name in names if default_alias(name).lower() == given.lower()]
     return matches[0] if given not in names and len(matches) == 1 else given
+
+
+def _types_option(
+    types: Mapping[str, str | Mapping[str, str]],
+) -> tuple[dict[str, dict[str, str]], dict[str, str], list[str]]:
+    """The types for single tables, those for all tables, and the warnings about them."""
+    warnings: list[str] = []
+    with about_option(OPTIONS['types']):
+        own_types = {table: _parsed(given, warnings) for table, given in types.items() if not isinstance(given, str)}
+        shared_types = _parsed({column: given for column, given in types.items() if isinstance(given, str)}, warnings)
+    return own_types, shared_types, warnings
 
 
 def _parsed(types: Mapping[str, str], warnings: list[str]) -> dict[str, str]:
