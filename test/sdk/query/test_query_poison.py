@@ -14,6 +14,7 @@ from query_task import Task, lines
 from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.runtime.query import planning
 from rainstorm.sql.read.input_formats import JsonLines
+from rainstorm.sql.read.typed_rows import TypedRows
 
 SUM = 'SELECT sum(v) AS r FROM t'
 
@@ -82,8 +83,11 @@ class WithoutRebuild(unittest.TestCase):
         good = {'load': 1, 'tags': [{'n': 1}]}
         poison = ['none', [1], {**good, 'tags': 'none'}, {**good, 'tags': [7]}]
         task = TopicTask('SELECT v AS r FROM t', rows(good))
-        task.send(rows(*poison)).restart().send(rows(*poison, {**good, 'load': 0.5}))
-        self.assertEqual((task.results, task.failed), (result({**good, 'load': 0.5}), 8))
+        task.send(rows(*poison))
+        with mock.patch.object(TypedRows, 'all_rejections', side_effect=AssertionError('it tries other types')):
+            task.send(rows(*poison))
+        task.restart().send(rows(*poison, {**good, 'load': 0.5}))
+        self.assertEqual((task.results, task.failed), (result({**good, 'load': 0.5}), 12))
 
     def test_a_view_in_late_is_no_use_of_its_columns(self) -> None:
         def event(value: Any, hour: int, build: Any = 7) -> list[dict[str, Any]]:

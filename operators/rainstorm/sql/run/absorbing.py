@@ -12,6 +12,7 @@ The plan's *guards* do the same for the expressions that only a flush evaluates 
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from functools import cached_property
 
 from ..._patterns import lazy_pattern
@@ -125,13 +126,13 @@ class Insertion:
             # LIMIT keeps DuckDB from evaluating the query's own conditions before this one.
             rows = f'(FROM {rows} WHERE n >= {numbers.start} AND n < {numbers.stop} LIMIT {2 * len(numbers)})'
         values = {**self._values, self._parameter: rows}
-        is_transaction = counts is None or len(self._spec.inserts) > 1
-        checks = [*self._spec.checks, *self._exact_guards(values)] if is_checked else []
-        if is_transaction:
-            database.run('BEGIN')
+        is_transaction = False
         try:
-            for check in checks:
+            for check in self._checks(values) if is_checked else ():
                 database.rows(bind(check, values))
+            if counts is None or len(self._spec.inserts) > 1:
+                database.run('BEGIN')
+                is_transaction = True
             step = self._state.progress.step
             added = [
                 (name, self._state.stores[name].insert(bind(query, values), step)) for name, query in self._spec.inserts
@@ -152,9 +153,9 @@ class Insertion:
                 counts[name] = counts.get(name, 0) + count
         return None
 
-    def _exact_guards(self, values: dict[str, str]) -> list[str]:
-        """The exact queries of the guards whose quick ones fail."""
-        failed = []
+    def _checks(self, values: dict[str, str]) -> Iterator[str]:
+        """Includes the exact query of each guard whose quick one fails. A bad row need not meet the later guards."""
+        yield from self._spec.checks
         for guard in self._spec.guards:
             query = self._state.indexes.query_to_run(Statement('', guard.quick, [self._deferred]))
             try:
@@ -162,8 +163,7 @@ class Insertion:
             except DuckError as error:
                 if not error.is_about_data:
                     raise
-                failed.append(guard.exact)
-        return failed
+                yield guard.exact
 
     def _check_overflow(self, error: DuckError, can_repeat: bool) -> None:
         """A row is valid even if arithmetic on PostgreSQL's numbers overflows, so that sets `overflow`, or raises."""

@@ -20,6 +20,7 @@ from ...read.ordered_values import CODES
 from ...read.rejections import Rejection
 from ...read.wider_types import common_type
 from ..column_types import Candidate
+from ..profile.misfits import has_possible_shape
 from ..profile.places import type_at, with_type_at
 from ..profiles import MISFIT, ODD, Reading, Value, having
 from ..running import Choice, RunningTable
@@ -32,8 +33,7 @@ def holding_misfits(table: RunningTable) -> Choice:
     lost = frozenset[int]()  # (4)
     for name, profile in having(table.profiles, MISFIT):
         readings = [found._replace(rejected=found.rejected - lost) for found in profile.readings_of(MISFIT)]
-        if table.rejects_unusable and table.abilities.never_rebuilds and table.abilities.can_forget_rows:  # (5)
-            readings = [reading for reading in readings if _keeps_shape(table, name, reading)]
+        readings = [reading for reading in readings if has_possible_shape(table, name, reading)]  # (5)
         values = [value for value in profile.values_of(MISFIT) if value.row not in lost]
         if values:
             kind, rejected = _widened(table, name, readings, must_accept=table.rejects_unusable)
@@ -43,13 +43,6 @@ def holding_misfits(table: RunningTable) -> Choice:
                 _add_change(choice, table, name, kind, first._replace(problem=problem))
             lost |= rejected
     return choice
-
-
-def _keeps_shape(table: RunningTable, name: str, reading: Reading) -> bool:
-    present = type_at(table.known_type(name), reading.place)
-    if present is None or reading.kind == format_type(present) or reading.kind not in ('json', 'string'):
-        return True
-    return not (is_nested(present) or reading.has_objects)
 
 
 def holding_odd_values(table: RunningTable) -> Choice:

@@ -19,8 +19,9 @@ from ...read.rejections import Rejection
 from ...read.typed_rows import TypedRows
 from ...read.wider_types import common_type, is_number, replacements, with_text_for_null
 from ..profiles import BEYOND_MEANING, MISFIT, Profiles, Reading, Value, seen
+from ..running import RunningTable
 from .commas import commas_among, may_be_about_commas
-from .places import SHAPES, Values, misfits_in, places, rows_of, table_of, with_type_at
+from .places import SHAPES, Values, misfits_in, places, rows_of, table_of, type_at, with_type_at
 from .raw_batch import RawBatch
 
 # By column and row.
@@ -64,13 +65,24 @@ def _may_widen(batch: RawBatch, name: str, rejections: Collection[Rejection]) ->
         return True
     known = table.known_type(name)
     if _widens_by_member(batch, name):
-        wider = (with_type_at(known, found.place, parse_type(found.kind)) for found in _member_readings(batch, name))
+        readings = [found for found in _member_readings(batch, name) if has_possible_shape(table, name, found)]
+        wider = (with_type_at(known, found.place, parse_type(found.kind)) for found in readings)
         return any(kind != known and table.accepts(name, format_type(kind)) for kind in wider)
     if is_nested(table.type_of(name)):
         return True
     texts = {rejection.value for rejection in rejections}
     kinds = _wider_scalars(batch, name, texts)
     return any(_may_hold(kind, texts) and table.accepts(name, format_type(kind), texts) for kind in kinds)
+
+
+def has_possible_shape(table: RunningTable, name: str, reading: Reading) -> bool:
+    """Only a rebuild can give a place another shape."""
+    if not (table.rejects_unusable and table.abilities.never_rebuilds and table.abilities.can_forget_rows):
+        return True
+    present = type_at(table.known_type(name), reading.place)
+    if present is None or reading.kind == format_type(present) or reading.kind not in ('json', 'string'):
+        return True
+    return not (is_nested(present) or reading.has_objects)
 
 
 def _may_hold(data_type: DataType, texts: Collection[str]) -> bool:
