@@ -94,6 +94,7 @@ class App(EditedJob):
             ((total,),) = self._select('app.db', 'total(n) FROM totals')
             return total >= events
 
+        self.watch_until(lambda: ('totals',) in self._select('app.db', 'name FROM sqlite_schema'), 'the first totals')
         self.watch_until(has_total, f'a total of {events} events')
 
     def resume_as_advised(self) -> None:
