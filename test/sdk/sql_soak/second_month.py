@@ -145,7 +145,8 @@ def with_missed_duplicate(day: list[Message]) -> list[Message]:
 def compare(found: Tables, expected: Tables) -> list[str]:
     wrong = [name for name in expected if found[name] != expected[name]]
     for name, rows in expected.items():
-        print(f'{name}: {difference(found[name], rows) if name in wrong else f"all {len(rows)} rows are equal"}')
+        outcome = difference(found[name], rows) if name in wrong else f'all {sum(rows.values())} rows are equal'
+        print(f'{name}: {outcome}')
     return wrong
 
 
