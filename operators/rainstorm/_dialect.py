@@ -57,15 +57,13 @@ def delimiter_of(text: str, told: str | None = None) -> str:
 
 
 def are_spaced(text: str, delimiter: str) -> bool:
-    """Whether a space follows the delimiter before every unquoted value, and some field has such a space."""
+    """Whether a space follows the delimiter before every unquoted value."""
     between = re.escape(delimiter) + r'\r\n'
     unquoted = re.sub(rf'(?<![^{between}]) *"[^"]*(?:""[^"]*)*(?:"[^{between}]*|\Z)', ' ', text) if '"' in text else text
     rows = islice(reader_of(lines_of(unquoted), delimiter), SAMPLE_ROWS)
     if not all(field[0] == ' ' for row in rows for field in row[1:] if field):
         return False
-    spaced_rows = list(islice(reader_of(lines_of(text), delimiter + ' '), SAMPLE_ROWS))
-    has_space = spaced_rows != list(islice(reader_of(lines_of(text), delimiter), SAMPLE_ROWS))
-    return has_space and any(any(row[1:]) for row in spaced_rows)
+    return any(any(row[1:]) for row in islice(reader_of(lines_of(text), delimiter + ' '), SAMPLE_ROWS))
 
 
 def score_of(text: str, delimiter: str) -> float:

@@ -54,8 +54,6 @@ export function withBlank(delimiter: string, text: string, isAll: boolean): stri
   const spaced = `${delimiter} `;
   const rows = sampleRows(text, spaced, isAll);
   const hasFields = rows.some(({ fields }) => fields.slice(1).some((field) => field !== ''));
-  // A file that quotes every field has no unspaced one either.
-  const hasBlank = rows.some(({ hasSkippedBlank }) => hasSkippedBlank);
-  if (hasFields && hasBlank && rows.every(({ unspaced }) => unspaced === 0)) return spaced;
+  if (hasFields && rows.every(({ unspaced }) => unspaced === 0)) return spaced;
   return hasBlanks(text, delimiter, isAll) ? spaced : delimiter;
 }

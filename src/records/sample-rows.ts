@@ -9,8 +9,6 @@ export interface SampleRow {
   readonly lines: number;
   /** fields behind the first one with text that is not in quotes and has no blank in front */
   readonly unspaced: number;
-  /** whether a blank was left out before any field */
-  readonly hasSkippedBlank: boolean;
 }
 
 /**
@@ -25,11 +23,9 @@ export function sampleRows(text: string, separator: string, isAll: boolean): Sam
   let at = 0;
   let lines = 1;
   let unspaced = 0;
-  let hasSkippedBlank = false;
   while (at < text.length && rows.length < ROWS_MAX) {
     const start = at;
     while (separator.length > 1 && text[at] === ' ') at += 1;
-    hasSkippedBlank ||= at > start;
     const isQuoted = text[at] === '"';
     const field = isQuoted ? quotedField(text, at, delimiter) : plainField(text, at, delimiter);
     if (fields.length > 0 && field.text !== '' && !isQuoted && at === start) unspaced += 1;
@@ -42,12 +38,11 @@ export function sampleRows(text: string, separator: string, isAll: boolean): Sam
       fields.push('');
     }
     if (at >= text.length && !isAll) return rows;
-    rows.push({ fields, lines, unspaced, hasSkippedBlank });
+    rows.push({ fields, lines, unspaced });
     at += text.startsWith('\r\n', at) ? 2 : 1;
     fields = [];
     lines = 1;
     unspaced = 0;
-    hasSkippedBlank = false;
   }
   return rows;
 }

@@ -110,9 +110,9 @@ const cases: readonly Case[] = [
   ['blank rows', 'a,b\n\n1,2\n,\n  \n , \n3,4\n', ['a|b', '1|2', '3|4']],
   ['a quoted empty value is a record', 'a\n1\n""\n2\n', ['a', '1', '', '2']],
   [
-    'a late space in a file that has quoted every field',
-    `"a";"b"\n${'"1";"u; v"\n'.repeat(2100)}2; x\n`,
-    ['a|b', ...Array(2100).fill('1|u; v'), '2| x'],
+    'a late space before a quote in a file that has quoted every field',
+    `"a";"b"\n${'"1";"u; v"\n'.repeat(2100)}3; "y;z"\n`,
+    ['a|b', ...Array(2100).fill('1|u; v'), '3|y;z'],
   ],
   ['short records', 'a,b\n1,2\n3\n4,5\n', ['a|b', '1|2', '3|∅', '4|5']],
   ['quotes', 'a,b\r\n1,"x, ""y""\r\nz"\r\n', ['a|b', '1|x, "y"\r\nz']],
