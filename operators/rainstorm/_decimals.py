@@ -125,13 +125,17 @@ def place_of(name: str, names: Sequence[str]) -> int | None:
     return next((place for place, other in enumerate(names) if other.lower() == name.lower()), None)
 
 
-def text_columns(names: Sequence[str], rows: Sequence[Sequence[str]], parsed: Collection[str]) -> list[int]:
-    """Places of the columns that have mostly words, and that the job does not parse. They keep every character."""
+def text_columns(
+    names: Sequence[str], rows: Sequence[Sequence[str]], parsed: Collection[str], declared: Collection[str]
+) -> list[int]:
+    """Places of the columns that are `declared` as text or have mostly words, and that the job does not parse."""
     places = []
     for place, column in enumerate([] if '*' in parsed else columns_of(names, rows)):
         others = [text for text in column if not MEASURE.fullmatch(text)]
         words = sum(text not in MISSING and not BETWEEN.fullmatch(text) for text in others)
-        if words > len(column) - len(others) and names[place].lower() not in parsed:
+        name = names[place].lower()
+        is_text = name in declared or words > len(column) - len(others)
+        if is_text and name not in parsed:
             places.append(place)
     return places
 

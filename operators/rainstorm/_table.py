@@ -68,6 +68,7 @@ class Dialect:
         # With `decimal=','`, the columns that the job reads and those that it may parse; see `graph/column_uses.py`.
         self.read_columns: Sequence[str] = ('*',)
         self.parsed_columns: Sequence[str] = ()
+        self.declared_texts: Sequence[str] = ()
         self.footer = footer
         self.keeps_empty_strings = False  # a query has `allow_quoted_nulls := false`
         self.quote, self.comment = quote, comment or None
@@ -88,6 +89,7 @@ class Dialect:
         dialect = Dialect(self.delimiter, names or self.header, self.decimal, self.quote, self.comment, self.footer)
         dialect.read_columns = self.read_columns
         dialect.parsed_columns = self.parsed_columns
+        dialect.declared_texts = self.declared_texts
         dialect.needed = self.needed
         dialect.keeps_empty_strings = self.keeps_empty_strings
         dialect.refuses_mixed_decimals = self.refuses_mixed_decimals

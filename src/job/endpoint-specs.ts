@@ -266,6 +266,8 @@ export interface ColumnUses {
   readonly read?: readonly string[] | undefined;
   /** Those that a step or a query may parse as numbers. */
   readonly parsed?: readonly string[] | undefined;
+  /** Those that all its queries declare as text. */
+  readonly declaredTexts?: readonly string[] | undefined;
 }
 
 /** What the first rows of a source with `decimal: ','` have shown. */

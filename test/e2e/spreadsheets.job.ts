@@ -33,6 +33,18 @@ test.serial('a query converts the text that it casts, and warns of doubtful valu
   t.regex(oneLine(stderr), /last row of .*in.csv begins with 'Total'.*footer=1/);
 });
 
+test.serial('declared text keeps every character in each file, unless it is cast', async (t) => {
+  const place = new Place(t);
+  const text = `Host;load\n${';0\n'.repeat(2100)}${ADDRESS};1.234\n`;
+  place.write('in/a.csv', text);
+  place.write('in/b.csv', text);
+  const query = `SELECT Host, load::INT AS n FROM csv('in', decimal := ',') WHERE n > 0`;
+  const options = ['--types', 'in.Host=VARCHAR,load=VARCHAR', '--format', 'csv'];
+  const { stdout, stderr } = await place.run(['sql', query, ...options]);
+  t.is(stdout, `Host,n\n${ADDRESS},1234\n${ADDRESS},1234\n`, stderr);
+  t.notRegex(stderr, /in Host/);
+});
+
 test.serial('a job file keeps its text, and skips a footer', async (t) => {
   const place = new Place(t);
   place.write('in.csv', `host;load\n${'web;1,5\n'.repeat(2100)}1.200;0,5\nTotal;1`);

@@ -37,8 +37,8 @@ class MixedDecimals:
         self._texts: list[int] = []
 
     def without_texts(self, chosen: Sequence[int], names: Sequence[str], rows: Sequence[Sequence[str]]) -> list[int]:
-        """The `chosen` columns without those that are text in the first `rows`. Those never fail the job."""
-        self._texts = text_columns(names, rows, self._dialect.parsed_columns)
+        """The `chosen` columns without those of text, which never fail the job. `rows` are the first ones."""
+        self._texts = text_columns(names, rows, self._dialect.parsed_columns, self._dialect.declared_texts)
         return [place for place in chosen if place not in self._texts]
 
     def check(self, names: Sequence[str], chosen: Sequence[int], rows: Sequence[Sequence[str]], delimiter: str) -> None:
@@ -54,7 +54,8 @@ class MixedDecimals:
         for place, (name, tally) in enumerate(zip(names, self._totals)):
             if not self.only_warns and place not in self._texts:
                 self._judge(name, tally, place in chosen, convention)
-            _warn_of_mix(name, tally, place in chosen)
+            if place in chosen or name.lower() not in self._dialect.declared_texts:
+                _warn_of_mix(name, tally, place in chosen)
             if not self.only_warns and place in chosen:
                 self._warn_of_address(name, tally)
 

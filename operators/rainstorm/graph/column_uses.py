@@ -56,6 +56,23 @@ def parsed_columns(graph: Graph, source: Source) -> set[str]:
     return parsed
 
 
+def declared_texts(graph: Graph, source: Source) -> set[str]:
+    """The columns that every query of the source declares as text."""
+    queries: list[Any] = [node for node in graph.nodes if node.kind == 'sql']
+    declared = [_texts_of(query, table) for query in queries for table in query.tables if table.origin is source]
+    return set.intersection(*declared) if declared else set()
+
+
+def _texts_of(query: Any, table: Any) -> set[str]:
+    from ..sql.declaring import default_alias
+
+    texts = {name.lower() for name, kind in table.types.items() if kind == 'string'}
+    prefixes = '', f'{table.name}.'.lower(), f'{default_alias(table.name)}.'.lower()
+    for name in (name.lower() for name, kind in query.types.items() if kind == 'string'):
+        texts.update(name[len(prefix) :] for prefix in prefixes if name.startswith(prefix))
+    return texts
+
+
 def _given_rows(node: Node) -> list[Any]:
     """The functions of a step that get its input records."""
     of_states = getattr(node, 'merge', None), getattr(getattr(node, 'on_timer', None), 'fn', None)

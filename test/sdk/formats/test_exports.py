@@ -57,6 +57,11 @@ class DecimalCommas(unittest.TestCase):
             german().test(*lines)
         self.assertRegex(warn.call_args.args[1], r"'192.168.178.101' in host is converted.*decimal=\[")
 
+    def test_declared_text_keeps_every_character(self) -> None:
+        lines = ['load;host', *['0;'] * 2_100, '2,5;192.168.178.101']
+        query = rainstorm.sql('FROM hosts WHERE load > 0', hosts=german(), types={'host': 'VARCHAR'})
+        self.assertEqual(query.test(*lines), [{'load': 2.5, 'host': '192.168.178.101'}])
+
     def test_a_query_parses_what_it_casts_or_computes_with(self) -> None:
         query = (
             "SELECT host, sum(a) FILTER (host = 'web'), max(try_cast(x AS DOUBLE)), id::VARCHAR "
