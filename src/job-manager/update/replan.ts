@@ -46,6 +46,7 @@ import {
   gainsState,
   pairStages,
 } from './stage-origins.ts';
+import { unappliedSetting } from './unrecorded-url.ts';
 import { differingSetting, type WrittenJob, writtenOf } from './written-job.ts';
 
 const CHANGED_QUERY = 'its query would keep other state or give other results';
@@ -236,6 +237,9 @@ function changedParsing(
     const origin = origins.sources[i];
     if (origin < 0) continue;
     const old = before[origin];
+    const unapplied =
+      old && !old.url && unappliedSetting(sources[origin], job.spec.sources[i], old);
+    if (unapplied) return `${file} would be parsed differently (${unapplied})`;
     const edited = now[i] && { ...now[i], url: old?.url && now[i].url };
     if (hasSchema && old && edited && confirmsDetected(sources[origin], old, edited)) continue;
     const setting = differingSetting(asRead(old), asRead(edited));
