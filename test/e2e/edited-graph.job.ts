@@ -160,6 +160,27 @@ test('a killed job with several tasks gains and loses whole stages', async (t) =
   await place.done(t, ['verify', 'q']);
 });
 
+test('a stage that has records left is removed only with consent', async (t) => {
+  t.timeout(900_000);
+  const place = new Place(t);
+  const run = ['q.py', '--tasks', '2'];
+  writeScript(place, counting('kept'), counting('gone'));
+  addReadings(place, 0, 2);
+  // The first stage has logged the readings, and has not sent them.
+  const options = { cwd: place.dir, env: { RAINSTORM_FAILPOINT: 'task.logged-not-acked:1' } };
+  t.is((await rainstorm(t, ['run', ...run], options)).signal, 'SIGKILL');
+
+  writeScript(place, counting('kept'));
+  const refused = await place.run(['update', 'q', '--from-now']);
+  t.regex(oneLine(refused.stderr), /has not processed all records .* --drop-state q-gone /);
+  await place.done(t, ['update', 'q', '--from-now', '--drop-state', 'q-gone']);
+  const job = follow(t, place, ...run);
+  await place.untilLines(2, 'kept.jsonl');
+  await place.done(t, ['stop', 'q']);
+  t.regex((await job.ended).stderr, /the stage q-gone was removed before it had processed all/);
+  t.is(countsIn(place, 'kept'), '11');
+});
+
 test('a file gains its first stateful step, and resumes with that state', async (t) => {
   t.timeout(900_000);
   const place = new Place(t);
@@ -179,6 +200,7 @@ test('a file gains its first stateful step, and resumes with that state', async 
   await place.untilLines(4, 'added.jsonl');
   await place.done(t, ['stop', 'q']);
   t.is((await resumed.ended).code, 0);
+  t.notRegex(resumed.stderr(), /has changed since/);
   t.is(countsIn(place, 'added'), '1122');
   t.deepEqual(idsIn(place, 'plain.jsonl'), range(0, 6));
   await place.done(t, ['verify', 'q']);

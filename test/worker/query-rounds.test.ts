@@ -1,7 +1,7 @@
 /** What the engine does for the rounds of a partitioned query. */
 import test from 'ava';
 import { type JobSpec, parseJobFile, planJob } from '../../src/job/index.ts';
-import { inconsistency } from '../../src/job-manager/savepoints/cut.ts';
+import { inconsistency } from '../../src/job-manager/runs/cut.ts';
 import { evenSlots } from '../../src/tuples/index.ts';
 import { OutputSlots } from '../../src/worker/channels/output-slots.ts';
 import { RoundPace } from '../../src/worker/channels/round-pace.ts';

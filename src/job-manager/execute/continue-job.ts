@@ -13,11 +13,17 @@ import type { ContinuePlan } from '../decide/plan.ts';
 import { adoptPackage, removePackage } from '../package/job-package.ts';
 import { notesOnGrowth } from '../resume/source-changes.ts';
 import { resumePoints } from '../runs/resume-points.ts';
-import { isOutdated, noteOnScripts, recordScripts } from '../runs/script-versions.ts';
+import {
+  isOutdated,
+  noteOnScripts,
+  recordScripts,
+  replaceScripts,
+} from '../runs/script-versions.ts';
 import { storeFreshness } from '../stored/job-freshness.ts';
 import { applyUpdate } from '../update/code-update.ts';
 import { admitCode } from '../update/loaded-code.ts';
 import { reloadChangedTables } from '../update/reload-tables.ts';
+import { warningsOfRecords } from '../update/stranded-records.ts';
 import type { ExecuteOptions } from './options.ts';
 import { forgetOthers } from './start-job.ts';
 
@@ -58,7 +64,8 @@ export async function continueJob(
     if (command.keepState) await recordScripts(fs, job, scripts);
   } else {
     const awaitsRebuild = plan.code === null ? await isOutdated(fs, job) : plan.isRebuiltNext;
-    if (!awaitsRebuild) await recordScripts(fs, job, { ...scripts, spec: known.planOf(job).spec });
+    const record = command.fromNow ? replaceScripts : recordScripts;
+    if (!awaitsRebuild) await record(fs, job, { ...scripts, spec: known.planOf(job).spec });
     if (atWork !== null && isAtRest) await leader.resume(job); // only its version was running
   }
   return { kind: 'resumed', job, from: [], atWork: !isAtRest, notes };
@@ -75,6 +82,7 @@ async function resume(
   const { job, name } = view;
   const atWork = !isResting(view.state);
   const notes = [...(await notesOnGrowth(fs, plan)), ...codeNotes];
+  if (!atWork) notes.push(...(await warningsOfRecords(fs, plan, known.record(job))));
   if (!atWork && known.record(job).draining)
     notes.push(`warning: ${name} was being stopped, so it reads no more input, and then ends`);
   else if (!atWork)

@@ -14,6 +14,7 @@
  * V4  While an edited job awaits its rebuild, its last version matches no scripts, so the job always
  *     counts as edited.
  * V5  The first digest of a module in `loaded` counts as part of every version that lacks that module.
+ * V6  An edit from now on replaces the earlier versions too, because the user has chosen to keep their results.
  */
 import { normalize } from 'node:path';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
@@ -92,6 +93,13 @@ export async function recordScripts(fs: FileSystem, job: string, files: JobFiles
   if (before.length === 0) return; // a job of an older release gets no history (V3)
   if (canonicalJson(before.at(-1)) === canonicalJson(version)) return;
   await appendVersion(fs, scriptsFileName(job), version);
+}
+
+/** Records the scripts of an edit from now on, after which earlier versions need no warning (V6). */
+export async function replaceScripts(fs: FileSystem, job: string, files: JobFiles): Promise<void> {
+  if ((await readVersions(fs, job)).length === 0) return; // a job of an older release gets no history (V3)
+  const version = await currentVersion(fs, job, files);
+  await appendVersion(fs, scriptsFileName(job), { ...version, [REPLACES_EARLIER]: 'first' });
 }
 
 /** Makes any scripts count as edited, so that the job is rebuilt when it resumes (V4). */

@@ -35,8 +35,8 @@ import {
 import { encodeCbor } from '../../wire/index.ts';
 import { arrivedStates, storedState } from '../../worker/index.ts';
 import { publishedName } from '../results/hydfs-file.ts';
+import type { Cut } from '../runs/cut.ts';
 import { changingSinks } from './continued-tables.ts';
-import type { Cut } from './cut.ts';
 import type { SavedSink, SavepointFrame, SavepointHeader } from './savepoint-file.ts';
 import { fingerprintIfReadable } from './sink-changes.ts';
 

@@ -4,7 +4,7 @@
  * A *cut* is the committed progress of all tasks, as their logs show it. It is *consistent* if no record is between
  * two tasks. A *final* savepoint also ends the job.
  *
- * 1. The leader holds the job's sources until the logs show a consistent cut (`cut.ts`). A job that is not running
+ * 1. The leader holds the job's sources until the logs show a consistent cut (`runs/cut.ts`). A job that is not running
  *    is resumed for that if it has records in flight, and suspended again.
  * 2. The file counts only if the cut is the same after it has been written.
  * 3. A final savepoint is durable before the job is cancelled, and stays with the job. So the command can be repeated.
@@ -20,15 +20,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { TakenSavepoint } from '../../api/index.ts';
 import { locateSink, savepointTerms } from '../../connectors/index.ts';
 import { type JobRecord, taskKey } from '../../control/index.ts';
-import {
-  type Clock,
-  closingAfter,
-  fault,
-  isFault,
-  type Random,
-  randomId,
-  sleep,
-} from '../../core/index.ts';
+import { type Clock, closingAfter, fault, type Random, randomId, sleep } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   deadLettersFileName,
@@ -43,9 +35,16 @@ import { connectorHost, releaseJob } from '../resolve/external-systems.ts';
 import { openResults } from '../results/open-results.ts';
 import type { LetterRetry } from '../retry/letter-retry.ts';
 import { isRereading } from '../runs/consumed-input.ts';
+import {
+  type Cut,
+  inconsistency,
+  isExhausted,
+  isPastSource,
+  readCut,
+  unlessMoved,
+} from '../runs/cut.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { hasEnded, removeFile } from '../stored/job-disk.ts';
-import { type Cut, inconsistency, isExhausted, isPastSource, readCut } from './cut.ts';
 import { savedCode } from './saved-code.ts';
 import { obstacle, savedFrames, savedSinks } from './saved-frames.ts';
 import { encodeSavepoint, type SavepointHeader } from './savepoint-file.ts';
@@ -325,16 +324,6 @@ class SavepointWriter {
       );
     }
     return { job: plan.id, name: plan.spec.name, file, isFinal, notes };
-  }
-}
-
-/** Null if a task has trimmed a log or has been replaced meanwhile. */
-async function unlessMoved<T>(reading: Promise<T>): Promise<T | null> {
-  try {
-    return await reading;
-  } catch (error) {
-    if (isFault(error, 'FILE_TRIMMED') || isFault(error, 'FENCED')) return null;
-    throw error;
   }
 }
 

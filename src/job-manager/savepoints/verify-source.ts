@@ -38,8 +38,8 @@ import {
   type TableCheck,
 } from '../../verify/index.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
+import { type Cut, inconsistency, readCut } from '../runs/cut.ts';
 import { hasEnded } from '../stored/job-disk.ts';
-import { type Cut, inconsistency, readCut } from './cut.ts';
 import type { SavepointOptions } from './take-savepoint.ts';
 import { verifyServerView } from './verify-server-view.ts';
 

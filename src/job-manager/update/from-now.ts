@@ -16,6 +16,7 @@ import {
   type EditChange,
   type EditObstacle,
   inputLogFileName,
+  isRemovedStage,
   type JobPlan,
   type JobSpec,
   nextCode,
@@ -51,6 +52,7 @@ import {
 import { checkTables, withNextGeneration } from './reload-tables.ts';
 import { repairMode } from './repair.ts';
 import { warningsOfLetters } from './stranded-letters.ts';
+import { obstaclesInChannels } from './stranded-records.ts';
 import { readWritten } from './written-job.ts';
 
 export interface EditedPart extends EditChange {
@@ -118,11 +120,13 @@ export async function inspectFromNow(
   const edits = await loadState(options, plan, record);
   const parts = edits.flatMap(partsOf);
   const removedSinks = (spec.sinks ?? []).filter(({ removed }) => removed);
-  const knownNames = [...parts, ...removedSinks].map(({ name }) => name);
+  const removedStages = spec.stages.filter((_, i) => isRemovedStage(spec, i + 1));
+  const knownNames = [...parts, ...removedSinks, ...removedStages].map(({ name }) => name);
   const obstacles = [
     ...misfits,
     ...edits.flatMap((query) => query.obstacles),
     ...obstaclesInRemovedStages(stored, spec),
+    ...(await obstaclesInChannels(fs, record, spec, dropState)),
     ...(await obstaclesInGraph(options, stored, plan)),
     ...(await obstaclesInSinks({ id: job, spec, fs }, host, edits)),
     ...unknownNames(dropped, [...knownNames, ...steps]),

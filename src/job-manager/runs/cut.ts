@@ -6,6 +6,7 @@
  * Logs are read one after the other. But every number in a cut only grows, so two equal readings show one moment.
  */
 import { type JobRecord, taskKey } from '../../control/index.ts';
+import { isFault } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   consumerTasks,
@@ -65,6 +66,16 @@ export async function readCut(
   return { sources, stages, deliveries: await Promise.all(deliveries) };
 }
 
+/** Null if a task has trimmed a log or has been replaced meanwhile. */
+export async function unlessMoved<T>(reading: Promise<T>): Promise<T | null> {
+  try {
+    return await reading;
+  } catch (error) {
+    if (isFault(error, 'FILE_TRIMMED') || isFault(error, 'FENCED')) return null;
+    throw error;
+  }
+}
+
 /** Why `cut` is not consistent, as a clause; null if it is. */
 export function inconsistency(plan: JobPlan, cut: Cut): string | null {
   for (const task of plan.tasks.filter(({ stage }) => stage > 0)) {
@@ -94,6 +105,11 @@ export function isPastSource(plan: JobPlan, cut: Cut): boolean {
       return !ended[producer] && (committedSeqs[producer] ?? 0) > logged;
     }),
   );
+}
+
+/** Whether some channel to `task` is not known to be empty. */
+export function hasWaitingInput(plan: JobPlan, cut: Cut, task: TaskRef): boolean {
+  return senderTasks(plan, task.stage).some((from) => channel(plan, cut, from, task) === 'busy');
 }
 
 /** Whether some task has consumed the end of source `index`. In a consistent cut, all of its readers have. */
