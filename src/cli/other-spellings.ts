@@ -10,7 +10,8 @@ const OPTIONS: Remedies = {
   'delimiter delim sep separator':
     "write csv('FILE', delimiter := ';') for an input, or COPY (...) TO 'FILE' (DELIMITER ';') for an output",
   encoding: "write csv('FILE', encoding := 'cp1252') in the query",
-  'compress compression gzip zstd': 'add .gz or .zst to the name, as in -o out.csv.gz',
+  'compress compression gzip zstd':
+    "add .gz or .zst to the name, as in -o out.csv.gz; for Parquet, write COPY (...) TO 'FILE' (COMPRESSION zstd)",
   'csv tsv jsonl ndjson parquet': 'use --format, as in --format csv',
   append: 'add ?again=append to the table or folder that -o names',
   'partition partition-by': "name a folder, as in -o 'sales.parquet/?partitionBy=country'",

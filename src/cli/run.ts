@@ -83,8 +83,12 @@ async function runSpec(spec: JobSpec, line: CommandLine, io: Io): Promise<ExitCo
   if (forCluster !== undefined) {
     const owner = await ownerOf(target.dir);
     if (owner !== null) return runInCluster({ ...run, target: owner });
+    const local =
+      forCluster === 'detach'
+        ? '; to run a local job in the background, end the command with &'
+        : '';
     throw fault('USAGE', {
-      problem: `--${forCluster} only applies to cluster jobs; pass --cluster, or the --data directory of a cluster node`,
+      problem: `--${forCluster} only applies to cluster jobs; pass --cluster, or the --data directory of a cluster node${local}`,
     });
   }
   return runHere({ ...run, spec: withSourcePaths(spec, source, io.cwd) }, target.dir);

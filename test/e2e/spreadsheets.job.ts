@@ -42,7 +42,7 @@ test.serial('declared text keeps every character in each file, unless it is cast
   const options = ['--types', 'in.Host=VARCHAR,load=VARCHAR', '--format', 'csv'];
   const { stdout, stderr } = await place.run(['sql', query, ...options]);
   t.is(stdout, `Host,n\n${ADDRESS},1234\n${ADDRESS},1234\n`, stderr);
-  t.notRegex(stderr, /in Host/);
+  t.notRegex(stderr, /in Host|not converted/);
 });
 
 test.serial('a job file keeps its text, and skips a footer', async (t) => {

@@ -167,7 +167,7 @@ def query_node(
     _check_names(OPTIONS['follow'], followed, list(paths))
     for option, given in (('types', own_types), ('keys', keys), ('changes', changes)):
         _check_names(OPTIONS[option], list(given), known)
-    _check_names('an argument of sql()', [table.lower() for table in tables], [table.lower() for table in known])
+    _check_passed_tables(tables, [table.lower() for table in known])
     outline = outline_of(query)
 
     def table_input(reference: Reference) -> TableInput:
@@ -299,6 +299,13 @@ def _check_names(option: str, given: Sequence[str], known: Sequence[str]) -> Non
         if name not in known:
             choice = f'choose from: {", ".join(known)}' if known else 'remove it'
             raise GraphError(f'{option} names {name!r}, which is not a table of the query; {choice}')
+
+
+def _check_passed_tables(tables: Mapping[str, Any], known: Sequence[str]) -> None:
+    for name, value in tables.items():
+        if name.lower() not in known and callable(value):
+            raise GraphError(f'sql() got the function {name} as a table; pass it as functions=[{name}]')
+    _check_names('an argument of sql()', [table.lower() for table in tables], known)
 
 
 def _passed_table(table: str, streams: Mapping[str, Any]) -> tuple[Node, dict[str, str]]:

@@ -112,6 +112,8 @@ class Aggregate(Node):
         """Without this, `aggregate(key='shop', orders=agg.count())` would return a decorator and add no step."""
         known = cls.__init__.__kwdefaults__ or {}
         for name in names:
+            if name in ('window', 'freq'):
+                raise TypeError(f"aggregate() has no option {name}=; for windows, write time='ts', every='1h'")
             if name not in known:
                 raise TypeError(
                     f'aggregate() has no option {name}=; its options are {", ".join(known)}. Built-in aggregations '

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from weakref import WeakKeyDictionary
 
 from .._encoding import Unreadable
 from .._results import value_of
+from .given_inputs import input_of, is_path
 from .standalone import Collector, HeldRecords, process, source_paths
 from .testing import pieces_of_records
 
@@ -41,7 +41,7 @@ def collect_columns(graph: Graph, inputs: Sequence[Any], named: Mapping[str, Any
 
 def _collected(graph: Graph, inputs: Sequence[Any], named: Mapping[str, Any]) -> Collector:
     given = {
-        source: [one for value in values for one in _input(source, value)]
+        source: [one for value in values for one in input_of(source, value)]
         for source, values in _inputs_by_source(graph, inputs, named).items()
     }
     for source, values in given.items():
@@ -71,55 +71,10 @@ def _inputs_by_source(graph: Graph, inputs: Sequence[Any], named: Mapping[str, A
         raise TypeError("collect() needs the files to read, as in collect('orders.csv'), or a source with a path")
     if not inputs:
         return found
-    if not open_sources and all(map(_is_path, inputs)):
+    if not open_sources and all(map(is_path, inputs)):
         raise Unreadable(f'cannot read {inputs[0]}: every source has a path of its own; pass it by name to replace one')
     candidates = open_sources or [source for source in graph.sources if not named]
     if len(candidates) != 1:
         listed = ', '.join(f'{name}=...' for name in by_name)
         raise TypeError(f'collect() cannot tell which source its input is for; pass it by name: {listed}')
     return {**found, candidates[0]: inputs}
-
-
-def _is_path(value: Any) -> bool:
-    return isinstance(value, (str, os.PathLike))
-
-
-def _input(source: Source, value: Any) -> list[str | list[Any]]:
-    """Paths, or one list of records."""
-    if source.function is not None and _is_path(value):
-        raise TypeError(f'the source {source.label} is a function, and reads no file; pass a list of records')
-    if _is_path(value):
-        return [os.fspath(value)]
-    records = _records(value)
-    if records and all(isinstance(one, os.PathLike) for one in records):
-        return list(map(os.fspath, records))
-    if source.form.kind != 'lines' and records and all(isinstance(one, str) and os.path.isfile(one) for one in records):
-        raise TypeError('collect() takes a list as records, but this one has file names; write collect(*names)')
-    is_text = source.form.dialect is not None and not source.form.typed
-    return [_as_rows(records) if is_text and all(hasattr(one, 'keys') for one in records) else records]
-
-
-def _records(value: Any) -> list[Any]:
-    if hasattr(type(value), 'columns'):
-        from ..formats.frames import records_of
-
-        return records_of(value)
-    if not isinstance(value, Iterable) or isinstance(value, (bytes, Mapping)):
-        raise TypeError(f'collect() takes paths, lists of records and data frames, not {type(value).__name__}')
-    return list(value)
-
-
-def _as_rows(records: list[Any]) -> list[Any]:
-    """As in a CSV file, every row has all columns, and a missing value is empty text."""
-    from ..formats.values import JsonWriter
-
-    def cell(value: Any) -> str:
-        if value is None or isinstance(value, str):
-            return value or ''
-        text = writer.text(value)
-        return '' if text == 'null' else text[1:-1] if text[0] == '"' else text
-
-    writer = JsonWriter()
-    rows = [{str(name): cell(record[name]) for name in record.keys()} for record in records]
-    empty = dict.fromkeys((name for row in rows for name in row), '')
-    return [{**empty, **row} for row in rows]

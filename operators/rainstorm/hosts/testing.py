@@ -17,6 +17,7 @@ from ..runtime.context import Context, Input
 from ..runtime.runner import Runner
 from ..runtime.sinks import ListSink
 from .feeder import feed
+from .given_inputs import input_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -64,15 +65,29 @@ def _records_by_source(
         if name not in by_name:
             raise TypeError(f'test() got records for {name!r}, which is not a source of this stream; pass {listed}')
     fed = {source: source.frame_rows for source in graph.sources if source.frame_rows is not None}
-    fed.update({by_name[name]: list(given) for name, given in named.items()})
+    fed.update({by_name[name]: _records_in(by_name[name], given) for name, given in named.items()})
     missing = [source for source in graph.sources if source not in fed]
     if len(missing) > 1 or bool(missing and named and not records) or records and not missing:
         raise TypeError(f'test() needs the records of each source once; pass {listed}')
-    return {**fed, **{source: _listed(source.form, records) for source in missing}}
+    return {**fed, **{source: _listed(source, records) for source in missing}}
 
 
-def _listed(form: Format, records: Sequence[Any]) -> list[Any]:
+def _is_frame(given: Any) -> bool:
+    return hasattr(type(given), 'columns') and hasattr(type(given), 'shape')
+
+
+def _records_in(source: Source, given: Iterable[Any]) -> list[Any]:
+    """Iterating over a data frame would give its columns."""
+    if not _is_frame(given):
+        return list(given)
+    return list(input_of(source, given)[0])
+
+
+def _listed(source: Source, records: Sequence[Any]) -> list[Any]:
     """Unpacks `test([row, row])` where a list cannot be a record. The JSON reader unpacks a list of objects itself."""
+    form = source.form
+    if len(records) == 1 and _is_frame(records[0]):
+        return _records_in(source, records[0])
     if len(records) != 1 or type(records[0]) not in (list, tuple):
         return list(records)
     if form.dialect is not None or form.typed or form.columns is not None:

@@ -32,6 +32,14 @@ class FirstGuesses(unittest.TestCase):
         with self.assertRaisesRegex(GraphError, "FROM '-'"):
             rainstorm.sql('FROM STDIN')
 
+    def test_a_function_as_a_table_names_the_right_spelling(self) -> None:
+        with self.assertRaisesRegex(GraphError, r'functions=\[mask\]'):
+            rainstorm.sql("SELECT mask(a) FROM 'in.csv'", mask=str.upper)
+
+    def test_a_window_names_the_right_spelling(self) -> None:
+        with self.assertRaisesRegex(TypeError, "every='1h'"):
+            rainstorm.csv().aggregate(key='a', window='1h')
+
     def test_a_delimiter_is_one_ascii_character(self) -> None:
         for delimiter in '', '||', '"', '§':
             with self.assertRaisesRegex(GraphError, 'one ASCII character'):

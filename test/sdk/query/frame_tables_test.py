@@ -36,6 +36,12 @@ class FrameTables(unittest.TestCase):
                 [row] = rainstorm.sql(query, t=make(columns)).collect()
                 self.assertEqual(list(row.values()), [text for _, text in VALUES])
 
+    def test_a_test_takes_the_rows_of_a_frame(self) -> None:
+        rows = [{'a': 'x'}, {'a': 'y'}]
+        for make in pandas.DataFrame, polars.DataFrame, pyarrow.table:
+            for events in rainstorm.csv(), rainstorm.jsonl():
+                self.assertEqual(events.test(make({'a': ['x', 'y']})), rows)
+
     def test_results_become_a_frame_with_their_values(self) -> None:
         table = pyarrow.table({f'c{place}': [None, value] for place, (value, _) in enumerate(VALUES)})
         query = rainstorm.sql('FROM t', t=table)
