@@ -177,7 +177,7 @@ class TableReader:
         if self.integers != () and self.delimiter[0] == ';' and self.dialect.decimal is None:
             from .formats.late_thousands import warn_of_thousands
 
-            self.integers = warn_of_thousands(self.integers, self.names, rows, text)
+            self.integers = warn_of_thousands(self.integers, self.names, rows, text, self.decimals)
         if self.mixed_decimals:
             self.mixed_decimals.check(self.names, self.decimals, rows, self.delimiter)
         for place in self.decimals:

@@ -21,10 +21,10 @@ GROUP = re.compile(r'\.\d{3}(?![\d.,])')
 
 
 def warn_of_thousands(integers: tuple[int, ...] | None, names: Sequence[str], rows: Sequence[Sequence[str]],
-                      text: str) -> tuple[int, ...] | None:
+                      text: str, converted: Sequence[int]) -> tuple[int, ...] | None:
     """Checks the columns at `integers` in the `rows` of `text`, and returns those to keep checking.
 
-    None stands for a file that has had no rows yet.
+    None stands for a file that has had no rows yet. The `converted` columns are read with a decimal comma.
     """
     if integers is None:
         sample = rows[:min(SAMPLE_ROWS, 1 + len(rows) * SAMPLE_CHARACTERS // max(1, len(text)))]
@@ -38,7 +38,7 @@ def warn_of_thousands(integers: tuple[int, ...] | None, names: Sequence[str], ro
         return integers
     dotted = {place: values for place in integers if '.' in ''.join(values := values_at(rows, place))}
     for place, values in dotted.items():
-        if kind_of(values) in ('thousands', 'millions'):
+        if place not in converted and kind_of(values) in ('thousands', 'millions'):
             warn(f'thousands in {names[place]}', ambiguous([names[place]]))
     return tuple(place for place in integers if place not in dotted)
 
