@@ -23,7 +23,7 @@ import { storeFreshness } from '../stored/job-freshness.ts';
 import { applyUpdate } from '../update/code-update.ts';
 import { admitCode } from '../update/loaded-code.ts';
 import { reloadChangedTables } from '../update/reload-tables.ts';
-import { warningsOfRecords } from '../update/stranded-records.ts';
+import { afterDraining, warningsOfRecords } from '../update/stranded-records.ts';
 import type { ExecuteOptions } from './options.ts';
 import { forgetOthers } from './start-job.ts';
 
@@ -47,7 +47,10 @@ export async function continueJob(
   await storeFreshness(fs, job, command.freshnessMs);
   if (plan.code !== null) {
     const digests = plan.isRebuiltNext ? null : judged;
-    await applyUpdate(options, known.record(job), plan.code, digests);
+    const { code } = plan;
+    await afterDraining(options, { id: job, spec: code.spec }, command.dropState ?? [], () =>
+      applyUpdate(options, known.record(job), code, digests),
+    );
   }
   const outputs = (plan.parts ?? []).filter(({ kind }) => kind === 'output');
   const outputNotes = outputs.map(({ name, detail }) => `${name}: ${detail}`);

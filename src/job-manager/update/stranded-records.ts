@@ -1,10 +1,11 @@
 /**
  * The records on their way to a stage that an edit removes. The edited code cannot process them.
  *
- * A running job processes them as it pauses for the edit. Any other may have been killed or have failed, so its logs
- * decide. A kill during that pause comes too late for a refusal, so the job warns when it resumes.
+ * The logs of a job that is not running show whether there are any. A running job is suspended before the edit is
+ * decided, and then checked in the same way, because it may lose a task while it pauses.
  */
 import { type JobRecord, taskKey } from '../../control/index.ts';
+import { fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   decodeJobSpec,
@@ -15,7 +16,41 @@ import {
   planJob,
   stageOf,
 } from '../../job/index.ts';
+import type { Leader } from '../../leader/index.ts';
 import { hasWaitingInput, readCut, unlessMoved } from '../runs/cut.ts';
+import type { KnownJobs } from '../runs/known-jobs.ts';
+
+interface DrainOptions {
+  readonly fs: FileSystem;
+  readonly leader: Pick<Leader, 'whileResting'>;
+  readonly known: Pick<KnownJobs, 'record'>;
+}
+
+/**
+ * Calls `decide` once the stages that `edited` removes have processed their records.
+ * @throws USAGE
+ */
+export async function afterDraining(
+  { fs, leader, known }: DrainOptions,
+  edited: Pick<JobPlan, 'id' | 'spec'>,
+  dropped: readonly string[],
+  decide: () => Promise<void>,
+): Promise<void> {
+  const { state, spec } = known.record(edited.id);
+  const stored = decodeJobSpec(spec);
+  const removesStage = stored.stages.some((_, i) => isLeaving(stored, edited.spec, i + 1));
+  if (!removesStage || (state !== 'running' && state !== 'starting')) return decide();
+  return leader.whileResting(edited.id, async () => {
+    const [obstacle] = await obstaclesInChannels(fs, known.record(edited.id), edited.spec, dropped);
+    if (obstacle === undefined) return decide();
+    const problem = `cannot apply the edit: ${obstacle.problem}; repeat the command once the job has caught up`;
+    throw fault('USAGE', { problem });
+  });
+}
+
+function isLeaving(stored: JobSpec, edited: JobSpec, stage: number): boolean {
+  return isRemovedStage(edited, stage) && !isRemovedStage(stored, stage);
+}
 
 /** @param dropped the names after --drop-state */
 export async function obstaclesInChannels(
@@ -26,9 +61,9 @@ export async function obstaclesInChannels(
 ): Promise<EditObstacle[]> {
   if (record.state === 'running') return [];
   const stored = planJob(record.job, decodeJobSpec(record.spec));
-  const isLeaving = (stage: number): boolean =>
-    isRemovedStage(edited, stage) && !isRemovedStage(stored.spec, stage);
-  const stages = await stagesWithInput(fs, stored, record, isLeaving);
+  const stages = await stagesWithInput(fs, stored, record, (stage) =>
+    isLeaving(stored.spec, edited, stage),
+  );
   return stages
     .filter((name) => !dropped.includes(name))
     .map((name) => ({
