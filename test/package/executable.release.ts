@@ -139,7 +139,7 @@ test.serial('the executable loads the client library of each connector', (t) => 
   return probeLibraries(t, executable, { cwd: installation.folder('libraries'), env });
 });
 
-test.serial('the executable reports user errors in one line', async (t) => {
+test.serial('the executable reports user errors without a stack trace', async (t) => {
   const dir = installation.folder('mistakes');
   const job = writeDemoJob(dir, { lines: 100 });
   const variant = (name: string, from: string, to: string) => {

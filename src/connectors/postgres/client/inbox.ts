@@ -24,15 +24,11 @@ export class Inbox<Item> {
     return this.#items;
   }
 
-  get isFull(): boolean {
-    return this.#bytes > BYTES_MAX;
-  }
-
   push(item: Item, bytes: number): void {
     this.receivedBytes += bytes;
     this.#items.push(item);
     this.#bytes += bytes;
-    if (this.isFull) this.#socket.pause();
+    if (this.#bytes > BYTES_MAX) this.#socket.pause();
     this.#notify();
   }
 

@@ -17,12 +17,10 @@
  *    commit (`commit-gate.ts`).
  * 6. A small transaction that is still arriving waits for the next step. Otherwise a query could
  *    not flush the whole ones before it until that step had been checked and logged too.
- * 7. Far behind the server's log, the stream lets frames gather. Each step costs a check and several
- *    syncs, and the server would otherwise fill one with only a few hundred changes.
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { present, sleep, type Timer } from '../../../core/index.ts';
+import { present, type Timer } from '../../../core/index.ts';
 import { asRetryable, failed, temporary } from '../../external/errors.ts';
 import type { SourceEnd, SourceIntake } from '../../source.ts';
 import { serverError } from '../client/connection-errors.ts';
@@ -69,8 +67,6 @@ const TICKS_PER_REPLY = 5;
  * A transaction that is still arriving waits for the next step, if it is no larger than this (6).
  */
 const UNFINISHED_FRAMES_MAX = 64;
-/** So far behind, the stream waits this long unless so many frames have gathered already (7). */
-const BACKLOG = { logBytes: 2n << 20n, waitMs: 50, frames: 4096 } as const;
 
 interface Checked {
   readonly serverLsn: Lsn;
@@ -279,7 +275,7 @@ export class ChangeStream {
   #receive(): void {
     this.#frames = [];
     this.#nextFrame = 0;
-    this.#gather().then(
+    this.#inbox.take().then(
       (frames) => {
         if (frames === null) {
           return this.#fail(temporary(this.#context, 'the server ended replication'));
@@ -292,15 +288,6 @@ export class ChangeStream {
       },
       (error: unknown) => this.#fail(withRemedy(this.#context, error)),
     );
-  }
-
-  async #gather(): Promise<Buffer[] | null> {
-    const isFarBehind = this.serverLsn - parseLsn(this.#decoder.position.lsn) > BACKLOG.logBytes;
-    const { waiting, isFull } = this.#inbox;
-    if (isFarBehind && !isFull && waiting.length < BACKLOG.frames) {
-      await sleep(this.#context.clock, BACKLOG.waitMs);
-    }
-    return this.#inbox.take();
   }
 
   /**
