@@ -107,7 +107,7 @@ function formatMessage(
   });
 }
 
-/** Avoids ".;" where the value before a remedy is a sentence of its own. */
+/** Avoids ".;" where the value before a remedy ends with a period. */
 export function withoutFullStop(value: string): string {
   return value.replace(FULL_STOP, '');
 }
