@@ -116,7 +116,10 @@ def __getattr__(name: str) -> Any:
 
         return getattr(submitting, name)
     if name != 'log':
-        raise AttributeError(f'module {__name__!r} has no attribute {name!r}')
+        from .api.advice import package_remedy
+
+        remedy = package_remedy(name)
+        raise AttributeError(f'module {__name__!r} has no attribute {name!r}' + (f'; {remedy}' if remedy else ''))
     from ._log import log
 
     globals()['log'] = log

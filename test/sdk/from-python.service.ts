@@ -29,7 +29,7 @@ function withCommand(t: ExecutionContext): NodeJS.ProcessEnv {
   return { ...env, PATH: `${bin}${delimiter}${process.env.PATH}` };
 }
 
-test('plain Python reads a table through the engine', async (t) => {
+test('plain Python reads and writes through the engine', async (t) => {
   t.timeout(600_000);
   const script = join(import.meta.dirname, 'api/relay_test.py');
   const { stderr } = await promisify(execFile)('python3', ['-B', script], { env: withCommand(t) });

@@ -39,14 +39,29 @@ _REMEDIES = {
         'write @stream.join(other, key=...) above a function of a record and its match'
     ),
     'split sideoutput getsideoutput': 'write other = stream.branch(), and filter each of the two',
-    'sink addsink sinkto output write writestream totopic tocsv tojson toparquet tosql writecsv writeparquet save '
+    'sink addsink sinkto output write writestream totopic tojson tojsonl tosql tosqlite writecsv writeparquet save '
     'saveastextfile foreach foreachbatch': (
-        'write stream.to(path, URL or function), and end the file with rainstorm.run()'
+        'write stream.run(output=PATH_OR_URL), or stream.to(path, URL or function) and then rainstorm.run()'
     ),
     'print pprint show inspect': 'stream.run() prints the results, and stream.collect() returns them',
     'df todf fetchdf todataframe topandas pl arrow': 'write stream.to_pandas(), to_polars() or to_arrow()',
     'fetchall fetchone tolist todicts topylist': 'write stream.collect(), which returns a list',
+    'sort sortby sortvalues orderby limit head take sql': (
+        "write a query, as in rainstorm.sql('FROM t ORDER BY price LIMIT 5', t=stream)"
+    ),
     'execute start': 'write stream.run()',
+}
+
+# The same for the functions of the package.
+_PACKAGE_REMEDIES = {
+    'readcsv scancsv fromcsv tsv': 'write rainstorm.csv(path)',
+    'read json readjson readjsonl ndjson parquet readparquet scanparquet sqlite postgres kafka table': (
+        'write rainstorm.jsonl(path or URL), which also reads Parquet, tables and topics'
+    ),
+    'text readtext textfile stdin': 'write rainstorm.lines(path)',
+    'frompandas fromarrow frompolars dataframe': "write rainstorm.sql('FROM t', t=frame)",
+    'fromlist fromrecords fromiterable': 'add the steps to rainstorm.jsonl(), and call its collect(records)',
+    'query execute connect': 'write rainstorm.sql(query)',
 }
 
 # Of the functions that steps have returned.
@@ -55,8 +70,16 @@ _returned_types: set[str] = set()
 
 def remedy_for(method: str) -> str | None:
     """What to write instead of a method that a stream does not have."""
-    name = method.replace('_', '').lower()
-    return next((remedy for names, remedy in _REMEDIES.items() if name in names.split()), None)
+    return _look_up(_REMEDIES, method)
+
+
+def package_remedy(function: str) -> str | None:
+    return _look_up(_PACKAGE_REMEDIES, function)
+
+
+def _look_up(remedies: dict[str, str], spelling: str) -> str | None:
+    name = spelling.replace('_', '').lower()
+    return next((remedy for names, remedy in remedies.items() if name in names.split()), None)
 
 
 def explain_chaining(fn: Any, stream_type: type) -> None:
@@ -84,5 +107,5 @@ def _chaining_remedy(message: str, stream_type: type) -> str | None:
     remedy = f'write stream.{method}(...)' if hasattr(stream_type, method) else remedy_for(method)
     return remedy and (
         'a step such as stream.filter(fn) changes the stream in place and returns fn, so its result cannot be chained '
-        f'or used as a stream. Put each step on a line of its own: {remedy}'
+        f'or used as a stream unless fn is a lambda. Put each step on a line of its own: {remedy}'
     )

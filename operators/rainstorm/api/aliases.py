@@ -11,10 +11,12 @@ from _weakref import ref
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Sequence
     from typing import Any
 
     from ..graph.nodes import Node
     from ..graph.time import Timed
+    from .chains import Link
 
 _heads: set[ref[Head]] = set()
 
@@ -29,6 +31,7 @@ class Head:
     def __init__(self, node: Node, timed: Timed | None = None) -> None:
         self.node, self.timed = node, timed
         self.aliases: list[Alias] = []
+        self.links: list[Link] = []
         self.cell_steps: list[Any] = []  # the steps that notebook cells have added, as `cells.CellStep`
         _heads.add(ref(self, _heads.discard))
 
@@ -44,11 +47,17 @@ class Head:
             self.aliases.append(alias)
         return alias
 
+    def note_use(self, chain: Sequence[Link], reads: bool) -> None:
+        """The stream is used through the value that `chain` has returned. Raises GraphError; see `chains.py`."""
+        for link in self.links:
+            link.note_use(link in chain, reads)
+
     def forget(self, node: Node) -> None:
         """A step that has been replaced neither supersedes an alias nor has one."""
         for alias in self.aliases:
             alias.bypassed_by = [one for one in alias.bypassed_by if node not in (one[0], alias.node)]
         self.aliases = [alias for alias in self.aliases if alias.node is not node]
+        self.links = [link for link in self.links if link.node is not node]
 
 
 class Alias:

@@ -81,7 +81,7 @@ def _remove_leftovers(result: Any) -> None:
         return
     run = _latest[0] if _latest[0].token is result else _ipython_run(result)
     for head in live_heads():
-        for step in _earlier_steps(head, run):
+        for step in earlier_steps(head, run):
             _remove(head, step, step.before)
     for sink, earlier in list(_sinks.items()):
         if run.repeats(earlier):
@@ -91,7 +91,7 @@ def _remove_leftovers(result: Any) -> None:
 def position(head: Head, run: CellRun) -> Node:
     """The step that the running cell has reached. In a cell that runs again, later cells' steps follow it."""
     own = [step for step in head.cell_steps if step.run is run]
-    earlier = _earlier_steps(head, run)
+    earlier = earlier_steps(head, run)
     node: Node = own[-1].node if own else earlier[0].before if earlier else head.node
     return node
 
@@ -101,7 +101,7 @@ def place(head: Head, run: CellRun, given: object, make: Callable[[Node], Node])
     name, steps = _name_of(given), head.cell_steps
     own = [step for step in steps if step.run is run]
     namesakes = [step for step in steps if step.run is not run and name is not None and step.name == name]
-    repeated = _earlier_steps(head, run)
+    repeated = earlier_steps(head, run)
     old = repeated or (namesakes[:1] if run.cell_id is None else [])
     before = old[0].before if old else position(head, run)
     new = CellStep(run, name, before, make(before))
@@ -162,7 +162,7 @@ def _is_redefined(function: object, steps: list[CellStep]) -> bool:
     return newest.__code__ != function.__code__
 
 
-def _earlier_steps(head: Head, run: CellRun) -> list[CellStep]:
+def earlier_steps(head: Head, run: CellRun) -> list[CellStep]:
     return [step for step in head.cell_steps if run.repeats(step.run)]
 
 

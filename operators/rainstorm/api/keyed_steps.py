@@ -28,12 +28,13 @@ else:
 
 
 class KeyedSteps(MappingSteps):
-    """The base of `Stream`."""
+    """The base of `Results`, and so of `Stream`."""
 
     def _append(self, name: str | None, make: Callable[[Node], Node]) -> Stream:
         """Add a step, and return an alias of this stream."""
         alias: Any = object.__new__(type(self))
         alias._head = self._head
+        alias._links = self._links
         alias._alias = self._add(name, make, alias)
         stream: Stream = alias
         return stream
@@ -156,7 +157,7 @@ class KeyedSteps(MappingSteps):
             upgrade: `upgrade(state, version)` converts a stored state of an earlier version.
 
         Returns:
-            The function, unchanged; with a dictionary, this stream.
+            The function, unchanged; with a lambda or a dictionary, this stream.
 
         Example:
             >>> import rainstorm
@@ -231,7 +232,7 @@ class KeyedSteps(MappingSteps):
             upgrade: `upgrade(state, version)` converts a stored state of an earlier version.
 
         Returns:
-            The function, unchanged.
+            The function, unchanged; with a lambda, this stream.
 
         Example:
             >>> import rainstorm

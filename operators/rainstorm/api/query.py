@@ -64,7 +64,8 @@ def sql(
         emit: 'rows' or 'changes', for a followed deduplication or window function, which can give either.
         refresh: Who computes a followed PostgreSQL view: 'engine', 'server', or with 'auto' the engine if it can.
         name: The name of the step.
-        tables: For each table name without quotes, a stream or a pandas, Polars or Arrow frame.
+        tables: For each table name without quotes, a stream or a pandas, Polars or Arrow frame. Any other
+            keyword passes a function, which the query calls by that name.
 
     Returns:
         A new stream.
@@ -101,6 +102,8 @@ def sql(
     except SqlError as error:
         raise GraphError(str(error)) from None
     paths = {table.name: table.name for table in outline.references if table.is_quoted}
+    named_functions = _functions_among(tables, outline)
+    tables = {table: given for table, given in tables.items() if table not in named_functions}
     node = query_node(
         query, outline.references, paths, follow, types, keys, changes, name, tables, time_zone, emit, file, refresh
     )
@@ -108,11 +111,17 @@ def sql(
     node.is_script = outline.is_script
     node.can_reject_rows = outline.can_reject_rows
     node.computes_columns = outline.computes_columns
-    if functions:
+    if functions or named_functions:
         from .sql_functions import declared_functions
 
-        node.python_functions = declared_functions(functions, names_in('unpinned=', unpinned))
+        node.python_functions = declared_functions(functions or (), names_in('unpinned=', unpinned), named_functions)
     return Stream(node)
+
+
+def _functions_among(keywords: Mapping[str, Any], outline: Outline) -> dict[str, Callable[..., Any]]:
+    tables = {reference.name.lower() for reference in outline.references}
+    others = {name: value for name, value in keywords.items() if name.lower() not in tables}
+    return {name: value for name, value in others.items() if callable(value) and not isinstance(value, Stream)}
 
 
 def _check_arguments(query: object, types: Any, keys: object, time_zone: object) -> None:
@@ -167,7 +176,7 @@ def query_node(
     _check_names(OPTIONS['follow'], followed, list(paths))
     for option, given in (('types', own_types), ('keys', keys), ('changes', changes)):
         _check_names(OPTIONS[option], list(given), known)
-    _check_passed_tables(tables, [table.lower() for table in known])
+    _check_names('an argument of sql()', [table.lower() for table in tables], [table.lower() for table in known])
     outline = outline_of(query)
 
     def table_input(reference: Reference) -> TableInput:
@@ -299,13 +308,6 @@ def _check_names(option: str, given: Sequence[str], known: Sequence[str]) -> Non
         if name not in known:
             choice = f'choose from: {", ".join(known)}' if known else 'remove it'
             raise GraphError(f'{option} names {name!r}, which is not a table of the query; {choice}')
-
-
-def _check_passed_tables(tables: Mapping[str, Any], known: Sequence[str]) -> None:
-    for name, value in tables.items():
-        if name.lower() not in known and callable(value):
-            raise GraphError(f'sql() got the function {name} as a table; pass it as functions=[{name}]')
-    _check_names('an argument of sql()', [table.lower() for table in tables], known)
 
 
 def _passed_table(table: str, streams: Mapping[str, Any]) -> tuple[Node, dict[str, str]]:

@@ -72,8 +72,9 @@ def check_steps(nodes: Sequence[Node]) -> None:
 
 
 def start(
-    caller: FrameType, sinks: Sequence[Sink], given: Sequence[str | PathLike[str]], expected: Sequence[Node] = ()
+    caller: FrameType, sinks: Sequence[Sink], given: Sequence[str | PathLike[str]], expected: Sequence[Node] | None = ()
 ) -> None:
+    """`expected` is None if the run is only one part of a program, which then keeps its stdout."""
     unused.note_use()
     files = [os.fspath(path) for path in given]
     if ipython_shell():
@@ -85,8 +86,17 @@ def start(
             graph = _graph_of(caller, sinks, expected)
         except GraphError as error:
             sys.exit(str(error))
-        _run_program(graph, caller, files)
+        _run_program(graph, caller, files, keeps_stdout=expected is None)
     _completed.update(sinks)
+
+
+def start_stream(caller: FrameType, sink: Sink, given: Sequence[str | PathLike[str]]) -> None:
+    """Run `sink` with those that are connected to it. A program may write several named outputs, one after another."""
+    others = [node for node in _connected(sink.inputs) if isinstance(node, Sink)]
+    if sink.path is None or IS_STARTED or is_on_spark():
+        start(caller, [*others, sink], given)
+    else:
+        start(caller, [*(other for other in others if other not in _completed), sink], given, None)
 
 
 def _graph_of(caller: FrameType, sinks: Sequence[Sink], expected: Sequence[Node] | None) -> Graph:
@@ -107,7 +117,7 @@ def _connected(nodes: Sequence[Node]) -> list[Node]:
     return reachable(nodes, lambda node: (*node.inputs, *node.readers))
 
 
-def _run_program(graph: Graph, caller: FrameType, files: Sequence[str]) -> None:
+def _run_program(graph: Graph, caller: FrameType, files: Sequence[str], keeps_stdout: bool) -> None:
     # Spark's executors need the variable too. Under the engine, the programs that a step starts must not inherit it.
     schema = os.environ.pop(SCHEMA, None) if IS_STARTED else is_on_spark() and os.environ.get(SCHEMA)
     if schema:
@@ -128,7 +138,7 @@ def _run_program(graph: Graph, caller: FrameType, files: Sequence[str]) -> None:
         from ..hosts.standalone import run
 
         unused.refuse_line_operator(caller)
-        run(graph, files)
+        run(graph, files, keeps_stdout)
 
 
 def run(*files: str | PathLike[str]) -> None:

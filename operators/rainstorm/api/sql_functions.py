@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 import types
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from datetime import date, datetime
 from decimal import Decimal
 from functools import cache
@@ -27,11 +27,16 @@ _KINDS = {
 _UNIONS = (Union, getattr(types, 'UnionType', Union))
 
 
-def declared_functions(functions: Iterable[Callable[..., Any]], unpinned: Iterable[str] = ()) -> list[PythonFunction]:
-    """Raises GraphError."""
+def declared_functions(
+    functions: Iterable[Callable[..., Any]],
+    unpinned: Iterable[str] = (),
+    named: Mapping[str, Callable[..., Any]] | None = None,
+) -> list[PythonFunction]:
+    """`named` are further functions, by the names that the query calls. Raises GraphError."""
     if callable(functions) or isinstance(functions, (str, dict)) or not isinstance(functions, Iterable):
         raise GraphError('functions= takes a list of functions, as in functions=[domain]')
     found = [_declared_function(one, tuple(unpinned)) for one in functions]
+    found += [_declared_function(function, tuple(unpinned), name) for name, function in (named or {}).items()]
     names = [one.name.lower() for one in found]
     for one in found:
         if names.count(one.name.lower()) > 1:
@@ -39,10 +44,11 @@ def declared_functions(functions: Iterable[Callable[..., Any]], unpinned: Iterab
     return found
 
 
-def _declared_function(function: Callable[..., Any], unpinned: tuple[str, ...]) -> PythonFunction:
+def _declared_function(function: Callable[..., Any], unpinned: tuple[str, ...], keyword: str = '') -> PythonFunction:
     name = getattr(function, '__name__', '')
     if not (name.isidentifier() and isinstance(inspect.unwrap(function), (types.FunctionType, types.MethodType))):
-        raise GraphError(f'functions= has {function!r}; define a function with def, and annotate its types')
+        raise GraphError(f'{keyword or "functions"}= has {function!r}; define a function with def, and annotate its types')
+    name = keyword or name
     if inspect.iscoroutinefunction(function) or inspect.isgeneratorfunction(function):
         raise GraphError(f'a query cannot call {name}, which is async or yields; make it return its result')
     try:

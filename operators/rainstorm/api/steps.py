@@ -9,6 +9,7 @@ from ..graph.frames import FrameBatch
 from ..graph.nodes import Map, Node
 from .advice import explain_chaining
 from .callers import cell_frame
+from .chains import Link
 from .decorators import StepDecorator
 
 # `overload` is replaced at run time, because importing `typing` would slow down every start.
@@ -33,12 +34,20 @@ class MappingSteps:
 
     _head: Head
     _alias: Alias | None = None
+    _links: tuple[Link, ...] = ()  # the steps with lambdas whose results have led to this object
 
     @property
     def _node(self) -> Node:
-        """The last step, for a use of this stream."""
+        """The last step, for a use of this stream's records."""
+        self._head.note_use(self._links, reads=True)
+        return self._last_step()
+
+    def _last_step(self) -> Node:
         if self._alias is not None:
             self._alias.use()
+        return self._position()
+
+    def _position(self) -> Node:
         if self._head.cell_steps and (frame := cell_frame()):
             from . import cells
 
@@ -47,22 +56,35 @@ class MappingSteps:
 
     def _add(self, given: object, make: Callable[[Node], Node], returned: object = None) -> Alias | None:
         """Add the step that `make` creates from its input. `given` is its name or function; see also `Head.add`."""
-        before = self._node
+        before = self._last_step()
         frame = cell_frame()
         if frame is None:
+            self._head.note_use(self._links, reads=False)
             return self._head.add(make(before), self._alias, returned)
         from . import cells
 
+        if not cells.earlier_steps(self._head, cells.run_of(frame)):
+            self._head.note_use(self._links, reads=False)
         node, is_placed = cells.place(self._head, cells.run_of(frame), given, make)
         return None if is_placed else self._head.add(node, self._alias, returned)
 
     def _decorator(self, method: str, fn: Any, make: Callable[[Node, Any], Node], name: str | None = None) -> Any:
-        def add(fn: Function) -> Function:
+        def add(given: Any) -> Any:
+            fn = getattr(given, '__wrapped__', given) if isinstance(given, MappingSteps) else given
             self._add(name or fn, lambda before: make(before, fn))
             explain_chaining(fn, type(self))
             return fn
 
-        return StepDecorator(method, self._node, add) if fn is None else add(fn)
+        if fn is None:
+            return StepDecorator(method, self._last_step(), add)
+        fn = add(fn)
+        if getattr(fn, '__name__', None) != '<lambda>':  # a decorator must return its function
+            return fn
+        self._head.links.append(Link(self._position()))
+        return self._lambda_step(fn)
+
+    def _lambda_step(self, fn: Callable[..., Any]) -> MappingSteps:
+        raise NotImplementedError
 
     def _mapping(self, kind: str, fn: Any, stateful: bool, size: int | None, *call_options: Any) -> Any:
         def step(fn: Any) -> Step:
@@ -115,7 +137,7 @@ class MappingSteps:
             concurrency, timeout, retries, rate: For slow calls; see `transform`.
 
         Returns:
-            The function, unchanged.
+            The function, unchanged; with a lambda, this stream.
 
         Example:
             >>> import rainstorm
@@ -172,7 +194,7 @@ class MappingSteps:
             rate: The most calls to start per second.
 
         Returns:
-            The function, unchanged.
+            The function, unchanged; with a lambda, this stream.
 
         Example:
             >>> import rainstorm
@@ -241,7 +263,7 @@ class MappingSteps:
             stateful: True if the function keeps its own state; see `filter`.
 
         Returns:
-            The function, unchanged.
+            The function, unchanged; with a lambda, this stream.
 
         Example:
             >>> import rainstorm

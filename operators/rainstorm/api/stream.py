@@ -2,23 +2,20 @@
 
 from __future__ import annotations
 
-import sys
-
 from .._steps import Step
-from ..graph.graph import Graph, reachable
+from ..graph.graph import Graph
 from ..graph.keyed import Join
 from ..graph.nodes import Node, Sink, function_path
 from ..graph.time import ARRIVAL, Late, Timed, microseconds
 from .advice import remedy_for
 from .aliases import Head
 from .arguments import names_in
-from .keyed_steps import KeyedSteps
-from .running import check_steps, declare, is_skipped, note_collected, start
-from .unused import note_use
+from .results import Results
+from .running import declare
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
     from os import PathLike
     from typing import Any, Literal, TypeVar
 
@@ -30,12 +27,13 @@ if TYPE_CHECKING:
     Function = TypeVar('Function', bound=Callable[..., Any])
 
 
-class Stream(KeyedSteps):
+class Stream(Results):
     """A sequence of records. Create one with `lines()`, `csv()` or `jsonl()`.
 
     A step changes its stream in place, and a decorator returns the plain function. A stream that is joined, united,
     branched or written contributes its records as they are at that line; `branch()` is the only way to get two
-    independent results from one stream.
+    independent results from one stream. A step with a lambda returns the stream, so such steps can be chained.
+    Iterating over a stream gives the results of `collect()`.
 
     Durations are strings such as '5min', or timedeltas. The state of a step is stored under its name, which is its
     function's unless `name=` is given.
@@ -302,153 +300,8 @@ class Stream(KeyedSteps):
         declare(sink)
         return self
 
-    def run(self, *files: str | PathLike[str], output: str | PathLike[str] | None = None) -> None:
-        """Run the graph that this stream is part of, and write this stream to stdout or `-o`.
-
-        It returns when the outputs are complete. It does nothing while its file is being imported, as by a test.
-
-        Args:
-            files: Under plain Python, the files for the source without a path, instead of those on the command line or
-                stdin, which is '-'. Under `rainstorm run`, the command or the job file chooses the input.
-            output: A path or URL to write this stream to instead, as with `to`.
-
-        Example:
-            >>> import rainstorm
-            >>> rainstorm.lines().run()
-        """
-        caller = sys._getframe(1)
-        if is_skipped(caller):
-            return
-        end = self._end()
-        connected = reachable([end], lambda node: (*node.inputs, *node.readers))
-        start(caller, [*(node for node in connected if isinstance(node, Sink)), Sink(end, output, {})], files)
-
-    def collect(self, *inputs: Any, **sources: Any) -> list[Any]:
-        """Run the steps that lead to this stream in this process, and return its results: for notebooks and scripts.
-
-        It writes to no sink. Failed records are reported on stderr and left out.
-
-        Args:
-            inputs: What the source without a path reads: files, folders or patterns, lists of records as for `test`,
-                or pandas, Polars or Arrow frames. Lists and frames also replace the path of a stream's only source.
-            sources: The input of any source, under the name of its variable.
-
-        Returns:
-            The results of this stream.
-
-        Example:
-            >>> import rainstorm
-            >>> rainstorm.jsonl().unique('id').collect([{'id': 1}, {'id': 1}])
-            [{'id': 1}]
-        """
-        from ..hosts.collecting import collect
-
-        return collect(self._collected_graph(sys._getframe(1).f_locals), inputs, sources)
-
-    def to_pandas(self, *inputs: Any, **sources: Any) -> Any:
-        """Like `collect`, but return a pandas DataFrame.
-
-        Args:
-            inputs: As for `collect`.
-            sources: As for `collect`.
-
-        Returns:
-            One row for each result, and one column for each field.
-
-        Example:
-            >>> import rainstorm
-            >>> rainstorm.jsonl().to_pandas([{'id': 1}, {'id': 2}]).shape  # doctest: +SKIP
-            (2, 1)
-        """
-        from ..formats.result_frames import pandas_frame
-        from ..hosts.collecting import collect_columns
-
-        return pandas_frame(collect_columns(self._collected_graph(sys._getframe(1).f_locals), inputs, sources))
-
-    def to_polars(self, *inputs: Any, **sources: Any) -> Any:
-        """Like `collect`, but return a Polars DataFrame.
-
-        Args:
-            inputs: As for `collect`.
-            sources: As for `collect`.
-
-        Returns:
-            One row for each result, and one column for each field.
-
-        Example:
-            >>> import rainstorm
-            >>> rainstorm.jsonl().to_polars([{'id': 1}, {'id': 2}]).shape  # doctest: +SKIP
-            (2, 1)
-        """
-        from ..formats.result_frames import polars_frame
-        from ..hosts.collecting import collect_columns
-
-        return polars_frame(collect_columns(self._collected_graph(sys._getframe(1).f_locals), inputs, sources))
-
-    def to_arrow(self, *inputs: Any, **sources: Any) -> Any:
-        """Like `collect`, but return an Arrow table.
-
-        Args:
-            inputs: As for `collect`.
-            sources: As for `collect`.
-
-        Returns:
-            One row for each result, and one column for each field.
-
-        Example:
-            >>> import rainstorm
-            >>> rainstorm.jsonl().to_arrow([{'id': 1}, {'id': 2}]).shape  # doctest: +SKIP
-            (2, 1)
-        """
-        from ..formats.result_frames import arrow_table
-        from ..hosts.collecting import collect_columns
-
-        return arrow_table(collect_columns(self._collected_graph(sys._getframe(1).f_locals), inputs, sources))
-
-    def test(self, *records: Any, until: Any = None, **sources: Iterable[Any]) -> list[Any]:
-        """Run the steps that lead to this stream on some records, and write to no sink.
-
-        Records are input lines (for CSV, starting with the header) or dictionaries. The first exception in a step is
-        raised.
-
-        Args:
-            records: The records of the only source. Rows of CSV or JSON may also be one list.
-            until: Advance the watermarks to this time instead of ending the input.
-            sources: The records of each source, under the name of its variable.
-
-        Returns:
-            The results of this stream.
-
-        Example:
-            >>> import rainstorm
-            >>> clicks = rainstorm.jsonl().timed('at')
-            >>> @clicks.aggregate(every='1min')
-            ... def count(click, n=0):
-            ...     return n + 1
-            >>> clicks.test({'at': '2026-03-01T10:00:05Z'}, until='2026-03-01T10:00:30Z')
-            []
-        """
-        from ..hosts.testing import run_test
-
-        return run_test(self._graph(sys._getframe(1).f_locals), records, sources, until)
-
-    def _graph(self, variables: Mapping[str, object]) -> Graph:
-        """The steps that lead to this stream."""
-        note_use()
-        graph = Graph([Sink(self._end(), None, {})], variables)
-        check_steps(graph.nodes)
-        return graph
-
-    def _collected_graph(self, variables: Mapping[str, object]) -> Graph:
-        graph = self._graph(variables)
-        note_collected(graph)
-        return graph
-
-    def _end(self) -> Node:
-        """The last step, also in a cell that runs again and so is in the middle of the stream."""
-        if self._alias is not None:
-            self._alias.use()
-        return self._head.node
+    def _lambda_step(self, fn: Callable[..., Any]) -> Stream:
+        return _LambdaStep(self, fn)
 
     def __repr__(self) -> str:
         graph = Graph([Sink(self._head.node, None, {})])
@@ -459,6 +312,26 @@ class Stream(KeyedSteps):
         from .display import html_of
 
         return html_of(Graph([Sink(self._head.node, None, {})]))
+
+
+class _LambdaStep(Stream):
+    """What a step returns for a lambda: its stream, which can also be called, since other steps return the function."""
+
+    def __init__(self, stream: Stream, fn: Callable[..., Any]) -> None:
+        self._head = stream._head
+        self._alias = stream._alias
+        self._links = (*stream._links, stream._head.links[-1])
+        self.__wrapped__ = fn
+        self.__name__ = fn.__name__
+
+    def __call__(self, /, *arguments: Any, **keywords: Any) -> Any:
+        return self.__wrapped__(*arguments, **keywords)
+
+    def __hash__(self) -> int:
+        return hash(self.__wrapped__)
+
+    def __eq__(self, other: object) -> bool:
+        return self.__wrapped__ == other
 
 
 def _stream_at(head: Head) -> Stream:

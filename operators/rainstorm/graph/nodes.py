@@ -169,7 +169,7 @@ class Source(Node):
 
     def is_held_by(self, value: object) -> bool:
         """Whether a variable with this value names the source."""
-        return type(value) is type(self.stream) and value == self.stream
+        return issubclass(type(value), type(self.stream)) and self.stream.__eq__(value) is True
 
 
 class Sink(Node):

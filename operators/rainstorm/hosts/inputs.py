@@ -29,9 +29,12 @@ PUNCTUATION = ' _-,;:!?.\'"()[]{}@*/\\&#%`^+<=>|~$'
 _has_read_stdin: list[bool] = []
 
 
+def is_url(path: str) -> bool:
+    return '://' in path or path.startswith('hydfs:') or path.lower().startswith('sqlite:')
+
+
 def needs_engine(path: str) -> bool:
-    lower = path.lower()
-    return '://' in path or path.startswith('hydfs:') or lower.startswith('sqlite:') or lower.endswith('.parquet')
+    return is_url(path) or path.lower().endswith('.parquet')
 
 
 def needs_job(path: str) -> bool:

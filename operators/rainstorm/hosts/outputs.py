@@ -1,4 +1,4 @@
-"""Writes the files of sinks under plain Python. A file is replaced only when the run has succeeded.
+"""Writes CSV and JSON Lines files under plain Python. A file is replaced only when the run has succeeded.
 
 Formats and headers are chosen as in `src/job-manager/streams/declared-files.ts` and `resolve/resolve-sink.ts`;
 `test/records/writers-differential.job.ts` compares the files.
@@ -7,7 +7,6 @@ Formats and headers are chosen as in `src/job-manager/streams/declared-files.ts`
 from __future__ import annotations
 
 import os
-import sys
 
 from .._encoding import Unreadable
 from .._warnings import warn
@@ -26,8 +25,37 @@ if TYPE_CHECKING:
     from .latest import LatestLines
 
 OTHER_EXTENSIONS = ('.gz', '.zst', '.bz2', '.xz', '.zip', '.xlsx', '.tsv', '.parq', '.pq')
+TEXT_EXTENSIONS = ('', '.csv', '.jsonl', '.ndjson', '.json', '.txt', '.log')
 GZIP_NAMES = ('.csv.gz', '.jsonl.gz', '.ndjson.gz', '.json.gz', '.txt.gz', '.log.gz')
 GZIP_LEVEL = 6  # as in the engine
+
+
+def is_plain_file(sink: Sink) -> bool:
+    """Whether `OutputFile` can write it. The engine writes all others (`engine_outputs.py`)."""
+    path = sink.path or ''
+    if needs_engine(path) or path.partition('?')[0].endswith('/'):
+        return False
+    if 'format' not in sink.options and _extension(sink) in OTHER_EXTENSIONS:
+        return False
+    is_from_to = sink in sink.inputs[0].readers  # which has always written JSON Lines under a name such as shop.db
+    if not is_from_to and _extension(sink) not in TEXT_EXTENSIONS:
+        return False
+    has_known_options = sink.options.keys() <= {'format', 'columns', 'keep', 'keyBy', 'apply', 'ofQuery'}
+    return has_known_options and _format_of(sink) in ('csv', 'json', 'jsonl')
+
+
+def _is_compressed(sink: Sink) -> bool:
+    return (sink.path or '').lower().endswith(GZIP_NAMES) and sink.options.keys().isdisjoint(('format', 'columns'))
+
+
+def _extension(sink: Sink) -> str:
+    name = (sink.path or '').lower()
+    return os.path.splitext(name.removesuffix('.gz') if _is_compressed(sink) else name)[1]
+
+
+def _format_of(sink: Sink) -> str:
+    implied = 'csv' if _extension(sink) == '.csv' or sink.options.get('columns') else 'json'
+    return sink.options.get('format') or implied
 
 
 class OutputFile:
@@ -35,17 +63,9 @@ class OutputFile:
 
     def __init__(self, sink: Sink) -> None:
         path = self.path = sink.path or ''
-        name = path.lower()
-        self._is_compressed = name.endswith(GZIP_NAMES) and sink.options.keys().isdisjoint(('format', 'columns'))
-        extension = os.path.splitext(name.removesuffix('.gz') if self._is_compressed else name)[1]
+        self._is_compressed = _is_compressed(sink)
         self.columns: Sequence[str] = sink.options.get('columns', ())
-        self.format = sink.options.get('format') or ('csv' if extension == '.csv' or self.columns else 'json')
-        names_other_format = 'format' not in sink.options and extension in OTHER_EXTENSIONS
-        has_known_options = sink.options.keys() <= {'format', 'columns', 'keep', 'keyBy', 'apply', 'ofQuery'}
-        is_simple = has_known_options and self.format in ('csv', 'json', 'jsonl')
-        is_folder = path.partition('?')[0].endswith('/')
-        if needs_engine(path) or is_folder or names_other_format or not is_simple:
-            raise Unreadable(f'cannot write {path} this way under plain Python; use `rainstorm run {sys.argv[0]}`')
+        self.format = _format_of(sink)
         if self.columns and self.format != 'csv':
             raise Unreadable(f"cannot write {path}: JSON Lines has no columns; remove columns=, or pass format='csv'")
         self._sink = sink

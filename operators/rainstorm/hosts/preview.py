@@ -21,7 +21,8 @@ from .._encoding import Unreadable
 from .._results import text_of, value_of
 from .collecting import SAMPLE_RECORDS, as_path, last_inputs
 from .inputs import needs_job, read_file
-from .standalone import STDIN, Collector, HeldRecords, is_relayed, process, process_relayed, relayed_run, source_paths
+from .command_line import STDIN
+from .standalone import Collector, HeldRecords, is_relayed, process, process_relayed, relayed_run, source_paths
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -58,7 +59,7 @@ def preview(graph: Graph) -> tuple[list[dict[str, str] | str], str]:
             from .relay import Relay
 
             try:
-                relay = stack.enter_context(closing(Relay(graph.names[relayed[0]])))
+                relay = stack.enter_context(closing(Relay(f'read {graph.names[relayed[0]]}')))
             except Unreadable as error:
                 return [], str(error)
         answer = _ask_copy(graph, folder, relay)

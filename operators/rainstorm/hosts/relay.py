@@ -97,20 +97,21 @@ class RelayedConnection:
 
 
 class Relay:
-    """Raises Unreadable if the engine cannot be started. `shown` names a source that needs it."""
+    """Raises Unreadable if the engine cannot be started. `purpose` is a phrase such as 'read orders'."""
 
-    def __init__(self, shown: str) -> None:
+    def __init__(self, purpose: str, job: str = 'collect') -> None:
         program = wheel_program() or shutil.which('rainstorm')
         if program is None or sys.platform != 'linux':
             raise Unreadable(
-                f'cannot read {shown} without the rainstorm executable; install the wheel for Linux, which includes '
+                f'cannot {purpose} without the rainstorm executable; install the wheel for Linux, which includes '
                 'it, or put it on the PATH'
             )
         self.log = ''  # what the engine has printed
+        self.shown_paths: dict[str, str] = {}  # for the log: the user's name for each temporary path
         with ExitStack() as stack:
             self.folder = stack.enter_context(tempfile.TemporaryDirectory(prefix='rainstorm-read-'))
             self._listener = stack.enter_context(self._listen())
-            self.empty_file, file = (os.path.join(self.folder, name) for name in ('empty', 'collect.py'))
+            self.empty_file, file = (os.path.join(self.folder, name) for name in ('empty', f'{job}.py'))
             for path, text in ((self.empty_file, ''), (file, _FILE.format(folder=self.folder))):
                 with open(path, 'w', encoding='utf-8') as written:
                     written.write(text)
@@ -176,6 +177,8 @@ class Relay:
         """Passes warnings on. False at the end."""
         start, data = self.log.rfind('\n') + 1, os.read(self._stderr, 1 << 16)
         self.log += data.decode(errors='replace')
+        for temporary, shown in self.shown_paths.items():
+            self.log = self.log.replace(temporary, shown)
         for warning in re.findall(r'^(warning: .*)\n', self.log[start:], re.MULTILINE):
             say(warning)
         return bool(data)

@@ -1,10 +1,10 @@
-"""Runs a graph in this process on sources that only the engine can read, such as tables, topics and S3.
+"""Runs a graph in this process with sources or sinks that need the engine, such as tables, topics and Parquet.
 
 The engine takes the graph for that of a job (`relay.py`), so records and queries get the types that a job would have.
 
 1. It follows nothing, so it creates no replication slot, and it commits no offsets. A query over a followed source is
    still compiled as such, so later steps get the changes that they are written for.
-2. It gets no results, failed records or state. Its sinks stay empty, in its own folder.
+2. It gets no failed records or state, and only the results for `targets`. Its other sinks stay empty, in its folder.
 3. For each other source it reads an empty file, and the caller's readers take its place.
 """
 
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from .relay import Relay, RelayedConnection
 
 PROTOCOL_VERSION = 2
-_FOR_THE_ENGINE = ('state', 'spill', 'undo', 'sinks', 'arrays', 'transactions')
+_FOR_THE_ENGINE = ('state', 'spill', 'undo', 'arrays', 'transactions')
 
 
 class RelayedRun:
@@ -52,6 +52,8 @@ class RelayedRun:
     Attributes:
         restart: Discards the results, so that a query can start again with wider types. None if that is impossible.
         limit: A source is ended once it has given more records.
+        targets: The path or URL of each sink that the engine writes.
+        sent: The number of results for those sinks.
     """
 
     def __init__(
@@ -66,13 +68,15 @@ class RelayedRun:
         self.restart: Callable[[], None] | None = None
         self.returns_results = False  # as in `Context`
         self.limit: int | None = None
+        self.targets: Mapping[Sink, str] = {}
+        self.sent = 0
         self.records: Counter[Source] = Counter()
         self.late: Counter[Node] = Counter()
         self.counted: Counter[str] = Counter()
         self.has_begun = self.has_ended = False
 
     def run(self, relay: Relay) -> int:
-        """Returns the number of records that the engine could not read. Raises Unreadable if it fails."""
+        """Returns the number of records that the engine has rejected. Raises Unreadable if it fails."""
         workers: dict[RelayedConnection, _Worker] = {}
         with closing(relay.frames()) as frames:
             for connection, frame in frames:
@@ -97,12 +101,14 @@ class RelayedRun:
             raise Unreadable(said[-1].strip() if said else f'the engine ended before its input: {relay.log.strip()}')
         found = re.search(r'([\d,]+) records? failed and', relay.log)
         if found:
-            say(f'{found[1]} of the records could not be read, and are left out; `rainstorm run` shows why')
+            verb = 'read or written' if self.targets else 'read'
+            say(f'{found[1]} of the records could not be {verb}, and are left out; `rainstorm run` shows why')
         return int(found[1].replace(',', '')) if found else 0
 
     def _forget(self, restart: Callable[[], None]) -> None:
         restart()
         self.has_begun = False
+        self.sent = 0
         for counts in (self.records, self.late, self.counted, self.report.causes):
             counts.clear()
 
@@ -117,8 +123,11 @@ class RelayedRun:
             else:
                 entry.update(path=relay.empty_file, options=Format('lines').described(), columns=[], takesValues=False)
                 entry.pop('queriedAs', None)
-        for number, entry in enumerate(members['sinks']):
-            entry.update(path=os.path.join(relay.folder, f'sink{number}.jsonl'), options={})
+        for number, (sink, entry) in enumerate(zip(self.graph.sinks, members['sinks'])):
+            if sink in self.targets:
+                entry['path'] = self.targets[sink]
+            else:
+                entry.update(path=os.path.join(relay.folder, f'sink{number}.jsonl'), options={})
         return {**members, 'source': members['sources'][0]['options']}
 
 
@@ -154,7 +163,12 @@ class _Worker(Worker):
         start_new_thread(send_heartbeats, (progress,))
 
     def _sink(self, context: Context, node: Sink) -> Operator:
-        return self._run.sink(context, node)
+        return super()._sink(context, node) if node in self._run.targets else self._run.sink(context, node)
+
+    def _output(self) -> tuple[list[bytes], Head]:
+        data, members = super()._output()
+        self._run.sent += members['results']
+        return data, members
 
     def on_pin(self, head: Head, _: bytes) -> None:
         """The process is the user's own, and may reload edited modules after this job."""
@@ -198,7 +212,9 @@ class _Worker(Worker):
             context.detach = lambda at: None if at < 0 else (name, piece.line_of, at)
 
         readers = [*(iter(()) for _ in range(self._relayed)), *(read() for _, _, read in run.local)]
+        self._unsent.on_full = self._send_results
         records = feed(self.runner, readers, lambda index: context.inputs[index].source not in run.urls, before)
+        self._unsent.on_full = None
         run.records.update({source: records for source, _, _ in run.local[:1]})
 
     def on_batch(self, head: Head, data: bytes) -> None:

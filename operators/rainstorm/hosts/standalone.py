@@ -1,7 +1,7 @@
 """Runs a graph without the engine: `python3 file.py < data`, or `python3 file.py data.csv more.csv`.
 
 Only results go to stdout. Its descriptor is taken away first, so that anything else that prints, including a C library
-or a child process, writes to stderr.
+or a child process, writes to stderr. A program that passes an output to `run()` keeps its stdout.
 """
 
 from __future__ import annotations
@@ -22,8 +22,9 @@ from ..runtime.context import Context, Input, RetryUnsafeError, UnsupportedError
 from ..runtime.runner import Runner
 from ..runtime.sinks import LineSink, ListSink
 from . import YOUNG_OBJECTS
+from .command_line import STDIN, apply_command_line
 from .feeder import feed
-from .inputs import OPEN_FILES_MAX, files_of, needs_engine, needs_job, read_file, read_stdin
+from .inputs import OPEN_FILES_MAX, files_of, is_url, needs_engine, needs_job, read_file, read_stdin
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
     from ..graph.graph import Graph
     from ..graph.nodes import Node, Sink, Source
     from ..runtime.operator import Operator
+    from .engine_outputs import EngineOutput
     from .feeder import Reader
     from .outputs import OutputFile
     from .relay import Relay
@@ -41,21 +43,21 @@ if TYPE_CHECKING:
 
 INTERRUPTED = 130
 PIPE_CLOSED = 141
-STDIN = '-'
 
 _stdout: list[int] = []  # its descriptor, once it has been taken away
 
 
-def run(graph: Graph, files: Sequence[str]) -> None:
+def run(graph: Graph, files: Sequence[str], keeps_stdout: bool = False) -> None:
     """Exits with 1 if the run fails, or if records failed and there is no result."""
     if (files or sys.argv[1:])[:1] in (['-h'], ['--help']):
         about = getattr(sys.modules['__main__'], '__doc__', None)
-        print(f'usage: python3 {sys.argv[0]} [FILE ...]     with no FILE, reads stdin', about or '', sep='\n\n')
+        print(f'usage: python3 {sys.argv[0]} [FILE ...] [-o OUTPUT]     with no FILE, reads stdin\n')
+        print(about or '')
         sys.exit(0)
     gc.set_threshold(YOUNG_OBJECTS, 20, 20)
-    out = take_stdout()
+    out = open(os.devnull, 'wb') if keeps_stdout else take_stdout()
     try:
-        has_only_failed = _write(graph, files or _command_line_files(graph), out)
+        has_only_failed = _write(graph, apply_command_line(graph, files), out)
         out.close()
     except (Unreadable, RetryUnsafeError, UnsupportedError) as error:
         sys.exit(str(error))
@@ -79,56 +81,91 @@ def run_in_notebook(graph: Graph, files: Sequence[str]) -> None:
         raise RuntimeError('the run has no result, because its records failed; see the errors above')
 
 
-def _command_line_files(graph: Graph) -> list[str]:
-    """The arguments of the program, unless it has options or a parser of its own, or uses them as its paths."""
-    words = sys.argv[1:]
-    option = next((word for word in words if word.startswith('-') and word != STDIN), None)
-    if any(source.path is None for source in graph.sources):
-        if option is not None and not os.path.exists(option):
-            raise Unreadable(
-                f'cannot tell which arguments are input files, because {option} is an option; '
-                "pass the files to run(), as in run(*args.files), or write run('-') to read stdin"
-            )
-        return words
-    if option is not None or any(parser in sys.modules for parser in ('argparse', 'click', 'optparse')):
-        return []
-    paths = [source.path or '' for source in graph.sources] + [sink.path or '' for sink in graph.sinks]
-    return [word for word in words if not any(word == path if os.path.isfile(word) else word in path for path in paths)]
-
-
 def _write(graph: Graph, files: Sequence[str], out: BinaryIO) -> bool:
     """Run the graph into its sinks. True if records failed and there is no result."""
-    outputs: dict[Sink, OutputFile] = {}
+    writer = _Writer(out)
     try:
         paths = source_paths(graph, files)
-        for sink in graph.sinks:
-            if sink.path is not None and sink.function is None:
-                outputs[sink] = _open_output(sink, [path for _, path in paths])
-        writer = _Writer(outputs, out)
-        has_only_failed = process(graph, paths, writer) and not writer
-        if has_only_failed:
+        if named := [sink for sink in graph.sinks if sink.path is not None and sink.function is None]:
+            writer.open(graph, named, [path for _, path in paths])
+        if writer.engine_outputs:
+            has_failures = _write_with_engine(graph, files, paths, writer)
+        else:
+            has_failures = process(graph, paths, writer)
+        if has_failures and not writer:
             return True
-        for sink, output in outputs.items():
-            output.complete(paths, writer.sinks[sink].fields)
-        for output in outputs.values():
+        for sink, file in writer.files.items():
+            file.complete(paths, writer.sinks[sink].fields)
+        for output in writer.outputs():
             output.commit()
         return False
     finally:
-        for output in outputs.values():
+        for output in writer.outputs():
             output.close()
 
 
+def _write_with_engine(
+    graph: Graph, files: Sequence[str], paths: Sequence[tuple[Source, str]], writer: _Writer
+) -> bool:
+    """As `process`. The engine also reads the files that it can, so that the sinks get the columns of a job."""
+    from contextlib import closing
+
+    from .relay import Relay
+
+    handed: dict[Source, str] = {}
+    for source in graph.sources:
+        given = files if source.path is None else [source.path]
+        if len(given) == 1 and all(_is_shared_file(path) for owner, path in paths if owner is source):
+            handed[source] = given[0]
+    others = [(source, path) for source, path in paths if source not in handed]
+    run = relayed_run(graph, others, writer)
+    run.urls = {**run.urls, **handed}
+    run.targets = {sink: output.target for sink, output in writer.engine_outputs.items()}
+    if len(run.targets) == len(graph.sinks) and not run.local:
+        run.restart = lambda: None  # the engine discards its own results
+    with closing(Relay(f'write {graph.names[next(iter(run.targets))]}', job='write')) as relay:
+        relay.shown_paths = {output.target: output.path for output in writer.engine_outputs.values()}
+        has_failures = process_relayed(run, relay)
+    writer.written += run.sent
+    return has_failures
+
+
+def _is_shared_file(path: str) -> bool:
+    """Whether another process would read the same under this path."""
+    return path != STDIN and os.path.isfile(path) and not path.startswith(('/dev/', '/proc/'))
+
+
 class _Writer:
-    def __init__(self, files: dict[Sink, OutputFile], out: BinaryIO) -> None:
-        self._files, self._out = files, out
-        self._written = 0
+    def __init__(self, out: BinaryIO) -> None:
+        self._out = out
+        self.written = 0
+        self.files: dict[Sink, OutputFile] = {}
+        self.engine_outputs: dict[Sink, EngineOutput] = {}
         self.sinks: dict[Sink, LineSink] = {}
 
     def __len__(self) -> int:
-        return self._written
+        return self.written
+
+    def open(self, graph: Graph, sinks: Sequence[Sink], inputs: Sequence[str]) -> None:
+        """If the engine must write one of the sinks, it writes them all."""
+        from .outputs import OutputFile, is_plain_file
+
+        are_plain = all(map(is_plain_file, sinks))
+        for sink in sinks:
+            if not is_url(sink.path or '') and os.path.realpath(sink.path or '') in map(os.path.realpath, inputs):
+                raise Unreadable(f'cannot write {sink.path}: it is also an input of the job')
+            if are_plain:
+                self.files[sink] = OutputFile(sink)
+            else:
+                from .engine_outputs import EngineOutput
+
+                self.engine_outputs[sink] = EngineOutput(graph, sink)
+
+    def outputs(self) -> list[OutputFile | EngineOutput]:
+        return [*self.files.values(), *self.engine_outputs.values()]
 
     def sink(self, context: Context, node: Sink) -> Operator:
-        output = self._files.get(node)
+        output = self.files.get(node)
         table = output and output.table
         send: Callable[[bytes], object] = table.add if table else (output.file if output else self._out).write
         if node.function is not None:
@@ -137,7 +174,7 @@ class _Writer:
             send = sink_writer(node)
 
         def write(number: int, lines: bytes) -> None:
-            self._written += number
+            self.written += number
             send(lines)
             self._out.flush()
 
@@ -201,14 +238,6 @@ def source_paths(
     return paths
 
 
-def _open_output(sink: Sink, inputs: Sequence[str]) -> OutputFile:
-    from .outputs import OutputFile
-
-    if os.path.realpath(sink.path or '') in map(os.path.realpath, inputs):
-        raise Unreadable(f'cannot write {sink.path}: it is also an input of the job')
-    return OutputFile(sink)
-
-
 def process(graph: Graph, paths: Sequence[tuple[Source, str]], results: _Writer | Collector) -> bool:
     """True if records failed."""
     if relayed := [source for source, path in paths if is_relayed(source, path)]:
@@ -217,7 +246,7 @@ def process(graph: Graph, paths: Sequence[tuple[Source, str]], results: _Writer 
         from .relay import Relay
 
         run = relayed_run(graph, paths, results)
-        with closing(Relay(graph.names[relayed[0]])) as relay:
+        with closing(Relay(f'read {graph.names[relayed[0]]}')) as relay:
             return process_relayed(run, relay)
     report = Report()
     graph.use_clocks(lambda query, side: sum(source is query.tables[side].origin for source, _ in paths) > 1)

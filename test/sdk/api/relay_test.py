@@ -1,4 +1,4 @@
-"""Plain Python on sources that only the engine reads. It is `rainstorm` on the PATH."""
+"""Plain Python with sources and sinks that need the engine. It is `rainstorm` on the PATH."""
 
 import os
 import sqlite3
@@ -86,6 +86,29 @@ class Relayed(unittest.TestCase):
 rainstorm.sql("SELECT count(*) AS n FROM 'sqlite:shop.db/orders'").to('out.csv').run()""")
         done = subprocess.run([sys.executable, '-B', 'job.py'], capture_output=True, text=True)
         self.assertEqual((done.stderr, done.stdout, Path('out.csv').read_text()), ('', '{"n":3}\n', 'n\n3\n'))
+
+    def test_the_engine_writes_the_other_sinks(self):
+        Path('in.csv').write_text('id,name\n1,old\n2,kept\n')
+        Path('out.tsv').write_text('earlier')
+        Path('job.py').write_text("""import rainstorm
+table = 'sqlite:shop.db/names?keep=last&keyBy=id'
+rainstorm.sql("FROM 'in.csv'").to(table).to('out.tsv').to_parquet('out')
+rainstorm.jsonl().to(table).run()""")
+        row = '{"id": 1, "name": "new"}\n'
+        done = subprocess.run([sys.executable, '-B', 'job.py'], input=row, capture_output=True, text=True)
+        self.assertEqual((done.stderr, done.stdout), ('', row))
+        self.assertEqual(Path('out.tsv').read_text(), 'id\tname\n1\told\n2\tkept\n')
+        self.assertEqual(Path('out').read_bytes()[-4:], b'PAR1')
+        with closing(sqlite3.connect('shop.db')) as database:
+            self.assertEqual(sorted(database.execute('SELECT * FROM names')), [(1, 'new'), (2, 'kept')])
+
+    def test_a_failed_run_keeps_the_file_that_the_engine_would_replace(self):
+        Path('out.tsv').write_text('earlier')
+        program = "import rainstorm; rainstorm.lines().transform(lambda line: 1 / 0).run(output='out.tsv')"
+        done = subprocess.run([sys.executable, '-Bc', program], input='a\n', capture_output=True, text=True)
+        self.assertIn('ZeroDivisionError', done.stderr)
+        self.assertEqual((done.returncode, Path('out.tsv').read_text()), (1, 'earlier'))
+        self.assertEqual(sorted(os.listdir()), ['out.tsv', 'shop.db', 'tmp'])
 
 
 if __name__ == '__main__':

@@ -15,6 +15,38 @@ from rainstorm.formats.result_files import decompressed, named_form, read_result
 from rainstorm.graph.nodes import GraphError
 
 
+class Chains(unittest.TestCase):
+    def test_steps_with_lambdas_can_be_chained(self) -> None:
+        chain = rainstorm.lines().filter(lambda line: line != 'b').unique(str).transform(lambda line: line * 2)
+        self.assertEqual(chain.test('a', 'b', 'a', 'c'), ['aa', 'cc'])
+
+    def test_a_chain_whose_value_is_ignored_changes_its_stream(self) -> None:
+        lines = rainstorm.lines()
+        lines.filter(lambda line: line != 'b').transform(lambda line: line * 2)
+        self.assertEqual(lines.test('a', 'b'), ['aa'])
+
+    def test_the_value_still_serves_as_the_function(self) -> None:
+        lines = rainstorm.lines()
+        twice = lines.transform(lambda line: line * 2)
+        lines.transform(twice)
+        lines.unique(twice)
+        self.assertEqual((twice('a'), lines.test('a', 'a')), ('aa', ['aaaa']))
+
+    def test_a_chain_and_its_stream_are_not_two_streams(self) -> None:
+        for order in list, reversed:
+            lines = rainstorm.lines()
+            first, second = order([lines, lines.filter(lambda line: line == 'a').unique(str)])
+            first.test('a')
+            with self.assertRaisesRegex(GraphError, r'stream.branch\(\).filter'):
+                second.test('a')
+
+    def test_two_chains_from_one_stream_are_refused(self) -> None:
+        lines = rainstorm.lines()
+        lines.filter(lambda line: line == 'a').test('a')
+        with self.assertRaisesRegex(GraphError, r'stream.branch\(\).filter'):
+            lines.filter(lambda line: line == 'b')
+
+
 class FirstGuesses(unittest.TestCase):
     def test_a_test_takes_its_rows_as_one_list(self) -> None:
         rows = [{'a': 'x'}, {'a': 'y'}]
@@ -32,9 +64,15 @@ class FirstGuesses(unittest.TestCase):
         with self.assertRaisesRegex(GraphError, "FROM '-'"):
             rainstorm.sql('FROM STDIN')
 
-    def test_a_function_as_a_table_names_the_right_spelling(self) -> None:
-        with self.assertRaisesRegex(GraphError, r'functions=\[mask\]'):
-            rainstorm.sql("SELECT mask(a) FROM 'in.csv'", mask=str.upper)
+    def test_a_query_calls_a_function_by_its_keyword_and_can_be_iterated(self) -> None:
+        def initial(text: str) -> str:
+            return text[0]
+
+        self.assertEqual(list(rainstorm.sql("SELECT mask('Oslo') AS m", mask=initial)), [{'m': 'O'}])
+
+    def test_a_reader_of_another_library_names_the_right_spelling(self) -> None:
+        with self.assertRaisesRegex(AttributeError, r'rainstorm.jsonl\(path or URL\)'):
+            rainstorm.read_parquet('in.parquet')
 
     def test_a_window_names_the_right_spelling(self) -> None:
         with self.assertRaisesRegex(TypeError, "every='1h'"):

@@ -247,7 +247,7 @@ class OtherLibraries(unittest.TestCase):
                 getattr(rainstorm.lines(), name)
 
     def test_a_chain_is_told_to_use_separate_lines(self):
-        chains = ['trips.filter(lambda t: t).transform(len)', 'trips = trips.transform(str.upper)\ntrips.map(len)']
+        chains = ['trips.filter(len).transform(len)', 'trips = trips.transform(str.upper)\ntrips.map(len)']
         for chain in chains:
             self.assertRegex(run_script(chain)[1], r'line [34](.|\n)*a line of its own: write stream.transform\(')
 

@@ -63,6 +63,31 @@ class Programs(unittest.TestCase):
         self.assertEqual(code, 1)
         self.assertIn('run(*args.files)', said)
 
+    def test_the_command_line_names_the_output_unless_the_program_names_its_input(self):
+        self.write('job.py', "import rainstorm\nrainstorm.lines('stops.txt').run()")
+        self.assertIn('run(output=...)', self.python('job.py', '-o', 'out.txt')[1])
+        self.assertFalse((self.path / 'out.txt').exists())
+        self.write('job.py', JOB)
+        self.assertEqual(self.python('job.py', '-o', 'out.txt', 'stops.txt'), (0, ''))
+        self.assertEqual((self.path / 'out.txt').read_text(), 'pier\n')
+
+    def test_branches_are_written_one_after_another(self):
+        lines = (
+            "import rainstorm\nstops = rainstorm.lines('stops.txt')",
+            "rows = stops.branch().transform(lambda stop: {'stop': stop})",
+            "stops.run(output='out.txt')\nrows.to_csv('out.csv')\nprint('to stdout')",
+        )
+        self.write('job.py', '\n'.join(lines))
+        self.assertEqual(self.python('job.py'), (0, ''))
+        self.assertEqual((self.path / 'out.txt').read_text(), 'pier\n')
+        self.assertEqual((self.path / 'out.csv').read_text(), 'stop\npier\n')
+
+    def test_a_load_of_new_files_needs_a_job(self):
+        self.write('job.py', JOB)
+        code, said = self.python('job.py', 'stops.txt', '-o', 'sqlite:out.db/stops?again=new-files')
+        self.assertEqual(code, 1)
+        self.assertIn('history of earlier runs; use `rainstorm run job.py`', said)
+
     def test_a_plain_program_keeps_two_steps_of_one_name(self):
         for file, expected in (('job.py', ['aaaa']), ('<string>', ['aaaa']), ('<cell>', ['aa'])):
             names = {'words': rainstorm.lines()}

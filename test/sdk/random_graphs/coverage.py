@@ -19,6 +19,7 @@ EXEMPT = {
     **{f'{source}({option})': READ for source in ('jsonl', 'csv') for option in ('columns', 'typed')},
     **{f'to({option})': WRITE for option in ('format', 'columns', 'keep', 'key', 'types', 'spreadsheet', 'again')},
     **dict.fromkeys(('to(typed)', 'to(every)', 'to(partition_by)'), WRITE),
+    **dict.fromkeys(('Stream.to_csv', 'Stream.to_parquet'), WRITE),
     **dict.fromkeys(('to(compression)', 'to(delimiter)', 'to(header)'), WRITE),
     **{f'Stream.to_{library}': 'converts the results of collect()' for library in ('pandas', 'polars', 'arrow')},
     **{f'{step}({option})': CLOCKS for step in ('timed', 'aggregate') for option in ('ahead', 'skip_idle')},

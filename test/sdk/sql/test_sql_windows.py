@@ -194,7 +194,7 @@ class Spellings(unittest.TestCase):
         self.assertEqual([one[11:16] for one in results(plan, at(7))[0][3:]], ['10:05', '10:10', '10:00', '11:00'])
 
     def test_a_row_without_a_time_is_in_no_window(self) -> None:
-        for call in ("tumble(t, ts, '1h')", "hop(t, ts, '1h', '90m')", "session(t, ts, '1h', key := t.k)"):
+        for call in ("tumble(t, ts, '1h')", "hop(t, ts, '1h', '90m')", "session(t, ts, '1h', t.k)"):
             plan = compile_query(f'SELECT DISTINCT v FROM {call}', table(followed=False))
             self.assertEqual(results(plan, [{'v': 1}, *at(0, v=2)]), [(2,)], call)
 
@@ -276,7 +276,7 @@ class Spellings(unittest.TestCase):
             "FROM hop(t, ts, '2mo', '3mo')": 'multiple of its slide',
             "FROM session(t, ts, '1mo')": 'cannot be in months',
             "FROM session(t, ts, '1h', key := 1)": 'must be a column',
-            "FROM session(t, ts, '1h', k)": 'optionally key',
+            "FROM session(t, ts, '1h', k, v)": 'optionally key',
         }.items():
             with self.subTest(sql), self.assertRaisesRegex(SqlError, message):
                 compile_query(sql, table())

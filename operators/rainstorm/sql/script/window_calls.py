@@ -61,6 +61,8 @@ def read_call(sql: str, table: Tree) -> WindowCall | None:
     unfilled = [parameter for parameter in ('source', 'column', *required) if parameter not in by_name]
     if len(positional) < len(unfilled) and 'column' in unfilled:
         unfilled.remove('column')
+    if name == 'session' and optional not in by_name:
+        unfilled.append(optional)
     given = {**dict(zip(unfilled, positional)), **by_name}
 
     has_surplus = len(given) < len(passed)
