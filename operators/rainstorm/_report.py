@@ -172,6 +172,7 @@ class Report:
 
     def __init__(self) -> None:
         self.source = ''
+        self.relayed: set[str] = set()  # the inputs that the engine reads; it numbers records, not lines
         self.causes: Counter[tuple[str, str]] = Counter()
 
     def failed(self, failure: Failure) -> None:
@@ -186,7 +187,8 @@ class Report:
         if isinstance(failure.origin, tuple):
             source, line_of, index = failure.origin
             line = line_of(index)
-        where = f'{source}, line {line}' if line else 'a derived record'
+        unit = 'record' if source in self.relayed else 'line'
+        where = f'{source}, {unit} {line}' if line else 'a derived record'
         say(f'{where}: {text}{step}{newline}{rest}\n{place.source()}  record: {shown(failure.record)}')
 
     def end(self, records: int, dropped: dict[Node, int]) -> None:

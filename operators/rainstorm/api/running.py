@@ -74,7 +74,7 @@ def check_steps(nodes: Sequence[Node]) -> None:
 def start(
     caller: FrameType, sinks: Sequence[Sink], given: Sequence[str | PathLike[str]], expected: Sequence[Node] | None = ()
 ) -> None:
-    """`expected` is None if the run is only one part of a program, which then keeps its stdout."""
+    """`expected` is None if the run is embedded in a larger program, whose other streams may run later."""
     unused.note_use()
     files = [os.fspath(path) for path in given]
     if ipython_shell():
@@ -86,7 +86,7 @@ def start(
             graph = _graph_of(caller, sinks, expected)
         except GraphError as error:
             sys.exit(str(error))
-        _run_program(graph, caller, files, keeps_stdout=expected is None)
+        _run_program(graph, caller, files, is_embedded=expected is None)
     _completed.update(sinks)
 
 
@@ -117,7 +117,7 @@ def _connected(nodes: Sequence[Node]) -> list[Node]:
     return reachable(nodes, lambda node: (*node.inputs, *node.readers))
 
 
-def _run_program(graph: Graph, caller: FrameType, files: Sequence[str], keeps_stdout: bool) -> None:
+def _run_program(graph: Graph, caller: FrameType, files: Sequence[str], is_embedded: bool) -> None:
     # Spark's executors need the variable too. Under the engine, the programs that a step starts must not inherit it.
     schema = os.environ.pop(SCHEMA, None) if IS_STARTED else is_on_spark() and os.environ.get(SCHEMA)
     if schema:
@@ -138,7 +138,7 @@ def _run_program(graph: Graph, caller: FrameType, files: Sequence[str], keeps_st
         from ..hosts.standalone import run
 
         unused.refuse_line_operator(caller)
-        run(graph, files, keeps_stdout)
+        run(graph, files, is_embedded)
 
 
 def run(*files: str | PathLike[str]) -> None:

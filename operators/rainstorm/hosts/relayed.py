@@ -227,6 +227,7 @@ class _Worker(Worker):
             return
         assert source is not None
         run.report.source, self._first_line = self.graph.names[source], head.get('line', 0)
+        run.report.relayed.update((run.report.source, self.context.inputs[index].name))
         run.records[source] += 0 if head.get('marker') else head['records']
         super().on_batch(head, data)
         if run.limit is not None and run.records[source] > run.limit:

@@ -1,7 +1,7 @@
 """Runs a graph without the engine: `python3 file.py < data`, or `python3 file.py data.csv more.csv`.
 
 Only results go to stdout. Its descriptor is taken away first, so that anything else that prints, including a C library
-or a child process, writes to stderr. A program that passes an output to `run()` keeps its stdout.
+or a child process, writes to stderr.
 """
 
 from __future__ import annotations
@@ -47,17 +47,22 @@ PIPE_CLOSED = 141
 _stdout: list[int] = []  # its descriptor, once it has been taken away
 
 
-def run(graph: Graph, files: Sequence[str], keeps_stdout: bool = False) -> None:
-    """Exits with 1 if the run fails, or if records failed and there is no result."""
+def run(graph: Graph, files: Sequence[str], is_embedded: bool = False) -> None:
+    """Exits with 1 if the run fails, or if records failed and there is no result.
+
+    A run that `is_embedded` in a larger program leaves it stdout, and the arguments unless a source needs them.
+    """
     if (files or sys.argv[1:])[:1] in (['-h'], ['--help']):
         about = getattr(sys.modules['__main__'], '__doc__', None)
         print(f'usage: python3 {sys.argv[0]} [FILE ...] [-o OUTPUT]     with no FILE, reads stdin\n')
         print(about or '')
         sys.exit(0)
     gc.set_threshold(YOUNG_OBJECTS, 20, 20)
-    out = open(os.devnull, 'wb') if keeps_stdout else take_stdout()
+    out = open(os.devnull, 'wb') if is_embedded else take_stdout()
     try:
-        has_only_failed = _write(graph, apply_command_line(graph, files), out)
+        if not is_embedded or any(source.path is None for source in graph.sources):
+            files = apply_command_line(graph, files)
+        has_only_failed = _write(graph, files, out)
         out.close()
     except (Unreadable, RetryUnsafeError, UnsupportedError) as error:
         sys.exit(str(error))

@@ -54,7 +54,7 @@ class Relayed(unittest.TestCase):
         orders.transform(lambda order: seen.append(order['zip']) or {'DE': 1}[order['country']])
         with redirect_stderr(StringIO()) as errors:
             self.assertEqual((orders.collect(), seen), ([1, 1], ['10115', '75001', '80331']))
-        self.assertRegex(errors.getvalue(), r"(?s)^orders, line 2: KeyError: 'FR'.*\n1 of 3 records failed")
+        self.assertRegex(errors.getvalue(), r"(?s)^orders, record 2: KeyError: 'FR'.*\n1 of 3 records failed")
 
     def test_a_query_starts_over_with_wider_types(self):
         with closing(sqlite3.connect('shop.db')) as database:

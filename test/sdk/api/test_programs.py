@@ -78,7 +78,7 @@ class Programs(unittest.TestCase):
             "stops.run(output='out.txt')\nrows.to_csv('out.csv')\nprint('to stdout')",
         )
         self.write('job.py', '\n'.join(lines))
-        self.assertEqual(self.python('job.py'), (0, ''))
+        self.assertEqual(self.python('job.py', 'an argument of its own'), (0, ''))
         self.assertEqual((self.path / 'out.txt').read_text(), 'pier\n')
         self.assertEqual((self.path / 'out.csv').read_text(), 'stop\npier\n')
 
