@@ -47,7 +47,8 @@ def declared_functions(
 def _declared_function(function: Callable[..., Any], unpinned: tuple[str, ...], keyword: str = '') -> PythonFunction:
     name = getattr(function, '__name__', '')
     if not (name.isidentifier() and isinstance(inspect.unwrap(function), (types.FunctionType, types.MethodType))):
-        raise GraphError(f'{keyword or "functions"}= has {function!r}; define a function with def, and annotate its types')
+        option = keyword or 'functions'
+        raise GraphError(f'{option}= has {function!r}; define a function with def, and annotate its types')
     name = keyword or name
     if inspect.iscoroutinefunction(function) or inspect.isgeneratorfunction(function):
         raise GraphError(f'a query cannot call {name}, which is async or yields; make it return its result')

@@ -20,8 +20,8 @@ from time import monotonic
 from .._encoding import Unreadable
 from .._results import text_of, value_of
 from .collecting import SAMPLE_RECORDS, as_path, last_inputs
-from .inputs import needs_job, read_file
 from .command_line import STDIN
+from .inputs import needs_job, read_file
 from .standalone import Collector, HeldRecords, is_relayed, process, process_relayed, relayed_run, source_paths
 
 TYPE_CHECKING = False
