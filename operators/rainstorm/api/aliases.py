@@ -11,7 +11,6 @@ from _weakref import ref
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
     from typing import Any
 
     from ..graph.nodes import Node
@@ -46,11 +45,6 @@ class Head:
         if alias is not None:
             self.aliases.append(alias)
         return alias
-
-    def note_use(self, chain: Sequence[Link], reads: bool) -> None:
-        """The stream is used through the value that `chain` has returned. Raises GraphError; see `chains.py`."""
-        for link in self.links:
-            link.note_use(link in chain, reads)
 
     def forget(self, node: Node) -> None:
         """A step that has been replaced neither supersedes an alias nor has one."""

@@ -209,7 +209,7 @@ class Results(KeyedSteps):
 
     def _end(self) -> Node:
         """The last step, also in a cell that runs again and so is in the middle of the stream."""
-        self._head.note_use(self._links, reads=True)
+        self._note_use(reads=True)
         if self._alias is not None:
             self._alias.use()
         return self._head.node

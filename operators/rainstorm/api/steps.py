@@ -39,8 +39,18 @@ class MappingSteps:
     @property
     def _node(self) -> Node:
         """The last step, for a use of this stream's records."""
-        self._head.note_use(self._links, reads=True)
+        self._note_use(reads=True)
         return self._last_step()
+
+    def _note_use(self, reads: bool) -> None:
+        """See `chains.py`. A cell that runs again is about to replace the chain of its earlier run."""
+        if self._head.cell_steps and (frame := cell_frame()):
+            from . import cells
+
+            if cells.earlier_steps(self._head, cells.run_of(frame)):
+                return
+        for link in self._head.links:
+            link.note_use(link in self._links, reads)
 
     def _last_step(self) -> Node:
         if self._alias is not None:
@@ -56,15 +66,13 @@ class MappingSteps:
 
     def _add(self, given: object, make: Callable[[Node], Node], returned: object = None) -> Alias | None:
         """Add the step that `make` creates from its input. `given` is its name or function; see also `Head.add`."""
+        self._note_use(reads=False)
         before = self._last_step()
         frame = cell_frame()
         if frame is None:
-            self._head.note_use(self._links, reads=False)
             return self._head.add(make(before), self._alias, returned)
         from . import cells
 
-        if not cells.earlier_steps(self._head, cells.run_of(frame)):
-            self._head.note_use(self._links, reads=False)
         node, is_placed = cells.place(self._head, cells.run_of(frame), given, make)
         return None if is_placed else self._head.add(node, self._alias, returned)
 

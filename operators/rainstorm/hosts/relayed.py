@@ -102,7 +102,9 @@ class RelayedRun:
         found = re.search(r'([\d,]+) records? failed and', relay.log)
         if found:
             verb = 'read or written' if self.targets else 'read'
-            say(f'{found[1]} of the records could not be {verb}, and are left out; `rainstorm run` shows why')
+            say(f'{found[1]} of the records could not be {verb}, and are left out')
+            for first_failure in re.findall(r'(?m)^  first failed record: .*(?:\n    .*)*', relay.log):
+                say(first_failure)
         return int(found[1].replace(',', '')) if found else 0
 
     def _forget(self, restart: Callable[[], None]) -> None:

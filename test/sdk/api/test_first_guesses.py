@@ -40,6 +40,13 @@ class Chains(unittest.TestCase):
             with self.assertRaisesRegex(GraphError, r'stream.branch\(\).filter'):
                 second.test('a')
 
+    def test_a_cell_with_a_chain_can_run_again(self) -> None:
+        names = {'lines': rainstorm.lines()}
+        cell = compile("found = lines.transform(lambda line: line * 2).test('a')", '<cell>', 'exec')
+        for _ in range(2):
+            exec(cell, names)
+            self.assertEqual(names['found'], ['aa'])
+
     def test_two_chains_from_one_stream_are_refused(self) -> None:
         lines = rainstorm.lines()
         lines.filter(lambda line: line == 'a').test('a')
