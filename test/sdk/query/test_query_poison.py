@@ -104,6 +104,13 @@ class WithoutRebuild(unittest.TestCase):
         task.declare({'build': 'VARCHAR'}).send(event(1, 10, '7-rc') + event(1, 10))
         self.assertEqual(task.results, result('7-rc') + result(7))
 
+    def test_the_error_for_a_word_among_numbers_names_both_types(self) -> None:
+        task = TopicTask('SELECT DISTINCT v AS r FROM t', rows(5)).send(rows(5))
+        with self.assertRaisesRegex(NarrowTypesError, "'VARCHAR'} to keep .*; otherwise .*'BIGINT'} to send such rows"):
+            task.send(rows('ERR'))
+        task.declare({'v': 'BIGINT'}).send(rows('ERR', 5, 6))
+        self.assertEqual((task.results, task.failed), (result(5) + result(6), 1))
+
     def test_a_state_that_cannot_be_converted_can_still_be_kept(self) -> None:
         task = TopicTask('SELECT sum(v // 2) AS r FROM t', rows(5)).send(rows(5))
         with self.assertRaisesRegex(NarrowTypesError, "resume with types={'v': 'BIGINT'} to send such rows"):

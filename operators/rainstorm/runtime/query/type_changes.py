@@ -142,7 +142,8 @@ class TypeChanges:
         declaration = self._declaration(table, _wanted(changes) | commas)
         if self._conversions.can_cast(plan, only_numbers=False) and self._state.view.can_become(plan):
             sent = self._sent_results(plan)
-            return f'resume with {declaration}' + (f' to keep {sent}' if sent else '')
+            widening = f'resume with {declaration}' + (f' to keep {sent}' if sent else '')
+            return f'{widening}; otherwise {self._advice_to_reject(table, changes)}' if can_reject else widening
         rejecting = f'{self._advice_to_reject(table, changes)}, or ' if can_reject else ''
         return f'the state cannot be converted, so {rejecting}start over with {declaration} and --restart'
 
