@@ -32,7 +32,7 @@ from .combining import Combination
 from .end_progress import EndProgress
 from .flushing import settle
 from .heartbeats import send_heartbeats
-from .letters import Letters
+from .letters import Letters, read_retry_line
 from .migration import Migration
 from .opening import open_part
 from .part_output import PartOutput
@@ -147,7 +147,7 @@ class Worker(Answering):
         self.watch = self.context.watch = Watch(fn for node in builder.part.nodes for fn in node.functions())
         self._guard = StateGuard(graph.user_steps(), self.watch)
         keeping = {node.label for node in graph.steps if isinstance(node, Aggregate) and node.has_windows}
-        self._letters = Letters(keeping, is_current)
+        self._letters = Letters(self.context, keeping, is_current)
         self.runner = Runner(builder)
         self._combination = Combination(
             is_allowed=bool(builder.queries) and not graph.user_steps(),
@@ -406,18 +406,15 @@ class Worker(Answering):
         self._slice_records = max(1, min(fitting, largest))
 
     def _retry(self, head: Head, data: bytes) -> None:
-        from binascii import a2b_base64
-
-        from ..runtime.pickled_columns import unpickled
-
         self._is_opaque = True
-        for index, saved in enumerate(map(unpickled, map(a2b_base64, data.splitlines()))):
+        for index, (saved, origin) in enumerate(map(read_retry_line, data.splitlines())):
             self._locate(head, index)
-            if not self.runner.retry(saved):
+            if not self.runner.retry(saved, origin):
                 error = LookupError(f'cannot retry the record: the step {saved[0][0]} has been changed or removed')
                 for retry in saved:
                     failure = Failure(error, retry[2][0], {})
-                    failure.line = index
+                    failure.origin = origin
+                    failure.line = None if origin else index
                     failure.retry = retry
                     self._failed(failure)
 

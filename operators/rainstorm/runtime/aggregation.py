@@ -116,13 +116,13 @@ class Aggregation(Windowed):
             running.events = output.events if node.is_timed else None
             self.emit(running)
 
-    def retry(self, side: int, saved: Any) -> None:
+    def retry(self, side: int, saved: Any, origin: Any) -> None:
         if side != RESULT:
-            super().retry(side, saved)
+            super().retry(side, saved, origin)
             return
         after = Mapping(self.context, self.after, self.node)
         after.name, after.outputs, after.side = self.name, self.outputs, RESULT
-        after.retry(side, saved)
+        after.retry(side, saved, origin)
 
     def push_unfused(self, chunk: Chunk) -> None:
         """Take records that have already passed the steps `before`."""

@@ -218,7 +218,8 @@ class Clock(SplitTracker):
         picks = sorted(range(len(events)), key=chunk.times.__getitem__)
         ready = bisect_right(sorted(chunk.times), now)
         waiting = chunk.select(picks[ready:])
-        waiting.trace(None)
+        if self._siblings == ALONE and chunk.siblings != ALONE:  # a failure would repeat the whole source record
+            waiting.trace(None)
         self.buffer.exchange(self._entries(waiting), (), self.context.detach)
         self._give(chunk.select(picks[:ready]))
 

@@ -121,6 +121,7 @@ class Context:
         self.unhurried = DeadlinePause()  # for work that no record's deadline counts
         self.can_rebuild = False  # the engine can read all input again, and replace the results
         self.never_rebuilds = False  # it is certain not to
+        self.retries_have_origins = False  # a value that fails again names its source record
         self.unanswered = 0  # records of earlier batches that will be answered with the present one
         self.least_records = 1  # a smaller slice would leave concurrent calls idle
         self.chunk_records: int | None = CACHED_RECORDS  # None if a step works better on long lists

@@ -189,12 +189,12 @@ class JoinOperator(Merge):
             else:
                 self.call(default, record, time, rank, origin, again, (self._copiers[OTHER], copy_record))
 
-    def retry(self, side: int, saved: Any) -> None:
+    def retry(self, side: int, saved: Any, origin: Any) -> None:
         if side >= REFUSED:
-            super().retry(side - REFUSED, saved)
+            super().retry(side - REFUSED, saved, origin)
             return
         main, other, time, rank = saved
-        self.call(main, other, time, rank, copiers=(copy_record, copy_record))
+        self.call(main, other, time, rank, origin, copiers=(copy_record, copy_record))
         self.results.flush()
 
     def note_match(self, record: list[Any]) -> None:

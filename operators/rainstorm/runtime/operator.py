@@ -73,10 +73,10 @@ class Operator:
     def rebuild(self) -> None:
         """Derive indexes from the store, which has been restored or has lost keys."""
 
-    def retry(self, side: int, saved: Any) -> None:
-        """Process a record that failed earlier."""
+    def retry(self, side: int, saved: Any, origin: Any) -> None:
+        """Process a record that failed earlier. `origin` is as in `Chunk.origins`."""
         record, time, rank, key, event = saved
-        chunk = Chunk([record], None if time is None else [time], None if rank is None else [rank])
+        chunk = Chunk([record], None if time is None else [time], None if rank is None else [rank], origin and [origin])
         chunk.keys, chunk.events = key, None if event is None else [event]
         self.push(side, chunk)
 

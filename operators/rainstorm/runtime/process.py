@@ -228,9 +228,9 @@ class ProcessOperator(StatefulOperator):
                 f'most recently for the key {timer.key!r}, so event time cannot advance; set a later time, or no timer'
             )
 
-    def retry(self, side: int, saved: Any) -> None:
+    def retry(self, side: int, saved: Any, origin: Any) -> None:
         if side != TIMER:
-            super().retry(side, saved)
+            super().retry(side, saved, origin)
             return
         key, name, at, cause, *states = saved  # an earlier release has not stored the state
         self.keys.fetch([key])

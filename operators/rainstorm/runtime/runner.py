@@ -259,7 +259,7 @@ class Runner:
         self._park()
         return marks
 
-    def retry(self, saved: Sequence[tuple[str, int, Any]]) -> bool:
+    def retry(self, saved: Sequence[tuple[str, int, Any]], origin: Any) -> bool:
         """Resume failed records at the steps where they failed. False if one of those steps no longer exists."""
         self._prepare(_RETRIED_INPUT)
         by_name = {operator.name: operator for operator in self.built.operators}
@@ -271,7 +271,7 @@ class Runner:
                 return False
             resumed.append((by_name[name], present, record))
         for operator, side, record in resumed:
-            operator.retry(side, record)
+            operator.retry(side, record, origin)
         return True
 
     def notify(self, index: int, notice: dict[str, Any], is_after: bool) -> None:

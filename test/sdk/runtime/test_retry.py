@@ -68,8 +68,8 @@ class Job:
         self.send(0, lines, input=0, line=self.positions.get(0, 0), **notice)
         return self
 
-    def retry(self):
-        self.load(True)
+    def retry(self, is_fixed=True):
+        self.load(is_fixed)
         letters, self.letters = self.letters, []
         for task, letter, line in letters:
             if 'retry' in letter:
@@ -303,6 +303,27 @@ class OtherSteps(unittest.TestCase):
         job.send(0, [b''], input=0, marker=True, notice={'ended': ['f'], 'opened': []})
         job.feed((60, '0'))
         self.assertEqual(job.retry().end().sums(), [102])
+
+    def test_a_value_that_fails_again_still_names_its_source_record(self):
+        twice = "@s.transform\ndef twice(record):\n    yield {**record, 'price': '1'}\n    yield record\n"
+        line = json.dumps({'key': 'a', 'at': START, 'price': '$7'})
+        origin = {'input': 0, 'line': 5, 'text': line, 'offsets': [[5, 'in/2', 40]]}
+        for steps in PROCESS + twice, TIMED + twice:
+            job = Job(steps + 's.transform(price)', False)
+            job.send(0, [line.encode()], input=0, line=5, offsets=origin['offsets'])
+            job.feed((30, '3'))
+            for _ in range(2):
+                [(_, letter, _)] = job.retry(is_fixed=False).letters
+                self.assertEqual(letter['origin'], origin)
+            self.assertEqual(sorted(job.retry().end().results), [1, 1, 3, 7])
+
+    def test_a_retried_record_that_waits_for_the_watermark_keeps_its_position(self):
+        job = Job(TIMED + PARSE + total("every='1h'"), False).feed((1, '1'))
+        line = json.dumps({'key': 'a', 'at': START + 2, 'price': '$7'})
+        job.send(0, [line.encode()], retried=True, line=5)
+        [(_, letter, _)] = job.feed((30, '3')).letters
+        self.assertEqual(letter['origin'], {'input': 0, 'line': 5, 'text': line})
+        self.assertEqual(job.retry().end().sums(), [11])
 
 
 if __name__ == '__main__':
