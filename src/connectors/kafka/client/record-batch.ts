@@ -76,11 +76,11 @@ export class StoredMessage implements Message {
   /** True if it was too large to decompress. It then has no key, value or headers. */
   isOversized = false;
 
-  constructor(cursor: Cursor, { firstOffset, firstTime }: Batch, hasOwnTime: boolean) {
+  constructor(cursor: Cursor, { firstOffset, baseTime }: Batch, hasOwnTime: boolean) {
     cursor.varint(); // length
     cursor.at += 1; // attributes
     const timeDelta = cursor.varint();
-    this.time = hasOwnTime ? firstTime + timeDelta : firstTime;
+    this.time = hasOwnTime ? baseTime + timeDelta : baseTime;
     this.offset = firstOffset + cursor.varint();
     this.key = cursor.field();
     this.value = cursor.field();
@@ -93,7 +93,10 @@ export interface Batch {
   readonly firstOffset: number;
   /** The offset after the batch. Compaction may have removed its last messages. */
   readonly endOffset: number;
-  readonly firstTime: number;
+  /** What the times of its messages are relative to. Compaction may set it to a time in the future. */
+  readonly baseTime: number;
+  /** The time of its first message, or of its newest if the header has only that. */
+  readonly time: number;
   /** Null outside a transaction. */
   readonly producerId: bigint | null;
   /** True for the marker that ends a transaction. */
@@ -130,6 +133,7 @@ const CODEC_BITS = 0x07;
 const LOG_APPEND_TIME = 0x08;
 const TRANSACTIONAL = 0x10;
 const CONTROL = 0x20;
+const DELETE_HORIZON = 0x40;
 /** An upper bound for the bytes of a message besides its key, value and headers. */
 const MESSAGE_OVERHEAD_BYTES = 36;
 const NO_HEADERS: readonly Header[] = [];
@@ -162,11 +166,13 @@ function checkedBatch(bytes: Buffer): Batch {
     throw new UnreadableBatch(`the batch at offset ${firstOffset} has a wrong checksum`);
   }
   const attributes = bytes.readInt16BE(AT.attributes);
-  const timeAt = attributes & LOG_APPEND_TIME ? AT.maxTime : AT.firstTime;
+  const baseAt = attributes & LOG_APPEND_TIME ? AT.maxTime : AT.firstTime;
+  const baseTime = Number(bytes.readBigInt64BE(baseAt));
   return {
     firstOffset,
     endOffset: firstOffset + bytes.readInt32BE(AT.lastOffsetDelta) + 1,
-    firstTime: Number(bytes.readBigInt64BE(timeAt)),
+    baseTime,
+    time: attributes & DELETE_HORIZON ? Number(bytes.readBigInt64BE(AT.maxTime)) : baseTime,
     producerId: attributes & TRANSACTIONAL ? bytes.readBigInt64BE(AT.producerId) : null,
     isControl: (attributes & CONTROL) !== 0,
     bytes,

@@ -74,7 +74,7 @@ export class PartitionQueue {
 
   /** The time of the first buffered batch. */
   get nextTime(): number {
-    return this.#batches[0]?.firstTime ?? Number.POSITIVE_INFINITY;
+    return this.#batches[0]?.time ?? Number.POSITIVE_INFINITY;
   }
 
   /** Adds what a fetch from `fetchOffset` has returned. */
