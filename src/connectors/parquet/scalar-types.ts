@@ -156,7 +156,12 @@ function time(unit: 'MICROS' | 'NANOS'): Scalar {
 function timestamp(isAdjustedToUTC: boolean, unit: 'MICROS' | 'NANOS'): Scalar {
   const step = unit === 'MICROS' ? 1000n : 1n;
   return {
-    element: { type: 'INT64', logical_type: { type: 'TIMESTAMP', isAdjustedToUTC, unit } },
+    element: {
+      type: 'INT64',
+      logical_type: { type: 'TIMESTAMP', isAdjustedToUTC, unit },
+      // The format requires this for older readers, even of a local timestamp.
+      ...(unit === 'MICROS' && { converted_type: 'TIMESTAMP_MICROS' }),
+    },
     isNatural: ({ text, type }) => type?.kind.startsWith('timestamp') || LOCAL_OR_UTC.test(text),
     convert: ({ text, type }) => {
       const isTyped = type?.kind.startsWith('timestamp');

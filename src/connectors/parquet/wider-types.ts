@@ -6,7 +6,8 @@
  * 2. A query's column takes the type that the query now gives it if that holds the earlier values, and otherwise text.
  * 3. Structs, lists and maps keep their shape, because pyarrow and Spark cannot cast them to text. Their members widen
  *    by these same rules, and a struct may gain members.
- * 4. If a query's value has another shape, its whole column becomes text after all, so that no row is lost.
+ * 4. If a query's value has another shape, its whole column becomes JSON, so that no row is lost. With plain text,
+ *    DuckDB's `union_by_name` would keep the nested type, and fail to cast the text to it.
  *
  *   struct<price:int64> and {"price": 2.5, "code": "A"} -> struct<price:double,code:string>
  */
@@ -39,8 +40,7 @@ export interface WideningRules extends InferenceRules {
 export function widerColumn(before: DataType, field: Field, rules: WideningRules): DataType | null {
   const wider = widerType(before, field, rules, '');
   if (wider !== null && physical(columnType(wider), field) !== undefined) return wider;
-  const isNested = before.kind === 'struct' || before.kind === 'list' || before.kind === 'map';
-  return isNested ? widerScalar(before, field, rules, '') : wider; // (4)
+  return isNested(before) ? widerScalar(before, field, rules, '') : wider; // (4)
 }
 
 function widerType(
@@ -104,7 +104,7 @@ function widerScalar(
   const isDouble = physical(columnType(DOUBLE, true), field) !== undefined;
   if (before.kind === 'int64' && isDouble && rules.mayBecomeDouble(path)) return DOUBLE; // (1)
   if (!rules.widensToText) return null;
-  const text: DataType = { kind: field.kind === 'nested' ? 'json' : 'string' };
+  const text: DataType = { kind: field.kind === 'nested' || isNested(before) ? 'json' : 'string' };
   // The members of a query's JSON value have no types.
   if (field.type === undefined) return path === '' ? null : text;
   const wanted = columnType(field.type).type;
@@ -162,6 +162,10 @@ export function leavesOf(type: DataType, path = ''): [path: string, type: DataTy
     return [...leavesOf(type.key, `${path}{}`), ...leavesOf(type.value, `${path}[]`)];
   if (type.kind !== 'struct') return [[path, type]];
   return [...type.fields].flatMap(([name, member]) => leavesOf(member, `${path}.${name}`));
+}
+
+function isNested({ kind }: DataType): boolean {
+  return kind === 'struct' || kind === 'list' || kind === 'map';
 }
 
 function isList({ kind, text }: Field): boolean {

@@ -22,3 +22,12 @@ test("an archive takes a query's wider number, and its schema part sorts first",
     t.true(schemaPartName(earlier) < 'part--schema-99996.parquet', 'that of an earlier release');
   }
 });
+
+test('a word after nested values makes their column JSON, to which DuckDB can cast both', (t) => {
+  for (const type of ['struct<a:int64>', 'list<int64>']) {
+    const sink = { columns: [], sourceTypes: { n: type }, widensToText: true };
+    const schema = new OutputSchema(sink, [{ name: 'n', type, isInferred: true }]);
+    schema.add(new RowReader(sink).read(Buffer.from('{"n":"off"}'), '{"n":"string"}'));
+    t.is(schema.columns[0].type, 'json');
+  }
+});
