@@ -88,12 +88,12 @@ class Followed(unittest.TestCase):
 
     def test_a_query_without_state_resumes_with_any_type(self) -> None:
         task = Task('SELECT price FROM t', WHOLE).send(priced(7)).send(priced(2.5))
-        kept = 'the results that were already sent, with price in the earlier type .* as it was written with --restart'
+        kept = 'the results that were already sent, with price in the earlier type .* as it was written with --restart$'
         with self.assertRaisesRegex(NarrowTypesError, f"; resume with types={{'price': 'VARCHAR'}} to keep {kept}"):
             task.send(priced('free'))
         with mock.patch.object(type_changes, 'warn') as warn:
             task.declare({'price': 'VARCHAR'}).send(priced('free'))
-        self.assertRegex(warn.call_args.args[1], f'{kept}$')
+        self.assertRegex(warn.call_args.args[1], kept)
         self.assertEqual(task.results, [("{'price': 'free'}", 1), ("{'price': 2.5}", 1), ("{'price': 7.0}", 1)])
 
     def test_wider_exact_numbers_need_no_restart(self) -> None:

@@ -89,7 +89,7 @@ class TypeChanges:
         assert plan is not None
         if [table.columns for table in plan.inputs] == [table.columns for table in binding.plan.inputs]:
             return
-        sent = self._sent_results(plan)
+        sent, redo = self._sent_results(plan)
         if not (self._conversions.can_cast(plan, only_numbers=False) and self._conversions.is_lossless(plan)):
             raise UnsupportedError(
                 f'the state of the query cannot be converted to the types in {OPTIONS["types"]}; '
@@ -97,10 +97,11 @@ class TypeChanges:
             )
         self._state.convert(wider)
         if sent:
-            warn(f'declared types {wider.generation}', f'the query continues with the new types and keeps {sent}')
+            message = f'the query continues with the new types and keeps {sent}{redo}'
+            warn(f'declared types {wider.generation}', message)
 
-    def _sent_results(self, declared: Plan) -> str:
-        """Describes the results that other types would leave as they are, if there may be any."""
+    def _sent_results(self, declared: Plan) -> tuple[str, str]:
+        """Describes the results that other types would leave as they are, if there may be any, and how to redo them."""
         plan = self._state.binding.plan
         assert plan is not None
         changed: dict[str, tuple[str, str]] = {}
@@ -110,14 +111,14 @@ class TypeChanges:
                 if new_type != old_type:
                     changed[name] = old_type, new_type
         if not changed or 'has flushed' not in self._state.task.data:
-            return ''
+            return '', ''
         becomes_text = any(new == 'string' for _, new in changed.values())
         example = ' (which may have lost the original spelling, such as a trailing zero)' if becomes_text else ''
         sent = f'the results that were already sent, with {", ".join(changed)} in the earlier type{example}'
         # Starting over gains nothing for exact numbers, and a lookup would join old rows with today's table.
         is_exact = all(is_exact_number(old) and is_exact_number(new) for old, new in changed.values())
         has_lookup = any(operator.name == 'lookup join' for operator in plan.operators)
-        return sent if is_exact or has_lookup else f'{sent}; {_TO_REDO}'
+        return sent, '' if is_exact or has_lookup else f'; {_TO_REDO}'
 
     def _advice(self, table: RunningTable, choice: Choice, changes: Sequence[Candidate]) -> str:
         first = changes[0]
@@ -141,9 +142,10 @@ class TypeChanges:
             return "read the file with csv(..., decimal := ',') or decimal := '.', and start over with --restart"
         declaration = self._declaration(table, _wanted(changes) | commas)
         if self._conversions.can_cast(plan, only_numbers=False) and self._state.view.can_become(plan):
-            sent = self._sent_results(plan)
-            widening = f'resume with {declaration}' + (f' to keep {sent}' if sent else '')
-            return f'{widening}; otherwise {self._advice_to_reject(table, changes)}' if can_reject else widening
+            sent, redo = self._sent_results(plan)
+            keeping = f' to keep {sent}' if sent else ''
+            alternative = f'; otherwise {self._advice_to_reject(table, changes)}' if can_reject else ''
+            return f'resume with {declaration}{keeping}{alternative}{redo}'
         rejecting = f'{self._advice_to_reject(table, changes)}, or ' if can_reject else ''
         return f'the state cannot be converted, so {rejecting}start over with {declaration} and --restart'
 
