@@ -65,7 +65,12 @@ if __name__ == '__main__':
     try:
         stream = _stream(json.loads(os.environ[SPARK_QUERY]) if SPARK_QUERY in os.environ else sys.argv[1:])
     except (SqlError, GraphError) as error:
-        print(error, file=sys.stderr)
+        if SPARK_QUERY in os.environ:
+            from rainstorm.spark.error_view import print_error
+
+            print_error(f'cannot run the query on Spark: {error}')
+        else:
+            print(error, file=sys.stderr)
         sys.exit(UNAVAILABLE if isinstance(error.__context__ or error, LibraryError) else INVALID)
     start = run if stream is None else stream.run
     start()  # nothing may follow, or the engine keeps the process for the code after run()

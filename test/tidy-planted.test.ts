@@ -2,7 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import { checkCalls, checkEscapes } from './helpers/tidy/calls.ts';
 import { checkLinks } from './helpers/tidy/docs.ts';
-import { checkFaultCodes, checkFaultSentences } from './helpers/tidy/faults.ts';
+import { checkFaultCodes, checkFaultSentences, checkRemedies } from './helpers/tidy/faults.ts';
 import { checkCycles, checkInnerLayers, checkLayers } from './helpers/tidy/layers.ts';
 import { checkOldFormats } from './helpers/tidy/old-formats.ts';
 import { checkSeeds } from './helpers/tidy/seeds.ts';
@@ -195,6 +195,16 @@ test('a fault sentence with a period or without a remedy is noticed', (t) => {
   problemsOf(t, row('the file {path} is gone', 'internal'));
   problemsOf(t, row('the file {path} is gone; create it'));
   problemsOf(t, row('bad call; see `rainstorm --help`'));
+});
+
+test('a remedy that would stay in the headline is noticed', (t) => {
+  const check = (path: string, text: string): Verdict => checkRemedies([sourceOf(path, text)]);
+  problemsOf(t, check('a.py', "f'{path} is gone: {remedy}'"), /a\.py:1: the remedy must follow/);
+  problemsOf(t, check('a.py', "f'it is gone (see {log}; {remedy}'"), /the remedy must follow/);
+  problemsOf(t, check('a.ts', `\`it is gone. \${remedy}\``), /the remedy must follow/);
+  problemsOf(t, check('a.py', "f'{path} is gone; {remedy}'"));
+  const says = 'it is gone ({reason}; create it';
+  problemsOf(t, checkFaultSentences({ X: { domain: 'user', says } }), /leaves a bracket open/);
 });
 
 test('a folder without an index, an essay or an example is noticed', (t) => {

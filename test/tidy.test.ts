@@ -8,7 +8,7 @@ import test, { type ExecutionContext } from 'ava';
 import { faultTable } from '../src/core/index.ts';
 import { checkCalls, checkEscapes } from './helpers/tidy/calls.ts';
 import { checkLinks } from './helpers/tidy/docs.ts';
-import { checkFaultCodes, checkFaultSentences } from './helpers/tidy/faults.ts';
+import { checkFaultCodes, checkFaultSentences, checkRemedies } from './helpers/tidy/faults.ts';
 import { checkCycles, checkInnerLayers, checkLayers } from './helpers/tidy/layers.ts';
 import { checkOldFormats, namingOldFormats } from './helpers/tidy/old-formats.ts';
 import { checkSeeds } from './helpers/tidy/seeds.ts';
@@ -70,6 +70,11 @@ test('every fault code is raised, and every raised code has a row', (t) =>
   gate(t, checkFaultCodes(typescript, faultTable)));
 test('every fault sentence says what to do and has no period', (t) =>
   gate(t, checkFaultSentences(faultTable)));
+test('a remedy follows a separator, so that it is printed as a hint', (t) =>
+  gate(
+    t,
+    checkRemedies(sources.filter(({ path }) => /^(src|operators)\/.*\.(ts|py)$/.test(path))),
+  ));
 test('every folder of src begins with an essay and an example in its index.ts', (t) =>
   gate(t, checkIndexes(src)));
 test('test titles are unique', (t) => gate(t, checkTitles(tests)));

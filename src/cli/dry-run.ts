@@ -3,7 +3,7 @@ import type { DryRun } from '../api/index.ts';
 import type { ExitCode } from './command.ts';
 import type { CommandLine } from './command-line.ts';
 import { printResult } from './commands/print.ts';
-import { visibleLines } from './format/index.ts';
+import { renderObstacle, visibleLines } from './format/index.ts';
 import type { Io } from './io.ts';
 
 const ACTIONS: Readonly<Record<DryRun['action'], string>> = {
@@ -50,7 +50,7 @@ export function dryRunLines(dryRun: DryRun, subject: string): string[] {
     ...rows.map(
       (row) => `  ${row.kind.padEnd(kindWidth)}  ${row.name.padEnd(nameWidth)}  ${row.text}`,
     ),
-    ...obstacles.map(({ message }) => `  - ${message.replaceAll('\n', '\n    ')}`),
+    ...obstacles.map(renderObstacle),
     ...notes.map(noteLine),
   ];
 }

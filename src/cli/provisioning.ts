@@ -18,7 +18,7 @@ import {
   type UpResult,
 } from '../provision/index.ts';
 import type { CommandLine } from './command-line.ts';
-import { HostsView } from './format/index.ts';
+import { HostsView, renderError } from './format/index.ts';
 import { type Io, write } from './io.ts';
 import type { FlagName, Flags } from './options.ts';
 import { CliSecrets } from './secrets.ts';
@@ -181,7 +181,11 @@ export async function withSession<T>(
       signal: interrupted.signal,
     };
     return await body(session, (progress) => {
-      if (!flags.quiet) view.update(progress);
+      if (flags.quiet) return;
+      // A terminal has one line for each host, so `hostsFailed` prints the whole error afterwards.
+      if (progress.failure && !io.terminal('stderr').interactive)
+        io.stderr.write(hostError(progress.host, progress.failure, io));
+      else view.update(progress);
     });
   } finally {
     view.finish();
@@ -189,7 +193,12 @@ export async function withSession<T>(
   }
 }
 
-/** Prints why hosts failed, unless the view has, and returns the fault of the command. */
+function hostError(host: string, failure: Fault, io: Io): string {
+  const context = { terminal: io.terminal('stderr'), env: io.env, argv: [] };
+  return `${renderError(failure, context, host)}\n`;
+}
+
+/** Prints why hosts failed, unless `withSession` has, and returns the fault of the command. */
 export async function hostsFailed(
   rows: readonly { readonly host: string; readonly failure: Fault | null }[],
   { flags }: CommandLine,
@@ -199,7 +208,7 @@ export async function hostsFailed(
   if (failed.length === 0) return null;
   if (flags.quiet || io.terminal('stderr').interactive) {
     for (const { host, failure } of failed) {
-      await write(io.stderr, `${host}: ${failure?.message ?? ''}\n`);
+      if (failure !== null) await write(io.stderr, hostError(host, failure, io));
     }
   }
   const names = failed.map(({ host }) => host).join(', ');

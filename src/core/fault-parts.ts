@@ -5,11 +5,11 @@
  *    so a semicolon in a name or a value divides nothing.
  * 2. A name with a line break stays on one line. Only the parameters in `MULTILINE` add lines.
  * 3. A parameter in `MESSAGES` outside parentheses is a message of its own, which may have a
- *    remedy too. So is each item of `{obstacles}` and `{also}`. `message-clauses.ts` divides those.
+ *    remedy and a place too. So is each item of a list. `message-clauses.ts` has their grammar.
  */
-import { type Fault, withoutFullStop } from './errors.ts';
+import { type Fault, type FaultCode, withoutFullStop } from './errors.ts';
 import { faultTable } from './fault-table.ts';
-import { messageClauses, templateClauses } from './message-clauses.ts';
+import { type ClauseOptions, messageClauses, takePlace } from './message-clauses.ts';
 
 export interface FaultLine {
   /** A detail is an item of a list, or a line of a traceback or of an excerpt. */
@@ -36,12 +36,26 @@ const PLACEHOLDER = /\{(\w+)\}/;
 /** The parameter `position` is a suffix of the message: ` (app.sql:2:11)`. */
 const POSITION = /^ \((.*)\)$/s;
 
+/** The messages of these faults may come from the SQL compiler, which writes sentences. */
+const WITH_SENTENCES: readonly string[] = [
+  'GRAPH_UNSUPPORTED',
+  'JOB_FAILED',
+  'OPERATOR_GRAPH_REFUSED',
+  'QUERY_UNAVAILABLE',
+  'QUERY_UNREADABLE',
+] satisfies FaultCode[];
+/** Each line of their `problems` is a message, which begins with its place in the file `path`. */
+const WITH_MISTAKES: readonly FaultCode[] = ['HOSTS_INVALID', 'JOB_FILE_INVALID'];
+/** What follows the path in such a line: `:3:1: invalid YAML`. */
+const MISTAKE = /^((?::\d+)+): (.*)$/s;
+const PYTHON_FRAME = / {2}File "(?:.*\/)?(.*)", line (\d+)/g;
+
 /** @param verbatim text of the user's that is never divided, such as the words of the command */
-export function faultParts(
-  { code, parameters }: Fault,
-  verbatim: readonly string[] = [],
-): FaultParts {
-  const clauses = templateClauses(`${faultTable[code].says}{releases}{also}`);
+export function faultParts(error: Fault, verbatim: readonly string[] = []): FaultParts {
+  const { code } = error;
+  const { place, parameters } = withoutPlace(error);
+  const options = { verbatim, hasSentences: WITH_SENTENCES.includes(code) };
+  const clauses = messageClauses(`${faultTable[code].says}{releases}{also}`);
   const all: FaultLine[] = [];
   for (const [index, clause] of clauses.entries()) {
     all.push({ kind: 'remedy', text: '' });
@@ -54,29 +68,78 @@ export function faultParts(
       const given = String(parameters[name] ?? '');
       const value = precedesRemedy ? withoutFullStop(given) : given;
       const isAside = before.endsWith('(') || after.startsWith(')');
-      append(all, parameterLines(name, value, { isAside, verbatim }));
+      if (name === 'problems' && WITH_MISTAKES.includes(code))
+        append(
+          all,
+          value.split('\n').flatMap((line) => clauseLines(line, options)),
+        );
+      else append(all, parameterLines(name, value, { isAside, ...options }));
       append(all, plainLines(after));
     }
   }
   const [first, ...lines] = all;
-  const place = POSITION.exec(String(parameters.position ?? ''))?.[1] ?? null;
   return { headline: first.text, place, lines };
+}
+
+/** For a fault of which only the code and the message are known, such as an obstacle of a dry run. */
+export function messageParts({ code, message }: { code: string; message: string }): FaultParts {
+  const { place, rest } = takePlace(message);
+  const options = { hasSentences: WITH_SENTENCES.includes(code) };
+  const [first, ...lines] = plainLines(rest).flatMap((line, index) =>
+    index === 0 || LIST_ITEM.test(line.text) ? clauseLines(line.text, options) : [line],
+  );
+  return { headline: first.text, place, lines };
+}
+
+/** Takes the place out of the parameter that has it. Several mistakes in a file each keep theirs. */
+function withoutPlace({ code, parameters }: Fault): {
+  place: string | null;
+  parameters: Fault['parameters'];
+} {
+  const position = POSITION.exec(String(parameters.position ?? ''));
+  if (position !== null) return { place: position[1], parameters };
+  if (code === 'OPERATOR_START_FAILED')
+    return {
+      place: placeInTraceback(String(parameters.trace), String(parameters.operator)),
+      parameters,
+    };
+  if (WITH_MISTAKES.includes(code)) {
+    const [path, problems] = [String(parameters.path), String(parameters.problems)];
+    const only = problems.startsWith(path) ? MISTAKE.exec(problems.slice(path.length)) : null;
+    if (only !== null)
+      return { place: path + only[1], parameters: { ...parameters, problems: only[2] } };
+  }
+  for (const name of [...MESSAGES, 'excerpt']) {
+    const { place, rest } = takePlace(String(parameters[name] ?? ''));
+    if (place !== null) return { place, parameters: { ...parameters, [name]: rest } };
+  }
+  return { place: null, parameters };
+}
+
+/** The innermost frame that is in `script`. */
+function placeInTraceback(trace: string, script: string): string | null {
+  const frame = [...trace.matchAll(PYTHON_FRAME)].findLast(([, file]) => file === script);
+  return frame === undefined ? null : `${script}:${frame[2]}`;
 }
 
 function parameterLines(
   name: string,
   value: string,
-  { isAside, verbatim }: { isAside: boolean; verbatim: readonly string[] },
+  { isAside, ...options }: ClauseOptions & { isAside: boolean },
 ): FaultLine[] {
   if (!MULTILINE.includes(name)) return [{ kind: 'detail', text: value }];
   return plainLines(value).flatMap((line, index) => {
     const isMessage = MESSAGES.includes(name) && index === 0 && !isAside;
     const isItem = MESSAGE_LISTS.includes(name) && LIST_ITEM.test(line.text);
-    if (!isMessage && !isItem) return [line];
-    return messageClauses(line.text, verbatim).map(
-      (text, clause): FaultLine => ({ kind: clause === 0 ? 'detail' : 'remedy', text }),
-    );
+    return isMessage || isItem ? clauseLines(line.text, options) : [line];
   });
+}
+
+function clauseLines(line: string, options: ClauseOptions): FaultLine[] {
+  return messageClauses(line, options).map((text, index) => ({
+    kind: index === 0 ? 'detail' : 'remedy',
+    text,
+  }));
 }
 
 function plainLines(text: string): FaultLine[] {

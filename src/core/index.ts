@@ -28,7 +28,7 @@ export {
   reasonOf,
 } from './errors.ts';
 export { failpoint, failpointDuring, failpointsArmed } from './failpoint.ts';
-export { faultParts } from './fault-parts.ts';
+export { type FaultParts, faultParts, messageParts } from './fault-parts.ts';
 export type { FaultDomain } from './fault-row.ts';
 export { faultTable } from './fault-table.ts';
 export { leaveFirstProcess, ownCommand } from './first-process.ts';
@@ -43,7 +43,7 @@ export {
 } from './log.ts';
 export { mapConcurrent } from './map-concurrent.ts';
 export { memoryKills } from './memory-kills.ts';
-export { templateClauses } from './message-clauses.ts';
+export { messageClauses } from './message-clauses.ts';
 export {
   humanBytes,
   humanCount,

@@ -1,56 +1,71 @@
 /**
- * Divides `problem; remedy` at its semicolons, except those in quotes or brackets.
+ * The grammar of an error message. Python, connectors and the control log pass it as one string.
  *
- * A message from Python, from a connector or from the control log arrives as one string with the
- * user's names in it. There, a semicolon also needs a word of `REMEDY_OPENERS` after it. Otherwise
- * the message stays on one line, which loses nothing.
+ *   message = problem { separator hint } { "\n" detail } [ " (" place ")" ]
+ *
+ * 1. The separator is "; ". The SQL compiler and DuckDB write whole sentences, so in their messages
+ *    the space between two sentences is a separator too.
+ * 2. Text in quotes or brackets is never divided, nor is a detail. Values, commands and the errors
+ *    of other programs belong there.
+ * 3. A hint is a remedy, or a fact that leads to one, such as the list of valid names.
+ * 4. A place is FILE:LINE:COLUMN. It may instead follow the caret below an excerpt.
+ *
+ * `operators/rainstorm/spark/error_view.py` applies rules 1 and 2 where there is no engine.
  */
 
-const SEPARATOR = '; ';
-/** Quoted text, a bracket or a separator. An apostrophe within a word is not a quote. */
-const TOKEN = /`[^`]*`|"(?:\\.|[^"\\])*"|(?<!\w)'.*?'(?![\w'])|[()[\]{}]|; /g;
-
-/** The first words of the remedies that RainStorm gives. */
-const REMEDY_OPENERS: ReadonlySet<string> = new Set(
-  `add aggregate align alter ask call cast catch change check choose close combine compute connect
-  convert copy correct create declare define delete detach did disable drop empty enable export
-  fetch filter find first fix flush follow for free get give grant if increase indent install join
-  keep leave let list listen make move name narrow open otherwise pass pipe print provide put quote
-  raise read register reinstall remove rename repair repeat replace restart restore resume return
-  round run save see select send set shorten skip spell split start stop store submit suspend
-  switch take then to try undo unset upgrade upload use wait wrap write yield`.split(/\s+/),
+const SEMICOLON = '; ';
+/** An apostrophe within a word is not a quote. */
+const QUOTED = /`[^`]*`|"(?:\\.|[^"\\])*"|(?<!\w)'.*?'(?![\w'])/;
+const BRACKET = /[()[\]{}]/;
+/** An ellipsis does not end a sentence. */
+const BETWEEN_SENTENCES = /(?<=[^\s.][.!?]) (?=[A-Z])/;
+const TOKEN = new RegExp(
+  [QUOTED.source, BRACKET.source, SEMICOLON, BETWEEN_SENTENCES.source].join('|'),
+  'g',
 );
+const PLACE_AFTER_CARET = /(?<=\nLINE \d+: .*\n +\^) (.+:\d+)$/m;
+const PLACE_AT_END = / \(([^()\n]+\.(?:sql|py):\d+:\d+)\)$/;
 
-/** The clauses of a template of the fault table. */
-export function templateClauses(template: string): string[] {
-  return cutAt(template, separatorsIn(template));
+export interface ClauseOptions {
+  /** Text of the user's that is never divided, such as the words of the command. */
+  readonly verbatim?: readonly string[];
+  readonly hasSentences?: boolean;
 }
 
-/** The problem and the remedies in one line of a message. No string of `verbatim` is divided. */
-export function messageClauses(line: string, verbatim: readonly string[]): string[] {
-  let masked = line;
-  for (const text of verbatim.filter((each) => each.includes(SEPARATOR))) {
-    masked = masked.replaceAll(text, '_'.repeat(text.length));
-  }
-  const offsets = separatorsIn(masked).filter((offset) => {
-    const [word] = line.slice(offset + SEPARATOR.length).split(/[ ,]/, 1);
-    return REMEDY_OPENERS.has(word);
-  });
-  return cutAt(line, offsets);
-}
-
-function separatorsIn(text: string): number[] {
-  const offsets: number[] = [];
+/** The problem and the hints in the first line of a message, or in a template of the fault table. */
+export function messageClauses(
+  line: string,
+  { verbatim = [], hasSentences = false }: ClauseOptions = {},
+): string[] {
+  const separators = hasSentences ? [SEMICOLON, ' '] : [SEMICOLON];
+  const clauses: string[] = [];
+  let start = 0;
   let depth = 0;
-  for (const { 0: token, index } of text.matchAll(TOKEN)) {
+  for (const { 0: token, index } of masked(line, verbatim).matchAll(TOKEN)) {
     if ('([{'.includes(token)) depth += 1;
     else if (')]}'.includes(token)) depth = Math.max(0, depth - 1);
-    else if (token === SEPARATOR && depth === 0) offsets.push(index);
+    else if (depth === 0 && separators.includes(token)) {
+      clauses.push(line.slice(start, index));
+      start = index + token.length;
+    }
   }
-  return offsets;
+  return [...clauses, line.slice(start)];
 }
 
-function cutAt(text: string, separators: readonly number[]): string[] {
-  const starts = [0, ...separators.map((offset) => offset + SEPARATOR.length)];
-  return starts.map((start, index) => text.slice(start, separators.at(index)));
+/** The place that a message names, and the message without it. */
+export function takePlace(message: string): { place: string | null; rest: string } {
+  for (const pattern of [PLACE_AFTER_CARET, PLACE_AT_END]) {
+    const found = pattern.exec(message);
+    if (found !== null) return { place: found[1], rest: message.replace(pattern, '') };
+  }
+  return { place: null, rest: message };
+}
+
+function masked(line: string, verbatim: readonly string[]): string {
+  let result = line;
+  for (const text of verbatim) {
+    const hasSeparator = text.includes(SEMICOLON) || BETWEEN_SENTENCES.test(text);
+    if (hasSeparator) result = result.replaceAll(text, '_'.repeat(text.length));
+  }
+  return result;
 }

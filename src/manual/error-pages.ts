@@ -2,7 +2,7 @@
  * Completes `errors.md` from the fault table, so that the manual cannot fall behind the messages.
  * A section of that page explains related errors, and ends with the paragraph "Codes: `A`, `B`."
  */
-import { type FaultCode, faultTable, templateClauses } from '../core/index.ts';
+import { type FaultCode, faultTable, messageClauses } from '../core/index.ts';
 
 const PARAMETER = /\{(\w+)\}/g;
 /** Parameters that only add an optional remedy or an excerpt. */
@@ -29,7 +29,7 @@ export function errorSections(page: string): ErrorSection[] {
 
 /** The Markdown that `rainstorm help CODE` prints. @param page the text of `errors.md` */
 export function errorPage(code: FaultCode, page: string): string {
-  const [problem, ...remedies] = templateClauses(messageOf(code));
+  const [problem, ...remedies] = messageClauses(messageOf(code));
   const sections = errorSections(page).filter(({ codes }) => codes.includes(code));
   return [
     `# ${code}`,

@@ -20,10 +20,10 @@ export interface ProcessEnd {
 /** How a process has ended, as sentences say it: 'exited with 1', 'was killed by SIGSEGV'. */
 export function endOf({ code, signal, said, killed }: ProcessEnd): string {
   if (signal === 'SIGKILL' && killed) {
-    return `was killed because the machine ran out of memory: ${REMEDY}`;
+    return `was killed because the machine ran out of memory (${REMEDY})`;
   }
   const how = signal === null ? `exited with ${code}` : `was killed by ${signal}`;
   const last = said.trimEnd().split('\n').at(-1) ?? '';
   const lacked = code !== 0 && (RAISED.test(last) || SAID.test(said));
-  return lacked ? `${how} because it ran out of memory: ${REMEDY}` : how;
+  return lacked ? `${how} because it ran out of memory (${REMEDY})` : how;
 }

@@ -51,7 +51,7 @@ export async function takeDown(request: DownRequest): Promise<DownRow[]> {
   );
   const finish = (work: DownWork, action: string, failure: Fault | null): void => {
     const host = work.far.host.name;
-    onProgress({ host, step: failure?.message ?? action, final: true });
+    onProgress({ host, step: failure?.message ?? action, failure, final: true });
     work.row = { host, action, ms: Math.round(session.clock.now() - startedAt), failure };
   };
   const onEachHost = (step: (work: DownWork) => Promise<void>): Promise<unknown> =>

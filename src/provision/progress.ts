@@ -1,3 +1,5 @@
+import type { Fault } from '../core/index.ts';
+
 /** Progress on one host. */
 export interface Progress {
   readonly host: string;
@@ -5,6 +7,8 @@ export interface Progress {
   readonly step: string;
   /** bytes copied and to be copied, while something is copied */
   readonly bytes?: { readonly done: number; readonly total: number };
+  /** why the host has failed; `step` is then its message */
+  readonly failure?: Fault | null;
   /** nothing more comes from this host */
   readonly final?: boolean;
 }

@@ -145,7 +145,8 @@ class Up {
     } catch (error) {
       if (!isFault(error)) throw error;
       place.failure = error;
-      this.#request.onProgress({ host: place.work.name, step: error.message, final: true });
+      const host = place.work.name;
+      this.#request.onProgress({ host, step: error.message, failure: error, final: true });
       return null;
     } finally {
       place.endedAt = clock.now();

@@ -1,6 +1,7 @@
 /** `now()` and the time zone in jobs. */
 import { appendFileSync } from 'node:fs';
 import test from 'ava';
+import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
 import { rainstorm } from '../helpers/processes.ts';
 import { scaled } from '../helpers/soak.ts';
@@ -94,7 +95,7 @@ test.serial('the time zone decides the date of a timestamp', async (t) => {
   t.is(stdout, '{"ts":"2020-01-01T23:30:00Z","day":"2020-01-02"}\n');
   const { code, stderr } = await place.run([...words, 'Berlin']);
   t.is(code, 2);
-  t.regex(stderr, /no time zone 'Berlin'\. Did you mean Europe\/Berlin\?/);
+  t.regex(oneLine(stderr), /no time zone 'Berlin'\. Did you mean Europe\/Berlin\?/);
 });
 
 test.serial('all runs of a crash test have the same now()', async (t) => {

@@ -23,6 +23,7 @@ from ..state.slots import SLOTS
 from . import RefusedError, SparkError
 from .csv_files import CsvReader
 from .dataflow import Dataflow
+from .error_view import print_error
 from .job import Job
 from .outputs import Outputs, print_blocks
 from .planning import EXTENSIONS, check_sink, check_source, check_steps, plan_for_spark
@@ -64,7 +65,7 @@ def start(graph: Graph, files: Sequence[str]) -> None:
             _run_in_session(graph, options, paths, shipment, out)
     except (SparkError, Unreadable) as error:
         verb = 'cannot run' if isinstance(error, RefusedError) else 'failed to run'
-        say(f'rainstorm: {verb} {job_name()} on Spark: {error}')
+        print_error(f'{verb} {job_name()} on Spark: {error}')
         sys.exit(getattr(error, 'exit_code', 1))
     except KeyboardInterrupt:
         sys.exit(INTERRUPTED)

@@ -20,7 +20,7 @@ export {
   humanPercent,
   humanRate,
 } from '../../core/index.ts';
-export { renderError } from './error-view.ts';
+export { renderError, renderObstacle } from './error-view.ts';
 export { type HostStep, HostsView, type HostsViewOptions } from './hosts-view.ts';
 export type { ProgressSnapshot, StageProgress } from './progress-frame.ts';
 export { ProgressView, type ProgressViewOptions } from './progress-view.ts';

@@ -1,5 +1,10 @@
 import test from 'ava';
-import { plainTerminal, renderError, terminalOf } from '../../../src/cli/format/index.ts';
+import {
+  plainTerminal,
+  renderError,
+  renderObstacle,
+  terminalOf,
+} from '../../../src/cli/format/index.ts';
 import {
   combinedFault,
   Fault,
@@ -43,7 +48,7 @@ test("the reason of a failed job is divided at its remedy, and not in the user's
     "the job's value 'it's; use b' is wrong",
     'the value "a\\"; use b" is wrong',
     'it raised (Error: busy (twice); try later)',
-    'cannot read north; south.csv',
+    "cannot convert 'St. Louis'",
     'cannot read /data/a; copy of a.csv',
   ];
   for (const problem of problems) {
@@ -55,6 +60,56 @@ test("the reason of a failed job is divided at its remedy, and not in the user's
       'LINE 1: select 1; select 2',
     ]);
   }
+});
+
+const EXCERPT = '\n\nLINE 1: FROM t; -- A. B\n             ^';
+const LAYOUTS: Record<string, [Fault, string]> = {
+  'a refused query': [
+    fault('GRAPH_UNSUPPORTED', { name: 'q', problem: `no t! Try "u"?${EXCERPT} q.sql:1:6\nA; b` }),
+    `cannot run the job q: no t! [GRAPH_UNSUPPORTED]\n  at:   q.sql:1:6\n  hint: Try "u"?${EXCERPT}\nA; b`,
+  ],
+  'a hint that is a fact': [
+    fault('CONNECTOR_FAILED', { url: 'u', problem: 'St. Louis is no key; the keys are a, b' }),
+    'cannot use u: St. Louis is no key [CONNECTOR_FAILED]\n  hint: the keys are a, b',
+  ],
+  'one mistake in a job file': [
+    fault('JOB_FILE_INVALID', { path: 'j', problems: 'j:2:1: no sink; add one' }),
+    'the job file j is invalid: no sink [JOB_FILE_INVALID]\n  at:   j:2:1\n  hint: add one',
+  ],
+  'an exception in a script': [
+    fault('OPERATOR_START_FAILED', {
+      operator: 'a.py',
+      how: 'exited with 1',
+      trace: '\n  |   File "/x/a.py", line 3, in f\n  |   File "/lib/data.py", line 9, in g',
+    }),
+    'the operator a.py exited with 1 before it read any input [OPERATOR_START_FAILED]\n  at:   a.py:3',
+  ],
+};
+
+for (const [title, [error, layout]] of Object.entries(LAYOUTS)) {
+  test(`the layout of ${title} has the place and the hints below the headline`, (t) => {
+    const expected = `rainstorm: ${layout}`.split('\n');
+    t.deepEqual(linesOf(error).slice(0, expected.length), expected);
+    t.is(oneLine(renderError(error, PIPE)), `rainstorm: ${error.message}`);
+  });
+}
+
+test('several mistakes in a job file each have their place and their hint', (t) => {
+  const error = fault('JOB_FILE_INVALID', { path: 'j', problems: '\nj:1:1: a; b\nj:2:1: c' });
+  t.deepEqual(linesOf(error).slice(1, -1), ['j:1:1: a', '  hint: b', 'j:2:1: c']);
+});
+
+test('an obstacle of a dry run and the error of a host have the same layout', (t) => {
+  const error = new Fault('DESTINATION_IS_SOURCE', { file: 'a', position: ' (q.sql:1:6)' });
+  const headline = 'a is both an input and the output file [DESTINATION_IS_SOURCE]';
+  t.deepEqual(renderObstacle(error).split('\n'), [
+    `  - ${headline}`,
+    '      at:   q.sql:1:6',
+    '      hint: choose another output file',
+  ]);
+  t.is(renderError(error, PIPE, 'vm1').split('\n')[0], `vm1: ${headline}`);
+  t.is(oneLine(renderObstacle(error)), `  - ${error.message}`);
+  t.is(oneLine(renderError(error, PIPE, 'vm1')), `vm1: ${error.message}`);
 });
 
 test('each of several errors has its own remedy', (t) => {

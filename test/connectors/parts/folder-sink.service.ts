@@ -102,7 +102,7 @@ test('no command deletes the parts of an earlier run', async (t) => {
     const { code, stdout, stderr } = await place.run([...run, ...flags]);
     t.not(code, 0);
     t.regex(stdout + stderr, /already has results, such as archive\/k=a\/part-/);
-    t.regex(stdout + oneLine(stderr), /part-\S+; add to them with the option again=append/);
+    t.regex(oneLine(stdout + stderr), /part-\S+; add to them with the option again=append/);
   }
   const other = await place.run(archiving(place, { partitionBy: ['id'], again: 'append' }));
   t.regex(oneLine(other.stderr), /are partitioned by k; write the new ones in the same way/);

@@ -1,4 +1,5 @@
 /** The table of faults and the places that use it. */
+import { messageClauses } from '../../../src/core/index.ts';
 import { matchesIn, type Source, stringAt, type Verdict } from './source.ts';
 
 interface Row {
@@ -49,9 +50,33 @@ export function checkFaultSentences(table: Table): Verdict {
   for (const [code, { domain, says }] of Object.entries(table)) {
     if (/[.!]\s*$/.test(says)) problems.push(`${code} ends with a period`);
     if (/[.!?]\s+[A-Z]/.test(says)) problems.push(`${code} is more than one sentence`);
+    if (messageClauses(`${says}; hint`).at(-1) !== 'hint')
+      problems.push(`${code} leaves a bracket open`);
     if (domain !== 'internal' && !REMEDY.test(says)) {
       problems.push(`${code} does not say what to do: ${says}`);
     }
   }
   return { checked: Object.keys(table).length, problems };
+}
+
+/** The start of a string, up to the punctuation before a placeholder such as `{remedy}`. */
+const BEFORE_REMEDY_IN_TYPESCRIPT = /`((?:\\.|[^`\\])*[;.:,] )\$\{[\w.]*(?:remedy|advice|usage)/i;
+const BEFORE_REMEDY_IN_PYTHON = /.*\bf['"](.*[;.:,] )\{[\w.]*(?:remedy|advice|usage)/i;
+
+/** Where a message inserts a remedy, the grammar of messages must keep that out of the headline. */
+export function checkRemedies(files: readonly Source[]): Verdict {
+  const problems: string[] = [];
+  let checked = 0;
+  for (const { path, text } of files) {
+    const isPython = path.endsWith('.py');
+    const pattern = isPython ? BEFORE_REMEDY_IN_PYTHON : BEFORE_REMEDY_IN_TYPESCRIPT;
+    for (const [index, line] of text.split('\n').entries()) {
+      const before = /remedy|advice|usage/i.test(line) ? pattern.exec(line)?.[1] : undefined;
+      if (before === undefined) continue;
+      checked += 1;
+      if (messageClauses(`${before}Remedy`, { hasSentences: isPython }).length === 1)
+        problems.push(`${path}:${index + 1}: the remedy must follow "; ", outside any brackets`);
+    }
+  }
+  return { checked, problems };
 }

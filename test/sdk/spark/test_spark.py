@@ -156,7 +156,7 @@ class Driver(unittest.TestCase):
             (stream + 's.to(print).run()', 'the sink print is not a folder'),
             ("rainstorm.sql('SELECT 1').run()", 'the query reads no file'),
             (stream + "s.to('out.parquet').run()", 'cannot write out.parquet in this format'),
-            (stream + 's.run()', 'PySpark is not installed; run .* pip install pyspark'),
+            (stream + 's.run()', 'PySpark is not installed\n  hint: run .* pip install pyspark'),
         ):
             with self.subTest(reason):
                 ended = self.start(script)
@@ -169,7 +169,7 @@ class Driver(unittest.TestCase):
 
     def test_without_java_the_error_says_how_to_install_it(self):
         ended = self.start("rainstorm.jsonl('in').run()", files={'pyspark.py': ''}, JAVA_HOME='none')
-        self.assertRegex(ended.stderr, 'Java was not found; install Java 17')
+        self.assertRegex(ended.stderr, 'Java was not found\n  hint: install Java 17')
 
     def test_modules_and_files_read_at_import_are_shipped(self):
         script = (

@@ -161,7 +161,19 @@ class BoundQuery:
         error.names = set(map(member_name, walk(failed)))
         error.suspects = suspects
         error.points_at_suspects = points_at_suspects
+        if error.unknown_name and error.problem.endswith('not found in FROM clause!'):
+            error.suggestion = self._suggestion_for(error.unknown_name)
         raise error
+
+    def _suggestion_for(self, unknown: str) -> str:
+        """Names a column with a similar spelling, unless the name is right and only out of scope."""
+        from difflib import get_close_matches
+
+        columns = {column.lower(): column for table in self.tables.values() for column in table.columns}
+        if unknown.lower() in columns:
+            return ''
+        similar = get_close_matches(unknown.lower(), list(columns), n=1)
+        return f' Did you mean "{columns[similar[0]]}"?' if similar else ''
 
     def _declare(self, name: str, table: Table) -> None:
         self.tables[name] = table
@@ -246,6 +258,7 @@ class BoundQuery:
         if 'extension' in message and 'INSTALL' in message:
             first_line = message.partition('\n')[0]
             message = f"{first_line} RainStorm does not load DuckDB's extensions."
+        message = re.sub(r'\n(?=Did you mean|Either add it)', ' ', message)  # only the first line has hints
         position = place_of_duplicate(self.query.node, message) or position
         text = ''
         for name, column in doubts:

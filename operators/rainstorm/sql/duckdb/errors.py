@@ -92,6 +92,7 @@ class SqlError(Exception):
         self.table = table
         self.near = near
         self.position = ''  # where the place is in the user's file
+        self.suggestion = ''  # follows the problem, but is no part of the error's identity
         self.notes = ''  # further lines, which follow the place
         self.refused_views: dict[str, str] = {}  # by the name of each followed view at fault, the reason
         # Repeats the failed work on another script, so that the fault can be located by trying parts of this one.
@@ -109,7 +110,7 @@ class SqlError(Exception):
 
     def __str__(self) -> str:
         excerpt = f'\n\n{self.place.excerpt()} {self.position}'.rstrip() if self.place else ''
-        return _without_passwords(self.problem + excerpt + self.notes)
+        return _without_passwords(self.problem + self.suggestion + excerpt + self.notes)
 
 
 class BindError(SqlError):

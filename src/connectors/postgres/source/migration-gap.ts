@@ -82,8 +82,8 @@ export class MigrationGap {
     const [table] = this.#lookedUp;
     const problem = `${table.staleness(this.#from)}, so lookup() cannot tell which values were valid for ${rows}`;
     const alike = isContradictory ? ', the same for each' : '';
-    const remedy = `Read ${namesOf(this.#lookedUp)} with lookup(source(..., migration := 'old')) or 'new'${alike}, and resume the job`;
-    throw failed(table.context, `${problem}. ${remedy}. ${CHOICES}`);
+    const remedy = `read ${namesOf(this.#lookedUp)} with lookup(source(..., migration := 'old')) or 'new'${alike}, and resume the job`;
+    throw failed(table.context, `${problem}; ${remedy}. ${CHOICES}`);
   }
 
   /** Counts the inserts into the streams that were committed in the gap, without advancing the slot. */
