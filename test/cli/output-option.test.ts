@@ -43,8 +43,9 @@ test('-o takes the format and the compression from the name, and --to does not',
 
 test('-o and --to are the same job if they write the same bytes', (t) => {
   t.deepEqual(jobOf('-o a.csv'), jobOf('--to a.csv --format csv'));
-  for (const name of ['a.jsonl', 'a.parquet', 'sqlite:shop.db/a'])
-    t.deepEqual(jobOf(`-o ${name}`), jobOf(`--to ${name}`));
+  const files = ['a.jsonl', 'a.txt', 'a.parquet', 'a.parquet/', 'a/', 's3://lake/a/'];
+  const others = ['sqlite:shop.db/a', 'postgres://db/shop/a', 'kafka://broker/a', 'http://host/a'];
+  for (const name of [...files, ...others]) t.deepEqual(jobOf(`-o ${name}`), jobOf(`--to ${name}`));
   t.deepEqual(jobOf('-o /dev/stdout'), jobOf('--to -'));
   t.not(jobOf('-o a.csv.gz').name, jobOf('--to a.csv.gz --format csv').name);
 });

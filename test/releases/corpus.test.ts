@@ -6,7 +6,7 @@ import { groupOf, RELEASES, readPrograms } from './corpus.ts';
 import { problemsOfEntry, readDifferences } from './differences.ts';
 import { isShownIn, programsOfPage } from './manual.ts';
 import { keeps, outcomeOf } from './outcome.ts';
-import { formatProgram } from './program.ts';
+import { formatProgram, type Program } from './program.ts';
 import { entryFor, TWO_MEANINGS, twoMeanings } from './two-meanings.ts';
 
 test('the corpus has programs of every release', (t) => {
@@ -69,19 +69,32 @@ test('a recording is written as it was read', (t) => {
   t.is(formatProgram(twoMeanings), TWO_MEANINGS);
 });
 
+function page(release: string, session: string): Program[] {
+  return programsOfPage(release, 'files.md', ['```console', session, '```'].join('\n'));
+}
+
 test('a program repeats a page only while its commands and their output are the same', (t) => {
-  const page = (release: string, session: string) =>
-    programsOfPage(release, 'files.md', ['```console', session, '```'].join('\n'));
   const [frozen] = page('first', '$ cat a.txt\none');
   t.true(isShownIn(page('current', '$ cat a.txt\none'), frozen));
   t.false(isShownIn(page('current', '$ cat a.txt\ntwo'), frozen));
   t.false(isShownIn(page('current', '$ cat a.txt\no...'), frozen));
   t.false(isShownIn(page('current', '$ cat b.txt\none'), frozen));
+  t.true(isShownIn(page('current', '$ cat a.txt\none\n$ rm a.txt'), frozen));
+  t.false(isShownIn(page('current', '$ touch a.txt\n$ cat a.txt\none'), frozen));
+});
+
+test('-o repeats --to only where both write the same format', (t) => {
+  const run = (options: string) => page('any', `$ rainstorm run q.sql ${options}`);
+  const repeats = (now: string, before: string) => isShownIn(run(now), run(before)[0]);
+  t.true(repeats('-o a.jsonl', '--to a.jsonl'));
+  t.true(repeats('-o a.csv', '--to a.csv --format csv'));
+  for (const sink of ['a.csv', 'a.csv/', 'a.jsonl.gz'])
+    t.false(repeats(`-o ${sink}`, `--to ${sink}`), sink);
 });
 
 test('a page of a manual becomes a program', (t) => {
-  const page = 'Save `a.txt`:\n\n```text\none\n```\n\n```console\n$ cat \\\n  a.txt\none\n```\n';
-  const [program] = programsOfPage('first', 'src/manual/files.md', page);
+  const text = 'Save `a.txt`:\n\n```text\none\n```\n\n```console\n$ cat \\\n  a.txt\none\n```\n';
+  const [program] = programsOfPage('first', 'src/manual/files.md', text);
   t.is(program.name, 'manual/files-first');
   t.is(
     formatProgram(program),

@@ -5,12 +5,15 @@ import { isDeepStrictEqual } from 'node:util';
 import { projectRoot } from '../helpers/processes.ts';
 import { stepsOf } from '../manual/examples.ts';
 import { outcomeOf } from './outcome.ts';
-import { commandsOf, EXAMPLE_DATABASE, type Program, recordingOf } from './program.ts';
+import { EXAMPLE_DATABASE, type Program, recordingOf } from './program.ts';
 
 const PAGES = ['README.md', 'operators/examples/README.md'];
 const MANUAL = 'src/manual/';
 const CREATED_TOPIC =
   /^kafka-topics\.sh .* --create --topic (\S+)( --config cleanup\.policy=compact)?$/gm;
+/** Tables, topics, webhooks, folders and the files whose names mean the same to `--to` and `-o`. */
+const SAME_SINK =
+  /^['"]?(?:(?:sqlite:|http:|\$DB\/|\$KAFKA\/)|[^.]+(?:\/|\.jsonl|\.txt|\.parquet\/?)(?:[?'"]|$))/;
 const GRAMMAR = /^```abnf$/gm;
 /** A reader may skip this step of the tutorial, so the tutorial runs with and without it. */
 const POSTGRES_STEP = /^## Follow PostgreSQL\n[\s\S]*?(?=^## )/m;
@@ -31,16 +34,29 @@ export function manualPrograms(release: string, stored: readonly Program[]): Pro
   );
 }
 
-/** Whether one of `pages` has the files and commands of `program`, and shows what all its releases did. */
+/** Whether one of `pages` begins with the files and commands of `program`, and shows what all its releases did. */
 export function isShownIn(pages: readonly Program[], program: Program): boolean {
-  const outcomesOf = (owner: Program, release: string) =>
-    commandsOf(owner).map((command) => recordingOf(command, release));
-  const page = pages.find((candidate) => haveSameSteps(candidate, program));
-  if (page === undefined) return false;
-  const shown = outcomesOf(page, page.releases[0]);
-  return program.releases.every((release) =>
-    isDeepStrictEqual(outcomesOf(program, release), shown),
+  return pages.some((page) => {
+    const shown = transcriptOf(page, page.releases[0]).slice(0, program.steps.length);
+    return program.releases.every((release) =>
+      isDeepStrictEqual(transcriptOf(program, release), shown),
+    );
+  });
+}
+
+function transcriptOf({ steps }: Program, release: string): unknown[] {
+  return steps.map((step) =>
+    step.kind === 'file'
+      ? [step.name, withShortOutputOption(step.text)]
+      : [withShortOutputOption(step.line), recordingOf(step, release)],
   );
+}
+
+/** Spells `--to` as `-o` where both give the same job, which `cli/output-option.test.ts` checks. */
+function withShortOutputOption(script: string): string {
+  return script
+    .replace(/ --to (\S+\.csv) --format csv\b/g, ' -o $1')
+    .replace(/ --to (\S+)/g, (option, sink) => (SAME_SINK.test(sink) ? ` -o ${sink}` : option));
 }
 
 export function programsOfPage(release: string, path: string, markdown: string): Program[] {
