@@ -12,7 +12,7 @@ from typing import Any
 
 import rainstorm
 from rainstorm.sql.api import JSON_LINES, Plan, SqlError, Table, View, can_convert, compile_query, find_tables
-from soak import covering
+from soak import covering, scaled
 
 TIMED = "timed(t, 'ts')"
 # The arguments of an SQL function, the same options of `aggregate`, and the usual seconds between two rows.
@@ -35,17 +35,16 @@ LOCAL_WINDOWS = [
     ("tumble(T, '1h')", {'every': '1h'}),
     ("hop(T, '90m', '3h', offset := '1h')", {'every': '90min', 'last': '3h', 'offset': '1h'}),
     ("hop(T, '24h', '2d')", {'every': '1d', 'last': '2d'}),
-    ("tumble(T, '1w', offset := '-1d')", {'every': '1w', 'offset': '-1d'}),
     ("tumble(T, '1mo')", {'every': '1mo'}),
     ("tumble(T, '1d', offset := '150m')", {'every': '1d', 'offset': '150min'}),
+    ("tumble(T, '1w', offset := '-1d')", {'every': '1w', 'offset': '-1d'}),
 ]
-# The clocks go back in Berlin and forward in New York. Havana repeats midnight, and Santiago skips it.
+# The days of 2026 on which the clocks skip and repeat an hour. Havana does both at midnight, and Santiago skips it.
 CLOCK_CHANGES = {
-    'Europe/Berlin': (2026, 10, 25),
-    'America/New_York': (2026, 3, 8),
-    'America/Havana': (2026, 11, 1),
-    'America/Santiago': (2026, 9, 6),
-    'Asia/Kolkata': (2026, 1, 1),
+    'America/Havana': ((3, 8), (11, 1)),
+    'Europe/Berlin': ((3, 29), (10, 25)),
+    'America/New_York': ((3, 8), (11, 1)),
+    'America/Santiago': ((4, 5), (9, 6)),
 }
 
 
@@ -80,7 +79,7 @@ def microseconds(text: str) -> int:
 
 
 class AgainstPython(unittest.TestCase):
-    def compare(self, call: str, options: dict[str, str], times: list[datetime], kind: str) -> None:
+    def compare(self, call: str, options: dict[str, str], times: list[datetime], kind: str, flushes: int = 3) -> None:
         stream = rainstorm.jsonl().timed('ts')
 
         @stream.aggregate(**options)
@@ -95,7 +94,7 @@ class AgainstPython(unittest.TestCase):
         plan = compile_query(sql, table(kind), time_zone=options.get('zone', 'UTC'))
         self.assertTrue(plan.append_only)
         self.assertEqual(
-            sorted(results(plan, rows, per_flush=len(rows) // 3)),
+            sorted(results(plan, rows, per_flush=len(rows) // flushes)),
             sorted((microseconds(one['start']), microseconds(one['end']), one['count']) for one in expected),
         )
 
@@ -123,23 +122,21 @@ class AgainstPython(unittest.TestCase):
             with self.subTest(call=call, kind=kind):
                 self.compare(call, options, times, kind)
 
-    def compare_in_zone(self, zone: str, call: str, options: dict[str, str]) -> None:
-        day = datetime(*CLOCK_CHANGES[zone], tzinfo=timezone.utc)
-        times = [day + timedelta(minutes=25 * n) for n in range(-40, 80)]
+    def compare_in_zone(self, zone: str, days: Sequence[tuple[int, int]], call: str, options: dict[str, str]) -> None:
+        midnights = [datetime(2026, *day, tzinfo=timezone.utc) for day in days]
+        times = [midnight + timedelta(minutes=25 * n) for midnight in midnights for n in range(-40, 80)]
         with self.subTest(call=call, zone=zone):
-            self.compare(call, {**options, 'zone': zone}, times, 'timestamptz')
+            self.compare(call, {**options, 'zone': zone}, times, 'timestamptz', flushes=4)
 
-    def test_a_window_begins_at_the_first_of_two_midnights(self) -> None:
-        self.compare_in_zone('America/Havana', *LOCAL_WINDOWS[0])
+    def test_local_windows_are_the_same_around_a_skipped_and_a_repeated_hour(self) -> None:
+        """In Havana, a month and a 6h window begin at a repeated midnight. Berlin skips and repeats 02:30."""
+        for (zone, days), window in covering(CLOCK_CHANGES.items(), LOCAL_WINDOWS):
+            self.compare_in_zone(zone, days, *window)
 
-    def test_a_time_zone_gives_the_local_windows_of_the_python_api(self) -> None:
-        # Each window meets both a repeated and a skipped hour.
-        repeating = ('Europe/Berlin', 'America/Havana')
-        skipping = ('America/New_York', 'America/Santiago')
-        others = [zone for zone in CLOCK_CHANGES if zone not in repeating + skipping]
-        for zones in (repeating, skipping, others):
-            for zone, (call, options) in covering(zones, LOCAL_WINDOWS):
-                self.compare_in_zone(zone, call, options)
+    def test_local_windows_are_the_same_at_an_offset_of_half_an_hour(self) -> None:
+        # Hours, parts of a day and months are each computed in their own way.
+        for n in scaled((0, 1, 4), range(len(LOCAL_WINDOWS))):
+            self.compare_in_zone('Asia/Kolkata', [(1, 1)], *LOCAL_WINDOWS[n])
 
     def test_a_time_without_a_zone_is_local_already(self) -> None:
         sql = f"SELECT window_start::VARCHAR, count(*) FROM tumble({TIMED}, '2h') GROUP BY window_start"
