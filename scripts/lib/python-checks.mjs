@@ -4,7 +4,7 @@
  * 1. A Python file is checked unless scripts/python/unchecked.txt lists it. Ruff checks all of them,
  *    mypy those outside test/.
  * 2. The tools are installed under node_modules/.cache, once per requirements file and Python
- *    version. The folder is renamed into place, so an interrupted installation is never used.
+ *    ABI. The folder is renamed into place, so an interrupted installation is never used.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -23,6 +23,7 @@ import { Complaint, root } from './setup.mjs';
 const REQUIREMENTS = join(root, 'scripts/python/requirements.txt');
 const UNCHECKED = join(root, 'scripts/python/unchecked.txt');
 const CACHE = join(root, 'node_modules/.cache');
+const PRINT_ABI = 'import sysconfig; print(sysconfig.get_config_var("SOABI"))';
 /** Hidden folders, and the generated ones that .gitignore lists. */
 const GENERATED = /^(\..*|node_modules|bin|dist|sample|__pycache__)$/;
 
@@ -65,8 +66,8 @@ export function pythonChecks(files, { fix = false } = {}) {
 
 /** The folder with the packages of scripts/python/requirements.txt, for PYTHONPATH. */
 export function installTools() {
-  const version = execFileSync('python3', ['--version']);
-  const hash = createHash('sha256').update(readFileSync(REQUIREMENTS)).update(version);
+  const abi = execFileSync('python3', ['-c', PRINT_ABI]);
+  const hash = createHash('sha256').update(readFileSync(REQUIREMENTS)).update(abi);
   const tools = join(CACHE, `python-tools-${hash.digest('hex').slice(0, 12)}`);
   if (existsSync(tools)) return tools;
   console.error('setup: installing Ruff, mypy and DuckDB');

@@ -12,8 +12,10 @@ case ${1:-} in
   install)
     [[ ! -f $home/complete-4 ]] || exit 0
     python3 -m venv "$home"
-    "$home/bin/pip" install -q boto3==1.45.8 duckdb==2.0.1 orjson==3.13.0 pandas==3.1.2 polars==2.2.0 \
+    "$home/bin/pip" install -q --no-compile boto3==1.45.8 duckdb==2.0.1 orjson==3.13.0 pandas==3.1.2 polars==2.2.0 \
       'psycopg[binary]==3.3.11' pyarrow==27.0.0 pytz==2026.6
+    # Their own tests are almost half of the libraries' code.
+    "$home/bin/python3" -m compileall -q -x '/site-packages/.*/tests/' "$home/lib"
     touch "$home/complete-4"
     ;;
   check) [[ -f $home/complete-4 ]] ;;

@@ -13,6 +13,9 @@ case ${1:-} in
     [[ ! -f $home/complete-1 ]] || exit 0
     python3 -m venv "$home"
     "$home/bin/pip" install -q --no-compile deltalake==1.7.0 pyarrow==27.0.0 pyiceberg==0.12.0 sqlalchemy==2.1.10
+    # Jobs write no bytecode, so each would compile these modules again. Most other modules are never imported.
+    env -u PYTHONDONTWRITEBYTECODE "$home/bin/python3" -c \
+      'import deltalake, pyarrow.dataset, pyiceberg.catalog.sql, pyiceberg.io.pyarrow, sqlalchemy.dialects.sqlite'
     touch "$home/complete-1"
     ;;
   check) [[ -f $home/complete-1 ]] ;;
