@@ -3,7 +3,8 @@ import { DatabaseSync } from 'node:sqlite';
 import test, { type ExecutionContext } from 'ava';
 import { present, seededRandom } from '../../../src/core/index.ts';
 import { Cluster } from '../../cluster/cluster.ts';
-import { type Patch, type Program, Workshop } from '../../crash/program.ts';
+import { patchedProgram } from '../../crash/patched-program.ts';
+import { type Program, Workshop } from '../../crash/program.ts';
 import { Place, range } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
@@ -280,18 +281,9 @@ testInTurn('sinks commit together on a cluster that loses their node', async (t)
   t.deepEqual(await sales.wrongSums(commits), []);
 });
 
-const SPLIT_COMMIT: Patch = {
-  file: 'connectors/sql/table-group.ts',
-  from: 'if (rejections.length > 0) throw',
-  to: "await lead.table.query('COMMIT; BEGIN'); if (rejections.length > 0) throw",
-};
-
 testInTurn('a planted bug that splits a commit is detected', async (t) => {
   const sales = new Sales(t, 'split');
-  const [{ program }] = await Promise.all([
-    workshop.buildAll({ program: [SPLIT_COMMIT] }),
-    sales.create(),
-  ]);
+  const [program] = await Promise.all([patchedProgram('split commit'), sales.create()]);
   const job = sales.run(program);
   t.teardown(() => job.child.kill('SIGKILL'));
   await sales.caughtUp(job);

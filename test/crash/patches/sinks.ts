@@ -57,8 +57,16 @@ export const APPEND_PLANTS: Variants = {
   ],
 };
 
+/** Tables that should commit together get a transaction each. */
+const SPLIT_COMMIT: Patch = {
+  file: 'connectors/sql/table-group.ts',
+  from: 'if (rejections.length > 0) throw',
+  to: "await lead.table.query('COMMIT; BEGIN'); if (rejections.length > 0) throw",
+};
+
 export const SINK_VARIANTS: Variants = {
   'lossy second sink': lossy,
+  'split commit': [SPLIT_COMMIT],
   ...PART_PLANTS,
   ...APPEND_PLANTS,
 };
