@@ -18,6 +18,7 @@ import { setImmediate } from 'node:timers/promises';
 import type { ExecutionContext } from 'ava';
 import { PROGRAM_FLAGS } from '../../scripts/lib/node-flags.mjs';
 import { present, systemClock } from '../../src/core/index.ts';
+import { QUERY_ALLOCATORS } from '../../src/operator/command/query.ts';
 import { until, untilText } from './poll.ts';
 import { type ProcessTree, signal, watchTree } from './process-tree.ts';
 
@@ -30,9 +31,11 @@ export const projectRoot = join(import.meta.dirname, '..', '..');
 
 /**
  * A start reads 20 MB, three times over. With large pages where the machine has them, that takes a tenth less of a
- * short run.
+ * short run. The variable replaces the one that a query would get, so it includes that setting.
  */
-export const largePages = { GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' } as const;
+export const largePages = {
+  GLIBC_TUNABLES: `glibc.malloc.hugetlb=1:${QUERY_ALLOCATORS.GLIBC_TUNABLES}`,
+};
 
 export interface Ended {
   readonly code: number | null;

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { makePython } from '../../scripts/lib/test-python.mjs';
+import { largePages } from '../helpers/processes.ts';
 import { keeps, outcomeOf } from './outcome.ts';
 import type { Command, Outcome, Program } from './program.ts';
 import type { Provisions, Services } from './services.ts';
@@ -75,7 +76,7 @@ function openShell(folder: string, rainstorm: readonly string[], provisions: Pro
   const bin = makePython(join(folder, 'python'), env);
   const launcher = `#!/bin/sh\nexec ${rainstorm.map(singleQuoted).join(' ')} "$@"\n`;
   writeFileSync(join(bin, 'rainstorm'), launcher, { mode: 0o755 });
-  Object.assign(env, provisions.env, {
+  Object.assign(env, largePages, provisions.env, {
     PATH: [...provisions.path, bin, TOOLS, env.PATH].join(delimiter),
     TZ: 'UTC',
     LC_ALL: 'C.UTF-8',

@@ -1,7 +1,5 @@
-/** The environment for Python processes that run many small statements. */
+/** The environment for Python processes that run many small statements: the allocator settings of a job's query. */
+import { QUERY_ALLOCATORS } from '../../src/operator/command/query.ts';
 import { largePages } from '../helpers/processes.ts';
 
-/** DuckDB frees many small blocks after each statement, and malloc caches only seven of each size by default. */
-export const MALLOC_TUNING = {
-  GLIBC_TUNABLES: `${largePages.GLIBC_TUNABLES}:glibc.malloc.tcache_count=4000`,
-};
+export const MALLOC_TUNING = { ...QUERY_ALLOCATORS, ...largePages };

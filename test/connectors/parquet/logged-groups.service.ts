@@ -17,6 +17,7 @@ import type { SinkSpec } from '../../../src/job/index.ts';
 import { countResults, KernelPool, loggedFile, putLine } from '../../../src/kernels/index.ts';
 import { Place } from '../../e2e/helpers/place.ts';
 import { testUnless } from '../../helpers/skip.ts';
+import { MALLOC_TUNING } from '../../sdk/malloc-tuning.ts';
 import { PYTHONPATH } from '../../sdk/python-modules.ts';
 import { runTool, toolsMissing } from './tools.ts';
 
@@ -177,7 +178,7 @@ async function checkFolders(t: ExecutionContext, place: Place): Promise<string[]
 
 testUnless(toolsMissing, 'row groups give the files and folders that JSON gives', async (t) => {
   const place = new Place(t);
-  const env = { ...process.env, PYTHONPATH };
+  const env = { ...process.env, ...MALLOC_TUNING, PYTHONPATH };
   await promisify(execFile)('python3', ['-B', script('logged_groups.py'), place.dir], { env });
   const paths = [...(await checkFiles(t, place)), ...(await checkFolders(t, place))];
   t.deepEqual(await runTool(script('same_files.py'), ...paths), []);

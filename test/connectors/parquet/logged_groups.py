@@ -12,6 +12,7 @@ from rainstorm.sql import api as sql
 from rainstorm.sql.read import parquet_results
 from rainstorm.sql.run import result_reader
 from rainstorm.sql.run import view as views
+from runner import speedups
 
 ROWS = 700
 TIMES = [
@@ -88,6 +89,7 @@ def log_of(plan: sql.Plan, encoding: str, partition_by: tuple[str, ...] = ()) ->
     return b''.join(b'\xffT%s\n%s' % ((lines.encoding + types).encode(), lines.data) for lines in pieces)
 
 
+speedups.install()
 result_reader.GROUP_ROWS_MIN = parquet_results.GROUP_ROWS_MIN = 1
 parquet_results.LINE_BYTES_MAX = 192 << 10
 for name, query in QUERIES.items():

@@ -9,6 +9,8 @@ import { Place } from '../../e2e/helpers/place.ts';
 import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
+import { MALLOC_TUNING } from '../../sdk/malloc-tuning.ts';
+import { PYTHONPATH } from '../../sdk/python-modules.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
 import { submitSource } from './source-reader.ts';
 import { CUSTOM_TYPES, createSamples } from './type-samples.ts';
@@ -94,8 +96,7 @@ async function readTable(t: ExecutionContext, table: string) {
 async function askOracle<T>(given: object): Promise<T> {
   const address = `host=127.0.0.1 port=${server.port} user=test dbname=postgres`;
   const psql = ['psql', '-XqAt', '-v', 'ON_ERROR_STOP=1', address];
-  const operators = join(import.meta.dirname, '../../../operators');
-  const env = { ...process.env, PYTHONPATH: operators, PGPASSWORD: PASSWORD, PGTZ: 'UTC' };
+  const env = { ...process.env, ...MALLOC_TUNING, PYTHONPATH, PGPASSWORD: PASSWORD, PGTZ: 'UTC' };
   const script = join(import.meta.dirname, 'values_oracle.py');
   const running = promisify(execFile)('python3', ['-B', script], { env });
   running.child.stdin?.end(JSON.stringify({ psql, ...given }));

@@ -24,6 +24,7 @@ from rainstorm.sql.api import (
     compile_query,
     verdict_on,
 )
+from runner import speedups
 
 PAIRS = 'a.id * 10 + b.id AS k, {} FROM t a, t b'
 ROWS = 'id AS k, {} FROM t'
@@ -236,4 +237,5 @@ def main():
 
 
 if __name__ == '__main__':
+    speedups.install()
     print(json.dumps(main()))

@@ -1,7 +1,6 @@
 """Runs a test module, after work that all modules can share."""
 
 import compileall
-import gc
 import os
 import sys
 import unittest
@@ -12,7 +11,7 @@ import rainstorm
 from rainstorm.hosts import recycling
 from rainstorm.variables import user_code, watch
 
-from . import database_pool, statement_cache
+from . import speedups
 from .lost_tests import collect_thread_failures, unreachable_tests
 
 TESTS = str(Path(__file__).resolve().parents[1])
@@ -31,9 +30,7 @@ def prepare():
 
     watch.is_user_module = is_job_module
     recycling.HEAP_BLOCK_BYTES = 0  # otherwise each worker clears megabytes to tune malloc
-    database_pool.install()
-    statement_cache.install()
-    gc.freeze()
+    speedups.install()
 
 
 def is_job_module(module):

@@ -12,7 +12,7 @@ from .database_pool import is_pooled
 # The answer depends only on the statement.
 PARSING = ('SELECT json_serialize_sql(', 'SELECT json_deserialize_sql(')
 # It also depends on the tables and settings, and so on the connection's earlier statements other than queries.
-BINDING = ('SELECT column_name, column_type FROM (DESCRIBE ', 'EXPLAIN (SQL) ')
+BINDING = ('SELECT column_name, column_type FROM (DESCRIBE ', 'EXPLAIN (SQL) ', 'SELECT (typeof(')
 ANSWERS_MAX = 20_000
 
 _run = Database._rows

@@ -1,6 +1,5 @@
 """Runs translated views through the incremental compiler, for `comparer.ts`. Requests and answers are JSON Lines."""
 
-import gc
 import json
 import sys
 import traceback
@@ -10,7 +9,7 @@ from functools import partial
 
 from rainstorm.runtime.query.followed_views import rows_of_changes
 from rainstorm.sql.api import CHANGES, JSON_LINES, Meaning, SqlError, Table, View, compile_query, verdict_on
-from runner import database_pool, statement_cache
+from runner import speedups
 
 VIEW = 'followed'
 running = {}
@@ -96,9 +95,7 @@ def evaluate(request):
     return {'rows': rows, 'errors': errors, 'isWhole': plan.is_whole, 'warnings': plan.warnings}
 
 
-database_pool.install()
-statement_cache.install()
-gc.freeze()
+speedups.install()
 for line in sys.stdin:
     asked = json.loads(line)
     try:
