@@ -22,7 +22,7 @@ export function checkUnits(
         columns.length === 0 || columns.some((path) => `${path}.`.startsWith(`${column}.`));
       if (!keepsRecords(output, bundled))
         notes.add(
-          `the column '${column}' is ${units}, and the steps get counts of each unit; to get durations, read the sources with typed=True`,
+          `warning: the column '${column}' is ${units}, and the steps get counts of each unit; to get durations, read the sources with typed=True`,
         );
       else if (isWritten) throw fault('SOURCE_UNITS_DIFFER', { column, units });
     }

@@ -169,5 +169,5 @@ function noteOnAmbiguous(
     );
   if (names.length === 0) return null;
   const listed = [...new Set(names)].map((name) => `'${name}'`).join(', ');
-  return `the steps get the bytes or durations in ${listed} as base64 text or integers, which a new output column stores as such; to keep their types, read the source with typed=True`;
+  return `warning: the steps get the bytes or durations in ${listed} as base64 text or integers, which a new output column stores as such; to keep their types, read the source with typed=True`;
 }

@@ -63,7 +63,7 @@ export async function noteOnScripts(
   const have = changed.length === 1 ? 'has' : 'have';
   const names = changed.map(normalize).join(', ');
   const advice = await restartAdvice(fs, plan);
-  return `${names} ${have} changed since this job started, so the results so far come from the old version${advice}`;
+  return `warning: ${names} ${have} changed since this job started, so the results so far come from the old version${advice}`;
 }
 
 /** Recommends `--restart`, unless that would duplicate results or lose them. */

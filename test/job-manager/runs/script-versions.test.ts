@@ -42,7 +42,7 @@ test('a script that has changed since results were made is named, also when it i
   t.is(await note(), null);
   write('new');
   const said =
-    /^filter\.py has changed since this job started, .* use --restart to recompute them$/;
+    /^warning: filter\.py has changed since this job started, .* use --restart to recompute them$/;
   t.regex((await note()) ?? '', said);
   t.regex((await note()) ?? '', said);
   write('old');
@@ -63,7 +63,7 @@ for (const [what, file, script] of [
     await fs.append(outputFileName({ id, name: null }), Buffer.from('1\n'));
     t.is(await note(), null);
     writeFileSync(path, 'new');
-    t.true((await note())?.startsWith(`${file} has changed since this job started`));
+    t.true((await note())?.startsWith(`warning: ${file} has changed since this job started`));
   });
 }
 
@@ -104,7 +104,7 @@ test('edits are still detected after a crash while the first version was being r
   t.is(await note(), null);
   write('newer');
   t.deepEqual(await editedScripts(fs, id, plan), ['filter.py']);
-  t.regex((await note()) ?? '', /^filter\.py has changed/);
+  t.regex((await note()) ?? '', /^warning: filter\.py has changed/);
   t.deepEqual(await editedScripts(fs, id, plan), []);
 });
 
