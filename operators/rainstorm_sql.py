@@ -1,6 +1,6 @@
 """The one-step job behind `rainstorm sql` and NAME.sql: `rainstorm_sql.py (--file PATH | --text) [OPTIONS] [QUERY]`.
 
-OPTIONS is a JSON object with keyword arguments of `rainstorm.sql`.
+OPTIONS is a JSON object with keyword arguments of `rainstorm.sql`. Its `params` are spelled as for --param.
 """
 
 from __future__ import annotations
@@ -47,11 +47,15 @@ def _stream(words: list[str]) -> Stream | None:
         raise SqlError('the argument of a query must be a JSON object, such as {"follow": true}') from None
     names = os.environ.get(DECLARED_VARIABLES, '').split()
     variables = {name: os.environ[name] for name in names if name in os.environ}
-    if words[0] == '--file':
-        folder = os.path.dirname(os.path.abspath(words[1]))
-        stream = declare_script(query, variables, options, folder, QueryFile(words[1]))
-    else:
-        stream = declare_script(query, variables, options)
+    file = QueryFile(words[1]) if words[0] == '--file' else None
+    if arguments := options.pop('params', None):
+        from rainstorm.api.query_parameters import bound_to_arguments
+
+        binding = bound_to_arguments(query, arguments, file)
+        query = binding.text
+        file = QueryFile(file.path, binding=binding) if file else None
+    folder = os.path.dirname(os.path.abspath(file.path)) if file else None
+    stream = declare_script(query, variables, options, folder, file)
     if not outline_of(query).loads:
         skip_teardown()
     return stream

@@ -10,7 +10,7 @@ import { fsCommands } from './commands/fs.ts';
 import { fsCopyCommands } from './commands/fs-copies.ts';
 import { fsReadCommands } from './commands/fs-read.ts';
 import { initCommand } from './commands/init.ts';
-import { jobsCommand } from './commands/jobs.ts';
+import { jobsCommand, statusCommand } from './commands/jobs.ts';
 import { killTaskCommand } from './commands/kill-task.ts';
 import { licensesCommand } from './commands/licenses.ts';
 import { logsCommand } from './commands/logs.ts';
@@ -94,10 +94,14 @@ output for this run only; --restart discards the progress of an unfinished run.`
     'to',
     'format',
     'columns',
+    'header',
+    'delimiter',
+    'compression',
     'types',
     'tasks',
     'spreadsheet',
     'source',
+    'param',
     'args',
     'env',
     'follow',
@@ -141,6 +145,7 @@ export const commands: Readonly<Record<string, Command>> = {
   'crash-test': crashTestCommand,
   attach: attachCommand,
   jobs: jobsCommand,
+  status: statusCommand,
   tasks: tasksCommand,
   'kill-task': killTaskCommand,
   scale: scaleCommand,

@@ -125,6 +125,8 @@ function checkUse(command: Command, line: CommandLine, nameLength: number): void
 /** What to do instead of passing `flag`, which only other commands take. */
 function remedyFor(flag: FlagName, { flags }: Command): string {
   const choosesOutput = flag === 'format' || flag === 'output';
+  if (flag === 'output' && flags.includes('format'))
+    return 'use --format, and end the command with > FILE';
   if (!choosesOutput || !flags.includes('json')) return 'remove it';
   return 'remove it; use --json to print JSON, and for another format pipe that to `rainstorm sql "FROM \'-\'" -o FILE`';
 }

@@ -1,4 +1,4 @@
-/** `--args`, `--env`, `--refresh` and `--freshness`. */
+/** `--args`, `--env`, `--param`, `--refresh` and `--freshness`. */
 import { fault } from '../core/index.ts';
 import {
   checkedFreshness,
@@ -11,6 +11,7 @@ import {
 import type { Flags } from './options.ts';
 
 const VARIABLE = /^([A-Za-z_]\w*)(?:=(.*))?$/s;
+const PARAMETER = /^([\p{L}\p{N}_]+)=(.*)$/su;
 const SECRET_NAME =
   /(?:PASSWORD|PASSWD|PASSPHRASE|SECRET|TOKEN|(?:API|ACCESS|PRIVATE|SECRET)_?KEY)$/i;
 
@@ -36,6 +37,24 @@ export function refreshOf(flags: Partial<Pick<Flags, 'refresh'>>): Pick<JobSetti
   const refresh = REFRESH_MODES.find((mode) => mode === flags.refresh);
   if (refresh !== undefined) return { refresh };
   throw usage(`--refresh must be auto, engine or server, not '${flags.refresh}'`);
+}
+
+/** Sorted, so that their order does not make another job. @throws USAGE, URL_PASSWORD */
+export function paramsOf(
+  flags: Partial<Pick<Flags, 'param' | 'dropParam'>>,
+): Pick<JobSettings, 'params'> {
+  const { param = [], dropParam = [] } = flags;
+  const params = new Map<string, string | null>(
+    dropParam.map((name) => [name.toLowerCase(), null]),
+  );
+  for (const text of param) {
+    const [, name, value] = PARAMETER.exec(text) ?? [];
+    if (name === undefined) throw usage('--param must be NAME=VALUE, as in --param city=Oslo');
+    if (params.has(name.toLowerCase())) throw usage(`--param ${name} is given twice; pass it once`);
+    for (const word of value.split('"')) refusePassword(word);
+    params.set(name.toLowerCase(), value);
+  }
+  return params.size === 0 ? {} : { params: Object.fromEntries([...params].sort()) };
 }
 
 function argumentsOf(text: string): string[] {

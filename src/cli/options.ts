@@ -17,6 +17,10 @@ function flag(form: string, says: string) {
   return { form, says, type: 'boolean', default: false } as const;
 }
 
+function negatedFlag(form: string, says: string) {
+  return { form, says, type: 'boolean', default: true } as const;
+}
+
 function text(form: string, says: string) {
   return { form, says, type: 'string' } as const;
 }
@@ -92,7 +96,16 @@ export const options = {
     '-o, --output FILE',
     'write the results to this file or URL, in the format and compression that its name implies',
   ),
-  format: text('--format FORMAT', 'output format: json (default), csv, tsv or parquet'),
+  format: text(
+    '--format FORMAT',
+    'output format: json (default), csv, tsv or parquet; for a query also table or markdown',
+  ),
+  header: negatedFlag('--no-header', 'leave out the header row of CSV output'),
+  delimiter: text('--delimiter CHAR', 'the character between the cells of CSV output'),
+  compression: text(
+    '--compression CODEC',
+    'compress the output with gzip, zstd, snappy (Parquet) or none',
+  ),
   columns: text('--columns LIST', 'comma-separated column names for CSV, Parquet or a table'),
   types: text(
     '--types LIST',
@@ -112,6 +125,11 @@ export const options = {
     'N tasks for a Python file (default 1), or N threads for a query (default: up to 4; tasks on a cluster)',
   ),
   source: texts('--source NAME=PATH', 'read PATH for the source NAME; may be repeated'),
+  param: texts('--param NAME=VALUE', 'the value of $NAME in a query; may be repeated'),
+  dropParam: texts(
+    '--drop-param NAME',
+    'remove a parameter that the query no longer has; may be repeated',
+  ),
   args: text("--args='TEXT'", 'arguments for a Python file, split as a shell would'),
   env: texts(
     '--env NAME[=VALUE]',
@@ -134,6 +152,7 @@ export const options = {
   files: text('--files LIST', 'further files or folders that the executors of Spark need'),
   name: text('--name NAME', 'job name (default: the name of its file)'),
   lines: count('--lines N', 'start with the last N lines'),
+  tail: count('--tail N', 'show only the last N lines of each log'),
   grep: text('--grep RE', 'show only lines that match this regular expression'),
   text: text(
     '--text TYPE',

@@ -3,16 +3,24 @@
 type Remedies = Readonly<Record<string, string>>;
 
 const OPTIONS: Remedies = {
-  'param params parameter var vars variable set define':
-    'put the value into the query, as in `rainstorm sql "... WHERE day = \'$DAY\'"`, or pass --args or --env to a Python file',
-  'header headers no-header no-headers noheader':
-    "write csv('FILE', header := false) for an input, or COPY (...) TO 'FILE' (HEADER false) for an output",
-  'delimiter delim sep separator':
-    "write csv('FILE', delimiter := ';') for an input, or COPY (...) TO 'FILE' (DELIMITER ';') for an output",
+  'params parameter var vars variable set define p':
+    'pass --param NAME=VALUE for $NAME in a query, or --args or --env to a Python file',
+  'headers no-headers noheader':
+    "write csv('FILE', header := false) for an input, or pass --no-header for an output",
+  'delim sep separator d':
+    "write csv('FILE', delimiter := ';') for an input, or pass --delimiter for an output",
+  'skip skip-rows': "write csv('FILE', skip := 1) in the query",
+  'limit head': 'add LIMIT 10 to the query',
+  'input i': "name the input in the query, as in FROM 'orders.csv', or after the Python file",
+  'file f': 'run a saved query with `rainstorm run job.sql`, or use --follow or --format',
+  watch: 'use --follow',
+  force: 'use --overwrite for a file, --replace-rows for a table, or --restart for a job',
+  explain: 'use --dry-run, or `rainstorm plan FILE`',
   encoding: "write csv('FILE', encoding := 'cp1252') in the query",
-  'compress compression gzip zstd':
-    "add .gz or .zst to the name, as in -o out.csv.gz; for Parquet, write COPY (...) TO 'FILE' (COMPRESSION zstd)",
-  'csv tsv jsonl ndjson parquet': 'use --format, as in --format csv',
+  'compress codec gzip zstd':
+    'add .gz or .zst to the name, as in -o out.csv.gz, or pass --compression',
+  'csv tsv jsonl ndjson parquet markdown table pretty output-format':
+    'use --format, as in --format csv',
   append: 'add ?again=append to the table or folder that -o names',
   'partition partition-by': "name a folder, as in -o 'sales.parquet/?partitionBy=country'",
   'parallel parallelism': 'use --tasks',
@@ -23,7 +31,8 @@ const OPTIONS: Remedies = {
 const COMMANDS: Remedies = {
   'rm remove delete prune':
     'free the disk space of a finished job with `rainstorm clean JOB --yes`',
-  'ls list ps status': 'list the jobs with `rainstorm jobs`',
+  'ls list ps': 'list the jobs with `rainstorm jobs`',
+  wait: "use `rainstorm attach JOB` for a cluster job, or the shell's `wait` for a command that ends with &",
   'cancel kill': 'stop a job with `rainstorm stop JOB`',
   'start submit resume': 'start or resume a job with `rainstorm run FILE`',
   'query head cat convert': 'run a query, as in `rainstorm sql "FROM \'orders.csv\'"`',

@@ -7,7 +7,7 @@
  * P3  A run that loses its connection to the job continues after what it has printed.
  * P4  A CSV header that depends on the results is printed when the run ends. If the input may never
  *     end, it is printed shortly after the first result, and a later new field is an error.
- * P5  On a terminal, the results of a query are an aligned table unless a format was asked for.
+ * P5  On a terminal, the results of a query are an aligned table unless another format was asked for.
  * P6  A bounded query may be rebuilt with wider types, so its first results wait a moment, or for its end if stdout is a
  *     file. If some were printed all the same, the new job must begin with those very bytes.
  */
@@ -19,6 +19,7 @@ import { canRebuild, isPipe, isQueryJob, isUpsert, type JobSink } from '../job/i
 import { FileDestination, type OutputFile, type ResultWriter } from '../job-manager/index.ts';
 import { ResultTable } from './format/index.ts';
 import { type Io, write } from './io.ts';
+import { isTableFormat } from './output-option.ts';
 
 /** How long the results of an unbounded input are collected before the first is printed (P4, P6). */
 const FIRST_DELAY_MS = 2000;
@@ -54,13 +55,10 @@ export class Printer {
     const isRows = output.sink.format === 'parquet' && !isUpsert(output.sink);
     const format = isRows ? 'value' : output.sink.format;
     const sink = { ...output.sink, format, compression: undefined };
-    const isTable =
-      stdout.isTTY &&
-      this.#format === undefined &&
-      sink.format === 'value' &&
-      isQueryJob(output.spec);
+    const wantsTable = this.#format === undefined ? stdout.isTTY : isTableFormat(this.#format);
+    const isTable = wantsTable && sink.format === 'value' && isQueryJob(output.spec);
     const file = isTable
-      ? new TableStdout(this.#io, output)
+      ? new TableStdout(this.#io, output, this.#format === 'markdown')
       : new Stdout(stdout, output, this.#printed);
     this.#destination ??= new FileDestination({ fs, output, sink, file, clock });
     this.#destination.fs = fs;
@@ -76,11 +74,11 @@ class TableStdout implements OutputFile {
   readonly #table: ResultTable;
   #bytes = 0;
 
-  constructor(io: Streams, { spec }: JobSink) {
+  constructor(io: Streams, { spec }: JobSink, isMarkdown: boolean) {
     const isFollowed = spec.sources.some(({ follow }) => follow);
     this.delay = isFollowed ? 0 : 'end-of-run';
     this.#stream = io.stdout;
-    this.#table = new ResultTable(io.terminal('stdout').style, isFollowed);
+    this.#table = new ResultTable(io.terminal('stdout').style, isFollowed, isMarkdown);
   }
 
   write(content: Chunks): Promise<void> {

@@ -13,33 +13,30 @@ import {
   type JobSpec,
   refusePassword,
 } from '../job/index.ts';
-import { refreshOf } from './job-settings.ts';
+import { paramsOf, refreshOf } from './job-settings.ts';
 import type { Flags } from './options.ts';
-import { chosenOutput } from './output-option.ts';
+import { chosenOutput, type OutputFlags } from './output-option.ts';
 import { streamJob } from './stream-job.ts';
 import { parseTypeList } from './type-list.ts';
 
 const URL_IN_QUERY = /\b\w+:\/\/[^\s'"]+/g;
 
-export type QueryFlags = Partial<
-  Pick<
-    Flags,
-    | 'output'
-    | 'to'
-    | 'format'
-    | 'columns'
-    | 'types'
-    | 'spreadsheet'
-    | 'tasks'
-    | 'follow'
-    | 'followed'
-    | 'emit'
-    | 'refresh'
-    | 'key'
-    | 'changes'
-    | 'timeZone'
-  >
->;
+export type QueryFlags = OutputFlags &
+  Partial<
+    Pick<
+      Flags,
+      | 'types'
+      | 'param'
+      | 'tasks'
+      | 'follow'
+      | 'followed'
+      | 'emit'
+      | 'refresh'
+      | 'key'
+      | 'changes'
+      | 'timeZone'
+    >
+  >;
 
 export interface QueryJobOptions {
   readonly query: { readonly text: string } | { readonly file: string };
@@ -87,6 +84,7 @@ export function queryOptions(flags: QueryFlags): object {
     ...(changes.length > 0 && { changes }),
     ...(timeZone !== undefined && { time_zone: timeZone }),
     ...(emit !== undefined && { emit }),
+    ...paramsOf(flags),
     ...(refresh !== 'auto' && { refresh }),
   };
 }

@@ -28,7 +28,7 @@ import { isStream } from '../operator/index.ts';
 import { type CommandLine, kebabCase } from './command-line.ts';
 import { type Io, write } from './io.ts';
 import { settingsOf } from './job-settings.ts';
-import { chosenOutput } from './output-option.ts';
+import { chosenOutput, isTableFormat } from './output-option.ts';
 import { queryJob } from './query-job.ts';
 import { readSchema } from './schema-files.ts';
 import { outputNameWarning, streamJob } from './stream-job.ts';
@@ -43,6 +43,9 @@ const SCRIPT_OPTIONS = [
   'to',
   'format',
   'columns',
+  'header',
+  'delimiter',
+  'compression',
   'types',
   'schema',
   'writeSchema',
@@ -115,6 +118,15 @@ function refuseQueryOptions(line: CommandLine): void {
     const option = line.flags.followed ? '--follow=TABLES' : '--emit';
     const keyword = line.flags.followed ? 'follow' : 'emit';
     const problem = `${option} can only be used with a SQL query; in Python, pass ${keyword}= to sql()`;
+    throw fault('USAGE', { problem });
+  }
+  if (line.given.includes('param')) {
+    const problem =
+      '--param can only be used with a SQL query; pass --args or --env to a Python file';
+    throw fault('USAGE', { problem });
+  }
+  if (isTableFormat(line.flags.format)) {
+    const problem = `--format ${line.flags.format} can only be used with a SQL query; pipe the results to \`rainstorm sql "FROM '-'" --format ${line.flags.format}\``;
     throw fault('USAGE', { problem });
   }
   if (line.given.includes('refresh')) {

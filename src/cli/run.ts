@@ -31,7 +31,9 @@ export async function run(line: CommandLine, io: Io): Promise<ExitCode> {
   if (line.given.includes('files') || line.given.includes('sparkConf'))
     throw fault('USAGE', { problem: '--files and --spark-conf apply only with --spark' });
   if (line.flags.json && !line.flags.dryRun)
-    throw fault('USAGE', { problem: '--json applies only with --dry-run' });
+    throw fault('USAGE', {
+      problem: '--json applies only with --dry-run; use --format json for results',
+    });
   try {
     return await runJob(line, io);
   } catch (error) {

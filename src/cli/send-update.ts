@@ -14,7 +14,7 @@ import type { CommandLine } from './command-line.ts';
 import { visible } from './format/index.ts';
 import { changedUploads } from './input-uploads.ts';
 import { type Io, write } from './io.ts';
-import { freshnessOf, refreshOf, settingsOf } from './job-settings.ts';
+import { freshnessOf, paramsOf, refreshOf, settingsOf } from './job-settings.ts';
 import { packageFor } from './job-upload.ts';
 import { isScript } from './read-spec.ts';
 import { readSchema } from './schema-files.ts';
@@ -81,7 +81,12 @@ export async function sendUpdate(
 
 async function changedSettings({ flags }: CommandLine, io: Io): Promise<JobSettings | null> {
   const schema = await readSchema(flags, io.cwd);
-  const settings = { ...settingsOf(flags), ...refreshOf(flags), ...(schema && { schema }) };
+  const settings = {
+    ...settingsOf(flags),
+    ...paramsOf(flags),
+    ...refreshOf(flags),
+    ...(schema && { schema }),
+  };
   return Object.keys(settings).length === 0 ? null : settings;
 }
 

@@ -49,7 +49,7 @@ const DRIVER_OPTIONS: readonly FlagName[] = [
   'sparkConf',
 ];
 /** The options that reach the driver with the query, in its environment. */
-const QUERY_OPTIONS: readonly FlagName[] = ['types', 'key', 'changes', 'timeZone', 'env'];
+const QUERY_OPTIONS: readonly FlagName[] = ['types', 'key', 'changes', 'timeZone', 'param', 'env'];
 /** An argument of `rainstorm sql` that is meant as a file, even if there is no such file. */
 const SQL_FILE_NAME = /^\S+\.sql$/;
 /** As in a shell, a process that a signal ends has this exit code plus the signal's number. */

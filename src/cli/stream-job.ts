@@ -113,7 +113,9 @@ function formatOf(options: StreamJobOptions): 'json' | 'csv' | 'parquet' {
     return csvOption === null ? 'json' : 'csv';
   }
   if (format !== 'json' && format !== 'csv') {
-    throw fault('USAGE', { problem: `--format must be json, csv, tsv or parquet, not ${format}` });
+    throw fault('USAGE', {
+      problem: `--format must be json, csv, tsv, parquet, table or markdown, not ${format}`,
+    });
   }
   if (format === 'json' && csvOption !== null) {
     throw fault('USAGE', { problem: `${csvOption} needs --format csv, not --format json` });

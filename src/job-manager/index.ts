@@ -45,6 +45,7 @@ export { JobLog, jobLogName } from './stored/job-log.ts';
 export { NodeTasks, type NodeTasksOptions } from './stored/node-tasks.ts';
 export { ResultPublisher } from './stored/result-publisher.ts';
 export { sampleInput } from './stored/sample-input.ts';
+export { declaredCompression } from './streams/declared-format.ts';
 export { namesPipedStdin } from './streams/standard-streams.ts';
 export { loadedCodeCheck } from './update/loaded-code.ts';
 export { type SwitchedTables, switchedTables } from './versions/switch-progress.ts';

@@ -1,7 +1,7 @@
 /** The arguments, variables and schema that a command line gives to a job. */
 import * as z from 'zod';
 import { fault } from '../core/index.ts';
-import { REFRESH_MODES, type RefreshMode } from './followed-views.ts';
+import { REFRESH_MODES } from './followed-views.ts';
 import type { JobSpec } from './job-spec.ts';
 import { isQuery, isQueryJob } from './query-stage.ts';
 import { type StageSchema, stageSchema } from './schema-file.ts';
@@ -15,6 +15,8 @@ export const jobSettingsSchema = z.strictObject({
   args: z.array(z.string()).optional(),
   env: z.record(z.string(), z.string()).optional(),
   envFrom: variableNames.optional(),
+  /** Null removes a parameter. */
+  params: z.record(z.string(), z.string().nullable()).optional(),
   refresh: z.enum(REFRESH_MODES).optional(),
   schema: stageSchema.optional(),
 });
@@ -33,7 +35,7 @@ export function withSettings(spec: JobSpec, settings: JobSettings | null): JobSp
     const problem = '--args needs a job with one Python file; in a job file, set `args` in a stage';
     throw fault('USAGE', { problem });
   }
-  const stages = withRefresh(spec.stages, settings.refresh).map((stage) => {
+  const stages = withQueryOptions(spec.stages, settings).map((stage) => {
     if (stage.protocol === 'none') return stage;
     const replaced = args === undefined ? envFrom : [...envFrom, NO_ARGUMENTS_VARIABLE];
     const kept = Object.entries(stage.env).filter(([name]) => !replaced.includes(name));
@@ -60,18 +62,31 @@ export function draftsSchema({ stages }: JobSpec): boolean {
   return stages.some(({ schema }) => schema === 'draft');
 }
 
-/** Sets the option in the first argument of each query. The default is left out, as on the command line. */
-function withRefresh(stages: JobSpec['stages'], mode: RefreshMode | undefined): JobSpec['stages'] {
-  if (mode === undefined) return stages;
+/** Sets `params` and `refresh` in the first argument of each query. */
+function withQueryOptions(stages: JobSpec['stages'], settings: JobSettings): JobSpec['stages'] {
+  if (settings.params === undefined && settings.refresh === undefined) return stages;
   if (!stages.some(({ run }) => isQuery(run))) {
-    const problem =
-      '--refresh can only be used with a SQL query; in Python, pass refresh= to sql()';
+    const [option, keyword] = settings.params ? ['param', 'params'] : ['refresh', 'refresh'];
+    const problem = `--${option} can only be used with a SQL query; in Python, pass ${keyword}= to sql()`;
     throw fault('USAGE', { problem });
   }
-  const refresh = mode === 'auto' ? undefined : mode;
   return stages.map((stage) => {
     if (!isQuery(stage.run)) return stage;
     const [options = '{}', ...rest] = stage.args;
-    return { ...stage, args: [JSON.stringify({ ...JSON.parse(options), refresh }), ...rest] };
+    return { ...stage, args: [changedOptions(options, settings), ...rest] };
+  });
+}
+
+/** Spells the options as a command line does, in its order and without defaults, so that it resumes the job. */
+function changedOptions(options: string, settings: JobSettings): string {
+  const { params: oldParams, refresh: oldRefresh, ...others } = JSON.parse(options);
+  const params = Object.entries({ ...oldParams, ...settings.params }).filter(
+    ([, value]) => value !== null,
+  );
+  const refresh = settings.refresh ?? oldRefresh;
+  return JSON.stringify({
+    ...others,
+    ...(params.length > 0 && { params: Object.fromEntries(params.sort()) }),
+    ...(refresh !== 'auto' && { refresh }),
   });
 }

@@ -8,7 +8,7 @@ import { fault } from '../core/index.ts';
 /** So many bytes decide it: one tar header. */
 export const SIGNATURE_BYTES = 512;
 
-type Signature = readonly [pattern: string, kind: string, remedy: string];
+type Signature = readonly [pattern: string, kind: string, remedy: string, decompressor?: string];
 
 const EXPORT = 'export its data as CSV or JSON Lines';
 const EXTRACT = 'extract its files';
@@ -28,16 +28,23 @@ const ARCHIVES: readonly Signature[] = [
     String.raw`BZh[1-9](?:1AY&SY|\x17rE8P\x90)`,
     'compressed with bzip2',
     'decompress it with `bzip2 -d`',
+    'bzip2',
   ],
-  [String.raw`\xfd7zXZ`, 'compressed with xz', 'decompress it with `xz -d`'],
+  [String.raw`\xfd7zXZ`, 'compressed with xz', 'decompress it with `xz -d`', 'xz'],
   [
     String.raw`[\0-\xe0]\0.{3}\xff{8}\0|\]\0.{8}\0{4}`,
     'compressed with lzma',
     'decompress it with `xz -d`',
+    'xz',
   ],
-  [String.raw`\x04"M\x18|\x02!L\x18`, 'compressed with lz4', 'decompress it with `lz4 -d`'],
-  [String.raw`LZIP\x01[\x0c-\xfd]\0`, 'compressed with lzip', 'decompress it with `lzip -d`'],
-  [String.raw`\x89LZO\0`, 'compressed with lzop', 'decompress it with `lzop -d`'],
+  [String.raw`\x04"M\x18|\x02!L\x18`, 'compressed with lz4', 'decompress it with `lz4 -d`', 'lz4'],
+  [
+    String.raw`LZIP\x01[\x0c-\xfd]\0`,
+    'compressed with lzip',
+    'decompress it with `lzip -d`',
+    'lzip',
+  ],
+  [String.raw`\x89LZO\0`, 'compressed with lzop', 'decompress it with `lzop -d`', 'lzop'],
   [
     String.raw`\x1f\x9d[\x09-\x10\x89-\x90]`,
     'compressed with compress (.Z)',
@@ -84,6 +91,12 @@ export interface TextCheck {
   readonly refusesImages?: boolean;
 }
 
+/** A decompressor can also feed the job through stdin. */
+function withPipe(remedy: string, tool: string | undefined): string {
+  if (tool === undefined) return remedy;
+  return `pipe it in, as in \`${tool} -dc FILE | rainstorm sql "FROM '-'"\`, or ${remedy}`;
+}
+
 /**
  * Refuses the file that starts with `head`, by the name of its format, unless it may be text.
  * @throws SOURCE_NOT_TEXT
@@ -96,10 +109,10 @@ export function refuseNotText(head: Uint8Array, check: TextCheck): void {
   if (refusesImages) signatures.push(...IMAGES);
   const found = signatures.find(([pattern]) => new RegExp(`^(?:${pattern})`, 's').test(start));
   if (found === undefined) return;
-  const [, kind, remedy] = found;
+  const [, kind, remedy, tool] = found;
   throw fault('SOURCE_NOT_TEXT', {
     source,
     kind: inside === undefined ? kind : `${kind} (inside ${inside} compression)`,
-    remedy,
+    remedy: inside === undefined ? withPipe(remedy, tool) : remedy,
   });
 }

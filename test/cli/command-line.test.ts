@@ -52,10 +52,10 @@ test('--follow takes a list of tables, and another switch refuses a value', (t) 
 test('the options and commands of other tools are refused with our spelling', (t) => {
   const remedies = {
     'rm old': /rainstorm clean JOB --yes/,
-    'jobs --format json': /; use --json/,
-    'dlq show load -o bad.csv': /pipe that to `rainstorm sql/,
-    'run a.sql --no-header': /HEADER false/,
-    'run a.sql --param=day=1': /--param; put the value into the query/,
+    'tasks --format json': /; use --json/,
+    'dlq show load -o bad.csv': /use --format, and end the command with > FILE/,
+    'run a.sql --noheader': /--no-header/,
+    'run a.sql --var=day=1': /--var; pass --param/,
     'run a.sql -o a.csv -o b.csv': /further outputs with COPY/,
   };
   for (const [words, message] of Object.entries(remedies))

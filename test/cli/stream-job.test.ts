@@ -15,7 +15,8 @@ test('mistakes are reported in terms of the command line, not of a job file', (t
   const table = { script: 'sums.py', data: ['a'], to: 'b', cwd: '/' };
   const wrong = {
     code: 'USAGE',
-    message: /--format must be json, csv, tsv or parquet|--columns needs --format csv/,
+    message:
+      /--format must be json, csv, tsv, parquet, table or markdown|--columns needs --format csv/,
   };
   t.throws(() => streamJob({ ...table, format: 'xml' }), wrong);
   t.throws(() => streamJob({ ...table, format: 'json', columns: 'a' }), wrong);

@@ -2,7 +2,6 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { kebabCase } from '../../src/cli/command-line.ts';
 import { commands } from '../../src/cli/commands.ts';
 import { options } from '../../src/cli/options.ts';
 import { jobSpecJsonSchema } from '../../src/job/index.ts';
@@ -58,7 +57,7 @@ test('every command has a row in the command reference', (t) => {
 
 test('the manual names every option, and no option that does not exist', (t) => {
   const named = new Set(pages.flatMap(({ text }) => codeSpans(text).join(' ').split(' ')));
-  const ours = Object.keys(options).map((name) => `--${kebabCase(name)}`);
+  const ours = Object.values(options).map(({ form }) => /--[\w-]+/.exec(form)?.[0]);
   const ofOtherPrograms = ['--no-index', '--profile', '--find-links', '--py-files'];
   t.deepEqual(
     [...named].filter((word) => word.startsWith('--') && !ofOtherPrograms.includes(word)).sort(),

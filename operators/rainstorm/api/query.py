@@ -35,6 +35,7 @@ def sql(
     query: str,
     /,
     *,
+    params: Mapping[str, Any] | Sequence[Any] | None = None,
     follow: bool | Sequence[str] = False,
     types: Mapping[str, str | Mapping[str, str]] | None = None,
     keys: Mapping[str, str | Sequence[str]] | None = None,
@@ -54,6 +55,7 @@ def sql(
 
     Args:
         query: A SELECT, after any views and macros. A quoted table is a file, folder, pattern or URL; '-' is stdin.
+        params: The values of the parameters: a dictionary for `$name`, or a list for `?` and `$1`.
         follow: True follows all quoted sources that can be followed; a list follows those that it names.
         types: SQL types by column, as in `{'price': 'DECIMAL(9,2)'}`, or by table and column.
         keys: By table, the columns of its key. A record replaces the row with its key, and a tombstone deletes it.
@@ -77,6 +79,9 @@ def sql(
         [{'item': 'tea', 'n': 2}]
     """
     # A table may have the name of one of these options.
+    if isinstance(params, Stream) or hasattr(type(params), 'columns'):
+        tables = {**tables, 'params': params}
+        params = None
     if isinstance(functions, Stream):
         tables = {**tables, 'functions': functions}
         functions = ()
@@ -95,6 +100,11 @@ def sql(
     _check_arguments(query, types, keys, time_zone)
     caller = sys._getframe(1)
     file = QueryFile(caller.f_code.co_filename, caller.f_lineno)
+    if params is not None:
+        from .query_parameters import bound
+
+        binding = bound(query, params, file)
+        query, file = binding.text, file._replace(binding=binding)
     try:
         with locating_in(query, file):
             outline = outline_of(query)

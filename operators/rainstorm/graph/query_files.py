@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     import ast
 
     from ..sql.api import Place
+    from ..sql.script.parameters import Binding
 
 
 class QueryFile(NamedTuple):
@@ -19,10 +20,13 @@ class QueryFile(NamedTuple):
 
     path: str
     line: int | None = None
+    binding: Binding | None = None
 
     def position_of(self, place: Place) -> str:
         """FILE:LINE:COLUMN. A query that Python has computed may have only the line of its call."""
         name = os.path.basename(self.path)
+        if self.binding is not None:
+            place = self.binding.as_written(place)
         found = place if self.line is None else _in_python(self.path, self.line, place)
         return f'{name}:{self.line}' if found is None else f'{name}:{found.line}:{found.column}'
 

@@ -20,6 +20,7 @@ effects inside steps are repeated. See \`rainstorm help debugging\`.
     'key',
     'changes',
     'timeZone',
+    'param',
     'json',
   ],
   optionTexts: {

@@ -28,7 +28,7 @@ import type { CommandLine } from '../command-line.ts';
 import { visible, visibleLines } from '../format/index.ts';
 import { type Io, write } from '../io.ts';
 import { retry as retryLetters } from '../run.ts';
-import { printJsonRows } from './print.ts';
+import { printRows, ROW_FORMAT_OPTION, rowFormatOf } from './print-rows.ts';
 import { ask, REACH_FLAGS } from './reach.ts';
 import { updateCommand } from './update.ts';
 
@@ -36,13 +36,26 @@ import { updateCommand } from './update.ts';
 const POSITION_IN_INPUT =
   /^((?:a record derived from )?(?:record|line|result) \d+ (?:of|for) .*?): "/;
 
+const SUMMARY_COLUMNS = ['number', 'stage', 'task', 'input', 'cause', 'retried'] as const;
+const DETAIL_COLUMNS = [
+  'number',
+  'id',
+  'stage',
+  'task',
+  'reason',
+  'key',
+  'value',
+  'retried',
+] as const;
+
 async function list(line: CommandLine, io: Io): Promise<ExitCode> {
   await ask(
     line,
     io,
     async (service) => {
       const rows = summaryRows(service, line);
-      if (line.flags.json) return printJsonRows(io, rows);
+      const format = rowFormatOf(line.flags);
+      if (format !== null) return printRows(io, format, rows, SUMMARY_COLUMNS);
       let isEmpty = true;
       for await (const { number, stage, input, cause, retried } of rows) {
         isEmpty = false;
@@ -80,7 +93,8 @@ async function show(line: CommandLine, io: Io): Promise<ExitCode> {
     io,
     async (service) => {
       const rows = detailRows(service, line, wanted);
-      if (line.flags.json) return printJsonRows(io, rows);
+      const format = rowFormatOf(line.flags);
+      if (format !== null) return printRows(io, format, rows, DETAIL_COLUMNS);
       const { stages } = await service.spec(job);
       let count = 0;
       for await (const letter of rows) {
@@ -238,7 +252,8 @@ export const dlqCommands: Readonly<Record<string, Command>> = {
   'dlq ls': {
     usage: 'dlq ls JOB',
     summary: "list the failed records in a job's dead-letter queue",
-    flags: [...REACH_FLAGS, 'earlier', 'json'],
+    flags: [...REACH_FLAGS, 'earlier', 'json', 'format'],
+    optionTexts: { format: ROW_FORMAT_OPTION },
     words: [1, 1],
     run: list,
   },
@@ -248,7 +263,8 @@ export const dlqCommands: Readonly<Record<string, Command>> = {
     help: `A record that fails in its operator three times goes to the dead-letter queue, and the job continues
 without it. N is a number from \`rainstorm dlq ls\`. To print the queue as JSON Lines, run
 \`rainstorm fs cat jobs/ID/dead-letters\` with the job's full id.`,
-    flags: [...REACH_FLAGS, 'earlier', 'json'],
+    flags: [...REACH_FLAGS, 'earlier', 'json', 'format'],
+    optionTexts: { format: ROW_FORMAT_OPTION },
     words: [1, 2],
     run: show,
   },

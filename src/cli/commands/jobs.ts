@@ -1,4 +1,4 @@
-/** `rainstorm jobs`. */
+/** `rainstorm jobs` and `rainstorm status`. */
 
 import type { Service } from '../../api/index.ts';
 import { humanCount, isFault, sleep } from '../../core/index.ts';
@@ -14,7 +14,8 @@ import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { humanBytes, humanRate } from '../format/index.ts';
 import { type Io, write } from '../io.ts';
-import { countOf, momentText, printListing, type Shown } from './print.ts';
+import { countOf, momentText, printJson, printListing, type Shown } from './print.ts';
+import { printRows, ROW_FORMAT_OPTION, rowFormatOf } from './print-rows.ts';
 import { ask, REACH_FLAGS } from './reach.ts';
 
 /** So long a listing waits for the sizes, once it has the jobs. */
@@ -50,6 +51,16 @@ const jobColumns: readonly Shown<ListedJob>[] = [
   },
 ];
 
+const EXPORTED_COLUMNS = [
+  'job',
+  'name',
+  'state',
+  'submittedAt',
+  'endedAt',
+  'bytes',
+  'reason',
+] as const;
+
 function eventTimeOf({ watermark, late }: JobView): string | null {
   const texts = [
     ...(watermark === undefined ? [] : [describeWatermark(watermark)]),
@@ -69,8 +80,17 @@ function rateOf({ state, stages }: JobView): string | null {
 }
 
 async function jobs(line: CommandLine, io: Io): Promise<ExitCode> {
-  const rows = await ask(line, io, (service) => listed(service, io), { brief: true });
-  await printListing(line, io, { rows, columns: jobColumns, none: 'no jobs yet' });
+  const [, wanted] = line.words;
+  const format = rowFormatOf(line.flags);
+  const request = async (service: Service): Promise<readonly ListedJob[]> => {
+    const one = wanted === undefined ? null : await service.job(wanted);
+    return (await listed(service, io)).filter(({ job }) => one === null || job === one.job);
+  };
+  const rows = await ask(line, io, request, { brief: true });
+  if (format === null)
+    await printListing(line, io, { rows, columns: jobColumns, none: 'no jobs yet' });
+  else if (format === 'json' && wanted !== undefined) await printJson(io, rows[0]);
+  else await printRows(io, format, rows, EXPORTED_COLUMNS);
   return 0;
 }
 
@@ -105,9 +125,17 @@ async function warnOfDisks(service: Service, io: Io): Promise<void> {
 export const jobsCommand: Command = {
   usage: 'jobs',
   summary: 'list jobs with their state, counts and rate',
-  flags: [...REACH_FLAGS, 'json'],
+  flags: [...REACH_FLAGS, 'json', 'format'],
+  optionTexts: { format: ROW_FORMAT_OPTION },
   words: [0, 0],
   run: jobs,
+};
+
+export const statusCommand: Command = {
+  ...jobsCommand,
+  usage: 'status [JOB]',
+  summary: 'show the state, counts and rate of one job, or of all',
+  words: [0, 1],
 };
 
 function resultsOf({ stages }: JobView): string | null {

@@ -28,6 +28,10 @@ const columns: readonly Shown<TaskLogFile>[] = [
 
 function logs(line: CommandLine, io: Io): Promise<ExitCode> {
   const [, job] = line.words;
+  if (line.flags.tail !== undefined && (job === undefined || line.flags.json))
+    throw fault('USAGE', {
+      problem: '--tail applies only to the text logs of one job; pipe the output to `tail`',
+    });
   const print = job === undefined ? search : printLogs;
   return ask(line, io, (service) => print(service, line, io), { again: 'never' });
 }
@@ -60,6 +64,7 @@ async function search(service: Service, line: CommandLine, io: Io): Promise<Exit
 async function printLogs(service: Service, line: CommandLine, io: Io): Promise<ExitCode> {
   const [, job, wanted] = line.words;
   const pattern = line.flags.grep === undefined ? null : patternOf(line.flags.grep);
+  const selection = { pattern, tail: line.flags.tail };
   const tasks = await service.tasks(job);
   const chosen = wanted === undefined ? tasks : tasks.filter((task) => isCalled(task, wanted));
   if (wanted !== undefined && chosen.length === 0) {
@@ -73,16 +78,16 @@ async function printLogs(service: Service, line: CommandLine, io: Io): Promise<E
     return task === undefined ? [] : [{ file, task: shortName(task) }];
   });
   if (line.flags.json || (wanted === undefined && pattern === null)) {
-    if (!line.flags.json) await printJobLog(service, id, io, null);
+    if (!line.flags.json) await printLines(jobLog(service, id), io, selection);
     const none = 'the tasks of this job have no logs yet';
     const rows = files.map(({ file, task }) => ({ ...file, task }));
     await printListing(line, io, { rows, columns, none });
     return reportSilent(found, io);
   }
-  if (wanted === undefined) await printJobLog(service, id, io, pattern);
+  if (wanted === undefined) await printLines(jobLog(service, id), io, selection);
   for (const { file, task } of files) {
     const name = wanted === undefined ? `${task}: ` : '';
-    await printFile(service, file, io, { pattern, name });
+    await printLines(taskLog(service, file), io, selection, name);
   }
   return reportSilent(found, io);
 }
@@ -116,34 +121,37 @@ function isCalled(task: TaskView, name: string): boolean {
 }
 
 /** The log of the job itself; a job of this machine that an older program ran has none. */
-async function printJobLog(
-  service: Service,
-  job: string,
-  io: Io,
-  pattern: RegExp | null,
-): Promise<void> {
+async function* jobLog(service: Service, job: string): AsyncGenerator<string> {
   try {
     for await (const line of linesOf(service.read(jobLogName(job)))) {
       const { at, text } = JSON.parse(line) as { at: number; text: string };
-      const said = `${new Date(at).toISOString()} ${text}`;
-      if (pattern === null || pattern.test(said)) await write(io.stdout, `${said}\n`);
+      yield `${new Date(at).toISOString()} ${text}`;
     }
   } catch (error) {
     if (!isFault(error, 'FILE_MISSING')) throw error;
   }
 }
 
-async function printFile(
-  service: Service,
-  file: LogFile,
-  io: Io,
-  { pattern, name }: { readonly pattern: RegExp | null; readonly name: string },
-): Promise<void> {
+function taskLog(service: Service, file: LogFile): AsyncIterable<string> {
   const { vm, job, stage, index, older } = file;
-  for await (const text of linesOf(service.readLog(vm, { job, stage, index, older }))) {
-    if (io.closed.aborted) break;
-    if (pattern === null || pattern.test(text)) await write(io.stdout, `${name}${text}\n`);
+  return linesOf(service.readLog(vm, { job, stage, index, older }));
+}
+
+/** Prints the lines that match `pattern`, or the last `tail` of those. */
+async function printLines(
+  lines: AsyncIterable<string>,
+  io: Io,
+  { pattern, tail }: { readonly pattern: RegExp | null; readonly tail: number | undefined },
+  prefix = '',
+): Promise<void> {
+  const last: string[] = [];
+  for await (const text of lines) {
+    if (io.closed.aborted) return;
+    if (pattern !== null && !pattern.test(text)) continue;
+    if (tail === undefined) await write(io.stdout, `${prefix}${text}\n`);
+    else if (last.push(text) > tail) last.shift();
   }
+  for (const text of last) await write(io.stdout, `${prefix}${text}\n`);
 }
 
 /** The lines of a stream of bytes, the last one also when no newline ends it. */
@@ -168,7 +176,7 @@ tasks of the stage. A task's log contains its starts, a sample of its outputs (a
 \`logOutputs: all\` in the job file), rejected duplicates, and the stderr of its operators.
 Without JOB, --grep searches the logs of all nodes and their tasks. With --json, each match is
 printed as one JSON object per line.`,
-  flags: [...REACH_FLAGS, 'grep', 'json'],
+  flags: [...REACH_FLAGS, 'grep', 'tail', 'json'],
   words: [0, 2],
   run: logs,
 };

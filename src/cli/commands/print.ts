@@ -31,7 +31,10 @@ export function printJson(io: Io, value: unknown): Promise<void> {
 }
 
 /** Prints `rows` as one JSON array, however many there are; resolves with their number. */
-export async function printJsonRows(io: Io, rows: AsyncIterable<unknown>): Promise<number> {
+export async function printJsonRows(
+  io: Pick<Io, 'stdout'>,
+  rows: AsyncIterable<unknown> | Iterable<unknown>,
+): Promise<number> {
   let count = 0;
   for await (const row of rows) {
     const text = JSON.stringify(row, null, 2).replaceAll('\n', '\n  ');

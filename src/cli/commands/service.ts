@@ -72,6 +72,7 @@ function argumentsOf({ words, flags, given }: CommandLine): string[] {
     const option = `--${kebabCase(name)}`;
     for (const value of [values[name]].flat()) {
       if (value !== false) options.push(value === true ? option : `${option}=${value}`);
+      else if (name === 'header') options.push('--no-header');
     }
   }
   const [, command, ...rest] = words;

@@ -44,6 +44,8 @@ const EDIT_FLAGS = [
   'keepState',
   'overwrite',
   'replaceRows',
+  'param',
+  'dropParam',
   'args',
   'env',
   'refresh',
@@ -231,7 +233,8 @@ JOB is a name or an id, or the file that started the job. With a job file, chang
 to \`run\`, \`args\`, \`env\`, \`files\` and \`requirements\` are applied too. --args replaces the
 arguments, and --env adds or replaces a variable. See \`rainstorm help code-changes\` for
 Python, and \`rainstorm help edit-queries\` for SQL. --refresh changes who computes the followed
-views of a query. --schema gives the job a new or edited schema file.
+views of a query. --schema gives the job a new or edited schema file. --param sets one
+parameter of a query, and the others keep their values.
 
 With a name or an id and no option but --freshness, only the freshness changes: the job does not
 pause, and keeps its code. See \`rainstorm help freshness\`.`,

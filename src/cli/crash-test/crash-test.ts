@@ -78,7 +78,7 @@ class CrashTest {
     this.#now = Math.floor(options.io.clock.wall());
     const { words, flags } = options.line;
     this.#words = [
-      ...(['source', 'args', 'env', 'types', 'key', 'changes'] as const).flatMap((name) =>
+      ...(['source', 'param', 'args', 'env', 'types', 'key', 'changes'] as const).flatMap((name) =>
         [flags[name] ?? []].flat().map((value) => `--${name}=${value}`),
       ),
       ...(flags.timeZone === undefined ? [] : [`--time-zone=${flags.timeZone}`]),

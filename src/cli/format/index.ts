@@ -22,6 +22,7 @@ export {
 } from '../../core/index.ts';
 export { renderError, renderObstacle } from './error-view.ts';
 export { type HostStep, HostsView, type HostsViewOptions } from './hosts-view.ts';
+export { markdownCell, markdownRow } from './markdown.ts';
 export type { ProgressSnapshot, StageProgress } from './progress-frame.ts';
 export { ProgressView, type ProgressViewOptions } from './progress-view.ts';
 export { ResultTable } from './result-table.ts';

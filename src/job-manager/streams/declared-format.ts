@@ -39,7 +39,7 @@ export function declaredFormat(
   const delimiter = options.delimiter ?? implied.delimiter ?? ',';
   return {
     format,
-    ...compressionOf(file, format, options),
+    ...declaredCompression(file, format, options),
     ...(format === 'csv' && delimiter !== ',' && { delimiter }),
     ...(options.header === false && { omitsHeader: true }),
   };
@@ -52,7 +52,8 @@ function readsWholeName(file: string, options: Options): boolean {
   return isFile && typeof format !== 'string' && !columns?.length;
 }
 
-function compressionOf(
+/** @throws USAGE */
+export function declaredCompression(
   file: string,
   format: SinkFormat,
   { compression = 'auto' }: Options,

@@ -183,7 +183,9 @@ class Query:
         if kind == 'SHOW_REF' and not tree.get('query'):
             raise self.error('SHOW is not available, because a job has no catalog.', tree)
         if tree.get('class') == 'PARAMETER':
-            raise self.error('the query has a parameter. Write its value into the query.', tree)
+            name = tree['identifier']
+            remedy = f"pass --param {name}=VALUE, or in Python params={{'{name}': VALUE}}"
+            raise self.error(f'the parameter ${name} has no value; {remedy}', tree)
         return {name: self._rewritten(member, ctes) for name, member in tree.items()}
 
     def _query(self, node: Tree, ctes: frozenset[str]) -> Tree:
