@@ -3,6 +3,7 @@ import test from 'ava';
 import { paramsOf } from '../../src/cli/job-settings.ts';
 import { queryJob } from '../../src/cli/query-job.ts';
 import { type JobSpec, withSettings } from '../../src/job/index.ts';
+import { differenceOfJobs } from '../../src/job-manager/update/written-job.ts';
 
 function jobOf(...param: string[]): JobSpec {
   return queryJob({
@@ -15,7 +16,7 @@ function jobOf(...param: string[]): JobSpec {
 
 test('the values of parameters identify a job, and their order does not', (t) => {
   t.deepEqual(jobOf('a=1', 'b=2'), jobOf('B=2', 'a=1'));
-  t.notDeepEqual(jobOf('a=1'), jobOf('a=2'));
+  t.regex(differenceOfJobs(jobOf('a=1'), jobOf('a=2')) ?? '', /^--param a was "1" and is now "2"/);
 });
 
 test('an update gives the job of a command with the new parameters', (t) => {

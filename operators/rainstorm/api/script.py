@@ -89,7 +89,7 @@ def _refuse_variables_in_strings(text: str, outline: Outline, variables: Mapping
     for string, place in outline.strings:
         for name in _VARIABLE.findall(string):
             if name in variables:
-                remedy = f"Write ${name} without quotes and pass --param, or write '$' || '{{{name}}}' to keep the text."
+                remedy = f"Use an unquoted ${name} with --param, or '$' || '{{{name}}}' to keep the text."
                 raise at_place(f'the variable {name} is replaced only in paths and URLs. {remedy}', text, place)
 
 

@@ -32,7 +32,7 @@ import {
 } from '../runs/rebuild.ts';
 import { editedScripts } from '../runs/script-versions.ts';
 import { obstacle as savepointObstacle } from '../savepoints/saved-frames.ts';
-import { differingSetting, readWritten } from '../update/written-job.ts';
+import { differenceOfJobs, readWritten } from '../update/written-job.ts';
 import type { InspectOptions } from './options.ts';
 
 type Options = Pick<InspectOptions, 'fs' | 'known' | 'leader' | 'sparesWorking'>;
@@ -101,7 +101,8 @@ async function describe(
     isSame,
     difference:
       written &&
-      differingSetting({ ...written.spec, retentionMs: definition?.retentionMs }, definition),
+      definition &&
+      differenceOfJobs({ ...written.spec, retentionMs: definition.retentionMs }, definition),
     needsTypes: false,
     ...(written &&
       definition &&

@@ -11,6 +11,7 @@ import { isFault, truncate } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   canonicalJson,
+  isQuery,
   type JobSpec,
   jsonLines,
   type SourceSpec,
@@ -70,6 +71,22 @@ export async function readWritten(
     if (specFingerprint(written.spec) === fingerprint) found = written;
   }
   return found;
+}
+
+/** The first parameter in which two written jobs differ, or else their first such setting. */
+export function differenceOfJobs(before: JobSpec, now: JobSpec): string | null {
+  const parameter = differingSetting(parametersOf(before), parametersOf(now));
+  if (parameter === null) return differingSetting(before, now);
+  return `--param ${parameter}, a change that \`rainstorm update\` can apply`;
+}
+
+function parametersOf({ stages }: JobSpec): object {
+  const [options = '{}'] = stages.find(({ run }) => isQuery(run))?.args ?? [];
+  try {
+    return { ...JSON.parse(options).params };
+  } catch {
+    return {}; // the query reports such an argument when it starts
+  }
 }
 
 /** The first setting in which two written jobs differ, as `stages[0].tasks was 1 and is now 2`. */
