@@ -11,7 +11,7 @@ from ._encoding import Unreadable
 from .formats.header import (data_value_in, has_name_above_numbers, has_recurring_word, is_header, is_numeric, title_rows,
                              usual_width, without_repeats)
 from ._rows import unique_names
-from .formats.csv_text import SAMPLE_ROWS, lines_of, reader_of, rows_in
+from .formats.csv_text import BEFORE_QUOTES, SAMPLE_ROWS, lines_of, reader_of, rows_in
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -45,10 +45,13 @@ def delimiter_of(text: str, told: str | None = None) -> str:
 
     The right one gives nearly all rows the same number of fields, the first ones too, and leaves no other
     candidate inside the fields but in numbers: a decimal comma stands in every row of a German table.
+    Text with only quoted values and no such space shows nothing about unquoted ones, so those keep their spaces.
     """
     scores = {} if told else {one: score_of(text, one) for one in CANDIDATES}
     best = told or (max(CANDIDATES, key=scores.__getitem__) if any(scores.values()) else ',')
-    is_spaced = (best + ' ' in text or '\n ' in '\n' + text) and are_spaced(text, best)
+    is_spaced = (best + ' ' in text or best + '"' in text or '\n ' in '\n' + text) and are_spaced(text, best)
+    if is_spaced and best != ' ' and rows_in(text, best + ' ') == rows_in(text, best):
+        return best + BEFORE_QUOTES
     if not is_spaced and ' "' in text:
         from ._quotes import has_blanks
 

@@ -19,7 +19,7 @@ from ._encoding import Unreadable
 from ._pieces import Piece
 from ._rows import fit, row_type
 from ._warnings import visible
-from .formats.csv_text import regular_lines, lines_of, reader_of
+from .formats.csv_text import BEFORE_QUOTES, regular_lines, lines_of, reader_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ class Dialect:
             from ._requoting import check_marks
 
             check_marks(delimiter, quote, comment)
-        if delimiter not in (None, '', 'auto') and (delimiter[1:] not in ('', ' ') or delimiter[0] in '"\r\n\0'):
+        if delimiter not in (None, '', 'auto') and not is_delimiter(delimiter):
             raise ValueError(f'delimiter= must be one character, optionally followed by a space, not {delimiter!r}')
         self.delimiter = None if delimiter == 'auto' else delimiter
         self.header = header_option(header)
@@ -95,6 +95,11 @@ class Dialect:
         dialect.refuses_mixed_decimals = self.refuses_mixed_decimals
         dialect.decimal_problems = self.decimal_problems
         return dialect
+
+
+def is_delimiter(text: str) -> bool:
+    suffixes = ('', ' ') if text[0] == ' ' else ('', ' ', BEFORE_QUOTES)
+    return text[0] not in '"\r\n\0' and text[1:] in suffixes
 
 
 def header_option(header: Any) -> Any:

@@ -29,8 +29,8 @@ export const SINK_KEEP = ['all', 'last'] as const;
 export const SINK_AGAIN = ['fail', 'replace', 'append', 'new-files'] as const;
 export const SINK_FORMATS = ['kv', 'value', 'tsv', 'json', 'csv', 'parquet'] as const;
 
-/** One character other than a quote, a line break or NUL, optionally followed by a space. */
-const DELIMITER = /^[^"\r\n\0] ?$/;
+/** One character other than a quote, a line break or NUL, optionally followed by a space or `BEFORE_QUOTES`. */
+const DELIMITER = /^(?:[^"\r\n\0] ?|[^" \r\n\0] ")$/;
 
 const location = z
   .string()

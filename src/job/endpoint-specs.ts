@@ -96,7 +96,7 @@ export interface SourceSpec {
   /** True: wait for more at the end of the file, until the job is stopped. */
   readonly follow: boolean;
   readonly format: SourceFormat;
-  /** The CSV delimiter: one character, optionally followed by a space, or `auto`. */
+  /** The CSV delimiter: one character, optionally followed by a space or `BEFORE_QUOTES`; or `auto`. */
   readonly delimiter: string;
   /** Whether the first record names the columns, or a list of their names. */
   readonly header: 'auto' | boolean | readonly string[];

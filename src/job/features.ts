@@ -13,6 +13,7 @@
  * F4. Names are exchanged between releases and never change.
  */
 import * as z from 'zod';
+import { BEFORE_QUOTES } from '../tuples/index.ts';
 import { JOB_SOURCES_MAX } from './endpoint-schemas.ts';
 import { SINKS_MAX } from './job-schema.ts';
 import { sinkSpecs } from './job-sinks.ts';
@@ -63,6 +64,8 @@ const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
     sinkSpecs(spec).some(
       ({ connector }) => connector?.kind === 'python' && Object.keys(connector.options).length > 0,
     ),
+  'csv-spaces-before-quotes': ({ sources }) =>
+    sources.some(({ delimiter }) => delimiter.endsWith(BEFORE_QUOTES)),
   'kafka-time-field': ({ sources }) =>
     sources.some(({ connector }) => connector?.options.timeField !== undefined),
 };

@@ -9,6 +9,7 @@
  *         id: BIGINT  # the rule that chose this type
  */
 import { fault } from '../core/index.ts';
+import { BEFORE_QUOTES } from '../tuples/index.ts';
 import { isEncoding, SKIP_MAX } from './endpoint-schemas.ts';
 import { type DraftEntry, SCHEMA_FORMATS, type SchemaEntry, schemaOption } from './schema-file.ts';
 import { openYaml, type YamlText, yamlValue } from './yaml-text.ts';
@@ -29,7 +30,7 @@ function entryLines({ name, format, options, columns }: DraftEntry): string[] {
   const settings = { ...(format && { format }), ...options };
   const lines = [
     `  ${yamlValue(name)}:`,
-    ...Object.entries(settings).map(([option, value]) => `    ${option}: ${yamlValue(value)}`),
+    ...Object.entries(settings).map(([option, value]) => optionLine(option, value)),
   ];
   if (columns === undefined) return lines;
   if (columns === 'auto') return [...lines, '    columns: auto'];
@@ -38,6 +39,12 @@ function entryLines({ name, format, options, columns }: DraftEntry): string[] {
   const width = Math.max(0, ...lengths.filter((length) => length <= COMMENT_COLUMN_MAX));
   const commented = typed.map((line, i) => `${line.padEnd(width)}  # ${columns[i].rule}`);
   return [...lines, '    columns:', ...commented];
+}
+
+function optionLine(option: string, value: DraftEntry['options'][string]): string {
+  const line = `    ${option}: ${yamlValue(value)}`;
+  const needsComment = option === 'delimiter' && String(value).endsWith(BEFORE_QUOTES);
+  return needsComment ? `${line}  # spaces are skipped only before an opening quote` : line;
 }
 
 interface SchemaText {

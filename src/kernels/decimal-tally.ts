@@ -19,6 +19,7 @@
  *
  * `formats/decimal_tally.py` counts the same kinds without the engine.
  */
+import { BEFORE_QUOTES } from '../tuples/index.ts';
 import { bytesOf } from './growable.ts';
 import { isCommaNumber, isDigit, partLength } from './point-decimal.ts';
 
@@ -101,7 +102,8 @@ export function addTally(total: DecimalTally, later: DecimalTally): void {
 function linesOf(header: TallyLayout['header'], delimiter: string): Buffer[] {
   if (header === undefined) return [];
   const quoted = header.map((name) => `"${name.replaceAll('"', '""')}"`);
-  return [header, quoted].map((fields) => Buffer.from(fields.join(delimiter)));
+  const between = delimiter.replace(BEFORE_QUOTES, '');
+  return [header, quoted].map((fields) => Buffer.from(fields.join(between)));
 }
 
 /** The length of the line at `start` if it is a header, and otherwise 0. */

@@ -14,7 +14,7 @@
  *    chunk is not well-formed, which one native call finds out.
  */
 import { isUtf8 } from 'node:buffer';
-import { type CsvLayout, isRunaway, LINE_BYTES_MAX } from '../tuples/index.ts';
+import { BEFORE_QUOTES, type CsvLayout, isRunaway, LINE_BYTES_MAX } from '../tuples/index.ts';
 import { AddedFields } from './added-fields.ts';
 import { ColumnNames } from './column-names.ts';
 import { ByteSink, type Bytes, bytesOf } from './growable.ts';
@@ -25,7 +25,7 @@ import type { SplitSourceArgs, SplitSourceResult } from './split-source.ts';
 
 /** How the records of a table are written. */
 export interface TableFormat {
-  /** one character; a blank behind it: blanks in front of a field are no part of it */
+  /** one character, optionally followed by a space or `BEFORE_QUOTES` */
   readonly delimiter: string;
   readonly names: readonly string[];
   /** places of the columns whose numbers have a decimal comma */
@@ -108,6 +108,7 @@ class RecordReader {
   readonly #final: boolean;
   readonly #classes: Uint8Array;
   readonly #isSpaced: boolean;
+  readonly #keepsUnquotedSpaces: boolean;
   readonly #names: ColumnNames;
   readonly #isDecimal: Uint8Array;
   /** rows that repeat the header, as JSON; none when those are records */
@@ -127,6 +128,7 @@ class RecordReader {
     this.#separator = delimiter.charCodeAt(0);
     this.#classes = classesFor(delimiter.charCodeAt(0), isWellFormed(this.#source.bytes, final));
     this.#isSpaced = delimiter.length > 1;
+    this.#keepsUnquotedSpaces = delimiter.endsWith(BEFORE_QUOTES);
     this.#names = new ColumnNames(names);
     this.#isDecimal = new Uint8Array(names.length);
     for (const column of decimals) this.#isDecimal[column] = 1;
@@ -150,7 +152,7 @@ class RecordReader {
     this.hasText = false;
     let i = at;
     for (let column = 0; ; column++) {
-      if (this.#isSpaced) while (i < size && bytes[i] === BLANK) i += 1;
+      if (this.#isSpaced && bytes[i] === BLANK) i = this.#fieldStart(i);
       const before = line.length;
       names.open(line, column);
       const start = line.length;
@@ -166,6 +168,13 @@ class RecordReader {
       names.close(line, column + 1);
       return this.#behindLineEnd(i);
     }
+  }
+
+  #fieldStart(firstSpace: number): number {
+    const { bytes } = this.#source;
+    let at = firstSpace;
+    while (at < this.#size && bytes[at] === BLANK) at += 1;
+    return this.#keepsUnquotedSpaces && bytes[at] !== QUOTE ? firstSpace : at;
   }
 
   #behindLineEnd(at: number): number {

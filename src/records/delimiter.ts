@@ -5,6 +5,7 @@
  * fields, the first ones too, and leaves no other candidate inside the fields but in numbers: a
  * decimal comma stands in every row of a German table, but not in its header.
  */
+import { BEFORE_QUOTES } from '../tuples/index.ts';
 import { hasBlanks } from './quotes.ts';
 import { isBlankRow, type SampleRow, sampleRows, usualWidth } from './sample-rows.ts';
 
@@ -15,7 +16,7 @@ const FIRST_ROWS = 3;
 const NUMBER = /^[+-]?[\d.,' \u00a0\u202f]+$/;
 
 /**
- * The delimiter, with a blank behind it when one follows it everywhere (`a, b, c`) or stands in front of quotes.
+ * The delimiter, with the suffix of `withBlank`.
  * @param usual the one that is meant where others would do as well
  */
 export function delimiterOf(text: string, isAll: boolean, usual?: string): string {
@@ -49,11 +50,26 @@ function isClean(field: string, delimiter: string): boolean {
   );
 }
 
-/** `delimiter` with a blank behind it, when one follows it everywhere in `text`, or stands in front of quotes. */
+/**
+ * Adds a space to `delimiter` if one follows it everywhere (`a, b, c`) or precedes quotes. Text that has
+ * only quoted values after it, and no such space, shows nothing about unquoted ones, so those keep theirs.
+ */
 export function withBlank(delimiter: string, text: string, isAll: boolean): string {
   const spaced = `${delimiter} `;
   const rows = sampleRows(text, spaced, isAll);
   const hasFields = rows.some(({ fields }) => fields.slice(1).some((field) => field !== ''));
-  if (hasFields && rows.every(({ unspaced }) => unspaced === 0)) return spaced;
+  if (hasFields && rows.every(({ unspaced }) => unspaced === 0)) {
+    const hasSpaces = valuesOf(rows) !== valuesOf(sampleRows(text, delimiter, isAll));
+    return hasSpaces || delimiter === ' ' ? spaced : delimiter + BEFORE_QUOTES;
+  }
   return hasBlanks(text, delimiter, isAll) ? spaced : delimiter;
+}
+
+function valuesOf(rows: readonly SampleRow[]): string {
+  return JSON.stringify(rows.filter((row) => !isBlankRow(row)).map(({ fields }) => fields));
+}
+
+/** Earlier releases skipped all spaces in a file that quotes every field. Their jobs continue that way. */
+export function isStoredDelimiter(stored: string, detected: string): boolean {
+  return stored === detected || stored === detected.replace(BEFORE_QUOTES, ' ');
 }

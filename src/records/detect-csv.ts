@@ -143,6 +143,7 @@ export function detectCsv(
     delimiter[0] === '\t' ? 'tab-separated' : `delimiter '${delimiter[0]}'`,
     ...header.found,
     ...(records.length < below.length ? ['repeated header rows are skipped'] : []),
+    ...(delimiter.slice(1) === ' ' ? ['spaces before fields are skipped'] : []),
     ...(escapes ? ['quotes are escaped with a backslash'] : []),
     ...quotes,
     ...decimals.found,

@@ -257,7 +257,8 @@ function parseSample(
 }
 
 function spacedAsIn({ text, isAll }: Sample, delimiter: string): string {
-  return text.includes(`${delimiter} `) ? withBlank(delimiter, text, isAll) : delimiter;
+  const maySkipSpaces = text.includes(`${delimiter} `) || text.includes(`${delimiter}"`);
+  return maySkipSpaces ? withBlank(delimiter, text, isAll) : delimiter;
 }
 
 function headerIn(rows: readonly SampleRow[], known: readonly string[]): ParsedSample['header'] {

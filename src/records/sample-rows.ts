@@ -1,4 +1,5 @@
 /** Cuts the beginning of a table into rows, to find out how it is written. Records are cut by a kernel. */
+import { BEFORE_QUOTES } from '../tuples/index.ts';
 
 /** Rows that are looked at: enough to tell, few enough to be read in milliseconds. */
 const ROWS_MAX = 2000;
@@ -13,11 +14,12 @@ export interface SampleRow {
 
 /**
  * The rows at the beginning of `text`.
- * @param separator one character; with a blank behind it, blanks in front of fields are left out
+ * @param separator one character, optionally followed by a space or `BEFORE_QUOTES`
  * @param isAll whether `text` is the whole file; otherwise its last row may be cut off and is left out
  */
 export function sampleRows(text: string, separator: string, isAll: boolean): SampleRow[] {
   const [delimiter] = separator;
+  const keepsUnquotedSpaces = separator.endsWith(BEFORE_QUOTES);
   const rows: SampleRow[] = [];
   let fields: string[] = [];
   let at = 0;
@@ -27,6 +29,7 @@ export function sampleRows(text: string, separator: string, isAll: boolean): Sam
     const start = at;
     while (separator.length > 1 && text[at] === ' ') at += 1;
     const isQuoted = text[at] === '"';
+    if (keepsUnquotedSpaces && !isQuoted) at = start;
     const field = isQuoted ? quotedField(text, at, delimiter) : plainField(text, at, delimiter);
     if (fields.length > 0 && field.text !== '' && !isQuoted && at === start) unspaced += 1;
     fields.push(field.text);

@@ -14,6 +14,12 @@ export const OPEN_QUOTE = -1;
 export const RUNAWAY_QUOTE = -2;
 
 /**
+ * A delimiter is one character. With a space after it, the spaces before a field are skipped. With this
+ * suffix, only those before an opening quote are. Rows and fields end at the same places in both cases.
+ */
+export const BEFORE_QUOTES = ' "';
+
+/**
  * The offset of the line break that ends the row at `from`, or the length of `bytes` when it has none.
  * A quote in the middle of a field, and text behind a closing quote, are text.
  * @param delimiter one character; a blank behind it: blanks in front of a field are no part of it

@@ -114,6 +114,12 @@ const cases: readonly Case[] = [
     `"a";"b"\n${'"1";"u; v"\n'.repeat(2100)}3; "y;z"\n`,
     ['a|b', ...Array(2100).fill('1|u; v'), '3|y;z'],
   ],
+  [
+    'late spaces elsewhere in a file that has quoted every field',
+    `"a";"b"\n \n${'"1";"u"\n'.repeat(2100)} 2; x\n  "3"; "y; ""\n ""z; "\n4; 5" x\n`,
+    ['a|b', ...Array(2100).fill('1|u'), ' 2| x', '3|y; "\n "z; ', '4| 5" x'],
+  ],
+  ['declared spaces before quotes', 'a;b\n "1"; x\n', ['a|b', '1| x'], { delimiter: '; "' }],
   ['short records', 'a,b\n1,2\n3\n4,5\n', ['a|b', '1|2', '3|∅', '4|5']],
   ['quotes', 'a,b\r\n1,"x, ""y""\r\nz"\r\n', ['a|b', '1|x, "y"\r\nz']],
   [

@@ -9,16 +9,47 @@ from itertools import islice, repeat
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
     from typing import Any
 
 SAMPLE_ROWS = 2000
+# A space after a delimiter skips the spaces before every field, and this suffix only those before an opening quote.
+BEFORE_QUOTES = ' "'
 
 
 def reader_of(lines: Iterable[str], delimiter: str) -> Any:
     """A reader for lines that still have their endings."""
     field_size_limit(sys.maxsize)
-    return reader(lines, delimiter=delimiter[0], skipinitialspace=len(delimiter) > 1)
+    if delimiter.endswith(BEFORE_QUOTES):
+        lines = list(lines)
+        if _may_have_space_before_field(''.join(lines), delimiter[0]):
+            lines = _without_spaces_before_quotes(lines, delimiter[0])
+    return reader(lines, delimiter=delimiter[0], skipinitialspace=skips_all_spaces(delimiter))
+
+
+def skips_all_spaces(delimiter: str) -> bool:
+    return delimiter[1:] == ' '
+
+
+def _may_have_space_before_field(text: str, delimiter: str) -> bool:
+    if ' "' not in text:
+        return False
+    import re
+
+    return re.search(rf' (?<![^{re.escape(delimiter)}\r\n] ) *"', text) is not None
+
+
+def _without_spaces_before_quotes(lines: Iterable[str], delimiter: str) -> Iterator[str]:
+    """The csv module skips the spaces before all fields or before none."""
+    import re
+
+    quoted_field = re.compile(rf'(?<![^{re.escape(delimiter)}]) *("[^"]*(?:""[^"]*)*)("|\Z)')
+    is_in_quotes = False
+    for line in lines:
+        opening = '"' if is_in_quotes else ''  # continue as if the field began here
+        parts = quoted_field.split(opening + line)
+        is_in_quotes = len(parts) > 1 and not parts[-2]  # the last field has no closing quote
+        yield ''.join(parts)[len(opening) :]
 
 
 def lines_of(text: str) -> list[str]:

@@ -125,5 +125,8 @@ def _source_text(raw: Any, delimiter: str) -> str:
         from json import dumps
 
         return dumps(dict(zip(raw._names, raw)), ensure_ascii=False, separators=(',', ':'))
+    from ..formats.csv_text import BEFORE_QUOTES
+
+    delimiter = delimiter.removesuffix(BEFORE_QUOTES)
     special = {delimiter[0], '"', '\r', '\n'}
     return delimiter.join(field if special.isdisjoint(field) else '"' + field.replace('"', '""') + '"' for field in raw)

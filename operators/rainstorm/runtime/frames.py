@@ -10,6 +10,7 @@ from bisect import bisect_left
 from collections.abc import Sequence
 from functools import cached_property
 
+from ..formats.csv_text import BEFORE_QUOTES
 from ..formats.frame_libraries import frames_for
 from ..formats.frames import records_of
 from .batches import Batches
@@ -67,13 +68,15 @@ class FrameBatches(Batches):
             return self._frames.of_columns(read()) if form['format'] == 'columns' else None
         if is_csv:
             delimiter, header = form['delimiter'], form.get('repeated')
+            if delimiter.endswith(BEFORE_QUOTES) and b' "' not in data:
+                delimiter = delimiter[0]
             if len(delimiter.encode()) > 1 or form.get('decimals') or header and _may_contain(data, header):
                 return None
         try:
             if not data.isascii():
                 data.decode()
             frame = (
-                self._frames.of_csv(data, form['names'], form['delimiter']) if is_csv else self._frames.of_json(data)
+                self._frames.of_csv(data, form['names'], delimiter) if is_csv else self._frames.of_json(data)
             )
         except Exception:  # the package's own reader then reports the record that is to blame
             return None

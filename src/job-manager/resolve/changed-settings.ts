@@ -16,6 +16,7 @@ import {
   sinkSpecs,
 } from '../../job/index.ts';
 import { withFormerHeaders } from '../../old-formats/index.ts';
+import { isStoredDelimiter } from '../../records/index.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
 import { abridgedLists, addedOrRemoved } from './abridged-lists.ts';
@@ -81,7 +82,8 @@ export async function changedSetting(
   );
   for (const [i, source] of stored.sources.entries()) {
     const now = spec.sources[i];
-    const before = withoutTextDecimals(source, now);
+    const { delimiter } = isStoredDelimiter(source.delimiter, now.delimiter) ? now : source;
+    const before = { ...withoutTextDecimals(source, now), delimiter };
     const setting = SETTINGS.find((name) => shown(before[name]) !== shown(now[name]));
     if (setting === undefined) continue;
     const name = isPipe(before.file) ? 'stdin' : before.file;

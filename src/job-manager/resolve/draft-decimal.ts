@@ -35,7 +35,7 @@ export function draftDecimal(
 /** Whether a column has decimal commas in one file, but not in another that has points or another delimiter. */
 function haveOtherConventions(files: readonly ExaminedFile[]): boolean {
   const commas = [...new Set(files.flatMap((file) => file.commas))];
-  const delimiters = new Set(files.map(({ options }) => options.delimiter));
+  const delimiters = new Set(files.map(({ options }) => String(options.delimiter)[0]));
   return files.some((file) => {
     const unconverted = commas.filter((name) => !file.commas.includes(name));
     return unconverted.some((name) => delimiters.size > 1 || file.points.includes(name));

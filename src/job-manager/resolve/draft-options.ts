@@ -1,5 +1,4 @@
 /** Finds the options that would declare how the text of a source is read, by examining each of its first files. */
-import { isDeepStrictEqual } from 'node:util';
 import { canonicalJson, type DraftEntry, type SourceSpec } from '../../job/index.ts';
 import type { DescribedSource } from '../../operator/index.ts';
 import {
@@ -63,7 +62,7 @@ async function examine(
   source: SourceSpec,
   { wanted, table }: Reader,
 ): Promise<ExaminedFile | null> {
-  const { encoding } = source;
+  const { encoding, delimiter } = source;
   if (await sample.isBlank(encoding)) return null;
   if (table === null) return { options: { encoding }, commas: [], dotted: [], points: [] };
   // The resolved source has only the names of its columns, and not where they come from.
@@ -72,12 +71,7 @@ async function examine(
   const { hasHeader, linesAbove } = detectCsv(asked, text, isAll, table);
   // Without a header, a line too many in `skip` would go unnoticed in the next file.
   const skip = hasHeader && !Array.isArray(wanted.header) ? linesAbove : 0;
-  const lines = Buffer.from(text).toString();
-  const rows = sampleRows(lines, source.delimiter, isAll);
-  // A file that quotes every field is read as if spaces could follow its delimiter, even if none does.
-  const [bare] = source.delimiter;
-  const hasSpaces = !isDeepStrictEqual(rows, sampleRows(lines, bare, isAll));
-  const delimiter = hasSpaces ? source.delimiter : bare;
+  const rows = sampleRows(Buffer.from(text).toString(), delimiter, isAll);
   return {
     options: { encoding, delimiter, header: hasHeader, skip },
     ...decimalMarks(source, recordsOf(rows, source.skip)),

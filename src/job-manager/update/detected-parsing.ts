@@ -1,6 +1,7 @@
 /** Lets a job take a schema file in place, if that only declares what the job has detected itself. */
 import { canonicalJson, type SourceSpec } from '../../job/index.ts';
 import type { DescribedSource } from '../../operator/index.ts';
+import { isStoredDelimiter } from '../../records/index.ts';
 
 type Parsing = DescribedSource['options'];
 
@@ -14,7 +15,7 @@ export function confirmsDetected(stored: SourceSpec, before: Parsing, now: Parsi
     format: true,
     detect: true,
     encoding: now.encoding === stored.encoding,
-    delimiter: now.delimiter === stored.delimiter,
+    delimiter: isStoredDelimiter(stored.delimiter, now.delimiter),
     header: before.header === 'auto' && now.header === hasHeader,
     skip: Number(now.skip) + headerLines === stored.skip,
     decimal: commaColumns(now.decimal) === commaColumns(stored.decimal),

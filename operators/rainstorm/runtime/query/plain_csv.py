@@ -10,6 +10,7 @@ from __future__ import annotations
 import re
 from codecs import BOM_UTF8
 
+from ...formats.csv_text import skips_all_spaces
 from ...sql.api import Csv, contains_any
 from .rows import as_columns, is_utf8
 
@@ -26,7 +27,7 @@ def plain_csv(data: bytes, layout: Mapping[str, Any]) -> bytes | None:
     """
     delimiter = layout['delimiter'][0].encode()
     has_quotes = b'"' in data
-    skips_spaces = len(layout['delimiter']) > 1
+    skips_spaces = skips_all_spaces(layout['delimiter'])
     if not has_quotes:  # no field can contain what is replaced here
         if b'\r' in data:
             data = data.replace(b'\r\n', b'\n')
