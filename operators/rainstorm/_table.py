@@ -77,6 +77,11 @@ class Dialect:
         self.layout: dict[str, Any] = {}  # the delimiter, names and decimals of the first file
 
     @property
+    def chooses_decimals(self) -> bool:
+        """Whether the first rows decide which columns have a decimal comma."""
+        return self.decimal in ('auto', ',')
+
+    @property
     def has_other_quote(self) -> bool:
         return self.quote not in (None, '"')
 
@@ -125,6 +130,7 @@ class TableReader:
         self.delimiter = ''
         self.given_delimiter = ''  # the one with which its text was rewritten
         self.decimals: Sequence[int] = ()
+        self.texts: Sequence[int] = ()  # these are declared as text, so `decimals` does not apply to them
         self.mixed_decimals = None
         if dialect.decimal == ',':
             from .formats.mixed_decimals import MixedDecimals
@@ -186,7 +192,8 @@ class TableReader:
         if self.mixed_decimals:
             self.mixed_decimals.check(self.names, self.decimals, rows, self.delimiter)
         for place in self.decimals:
-            with_points(rows, place)
+            if place not in self.texts:
+                with_points(rows, place)
         if self.dialect.keeps_empty_strings and '""' in text:
             from .formats.empty_strings import mark_empty_strings
 
@@ -250,7 +257,7 @@ class TableReader:
         if len(rows) < len(lines) or self.rest:
             self.refuse_runaway(text)
         self.line += len(lines)
-        blank = self.delimiter + ' \r\n'
+        blank = self.delimiter[0] + ' \r\n'
         if all(map(str.lstrip, lines, repeat(blank))):
             return rows, False
         # the last line of a record that spans lines has a quote, so it is never blank
@@ -329,6 +336,7 @@ class TableReader:
             sys.stderr.write(visible(f'{self.source}: {note}\n'))
         self.name_columns(names)
         self.decimals = self.comma_places(rest)
+        self.texts = [place for place, name in enumerate(names) if name.lower() in dialect.declared_texts]
         dialect.layout = dialect.layout or {'delimiter': self.delimiter, 'names': self.names, 'decimals': self.decimals}
         end = spans[0][0] if place is None else spans[place][1]
         self.line += end

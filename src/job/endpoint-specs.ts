@@ -109,6 +109,8 @@ export interface SourceSpec {
    * (`connectors/text/decimal-check.ts`).
    */
   readonly checksDecimals?: SampledDecimals | undefined;
+  /** These columns, in lower case, are declared as text, so `decimal` does not apply to them. */
+  readonly textColumns?: readonly string[] | undefined;
   /** The number of lines before the first record. */
   readonly skip: 'auto' | number;
   /** The number of lines after the last record of each CSV file, not counting blank ones. */
@@ -266,8 +268,6 @@ export interface ColumnUses {
   readonly read?: readonly string[] | undefined;
   /** Those that a step or a query may parse as numbers. */
   readonly parsed?: readonly string[] | undefined;
-  /** Those that all its queries declare as text. */
-  readonly declaredTexts?: readonly string[] | undefined;
 }
 
 /** What the first rows of a source with `decimal: ','` have shown. */
@@ -280,6 +280,16 @@ export interface SampledDecimals extends ColumnUses {
   readonly hasCommas: boolean;
   /** Each column that had no comma, but a number such as `1.234` that is read as a thousand. */
   readonly thousands: readonly (readonly [column: string, example: string])[];
+}
+
+export function isTextColumn({ textColumns = [] }: SourceSpec, column: FieldRef): boolean {
+  return textColumns.includes(String(column).toLowerCase());
+}
+
+/** The columns whose decimal commas a resolved source converts. */
+export function convertedColumns(source: SourceSpec): FieldRef[] {
+  const { decimal } = source;
+  return typeof decimal === 'string' ? [] : decimal.filter((name) => !isTextColumn(source, name));
 }
 
 /**

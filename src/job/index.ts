@@ -69,9 +69,11 @@ export {
 export {
   type ColumnUses,
   type CsvOptions,
+  convertedColumns,
   decimalPlace,
   type FieldRef,
   type FoundSetting,
+  isTextColumn,
   type MirroredColumns,
   type NamedSink,
   NO_FIELD,

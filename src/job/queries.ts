@@ -92,6 +92,8 @@ export const compiledQuery = z.strictObject({
   projections: z.record(z.string(), texts),
   /** It loads a CSV file that quotes every field, so it needs to know its sinks' `NOT NULL` columns. Never stored. */
   hasQuotedNulls: z.literal(true).optional(),
+  /** By the name of each CSV source, the `textColumns` that its script needs. */
+  textColumns: z.record(z.string(), texts).optional(),
   /** Its tables with `decimal := ','`, and their `DecimalColumns`. */
   decimalColumns: z
     .array(

@@ -124,10 +124,10 @@ const storedJob = z.strictObject({
           texts: z.array(z.string()).optional(),
           read: z.array(z.string()).optional(),
           parsed: z.array(z.string()).optional(),
-          declaredTexts: z.array(z.string()).optional(),
           thousands: z.array(z.tuple([z.string(), z.string()])),
         })
         .optional(),
+      textColumns: z.array(z.string()).optional(),
       skipsHeaders: z.boolean().optional(),
       headerRow: z.array(z.string()).optional(),
       declaredBy: name.optional(),

@@ -1,7 +1,7 @@
 /** Cuts a piece of a source into records, whatever its format. */
 
 import { assert, spareBytes } from '../core/index.ts';
-import { decimalPlace, type SourceSpec } from '../job/index.ts';
+import { convertedColumns, decimalPlace, type SourceSpec } from '../job/index.ts';
 import {
   BLOCK_BYTES,
   type RecordLayout,
@@ -52,13 +52,12 @@ export interface SplitRecordsResult extends SplitSourceResult {
 
 /** The format of `source`, whose job was accepted: nothing of it is left to be found out. */
 export function recordFormatOf(source: SourceSpec): RecordFormat {
-  const { format, delimiter, header, decimal } = source;
+  const { format, delimiter, header } = source;
   const escapes = format === 'tsv' ? false : source.escapes;
   if (format === 'json' && source.hasValues) return { kind: format, hasItems: true };
   if (format === 'lines' || format === 'json') return { kind: format };
   assert(typeof header === 'object', `the columns of ${source.file} are settled`);
-  const places =
-    typeof decimal === 'string' ? [] : decimal.map((column) => decimalPlace(column, header));
+  const places = convertedColumns(source).map((column) => decimalPlace(column, header));
   const decimals = [...new Set(places)].filter((place) => place >= 0);
   return {
     kind: 'table',

@@ -13,7 +13,7 @@
  * 5. Unless the delimiter is a semicolon, `2,4` may be a list. For a query, such columns stay text,
  *    unless the file has a number that cannot be a list, such as `2,05`.
  */
-import type { ColumnUses, FieldRef, SampledDecimals } from '../job/index.ts';
+import type { FieldRef, SampledDecimals } from '../job/index.ts';
 import type { SampleRow } from './sample-rows.ts';
 
 /** `1234`, `1.234` or `1 234`, optionally followed by a comma and decimals. */
@@ -166,20 +166,19 @@ export function commaColumns(
 }
 
 /**
- * The columns that are declared as text or have mostly words, and keep every character (2).
- * If `parsed` is unknown, any number that an operator could parse counts.
+ * The columns that have mostly words, and keep every character (2).
+ * @param parsed as in `SampledDecimals`. If it is unknown, any number that an operator could parse counts.
  */
 export function textColumns(
   rows: readonly SampleRow[],
   names: readonly string[],
-  { parsed, declaredTexts = [] }: ColumnUses = {},
+  parsed: readonly string[] | undefined,
 ): string[] {
   return names.filter((name, column) => {
     const texts = textsOf(rows, column).filter((text) => !MISSING.has(text));
     const numbers = texts.filter((text) => MEASURE.test(text));
     const words = texts.filter((text) => !MEASURE.test(text) && !FIGURES.test(text));
-    const isText = declaredTexts.includes(name.toLowerCase()) || words.length > numbers.length;
-    if (!isText) return false;
+    if (words.length <= numbers.length) return false;
     if (parsed !== undefined) return !parsed.includes('*') && !parsed.includes(name.toLowerCase());
     if (numbers.length === 0) return words.length >= TEXT_VALUES_MIN;
     return numbers.every((text) => MILLIONS.test(text));

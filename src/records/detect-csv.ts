@@ -113,7 +113,7 @@ export function detectCsv(
     isNamed && names.length > 1 && (isCertain || isAboveNumbers(headerRow, below));
   const records = skipsHeaders ? below.filter((row) => !isSameRow(row.fields, headerRow)) : below;
   if (skipsHeaders) refuseOtherOrder(source, headerRow, records);
-  const texts = source.decimal === ',' ? textColumns(records, names, stream?.uses) : [];
+  const texts = source.decimal === ',' ? textColumns(records, names, stream?.uses?.parsed) : [];
   const decimals = decimalsFor({ ...source, delimiter }, records, names, { stream, texts });
   const sampled =
     source.decimal === ',' && sampledDecimals(records, names, decimals.columns, delimiter);

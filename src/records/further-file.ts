@@ -294,7 +294,7 @@ function decimalFields(
   if (said?.comma !== true) return { decimal: decimalIn(source, sample, parsed, columns) };
   const { header, skip } = columns;
   const rows = recordsOf(parsed.rows, skip);
-  const texts = first?.texts && textColumns(rows, header, first);
+  const texts = first?.texts && textColumns(rows, header, first.parsed);
   const choice = { includesText: said.stream !== null, kept: texts ?? [] };
   const { read } = commaColumns(rows, header, parsed.delimiter, choice);
   return {

@@ -73,7 +73,14 @@ export {
   isStoredRows,
   rowsAsJson,
 } from './stored-rows.ts';
-export { BEFORE_QUOTES, endOfRow, isRunaway, OPEN_QUOTE, RUNAWAY_QUOTE, withDoubledQuotes } from './table-row.ts';
+export {
+  BEFORE_QUOTES,
+  endOfRow,
+  isRunaway,
+  OPEN_QUOTE,
+  RUNAWAY_QUOTE,
+  withDoubledQuotes,
+} from './table-row.ts';
 export {
   decodeTextBlock,
   encodeTextBlock,

@@ -26,6 +26,7 @@ const FILES: Readonly<Record<string, string | Buffer>> = {
   'unicode.txt': Buffer.from('\ufeffname\tn\nZoë\t1\n', 'utf16le'),
   'headless.csv.gz': gzipSync('\n1|2.5\n3|4.5\n'),
   'whole.csv': 'id;n\n1;20\n',
+  'codes.csv': 'code;n\n1.234,50;2,5\n',
   'both.csv': 'price;lat\n1,50;52.5\n2,05;48.137\n',
   'lists.csv': 'size,tags\n"2,4","1,2"\n"3,5","3,4"\n',
   'export.csv': "# made today\nday;total;note\n05/01/26;1.200;'a;b'\n06/01/26;0,50;c\n",
@@ -46,6 +47,7 @@ const QUERIES = [
   "FROM 'plain.csv'",
   "FROM 'german.csv'",
   "FROM 'both.csv'",
+  "FROM source('codes.csv', types := {code: 'VARCHAR'})",
   "FROM 'whole.csv'",
   "FROM 'spaced.csv'",
   "FROM 'quoted.csv' WHERE id > 1",
@@ -98,7 +100,7 @@ test.serial('a written schema gives the results of inference, in every format', 
   const outputs = QUERIES.map((_, i) => `out${i}.jsonl`);
   place.write('q.sql', QUERIES.map((query, i) => `COPY (${query}) TO '${outputs[i]}';`).join('\n'));
   const warnings = await compare(t, place, ['q.sql'], outputs);
-  t.deepEqual(warnings.match(/\w+(?= show no decimal)/g), ['whole']);
+  t.deepEqual(warnings.match(/\w+(?= show no decimal)/g), ['whole', 'quoted']);
   t.regex(warnings, /files of mixed\/\*.csv differ/);
   t.deepEqual(place.text('schema.yaml').match(/\w+: auto/g), ['delimiter: auto', 'decimal: auto']);
 });

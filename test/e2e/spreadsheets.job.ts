@@ -1,4 +1,5 @@
 /** Spreadsheet exports under the engine. `test/sdk/formats/test_exports.py` has the rules in detail. */
+import { DatabaseSync } from 'node:sqlite';
 import test from 'ava';
 import { oneLine } from '../helpers/one-line.ts';
 import { Place, same } from './helpers/place.ts';
@@ -43,6 +44,28 @@ test.serial('declared text keeps every character in each file, unless it is cast
   const { stdout, stderr } = await place.run(['sql', query, ...options]);
   t.is(stdout, `Host,n\n${ADDRESS},1234\n${ADDRESS},1234\n`, stderr);
   t.notRegex(stderr, /in Host|not converted/);
+});
+
+test.serial('a load keeps detected decimal commas in declared and target text', async (t) => {
+  const place = new Place(t);
+  place.write('in/a.csv', 'code;label;price\n1;1.234,50;1.234,50\n');
+  place.write('in/b.csv', 'CODE;LABEL;PRICE\n2,50;1.200;1.200\n');
+  const database = new DatabaseSync(place.path('shop.db'));
+  t.teardown(() => database.close());
+  database.exec('CREATE TABLE items (code, label TEXT, price REAL)');
+  await place.done(t, [
+    'sql',
+    "FROM 'in'",
+    '--types',
+    'code=VARCHAR',
+    '-o',
+    'sqlite:shop.db/items',
+  ]);
+  const rows = database.prepare('SELECT * FROM items ORDER BY code').all();
+  t.deepEqual(rows.map(Object.values), [
+    ['1', '1.234,50', 1234.5],
+    ['2,50', '1.200', 1200],
+  ]);
 });
 
 test.serial('a job file keeps its text, and skips a footer', async (t) => {

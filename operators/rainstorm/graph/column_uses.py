@@ -1,4 +1,4 @@
-"""Finds what a job does with the columns of a source that has `decimal=','`.
+"""Finds what a job does with the columns of a source that may have decimal commas.
 
 A column that no step *reads* cannot fail the job, and a column of text is converted only if the job may *parse* it.
 Names are in lower case, and `*` stands for all columns.
@@ -57,10 +57,15 @@ def parsed_columns(graph: Graph, source: Source) -> set[str]:
 
 
 def declared_texts(graph: Graph, source: Source) -> set[str]:
-    """The columns that every query of the source declares as text."""
+    """The columns that every query of the source declares as text, and that the job does not parse."""
     queries: list[Any] = [node for node in graph.nodes if node.kind == 'sql']
     declared = [_texts_of(query, table) for query in queries for table in query.tables if table.origin is source]
-    return set.intersection(*declared) if declared else set()
+    return unparsed(graph, source, set.intersection(*declared)) if declared else set()
+
+
+def unparsed(graph: Graph, source: Source, columns: set[str]) -> set[str]:
+    parsed = parsed_columns(graph, source) if columns else set()
+    return set() if ALL in parsed else columns - parsed
 
 
 def _texts_of(query: Any, table: Any) -> set[str]:

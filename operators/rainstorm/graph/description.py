@@ -59,17 +59,11 @@ def describe_outputs(graph: Graph, part: Part) -> list[dict[str, str]]:
     ]
 
 
-def _column_uses(source: Source) -> dict[str, Any] | None:
-    dialect = source.form.dialect
-    if dialect is None or dialect.decimal != ',':
-        return None
-    return {'read': dialect.read_columns, 'parsed': dialect.parsed_columns, 'declaredTexts': dialect.declared_texts}
-
-
 def _source(graph: Graph, source: Source) -> dict[str, Any]:
     lookup = describe_lookup(graph, source)
+    dialect = source.form.dialect
     optional = {
-        'uses': _column_uses(source),
+        'uses': dialect and dialect.decimal == ',' and {'read': dialect.read_columns, 'parsed': dialect.parsed_columns},
         'isFollowOptional': source.is_follow_optional,
         'mayBeView': source.may_be_view,
         'isServerView': source.is_server_view,

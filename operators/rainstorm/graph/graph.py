@@ -65,11 +65,18 @@ class Graph:
                 continue
             dialect.needed.update(self.columns_needed(source))
             if dialect.decimal == ',':
-                from .column_uses import declared_texts, parsed_columns, read_columns
+                from .column_uses import parsed_columns, read_columns
 
                 dialect.read_columns = sorted(read_columns(self, source))
                 dialect.parsed_columns = sorted(parsed_columns(self, source))
+            if dialect.chooses_decimals and self._declares_types():
+                from .column_uses import declared_texts
+
                 dialect.declared_texts = sorted(declared_texts(self, source))
+
+    def _declares_types(self) -> bool:
+        queries: list[Any] = [node for node in self.nodes if node.kind == 'sql']
+        return any(query.types or table.types for query in queries for table in query.tables)
 
     def timed_tables(self) -> list[tuple[Query, int]]:
         """Each query and input that has a `TableClock`, whether or not that is in the graph."""

@@ -23,6 +23,7 @@ from .clock_checks import has_moving_clock
 from .lookup_tables import lookups_of
 from .query_edits import with_earlier_columns
 from .source_tables import source_tables
+from .text_columns import text_columns_of
 from .timed_changes import timed_changes
 
 TYPE_CHECKING = False
@@ -73,6 +74,7 @@ def _described(graph: Graph, node: Query, stored: Binding, digest: str, head: He
     optional = {
         'declaredNumbers': _declared_numbers(graph, node, binding),
         'decimalColumns': _decimal_columns(graph, node, with_earlier_columns(binding)),
+        'textColumns': text_columns_of(graph, node, binding),
         'hasQuotedNulls': any(schema.quoted_nulls for schema in binding.schemas),
         'identities': _identities(graph, node, binding),
         'changesOf': _steps_with_changes(graph, node, binding),

@@ -8,6 +8,7 @@ from ..runtime.query.declarations import declared_types, table_columns, type_rul
 from ..sql.api import FILENAME, column_of_path, is_number, sql_type
 from .loaded_columns import is_fully_quoted
 from .stale_schemas import typed_format
+from .text_columns import text_columns_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -28,6 +29,8 @@ def table_drafts(graph: Graph, node: Query, binding: Binding, sources: Facts, sa
             continue
         facts = sources.get(graph.names[table.origin], {})
         columns = _columns(node, binding, side)
+        commas = _comma_columns(node, binding, side, columns, facts['csv']) if 'csv' in facts else []
+        texts = text_columns_of(graph, node, binding).get(graph.names[table.origin], ())
         drafts.append(
             {
                 'entry': graph.schema_entries[table.origin]['name'],
@@ -35,7 +38,7 @@ def table_drafts(graph: Graph, node: Query, binding: Binding, sources: Facts, sa
                 'hasValues': binding.schemas[side].has_values,
                 'quotesAll': is_fully_quoted(facts, samples),
                 'columns': _described(node, binding, side, columns),
-                'commas': _comma_columns(node, binding, side, columns, facts['csv']) if 'csv' in facts else [],
+                'commas': [name for name in commas if name.lower() not in texts],
             }
         )
     return drafts

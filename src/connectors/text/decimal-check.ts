@@ -11,7 +11,12 @@
  * `formats/mixed_decimals.py` applies the same rules without the engine.
  */
 import { assert, type Fault, fault } from '../../core/index.ts';
-import type { DecimalColumns, JobWarning, SourceSpec } from '../../job/index.ts';
+import {
+  type DecimalColumns,
+  isTextColumn,
+  type JobWarning,
+  type SourceSpec,
+} from '../../job/index.ts';
 import {
   addTally,
   type DecimalTally,
@@ -92,7 +97,8 @@ export class DecimalCheck {
     const convention = this.#convention(resemblesFirst);
     for (const [place, column] of this.#names.entries()) {
       const use = columns.get(column.toLowerCase()) ?? columns.get('*');
-      if (use === undefined || this.#texts.has(column)) continue;
+      const isText = this.#texts.has(column) || isTextColumn(this.#file.source, column);
+      if (use === undefined || isText) continue;
       const tally = this.#totals[place];
       const isChosen = this.#chosen.has(place);
       let number = isChosen
@@ -121,6 +127,7 @@ export class DecimalCheck {
 
   #doubt(place: number, column: string): string | undefined {
     const tally = this.#totals[place];
+    if (isTextColumn(this.#file.source, column)) return undefined;
     if (this.#texts.has(column)) {
       const number = (tally.ambiguous ?? tally.comma)?.example;
       return number && `'${number}' in ${column} is not converted, because that column is text`;

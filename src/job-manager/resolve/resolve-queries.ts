@@ -31,6 +31,7 @@ import { hasQuery } from '../streams/limit-tasks.ts';
 import { type EditFacts, editFrame, withStoredDatabases, withStoredSources } from './edit-facts.ts';
 import { wantsTasks } from './partition-queries.ts';
 import { QueryFacts, type QueryInput } from './query-facts.ts';
+import { continuedTextColumns, withTextColumns } from './text-columns.ts';
 
 export interface CompileOptions {
   readonly clock: Clock;
@@ -50,7 +51,7 @@ export interface CompileOptions {
  */
 export async function withQueries(
   planned: JobSpec,
-  { written, streams, commands }: DescribedJob,
+  { written, spec: described, streams, commands }: DescribedJob,
   { clock, stored = [], sampled, checked, edit, checksState }: CompileOptions,
 ): Promise<{ readonly spec: JobSpec; readonly skipped: SkippedFolders }> {
   const skipped = new Map<number, readonly string[]>();
@@ -110,12 +111,13 @@ export async function withQueries(
       ...answer.queries.map((query) => ({ ...asStored(query, kept, stream), ...owner })),
     );
   }
-  if (queries.length > 0) spec = { ...spec, queries, sqlVersion: SQL_VERSION };
+  if (queries.length > 0)
+    spec = withTextColumns({ ...spec, queries, sqlVersion: SQL_VERSION }, described);
   return { spec, skipped };
 }
 
 function asStored(
-  { upserts: found, viewPaths, ...query }: CompiledQuery,
+  { upserts: found, viewPaths, textColumns: texts, ...query }: CompiledQuery,
   kept: readonly StoredQuery[],
   stream: InspectedStream,
 ): Omit<StoredQuery, 'of' | 'threads'> {
@@ -123,7 +125,13 @@ function asStored(
   const before = kept.find(({ step }) => step === query.step);
   const upserts = before === undefined ? found : before.upserts;
   const views = viewPaths && stream.views?.filter(({ path }) => viewPaths.includes(path));
-  return { ...query, ...(upserts && { upserts }), ...(views && { views }) };
+  const textColumns = continuedTextColumns(texts, before);
+  return {
+    ...query,
+    ...(upserts && { upserts }),
+    ...(textColumns && { textColumns }),
+    ...(views && { views }),
+  };
 }
 
 /** Whether the queries must be compiled again with what the check of the sinks has found. */

@@ -93,13 +93,9 @@ export function readerOf(
   const saysDecimal = typeof wanted?.decimal === 'string' || decimal === '.' || decimal === ',';
   const isQuery = wanted?.decimal === 'auto' && reading[0].queriedAs !== undefined;
   const columns = [...new Set(reading.flatMap((source) => source.columns))];
-  const declaredTexts = (reading.at(0)?.uses?.declaredTexts ?? []).filter((name) =>
-    reading.every((source) => source.uses?.declaredTexts?.includes(name)),
-  );
   const uses = reading.at(0)?.uses && {
     read: reading.flatMap((source) => source.uses?.read ?? '*'),
     parsed: reading.flatMap((source) => source.uses?.parsed ?? '*'),
-    ...(declaredTexts.length > 0 && { declaredTexts }),
   };
   return {
     isStream: wanted !== undefined,

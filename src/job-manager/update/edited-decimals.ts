@@ -1,16 +1,22 @@
 /**
- * Lets an edited schema file change which columns have a decimal comma.
+ * Lets an edited schema file or query change which columns have a decimal comma.
  *
  * That follows from adding a column or giving it another type, which the query judges. In any other
  * column it would change what the earlier rows mean, so it is accepted only from now on.
  */
-import { canonicalJson, type JobSpec, type SourceSpec } from '../../job/index.ts';
+import {
+  canonicalJson,
+  convertedColumns,
+  isTextColumn,
+  type JobSpec,
+  type SourceSpec,
+} from '../../job/index.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
 import type { Origins } from './endpoint-origins.ts';
 import { writtenOf } from './written-job.ts';
 
 export interface EditedDecimals {
-  /** The stored sources with the lists of the schema file. */
+  /** The stored sources with the edited lists. */
   readonly sources: readonly SourceSpec[];
   /** Why that can apply only from now on, as a clause; or null. */
   readonly misfit: string | null;
@@ -29,23 +35,46 @@ export function editedDecimals(
     const decimal = parsing?.decimal;
     if (origin < 0 || !(decimal === '.' || Array.isArray(decimal))) continue;
     const source = sources[origin];
-    const before = columnsOf(source.decimal);
+    const before = columnsOf(convertedColumns(source));
     const now = columnsOf(decimal);
     const changed = [...before, ...now].filter(
       (name) => before.includes(name) !== now.includes(name),
     );
-    if (changed.length === 0) continue;
+    if (changed.length === 0 && source.textColumns === undefined) continue;
     sources[origin] = withDeclared(source, decimal);
     const column = changed.find((name) => !isRetyped(name, stored, job.written));
-    if (column !== undefined)
-      misfit ??= `the column ${column} of ${source.file} would get another decimal separator`;
+    if (column !== undefined) misfit ??= otherSeparator(column, source);
   }
   return { sources, misfit };
 }
 
+/** Converts the columns of text that the edited job parses, or no longer declares. */
+export function editedTextColumns(
+  stored: readonly SourceSpec[],
+  planned: JobSpec,
+  origins: Origins,
+): EditedDecimals {
+  let misfit: string | null = null;
+  const sources = stored.map((source, i) => {
+    const edited = planned.sources[origins.sources.indexOf(i)];
+    if (edited === undefined || source.textColumns === undefined) return source;
+    const column = columnsOf(source.decimal).find(
+      (name) => isTextColumn(source, name) && !isTextColumn(edited, name),
+    );
+    if (column !== undefined) misfit ??= otherSeparator(column, source);
+    const textColumns = source.textColumns.filter((name) => isTextColumn(edited, name));
+    return { ...source, textColumns };
+  });
+  return { sources, misfit };
+}
+
+function otherSeparator(column: string, { file }: SourceSpec): string {
+  return `the column ${column} of ${file} would get another decimal separator`;
+}
+
 /** No file of the source chooses its own columns any more. */
 function withDeclared(stored: SourceSpec, decimal: SourceSpec['decimal']): SourceSpec {
-  const { checksDecimals, found, said, ...source } = stored;
+  const { checksDecimals, textColumns, found, said, ...source } = stored;
   return {
     ...source,
     decimal,

@@ -30,7 +30,7 @@ import { storedFacts } from '../streams/plan-streams.ts';
 import { openEditedInput } from './added-endpoints.ts';
 import { confirmsDetected } from './detected-parsing.ts';
 import { codeOf, whyGraphIsFixed, withEditedGraph } from './edit-graph.ts';
-import { editedDecimals } from './edited-decimals.ts';
+import { editedDecimals, editedTextColumns } from './edited-decimals.ts';
 import {
   changedConnection,
   changedSink,
@@ -104,6 +104,8 @@ export async function replan(
   const planned = await planEdited(stored, job, origins, { parsing, clock, edit });
   const queryMisfit = edit ? changedFeeders(stored, planned) : changedQuery(stored, planned);
   if (queryMisfit !== null) return unfit(queryMisfit);
+  const texts = editedTextColumns(decimals.sources, planned, origins);
+  if (texts.misfit !== null && !edit) return unfit(texts.misfit);
   const plannedSinks = sinkSpecs(planned);
   const graphEdit = { stored, planned, origins };
   const isSameGraph = origins.isSameGraph && !(edit && firstStateful(graphEdit));
@@ -124,7 +126,7 @@ export async function replan(
     );
     return withEditedOptions(output.sink, edited);
   });
-  const sources = decimals.sources.map((source, i) => {
+  const sources = texts.sources.map((source, i) => {
     const edited = planned.sources[origins.sources.indexOf(i)];
     if (edited === undefined) return source;
     misfits.push(changedSource(source, edited));

@@ -62,6 +62,19 @@ class DecimalCommas(unittest.TestCase):
         query = rainstorm.sql('FROM hosts WHERE load > 0', hosts=german(), types={'host': 'VARCHAR'})
         self.assertEqual(query.test(*lines), [{'load': 2.5, 'host': '192.168.178.101'}])
 
+    def test_declared_text_keeps_a_detected_decimal_comma_unless_it_is_parsed(self) -> None:
+        results = {
+            'x': '1.234,50',
+            'x::DOUBLE': 1234.5,
+            "replace(x, ',', '.')::DOUBLE": 1234.5,
+            "replace(replace(x, '.', ''), ',', '.')::DOUBLE": 1234.5,
+            "replace(regexp_replace(x, '[^0-9,]', '', 'g'), ',', '.')::DOUBLE": 1234.5,
+        }
+        for expression, result in results.items():
+            with self.subTest(expression):
+                query = rainstorm.sql(f"SELECT {expression} AS v, y FROM csv('in.csv')", types={'x': 'VARCHAR'})
+                self.assertEqual(query.test('X;y', '1.234,50;2,5'), [{'v': result, 'y': 2.5}])
+
     def test_a_query_parses_what_it_casts_or_computes_with(self) -> None:
         query = (
             "SELECT host, sum(a) FILTER (host = 'web'), max(try_cast(x AS DOUBLE)), id::VARCHAR "

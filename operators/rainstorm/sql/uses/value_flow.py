@@ -9,7 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from ..duckdb.syntax import Tree, arguments, function_name, member_name, walk
+from ..duckdb.errors import DuckError
+from ..duckdb.scratch import scratch_database
+from ..duckdb.syntax import Tree, arguments, constant_of, function_name, member_name, walk
+from ..duckdb.text import literal
 from ..script.windows import HAS_SAME_NAMES
 from .operands import (
     EXTRACTIONS,
@@ -142,7 +145,8 @@ class NumberFlow(TextFlow):
 
     def carries(self, expression: Tree) -> bool:
         if function := called_name(expression):
-            return function in _KEEPING_NUMBERS and any(map(self.carries, arguments(expression)))
+            keeps_number = function in _KEEPING_NUMBERS and not _replaces_points(expression)
+            return keeps_number and any(map(self.carries, arguments(expression)))
         operands = [expression['child']] if expression.get('child') else expression.get('children')
         return any(map(self.carries, operands)) if operands else super().carries(expression)
 
@@ -189,6 +193,19 @@ def is_joined_by_name(query: QueryIndex, column: str) -> bool:
         if node.get('ref_type') == 'NATURAL' or column in map(str.lower, node.get('using_columns', ())):
             return True
     return False
+
+
+def _replaces_points(call: Tree) -> bool:
+    """Such a call expects a number as the file has it, and would remove the decimal point of a converted one."""
+    operands = arguments(call)
+    pattern = constant_of(operands[1]) if len(operands) > 1 else None
+    if called_name(call) != 'regexp_replace' or not isinstance(pattern, str):
+        return called_name(call) == 'replace' and pattern == '.'
+    with scratch_database() as database:
+        try:
+            return bool(database.texts(f"SELECT 'found' WHERE regexp_extract('0.0', {literal(pattern)}) = '.'"))
+        except DuckError:  # the compiler reports an invalid pattern
+            return False
 
 
 def _renames_by_position(node: Tree) -> bool:
