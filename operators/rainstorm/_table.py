@@ -19,7 +19,7 @@ from ._encoding import Unreadable
 from ._pieces import Piece
 from ._rows import fit, row_type
 from ._warnings import visible
-from .formats.csv_text import BEFORE_QUOTES, regular_lines, lines_of, reader_of
+from .formats.csv_text import BEFORE_QUOTES, regular_lines, lines_of, reader_of, skip_spaces
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -189,11 +189,13 @@ class TableReader:
             from .formats.late_thousands import warn_of_thousands
 
             self.integers = warn_of_thousands(self.integers, self.names, rows, text, self.decimals)
+        converted = [place for place in self.decimals if place not in self.texts]
+        if converted and self.delimiter.endswith(BEFORE_QUOTES):  # a space would prevent the conversion
+            skip_spaces(rows, text, self.delimiter[0], converted)
         if self.mixed_decimals:
             self.mixed_decimals.check(self.names, self.decimals, rows, self.delimiter)
-        for place in self.decimals:
-            if place not in self.texts:
-                with_points(rows, place)
+        for place in converted:
+            with_points(rows, place)
         if self.dialect.keeps_empty_strings and '""' in text:
             from .formats.empty_strings import mark_empty_strings
 

@@ -152,7 +152,7 @@ class RecordReader {
     this.hasText = false;
     let i = at;
     for (let column = 0; ; column++) {
-      if (this.#isSpaced && bytes[i] === BLANK) i = this.#fieldStart(i);
+      if (this.#isSpaced && bytes[i] === BLANK) i = this.#fieldStart(i, column);
       const before = line.length;
       names.open(line, column);
       const start = line.length;
@@ -170,11 +170,13 @@ class RecordReader {
     }
   }
 
-  #fieldStart(firstSpace: number): number {
+  /** A space would keep a decimal comma from being converted, so those columns skip it too. */
+  #fieldStart(firstSpace: number, column: number): number {
     const { bytes } = this.#source;
     let at = firstSpace;
     while (at < this.#size && bytes[at] === BLANK) at += 1;
-    return this.#keepsUnquotedSpaces && bytes[at] !== QUOTE ? firstSpace : at;
+    const isUnquotedText = bytes[at] !== QUOTE && this.#isDecimal[column] !== 1;
+    return this.#keepsUnquotedSpaces && isUnquotedText ? firstSpace : at;
   }
 
   #behindLineEnd(at: number): number {

@@ -11,7 +11,7 @@ export interface ReaderCase {
   readonly options?: {
     readonly header?: boolean | readonly string[];
     readonly delimiter?: string;
-    readonly decimal?: ',';
+    readonly decimal?: ',' | readonly string[];
     readonly skip?: number;
   };
 }

@@ -120,6 +120,12 @@ const cases: readonly Case[] = [
     ['a|b', ...Array(2100).fill('1|u'), ' 2| x', '3|y; "\n "z; ', '4| 5" x'],
   ],
   ['quoted empty fields are a record', '"a","b"\n"1","2"\n"",""\n', ['a|b', '1|2', '|']],
+  [
+    'a space before a decimal comma',
+    'a;b\n 1,5; 1,5\n',
+    ['a|b', '1.5| 1,5'],
+    { delimiter: '; "', decimal: ['a'] },
+  ],
   ['declared spaces before quotes', 'a;b\n "1"; x\n', ['a|b', '1| x'], { delimiter: '; "' }],
   ['short records', 'a,b\n1,2\n3\n4,5\n', ['a|b', '1|2', '3|∅', '4|5']],
   ['quotes', 'a,b\r\n1,"x, ""y""\r\nz"\r\n', ['a|b', '1|x, "y"\r\nz']],

@@ -75,9 +75,7 @@ class FrameBatches(Batches):
         try:
             if not data.isascii():
                 data.decode()
-            frame = (
-                self._frames.of_csv(data, form['names'], delimiter) if is_csv else self._frames.of_json(data)
-            )
+            frame = self._frames.of_csv(data, form['names'], delimiter) if is_csv else self._frames.of_json(data)
         except Exception:  # the package's own reader then reports the record that is to blame
             return None
         if frame is None:

@@ -51,7 +51,8 @@ class DirectCsv(unittest.TestCase):
             return rng.choice(ODD_ROWS) if rng.random() < 0.2 else f'{rng.randrange(99)},{rng.choice(TEXTS)}'
 
         batches = [['0,first'], *([row() for _ in range(rng.randint(1, 3))] for _ in range(90))]
-        for layout in (LAYOUT, {**LAYOUT, 'delimiter': ', ', 'decimals': [0, 1]}):
+        spaced = [{**LAYOUT, 'delimiter': delimiter, 'decimals': [0, 1]} for delimiter in (', ', ', "')]
+        for layout in (LAYOUT, *spaced):
             with mock.patch.object(query, 'plain_csv', lambda *_: None):
                 expected = outcome(batches, layout)
             self.assertEqual(outcome(batches, layout), expected)

@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from codecs import BOM_UTF8
 
-from ...formats.csv_text import skips_all_spaces
+from ...formats.csv_text import BEFORE_QUOTES, skips_all_spaces
 from ...sql.api import Csv, contains_any
 from .rows import as_columns, is_utf8
 
@@ -33,6 +33,8 @@ def plain_csv(data: bytes, layout: Mapping[str, Any]) -> bytes | None:
             data = data.replace(b'\r\n', b'\n')
         if skips_spaces:
             data = data.replace(delimiter + b' ', delimiter)
+    if layout['delimiter'].endswith(BEFORE_QUOTES) and layout.get('decimals'):
+        skips_spaces = True  # in the columns with decimal commas
     is_ascii = data.isascii()
     if len(delimiter) > 1 or not (is_ascii or is_utf8(data)):
         return None
