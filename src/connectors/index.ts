@@ -133,6 +133,7 @@ export {
   type ResultEncoder,
   resultEncoder,
 } from './results/result-encoder.ts';
+export type { Selection as S3Selection } from './s3/find-objects.ts';
 export { earlierTable, tableOf } from './results/result-table.ts';
 export { type Chunks, wholeLines } from './results/whole-lines.ts';
 export {

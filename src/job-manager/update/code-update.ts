@@ -183,7 +183,6 @@ interface NewCode extends Pick<Replanning, 'edit'> {
 }
 
 interface LoadedCode extends Replanned {
-  readonly warnings: readonly string[];
   /** The given one, unless there are new sources. */
   readonly written: WrittenJob | null;
   readonly staged: readonly StagedFile[];
@@ -234,7 +233,7 @@ export async function planCode(
     spec: withCode({ ...planned, baseDir, files, requirements, ...(envFrom && { envFrom }) }),
     warnings: misfit
       ? []
-      : warningsOfFixedTables({ ...stored, sources }, described.spec, described.streams),
+      : [...replanned.warnings, ...warningsOfFixedTables({ ...stored, sources }, described.spec, described.streams)],
   };
 }
 

@@ -13,7 +13,6 @@ import {
   type JobSink,
   type JobSpec,
   queryBefore,
-  type SourceSpec,
   type StageSpec,
   sinkNumber,
   sinkSpecs,
@@ -28,9 +27,9 @@ import { bundledOf, type DescribedJob } from '../streams/describe-job.ts';
 import { oneTask } from '../streams/part-settings.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
 import { openEditedInput } from './added-endpoints.ts';
-import { confirmsDetected } from './detected-parsing.ts';
 import { codeOf, whyGraphIsFixed, withEditedGraph } from './edit-graph.ts';
 import { editedDecimals, editedTextColumns } from './edited-decimals.ts';
+import { editedParsing } from './edited-parsing.ts';
 import {
   changedConnection,
   changedSink,
@@ -46,8 +45,7 @@ import {
   gainsState,
   pairStages,
 } from './stage-origins.ts';
-import { unappliedSetting } from './unrecorded-url.ts';
-import { differingSetting, type WrittenJob, writtenOf } from './written-job.ts';
+import type { WrittenJob } from './written-job.ts';
 
 const CHANGED_QUERY = 'its query would keep other state or give other results';
 const OR_MOVE =
@@ -79,6 +77,7 @@ export interface Replanned {
   readonly canLoadState: boolean;
   /** The changes with which the job cannot continue, each as a clause. */
   readonly misfits: readonly string[];
+  readonly warnings: readonly string[];
   /** Whether a savepoint could still move the state of its queries. */
   readonly queriesFit?: boolean;
 }
@@ -93,14 +92,15 @@ export async function replan(
     spec: stored,
     canLoadState: false,
     misfits: [misfit],
+    warnings: [],
   });
   const origins = originsOf(stored, job.spec);
   const graphMisfit = changedGraph(stored, job.spec, origins, edit !== undefined);
   if (graphMisfit !== null) return unfit(graphMisfit);
   const decimals = editedDecimals(stored, job, origins);
   if (decimals.misfit !== null && !edit) return unfit(decimals.misfit);
-  const parsingMisfit = parsing && changedParsing(decimals.sources, job, parsing, origins);
-  if (parsingMisfit) return unfit(parsingMisfit);
+  const parsed = parsing && editedParsing(decimals.sources, job, parsing, origins);
+  if (parsed?.misfit) return unfit(parsed.misfit);
   const planned = await planEdited(stored, job, origins, { parsing, clock, edit });
   const queryMisfit = edit ? changedFeeders(stored, planned) : changedQuery(stored, planned);
   if (queryMisfit !== null) return unfit(queryMisfit);
@@ -136,7 +136,7 @@ export async function replan(
   const spec = withCode({ ...graphEdit, stored: adjusted }, isSameGraph);
   misfits.push(...sinksOf({ id: '', spec }).map((output) => changedPassThrough(output, job)));
   misfits.push(changedConnection(origins.hasRemoved ? spec : adjusted));
-  return { spec, canLoadState: true, misfits: misfits.filter((misfit) => misfit !== null) };
+  return { spec, canLoadState: true, misfits: misfits.filter((misfit) => misfit !== null), warnings: parsed?.warnings ?? [] };
 }
 
 /** Resolves the edited job as if it were new. It reads input only for the sake of new sources and sinks. */
@@ -222,32 +222,6 @@ function keepingOneTask(written: JobSpec, stored: JobSpec): JobSpec {
     return isSerial ? { ...stage, ...oneTask(written), processes: 1 } : stage;
   });
   return { ...written, stages };
-}
-
-function changedParsing(
-  sources: readonly SourceSpec[],
-  job: DescribedJob,
-  before: WrittenJob['parsing'],
-  origins: Origins,
-): string | null {
-  const now = writtenOf(job).parsing;
-  const hasSchema = job.written.stages.some(({ schema }) => schema !== undefined);
-  // The engine reads lines and JSON Lines in the same way.
-  const asRead = (options: WrittenJob['parsing'][number]): unknown =>
-    options?.format === 'jsonl' ? { ...options, format: 'lines' } : options;
-  for (const [i, { file }] of job.spec.sources.entries()) {
-    const origin = origins.sources[i];
-    if (origin < 0) continue;
-    const old = before[origin];
-    const unapplied =
-      old && !old.url && unappliedSetting(sources[origin], job.spec.sources[i], old);
-    if (unapplied) return `${file} would be parsed differently (${unapplied})`;
-    const edited = now[i] && { ...now[i], url: old?.url && now[i].url };
-    if (hasSchema && old && edited && confirmsDetected(sources[origin], old, edited)) continue;
-    const setting = differingSetting(asRead(old), asRead(edited));
-    if (setting !== null) return `${file} would be parsed differently (${setting.trim()})`;
-  }
-  return null;
 }
 
 /** Compares the queries by their plans, or by their text if they have no plan yet. */

@@ -3,30 +3,50 @@
  * URL is compared with the stored source, whose `said` and `found` show what was declared and what was left open. Pure.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { connectorOf } from '../../connectors/index.ts';
+import { connectorOf, isPattern, type S3Selection } from '../../connectors/index.ts';
 import type { SourceSpec } from '../../job/index.ts';
 import type { DescribedSource } from '../../operator/index.ts';
 import { hasOwnMarks } from '../../records/index.ts';
 import { readAs } from '../streams/source-readers.ts';
 
-/**
- * The first setting of `edited` that the stored source does not follow, as a clause; null if there is none.
- * @param options those of the call that has read the source so far
- */
-export function unappliedSetting(
-  stored: SourceSpec,
-  edited: SourceSpec,
-  options: DescribedSource['options'],
-): string | null {
+/** How a script reads a source. */
+export interface Reading {
+  /** Those of the call that has read the source so far. */
+  readonly options: DescribedSource['options'];
+  /** A schema file lists the columns with a decimal comma, and `edited-decimals.ts` has applied that. */
+  readonly hasListedDecimals?: boolean;
+}
+
+/** Whether the stored source follows a setting. It is `unknown` if the URL may have had one that is now gone. */
+type Fit = boolean | 'unknown';
+
+/** The first setting of `edited` that the stored source does not follow, as a clause; null if there is none. */
+export function unappliedSetting(stored: SourceSpec, edited: SourceSpec, reading: Reading): string | null {
+  const [name] = fitsOf(stored, edited, reading).find(([, fit]) => fit === false) ?? [];
+  return name === undefined ? null : `the setting ${name} has changed`;
+}
+
+/** Names the settings whose removal cannot be detected. A refusal would also stop the jobs that never had them. */
+export function warningsOfUrl(stored: SourceSpec, edited: SourceSpec, reading: Reading): string[] {
+  return fitsOf(stored, edited, reading)
+    .filter(([, fit]) => fit === 'unknown')
+    .map(
+      ([name]) =>
+        `warning: an earlier release did not record whether the URL of ${stored.file} had ${name}=, so the job reads it as before; use --restart if you have removed that option`,
+    );
+}
+
+function fitsOf(stored: SourceSpec, edited: SourceSpec, { options, hasListedDecimals }: Reading): [string, Fit][] {
   const readsFiles = connectorOf(stored)?.source?.sample !== undefined;
-  if (!readsFiles || edited.declaredBy === undefined) return null;
+  if (!readsFiles || edited.declaredBy === undefined) return [];
   const wanted = readAs(edited, options, undefined);
   const isTable = stored.format === 'csv' || stored.format === 'tsv';
   // JSON, Parquet and logs may have been recognized by their content.
-  const isRecognized = stored.format === 'json' || (options.detect && !isTable);
+  const isRecognized = options.detect ? !isTable : stored.format === 'json' && options.format !== 'csv';
   const isText = isTable || stored.types === undefined;
   const fits = {
-    format: isRecognized || wanted.format === stored.format,
+    pattern: fitsPattern(stored, edited),
+    format: !isText || (isRecognized && edited.format === 'lines') || wanted.format === stored.format,
     footer: (wanted.footer ?? 0) === (stored.footer ?? 0),
     columns: isDeepStrictEqual(wanted.columns, stored.columns),
     ...(isText && {
@@ -36,11 +56,20 @@ export function unappliedSetting(
     ...(isTable && {
       delimiter: fitsDelimiter(stored, wanted),
       header: fitsHeader(stored, wanted),
-      decimal: fitsDecimal(stored, edited, wanted),
+      decimal: (hasListedDecimals && edited.decimal === 'auto') || fitsDecimal(stored, wanted),
     }),
   };
-  const [name] = Object.entries(fits).find(([, doesFit]) => !doesFit) ?? [];
-  return name === undefined ? null : `the setting ${name} has changed`;
+  return Object.entries(fits);
+}
+
+/** Without the setting, an object with exactly the URL's key is preferred to a pattern. */
+function fitsPattern({ file, connector }: SourceSpec, { pattern }: SourceSpec): Fit {
+  const { selection } = (connector?.checked ?? {}) as { selection?: S3Selection };
+  if (selection === undefined) return true;
+  if (selection.kind === 'pattern') return pattern === 'auto' ? file.endsWith('/') || 'unknown' : pattern;
+  const key = selection.kind === 'object' ? selection.object.key : selection.prefix;
+  if (!isPattern(key.replace(/\/$/, ''))) return true;
+  return pattern === 'auto' ? selection.kind === 'object' : !pattern;
 }
 
 function fitsEncoding(stored: SourceSpec, { encoding }: SourceSpec): boolean {
@@ -56,14 +85,19 @@ function fitsDelimiter(stored: SourceSpec, { delimiter }: SourceSpec): boolean {
 }
 
 function fitsHeader(stored: SourceSpec, { header }: SourceSpec): boolean {
+  const names = typeof stored.header === 'object' ? stored.header : [];
+  // `said` has false for a list too, but only columns without one are named by their positions.
+  if (header === false && names.some((name, position) => name !== String(position))) return false;
   if (typeof header !== 'object') return header === stored.said?.header;
   return stored.said?.header === false && isDeepStrictEqual(header, stored.header);
 }
 
-/** A schema file may have changed the stored columns, so they count only if the URL has the setting. */
-function fitsDecimal(stored: SourceSpec, edited: SourceSpec, wanted: SourceSpec): boolean {
-  if (stored.said?.comma) return wanted.decimal === ',';
-  return edited.decimal === 'auto' || isDeepStrictEqual(edited.decimal, stored.decimal);
+/** Only bounded CSV has recorded that its decimals were detected. */
+function fitsDecimal(stored: SourceSpec, { decimal }: SourceSpec): Fit {
+  if (stored.said?.comma) return decimal === ',';
+  if (stored.found?.includes('decimal')) return decimal === 'auto';
+  if (decimal === 'auto') return stored.follow || stored.format === 'tsv' ? 'unknown' : false;
+  return isDeepStrictEqual(decimal.length === 0 ? '.' : decimal, stored.decimal);
 }
 
 function linesOf({ skip }: SourceSpec): number {
