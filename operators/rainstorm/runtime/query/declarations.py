@@ -33,19 +33,23 @@ def type_rules(node: Query, table: TableInput, schema: Schema) -> dict[str, str]
     return rules | dict.fromkeys(declared_types(node, table, schema), DECLARED)
 
 
+def qualifiers(node: Query) -> list[str]:
+    """How a declaration names each table: by its alias, unless another table has the same."""
+    aliases = [default_alias(table.name) for table in node.tables]
+    return [alias if aliases.count(alias) == 1 else table.name for table, alias in zip(node.tables, aliases)]
+
+
 def guessed_types(node: Query, binding: Binding) -> dict[str, list[tuple[str, str]]]:
     """The `guessedTypes` as the user would declare them, as in `[('price', 'BIGINT')]`, and their `typeRules`."""
-    aliases = [default_alias(table.name) for table in node.tables]
     declarations: dict[str, str] = {}
     rules: dict[str, str] = {}
     planned_types = {spec.name: spec.columns for spec in binding.plan.inputs} if binding.plan else {}
-    for table, schema, alias in zip(node.tables, binding.schemas, aliases):
+    for table, schema, qualifier in zip(node.tables, binding.schemas, qualifiers(node)):
         # An empty column takes the type of its first values, which a declaration would prevent.
         guessed = guessed_columns(node, table, schema).difference(schema.types.empty)
         # The query may need another type than text for a member without values.
         with_empty_members = {column_of_path(path) for path in schema.types.empty}
         planned = planned_types.get(table.name, {})
-        qualifier = alias if aliases.count(alias) == 1 else table.name
         prefix = f'{qualifier}.' if len(node.tables) > 1 else ''
         for column, kind in (schema.columns or {}).items():
             if column in guessed:

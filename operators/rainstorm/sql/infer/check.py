@@ -72,7 +72,7 @@ class TypeCheck:
     ) -> bool:
         """Whether the batch can be absorbed as it has been read. Raises SqlError if no type would be correct."""
         if unknown_fields in probes and not is_open(self.table):
-            warn_of_new_fields(database, self.table.spec, input_format)
+            warn_of_new_fields(database, self.table.spec, input_format, self.table.alias)
         batch = RawBatch(database, blocks, input_format, self.table, staged)
         can_absorb = self.judge(profile(batch, probes))
         self.has_overwritten_input = batch.was_read
@@ -83,7 +83,7 @@ class TypeCheck:
             choice = choose_for_batch(replace(self.table, profiles=merge(found, self.table.profiles)))
             for topic, message in choice.warnings.items():
                 warn(topic, message)
-            warn_of_fields(self.table.spec, choice.unread_fields)
+            warn_of_fields(self.table.spec, choice.unread_fields, self.table.alias)
             if choice.refusal is not None:
                 raise choice.refusal
             lasting = [marked(dict(having(found, kind)), kind) for kind in (DOCUMENT, WORD)]

@@ -42,16 +42,17 @@ def _with_probe(data_type: DataType) -> DataType:
     return (*data_type[:-1], _with_probe(data_type[-1])) if data_type[0] in ('list', 'map') else data_type
 
 
-def warn_of_new_fields(database: Database, spec: Input, input_format: Format) -> None:
+def warn_of_new_fields(database: Database, spec: Input, input_format: Format, alias: str) -> None:
     """Call this while the batch is in the database's input files."""
     if len(_reported) < REPORTED_MAX:
-        warn_of_fields(spec, new_fields(database, spec, input_format, 2 * REPORTED_MAX))
+        warn_of_fields(spec, new_fields(database, spec, input_format, 2 * REPORTED_MAX), alias)
 
 
-def warn_of_fields(spec: Input, paths: Iterable[Sequence[str]]) -> None:
+def warn_of_fields(spec: Input, paths: Iterable[Sequence[str]], alias: str) -> None:
+    """`alias` is a short name for the table in a declaration, or empty."""
     for path in paths:
         field = f'{".".join(path)} of {spec.name}'
-        remedy = f'{path[0]}=JSON' if len(path) > 1 else f'{spec.name}.{path[0]}=VARCHAR'
+        remedy = f'{path[0]}=JSON' if len(path) > 1 else f'{alias or spec.name}.{path[0]}=VARCHAR'
         if len(_reported) < REPORTED_MAX:
             _reported.add(field)
             unsampled = (
