@@ -66,6 +66,8 @@ const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
     ),
   'csv-spaces-before-quotes': ({ sources }) =>
     sources.some(({ delimiter }) => delimiter.endsWith(BEFORE_QUOTES)),
+  'partitioned-edits': ({ queries = [] }) =>
+    queries.some(({ isEdited, partitioning }) => isEdited && 'key' in partitioning),
   'kafka-time-field': ({ sources }) =>
     sources.some(({ connector }) => connector?.options.timeField !== undefined),
 };

@@ -81,6 +81,7 @@ export const JOB_MODULES = {
   windows: ['sql/test_sql_windows.py', 'sql/test_sql_windows_property.py'],
   edits: [
     'query/test_query_edited_shapes.py',
+    'query/test_query_edited_tasks.py',
     'query/test_query_edits.py',
     'query/test_query_edits_property.py',
   ],

@@ -115,8 +115,6 @@ def _partitioning(graph: Graph, node: Query, binding: Binding) -> Head:
     others = [step for step in graph.nodes if step not in before]
     if binding.plan is None:
         return {'obstacle': 'the columns of its tables are unknown until rows arrive'}
-    if binding.revision:
-        return {'obstacle': 'it has been edited with --from-now'}
     if any(isinstance(step, Timed) and step.history for step in graph.nodes):
         return {'obstacle': 'it reads a history'}
     if sum(isinstance(step, Query) for step in graph.nodes) > 1:

@@ -39,9 +39,13 @@ def convert_query(state: ViewState, targets: Sequence[Target]) -> Answers:
     filled = {name: table.data for name, table in state.tables.items() if table.data and name != 'task'}
     if not state.view.is_between_rounds or not all(str(name).startswith(TABLE_PREFIX) for name in filled):
         raise IncompatibleStateError(state.name, 'it was saved during a large flush; take another savepoint')
-    if binding.generation:
+    if binding.generation and state.role is None:
         raise IncompatibleStateError(state.name, 'its types were widened while it ran; restore it with one task')
     parts = dict(zip((READ, KEYED, MERGE), targets if len(targets) > 1 else [targets[0]] * 3))
+    if plan := state.plan_values():
+        for target in targets:
+            for task in range(target.tasks):
+                yield from _answer(target, task, state.name, plan)
     packages = [name for name in state.task.data if name.startswith(PACKAGE_PREFIX)]
     for role, names in ((READ, (*_OF_INPUT, *packages)), (MERGE, _OF_RESULTS)):
         if values := {name: state.task.data[name] for name in names if name in state.task.data}:

@@ -38,6 +38,7 @@ class QueryInspection:
         self._has_tables = has_tables
         node = query.node
         binding = query.state.binding
+        self._generation = binding.generation
         names = output_names(query)
         if binding.plan is None:
             self._views = uncompiled_views(node.text, names, has_tables)
@@ -52,7 +53,7 @@ class QueryInspection:
         """A JSON array. Unless `first` is None, each store has its size and so many of its rows."""
 
         def measured(store: ShownStore) -> dict[str, Any]:
-            if first is None or not _has_rows(query, store):
+            if first is None or not self._has_rows(query, store):
                 return {'title': store.title, 'rows': 0, 'bytes': 0, 'first': []}
             inspector = query.state.view.inspector()
             rows, size = inspector.size(store)
@@ -82,10 +83,17 @@ class QueryInspection:
                 continue
             for title, operator in _titled(view):
                 for store in operator.stores:
-                    if _has_rows(query, store):
+                    if self._has_rows(query, store):
                         members = {'view': view.name, 'operator': title, 'store': store.title}
                         without_braces = json.dumps(members, separators=(',', ':'))[1:-1]
                         yield from query.state.view.inspector().lines(store, f'{without_braces},', key)
+
+    def _has_rows(self, query: QueryOperator, store: ShownStore) -> bool:
+        state = query.state
+        if not state.has_view or state.binding.generation != self._generation:  # a task without slots misses edits
+            return False
+        is_in_transit = store.name == RESULT and state.role not in (None, MERGE)
+        return not is_in_transit and state.view.inspector().has_rows(store)
 
 
 def _outline(query: QueryOperator, view: ShownView) -> dict[str, Any]:
@@ -143,9 +151,3 @@ def _titled(view: ShownView) -> Iterator[tuple[str, ShownOperator]]:
         title = f'{operator.name} by {", ".join(operator.key)}' if operator.key else operator.name
         titles.append(title)
         yield title if titles.count(title) == 1 else f'{title} #{titles.count(title)}', operator
-
-
-def _has_rows(query: QueryOperator, store: ShownStore) -> bool:
-    state = query.state
-    is_in_transit = store.name == RESULT and state.role not in (None, MERGE)
-    return state.has_view and not is_in_transit and state.view.inspector().has_rows(store)

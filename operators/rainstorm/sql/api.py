@@ -87,6 +87,7 @@ if TYPE_CHECKING:
         uncompiled_views,
     )
     from .edit.gained_stores import recomputed_outputs, without_gained
+    from .edit.kept_slots import IN_ONE_TASK, obstacles_in_slots, with_kept_slots
     from .edit.older_nodes import suits_older_nodes
     from .edit.repair import repair_or_switch
     from .edit.replays import replays_for_gained
@@ -134,6 +135,7 @@ _IMPORTED_ON_USE = {
         'uncompiled_views',
     ],
     '.edit.gained_stores': ['recomputed_outputs', 'without_gained'],
+    '.edit.kept_slots': ['IN_ONE_TASK', 'obstacles_in_slots', 'with_kept_slots'],
     '.edit.older_nodes': ['suits_older_nodes'],
     '.edit.repair': ['repair_or_switch'],
     '.edit.replays': ['replays_for_gained'],
@@ -183,6 +185,7 @@ __all__ = [
     'GROUP_FILES',
     'GUARDED_ROWS',
     'JSON_LINES',
+    'IN_ONE_TASK',
     'KEEP_STATE',
     'KEYED',
     'LABELS_REQUEST',
@@ -304,6 +307,7 @@ __all__ = [
     'misreading_of_edit',
     'needed_spellings',
     'needs_text',
+    'obstacles_in_slots',
     'outline_of',
     'outputs_of_statement',
     'parse_line',
@@ -332,6 +336,7 @@ __all__ = [
     'with_alternative',
     'with_changes',
     'with_guessed',
+    'with_kept_slots',
     'with_nulls',
     'with_partition',
     'without_gained',

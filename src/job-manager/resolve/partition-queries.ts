@@ -21,9 +21,10 @@ export async function withPartitionedQueries(
     const index = job.written.stages.findIndex(({ name }) => name === compiled.of);
     const stage = job.written.stages[index];
     const stream = job.streams[index];
-    const state = stream && ownStateOf(stream);
-    const query = state ? { ...compiled, partitioning: { obstacle: state } } : compiled;
-    if (!wantsTasks(stage, job.written)) return query;
+    const hasTasks = wantsTasks(stage, job.written);
+    const obstacle = (stream && ownStateOf(stream)) || obstacleOfEdits(compiled, facts, hasTasks);
+    const query = obstacle ? { ...compiled, partitioning: { obstacle } } : compiled;
+    if (!hasTasks) return query;
     if ('obstacle' in query.partitioning) {
       notes.push(`${stage.name} runs as one task, because ${query.partitioning.obstacle}`);
       return query;
@@ -37,6 +38,13 @@ export async function withPartitionedQueries(
   const { stages } = resolveKeys(planned, bundledOf(planned, job.commands));
   const sinks = planned.sinks && { sinks: planned.sinks };
   return { spec: { ...spec, stages, ...sinks, queries }, notes: [...new Set(notes)] };
+}
+
+/** Only a partitioned query keeps track of the slots of its rows through an edit. */
+function obstacleOfEdits(query: StoredQuery, { queries }: InputFacts, hasTasks: boolean): string | null {
+  const stored = queries?.find(({ of, step }) => of === query.of && step === query.step);
+  const staysPartitioned = hasTasks && stored !== undefined && 'key' in stored.partitioning;
+  return query.isEdited && !staysPartitioned ? 'it has been edited with --from-now' : null;
 }
 
 export function wantsTasks({ tasks, tasksMax }: StageSpec, { autoscale, names }: JobSpec): boolean {

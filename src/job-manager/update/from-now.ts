@@ -52,7 +52,7 @@ import {
 import { checkTables, withNextGeneration } from './reload-tables.ts';
 import { repairMode } from './repair.ts';
 import { warningsOfLetters } from './stranded-letters.ts';
-import { obstaclesInChannels } from './stranded-records.ts';
+import { obstaclesInChannels, obstaclesInRounds } from './stranded-records.ts';
 import { readWritten } from './written-job.ts';
 
 export interface EditedPart extends EditChange {
@@ -76,6 +76,8 @@ type Change = Pick<CodeChange, 'id' | 'manifest' | 'dropState' | 'keepState' | '
  */
 const FUTURE_ROWS = 'future-rows';
 const AS_NEW_JOB = 'undo that part of the edit, or run the edited file as a job of its own';
+const IN_ONE_TASK =
+  'first move it to one task with `rainstorm savepoint` and `rainstorm run --from` without --tasks or --autoscale';
 
 /**
  * Finds out what `--from-now` would do. It stages the uploaded files, and changes nothing else.
@@ -108,7 +110,7 @@ export async function inspectFromNow(
   const edit = { id, dropped, repair, input: { id: job, fs, host } };
   const newCode = { code: nextCode(stored.code, id, droppedSteps), written, edit };
   const planned = await planCode(options, { id: job, spec: stored }, newCode);
-  const misfits = planned.misfits.map((problem) => ({ problem, remedy: AS_NEW_JOB }));
+  const misfits = planned.misfits.map((problem) => ({ problem, remedy: planned.needsOneTask ? IN_ONE_TASK : AS_NEW_JOB }));
   if (!planned.canLoadState) return { parts: [], obstacles: misfits, code: null };
 
   const abandoning = withAbandonedSinks(withoutRemovedState(stored, planned.spec), dropped);
@@ -127,6 +129,7 @@ export async function inspectFromNow(
     ...edits.flatMap((query) => query.obstacles),
     ...obstaclesInRemovedStages(stored, spec),
     ...(await obstaclesInChannels(fs, record, spec, dropState)),
+    ...(await obstaclesInRounds(fs, record)),
     ...(await obstaclesInGraph(options, stored, plan)),
     ...(await obstaclesInSinks({ id: job, spec, fs }, host, edits)),
     ...unknownNames(dropped, [...knownNames, ...steps]),
@@ -185,13 +188,6 @@ async function obstaclesInJob(
   if (!spec.sources.some(({ follow }) => follow))
     obstacles.push({ problem: 'it follows no source', remedy: 'run it again with --restart' });
   const stages = spec.stages.filter((stage) => queriesOf(spec, stage).length > 0);
-  if (stages.some(({ part }) => part?.plan.parallel)) {
-    obstacles.push({
-      problem: 'its query is partitioned among several tasks',
-      remedy:
-        'first move it to one task with `rainstorm savepoint` and `rainstorm run --from` without --tasks or --autoscale',
-    });
-  }
   for (const task of plan.tasks.filter(({ stage }) => stage > 0)) {
     const stage = stageSpecOf(plan, task.stage);
     const isEdited = stages.includes(stage) || spec.queries === undefined;

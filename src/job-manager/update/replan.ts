@@ -12,6 +12,7 @@ import {
   inputsOf,
   type JobSink,
   type JobSpec,
+  queriesOf,
   queryBefore,
   type StageSpec,
   sinkNumber,
@@ -80,6 +81,8 @@ export interface Replanned {
   readonly warnings: readonly string[];
   /** Whether a savepoint could still move the state of its queries. */
   readonly queriesFit?: boolean;
+  /** The misfit concerns only a partitioned query. */
+  readonly needsOneTask?: boolean;
 }
 
 /** @throws what planning a new job throws */
@@ -106,6 +109,8 @@ export async function replan(
   if (queryMisfit !== null) return unfit(queryMisfit);
   const texts = editedTextColumns(decimals.sources, planned, origins);
   if (texts.misfit !== null && !edit) return unfit(texts.misfit);
+  const unpartitioned = lostPartitioning(stored, planned);
+  if (edit && unpartitioned !== null) return { ...unfit(unpartitioned), needsOneTask: true };
   const plannedSinks = sinkSpecs(planned);
   const graphEdit = { stored, planned, origins };
   const isSameGraph = origins.isSameGraph && !(edit && firstStateful(graphEdit));
@@ -229,6 +234,16 @@ function changedQuery(stored: JobSpec, planned: JobSpec): string | null {
   const identify = ({ queries = [] }: JobSpec): string =>
     queries.map(({ step, plan, digest }) => `${step} ${plan?.fingerprint ?? digest}`).join();
   return identify(stored) === identify(planned) ? null : CHANGED_QUERY;
+}
+
+function lostPartitioning(stored: JobSpec, planned: JobSpec): string | null {
+  const keyed = stored.stages.filter(({ part }) => part?.mode === 'keyed');
+  const files = keyed.flatMap((stage) => queriesOf(stored, stage)).map(({ of }) => of);
+  for (const { of, partitioning } of planned.queries ?? []) {
+    if (files.includes(of) && 'obstacle' in partitioning)
+      return `its query is partitioned among several tasks, and would need a single one, because ${partitioning.obstacle}`;
+  }
+  return null;
 }
 
 /** A sink must stay with its query, which may still retract the rows that it has written. */

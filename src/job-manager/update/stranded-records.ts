@@ -14,6 +14,7 @@ import {
   type JobPlan,
   type JobSpec,
   planJob,
+  queriesOf,
   stageOf,
 } from '../../job/index.ts';
 import type { Leader } from '../../leader/index.ts';
@@ -70,6 +71,20 @@ export async function obstaclesInChannels(
       problem: `it removes the stage ${name}, which has not processed all records that were sent to it`,
       remedy: `resume the old code and edit the job while it runs, or pass --drop-state ${name} to give them up`,
     }));
+}
+
+/** An edit reaches the keyed tasks of a query only after the earlier rows, so it cannot help them past one that fails. */
+export async function obstaclesInRounds(fs: FileSystem, record: JobRecord): Promise<EditObstacle[]> {
+  if (record.state !== 'failed') return [];
+  const plan = planJob(record.job, decodeJobSpec(record.spec));
+  const stages = await stagesWithInput(fs, plan, record, (number) => {
+    const stage = plan.spec.stages[number - 1];
+    return stage?.part?.mode === 'keyed' && queriesOf(plan.spec, stage).length > 0;
+  });
+  return stages.map((name) => ({
+    problem: `it has failed before ${name} had processed the rows of the old query`,
+    remedy: 'resume the old code first, or run `rainstorm update` without --from-now to build a new version',
+  }));
 }
 
 /** For a job that is about to resume. */

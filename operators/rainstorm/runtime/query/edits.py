@@ -14,24 +14,24 @@ which *stores* (tables of state) carry over; `pending_edit.py` obtains it. A *fl
 2. The engine's check and the task make the same decision, each on the state that it has restored.
 3. Rows that only the running plan can process are flushed first. If that must wait, so does the switch.
 4. While an earlier version runs, the columns that it reads keep their types, because it cannot be compiled again.
+5. The reading part of a partitioned query decides for all parts, and switches between two rounds (`parts.py`).
 """
 
 from __future__ import annotations
 
 from ..._dataclass import replace
 from ..._warnings import warn
-from ...sql.api import ADDED, DROPPED, Handover, Obstacle
+from ...sql.api import ADDED, DROPPED, Handover, Obstacle, with_kept_slots
 from ..context import UnsupportedError
-from .consumers import output_operators
 from .edit_report import report_edit
 from .moved_sides import move_sides
 from .pending_edit import WAITING_FOR_TABLE, WAITING_ROWS, PendingEdit, input_sides
-from .sink_keys import TABLE_PREFIX
+from .plan_switch import PlanSwitch
 from .typed_tables import refusing
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Collection, Sequence
+    from collections.abc import Collection, Mapping, Sequence
     from typing import Any
 
     from ...sql.api import PartView, Plan, Transition
@@ -110,12 +110,18 @@ class Edits:
         # The engine has checked the edit, but rows may have arrived since then.
         if transition.obstacles:
             raise self._refusal(transition.obstacles[0])
-        if not transition.is_repair and self._state.view.has_new_rows(transition.needs_flush):
+        if self._needs_flush(transition):
             self._postpone(transition)
             return
         if loss := edit.lost_future_rows(binding, transition):
             warn(f'future rows of {query.name}', f'the edited windows of {query.name} lack {loss}')
         self._switch(binding, transition)
+
+    def _needs_flush(self, transition: Transition) -> bool:
+        view = self._state.view
+        if self._query.role is not None:  # (5)
+            return view.has_changed
+        return not transition.is_repair and view.has_new_rows(transition.needs_flush)
 
     def _postpone(self, transition: Transition) -> None:
         """Lets the running plan flush first (3), at once if it can. That flush calls `apply` again."""
@@ -138,9 +144,8 @@ class Edits:
         state = self._state
         old_plan = state.binding.plan
         assert old_plan is not None
-        self._renumber(transition)
+        self._renumber()
         self._replace_plan(binding, transition)
-        self._query.forget_results()
         self._is_postponed = False
 
         # Probes are recorded calls of Python functions. An edited function need not repeat their results.
@@ -152,43 +157,34 @@ class Edits:
         for side in range(len(binding.schemas)):
             empty = state.empty_paths(side, self.fixed_columns(side))
             state.keep_types(side, empty)
-        for number, change in enumerate(transition.outputs):
-            if change.action in (ADDED, DROPPED):
-                self._forget_keys(number)
 
     def _replace_plan(self, binding: Binding, transition: Transition) -> None:
         """Moves the state to the edited plan, and adds the rows that follow from it (`sql/edit/replays.py`)."""
-        state = self._state
         handover = transition.handover
-        old_results = [(writer, state.view.export(query)) for query, writer in transition.retractions]
-        state.replace_plan(binding.with_handover(handover), transition.origins, transition.reshaped)
-        state.view.fill_constants(transition.origins)
-        for writer, rows in old_results:
-            state.view.seed(*handover.insertion(writer), rows)
-        for writer in transition.seeds:
-            state.view.seed(*handover.insertion(writer))
+        seeds = [(*handover.insertion(writer), query) for query, writer in transition.retractions]
+        seeds += [(*handover.insertion(writer), '') for writer in transition.seeds]
+        emptied = [number for number, change in enumerate(transition.outputs) if change.action in (ADDED, DROPPED)]
+        combined = self._with_handover(binding, handover, transition.origins)
+        self._query.switch_plan(PlanSwitch(combined, transition.origins, transition.reshaped, seeds, emptied))
 
-    def _renumber(self, transition: Transition) -> None:
+    def _with_handover(self, binding: Binding, handover: Handover, origins: Mapping[str, str]) -> Binding:
+        running = self._state.binding.plan
+        assert running is not None
+        combined = binding.with_handover(handover)
+        if self._query.role is None:
+            return combined
+        return replace(combined, plan=with_kept_slots(handover, running, origins))
+
+    def _renumber(self) -> None:
         """Moves what the task has stored by the number of a table or an output."""
         state = self._state
         if self._edit.changes_tables:
             graph = self._query.context.graph
             move_sides(state, self._edit.previous_sides, [graph.names[source] for source in graph.sources])
         if counts := state.task.data.get('null keys'):
-            changes = zip(self._edit.previous_outputs, transition.outputs)
-            kept = {old: new for new, (old, change) in enumerate(changes) if change.action != DROPPED}
+            kept = {old: new for new, old in enumerate(self._edit.previous_outputs)}
             moved = {(kept[old], key): count for (old, key), count in counts.items() if old in kept}
             state.task.put('null keys', moved)
-
-    def _forget_keys(self, output: int) -> None:
-        """Clears the keys that an output has written. It starts empty, so writing one again is no duplicate."""
-        state = self._state
-        names = self._query.context.graph.names
-        consumers = output_operators(self._query)[output].outputs
-        prefixes = tuple(f'{TABLE_PREFIX}{names[sink.node]} by ' for sink, _ in consumers)
-        for name, table in list(state.tables.items()):
-            if str(name).startswith(prefixes):
-                table.clear()
 
     def next_limit(self) -> int | None:
         """The lowest watermark that has been reached, and at which an earlier version has finished its windows."""
@@ -212,12 +208,10 @@ class Edits:
         remaining = _without_finished(binding.handover, binding.plan, view)
         if remaining is None:
             return
-        smaller = replace(binding, generation=binding.generation + 1).with_handover(remaining)
-        assert smaller.plan is not None
-        # Each store keeps its rows, except for the last. That one holds only results, which have left.
-        origins = {store.name: store.name for store in smaller.plan.stores[:-1]}
-        self._state.replace_plan(smaller, origins)
-        self._query.forget_results()
+        # Each store keeps its rows, except for the plan's last. That one holds only results, which have left.
+        origins = {store.name: store.name for store in (*remaining.plan.stores[:-1], *remaining.stores)}
+        smaller = self._with_handover(replace(binding, generation=binding.generation + 1), remaining, origins)
+        self._query.switch_plan(PlanSwitch(smaller, origins))
 
 
 def _without_finished(handover: Handover, plan: Plan, view: PartView) -> Handover | None:

@@ -13,6 +13,9 @@ Keys hash to a fixed number of *slots*, and each slot is owned by one keyed task
    Rows that were flushed stay flushed, and the others count for the next round.
 5. Only the reading part sees that a table began with a wrong clock, and only a keyed task sees that a change is late.
    So the end of a round carries the error with which a late change fails the job (`runtime/wrong_clocks.py`).
+6. The end of a round also carries a switch to another plan (`edits.py`), so all parts switch between the same rounds.
+   Each plan has a *generation*. The merging part holds the messages of a later one until it has switched too.
+7. A task without slots misses a switch, but has no rows. It gets the plan before any row, from whichever task sends it.
 """
 
 from __future__ import annotations
@@ -30,12 +33,13 @@ from ...sql.api import KEYED, MERGE, READ, SLOTS
 from ..builder import Builder
 from ..chunk import FOREVER
 from ..messages import RECORDS, Message, message
+from .plan_switch import PlanSwitch
 from .step import QueryOperator
 from .typed_tables import refusing
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Iterator, Mapping, Sequence
     from typing import Any
 
     from ...graph.nodes import Node
@@ -45,18 +49,23 @@ if TYPE_CHECKING:
     from ..exchange import Port
     from ..operator import Operator
 
-# The kind of the message that ends a round, and the codec of rows (native-proto/batch.md).
+# The kinds of the messages that end a round and announce a plan, and the codec of rows (native-proto/batch.md).
 ROUND_END = 4
+PLAN = 5
 PARQUET_ROWS = 2
-ROUND_BYTES = 8
+# Rows begin with their round, and the generation of their plan.
+ROUND_BYTES = 5
+GENERATION_BYTES = 3
+ROWS_START = ROUND_BYTES + GENERATION_BYTES
 # A keyed task ends at most this many rounds in one commit. Each may add 32 MiB of state and as many results.
 FLUSHES_PER_ANSWER = 3
 
 
 def _send_blocks(operator: QueryOperator, port: Port, owners: Sequence[int] | None, round_number: int) -> None:
+    generation = operator.state.binding.generation.to_bytes(GENERATION_BYTES, 'little')
     with refusing():
         for block in operator.state.view.blocks(owners):
-            payload = round_number.to_bytes(ROUND_BYTES, 'little') + block.data
+            payload = round_number.to_bytes(ROUND_BYTES, 'little') + generation + block.data
             port.add(block.target, message(RECORDS, '', block.count, payload, PARQUET_ROWS), block.count)
 
 
@@ -64,14 +73,47 @@ class Reader(QueryOperator):
     role = READ
     port: Port
 
+    @property
+    def _owners(self) -> frozenset[int]:
+        return frozenset(self.port.table or [0])
+
     def _drain(self) -> None:
+        self._announce_plan()
         _send_blocks(self, self.port, self.port.table, 0)
-        if self.has_parts or (clocks := self.state.view.clocks()) is None:
+        if not self.has_parts:
+            self._end_round()
+
+    def switch_plan(self, switch: PlanSwitch) -> None:
+        self._announce_plan()
+        self._end_round(switch)  # (6)
+        switch.apply(self)
+        self.state.task.put('tasks with the plan', self._owners)
+        if switch.seeds:  # their results must leave now, even if no input follows
+            self._end_round()
+
+    def _announce_plan(self) -> None:
+        """Tells the owners that may have missed an edit (7). Before the first round, so has the merging part."""
+        state = self.state
+        informed = self._task('tasks with the plan')
+        if not state.binding.generation or self._owners <= informed:
             return
-        owners = set(self.port.table or [0])
+        plan = {'switch': PlanSwitch(state.binding).to_json(), 'isFirst': 'round' not in state.task.data}
+        for task in self._owners - informed:
+            self.port.add(task, message(PLAN, '', 1, json.dumps(plan).encode()))
+        state.task.put('tasks with the plan', informed | self._owners)
+
+    def _end_round(self, switch: PlanSwitch | None = None) -> None:
+        if (clocks := self.state.view.clocks()) is None:
+            assert switch is None, 'a switch follows a flush'
+            return
+        owners = self._owners
         number = self.state.task.data.get('round', 0) + 1
         self.state.task.put('round', number)
         end = {'round': number, 'clocks': clocks, 'owners': len(owners)}
+        if generation := self.state.binding.generation:
+            end['generation'] = generation
+        if switch:
+            end['switch'] = switch.to_json()
         if refusal := self._stray_refusal():  # (5)
             end['errorIfLate'] = refusal
         payload = json.dumps(end).encode()
@@ -104,7 +146,14 @@ class Receiver(QueryOperator):
 
     def _load(self, payload: bytes) -> None:
         with refusing():
-            self.state.view.receive(payload[ROUND_BYTES:], int.from_bytes(payload[:ROUND_BYTES], 'little'))
+            self.state.view.receive(payload[ROWS_START:], int.from_bytes(payload[:ROUND_BYTES], 'little'))
+
+    def _switch(self, described: Mapping[str, Any]) -> None:
+        """The task may already have an announced plan (7)."""
+        switch = PlanSwitch.from_json(described, self.node.table_names)
+        if switch.binding.generation > self.state.binding.generation:
+            with refusing(), self.context.unhurried:
+                switch.apply(self)
 
 
 class KeyedTask(Receiver):
@@ -131,6 +180,11 @@ class KeyedTask(Receiver):
         for number, (kind, payload) in sorted(self._waiting.data.items()):
             if kind == RECORDS:
                 self._load(payload)
+            elif kind == PLAN:
+                plan = json.loads(payload)
+                self._switch(plan['switch'])
+                if plan['isFirst']:
+                    self.port.add(0, message(PLAN, '', 1, payload))
             else:
                 is_commit_full = flushes == FLUSHES_PER_ANSWER and self.context.commits_parts
                 if is_commit_full or not self._end_round(payload):
@@ -152,9 +206,12 @@ class KeyedTask(Receiver):
                     self._drain()
             elif not view.is_logging_flush:
                 self._drain()
-        if not view.has_parts:
-            self.port.add(0, message(ROUND_END, '', 1, payload))
-        return not view.has_parts
+        if view.has_parts:
+            return False
+        self.port.add(0, message(ROUND_END, '', 1, payload))
+        if 'switch' in end:  # (6)
+            self._switch(end['switch'])
+        return True
 
     def _drain(self) -> None:
         _send_blocks(self, self.port, None, self._round)
@@ -192,9 +249,10 @@ class KeyedTask(Receiver):
         """The first piece of each share clears its slots, in case an earlier attempt has left rows there."""
         move = os.urandom(8)
         numbers = [0] * len(leaving)
+        plan = self.state.plan_values()  # (7)
         for share, slots in enumerate(leaving):
             if slots:
-                yield share, self.state.as_changes({'move': move, 'number': 0, 'removed': slots})
+                yield share, self.state.as_changes({'move': move, 'number': 0, 'removed': slots, **plan})
         for store, is_flushed, block in self.state.view.leaving(owners):
             numbers[block.target] += 1
             piece = {'move': move, 'number': numbers[block.target], 'rows': (store, is_flushed, block.data)}
@@ -207,25 +265,53 @@ class Merger(Receiver):
     def __init__(self, context: Context, node: Query) -> None:
         super().__init__(context, node)
         self._finished = self.state.table('rounds')  # by round, how many owners have finished it
+        self._early = self.state.table('messages')  # by number, those of a later plan (6)
 
     def _take(self, kind: int, payload: bytes) -> None:
-        if kind == RECORDS:
+        if kind == PLAN:
+            self._switch(json.loads(payload)['switch'])
+        elif _generation_of(kind, payload) > self.state.binding.generation:
+            self._early.put(max(self._early.data, default=0) + 1, (kind, payload))
+        elif kind == RECORDS:
             self._load(payload)
-            return
-        end = json.loads(payload)
+        else:
+            self._count_end(json.loads(payload))
+
+    def _count_end(self, end: Mapping[str, Any]) -> None:
         number = end['round']
         self._finished.put(number, self._finished.data.get(number, 0) + 1)
         if self._finished.data[number] == end['owners']:  # (3)
             self._finished.delete(number)
             self.state.view.follow([(number, all(has_ended for _, has_ended in end['clocks']))])
+            if 'switch' in end:
+                self.state.task.put('switch', end['switch'])
 
     def settle(self, has_batch: Callable[[float], bool] | None = None) -> None:
         if self.watermark == FOREVER or not self._continue_flush():
             return
-        if self.state.view.has_new_round:
-            self.flush()
+        while not self.has_parts:
+            if self.state.view.has_new_round:
+                self.flush()
+            elif 'switch' in self.state.task.data:
+                self._switch(self.state.task.data['switch'])
+                self.state.task.delete('switch')
+                self._take_early()
+            else:
+                break
         if not self.has_parts and self.state.view.has_merged_all:
             self.forward(FOREVER)
+
+    def _take_early(self) -> None:
+        for number, (kind, payload) in sorted(self._early.data.items()):
+            if _generation_of(kind, payload) == self.state.binding.generation:
+                self._early.delete(number)
+                self._take(kind, payload)
+
+
+def _generation_of(kind: int, payload: bytes) -> int:
+    if kind == RECORDS:
+        return int.from_bytes(payload[ROUND_BYTES:ROWS_START], 'little')
+    return int(json.loads(payload).get('generation', 0))
 
 
 class BlockPiece(Piece):

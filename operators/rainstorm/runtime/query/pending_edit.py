@@ -12,7 +12,16 @@ from __future__ import annotations
 from ..._dataclass import replace
 from ...graph.query import Query
 from ...graph.refusals import locating
-from ...sql.api import Edit, Handover, Obstacle, describe_views, repair_or_switch, suits_older_nodes
+from ...sql.api import (
+    IN_ONE_TASK,
+    Edit,
+    Handover,
+    Obstacle,
+    describe_views,
+    obstacles_in_slots,
+    repair_or_switch,
+    suits_older_nodes,
+)
 from ..chunk import END, NEVER
 from ..clock import Clock
 from ..split_times import newest_of_all
@@ -38,6 +47,9 @@ WAITING_FOR_TABLE = Obstacle(
 WAITING_ROWS = Obstacle(
     'the sources would change while rows are waiting for a lookup table or for the end of a transaction',
     'let the job run with its present sources until it has caught up',
+)
+_OTHER_ENDPOINTS = Obstacle(
+    'its query is partitioned among several tasks, and would get other sources or outputs', IN_ONE_TASK
 )
 
 
@@ -117,10 +129,18 @@ class PendingEdit:
 
     def decide(self, binding: Binding, views: Sequence[ShownView]) -> Transition:
         """How each output would continue under `binding`. The `views` are needed only if state is dropped."""
-        return repair_or_switch(self._facts(binding, views), self._edited.repair)
+        transition = repair_or_switch(self._facts(binding, views), self._edited.repair)
+        if self._query.role is None or transition.obstacles:
+            return transition
+        if self.changes_tables or self.previous_outputs != [0]:
+            return replace(transition, obstacles=[_OTHER_ENDPOINTS])
+        assert self._state.binding.plan is not None
+        return replace(transition, obstacles=obstacles_in_slots(self._state.binding.plan, transition))
 
     def suits_older_nodes(self, binding: Binding, views: Sequence[ShownView], transition: Transition) -> bool:
-        return not self.changes_tables and suits_older_nodes(self._facts(binding, views), transition)
+        if self.changes_tables or self._query.role is not None:
+            return False
+        return suits_older_nodes(self._facts(binding, views), transition)
 
     def _facts(self, binding: Binding, views: Sequence[ShownView]) -> Edit:
         running = self._state.binding

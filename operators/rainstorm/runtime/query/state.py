@@ -168,7 +168,8 @@ class ViewState(StepState):
         """Updates the results. It then repeats a few earlier calls of Python functions, which must give the same."""
         self.view.flush(in_parts=in_parts)
         self.originals.note_flush(self.view.take_admitted())
-        if not self.holds_calls:
+        is_edited_part = self.role is not None and self.binding.revision < self.newest_revision
+        if is_edited_part or not self.holds_calls:
             # The next process may run edited files, and nothing here needs the old results.
             self._unlogged_probes = self.view.repeat_probes(self._unlogged_probes)
             if 'probes' in self.task.data:
@@ -233,6 +234,10 @@ class ViewState(StepState):
     def as_changes(self, values: Mapping[str, Any]) -> Changes:
         """What makes another task apply `values` to its view."""
         return {self.name: (self.signature, {VIEW: ({}, [ViewChange(dict(values))])})}
+
+    def plan_values(self) -> dict[str, Any]:
+        """The `values` that give this plan to a task which has no rows, and may have missed an edit."""
+        return {'widened': self.binding.encode(), 'origins': {}} if self.binding.generation else {}
 
     def _pinned_packages(self) -> PinnedPackages | None:
         plan = self.binding.plan

@@ -23,7 +23,7 @@ from time import monotonic
 from ..._errors import UnsupportedError
 from ..._warnings import warn
 from ...graph.query import Query
-from ...sql.api import MERGE, read_marks
+from ...sql.api import MERGE, READ, read_marks
 from ..chunk import FOREVER
 from ..sinks import LineSink
 from .consumers import keeps_arrays, output_operators
@@ -45,6 +45,7 @@ if TYPE_CHECKING:
     from ..history_clock import HistoryClock
     from .applied import AppliedResults
     from .edits import Edits
+    from .plan_switch import PlanSwitch
     from .schema_change import SchemaChange
     from .type_changes import TypeChanges
 
@@ -78,7 +79,7 @@ class QueryOperator(QueryTables):
         self._due_with_backlog_at = 0.0
         self._is_behind = False  # at the last call of `settle`
         self.edits: Edits | None = None  # if the job has been edited from now on
-        if self._stored_binding.revision:
+        if self._stored_binding.revision and self.role in (None, READ):
             from . import edits
 
             self.edits = edits.Edits(self, self._stored_binding)
@@ -112,6 +113,9 @@ class QueryOperator(QueryTables):
             return self.edits.report() if reports_edits or self._stored_binding.converted else None
         with refusing():
             return self._schema_change().report() if self.may_predate_schema else None
+
+    def switch_plan(self, switch: PlanSwitch) -> None:
+        switch.apply(self)
 
     def running_number(self, output: int) -> int | None:
         """The number of an output in the running plan, which differs until an edit has been applied."""
@@ -305,7 +309,8 @@ class QueryOperator(QueryTables):
 
     def can_flush_early(self, within_transaction: bool) -> bool:
         """Whether the rows of an earlier process can be flushed before this one has caught up (1), (6)."""
-        has_begun = 'has flushed' in self.state.task.data or not (self._loading or len(self.node.tables) > 1)
+        has_flushed = ('round' if self.role == READ else 'has flushed') in self.state.task.data
+        has_begun = has_flushed or not (self._loading or len(self.node.tables) > 1)
         is_waiting = self.backlogs.behind or (self._task('open') and not within_transaction)
         if is_waiting or not has_begun:
             return False

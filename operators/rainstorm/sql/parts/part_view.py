@@ -16,7 +16,7 @@ When the tasks change, `leaving` exports the rows of some slots, and `adopt` add
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from ..._dataclass import asdict, dataclass
@@ -93,6 +93,14 @@ class PartView(SwitchingView):
         rows = f'FROM {self._plan.rows_of_output(output)} WHERE {self._reader.next_results}'
         with reported():
             return self._database.rows(changed_keys_query(self._outputs[output], rows, key, jsons, texts))
+
+    def take_stores(
+        self, other: SwitchingView, origins: Mapping[str, str], reshaped: Mapping[str, Sequence[int | None]]
+    ) -> None:
+        """A part takes only its own stores. It switches between two rounds, when its results have left."""
+        if self._role is not None:
+            origins = {store: origin for store, origin in origins.items() if store in self._layouts and store != RESULT}
+        super().take_stores(other, origins, reshaped)
 
     # Rounds.
 

@@ -1,0 +1,133 @@
+"""A partitioned query is edited from now on while rows are on their way, with kills and moving slots."""
+
+import json
+import unittest
+from collections import Counter
+from random import Random
+
+from edited_job import FOLLOW, STREAM_TYPES, Refused
+from local_process import LocalProcess
+from sql_model.job import SLOTS, Job
+
+KEYS = 'abcdef'
+HALVES = [0, 1] * (SLOTS // 2)
+TOTALS = 'SELECT k, {} FROM events GROUP BY k'
+MINUTES = 'SELECT minute(window_start) AS m, k, {} FROM tumble(events, ts, INTERVAL 1 MINUTE) GROUP BY window_start, k'
+SESSIONS = 'SELECT k, {} FROM session(events, ts, INTERVAL 1 MINUTE, key := k) GROUP BY window_start, k'
+
+
+class EditedTasks:
+    """Runs a query in three keyed tasks, of which the last begins without slots. `results` counts its present rows."""
+
+    def __init__(self, query, seed=1):
+        self.results = Counter()
+        self._random = Random(seed)
+        self.job = self._start(*self._compile(query, {}), tasks=3)
+
+    def _start(self, script, members, tasks):
+        job = Job(script, members, tasks, self._random, Counter(), self._take)
+        job.table = HALVES
+        job.fault_rate = 0
+        return job
+
+    def _compile(self, query, stored, drop=()):
+        sql = f"CREATE VIEW events AS FROM timed('in', 'ts'); COPY ({query}) TO 'out'"
+        script = f'from rainstorm.api import script\nscript.declare_script({sql!r}, {{}}, {FOLLOW})'
+        request = {
+            'kind': 'compile',
+            'sources': {'in': {'partitions': [], 'envelope': False, 'follow': True, 'types': STREAM_TYPES}},
+            'stored': {step: known['binding'] for step, known in stored.items()},
+            'digests': {step: known['digest'] for step, known in stored.items()},
+        }
+        if stored:
+            queries = {step: {'outputs': [], 'clocks': [None]} for step in stored}
+            request['edit'] = {'dropped': drop, 'sinks': {'out': 'out'}, 'sources': [], 'queries': queries}
+        ((compiled, _),) = LocalProcess(script).ask(request)
+        (known,) = compiled['queries']
+        return script, {'followed': ['in'], 'queries': {known['step']: known}}
+
+    def _take(self, results, is_complete):
+        for result in results:
+            for row, weight in ((result.get('before'), -1), (result.get('after', result), 1)):
+                if row:
+                    self.results[tuple(value for value in row.values() if value is not None)] += weight
+
+    def edit(self, query, drop=()):
+        job = self.job
+        job.script, job.members = self._compile(query, job.members['queries'], drop)
+        log = job.reader.log
+        check = {'open': job.reader.opening(), 'sizes': [*map(len, log)], 'last': True, 'reportsEdits': True}
+        checked, _ = LocalProcess(job.script).ask({'kind': 'check', **check}, b''.join(log))[-1]
+        if obstacles := checked['edits'][0]['obstacles']:
+            raise Refused(obstacles[0]['problem'])
+        job.close()
+
+    def send(self, *ticks):
+        """Only the reading part runs. Tick n has a row with the value n for each key, at n * 30 seconds."""
+        lines = []
+        for n in ticks:
+            time = f'2026-03-01T00:{n // 2:02}:{n % 2 * 30:02}'
+            lines += [json.dumps({'id': n, 'ts': time, 'k': key, 'v': n, 'u': 7}) + '\n' for key in KEYS]
+        self.job.send('in', {'kind': 'batch', 'records': len(lines)}, ''.join(lines).encode())
+        self.job.reader.settle()
+
+    def run_one_task_ahead(self):
+        """The merging part gets all results of the first task before any other, and then dies."""
+        self.job.keyed[0].settle()
+        self.job.tasks[-1].settle()
+        self.job.tasks[-1].kill()
+
+    def restore(self, tasks):
+        saved = self.job
+        self.job = self._start(saved.script, saved.members, tasks)
+        self.job.restore(saved)
+
+    def rows(self):
+        self.job.run(until=self.job.tasks)
+        return {row: count for row, count in self.results.items() if count}
+
+
+def for_each_key(*values):
+    return {(key, *values): 1 for key in KEYS}
+
+
+class Edits(unittest.TestCase):
+    def test_totals_are_corrected_and_then_move_to_a_task_that_has_missed_the_edit(self):
+        tasks = EditedTasks(TOTALS.format('sum(v) AS s'))
+        tasks.send(1, 2)
+        tasks.edit(TOTALS.format('10 * sum(v) AS s, min(id) AS first'))
+        self.assertEqual(tasks.rows(), for_each_key(30))
+        tasks.job.rescale([0, 2] * (SLOTS // 2))
+        tasks.send(3)
+        self.assertEqual(tasks.rows(), for_each_key(60, 3))
+        tasks.restore(tasks=2)
+        tasks.send(4)
+        self.assertEqual(tasks.rows(), for_each_key(100, 3))
+
+    def test_the_old_query_finishes_its_windows_in_whichever_task_has_them(self):
+        tasks = EditedTasks(MINUTES.format('count(*) AS n'))
+        tasks.send(0, 1, 2)
+        tasks.edit(MINUTES.format('count(*) AS n, sum(v) AS s'))
+        tasks.send(3)
+        tasks.job.rescale([2, 0] * (SLOTS // 2))
+        tasks.send(4, 5, 6)
+        tasks.run_one_task_ahead()
+        expected = [row for key in KEYS for row in ((0, key, 2), (1, key, 2), (2, key, 2, 9))]
+        self.assertEqual(tasks.rows(), dict.fromkeys(expected, 1))
+
+    def test_a_query_that_has_not_begun_starts_with_its_edited_plan(self):
+        tasks = EditedTasks(TOTALS.format('count(*) AS n'))
+        tasks.edit(TOTALS.format('count(*) AS n, sum(v) AS s'))
+        tasks.send(1, 2)
+        self.assertEqual(tasks.rows(), for_each_key(2, 3))
+
+    def test_what_only_one_task_can_do_is_refused(self):
+        unique = 'SELECT DISTINCT k, id FROM events'
+        by_key = f'SELECT k, id FROM ({unique}) QUALIFY row_number() OVER (PARTITION BY k) = 1'
+        cases = [
+            (unique, by_key, 'partitioned by another key'),
+            (SESSIONS.format('count(*) AS n'), SESSIONS.format('sum(v) AS n'), 'changes its sessions'),
+        ]
+        for before, after, problem in cases:
+            with self.assertRaisesRegex(Refused, problem):
+                EditedTasks(before).edit(after, drop=['out'])
