@@ -138,7 +138,8 @@ class EditedJob:
         """With `loses_answer`, the process dies before its commit, and a new one gets the batch again."""
         opened = {} if source in self._opened_sources else {'opened': list(self._splits)}
         notice = {'split': split, **opened} if split else None
-        self._opened_sources.add(source)
+        if split:
+            self._opened_sources.add(source)
         number = self._sources.index(source)
         if loses_answer:
             self._batch(number, rows, notice, commits=False)

@@ -83,7 +83,11 @@ def _with_tables(graph: Graph, node: Query, stored: Binding, edit: Mapping[str, 
         if is_known and graph.names[table.origin] in edit['sources']:
             remedy = 'Give that table another name.' if stored.plan else 'Start the job again.'
             raise SqlError(f'the table {table.name} would be read from another source. {remedy}')
-    if stored.plan is None or before == [table.name for table in node.tables]:
+    newly_timed = [table for table in node.tables if table.has_own_clock and table.name in stored.untimed_tables]
+    for table in newly_timed:
+        if table.has_history:
+            raise SqlError(f'the history of {table.name} would repeat the rows read so far. Read it in a new job.')
+    if stored.plan is None or (before == node.table_names and not newly_timed):
         return lineage
 
     # Clocks are named by their order, so each must now keep the name under which it has stored its state.

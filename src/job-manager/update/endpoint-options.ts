@@ -18,10 +18,8 @@ export function changedSource(stored: SourceSpec, planned: SourceSpec): string |
   const { file } = stored;
   const option = fixedOption('source', stored, planned);
   if (option !== null) return `the source ${file} would change (${option})`;
-  if (stored.reload === undefined && planned.reload?.everyMs !== undefined)
-    return `${file} is read only once, and would now be reloaded`;
-  const gainsTime = planned.splits !== undefined && stored.splits === undefined;
-  return gainsTime ? `${file} would now be read for event time` : null;
+  const gainsReload = stored.reload === undefined && planned.reload?.everyMs !== undefined;
+  return gainsReload ? `${file} is read only once, and would now be reloaded` : null;
 }
 
 /** The stored source with the settings of the edited one, of which `changedSource` approves. */

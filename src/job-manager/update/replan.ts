@@ -39,6 +39,7 @@ import {
   withEditedOptions,
 } from './endpoint-options.ts';
 import { type Origins, originsOf } from './endpoint-origins.ts';
+import { changedEventTime } from './first-event-time.ts';
 import {
   changedLinks,
   changedTasks,
@@ -140,6 +141,7 @@ export async function replan(
   const adjusted = withSinks({ ...stored, sources }, sinks);
   const spec = withCode({ ...graphEdit, stored: adjusted }, isSameGraph);
   misfits.push(...sinksOf({ id: '', spec }).map((output) => changedPassThrough(output, job)));
+  misfits.push(changedEventTime(stored, adjusted, edit !== undefined));
   misfits.push(changedConnection(origins.hasRemoved ? spec : adjusted));
   return { spec, canLoadState: true, misfits: misfits.filter((misfit) => misfit !== null), warnings: parsed?.warnings ?? [] };
 }

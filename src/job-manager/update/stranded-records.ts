@@ -1,5 +1,5 @@
 /**
- * The records on their way to a stage that an edit removes. The edited code cannot process them.
+ * The records on their way to a stage that an edit removes, or gives event time. The edited code cannot process them.
  *
  * The logs of a job that is not running show whether there are any. A running job is suspended before the edit is
  * decided, and then checked in the same way, because it may lose a task while it pauses.
@@ -20,6 +20,7 @@ import {
 import type { Leader } from '../../leader/index.ts';
 import { hasWaitingInput, readCut, unlessMoved } from '../runs/cut.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
+import { newlyTimedStages } from './first-event-time.ts';
 
 interface DrainOptions {
   readonly fs: FileSystem;
@@ -28,7 +29,7 @@ interface DrainOptions {
 }
 
 /**
- * Calls `decide` once the stages that `edited` removes have processed their records.
+ * Calls `decide` once those stages have processed their records.
  * @throws USAGE
  */
 export async function afterDraining(
@@ -40,7 +41,8 @@ export async function afterDraining(
   const { state, spec } = known.record(edited.id);
   const stored = decodeJobSpec(spec);
   const removesStage = stored.stages.some((_, i) => isLeaving(stored, edited.spec, i + 1));
-  if (!removesStage || (state !== 'running' && state !== 'starting')) return decide();
+  const mustDrain = removesStage || newlyTimedStages(stored, edited.spec).length > 0;
+  if (!mustDrain || (state !== 'running' && state !== 'starting')) return decide();
   return leader.whileResting(edited.id, async () => {
     const [obstacle] = await obstaclesInChannels(fs, known.record(edited.id), edited.spec, dropped);
     if (obstacle === undefined) return decide();
@@ -65,12 +67,19 @@ export async function obstaclesInChannels(
   const stages = await stagesWithInput(fs, stored, record, (stage) =>
     isLeaving(stored.spec, edited, stage),
   );
-  return stages
+  const timed = newlyTimedStages(stored.spec, edited);
+  const behind = await stagesWithInput(fs, stored, record, (stage) => timed.includes(stage));
+  const ofTimed = behind.map((name) => ({
+    problem: `the stage ${name} has not processed all records that were read without event time`,
+    remedy: 'resume the old code and edit the job while it runs',
+  }));
+  const ofRemoved = stages
     .filter((name) => !dropped.includes(name))
     .map((name) => ({
       problem: `it removes the stage ${name}, which has not processed all records that were sent to it`,
       remedy: `resume the old code and edit the job while it runs, or pass --drop-state ${name} to give them up`,
     }));
+  return [...ofRemoved, ...ofTimed];
 }
 
 /** An edit reaches the keyed tasks of a query only after the earlier rows, so it cannot help them past one that fails. */

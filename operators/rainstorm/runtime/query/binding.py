@@ -136,6 +136,10 @@ class Binding:
         return [spec.name for spec in self.plan.inputs if not spec.late_of] if self.plan else []
 
     @property
+    def untimed_tables(self) -> list[str]:
+        return [spec.name for spec in self.plan.inputs if not spec.is_timed] if self.plan else []
+
+    @property
     def stored_edition(self) -> int:
         return self.plan.edition if self.plan else self.edition
 

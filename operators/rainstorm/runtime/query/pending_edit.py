@@ -72,7 +72,10 @@ class PendingEdit:
 
     @property
     def changes_tables(self) -> bool:
-        return self.previous_sides != list(range(len(self._state.binding.schemas)))
+        """Whether the running plan cannot take the next batch, because the tables or their clocks differ."""
+        running = self._state.binding
+        gains_clock = any(table.clock and table.name in running.untimed_tables for table in self._query.node.tables)
+        return gains_clock or self.previous_sides != list(range(len(running.schemas)))
 
     @property
     def previous_outputs(self) -> list[int | None]:

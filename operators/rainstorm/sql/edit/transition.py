@@ -28,6 +28,7 @@ from ..plan import TIME, Plan
 from ..read.wider_types import common_type
 from ..script.limits import deep_recursion
 from .added_aggregates import columns_from_now, mixes_periods
+from .first_event_time import gains_event_time, notes_on_event_time
 from .handover import Handover
 from .kept_stores import KeptStores
 from .old_versions import NEEDS_HISTORY, Inexact, OldVersions
@@ -203,10 +204,11 @@ class _Decision:
     def _check_tables(self) -> None:
         stores = self._stores
         for table, (old, new) in enumerate(zip(self._edit.running.plan.inputs, self._edit.plan.inputs)):
-            if stores.old_signatures.of_event_time(table) != stores.new_signatures.of_event_time(table):
+            has_same_time = stores.old_signatures.of_event_time(table) == stores.new_signatures.of_event_time(table)
+            if not (has_same_time or gains_event_time(old, new)):
                 problem = f'the rows of {new.name} would get another event time, or pass another filter before timed()'
                 self._refuse(problem, 'keep what precedes timed() as it was, and filter after it')
-            elif (old.late is None) != (new.late is None):
+            elif has_same_time and (old.late is None) != (new.late is None):
                 self._refuse(f'the idle time of {new.name} would be added or removed')
             if (old.changing, old.is_versioned) != (new.changing, new.is_versioned):
                 self._refuse(f'the records of {new.name} would be read as another kind of table')
@@ -242,7 +244,7 @@ class _Decision:
         self._check_followed(number)
         if number not in self._old_outputs:
             return self._added_output(number)
-        lateness_notes = self._changes_of_lateness(number)
+        lateness_notes = [*self._changes_of_lateness(number), *self._notes_on_event_time(number)]
         if not (is_changed or has_lost_state):
             summary = 'it keeps its state' if lateness_notes else 'it is unchanged'
             notes = [self._versions.keep(number) or summary, *lateness_notes]
@@ -271,6 +273,7 @@ class _Decision:
         else:
             notes = ['it is new and starts from now, so its results count only the rows from now on']
         notes += self._versions.partial.describe(number)
+        notes += self._notes_on_event_time(number)
         notes += self._notes_on_padding(number)
         return OutputChange(self._edit.outputs[number], ADDED, '; '.join(notes))
 
@@ -280,6 +283,9 @@ class _Decision:
         kept = lasting(stores.new, stores.carried)
         fresh = stores.new.upstream(output_store(number), stops_at=kept)
         return all(map(stores.takes_retractions, fresh)) and is_replayable(stores.new, output_store(number), kept)
+
+    def _notes_on_event_time(self, number: int) -> list[str]:
+        return notes_on_event_time(self._edit.running.plan, self._edit.plan, self._stores.new, number)
 
     def _notes_on_padding(self, number: int) -> list[str]:
         if self._stores.padded_totals(number):
