@@ -133,9 +133,9 @@ export {
   type ResultEncoder,
   resultEncoder,
 } from './results/result-encoder.ts';
-export type { Selection as S3Selection } from './s3/find-objects.ts';
 export { earlierTable, tableOf } from './results/result-table.ts';
 export { type Chunks, wholeLines } from './results/whole-lines.ts';
+export type { Selection as S3Selection } from './s3/find-objects.ts';
 export {
   filesRead,
   firstLocation,

@@ -42,8 +42,12 @@ function stored(source: SourceSpec, options: DescribedSource['options']): Source
   const read = readAs(source, options, undefined);
   const text = Buffer.from('item;price\na;1,5\nb;2,5\nc;3,5\n');
   const header = typeof source.header === 'object' ? false : source.header;
-  const open = (['encoding', 'delimiter', 'decimal'] as const).filter((name) => read[name] === 'auto');
-  const selection = source.pattern ? { kind: 'pattern', pattern: 'in[1]' } : { kind: 'folder', prefix: 'in[1]/' };
+  const open = (['encoding', 'delimiter', 'decimal'] as const).filter(
+    (name) => read[name] === 'auto',
+  );
+  const selection = source.pattern
+    ? { kind: 'pattern', pattern: 'in[1]' }
+    : { kind: 'folder', prefix: 'in[1]/' };
   return {
     ...read,
     ...(read.format !== 'json' && detectCsv(read, text, true).fields),
@@ -62,7 +66,10 @@ function outcome(name: string, before: SourceSpec, now: SourceSpec, options = CA
 }
 
 test('every setting of the schema has values here', (t) => {
-  t.deepEqual([...Object.keys(VALUES), ...RECORDED].sort(), Object.keys(sourceSettings.shape).sort());
+  t.deepEqual(
+    [...Object.keys(VALUES), ...RECORDED].sort(),
+    Object.keys(sourceSettings.shape).sort(),
+  );
 });
 
 test('an added, edited or removed setting is refused by its name, and an unchanged one fits', (t) => {
@@ -73,7 +80,8 @@ test('an added, edited or removed setting is refused by its name, and an unchang
       for (const now of ['none', ...values]) {
         const found = outcome(name, sourceWith(before), sourceWith(now));
         if (before === now) t.regex(found, /^(fits|warned)$/, `${name}=${now}`);
-        else if (found !== `the setting ${name} has changed`) accepted.push(`${name} ${before} to ${now} ${found}`);
+        else if (found !== `the setting ${name} has changed`)
+          accepted.push(`${name} ${before} to ${now} ${found}`);
       }
     }
   }

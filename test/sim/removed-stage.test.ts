@@ -32,7 +32,13 @@ test('a stage that loses its task while the job pauses is removed only once it h
   await settled(leader.submit(spec, { id: JOB }));
   await time.run(1000);
 
-  const editedGraph = { revision: 1, firstSources: 1, formerWriters: [], groupWriters: [], removedStages: [REMOVED] };
+  const editedGraph = {
+    revision: 1,
+    firstSources: 1,
+    formerWriters: [],
+    groupWriters: [],
+    removedStages: [REMOVED],
+  };
   const edited = { id: JOB, spec: { ...spec, editedGraph } };
   const resultsWhenDecided: number[] = [];
   const edit = () =>
@@ -43,7 +49,10 @@ test('a stage that loses its task while the job pauses is removed only once it h
 
   // The stage's node hangs, so the records wait for it. It dies once the edit has begun.
   const { node } = present(record().tasks.get(taskKey(REMOVED, 0)), 'the stage has a task');
-  const lost = present(site.nodes.values().find(({ id }) => id === node), 'the task runs');
+  const lost = present(
+    site.nodes.values().find(({ id }) => id === node),
+    'the task runs',
+  );
   lost.process.stop();
   await settled(fs.append('s0', Buffer.from('0:0\n0:1\n0:2\n')));
   await time.run(1000);

@@ -41,7 +41,11 @@ export async function withPartitionedQueries(
 }
 
 /** Only a partitioned query keeps track of the slots of its rows through an edit. */
-function obstacleOfEdits(query: StoredQuery, { queries }: InputFacts, hasTasks: boolean): string | null {
+function obstacleOfEdits(
+  query: StoredQuery,
+  { queries }: InputFacts,
+  hasTasks: boolean,
+): string | null {
   const stored = queries?.find(({ of, step }) => of === query.of && step === query.step);
   const staysPartitioned = hasTasks && stored !== undefined && 'key' in stored.partitioning;
   return query.isEdited && !staysPartitioned ? 'it has been edited with --from-now' : null;

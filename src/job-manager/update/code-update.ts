@@ -233,7 +233,10 @@ export async function planCode(
     spec: withCode({ ...planned, baseDir, files, requirements, ...(envFrom && { envFrom }) }),
     warnings: misfit
       ? []
-      : [...replanned.warnings, ...warningsOfFixedTables({ ...stored, sources }, described.spec, described.streams)],
+      : [
+          ...replanned.warnings,
+          ...warningsOfFixedTables({ ...stored, sources }, described.spec, described.streams),
+        ],
   };
 }
 

@@ -11,9 +11,17 @@ export function newlyTimedStages(stored: JobSpec, edited: JobSpec): number[] {
 }
 
 /** Why such a source cannot continue, as a clause; null if all can. */
-export function changedEventTime(stored: JobSpec, edited: JobSpec, isFromNow: boolean): string | null {
-  const source = newlyTimed(stored, edited).find((number) => !(isFromNow && canGainTime(stored, number)));
-  return source === undefined ? null : `${stored.sources[source].file} would now be read for event time`;
+export function changedEventTime(
+  stored: JobSpec,
+  edited: JobSpec,
+  isFromNow: boolean,
+): string | null {
+  const source = newlyTimed(stored, edited).find(
+    (number) => !(isFromNow && canGainTime(stored, number)),
+  );
+  return source === undefined
+    ? null
+    : `${stored.sources[source].file} would now be read for event time`;
 }
 
 function newlyTimed(stored: JobSpec, edited: JobSpec): number[] {

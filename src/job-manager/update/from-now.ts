@@ -110,7 +110,10 @@ export async function inspectFromNow(
   const edit = { id, dropped, repair, input: { id: job, fs, host } };
   const newCode = { code: nextCode(stored.code, id, droppedSteps), written, edit };
   const planned = await planCode(options, { id: job, spec: stored }, newCode);
-  const misfits = planned.misfits.map((problem) => ({ problem, remedy: planned.needsOneTask ? IN_ONE_TASK : AS_NEW_JOB }));
+  const misfits = planned.misfits.map((problem) => ({
+    problem,
+    remedy: planned.needsOneTask ? IN_ONE_TASK : AS_NEW_JOB,
+  }));
   if (!planned.canLoadState) return { parts: [], obstacles: misfits, code: null };
 
   const abandoning = withAbandonedSinks(withoutRemovedState(stored, planned.spec), dropped);

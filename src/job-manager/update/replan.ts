@@ -143,7 +143,12 @@ export async function replan(
   misfits.push(...sinksOf({ id: '', spec }).map((output) => changedPassThrough(output, job)));
   misfits.push(changedEventTime(stored, adjusted, edit !== undefined));
   misfits.push(changedConnection(origins.hasRemoved ? spec : adjusted));
-  return { spec, canLoadState: true, misfits: misfits.filter((misfit) => misfit !== null), warnings: parsed?.warnings ?? [] };
+  return {
+    spec,
+    canLoadState: true,
+    misfits: misfits.filter((misfit) => misfit !== null),
+    warnings: parsed?.warnings ?? [],
+  };
 }
 
 /** Resolves the edited job as if it were new. It reads input only for the sake of new sources and sinks. */

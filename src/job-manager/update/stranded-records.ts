@@ -83,7 +83,10 @@ export async function obstaclesInChannels(
 }
 
 /** An edit reaches the keyed tasks of a query only after the earlier rows, so it cannot help them past one that fails. */
-export async function obstaclesInRounds(fs: FileSystem, record: JobRecord): Promise<EditObstacle[]> {
+export async function obstaclesInRounds(
+  fs: FileSystem,
+  record: JobRecord,
+): Promise<EditObstacle[]> {
   if (record.state !== 'failed') return [];
   const plan = planJob(record.job, decodeJobSpec(record.spec));
   const stages = await stagesWithInput(fs, plan, record, (number) => {
@@ -92,7 +95,8 @@ export async function obstaclesInRounds(fs: FileSystem, record: JobRecord): Prom
   });
   return stages.map((name) => ({
     problem: `it has failed before ${name} had processed the rows of the old query`,
-    remedy: 'resume the old code first, or run `rainstorm update` without --from-now to build a new version',
+    remedy:
+      'resume the old code first, or run `rainstorm update` without --from-now to build a new version',
   }));
 }
 

@@ -21,7 +21,11 @@ export interface Reading {
 type Fit = boolean | 'unknown';
 
 /** The first setting of `edited` that the stored source does not follow, as a clause; null if there is none. */
-export function unappliedSetting(stored: SourceSpec, edited: SourceSpec, reading: Reading): string | null {
+export function unappliedSetting(
+  stored: SourceSpec,
+  edited: SourceSpec,
+  reading: Reading,
+): string | null {
   const [name] = fitsOf(stored, edited, reading).find(([, fit]) => fit === false) ?? [];
   return name === undefined ? null : `the setting ${name} has changed`;
 }
@@ -36,17 +40,24 @@ export function warningsOfUrl(stored: SourceSpec, edited: SourceSpec, reading: R
     );
 }
 
-function fitsOf(stored: SourceSpec, edited: SourceSpec, { options, hasListedDecimals }: Reading): [string, Fit][] {
+function fitsOf(
+  stored: SourceSpec,
+  edited: SourceSpec,
+  { options, hasListedDecimals }: Reading,
+): [string, Fit][] {
   const readsFiles = connectorOf(stored)?.source?.sample !== undefined;
   if (!readsFiles || edited.declaredBy === undefined) return [];
   const wanted = readAs(edited, options, undefined);
   const isTable = stored.format === 'csv' || stored.format === 'tsv';
   // JSON, Parquet and logs may have been recognized by their content.
-  const isRecognized = options.detect ? !isTable : stored.format === 'json' && options.format !== 'csv';
+  const isRecognized = options.detect
+    ? !isTable
+    : stored.format === 'json' && options.format !== 'csv';
   const isText = isTable || stored.types === undefined;
   const fits = {
     pattern: fitsPattern(stored, edited),
-    format: !isText || (isRecognized && edited.format === 'lines') || wanted.format === stored.format,
+    format:
+      !isText || (isRecognized && edited.format === 'lines') || wanted.format === stored.format,
     footer: (wanted.footer ?? 0) === (stored.footer ?? 0),
     columns: isDeepStrictEqual(wanted.columns, stored.columns),
     ...(isText && {
@@ -66,7 +77,8 @@ function fitsOf(stored: SourceSpec, edited: SourceSpec, { options, hasListedDeci
 function fitsPattern({ file, connector }: SourceSpec, { pattern }: SourceSpec): Fit {
   const { selection } = (connector?.checked ?? {}) as { selection?: S3Selection };
   if (selection === undefined) return true;
-  if (selection.kind === 'pattern') return pattern === 'auto' ? file.endsWith('/') || 'unknown' : pattern;
+  if (selection.kind === 'pattern')
+    return pattern === 'auto' ? file.endsWith('/') || 'unknown' : pattern;
   const key = selection.kind === 'object' ? selection.object.key : selection.prefix;
   if (!isPattern(key.replace(/\/$/, ''))) return true;
   return pattern === 'auto' ? selection.kind === 'object' : !pattern;
