@@ -77,7 +77,7 @@ type Change = Pick<CodeChange, 'id' | 'manifest' | 'dropState' | 'keepState' | '
 const FUTURE_ROWS = 'future-rows';
 const AS_NEW_JOB = 'undo that part of the edit, or run the edited file as a job of its own';
 const IN_ONE_TASK =
-  'first move it to one task with `rainstorm savepoint` and `rainstorm run --from` without --tasks or --autoscale';
+  'first move it to one task with `rainstorm savepoint` and `rainstorm run --from` without --tasks or `tasksMax`';
 
 /**
  * Finds out what `--from-now` would do. It stages the uploaded files, and changes nothing else.

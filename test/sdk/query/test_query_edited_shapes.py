@@ -55,6 +55,20 @@ def run(before, after=None, postpones=False):
     return job
 
 
+class NewDeduplication(unittest.TestCase):
+    def test_it_starts_from_now_in_a_new_output_and_with_consent_in_an_old_one(self):
+        unique = 'SELECT v FROM events QUALIFY row_number() OVER (PARTITION BY {}) = 1'
+        job = EditedJob(script(EVENTS, out=unique.format('id')))
+        job.send(rows(0, 2))
+        edited = script(EVENTS, out=unique.format('k'), added=unique.format('id % 3'))
+        with self.assertRaisesRegex(Refused, '^out needs earlier rows.*--drop-state out'):
+            job.edit(edited)
+        job.edit(edited, ['out'])
+        job.send(rows(2, 9))
+        self.assertEqual(table(job.results['out']), [[0], [1], [2], [3]])
+        self.assertEqual(table(job.results['added']), [[2], [3], [4]])
+
+
 class FirstEventTime(unittest.TestCase):
     def test_the_outputs_continue_beside_new_windows_and_are_warned_of_late_rows(self):
         kept = {'archive': 'SELECT v FROM events', 'total': TOTAL.format('events')}

@@ -122,10 +122,10 @@ class Edits(unittest.TestCase):
         self.assertEqual(tasks.rows(), for_each_key(2, 3))
 
     def test_what_only_one_task_can_do_is_refused(self):
-        unique = 'SELECT k, id FROM events QUALIFY row_number() OVER (PARTITION BY k, id) = 1'
-        by_key = f'SELECT k, id FROM ({unique}) QUALIFY row_number() OVER (PARTITION BY k) = 1'
+        unique = 'SELECT k, id, v FROM events QUALIFY row_number() OVER (PARTITION BY k, id) = 1'
+        by_key = f'SELECT v FROM ({unique}) QUALIFY row_number() OVER (PARTITION BY k) = 1'
         cases = [
-            (unique, by_key, 'partitioned by another key'),
+            (f'SELECT v FROM ({unique})', by_key, 'partitioned by another key'),
             (SESSIONS.format('count(*) AS n'), SESSIONS.format('sum(v) AS n'), 'changes its sessions'),
         ]
         for before, after, problem in cases:

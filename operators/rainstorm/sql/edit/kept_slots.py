@@ -18,7 +18,7 @@ from .store_graph import StoreGraph
 from .transition import Obstacle, Transition
 
 IN_ONE_TASK = (
-    'first move it to one task with `rainstorm savepoint` and `rainstorm run --from` without --tasks or --autoscale'
+    'first move it to one task with `rainstorm savepoint` and `rainstorm run --from` without --tasks or `tasksMax`'
 )
 # Quoted text comes first, so that a user's string is never taken for a column.
 _COLUMN = lazy_pattern(r"""'[^']*'|"[^"]*"|\bc(\d+)\b""")

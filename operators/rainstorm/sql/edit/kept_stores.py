@@ -197,9 +197,9 @@ class KeptStores:
         return {name for name in graph.upstream(store, only_followed=True) if not graph.is_transient(name)}
 
     def looked_up(self, output: int) -> set[str]:
-        """The stores of the edited plan in which an output only looks up rows."""
+        """The stores of the edited plan in which an output only looks up the rows of another table."""
         store = output_store(output)
-        return self.new.upstream(store) - self.new.upstream(store, only_followed=True)
+        return self.new.upstream(store) - self.new.upstream(store, only_followed=True) - self.new.seen_keys(store)
 
     def differences(self, output: int) -> tuple[set[str], set[str]]:
         """The state that an output has only in the running plan, and only in the edited one."""
@@ -207,6 +207,9 @@ class KeptStores:
         after = self.state_of(self.new, output_store(output))
         lost = before.difference(self.origins.get(store) for store in after)
         gained = {store for store in after if self.origins.get(store) not in before}
+        for store in self.new.seen_keys(output_store(output)).difference(self.origins):
+            if not self.new_signatures.of_store(store).is_unshared:
+                gained.add(store)
         return lost, gained
 
     def drop(self, stores: Iterable[str]) -> None:

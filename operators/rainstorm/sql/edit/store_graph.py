@@ -143,6 +143,16 @@ class StoreGraph:
                     tables.add(writer.table)
         return tables
 
+    def seen_keys(self, store: str) -> set[str]:
+        """The stores in which deduplications on the way to a store look up the keys that their own input has had."""
+        followed = self.upstream(store, only_followed=True)
+        found = set()
+        for name in self.upstream(store) - followed:
+            inputs = {read for writer in self.writers_to(name) for read in writer.follows}
+            if inputs and inputs <= followed and name in self.upstream(name):
+                found.add(name)
+        return found
+
     def is_transient(self, store: str) -> bool:
         """Whether a store keeps no rows from one flush to the next."""
         return self.stores[store].dead == 'true'
