@@ -5,6 +5,7 @@ import io
 import json
 import unittest
 
+from query_job import QueryJob
 from rainstorm.sql.api import JSON_LINES, Table, View, compile_query, infer_columns
 from rainstorm.sql.read import new_fields
 
@@ -95,6 +96,14 @@ class NestedJson(unittest.TestCase):
             later = f'{{"o":{{"f{n}":1,"u":{{"f{n}":1}}}}}}\n'
             _, _, printed = self.run_query(f'SELECT ({read}) IS NULL FROM t', '{"o":{"u":{"n":1}}}\n', later)
             self.assertEqual(f'lack the field o.u.f{n} of t' in printed, read != 'o.u.n', read)
+
+    def test_the_remedy_for_a_new_field_names_its_table_by_the_alias(self):
+        new_fields._reported.clear()
+        job = QueryJob("FROM 'data/in.jsonl'", {})
+        with contextlib.redirect_stderr(io.StringIO()) as text:
+            job.send(['{"id":1}'])
+            job.send(['{"id":2,"car":"vw"}'])
+        self.assertIn('such as in.car=VARCHAR', text.getvalue())
 
     def test_any_depth_can_be_planned(self):
         for opening, closing in (('{"a":', '}'), ('[{"a":', '}]')):
