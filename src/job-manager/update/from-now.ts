@@ -110,10 +110,8 @@ export async function inspectFromNow(
   const edit = { id, dropped, repair, input: { id: job, fs, host } };
   const newCode = { code: nextCode(stored.code, id, droppedSteps), written, edit };
   const planned = await planCode(options, { id: job, spec: stored }, newCode);
-  const misfits = planned.misfits.map((problem) => ({
-    problem,
-    remedy: planned.needsOneTask ? IN_ONE_TASK : AS_NEW_JOB,
-  }));
+  const remedy = planned.needsOneTask ? IN_ONE_TASK : AS_NEW_JOB;
+  const misfits = planned.misfits.map((problem) => ({ problem, remedy }));
   if (!planned.canLoadState) return { parts: [], obstacles: misfits, code: null };
 
   const abandoning = withAbandonedSinks(withoutRemovedState(stored, planned.spec), dropped);
@@ -124,9 +122,6 @@ export async function inspectFromNow(
   checkSpec(spec, options.specBytesMax);
   const edits = await loadState(options, plan, record);
   const parts = edits.flatMap(partsOf);
-  const removedSinks = (spec.sinks ?? []).filter(({ removed }) => removed);
-  const removedStages = spec.stages.filter((_, i) => isRemovedStage(spec, i + 1));
-  const knownNames = [...parts, ...removedSinks, ...removedStages].map(({ name }) => name);
   const obstacles = [
     ...misfits,
     ...edits.flatMap((query) => query.obstacles),
@@ -135,7 +130,7 @@ export async function inspectFromNow(
     ...(await obstaclesInRounds(fs, record)),
     ...(await obstaclesInGraph(options, stored, plan)),
     ...(await obstaclesInSinks({ id: job, spec, fs }, host, edits)),
-    ...unknownNames(dropped, [...knownNames, ...steps]),
+    ...unknownNames(dropped, [...droppableNames(parts, spec), ...steps]),
   ];
   if (stored.names === 'hydfs' && obstacles.length === 0 && needsNewNodes(stored, spec, edits))
     options.leader.requireFeature('edited-graphs', 'apply this edit with --from-now');
@@ -238,6 +233,12 @@ function partsOf({ views, outputs }: QueryEdit): EditedPart[] {
       detail,
     })),
   ];
+}
+
+function droppableNames(parts: readonly EditedPart[], spec: JobSpec): string[] {
+  const removedSinks = (spec.sinks ?? []).filter(({ removed }) => removed);
+  const removedStages = spec.stages.filter((_, i) => isRemovedStage(spec, i + 1));
+  return [...parts, ...removedSinks, ...removedStages].map(({ name }) => name);
 }
 
 function unknownNames(dropped: readonly string[], known: readonly string[]): EditObstacle[] {

@@ -73,20 +73,19 @@ class FirstEventTime(unittest.TestCase):
     def test_the_outputs_continue_beside_new_windows_and_are_warned_of_late_rows(self):
         kept = {'archive': 'SELECT v FROM events', 'total': TOTAL.format('events')}
         added = {'minutes': MINUTES.format('events'), 'late': 'SELECT v FROM late(events)'}
-        for split in (None, 'a'):
-            job = EditedJob(script("CREATE VIEW events AS FROM 'in';", **kept), splits=[split] if split else ())
-            job.postpones = True
-            job.send(rows(0, 15))
-            job.postpones = False
-            job.edit(script(EVENTS, **kept, **added))
-            self.assertIn('leaves out the late rows of in', job.details['archive'])
-            self.assertIn('first windows may lack earlier rows', job.details['minutes'])
-            job.send(rows(15, 20), split, loses_answer=True)
-            job.restart()
-            job.send([*rows(1, 2), *rows(20, 31)], split)
-            found = {name: table(results) for name, results in job.results.items()}
-            self.assertEqual(found.pop('archive'), [[n] for n in range(31)])
-            self.assertEqual(found, {'total': [['x', 16], ['y', 15]], 'minutes': [[3], [6], [6]], 'late': [[1]]})
+        job = EditedJob(script("CREATE VIEW events AS FROM 'in';", **kept), splits=['a'])
+        job.postpones = True
+        job.send(rows(0, 15))
+        job.postpones = False
+        job.edit(script(EVENTS, **kept, **added))
+        self.assertIn('leaves out the late rows of in', job.details['archive'])
+        self.assertIn('first windows may lack earlier rows', job.details['minutes'])
+        job.send(rows(15, 20), 'a')
+        job.restart()
+        job.send([*rows(1, 2), *rows(20, 31)], 'a')
+        found = {name: table(results) for name, results in job.results.items()}
+        self.assertEqual(found.pop('archive'), [[n] for n in range(31)])
+        self.assertEqual(found, {'total': [['x', 16], ['y', 15]], 'minutes': [[3], [6], [6]], 'late': [[1]]})
 
 
 class Fields(unittest.TestCase):

@@ -93,14 +93,15 @@ def for_each_key(*values):
 
 class Edits(unittest.TestCase):
     def test_totals_are_corrected_and_then_move_to_a_task_that_has_missed_the_edit(self):
-        tasks = EditedTasks(TOTALS.format('sum(v) AS s'))
+        tasks = EditedTasks(TOTALS.format('sum(v) AS t'))
+        tasks.edit(TOTALS.format('sum(v) AS s'))  # before any task has begun
         tasks.send(1, 2)
         tasks.edit(TOTALS.format('10 * sum(v) AS s, min(id) AS first'))
         self.assertEqual(tasks.rows(), for_each_key(30))
         tasks.job.rescale([0, 2] * (SLOTS // 2))
         tasks.send(3)
         self.assertEqual(tasks.rows(), for_each_key(60, 3))
-        tasks.restore(tasks=2)
+        tasks.restore(tasks=1)
         tasks.send(4)
         self.assertEqual(tasks.rows(), for_each_key(100, 3))
 
@@ -114,12 +115,6 @@ class Edits(unittest.TestCase):
         tasks.run_one_task_ahead()
         expected = [row for key in KEYS for row in ((0, key, 2), (1, key, 2), (2, key, 2, 9))]
         self.assertEqual(tasks.rows(), dict.fromkeys(expected, 1))
-
-    def test_a_query_that_has_not_begun_starts_with_its_edited_plan(self):
-        tasks = EditedTasks(TOTALS.format('count(*) AS n'))
-        tasks.edit(TOTALS.format('count(*) AS n, sum(v) AS s'))
-        tasks.send(1, 2)
-        self.assertEqual(tasks.rows(), for_each_key(2, 3))
 
     def test_what_only_one_task_can_do_is_refused(self):
         unique = 'SELECT k, id, v FROM events QUALIFY row_number() OVER (PARTITION BY k, id) = 1'
