@@ -291,3 +291,14 @@ def top(count: int, by: Field, *, ties: bool = False, where: Where = None, optio
         [{'price': 2.2}]
     """
     return Top(count, by, ties, where, optional)
+
+
+if not TYPE_CHECKING:  # a type checker would otherwise accept every name
+
+    def __getattr__(name: str) -> object:
+        problem = f'module {__name__!r} has no attribute {name!r}'
+        remedy = (
+            f'choose from {", ".join(__all__[1:])}. For an exact median or another statistic, '
+            "write a query, as in rainstorm.sql('SELECT median(price::DOUBLE) FROM t', t=stream)"
+        )
+        raise AttributeError(f'{problem}; {remedy}')

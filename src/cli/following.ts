@@ -219,7 +219,7 @@ export class Following {
     for (const remark of view.remarks ?? []) await this.say(remark);
     const followed = this.#options.spec.sources.find(({ follow }) => follow);
     if (view.state === 'stopped' && followed !== undefined) {
-      const advice = `a stopped job cannot be resumed, so the next run reads ${followed.file} from the beginning; to pause a job instead, press Ctrl-C and resume it with the same command`;
+      const advice = `a stopped job cannot be resumed, so the next run reads ${followed.file} from the beginning; to pause a job instead, press Ctrl-C or send SIGTERM, and resume it with the same command`;
       await this.say(advice);
     }
   }

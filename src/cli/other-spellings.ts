@@ -24,6 +24,8 @@ const OPTIONS: Remedies = {
   append: 'add ?again=append to the table or folder that -o names',
   'partition partition-by': "name a folder, as in -o 'sales.parquet/?partitionBy=country'",
   'parallel parallelism': 'use --tasks',
+  'older-than keep-days':
+    'list finished jobs with `rainstorm clean`, and free their space with `rainstorm clean JOB --yes`; their logs also expire after 7 days by default',
   q: 'use --quiet or --silent',
   h: 'use --help',
 };

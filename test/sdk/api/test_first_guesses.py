@@ -81,6 +81,10 @@ class FirstGuesses(unittest.TestCase):
         with self.assertRaisesRegex(AttributeError, r'rainstorm.jsonl\(path or URL\)'):
             rainstorm.read_parquet('in.parquet')
 
+    def test_a_missing_aggregation_names_the_others_and_sql(self) -> None:
+        with self.assertRaisesRegex(AttributeError, r'approx_quantile.*SELECT median'):
+            rainstorm.agg.median('ms')
+
     def test_a_window_names_the_right_spelling(self) -> None:
         with self.assertRaisesRegex(TypeError, "every='1h'"):
             rainstorm.csv().aggregate(key='a', window='1h')
