@@ -14,6 +14,7 @@ import type { SubmitRequest, Submitted } from '../api/index.ts';
 import {
   destinationFileName,
   forgetPiped,
+  isTemporaryNode,
   locateSink,
   PipedInput,
   retainedBy,
@@ -292,7 +293,8 @@ export class LocalRun {
 
   #request(): SubmitRequest {
     const retry = this.#retry === null ? {} : { retry: this.#retry.request };
-    return { spec: this.#spec, ...permissionsOf(this.#flags), ...retry };
+    const request = { spec: this.#spec, ...permissionsOf(this.#flags), ...retry };
+    return isTemporaryNode(this.#io.env) ? { ...request, isTemporary: true } : request;
   }
 
   /** The stored beginning of a stream is removed if its job is not accepted. */

@@ -168,6 +168,7 @@ export { HYDFS_INODE, type SourceIdentity, type SourceInput } from './source-inp
 export { type Piece, Splits } from './splits.ts';
 export { warningsOfCascades } from './sql/foreign-key-order.ts';
 export type { TableFindings } from './sql/table-findings.ts';
+export { isTemporaryNode } from './sql/temporary-node.ts';
 export { decompressedText } from './text/decompressed-text.ts';
 export { encodingSample, firstLines } from './text/encoding-sample.ts';
 export {

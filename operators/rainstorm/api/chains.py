@@ -16,12 +16,12 @@ class Link:
 
     def __init__(self, node: Node) -> None:
         self.node = node
-        self._is_read = False
+        self.is_read = False
         self._is_bypassed = False
 
     def note_use(self, is_in_chain: bool, reads: bool) -> None:
         """`is_in_chain`: the use goes through what this step returned. It `reads` the records, or only adds a step."""
-        is_read = self._is_read or (is_in_chain and reads)
+        is_read = self.is_read or (is_in_chain and reads)
         is_bypassed = self._is_bypassed or not is_in_chain
         if is_read and is_bypassed:
             kind = self.node.kind
@@ -29,5 +29,5 @@ class Link:
                 f'this {kind}() changes its stream in place, but its result and the stream are used as two streams; '
                 f'write stream.branch().{kind}(...) for independent results'
             )
-        self._is_read = is_read
+        self.is_read = is_read
         self._is_bypassed = is_bypassed

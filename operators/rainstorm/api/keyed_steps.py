@@ -32,12 +32,13 @@ class KeyedSteps(MappingSteps):
 
     def _append(self, name: str | None, make: Callable[[Node], Node]) -> Stream:
         """Add a step, and return an alias of this stream."""
-        alias: Any = object.__new__(type(self))
-        alias._head = self._head
+        alias = self._new_alias()
         alias._links = self._links
         alias._alias = self._add(name, make, alias)
-        stream: Stream = alias
-        return stream
+        return alias
+
+    def _new_alias(self) -> Stream:
+        raise NotImplementedError
 
     @overload
     def aggregate(

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
     from os import PathLike
     from types import FrameType
-    from typing import Any, Literal
+    from typing import Any, Literal, NoReturn
 
     from ..graph.nodes import Node
 
@@ -44,7 +44,9 @@ class Results(KeyedSteps):
             start_stream(caller, Sink(self._end(), None if output == '-' else output, {}), files)
 
     def to_csv(self, path: str | PathLike[str], *, header: bool | None = None, delimiter: str | None = None) -> None:
-        """Like `run(output=path)`, but write CSV whatever the name is.
+        """Run this stream now, and write it as CSV whatever the name is.
+
+        Unlike `run(output=path)`, it also runs while its file is being imported, and raises an exception if it fails.
 
         Args:
             path: The file. A name that ends in `.gz` or `.zst` is compressed.
@@ -52,7 +54,7 @@ class Results(KeyedSteps):
 
         Example:
             >>> import rainstorm
-            >>> rainstorm.jsonl('orders.jsonl').to_csv('orders.csv')
+            >>> rainstorm.jsonl('orders.jsonl').to_csv('orders.csv')  # doctest: +SKIP
         """
         from .text_options import text_options
 
@@ -65,7 +67,7 @@ class Results(KeyedSteps):
     def to_parquet(
         self, path: str | PathLike[str], *, compression: Literal['none', 'gzip', 'zstd', 'snappy'] | None = None
     ) -> None:
-        """Like `run(output=path)`, but write Parquet whatever the name is.
+        """Like `to_csv`, but write Parquet.
 
         Args:
             path: The file, or a folder such as `'sales/?partitionBy=country'`.
@@ -73,15 +75,14 @@ class Results(KeyedSteps):
 
         Example:
             >>> import rainstorm
-            >>> rainstorm.jsonl('orders.jsonl').to_parquet('orders.parquet')
+            >>> rainstorm.jsonl('orders.jsonl').to_parquet('orders.parquet')  # doctest: +SKIP
         """
         from .text_options import text_options
 
         self._write(sys._getframe(1), path, {'format': 'parquet', **text_options(None, None, compression)})
 
     def _write(self, caller: FrameType, path: str | PathLike[str], options: dict[str, Any]) -> None:
-        if not is_skipped(caller):
-            start_stream(caller, Sink(self._end(), fspath(path), options), ())
+        start_stream(caller, Sink(self._end(), fspath(path), options), (), raises=True)
 
     def collect(self, *inputs: Any, **sources: Any) -> list[Any]:
         """Run the steps that lead to this stream in this process, and return its results: for notebooks and scripts.
@@ -106,7 +107,13 @@ class Results(KeyedSteps):
         return collect(self._collected_graph(sys._getframe(1).f_locals), inputs, sources)
 
     def __iter__(self) -> Iterator[Any]:
-        return iter(self.collect())
+        """A generator, so that code which only tries `iter()` does not run the stream."""
+        from ..hosts.collecting import collect
+
+        yield from collect(self._collected_graph(sys._getframe(1).f_locals), (), {})
+
+    def __contains__(self, value: object) -> NoReturn:
+        raise TypeError('`in` would run the whole stream for each value; use join(), or call collect() once')
 
     def to_pandas(self, *inputs: Any, **sources: Any) -> Any:
         """Like `collect`, but return a pandas DataFrame.

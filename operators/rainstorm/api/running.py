@@ -25,6 +25,8 @@ SCHEMA = 'RAINSTORM_SCHEMA'
 # All sinks, and the sources of the main program. An imported file may have a stream that is not meant to run.
 declared: list[Node] = []
 _completed: set[Node] = set()  # the sinks that a run in this process has written
+# The sinks that were written along with a named output, each with the files of that call.
+_written_along: set[tuple[Node, tuple[str, ...]]] = set()
 
 
 def is_on_spark() -> bool:
@@ -72,31 +74,53 @@ def check_steps(nodes: Sequence[Node]) -> None:
 
 
 def start(
-    caller: FrameType, sinks: Sequence[Sink], given: Sequence[str | PathLike[str]], expected: Sequence[Node] | None = ()
+    caller: FrameType, sinks: Sequence[Sink], given: Sequence[str | PathLike[str]], expected: Sequence[Node] = ()
 ) -> None:
-    """`expected` is None if the run is embedded in a larger program, whose other streams may run later."""
     unused.note_use()
-    files = [os.fspath(path) for path in given]
+    files = tuple(os.fspath(path) for path in given)
     if ipython_shell():
         from ..hosts.standalone import run_in_notebook
 
         run_in_notebook(_graph_of(caller, sinks, None), files)
     else:
+        remaining = _unwritten(sinks, files)
+        if sinks and not remaining:
+            return
         try:
-            graph = _graph_of(caller, sinks, expected)
+            graph = _graph_of(caller, remaining, None if _written_along else expected)
         except GraphError as error:
             sys.exit(str(error))
-        _run_program(graph, caller, files, is_embedded=expected is None)
+        _run_program(graph, caller, files)
     _completed.update(sinks)
 
 
-def start_stream(caller: FrameType, sink: Sink, given: Sequence[str | PathLike[str]]) -> None:
-    """Run `sink` with those that are connected to it. A program may write several named outputs, one after another."""
-    others = [node for node in _connected(sink.inputs) if isinstance(node, Sink)]
-    if sink.path is None or IS_STARTED or is_on_spark():
-        start(caller, [*others, sink], given)
-    else:
-        start(caller, [*(other for other in others if other not in _completed), sink], given, None)
+def start_stream(caller: FrameType, sink: Sink, given: Sequence[str | PathLike[str]], raises: bool = False) -> None:
+    """Run `sink` with those that are connected to it. A program may write several named outputs, one after another.
+
+    Under plain Python, a failure ends the program unless the call `raises`.
+    """
+    sinks = [*(node for node in _connected(sink.inputs) if isinstance(node, Sink)), sink]
+    if sink.path is None or IS_STARTED or is_on_spark() or ipython_shell():
+        start(caller, sinks, given)
+        return
+    from ..hosts.standalone import INTERRUPTED, RUN_ERRORS, run_embedded
+
+    unused.note_use()
+    unused.refuse_line_operator(caller)
+    files = tuple(os.fspath(path) for path in given)
+    try:
+        run_embedded(_graph_of(caller, _unwritten(sinks, files), None), files)
+    except (GraphError, KeyboardInterrupt, *RUN_ERRORS) as error:
+        if raises:
+            raise
+        sys.exit(INTERRUPTED if isinstance(error, KeyboardInterrupt) else str(error))
+    _completed.update(sinks)
+    _written_along.update((written, files) for written in sinks)
+
+
+def _unwritten(sinks: Sequence[Sink], files: tuple[str, ...]) -> list[Sink]:
+    """Leaves out the sinks that would get the same results a second time."""
+    return [sink for sink in sinks if (sink, files) not in _written_along]
 
 
 def _graph_of(caller: FrameType, sinks: Sequence[Sink], expected: Sequence[Node] | None) -> Graph:
@@ -117,7 +141,7 @@ def _connected(nodes: Sequence[Node]) -> list[Node]:
     return reachable(nodes, lambda node: (*node.inputs, *node.readers))
 
 
-def _run_program(graph: Graph, caller: FrameType, files: Sequence[str], is_embedded: bool) -> None:
+def _run_program(graph: Graph, caller: FrameType, files: Sequence[str]) -> None:
     # Spark's executors need the variable too. Under the engine, the programs that a step starts must not inherit it.
     schema = os.environ.pop(SCHEMA, None) if IS_STARTED else is_on_spark() and os.environ.get(SCHEMA)
     if schema:
@@ -138,7 +162,7 @@ def _run_program(graph: Graph, caller: FrameType, files: Sequence[str], is_embed
         from ..hosts.standalone import run
 
         unused.refuse_line_operator(caller)
-        run(graph, files, is_embedded)
+        run(graph, files)
 
 
 def run(*files: str | PathLike[str]) -> None:

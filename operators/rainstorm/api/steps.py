@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from .._callables import GENERATOR, Inspection
+from .._callables import GENERATOR, Inspection, unproxied
 from .._steps import Batch, Filter, Spread, Step, Transform
 from ..graph.calls import Calls, is_async
 from ..graph.frames import FrameBatch
@@ -78,7 +78,7 @@ class MappingSteps:
 
     def _decorator(self, method: str, fn: Any, make: Callable[[Node, Any], Node], name: str | None = None) -> Any:
         def add(given: Any) -> Any:
-            fn = getattr(given, '__wrapped__', given) if isinstance(given, MappingSteps) else given
+            fn = unproxied(given)
             self._add(name or fn, lambda before: make(before, fn))
             explain_chaining(fn, type(self))
             return fn

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from .._callables import FunctionProxy
 from .._steps import Step
 from ..graph.graph import Graph
 from ..graph.keyed import Join
@@ -300,6 +301,13 @@ class Stream(Results):
         declare(sink)
         return self
 
+    def _stands_for(self, stream: Stream) -> bool:
+        """Whether a variable with this value gives its name to the source of `stream`."""
+        return self._head is stream._head
+
+    def _new_alias(self) -> Stream:
+        return _stream_at(self._head)
+
     def _lambda_step(self, fn: Callable[..., Any]) -> Stream:
         return _LambdaStep(self, fn)
 
@@ -314,24 +322,23 @@ class Stream(Results):
         return html_of(Graph([Sink(self._head.node, None, {})]))
 
 
-class _LambdaStep(Stream):
-    """What a step returns for a lambda: its stream, which can also be called, since other steps return the function."""
+class _LambdaStep(FunctionProxy, Stream):
+    """What a step returns for a lambda. It is the stream, and also the function, which other steps return."""
 
     def __init__(self, stream: Stream, fn: Callable[..., Any]) -> None:
-        self._head = stream._head
-        self._alias = stream._alias
-        self._links = (*stream._links, stream._head.links[-1])
-        self.__wrapped__ = fn
-        self.__name__ = fn.__name__
+        links = (*stream._links, stream._head.links[-1])
+        vars(self).update(_head=stream._head, _alias=stream._alias, _links=links, __wrapped__=fn)
+        # With this attribute, pandas' apply() does not take it for a list of functions. A loop looks only at the class.
+        vars(self)['__iter__'] = None
 
-    def __call__(self, /, *arguments: Any, **keywords: Any) -> Any:
-        return self.__wrapped__(*arguments, **keywords)
+    if not TYPE_CHECKING:
 
-    def __hash__(self) -> int:
-        return hash(self.__wrapped__)
+        def __getattr__(self, name: str) -> Any:
+            return getattr(self.__wrapped__, name) if hasattr(self.__wrapped__, name) else super().__getattr__(name)
 
-    def __eq__(self, other: object) -> bool:
-        return self.__wrapped__ == other
+    def _stands_for(self, stream: Stream) -> bool:
+        """A variable that only serves as the function must not rename the source of a stored job."""
+        return self._links[-1].is_read and super()._stands_for(stream)
 
 
 def _stream_at(head: Head) -> Stream:

@@ -246,9 +246,7 @@ def _unique(nodes: Sequence[Node], separator: str, pinned: Mapping[Node, str] | 
 def _name_after_variable(source: Source, variables: Mapping[str, object]) -> None:
     if source.is_named:
         return
-    candidates = (*source.namespace.items(), *variables.items())
-    # What a step returns for a lambda is callable, and must not rename a stream that has a variable of its own.
-    for name, value in sorted(candidates, key=lambda variable: callable(variable[1])):
+    for name, value in (*source.namespace.items(), *variables.items()):
         if source.is_held_by(value):
             source.label, source.is_named = name, True
             return

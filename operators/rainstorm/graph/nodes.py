@@ -167,9 +167,9 @@ class Source(Node):
         self.stream: object = None
         self.csv_options: dict[str, Any] = {}  # those of csv() in a query
 
-    def is_held_by(self, value: object) -> bool:
+    def is_held_by(self, value: Any) -> bool:
         """Whether a variable with this value names the source."""
-        return issubclass(type(value), type(self.stream)) and self.stream.__eq__(value) is True
+        return issubclass(type(value), type(self.stream)) and value is not None and value._stands_for(self.stream)
 
 
 class Sink(Node):

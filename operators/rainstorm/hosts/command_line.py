@@ -23,38 +23,53 @@ def apply_command_line(graph: Graph, files: Sequence[str]) -> Sequence[str]:
     words = sys.argv[1:]
     if not files and any(source.path is None for source in graph.sources):
         return _only_files(_without_output(graph, words))
-    if any(parser in sys.modules for parser in ('argparse', 'click', 'optparse')):
+    warn_of_ignored_output(graph)
+    if files or _has_parser() or _first_option(words):
         return files
-    paths = [source.path or '' for source in graph.sources] + [sink.path or '' for sink in graph.sinks]
-    place = _place_of_output(graph, words)
-    if place is not None and words[place + 1] not in paths:
-        problem = f'run() ignores {words[place]} in a program that names its own input'
-        warn('output', f'{problem}; write run(output=...), or use `rainstorm run {sys.argv[0]}`')
-    if files or _first_option(words):
-        return files
+    paths = _paths_of(graph)
     return [word for word in words if not any(word == path if os.path.isfile(word) else word in path for path in paths)]
+
+
+def warn_of_ignored_output(graph: Graph) -> None:
+    """For a program that names its own input. It may also have read the option itself."""
+    output, _ = _split_output(sys.argv[1:])
+    if output is not None and not _has_parser() and not any(output in path for path in _paths_of(graph)):
+        problem = '-o is ignored in a program that names its own input'
+        warn('output', f'{problem}; write run(output=...), or end with run() and use `rainstorm run {sys.argv[0]}`')
+
+
+def _has_parser() -> bool:
+    return any(parser in sys.modules for parser in ('argparse', 'click', 'optparse'))
+
+
+def _paths_of(graph: Graph) -> list[str]:
+    return [source.path or '' for source in graph.sources] + [sink.path or '' for sink in graph.sinks]
 
 
 def _first_option(words: Sequence[str]) -> str | None:
     return next((word for word in words if word.startswith('-') and word != STDIN), None)
 
 
-def _place_of_output(graph: Graph, words: Sequence[str]) -> int | None:
-    if all(sink.path is not None for sink in graph.sinks):
-        return None
-    return next((place for place, word in enumerate(words[:-1]) if word in _OUTPUT_OPTIONS), None)
+def _split_output(words: list[str]) -> tuple[str | None, list[str]]:
+    """The value of `-o`, and the other words."""
+    for place, word in enumerate(words):
+        if word.startswith('--output='):
+            return word.partition('=')[2], words[:place] + words[place + 1 :]
+        if word in _OUTPUT_OPTIONS and place + 1 < len(words):
+            return words[place + 1], words[:place] + words[place + 2 :]
+    return None, words
 
 
 def _without_output(graph: Graph, words: list[str]) -> list[str]:
-    place = _place_of_output(graph, words)
-    if place is None:
+    output, others = _split_output(words)
+    unnamed = next((sink for sink in graph.sinks if sink.path is None), None)
+    if output is None or unnamed is None:
         return words
-    output = words[place + 1]
     if not output or any(sink.path == output for sink in graph.sinks):
-        raise Unreadable(f'cannot write the results to {output!r}; pass {words[place]} a path that no other sink has')
+        raise Unreadable(f'cannot write the results to {output!r}; pass -o a path that no other sink has')
     if output not in ('-', '/dev/stdout'):
-        next(sink for sink in graph.sinks if sink.path is None).path = output
-    return words[:place] + words[place + 2 :]
+        unnamed.path = output
+    return others
 
 
 def _only_files(words: list[str]) -> list[str]:

@@ -2,7 +2,8 @@
 
 1. The job's file only passes on its socket. URLs travel in the description, so none is in a command line or that file.
 2. All that the engine stores is in one folder, which is removed with it.
-3. Only `close` needs the process that started the engine. A forked copy can do the rest, given the `descriptors`.
+3. Only `close` and `exit_code` need the process that started the engine. A forked copy can do the rest, given
+   the `descriptors`.
 """
 
 from __future__ import annotations
@@ -46,6 +47,7 @@ socket.send_fds(link, [b'.'], [descriptor])
 os.close(descriptor)
 link.recv(1)
 """
+_SETTINGS = {**PLAIN_ERRORS, 'RAINSTORM_TEMPORARY': '1'}
 _NOT_INHERITED = ('RAINSTORM_CLUSTER', 'RAINSTORM_HOSTS', 'RAINSTORM_FD')
 
 
@@ -122,7 +124,7 @@ class Relay:
                     stdin=subprocess.DEVNULL,
                     stdout=subprocess.DEVNULL,
                     stderr=subprocess.PIPE,
-                    env={**inherited, **PLAIN_ERRORS, 'PYTHON': sys.executable, 'TMPDIR': self.folder},
+                    env={**inherited, **_SETTINGS, 'PYTHON': sys.executable, 'TMPDIR': self.folder},
                     start_new_session=True,
                 )
             except OSError as error:
@@ -182,6 +184,10 @@ class Relay:
         for warning in re.findall(r'^(warning: .*)\n', self.log[start:], re.MULTILINE):
             say(warning)
         return bool(data)
+
+    def exit_code(self) -> int:
+        """Waits for the engine. The code is negative if a signal has ended it."""
+        return self._engine.wait()
 
     def _kill(self) -> None:
         with suppress(ProcessLookupError):

@@ -99,6 +99,9 @@ class RelayedRun:
         _, *said = re.split(r'(?m)^rainstorm: ', relay.log)
         if said or not self.has_ended:
             raise Unreadable(said[-1].strip() if said else f'the engine ended before its input: {relay.log.strip()}')
+        if self.targets and (code := relay.exit_code()):
+            problem = f'the engine ended with code {code} before the outputs were complete'
+            raise Unreadable(f'{problem}; check them, and run the job again\n{relay.log}'.strip())
         found = re.search(r'([\d,]+) records? failed and', relay.log)
         if found:
             verb = 'read or written' if self.targets else 'read'

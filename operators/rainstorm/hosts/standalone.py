@@ -22,7 +22,7 @@ from ..runtime.context import Context, Input, RetryUnsafeError, UnsupportedError
 from ..runtime.runner import Runner
 from ..runtime.sinks import LineSink, ListSink
 from . import YOUNG_OBJECTS
-from .command_line import STDIN, apply_command_line
+from .command_line import STDIN, apply_command_line, warn_of_ignored_output
 from .feeder import feed
 from .inputs import OPEN_FILES_MAX, files_of, is_url, needs_engine, needs_job, read_file, read_stdin
 
@@ -43,28 +43,22 @@ if TYPE_CHECKING:
 
 INTERRUPTED = 130
 PIPE_CLOSED = 141
+RUN_ERRORS = (Unreadable, RetryUnsafeError, UnsupportedError)
+_NO_RESULT = 'the run has no result, because its records failed; see the errors above'
 
 _stdout: list[int] = []  # its descriptor, once it has been taken away
 
 
-def run(graph: Graph, files: Sequence[str], is_embedded: bool = False) -> None:
-    """Exits with 1 if the run fails, or if records failed and there is no result.
-
-    A run that `is_embedded` in a larger program leaves it stdout, and the arguments unless a source needs them.
-    """
-    if (files or sys.argv[1:])[:1] in (['-h'], ['--help']):
-        about = getattr(sys.modules['__main__'], '__doc__', None)
-        print(f'usage: python3 {sys.argv[0]} [FILE ...] [-o OUTPUT]     with no FILE, reads stdin\n')
-        print(about or '')
-        sys.exit(0)
+def run(graph: Graph, files: Sequence[str]) -> None:
+    """Exits with 1 if the run fails, or if records failed and there is no result."""
+    _answer_help(files or sys.argv[1:])
     gc.set_threshold(YOUNG_OBJECTS, 20, 20)
-    out = open(os.devnull, 'wb') if is_embedded else take_stdout()
+    out = take_stdout()
     try:
-        if not is_embedded or any(source.path is None for source in graph.sources):
-            files = apply_command_line(graph, files)
+        files = apply_command_line(graph, files)
         has_only_failed = _write(graph, files, out)
         out.close()
-    except (Unreadable, RetryUnsafeError, UnsupportedError) as error:
+    except RUN_ERRORS as error:
         sys.exit(str(error))
     except KeyboardInterrupt:
         sys.exit(INTERRUPTED)
@@ -75,6 +69,29 @@ def run(graph: Graph, files: Sequence[str], is_embedded: bool = False) -> None:
         sys.exit(1)
 
 
+def run_embedded(graph: Graph, files: Sequence[str]) -> None:
+    """Errors are raised. The larger program keeps stdout, and its arguments unless a source needs them."""
+    if not files and any(source.path is None for source in graph.sources):
+        _answer_help(sys.argv[1:])
+        files = apply_command_line(graph, files)
+    else:
+        warn_of_ignored_output(graph)
+    thresholds = gc.get_threshold()
+    gc.set_threshold(YOUNG_OBJECTS, 20, 20)
+    try:
+        if _write(graph, files, io.BytesIO()):
+            raise Unreadable(_NO_RESULT)
+    finally:
+        gc.set_threshold(*thresholds)
+
+
+def _answer_help(words: Sequence[str]) -> None:
+    if words and words[0] in ('-h', '--help'):
+        print(f'usage: python3 {sys.argv[0]} [FILE ...] [-o OUTPUT]     with no FILE, reads stdin\n')
+        print(getattr(sys.modules['__main__'], '__doc__', None) or '')
+        sys.exit(0)
+
+
 def run_in_notebook(graph: Graph, files: Sequence[str]) -> None:
     """Errors are raised. The command line, stdin and stdout belong to the kernel, and are left alone."""
     if not files and any(source.path is None for source in graph.sources):
@@ -83,7 +100,7 @@ def run_in_notebook(graph: Graph, files: Sequence[str]) -> None:
     has_only_failed = _write(graph, files, printed)
     print(printed.getvalue().decode('utf-8', 'backslashreplace'), end='')
     if has_only_failed:
-        raise RuntimeError('the run has no result, because its records failed; see the errors above')
+        raise RuntimeError(_NO_RESULT)
 
 
 def _write(graph: Graph, files: Sequence[str], out: BinaryIO) -> bool:

@@ -16,6 +16,7 @@ import {
 } from '../sql/table-findings.ts';
 import { findOwner } from '../sql/table-owner.ts';
 import { keyColumns } from '../sql/table-settings.ts';
+import { isTemporaryNode } from '../sql/temporary-node.ts';
 import type { SqliteTable } from './sqlite-table.ts';
 import { declaredKey, folded, uniqueIndexes } from './table-schema.ts';
 import { viewProblems } from './views.ts';
@@ -57,7 +58,10 @@ export async function checkTable(context: Context, table: SqliteTable): Promise<
     isSame,
   });
   const isExact = spec.apply || spec.isMaintained;
-  if (!isExact && !context.takesQueryResults) return guard;
+  const hasRows = async (): Promise<boolean> =>
+    (await table.query(`SELECT 1 FROM ${table.name} LIMIT 1`)).length > 0;
+  if (!isExact && !context.takesQueryResults)
+    return isTemporaryNode(context.env) ? { ...guard, hasRows: await hasRows() } : guard;
 
   const findings = findingsOf(spec, {
     id: table.id,
@@ -80,7 +84,7 @@ export async function checkTable(context: Context, table: SqliteTable): Promise<
     ...(progress.length > 0 && (await findOwner(table, table))),
     ...(declaresTypes && neededTypes(spec, (name, type) => copiedType(find(columns, name), type))),
     ...(mayChange && { viewProblems: await viewProblems(table, shape) }),
-    hasRows: (await table.query(`SELECT 1 FROM ${table.name} LIMIT 1`)).length > 0,
+    hasRows: await hasRows(),
     ...findings,
     ...guard,
   };

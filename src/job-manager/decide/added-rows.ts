@@ -22,6 +22,8 @@ import {
   type JobSpec,
   ownsRows,
   queryBefore,
+  type SinkSpec,
+  sinkSpecs,
   sinksOf,
   withSinks,
 } from '../../job/index.ts';
@@ -52,8 +54,9 @@ type Verdict =
 export function judgeAddedRows(
   spec: JobSpec,
   earlier: Earlier,
-  { overwrite = false }: Permissions,
+  { overwrite = false, isTemporary }: Permissions,
 ): { spec: JobSpec; obstacles: Fault[]; warnings: string[] } {
+  if (isTemporary) return { spec, obstacles: [], warnings: warningsOfTemporaryJob(spec) };
   const obstacles: Fault[] = [];
   const warnings: string[] = [];
   const sinks = sinksOf({ id: '', spec }).map((output) => {
@@ -65,6 +68,20 @@ export function judgeAddedRows(
   });
   obstacles.push(...refusedRedelivery(spec, earlier.kept));
   return { spec: withSinks(spec, sinks), obstacles, warnings };
+}
+
+/** Plain Python has neither flags nor a history, so any job that adds to a table may be repeating a load. */
+function warningsOfTemporaryJob(spec: JobSpec): string[] {
+  return sinkSpecs(spec)
+    .filter((sink) => findingsOf(sink).hasRows && !isMeantToRepeat(sink))
+    .map(
+      ({ file }) =>
+        `warning: ${file} already has rows, and this run adds its own to them; add again=append to the URL to append without this warning, or keep=last&keyBy=COLUMN to upsert`,
+    );
+}
+
+function isMeantToRepeat(sink: SinkSpec): boolean {
+  return isAppendedTo(sink) || isUpsert(sink) || ownsRows(sink);
 }
 
 function judgeTable(output: JobSink, earlier: Earlier, overwrite: boolean): Verdict {
@@ -135,8 +152,7 @@ export function refusedRedelivery(spec: JobSpec, kept: readonly string[]): Fault
   const obstacles: Fault[] = [];
   for (const output of sinksOf({ id: '', spec })) {
     const { sink } = output;
-    const isIntended =
-      isAppendedTo(sink) || isUpsert(sink) || ownsRows(sink) || isQueryTable(output);
+    const isIntended = isMeantToRepeat(sink) || isQueryTable(output);
     // The check of a folder has looked for the results themselves, so deleting them permits a new run.
     if (kept.includes(sink.file) && !isIntended && !isFolderSink(sink))
       obstacles.push(fault('DESTINATION_DELIVERED', { name: spec.name, url: sink.file }));

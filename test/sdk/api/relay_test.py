@@ -1,6 +1,8 @@
 """Plain Python with sources and sinks that need the engine. It is `rainstorm` on the PATH."""
 
 import os
+import shlex
+import shutil
 import sqlite3
 import subprocess
 import sys
@@ -101,6 +103,16 @@ rainstorm.jsonl().to(table).run()""")
         self.assertEqual(Path('out').read_bytes()[-4:], b'PAR1')
         with closing(sqlite3.connect('shop.db')) as database:
             self.assertEqual(sorted(database.execute('SELECT * FROM names')), [(1, 'new'), (2, 'kept')])
+
+    def test_added_rows_and_a_killed_engine_are_reported(self):
+        Path('rainstorm').write_text(f'#!/bin/sh\n{shlex.quote(shutil.which("rainstorm"))} "$@"\nkill -9 $$\n')
+        Path('rainstorm').chmod(0o755)
+        Path('in.jsonl').write_text('{"n": 0}\n')
+        program = "import rainstorm; rainstorm.jsonl('in.jsonl').run(output='sqlite:shop.db/numbers')"
+        env = {**os.environ, 'PATH': os.pathsep.join((os.getcwd(), os.environ['PATH']))}
+        done = subprocess.run([sys.executable, '-Bc', program], env=env, capture_output=True, text=True)
+        self.assertRegex(done.stderr, 'numbers already has rows.*\nthe engine ended with code -9')
+        self.assertEqual(done.returncode, 1)
 
     def test_a_failed_run_keeps_the_file_that_the_engine_would_replace(self):
         Path('out.tsv').write_text('earlier')

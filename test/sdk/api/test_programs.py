@@ -82,6 +82,28 @@ class Programs(unittest.TestCase):
         self.assertEqual((self.path / 'out.txt').read_text(), 'pier\n')
         self.assertEqual((self.path / 'out.csv').read_text(), 'stop\npier\n')
 
+    def test_to_csv_runs_in_an_imported_file_and_raises_its_failure(self):
+        lines = (
+            "import rainstorm\nrainstorm.csv('stops.txt').to_csv('out.csv')",
+            "try:\n    rainstorm.csv('missing.csv').to_csv('out.csv')",
+            'except ValueError:\n    raise SystemExit(7)',
+        )
+        self.write('job.py', '\n'.join(lines))
+        code, said = self.python('-c', 'import job', '-h', 'host', '--output=other.csv')
+        self.assertEqual((code, (self.path / 'out.csv').read_text()), (7, 'pier\n'))
+        self.assertIn('-o is ignored', said)
+
+    def test_a_sink_beside_named_outputs_gets_each_input_once(self):
+        self.write('more.txt', 'park\n')
+        lines = (
+            'import rainstorm\nseen = []',
+            'stops = rainstorm.lines().to(lambda records, number: seen.extend(records))',
+            "for file in 'stops.txt', 'stops.txt', 'more.txt':\n    stops.run(file, output='out.txt')",
+            "rainstorm.run('more.txt')\nassert seen == ['pier', 'park'], seen",
+        )
+        self.write('job.py', '\n'.join(lines))
+        self.assertEqual(self.python('job.py'), (0, ''))
+
     def test_a_load_of_new_files_needs_a_job(self):
         self.write('job.py', JOB)
         code, said = self.python('job.py', 'stops.txt', '-o', 'sqlite:out.db/stops?again=new-files')

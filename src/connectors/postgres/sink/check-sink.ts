@@ -23,6 +23,7 @@ import {
 } from '../../sql/table-findings.ts';
 import { findOwner } from '../../sql/table-owner.ts';
 import { keyColumns, PROGRESS_TABLE } from '../../sql/table-settings.ts';
+import { isTemporaryNode } from '../../sql/temporary-node.ts';
 import { parseAddress, quoteTable } from '../client/address.ts';
 import { databaseIdentity, describeTable, holds, type TableDefinition } from '../client/catalog.ts';
 import { Connection, serverError } from '../client/connection.ts';
@@ -117,8 +118,9 @@ async function checkTarget(context: Context, connection: Connection): Promise<Ch
   if (deletesRows && !(await may('DELETE'))) {
     throw failed(context, 'the user lacks the DELETE privilege on the table; grant it');
   }
-  // The present rows, and the job that wrote them, matter only to a sink that may replace them.
-  const checksRows = deletesRows || (context.takesQueryResults && (await may('SELECT')));
+  // The present rows, and the job that wrote them, matter only to a sink that may replace or repeat them.
+  const mayRepeat = context.takesQueryResults || isTemporaryNode(context.env);
+  const checksRows = deletesRows || (mayRepeat && (await may('SELECT')));
   if (!checksRows) return { schema, ...findings };
   const hasRows = await holds(connection, `EXISTS (SELECT FROM ${quoteTable(table)})`);
   if (progress === null) return { schema, hasRows, ...findings };
