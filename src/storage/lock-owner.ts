@@ -17,6 +17,7 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { type Clock, fault, sleep } from '../core/index.ts';
 import { errorCode } from './disk.ts';
+import { isLocalDisk } from './local-disk.ts';
 import { type LockOwner, readOwner } from './lock-file.ts';
 import { askSocket } from './lock-socket.ts';
 
@@ -40,21 +41,6 @@ export interface LockWait {
 /** Gets a `LockWait` once a wait has lasted for a second. */
 export const lockWaits = channel('rainstorm.lock-wait');
 
-/** Types of `statfs` whose disk one kernel has to itself. */
-const LOCAL_DISKS = new Set([
-  0xef53, // ext2, ext3, ext4
-  0x5846_5342, // xfs
-  0x9123_683e, // btrfs
-  0x0102_1994, // tmpfs
-  0x8584_58f6, // ramfs
-  0x794c_7630, // overlayfs
-  0xf2f5_2010, // f2fs
-  0x2fc1_2fc1, // zfs
-  0xca45_1a4e, // bcachefs
-  0x3153_464a, // jfs
-  0x5265_4973, // reiserfs
-]);
-
 /** What of a process tells whether it lives. */
 type Process = Required<
   Pick<LockOwner, 'pid' | 'startTime' | 'bootId' | 'host' | 'pidSpace' | 'localDisk'>
@@ -66,14 +52,10 @@ export async function thisProcess(dir: string): Promise<Process> {
     readFile('/proc/sys/kernel/random/boot_id', 'utf8'),
     startTimeOf(process.pid),
     readlink('/proc/self/ns/pid').catch(() => ''),
-    isLocalDisk(dir),
+    statfs(dir).then(isLocalDisk),
   ]);
   const self = { pid: process.pid, host: hostname(), pidSpace, localDisk };
   return { ...self, startTime: startTime ?? 0, bootId: bootId.trim() };
-}
-
-async function isLocalDisk(dir: string): Promise<boolean> {
-  return LOCAL_DISKS.has((await statfs(dir)).type);
 }
 
 /** `silent`: it may only be paused, and still have the files open. */

@@ -15,9 +15,9 @@ const LINES = 480;
 /** No socket answers, no disk is local, no pid is known. */
 const farApart: readonly Patch[] = [
   { file: 'storage/lock-socket.ts', from: "resolve('answers');", to: "resolve('unclear');" },
-  { file: 'storage/lock-owner.ts', from: '0xef53,', to: '' },
-  { file: 'storage/lock-owner.ts', from: '0x0102_1994,', to: '' },
-  { file: 'storage/lock-owner.ts', from: '0x794c_7630,', to: '' },
+  { file: 'storage/local-disk.ts', from: '0xef53,', to: '' },
+  { file: 'storage/local-disk.ts', from: '0x0102_1994,', to: '' },
+  { file: 'storage/local-disk.ts', from: '0x794c_7630,', to: '' },
   { file: 'storage/lock-owner.ts', from: "readlink('/proc/self/ns/pid')", to: "readlink('/none')" },
 ];
 
