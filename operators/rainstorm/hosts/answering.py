@@ -112,9 +112,7 @@ class Answering(StateFrames):
         context.found_outliers.clear()
         counters.clear()
         if not self._is_ending:
-            context.store.relieve()
-            for clock in self.built.histories:
-                clock.history.relieve()
+            self._relieve()
 
     def _add_changelog(self, data: list[bytes], members: Head, has_own_state: bool) -> None:
         store = self.context.store

@@ -36,7 +36,13 @@ class StateFrames(Planning):
     def on_restore(self, _: Head, data: bytes) -> None:
         self._is_restoring = True
         self._migration.apply(self.codec.decode(data, self._migration.can_skip))
+        self._relieve()
+
+    def _relieve(self) -> None:
+        """Spills what takes too much memory. All changes must have been logged."""
         self.context.store.relieve()
+        for clock in self.built.histories:
+            clock.history.relieve()
 
     def finish_restore(self) -> None:
         self._is_restoring = False

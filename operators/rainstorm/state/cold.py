@@ -133,7 +133,7 @@ class ColdTable:
     # Whole blocks.
 
     def remove(self, block: Block) -> None:
-        self.count -= block.count
+        self.count -= self._count_in(block)
         del self.blocks[block.serial]
         self.disk.remove(block)
 
@@ -213,7 +213,7 @@ class ColdTable:
             needed: dict[int, Any] = {}
             if shared := self.step.shared_in(self.name, list(map(value_in, part)), 1, False):
                 extra = [dumps_referring(entry, shared, needed) for entry in part]
-                pickles = [plain + one + _SIZE.pack(len(one)) for plain, one in zip(pickles, extra)]
+                pickles = list(map(with_shared, pickles, extra))
             offsets = list(accumulate(map(len, pickles), initial=0))
             fitting = max(1, bisect_right(offsets, 2 * limits.BLOCK_BYTES) - 1)
             del part[fitting:], pickles[fitting:], offsets[fitting + 1 :]
@@ -226,11 +226,26 @@ class ColdTable:
             done += len(part)
             size = max(1, min(limits.BLOCK_ENTRIES, limits.BLOCK_BYTES * len(part) // offsets[-1]))
 
+    def rewrite(self, blocks: list[Block]) -> None:
+        """Move the live entries of these blocks to the newest file."""
+        entries: list[Entry] = []
+        for block in blocks:
+            entries += self.entries(block)
+            self.remove(block)
+        self.write(sorted(entries, key=order_in))
+
+    @property
+    def _indexes(self) -> int:
+        return 1 if self.group_of is None else 2
+
+    def _count_in(self, block: Block) -> int:
+        return block.count
+
     def _add(self, block: Block, data: bytes) -> None:
-        block.indexes = 1 if self.group_of is None else 2
+        block.indexes = self._indexes
         self.disk.add(block, data)
         block.owner, self.blocks[block.serial] = self, block
-        self.count += block.count
+        self.count += self._count_in(block)
         self._by_low = None
         self.step.store.beats += 1
         if self.order is ARRIVAL:
@@ -273,6 +288,11 @@ class ColdTable:
     def drop(self) -> None:
         for block in list(self.blocks.values()):
             self.remove(block)
+
+
+def with_shared(plain: bytes, referring: bytes) -> bytes:
+    """Join the two pickles of an entry (5)."""
+    return plain + referring + _SIZE.pack(len(referring))
 
 
 def _load_shared(shared: dict[int, Any], data: bytes) -> Any:

@@ -68,7 +68,7 @@ class Block:
     """Entries of one table, sorted by their order, which runs from `low` to `high`. Their hashes follow them on disk.
 
     `serial` names the block in snapshots, and `saved` is its `count` of live entries in the last one. `indexes` is 2 if
-    the hashes of the entries' groups follow those of their keys.
+    the hashes of the entries' groups follow those of their keys, and 0 if there are no hashes (`cold_queue.py`).
     """
 
     __slots__ = ('alive', 'count', 'file', 'hashing', 'high', 'indexes', 'low', 'number', 'offsets', 'owner', 'saved',
@@ -111,10 +111,14 @@ class Disk:
         self.rehashed: set[int] = set()  # restored blocks whose hashes have changed, by serial
         self._file: File | None = None
 
-    def add(self, block: Block, data: bytes) -> None:
+    def store(self, block: Block, data: bytes) -> None:
+        """Write a block to the newest file."""
         if self._file is None or self._file.size >= max(FILE_BYTES, self.size // FILES):
             self._file = File(self.folder)
         block.file, block.start = self._file, self._file.append(data)
+
+    def add(self, block: Block, data: bytes) -> None:
+        self.store(block, data)
         self.serial = max(self.serial, block.serial)
         self.size += block.size
         self.unindexed[block] = None

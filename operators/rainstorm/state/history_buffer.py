@@ -6,8 +6,9 @@ records of its time, so one pass in order finds all duplicates, whichever of the
 
 from __future__ import annotations
 
-from heapq import heappop, heappush
 from operator import itemgetter
+
+from .queue_table import QueueTable
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -15,8 +16,6 @@ if TYPE_CHECKING:
 
     from .store import StepState
 
-# So many new entries make one sorted run on disk.
-RUN_ENTRIES = 65_536
 _TABLE = 'history'
 _CLAIM, _RECORD = range(2)
 # An entry has a time, one of these two kinds, a rank, a key and a record.
@@ -26,15 +25,13 @@ _id_of = itemgetter(0, 1, 2)
 class HistoryBuffer:
     def __init__(self, state: StepState) -> None:
         self._state = state
-        self._table = state.table(_TABLE)
-        self._heap: list[tuple[int, int, int]] = []  # the ids of the entries in memory
-        self._added = 0  # since the last spill
+        self._table = QueueTable(state.is_logged)
+        state.add_table(_TABLE, self._table)
         state.order_of = lambda name: _id_of if name == _TABLE else None
         state.on_spill = self.rebuild
 
     def rebuild(self) -> None:
-        self._heap = sorted(self._table.data)
-        self._added = len(self._heap)
+        self._table.rebuild()
 
     @property
     def is_empty(self) -> bool:
@@ -52,32 +49,24 @@ class HistoryBuffer:
         self._put((time, _CLAIM, rank, key, None))
 
     def _put(self, entry: tuple[Any, ...]) -> None:
-        entry_id = _id_of(entry)
-        self._table.put(entry_id, entry)
-        heappush(self._heap, entry_id)
-        self._added += 1
+        self._table.push(_id_of(entry), entry)
 
     def relieve(self) -> None:
         """Call this once the changes are logged. Entries are read only once, so memory would not speed them up."""
         store = self._state.store
-        if self._added >= RUN_ENTRIES and store.memory is not None:
+        if self._table.is_full and store.memory is not None:
             store.spiller().spill([self._state])
 
     def first_time(self) -> int | None:
-        """The time of the first entry, which is then in memory. None if there is none."""
-        heap = self._heap
-        cold = self._table.cold
-        while cold and (block := cold.first_block()) and (not heap or block.low < heap[0]):
-            for entry_id in cold.load_block(block):
-                heappush(heap, entry_id)
-        return heap[0][0] if heap else None
+        first = self._table.first_key()
+        return None if first is None else int(first[0])
 
     def take(self, before: int, most: int) -> list[tuple[int, int, Any]]:
         """Removes up to `most` entries before a time. Returns the time, rank and record of those without a claim."""
         task = self._state.task
         claimed_at, claimed = task.data.get('claimed', (None, set()))
         records = []
-        for time, kind, rank, key, record in self._pop(before, most):
+        for time, kind, rank, key, record in self._table.pop((before,), most):
             if time != claimed_at:
                 claimed_at, claimed = time, set()
             if kind == _CLAIM:
@@ -88,11 +77,3 @@ class HistoryBuffer:
                 records.append((time, rank, record))
         task.put('claimed', (claimed_at, claimed))
         return records
-
-    def _pop(self, before: int, most: int) -> list[tuple[Any, ...]]:
-        ids: list[tuple[int, int, int]] = []
-        while len(ids) < most and (time := self.first_time()) is not None and time < before:
-            ids.append(heappop(self._heap))
-        entries = [self._table.data[entry_id] for entry_id in ids]
-        self._table.delete_all(ids)
-        return entries

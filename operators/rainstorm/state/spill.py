@@ -11,11 +11,12 @@ from __future__ import annotations
 
 from array import array
 from itertools import accumulate
-from operator import itemgetter
 
 from .cold import ColdTable
+from .cold_queue import ColdQueue
 from .disk import Disk, File
 from .memory import MemoryLimit
+from .queue_table import QueueTable
 from .table import TASK, Operation
 
 TYPE_CHECKING = False
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from typing import Any
 
-    from .cold import Entry, StoredBlock
+    from .cold import StoredBlock
     from .disk import Block
     from .store import Changes, StepState, Store
     from .table import Table
@@ -107,7 +108,8 @@ class Spiller:
         assert order is not None
         self.disk = self.disk or Disk(self._store.folder)
         if table.cold is None:
-            table.cold = ColdTable(self.disk, step, name, table, order)
+            kind = ColdQueue if isinstance(table, QueueTable) else ColdTable
+            table.cold = kind(self.disk, step, name, table, order)
         return table.cold
 
     def _tables(self, steps: list[StepState]) -> list[tuple[StepState, Any, Table]]:
@@ -199,9 +201,8 @@ def _save(block: Block) -> int | None:
 
 
 def _rewrite(blocks: list[Block]) -> None:
-    by_table: dict[ColdTable, list[Entry]] = {}
+    by_table: dict[ColdTable, list[Block]] = {}
     for block in blocks:
-        by_table.setdefault(block.owner, []).extend(block.owner.entries(block))
-        block.owner.remove(block)
-    for cold, entries in by_table.items():
-        cold.write(sorted(entries, key=itemgetter(0)))
+        by_table.setdefault(block.owner, []).append(block)
+    for cold, own in by_table.items():
+        cold.rewrite(own)

@@ -87,6 +87,11 @@ class StepState:
         self._permanent.add(name)
         return self.temporary(name)
 
+    def add_table(self, name: Any, table: Table) -> None:
+        """Like `table`, for a special kind of table. Call it before any restore."""
+        self._permanent.add(name)
+        self.tables[name] = table
+
     def temporary(self, name: Any) -> Table:
         """A table to which the caller keeps no reference between batches, such as that of a window."""
         table = self.tables.get(name)
@@ -166,13 +171,8 @@ class StepState:
                 gone = gone[1:]
             table = self.temporary(name)
             data = table.data
-            table.fetch(gone)
+            table.discard(gone)
             table.fetch(values)
-            for key in gone:
-                data.pop(key, None)
-            if table.cold is not None:
-                for key in gone:
-                    table.cold.places.pop(key, None)
             if self.deltas is not None:
                 values = {key: self.deltas.expand(value, data.get(key)) for key, value in values.items()}
             data.update(values)

@@ -138,6 +138,15 @@ class Table:
             self.fresh = {}
         return values
 
+    def discard(self, keys: list[Any]) -> None:
+        """Repeat the deletions of a changelog entry, without logging them."""
+        self.fetch(keys)
+        for key in keys:
+            self.data.pop(key, None)
+        if self.cold is not None:
+            for key in keys:
+                self.cold.places.pop(key, None)
+
     def reset(self) -> None:
         """Forget all values without logging that."""
         self.data.clear()

@@ -10,7 +10,7 @@ from unittest import mock
 import rainstorm
 from local_process import LocalProcess
 from rainstorm.runtime import history_clock
-from rainstorm.state import disk, history_buffer
+from rainstorm.state import cold_queue, disk, history_buffer, queue_table
 from soak import scaled
 from timed_job import DAY, YEAR, TimedJob, seconds_of, text_of
 
@@ -119,7 +119,8 @@ class History(unittest.TestCase):
         self.warn = mock.Mock()
         for patch in (
             mock.patch.multiple(history_clock, PORTION_ENTRIES=11, warn=self.warn),
-            mock.patch.object(history_buffer, 'RUN_ENTRIES', 20),
+            mock.patch.object(queue_table, 'RUN_ENTRIES', 20),
+            mock.patch.object(cold_queue, 'BLOCK_ENTRIES', 4),
             mock.patch.multiple(disk, BLOCK_ENTRIES=4, BUCKETS=4),
         ):
             patch.start()
