@@ -18,6 +18,8 @@ from .text import split_variables, with_variables
 # A statement is prepared once it has run so often. Preparing costs as much as parsing it three times.
 RUNS_BEFORE_PREPARING = 3
 _STATEMENTS_MAX = 2000
+# After so many runs, the statements that were not among them are forgotten, such as those that searched for a bad row.
+RUNS_PER_SWEEP = 10_000
 # Longer texts are not kept, because they contain data, such as the numbers of rejected rows.
 _LENGTH_MAX = 1 << 17
 _BEGINNINGS = ('INSERT INTO ', 'SELECT ', 'COPY (', 'CREATE OR REPLACE TEMP TABLE ')
@@ -31,6 +33,8 @@ class PreparedStatements:
         self._library = load_library()
         self._connection = connection
         self._runs: dict[tuple[str, ...], int] = {}
+        self._recent: set[tuple[str, ...]] = set()  # those that have run since the last sweep
+        self._runs_since_sweep = 0
         self._prepared: dict[tuple[str, ...], c_void_p] = {}
         # The statements with a `text_variable` that were prepared since the catalog last changed.
         self._planned: set[tuple[str, ...]] = set()
@@ -74,7 +78,19 @@ class PreparedStatements:
         if runs == RUNS_BEFORE_PREPARING:
             self._due.append(texts)
         self._prepare_due()
+        self._recent.add(texts)
+        self._runs_since_sweep += 1
+        if self._runs_since_sweep >= RUNS_PER_SWEEP and not self._due:
+            self._sweep()
         return self._prepared.get(texts)
+
+    def _sweep(self) -> None:
+        for texts in self._runs.keys() - self._recent:
+            del self._runs[texts]
+            if texts in self._prepared:
+                self._library.duckdb_destroy_prepare(byref(self._prepared.pop(texts)))
+        self._recent.clear()
+        self._runs_since_sweep = 0
 
     def _find_planned(self, texts: tuple[str, ...]) -> c_void_p | None:
         """A statement with a `text_variable`, which is prepared on its first run."""
@@ -108,5 +124,6 @@ class PreparedStatements:
         self._prepared.clear()
         self._planned.clear()
         self._runs.clear()
+        self._recent.clear()
         self._due.clear()
         self.kept.drop_all()

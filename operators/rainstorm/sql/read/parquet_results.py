@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 
 from ...formats.data_types import parse_type
 from ..duckdb.database import Database
-from ..duckdb.text import commas, identifier, literal
+from ..duckdb.text import commas, identifier, literal, variable
 from ..duckdb.types import DuckType, from_duck
 from ..plan import Plan
 from .results import Lines, json_object, read_lines, written_fields
@@ -159,7 +159,7 @@ class NumberedRows:
     def _read(self, start: int, count: int) -> list[Lines] | None:
         """None if the rows are too long for one line."""
         first_id = self._first_id + start
-        rows = f'{self._rows} AND rowid >= {first_id} AND rowid < {first_id + count}'
+        rows = f'{self._rows} AND rowid >= {variable(first_id)} AND rowid < {variable(first_id + count)}'
         partitions = self._partitions(rows, count)
         pieces = [self._as_parquet(partition) for partition in partitions]
         is_too_long = any(len(lines.data) > LINE_BYTES_MAX for lines in pieces)
@@ -181,7 +181,7 @@ class NumberedRows:
         hashes = self._database.rows(f'SELECT DISTINCT {self._partition} {rows} LIMIT {most + 1}')
         if len(hashes) > most:
             return []
-        return [f'{rows} AND {self._partition} = {value}' for (value,) in hashes]
+        return [f'{rows} AND {self._partition} = {variable(value)}' for (value,) in hashes]
 
     def _as_parquet(self, rows: str) -> Lines:
         file = self._database.file
