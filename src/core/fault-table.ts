@@ -91,6 +91,11 @@ export const faultTable = {
     exit: 2,
     says: 'the folder {source} contains no files; add files to it, or use {source}/** to include its subfolders',
   },
+  SOURCE_IS_ARCHIVE: {
+    domain: 'user',
+    exit: 2,
+    says: 'the job writes to the folder {source}, and never reads its own output; read that folder in a second job with another output (see `rainstorm help backfills`)',
+  },
   SOURCE_UNREADABLE: {
     domain: 'user',
     exit: 2,

@@ -1,5 +1,5 @@
 /** Timed input that is read again: from an archive, or by a rebuild. */
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync } from 'node:fs';
 import test from 'ava';
 import { until } from '../helpers/poll.ts';
 import { EditedQuery } from './helpers/edited-query.ts';
@@ -34,6 +34,17 @@ test('an edit adds a Parquet history to a followed query, which resumes', async 
   appendFileSync(job.place.path('clicks.jsonl'), clicks(range(102, 120)));
   job.start();
   await job.shows('home|120');
+});
+
+test('an archive is refused as the history of the job that writes it', async (t) => {
+  const place = new Place(t);
+  place.write('clicks.jsonl', click(1));
+  mkdirSync(place.path('archive'));
+  const rows = "FROM timed('clicks.jsonl', 'ts', history := 'archive/', key := id)";
+  const copied = await place.run(['sql', `COPY (${rows}) TO '${place.path('archive')}/'`]);
+  t.regex(copied.stderr, /hint: run the new metric as a second job/);
+  const redirected = await place.run(['sql', rows, '-o', 'archive/', '--format', 'parquet']);
+  t.regex(redirected.stderr, /hint: read that folder in a second job/);
 });
 
 test('a history in CSV is refused beside a source with types', async (t) => {

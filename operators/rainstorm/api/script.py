@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 
 from .._patterns import lazy_pattern
+from ..graph.own_history import OWN_HISTORY, is_within
 from ..graph.query import Query, QueryOutput
 from ..graph.query_files import QueryFile
 from ..graph.refusals import declaring, locating_in, mention_at
@@ -58,6 +59,7 @@ def declare_script(
         query.is_script = outline.is_script or uses_variables
         if query.is_script:
             _refuse_variables_in_strings(text, outline, variables)
+        _refuse_own_history(text, outline, paths, variables)
         return _declare_outputs(query, outline, variables, file)
 
 
@@ -91,6 +93,16 @@ def _refuse_variables_in_strings(text: str, outline: Outline, variables: Mapping
             if name in variables:
                 remedy = f"Use an unquoted ${name} with --param, or '$' || '{{{name}}}' to keep the text."
                 raise at_place(f'the variable {name} is replaced only in paths and URLs. {remedy}', text, place)
+
+
+def _refuse_own_history(text: str, outline: Outline, paths: Mapping[str, str], variables: Mapping[str, str]) -> None:
+    """The graph would refuse it too, but without the place."""
+    histories = [paths[table.history] for table in outline.references if isinstance(table.history, str)]
+    for destination in outline.destinations:
+        if histories and destination.url is not None:
+            url = _with_values(destination.url, variables, text, destination.place, is_strict=True)
+            if any(is_within(history, url) for history in histories):
+                raise at_place(OWN_HISTORY, text, destination.place)
 
 
 def _declare_outputs(

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from os.path import normpath
-
 from .._bytecode import kept_bytecode
 from .._markers import markers
 from .lookups import check_reloads
 from .nodes import GraphError, Node, Sink, Source, function_path, keeps_records
+from .own_history import OWN_HISTORY, is_within
 from .routes import Route, depends_on_order, is_direct, routes_of
 from .time import Timed
 
@@ -19,12 +18,6 @@ if TYPE_CHECKING:
     from .._steps import Step
     from .fusion import Fusions
     from .query import Query
-
-_OWN_HISTORY = (
-    'the job would write its history into the same archive again; run the new metric as a second job beside this one: '
-    'move it to a file with the same source and the history, but without the archive as an output, '
-    'and start that with `rainstorm run FILE --follow` (see `rainstorm help backfills`)'
-)
 
 
 class Graph:
@@ -120,11 +113,11 @@ class Graph:
         self.check_followed([source for source in self.sources if source.follow])
 
     def _check_histories(self) -> None:
-        written = {_folder(sink.path) for sink in self.sinks if sink.path}
+        written = [sink.path for sink in self.sinks if sink.path]
         histories = [node.history for node in self.nodes if isinstance(node, Timed) and node.history]
         for node in reachable(histories, lambda each: each.inputs):
-            if isinstance(node, Source) and node.path and _is_within(node.path, written):
-                raise GraphError(_OWN_HISTORY)
+            if isinstance(node, Source) and node.path and any(is_within(node.path, path) for path in written):
+                raise GraphError(OWN_HISTORY)
 
     def check_followed(self, followed: Sequence[Source]) -> None:
         """Raise GraphError if a step would wait for the end of one of these sources."""
@@ -218,16 +211,6 @@ def reachable(first: Iterable[Node], neighbours: Callable[[Node], Iterable[Node]
         found |= new
         pending += new
     return sorted(found, key=lambda node: node.number)
-
-
-def _folder(path: str) -> str:
-    """A path or URL without its options."""
-    return normpath(path.partition('?')[0])
-
-
-def _is_within(path: str, folders: Iterable[str]) -> bool:
-    """Also true for a partition or a pattern, such as `archive/*/*.parquet`."""
-    return any(f'{_folder(path)}/'.startswith(f'{folder}/') for folder in folders)
 
 
 def _unique(nodes: Sequence[Node], separator: str, pinned: Mapping[Node, str] | None = None) -> dict[Node, str]:

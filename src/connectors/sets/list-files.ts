@@ -46,8 +46,8 @@ type Files = Pick<FileSystem, 'list'> & Partial<Pick<FileSystem, 'read' | 'stat'
 /**
  * The files of a source, sorted by name; null if it is a single file. The job's own output files
  * are never among them. Only a followed table may have none.
- * @throws SOURCE_NO_MATCH, SOURCE_FOLDER_EMPTY, and SOURCE_TABLE_FORMAT where that explains why
- * there are none
+ * @throws SOURCE_NO_MATCH, SOURCE_FOLDER_EMPTY, and SOURCE_IS_ARCHIVE or SOURCE_TABLE_FORMAT where
+ * that explains why there are none
  */
 export async function listFiles(
   job: Job,
@@ -63,6 +63,8 @@ export async function listFiles(
   if (marker !== null) return [marker];
   await tableFiles(job, { file }, found, fs); // may throw a more specific error
   if (!(await isLocalFolder(job, file))) throw fault('SOURCE_NO_MATCH', { source: file });
+  if (outputFolders(job).includes(`${resolve(job.baseDir, file)}/`))
+    throw fault('SOURCE_IS_ARCHIVE', { source: file });
   throw fault('SOURCE_FOLDER_EMPTY', { source: file.replace(/(?<=.)\/+$/, '') });
 }
 
@@ -116,12 +118,17 @@ export async function isEmptyLocalSet(job: Job, source: Source, fs: Files): Prom
 function outputMatcher(job: Job): (name: string) => boolean {
   const sinks = sinkSpecs(job);
   const files = sinks.map((sink) => formatLocation(locateSink({ spec: job, sink })));
-  const folders = sinks.filter(isFolderSink).map(({ file }) => `${resolve(job.baseDir, file)}/`);
+  const folders = outputFolders(job);
   return (name) => {
     const path = formatLocation(locate(job, name));
     if (files.includes(path)) return true;
     return folders.some((folder) => resolve(path).startsWith(folder) && PART.test(basename(path)));
   };
+}
+
+function outputFolders(job: Job): string[] {
+  const sinks = sinkSpecs(job).filter(isFolderSink);
+  return sinks.map(({ file }) => `${resolve(job.baseDir, file)}/`);
 }
 
 /** What a followed source has found at its earlier listings. */
