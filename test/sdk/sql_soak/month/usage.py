@@ -9,10 +9,12 @@ from pathlib import Path
 class Usage:
     def __init__(self) -> None:
         self._ticks: dict[int, int] = {}
-        self._peak_pages = 0
+        self._pages = 0
+        self._peak_pages = 0  # includes the processes that check an edit
 
     def sample(self, pid: int) -> None:
-        self._peak_pages = max(self._peak_pages, self._visit(pid))
+        self._pages = self._visit(pid)
+        self._peak_pages = max(self._peak_pages, self._pages)
 
     def _visit(self, pid: int) -> int:
         """Returns the resident pages of a process and its descendants."""
@@ -27,4 +29,5 @@ class Usage:
 
     def __str__(self) -> str:
         seconds = sum(self._ticks.values()) / os.sysconf('SC_CLK_TCK')
-        return f'{seconds:.0f} CPU s, at most {self._peak_pages * os.sysconf("SC_PAGE_SIZE") >> 20} MiB'
+        latest, peak = (pages * os.sysconf('SC_PAGE_SIZE') >> 20 for pages in (self._pages, self._peak_pages))
+        return f'{seconds:.0f} CPU s, {latest} MiB, at most {peak} MiB'
