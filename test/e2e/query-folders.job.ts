@@ -16,6 +16,16 @@ test.serial('the files of a CSV folder are united by name, with typed partitions
   t.regex(stderr, /warning: sales\/day=2026-01-31\/a\.csv has no column coupon/);
 });
 
+test.serial('filename = true adds the column to the star of only that source', async (t) => {
+  const place = new Place(t);
+  place.write('drops/a.csv', 'id;n\n1;2\n');
+  place.write('names.txt', '{"id":1,"name":"tea"}\n');
+  const drops = "read_csv('drops/*.csv', sep = ';', filename = true)";
+  const query = `FROM ${drops} NATURAL JOIN read_json('names.txt')`;
+  const { stdout, stderr } = await place.run(['sql', query]);
+  t.is(stdout, '{"id":1,"n":2,"filename":"drops/a.csv","name":"tea"}\n', stderr);
+});
+
 test.serial('a partition with fractions is a number, unless that loses a digit', async (t) => {
   const place = new Place(t);
   place.write('fees/rate=9.5/month=06/version=1.10/a.csv', 'n\n1\n');

@@ -266,6 +266,7 @@ def _apply_written_options(table: TableInput, reference: Reference, outline: Out
     """Applies what csv(), source(), lookup() and late() say about a table."""
     source_options = reference.source or {}
     apply_csv_options(table, reference.csv or {})
+    table.shows_filename = reference.shows_filename
     table.is_looked_up = table.name in outline.looked_up
     table.takes_inserts = source_options.get('inserts', False)
     table.migration = source_options.get('migration')

@@ -1,6 +1,6 @@
 """Creates the source for a table that a query names in quotes, and chooses its format.
 
-`csv(...)` and `lines(...)` declare a format. Otherwise the name decides where it can: 'events.jsonl.gz' and
+Calls such as `csv(...)` declare a format. Otherwise the name decides where it can: 'events.jsonl.gz' and
 'kafka://host/topic' are JSON. Any other source counts as CSV until the beginning of its data has been examined.
 """
 
@@ -59,7 +59,7 @@ def declare_source(
     elif reference.csv is not None:
         form = csv_format(**reference.csv)
     else:
-        form = _format_of(path, columns)
+        form = _format_of(path, columns, reference.is_json)
     form.is_log = form.kind == 'lines'
     node = Source(form, None if path == '-' else path, follow, None, envelope)
     node.is_named = True
@@ -71,11 +71,11 @@ def declare_source(
     return node
 
 
-def _format_of(path: str, columns: Sequence[str]) -> Format:
-    """The format of a source that declares none."""
+def _format_of(path: str, columns: Sequence[str], declares_json: bool) -> Format:
+    """The format of a source that is not declared as CSV or lines."""
     scheme = scheme_of(path)
     extensions = [part for part in path.partition('?')[0].lower().split('.')[1:] if part not in COMPRESSED]
-    is_json = bool(extensions) and extensions[-1] in JSON_EXTENSIONS
+    is_json = declares_json or (bool(extensions) and extensions[-1] in JSON_EXTENSIONS)
     if scheme in (*POSTGRES, 'sqlite', 'kafka') or _is_listener(path):
         return Format('jsonl')
     kind = 'jsonl' if is_json else 'csv'

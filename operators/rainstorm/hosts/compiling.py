@@ -25,6 +25,7 @@ from ..runtime.query.result_form import ResultReaders
 from ..runtime.query.schema import Schema
 from ..sql.api import (
     FILENAME,
+    MissingFilename,
     Plan,
     SqlError,
     can_convert,
@@ -218,6 +219,11 @@ def _add_later_fields(graph: Graph, node: Query, schemas: list[Schema], sources:
 
 
 def _compile(node: Query, schemas: list[Schema], tables: list[NewTable], later: LaterQueries) -> Plan | None:
+    for new in tables:
+        if new.table.shows_filename:
+            add_filename(new.table, new.schema, new.facts)
+            if new.schema.filename is None:
+                raise MissingFilename(new.table.name, new.schema.columns or ())
     verdict = choose_types(node, schemas, later, virtual=[FILENAME])
     if verdict.error and verdict.error.unknown_name.lower() == FILENAME:  # a table has it only if the query names it
         for new in tables:

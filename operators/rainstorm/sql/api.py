@@ -18,7 +18,7 @@ from .compile.awaited import awaited_tables
 from .compile.compiler import compile_query
 from .compile.conversions import can_convert, can_give_types, needed_spellings, needs_text, widens_numbers
 from .compile.copied_columns import copied_columns, loaded_columns
-from .compile.filenames import FILENAME
+from .compile.filenames import FILENAME, MissingFilename
 from .compile.outline import Outline, find_tables, is_row_by_row, outline_of
 from .compile.partitioning import SLOTS
 from .compile.references import Reference
@@ -236,6 +236,7 @@ __all__ = [
     'Load',
     'MalformedError',
     'Meaning',
+    'MissingFilename',
     'Obstacle',
     'Outline',
     'PartView',

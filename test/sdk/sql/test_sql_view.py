@@ -185,7 +185,7 @@ class Views(unittest.TestCase):
             (f'SELECT {"1," * 5000}1', 'lists more than 5,000 columns'),
             (f'SELECT {"*," * 3333}* FROM trips', 'has 10,002 columns'),
             ('DROP TABLE trips', 'DROP cannot run in a job'),
-            ("FROM read_csv('trips.csv')", r'read_csv\(\) is not available'),
+            ("FROM read_text('trips.csv')", r'read_text\(\) is not available'),
             ('SELECT kms FROM trips', r'FROM clause! Did you mean "km"\?\n'),
             ('SELECT summ(km) FROM trips', r'does not exist! Did you mean "sum"'),
             ('SELECT miles FROM trips', r'SELECT miles FROM trips\n {15}\^\nColumns of trips: id, km, ts'),

@@ -80,7 +80,7 @@ class BoundQuery:
             self._declare(name, table)
 
         self.query.node, self.warnings = with_mixed_values(Trees(database, self.syntax), self.index, self.tables)
-        self.query.node = with_filenames(self.syntax, self.query.node, self.tables)
+        self.query.node = with_filenames(self.syntax, self.query, self.tables)
         spell_view_times(database, self.syntax, self.query)
         views = {name: tables[name] for name in self.query.script.followed_views if name in tables}
         has_meanings = any(table.meanings for table in (*self.tables.values(), *views.values()))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from ..duckdb.errors import DuckError
@@ -24,7 +24,7 @@ CSV_OPTIONS: dict[str, tuple[type, ...]] = {
     'dateformat': (str, list),
 }
 # The names that DuckDB, pandas and Polars have for the same options.
-_ALIASES = {
+CSV_ALIASES = {
     'delim': 'delimiter',
     'sep': 'delimiter',
     'separator': 'delimiter',
@@ -61,31 +61,40 @@ def source_options(call: Tree) -> dict[str, Any]:
     return options
 
 
-def _arguments(call: Tree, known: dict[str, tuple[type, ...]], usage: str) -> tuple[str, dict[str, Any]]:
-    function = function_name(call)
+def path_of(call: Tree, usage: str) -> str:
+    """The first argument. Raises ValueError unless it is a string."""
     given = call['arguments']
     path = constant_of(given[0]['expression']) if given and not given[0]['name'] else None
     if not isinstance(path, str):
-        raise ValueError(f'{function}() needs a path in quotes; {usage}')
-    return path, _options(call, known, usage)
+        raise ValueError(f'{function_name(call)}() needs a path in quotes; {usage}')
+    return path
 
 
-def _options(call: Tree, known: dict[str, tuple[type, ...]], usage: str) -> dict[str, Any]:
-    function = function_name(call)
-    options: dict[str, Any] = {}
+def given_options(call: Tree) -> Iterator[tuple[str, Any]]:
+    """The name and value of each argument after the first. The value is None unless it is a constant."""
     for argument in call['arguments'][1:]:
         name = argument['name'].lower()
         node = argument['expression']
         if not name and node['type'] == 'COMPARE_EQUAL':  # header = true
             name = '.'.join(node['left'].get('column_names', ())).lower()
             node = node['right']
-        if _ALIASES.get(name) in known:
-            name = _ALIASES[name]
         value = constant_of(node)
+        yield name, '\t' if value == '\\t' else value
+
+
+def _arguments(call: Tree, known: dict[str, tuple[type, ...]], usage: str) -> tuple[str, dict[str, Any]]:
+    return path_of(call, usage), _options(call, known, usage)
+
+
+def _options(call: Tree, known: dict[str, tuple[type, ...]], usage: str) -> dict[str, Any]:
+    function = function_name(call)
+    options: dict[str, Any] = {}
+    for written, value in given_options(call):
+        name = CSV_ALIASES[written] if CSV_ALIASES.get(written) in known else written
         if name in options or type(value) not in known.get(name, ()):
             problem = f'{function}() has an unknown, repeated or invalid option {name or "without a name"}'
             raise ValueError(f'{problem}; {usage}. Its options are: {", ".join(known)}.')
-        options[name] = '\t' if value == '\\t' else value
+        options[name] = value
     return options
 
 

@@ -1,4 +1,4 @@
-"""Provides the virtual column `filename`, which a query can name, but which is not part of `*`.
+"""Provides the virtual column `filename`, which a query can name, but which is part of `*` only on request.
 
 The rows of a folder arrive with that column, and their `Table.filename` is empty. For a single file it is a constant:
 
@@ -8,25 +8,43 @@ The rows of a folder arrive with that column, and their `Table.filename` is empt
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
+from ..duckdb.errors import SqlError
 from ..duckdb.syntax import Syntax, Tree, replaced, walk
 from ..duckdb.text import literal
 from ..plan import Table
-from .references import input_name
+from .references import Query, input_name
 
 FILENAME = 'filename'
 
 
-def with_filenames(syntax: Syntax, query: Tree, tables: Mapping[str, Table]) -> Tree:
+class MissingFilename(SqlError):
+    """A table with `filename = true` lacks the column. The engine may still supply it, as if the query named it."""
+
+    def __init__(self, table: str, columns: Collection[str]) -> None:
+        reason = 'this job does not know the names of its files; remove filename = true'
+        if not columns:
+            reason = 'it has no rows yet; start the job once it has some, or remove filename = true'
+        elif FILENAME in map(str.lower, columns):
+            reason = 'it already has one; remove filename = true'
+        super().__init__(f'the column filename cannot be added to {table}, because {reason}', table=table)
+
+    @property
+    def unknown_name(self) -> str:
+        return FILENAME
+
+
+def with_filenames(syntax: Syntax, query: Query, tables: Mapping[str, Table]) -> Tree:
     """Rewrites a query in that way. Its stars are changed in place."""
     paths = {input_name(n): table.filename for n, table in enumerate(tables.values()) if table.filename is not None}
+    hidden = paths.keys() - _showing_inputs(query, tables)
     if not paths:
-        return query
-    selects = [node for node in walk(query) if node.get('type') == 'SELECT_NODE']
+        return query.node
+    selects = [node for node in walk(query.node) if node.get('type') == 'SELECT_NODE']
     for select in selects:
-        aliases = [table['alias'] for table in _joined(select['from_table']) if _name_of(table) in paths]
+        aliases = [table['alias'] for table in _joined(select['from_table']) if _name_of(table) in hidden]
         for star in _stars(select['select_list']):
             _exclude_filenames(star, aliases)
 
@@ -38,7 +56,20 @@ def with_filenames(syntax: Syntax, query: Tree, tables: Mapping[str, Table]) -> 
         kept = {name: node[name] for name in ('alias', 'column_name_alias', 'sample')}
         return {**table, **kept}
 
-    return dict(replaced(query, with_constant))
+    return dict(replaced(query.node, with_constant))
+
+
+def _showing_inputs(query: Query, tables: Mapping[str, Table]) -> set[str]:
+    """The inputs that are read with `filename = true`. Raises SqlError if one of them cannot have the column."""
+    inputs = set()
+    for number, (name, table) in enumerate(tables.items()):
+        source = query.references[name].late_of or name
+        if not query.references[source].shows_filename:
+            continue
+        if table.filename is None:
+            raise MissingFilename(source, table.columns)
+        inputs.add(input_name(number))
+    return inputs
 
 
 def _exclude_filenames(star: Tree, aliases: list[str]) -> None:

@@ -23,6 +23,7 @@ from ..script.lookups import tables_by_side
 from ..script.script import read_script
 from .clock_calls import clock_calls
 from .csv_options import SOURCE_USAGE, check_date_formats, csv_arguments, lines_arguments, source_options
+from .duckdb_readers import READER_FORMATS, reader_arguments
 from .history_options import history_options
 from .late_rows import LATE_USAGE, LateView, late_name
 from .timed_views import TimedViews
@@ -45,6 +46,7 @@ class Reference:
     If that reads the table through a `view`, `time` is a column of the view.
 
     `csv`, `lines` and `source` are the options of the function of that name, if it reads the table.
+    `read_json()` sets `is_json`, and the option `filename = true` sets `shows_filename` (`duckdb_readers.py`).
 
     With `late_of`, it is no source, but stands for the late rows of that table (`late_rows.py`).
     """
@@ -63,6 +65,13 @@ class Reference:
     late_of: str | None = None
     history: str | bool = False
     history_key: tuple[str, ...] = ()
+    is_json: bool = False
+    shows_filename: bool = False
+
+    @property
+    def read_options(self) -> tuple[object, ...]:
+        """What all mentions of one table must agree on."""
+        return self.csv, self.lines, self.source, self.is_json, self.shows_filename
 
 
 def input_name(index: int) -> str:
@@ -177,6 +186,8 @@ class Query:
             if name in ('csv', 'lines', 'source'):
                 read_call = {'csv': self._csv, 'lines': self._lines, 'source': self._source}[name]
                 return self._input(tree, read_call(tree['function'], tree))
+            if name in READER_FORMATS:
+                return self._input(tree, self._reader(tree['function'], tree))
             if name not in TABLE_FUNCTIONS:
                 remedy = "Name a source in quotes, as in FROM 'orders.csv', and RainStorm reads it."
                 raise self.error(f'the table function {name}() is not available. {remedy}', tree)
@@ -227,6 +238,8 @@ class Query:
         source = given['source']
         if function_name(source) == 'csv':
             reference = self._csv(source, table)
+        elif function_name(source) in READER_FORMATS:
+            reference = self._reader(source, table)
         elif function_name(source) == 'source':
             reference = self._source(source, table)
         else:
@@ -298,6 +311,15 @@ class Query:
             raise self.error(str(error), table) from None
         return Reference(path, is_quoted=True, csv=options)
 
+    def _reader(self, call: Tree, table: Tree) -> Reference:
+        try:
+            path, csv, shows_filename = reader_arguments(call)
+            check_date_formats((csv or {}).get('dateformat', ()), self._syntax)
+        except ValueError as error:
+            raise self.error(str(error), table) from None
+        is_json = READER_FORMATS[function_name(call)] == 'json'
+        return Reference(path, is_quoted=True, csv=csv, is_json=is_json, shows_filename=shows_filename)
+
     def _source(self, call: Tree, table: Tree) -> Reference:
         try:
             options = source_options(call)
@@ -307,6 +329,8 @@ class Query:
         first: Tree = given[0]['expression'] if given and not given[0]['name'] else {}
         if function_name(first) == 'csv':
             return replace(self._csv(first, table), source=options)
+        if function_name(first) in READER_FORMATS:
+            return replace(self._reader(first, table), source=options)
         if function_name(first) == 'lines':
             return replace(self._lines(first, table), source=options)
         if not isinstance(path := constant_of(first), str):
@@ -359,7 +383,7 @@ class Query:
     def _input(self, table: Tree, reference: Reference) -> Tree:
         """Records a reference, and returns the node of its numbered input, which replaces `table`."""
         known = self.references.setdefault(reference.name, reference)
-        if (known.csv, known.lines, known.source) != (reference.csv, reference.lines, reference.source):
+        if known.read_options != reference.read_options:
             raise self.error(f'{reference.name} is read twice, with different options. Use the same.', table)
         if (known.time is None) != (reference.time is None) and not self.script.is_plain and not known.view:
             problem = f'{reference.name} is read with and without timed(), but its late rows would be missing from both'
