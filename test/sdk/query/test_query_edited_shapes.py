@@ -87,6 +87,12 @@ class FirstEventTime(unittest.TestCase):
         self.assertEqual(found.pop('archive'), [[n] for n in range(31)])
         self.assertEqual(found, {'total': [['x', 16], ['y', 15]], 'minutes': [[3], [6], [6]], 'late': [[1]]})
 
+    def test_a_history_is_refused_because_it_would_repeat_rows(self):
+        job = EditedJob(script("CREATE VIEW events AS FROM 'in';", out='SELECT v FROM events'))
+        events = "CREATE VIEW events AS FROM timed('in', 'ts', history := 'old.jsonl', key := 'id');"
+        with self.assertRaisesRegex(AssertionError, 'the history of in would repeat the rows read so far'):
+            job.edit(script(events, out='SELECT v FROM events'))
+
 
 class Fields(unittest.TestCase):
     VIEWS = (

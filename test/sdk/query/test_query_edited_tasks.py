@@ -14,12 +14,19 @@ HALVES = [0, 1] * (SLOTS // 2)
 TOTALS = 'SELECT k, {} FROM events GROUP BY k'
 MINUTES = 'SELECT minute(window_start) AS m, k, {} FROM tumble(events, ts, INTERVAL 1 MINUTE) GROUP BY window_start, k'
 SESSIONS = 'SELECT k, {} FROM session(events, ts, INTERVAL 1 MINUTE, key := k) GROUP BY window_start, k'
+WITH_FUNCTION = """
+import rainstorm
+def f(x: int) -> int:
+    return {result}
+rainstorm.sql({query!r}, functions=[f], events=rainstorm.jsonl('in', follow=True, name='in')).to('out')
+"""
 
 
 class EditedTasks:
     """Runs a query in three keyed tasks, of which the last begins without slots. `results` counts its present rows."""
 
-    def __init__(self, query, seed=1):
+    def __init__(self, query, seed=1, function=None):
+        self.function = function  # the expression that f(x) returns
         self.results = Counter()
         self._random = Random(seed)
         self.job = self._start(*self._compile(query, {}), tasks=3)
@@ -33,6 +40,8 @@ class EditedTasks:
     def _compile(self, query, stored, drop=()):
         sql = f"CREATE VIEW events AS FROM timed('in', 'ts'); COPY ({query}) TO 'out'"
         script = f'from rainstorm.api import script\nscript.declare_script({sql!r}, {{}}, {FOLLOW})'
+        if self.function:
+            script = WITH_FUNCTION.format(result=self.function, query=query)
         request = {
             'kind': 'compile',
             'sources': {'in': {'partitions': [], 'envelope': False, 'follow': True, 'types': STREAM_TYPES}},
@@ -126,3 +135,10 @@ class Edits(unittest.TestCase):
         for before, after, problem in cases:
             with self.assertRaisesRegex(Refused, problem):
                 EditedTasks(before).edit(after, drop=['out'])
+
+    def test_a_function_that_the_keyed_tasks_call_cannot_change(self):
+        query = TOTALS.format('f(count(*)) AS n')
+        tasks = EditedTasks(query, function='x + 1')
+        tasks.function = 'x + 2'
+        with self.assertRaisesRegex(Refused, 'partitioned.*need the function f as it was'):
+            tasks.edit(query, drop=['out'])

@@ -49,7 +49,7 @@ WAITING_ROWS = Obstacle(
     'let the job run with its present sources until it has caught up',
 )
 _OTHER_ENDPOINTS = Obstacle(
-    'its query is partitioned among several tasks, and would get other sources or outputs', IN_ONE_TASK
+    'its query is partitioned among several tasks, and would get other sources, outputs or event times', IN_ONE_TASK
 )
 
 
