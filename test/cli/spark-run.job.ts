@@ -18,7 +18,7 @@ test('a query reaches the driver with its variables', async (t) => {
   place.write('job.sql', `FROM source('\${NAME}')`);
   const words = ['run', 'job.sql', '--spark', 'local', '--env', 'NAME=a/**'];
   const { code, stderr } = await place.run(words);
-  t.regex(stderr, /^rainstorm: cannot run job\.sql on Spark: .* each level of a\/\*\*/);
+  t.regex(stderr, /^rainstorm: cannot run job\.sql on Spark: .*\n +hint: .* each level of a\/\*\*/);
   t.is(code, 2);
 });
 
