@@ -236,9 +236,12 @@ class Edits(unittest.TestCase):
         self.assertIn({key: row for key, row in found.items() if row['rev'] == variant.rev}, expected)
 
     def test_every_result_comes_whole_from_one_query(self):
-        first, count = map(int, os.environ.get('RAINSTORM_EDIT_SEEDS', scaled('0:4', '0:12')).split(':'))
+        seeds = scaled((0, 3), range(12))  # seeds 1 and 2 repeat the kinds of output that seed 0 has
+        if given := os.environ.get('RAINSTORM_EDIT_SEEDS'):
+            first, count = map(int, given.split(':'))
+            seeds = range(first, first + count)
         events = Counter()
-        for seed in range(first, first + count):
+        for seed in seeds:
             with self.subTest(seed=seed):
                 events += self.check(seed)
         self.assertGreater(events['handover'], 0)

@@ -204,8 +204,9 @@ class AsOfTrial(TimedTrial):
 class State(unittest.TestCase):
     def check_level(self, sql, warm_up=3):
         with self.subTest(sql=sql):
-            counts = stored_rows(keyed(sql), warm_up + scaled(1, 5))
-            self.assertEqual(counts[warm_up - 1], counts[-1])
+            further = scaled(1, 5)
+            counts = stored_rows(keyed(sql), warm_up + further, unflushed=scaled(warm_up - 2, 0))
+            self.assertEqual(counts[-1 - further], counts[-1])
 
     def test_it_is_level_for_windows(self):
         self.check_level(f'SELECT {", ".join(BOUNDED_CALLS[n] for n in (1, 8, -2))} FROM a')

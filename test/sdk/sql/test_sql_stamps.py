@@ -88,7 +88,7 @@ class Stamps(unittest.TestCase):
 
         punctual = counted(TABLE, 1)
         self.assertNotEqual(punctual, closed)
-        for size in (1, 3, 7, 16):
+        for size in scaled((3, 16), (1, 3, 7, 16)):
             self.assertEqual(counted(replace(TABLE, is_sequential=False), size) & punctual, punctual)
 
     def test_late_updates_of_one_group_are_counted_one_by_one(self) -> None:

@@ -6,11 +6,13 @@ from contextlib import closing
 
 from rainstorm.sql.api import CHANGES, JSON_LINES, LATEST_EDITION, PARQUET, Table, View, compile_query
 from rainstorm.sql.duckdb.database import Database
+from soak import scaled
 from sql_model.rows_read import counting
 from sql_model.trial import COLUMNS
 
 SMALL, LARGE = 1000, 8000
 FEW_ROWS = 100
+FLUSHES = scaled(2, 3)  # at least one for each table
 # The keys are few, so that each has more rows in the larger state. All other values are distinct.
 HOT_KEYS = {'k': 'n % 3', 'v': 'n * 7919 % 1000003'}
 
@@ -27,7 +29,7 @@ class CostTrial:
     def declares_growth(self):
         return any(operator.grows for operator in self.plan.operators)
 
-    def run(self, change=None, flushes=3):
+    def run(self, change=None, flushes=FLUSHES):
         """Fails if eight times the state makes the flushes read more than half as much again, and a few rows."""
         change = change or self.random_change
         large = self.rows_read(LARGE, change, flushes)

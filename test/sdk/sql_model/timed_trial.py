@@ -52,13 +52,17 @@ class TimedTrial(Trial):
             super().check()
 
 
-def stored_rows(sql, rounds, mode='timed'):
-    """The rows in all stores after each flush. A flush has ten rows, with five keys and ten seconds."""
+def stored_rows(sql, rounds, mode='timed', unflushed=0):
+    """The rows in all stores after each flush. A round has ten rows, with five keys and ten seconds.
+
+    Each round ends with a flush, except for the first `unflushed` ones.
+    """
     counts = []
+    ends = [10 * (number + 1) for number in range(unflushed, rounds)]
     plan = compile_query(as_written(sql), dict.fromkeys('ab', table(mode)))
     with closing(View(plan, slack=0)) as view, mock.patch.object(StoredRows, '_is_due', always_due):
-        for start in range(0, 10 * rounds, 10):
-            times = ((n, f'1970-01-01T00:{n // 60:02}:{n % 60:02}') for n in range(start, start + 10))
+        for start, end in zip([0, *ends], ends):
+            times = ((n, f'1970-01-01T00:{n // 60:02}:{n % 60:02}') for n in range(start, end))
             lines = ''.join(json.dumps({'id': n, 'k': n % 5, 'v': n % 2, 'ts': ts}) + '\n' for n, ts in times)
             for name in plan.used:
                 view.absorb(name, lines.encode(), JSON_LINES)
