@@ -1,4 +1,4 @@
-/** Declares the tests that compare every accepted operator, function and cast with a real PostgreSQL. */
+/** Declares the tests that compare the accepted operators, functions and casts with a real PostgreSQL. */
 import test from 'ava';
 import { SCALARS_BY_TOPIC } from '../../../../src/views/translation/signatures/accepted.ts';
 import { serialTest } from '../followed-run.ts';
@@ -39,7 +39,7 @@ export function testSignatures(group: Group): void {
 
   for (const [topic, cases] of Map.groupBy(CASES, topicOf)) {
     if ((GROUP_BY_TOPIC[topic] ?? 'other') !== group) continue;
-    serialTest(`${topic}: each signature has PostgreSQL's values and errors`, async (t) => {
+    serialTest(`${topic}: the signatures have PostgreSQL's values and errors`, async (t) => {
       t.deepEqual(await trySignatures(server.port, LOCALES.c, cases), []);
     });
   }

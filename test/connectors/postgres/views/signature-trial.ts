@@ -3,7 +3,7 @@
  *
  * Compiling and opening a view costs far more than its rows do. So scalar cases for which PostgreSQL never fails become
  * columns of one view, if they have the same input and tolerance. Where that view fails for an extreme row, one column
- * hides the others, so each of its signatures also gets a view of its own.
+ * hides the others, so each of its rules also gets a view of its own.
  */
 import { ViewRefusal } from '../../../../src/views/translation/refusal.ts';
 import { SCALARS } from '../../../../src/views/translation/signatures/accepted.ts';
@@ -14,6 +14,7 @@ import { type Inputs, SampleTables } from './sample-tables.ts';
 import { SAMPLES } from './samples.ts';
 import type { Case } from './signature-cases.ts';
 import { type Choice, compare, type Verdict } from './signature-comparison.ts';
+import { isSelected } from './signature-selection.ts';
 
 const PROBLEMS_PER_VIEW_MAX = 4;
 
@@ -45,6 +46,11 @@ function inCollationC({ expression, columns }: Case): string {
   );
 }
 
+/** The comparisons of two types have one rule for equality, and one for order. */
+function ruleOf(signature: string): string {
+  return signature.replace(/^<>\(/, '=(').replace(/^[<>]=?\(/, '<(');
+}
+
 export class SignatureTrial {
   readonly #comparer: Comparer;
   readonly #tables: SampleTables;
@@ -53,7 +59,7 @@ export class SignatureTrial {
   readonly #rowsPerErrorCode = scaled(1, 12);
   /** Each row that fails takes a statement of its own, or a new view. Another seed chooses other rows. */
   readonly #extremeRowsMax = scaled(8, 24);
-  /** The signatures that have had a view of their own with extreme rows. */
+  /** The rules that have had a view of their own with extreme rows. */
   readonly #isolated = new Set<string>();
 
   constructor(comparer: Comparer, report: (problem: string) => void) {
@@ -67,10 +73,10 @@ export class SignatureTrial {
     const sharing: Prepared[] = [];
     for (const tried of cases) {
       const prepared = await this.#prepare(tried);
-      if (prepared === null) continue;
+      if (prepared === null || !scaled(isSelected(tried), true)) continue;
       const canShare = SCALARS.has(tried.signature) && prepared.choice.failing.length === 0;
       if (canShare) sharing.push(prepared);
-      else await this.#compare([prepared]);
+      else await this.#compare([prepared], Promise.resolve(prepared.view));
     }
     const groups = Map.groupBy(sharing, ({ view }) =>
       JSON.stringify([view.tables, view.latitudes]),
@@ -132,18 +138,25 @@ export class SignatureTrial {
     const { problems, hasErrors } = await this.#compare(cases);
     if (cases.length === 1) return;
     for (const tried of cases) {
-      const isHidden = hasErrors && !this.#isolated.has(tried.signature);
+      const isHidden = hasErrors && !this.#isolated.has(ruleOf(tried.signature));
       if (isHidden || problems.length > 0) await this.#compare([tried]);
     }
   }
 
-  async #compare(cases: readonly Prepared[]): Promise<Verdict> {
+  async #translate(cases: readonly Case[]): Promise<TranslatedView> {
+    await this.#createView(cases);
+    return this.#comparer.translate('tried');
+  }
+
+  /** @param translation given if the view of these cases still exists */
+  async #compare(
+    cases: readonly Prepared[],
+    translation = this.#translate(cases),
+  ): Promise<Verdict> {
     const [{ signature, inputs, choice }] = cases;
     const isAlone = cases.length === 1;
-    if (isAlone && choice.extreme.length > 0) this.#isolated.add(signature);
-    await this.#createView(cases);
-    const verdict = await this.#comparer
-      .translate('tried')
+    if (isAlone && choice.extreme.length > 0) this.#isolated.add(ruleOf(signature));
+    const verdict = await translation
       .then((view) => compare(this.#comparer, { cases, view, inputs, choice }))
       .catch((error) => ({ problems: [String(error)], hasErrors: true }));
     this.#reportAll(cases, verdict.problems);
