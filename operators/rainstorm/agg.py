@@ -17,6 +17,7 @@ from .graph.aggregations import (
     Extreme,
     FirstOrLast,
     Mean,
+    Median,
     Quantile,
     Sum,
     Top,
@@ -38,6 +39,7 @@ __all__ = [
     'last',
     'max',
     'mean',
+    'median',
     'min',
     'sum',
     'top',
@@ -104,6 +106,28 @@ def mean(field: Field, *, where: Where = None, optional: bool = False) -> Aggreg
         1.15
     """
     return Mean('mean', field, where, optional)
+
+
+def median(field: Field, *, where: Where = None, optional: bool = False) -> Aggregation:
+    """The middle value, or the mean of the middle two, as a float; None without values.
+
+    The state holds all values, and each result sorts them; see `approx_quantile`.
+
+    Args:
+        field: A field name, or a function of the record.
+        where: A function that chooses the records to include.
+        optional: True if a record may lack the field.
+
+    Returns:
+        An aggregation for `Stream.aggregate`.
+
+    Example:
+        >>> from rainstorm import agg, jsonl
+        >>> orders = jsonl().aggregate({'result': agg.median('price')})
+        >>> orders.test({'price': 9}, {'price': 0.1}, {'price': 2.2})[0]['result']
+        2.2
+    """
+    return Median('median', field, where, optional)
 
 
 def min(field: Field, *, where: Where = None, optional: bool = False) -> Aggregation:
@@ -298,7 +322,7 @@ if not TYPE_CHECKING:  # a type checker would otherwise accept every name
     def __getattr__(name: str) -> object:
         problem = f'module {__name__!r} has no attribute {name!r}'
         remedy = (
-            f'choose from {", ".join(__all__[1:])}. For an exact median or another statistic, '
-            "write a query, as in rainstorm.sql('SELECT median(price::DOUBLE) FROM t', t=stream)"
+            f'choose from {", ".join(__all__[1:])}. For another statistic, '
+            "write a query, as in rainstorm.sql('SELECT stddev(price::DOUBLE) FROM t', t=stream)"
         )
         raise AttributeError(f'{problem}; {remedy}')

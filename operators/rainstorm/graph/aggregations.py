@@ -153,6 +153,22 @@ class Collect(FirstOrLast):
         return lambda state: list(map(item, state.items))
 
 
+class Median(Collect):
+    def convert(self, is_text: bool) -> Callable[[Any], Any]:
+        return numbers.exact_of_text if is_text else numbers.exact
+
+    def result_function(self, read: TextReader) -> Callable[[Any], Any]:
+        return self.result
+
+    def result(self, state: Growing) -> float | None:
+        if not state.items:
+            return None
+        values = sorted(state.items)  # a copy, because the changelog relies on their order
+        low = values[(len(values) - 1) // 2]
+        high = values[len(values) // 2]
+        return float(numbers.CONTEXT.divide(numbers.CONTEXT.add(low, high), 2))
+
+
 class Distinct(Aggregation):
     """It stores a number as its shortest text. Earlier releases stored numeric text as a number, and 3.10 as 3.1."""
 

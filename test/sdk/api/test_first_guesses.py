@@ -114,8 +114,8 @@ class FirstGuesses(unittest.TestCase):
             rainstorm.read_parquet('in.parquet')
 
     def test_a_missing_aggregation_names_the_others_and_sql(self) -> None:
-        with self.assertRaisesRegex(AttributeError, r'approx_quantile.*SELECT median'):
-            rainstorm.agg.median('ms')
+        with self.assertRaisesRegex(AttributeError, r'approx_quantile.*SELECT stddev'):
+            rainstorm.agg.stddev('ms')
 
     def test_a_window_names_the_right_spelling(self) -> None:
         with self.assertRaisesRegex(TypeError, "every='1h'"):

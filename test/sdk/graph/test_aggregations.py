@@ -2,6 +2,7 @@
 
 import json
 import random
+import statistics
 import unittest
 from decimal import Decimal, localcontext
 from unittest import mock
@@ -24,6 +25,14 @@ def piece(records):
 
 
 class Values(unittest.TestCase):
+    def test_the_median_equals_that_of_the_standard_library(self):
+        dice = random.Random(1)
+        self.assertIsNone(of(agg.median('v'), None, ''))
+        for count in range(1, 12):
+            values = [dice.randrange(-50, 500) / 4 for _ in range(count)]
+            written = [dice.choice([value, str(value)]) for value in values]
+            self.assertEqual(of(agg.median('v'), None, *written), statistics.median(values))
+
     def test_an_aggregation_given_as_an_option_is_refused(self):
         with self.assertRaisesRegex(TypeError, 'no option orders=.*go in a dictionary'):
             rainstorm.jsonl().aggregate(key='shop', orders=agg.count())
