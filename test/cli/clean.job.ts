@@ -34,7 +34,7 @@ test('logs of an ended job go when they are to, and the job still answers', asyn
     `rainstorm clean kept --yes && rainstorm jobs --json > after; rainstorm verify kept`,
   );
   t.is(removed.code, 2);
-  t.regex(removed.stderr, /Removed .* from one job\n.*the logs of job kept/s);
+  t.regex(removed.stderr, /Removed .* from one job\n.*keeps its output.*the logs of job kept/s);
   const [before, after] = ['before', 'after'].map((file) => {
     const jobs = JSON.parse(readFileSync(join(cwd, file), 'utf8')) as Listed[];
     return Object.fromEntries(jobs.map(({ name, bytes }) => [name, bytes]));

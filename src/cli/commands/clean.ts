@@ -50,6 +50,8 @@ async function clean(line: CommandLine, io: Io): Promise<ExitCode> {
     ? `Removed ${bytes} from ${jobs}`
     : `Nothing was removed; add --yes to remove ${bytes} from ${jobs}`;
   await write(io.stderr, `${text}\n`);
+  if (yes && rows.some(({ state }) => state === 'finished'))
+    await write(io.stderr, 'A finished job keeps its output and its entry in `rainstorm jobs`\n');
   return 0;
 }
 
