@@ -4,13 +4,7 @@ import test from 'ava';
 import { build } from 'esbuild';
 import { root } from '../../scripts/lib/setup.mjs';
 import { SOAKS } from '../../scripts/soaks/catalog.mjs';
-
-/** Without arguments, these would build earlier releases. */
-const ARGUMENTS = {
-  maintenance: ['1', '1', 'old'],
-  upgrade: ['old'],
-  versions: ['first', 'second'],
-};
+import { ARGUMENTS } from './soak-arguments.ts';
 
 test('every module and name that a soak imports exists', async (t) => {
   const steps = Object.entries(SOAKS).flatMap(([name, soak]) => soak.steps(ARGUMENTS[name] ?? []));

@@ -5,14 +5,7 @@ import { Complaint, root } from '../../scripts/lib/setup.mjs';
 import { selectTests } from '../../scripts/lib/test-files.mjs';
 import { SOAKS } from '../../scripts/soaks/catalog.mjs';
 import { usesPackagedExecutable } from '../../scripts/soaks/commands.mjs';
-
-/** Without arguments, these would build earlier releases. */
-const ARGUMENTS = {
-  maintenance: ['1', '1', 'old'],
-  upgrade: ['old'],
-  versions: ['first', 'second'],
-  releases: ['new', '--fcae8d84=old', '--30461201=old'],
-};
+import { ARGUMENTS } from './soak-arguments.ts';
 
 test('every soak names scripts and test files that exist', (t) => {
   for (const [name, { steps }] of Object.entries(SOAKS)) {
