@@ -19,6 +19,7 @@ import type { Io } from './io.ts';
 import { freshnessOf } from './job-settings.ts';
 import { LocalRun } from './local-run.ts';
 import type { Flags } from './options.ts';
+import { withOutputFolder } from './output-folder.ts';
 import { previewRun } from './preview-run.ts';
 import { clusterOnHosts, givenHosts } from './provisioning.ts';
 import { isScript, readSpec } from './read-spec.ts';
@@ -59,17 +60,20 @@ export async function withJob<T>(
   io: Io,
   use: (spec: JobSpec) => Promise<T>,
 ): Promise<T> {
-  const { name, strict } = line.flags;
+  const { name, strict, dryRun } = line.flags;
   const own = {
     ...(await readSpec(line, io)),
     ...(strict && { strict }),
     ...freshnessOf(line.flags),
   };
-  if (name !== undefined) return use(withName(own, name));
-  return use(own).catch((error: unknown) => {
-    // `rainstorm sql` derives the name from its options, so a change of --types changes it.
-    if (!isFault(error, 'JOB_UNDER_OTHER_NAME')) throw error;
-    return use(withName(own, String(error.parameters.name)));
+  const isPreview = dryRun || line.words[0] === 'plan';
+  return withOutputFolder({ ...line.flags, cwd: io.cwd, isPreview }, async () => {
+    if (name !== undefined) return use(withName(own, name));
+    return use(own).catch((error: unknown) => {
+      // `rainstorm sql` derives the name from its options, so a change of --types changes it.
+      if (!isFault(error, 'JOB_UNDER_OTHER_NAME')) throw error;
+      return use(withName(own, String(error.parameters.name)));
+    });
   });
 }
 
