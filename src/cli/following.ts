@@ -26,12 +26,12 @@ import {
   type JobView,
   jobCause,
   limitOf,
-  recordsFiltered,
   resultCount,
   sumCounts,
 } from '../leader/index.ts';
 import type { RunService } from '../node/index.ts';
 import { withoutTimes } from '../old-formats/index.ts';
+import { filteredOut } from './filtered-records.ts';
 import {
   FIRST_LINES_MAX,
   type JobSummary,
@@ -259,7 +259,7 @@ export class Following {
       name: view.name,
       outcome: endedAtSavepoint(view) ? 'saved' : (outcomes[view.state] ?? 'stopped'),
       tuplesIn: sourceIn,
-      filtered: filteringStages(view).reduce((sum, { counts }) => sum + recordsFiltered(counts), 0),
+      filtered: filteredOut(view.stages),
       tuplesOut: resultCount(view.stages) ?? 0,
       duplicatesDropped: sum('duplicates'),
       resent: sum('resent'),
@@ -328,18 +328,6 @@ export class Following {
     if (isResting(first.state) && endedAt !== null) return endedAt - submittedAt;
     return io.clock.now() - startedAt;
   }
-}
-
-/**
- * The stages whose records without output count as filtered. An aggregate has used such records, so
- * it is left out. The parts of a Python file count as one stage, so that the summary does not
- * depend on how the file was planned.
- */
-function filteringStages({ stages }: JobView): JobView['stages'] {
-  const stateful = stages
-    .filter(({ kind }) => kind === 'aggregate')
-    .map(({ name, part }) => part?.of ?? name);
-  return stages.filter(({ name, part }) => !stateful.includes(part?.of ?? name));
 }
 
 function countOf(stages: JobView['stages'], count: string): number {

@@ -20,13 +20,13 @@ import {
   type Limit,
   limitOf,
   queuedFor,
-  recordsFiltered,
   recordsIn,
   recordsOut,
   type StageView,
   sentTo,
   wasReplaced,
 } from '../leader/index.ts';
+import { filteredBy } from './filtered-records.ts';
 import type { ProgressSnapshot, StageProgress } from './format/index.ts';
 
 /** Only a finished job shows 100%, because outputs may follow the last input. */
@@ -148,16 +148,14 @@ function recordsLeavingRow(stages: Stages, row: Row, stage: number): number {
 }
 
 function stageProgress(stage: StageView, lag: number): StageProgress {
-  const { name, kind, counts, busy = 0, sharing } = stage;
+  const { name, counts, busy = 0, sharing } = stage;
   const { dead = 0, restarts = 0 } = counts;
-  // An aggregate absorbs records without output, but has not filtered them out.
-  const filtered = kind === 'aggregate' ? 0 : recordsFiltered(counts);
   const tasks = sharing === undefined ? {} : { tasks: sharing };
   return {
     name,
     in: recordsIn(counts),
     out: recordsOut(counts),
-    filtered,
+    filtered: filteredBy(stage),
     lag,
     dead,
     restarts,
