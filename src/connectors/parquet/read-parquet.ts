@@ -112,6 +112,10 @@ export class ParquetRows {
     return writerMetadata(this.#metadata).largeIntegers;
   }
 
+  get emptyText(): ReadonlyMap<string, readonly string[]> {
+    return writerMetadata(this.#metadata).emptyText;
+  }
+
   /** Moves forward to `row`. Row groups before it are not read. */
   async skipTo(row: number): Promise<void> {
     const wanted = Math.min(row, this.total);

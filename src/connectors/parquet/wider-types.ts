@@ -7,7 +7,9 @@
  * 3. Structs, lists and maps keep their shape, because pyarrow and Spark cannot cast them to text. Their members widen
  *    by these same rules, and a struct may gain members.
  * 4. If a query's value has another shape, its whole column becomes JSON, so that no row is lost. With plain text,
- *    DuckDB's `union_by_name` would keep the nested type, and fail to cast the text to it.
+ *    DuckDB's `union_by_name` would keep the nested type, and fail to cast the text to it. It would keep a UUID too,
+ *    so that also widens to JSON.
+ * 5. A column or member with strings in earlier parts stays text, and takes the JSON text of any value (`text-members.ts`).
  *
  *   struct<price:int64> and {"price": 2.5, "code": "A"} -> struct<price:double,code:string>
  */
@@ -34,6 +36,7 @@ const DOUBLE: DataType = { kind: 'double' };
 /** A *path* names a member within its column, as in `.items[].price`. That of the column itself is empty. */
 export interface WideningRules extends InferenceRules {
   mayBecomeDouble(path: string): boolean;
+  staysText(path: string): boolean;
 }
 
 /** A type for `field` and for the earlier values of the type `before`; null if there is none. */
@@ -104,7 +107,9 @@ function widerScalar(
   const isDouble = physical(columnType(DOUBLE, true), field) !== undefined;
   if (before.kind === 'int64' && isDouble && rules.mayBecomeDouble(path)) return DOUBLE; // (1)
   if (!rules.widensToText) return null;
-  const text: DataType = { kind: field.kind === 'nested' || isNested(before) ? 'json' : 'string' };
+  if (before.kind === 'string' && rules.staysText(path)) return before; // (5)
+  const needsJson = field.kind === 'nested' || isNested(before) || before.kind === 'uuid'; // (4)
+  const text: DataType = { kind: needsJson ? 'json' : 'string' };
   // The members of a query's JSON value have no types.
   if (field.type === undefined) return path === '' ? null : text;
   const wanted = columnType(field.type).type;
@@ -168,10 +173,10 @@ function isNested({ kind }: DataType): boolean {
   return kind === 'struct' || kind === 'list' || kind === 'map';
 }
 
-function isList({ kind, text }: Field): boolean {
+export function isList({ kind, text }: Field): boolean {
   return kind === 'nested' && text[0] === '[';
 }
 
-function isObject({ kind, text }: Field): boolean {
+export function isObject({ kind, text }: Field): boolean {
   return kind === 'nested' && text[0] === '{';
 }

@@ -14,7 +14,7 @@ import type { SchemaElement } from './scalar-types.ts';
 import { arrowMetadata } from './write-arrow-schema.ts';
 import { type IndexedChunk, leafPlaces, spliceChunk, writeChunk } from './write-chunk.ts';
 import { sparkMetadata } from './write-spark-schema.ts';
-import { LARGE_INTEGERS_KEY, WIDENING_KEY } from './writer-metadata.ts';
+import { EMPTY_TEXT_KEY, LARGE_INTEGERS_KEY, WIDENING_KEY } from './writer-metadata.ts';
 
 /** These types get no statistics, because their bytes have no order, or the library would count empty lists as nulls. */
 const WITHOUT_STATISTICS = ['null', 'json', 'interval', 'list', 'map', 'struct'];
@@ -164,6 +164,10 @@ export function footerMetadata(columns: readonly OutputColumn[]): ParquetWriter[
     largeIntegers ? { name, paths: largeIntegers } : [],
   );
   if (large.length > 0) entries.push({ key: LARGE_INTEGERS_KEY, value: JSON.stringify(large) });
+  const empty = columns.flatMap(({ name, emptyText }) =>
+    emptyText ? { name, paths: emptyText } : [],
+  );
+  if (empty.length > 0) entries.push({ key: EMPTY_TEXT_KEY, value: JSON.stringify(empty) });
   return entries.length > 0 ? entries : undefined;
 }
 

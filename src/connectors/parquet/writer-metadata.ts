@@ -10,6 +10,8 @@ import { type ArrowLeaf, arrowLeaves } from './arrow-schema.ts';
 export const WIDENING_KEY = 'rainstorm:can-widen';
 /** Likewise for `largeIntegers`, with the `name` and the `paths` of each column. */
 export const LARGE_INTEGERS_KEY = 'rainstorm:large-integers';
+/** Likewise for `emptyText`. */
+export const EMPTY_TEXT_KEY = 'rainstorm:empty-text';
 
 /** An index of evenly spaced integers, which pandas stores only here. */
 export interface RangeIndex {
@@ -29,6 +31,7 @@ export interface WriterMetadata {
   readonly periods: readonly string[];
   readonly widening: readonly string[];
   readonly largeIntegers: ReadonlyMap<string, readonly string[]>;
+  readonly emptyText: ReadonlyMap<string, readonly string[]>;
 }
 
 export const NO_METADATA: WriterMetadata = {
@@ -38,6 +41,7 @@ export const NO_METADATA: WriterMetadata = {
   periods: [],
   widening: [],
   largeIntegers: new Map(),
+  emptyText: new Map(),
 };
 
 export function writerMetadata(file: FileMetaData): WriterMetadata {
@@ -65,14 +69,16 @@ export function writerMetadata(file: FileMetaData): WriterMetadata {
   const zones = matching(pandas?.columns, zoned);
   const period = z.object({ name: z.string(), numpy_type: z.string().startsWith('period[') });
   const columnPaths = z.object({ name: z.string(), paths: z.array(z.string()) });
-  const large = matching(stored(LARGE_INTEGERS_KEY, JSON.parse), columnPaths);
+  const pathsAt = (key: string): Map<string, string[]> =>
+    new Map(matching(stored(key, JSON.parse), columnPaths).map(({ name, paths }) => [name, paths]));
   return {
     leaves: leaves.length === columns ? leaves : [],
     indexes,
     zones: new Map(zones.map(({ name, metadata }) => [name, metadata.timezone])),
     periods: matching(pandas?.columns, period).map(({ name }) => name),
     widening: matching(stored(WIDENING_KEY, JSON.parse), z.string()),
-    largeIntegers: new Map(large.map(({ name, paths }) => [name, paths])),
+    largeIntegers: pathsAt(LARGE_INTEGERS_KEY),
+    emptyText: pathsAt(EMPTY_TEXT_KEY),
   };
 }
 

@@ -4,7 +4,7 @@ import { isFault, mapConcurrent } from '../../core/index.ts';
 import { formatType, type SinkSpec } from '../../job/index.ts';
 import type { CheckContext } from '../connector.ts';
 import { failed } from '../external/errors.ts';
-import { type OutputColumn, storedType } from '../parquet/output-schema.ts';
+import { type OutputColumn, pathsWithText, storedType } from '../parquet/output-schema.ts';
 import { ParquetRows, parquetFile } from '../parquet/read-parquet.ts';
 import { partitionValues } from '../paths/partitions.ts';
 import { mapLeaves } from '../types/forms.ts';
@@ -15,6 +15,8 @@ import { isWider } from './schema-part.ts';
 const RUNS_READ = 16;
 const READS_AT_ONCE = 4;
 const SCHEMA_RUN = `${PART_PREFIX}-schema`;
+/** Other writers, such as Spark, also call their files parts. */
+const ROWS_PART = /^part-[\da-f]{32}_k/;
 
 type Context = CheckContext<unknown, SinkSpec>;
 
@@ -87,7 +89,11 @@ function noteLatest(latest: Map<string, StoredFile>, file: StoredFile): void {
   if (known === undefined || isNewer) latest.set(run, file);
 }
 
-function isOwn({ id }: Context, file: StoredFile): boolean {
+export function hasRowsOfOtherRun(context: Pick<Context, 'id'>, file: StoredFile): boolean {
+  return ROWS_PART.test(nameOf(file)) && !isOwn(context, file);
+}
+
+function isOwn({ id }: Pick<Context, 'id'>, file: StoredFile): boolean {
   return nameOf(file).startsWith(`${PART_PREFIX}${id}-`);
 }
 
@@ -124,9 +130,15 @@ async function earlierColumns(
 /** Parts that were stored within the same second may come in any order. */
 function merged(newer: OutputColumn | undefined, older: OutputColumn): OutputColumn {
   if (newer === undefined) return older;
-  const wider = widerOf(newer, older);
+  const { emptyText: emptyInOne = [], ...wider } = widerOf(newer, older);
+  const withText = [newer, older].flatMap(pathsWithText);
+  const emptyText = emptyInOne.filter((path) => !withText.includes(path));
   const paths = new Set([newer, older].flatMap(({ largeIntegers = [] }) => largeIntegers));
-  return paths.size === 0 ? wider : { ...wider, largeIntegers: [...paths] };
+  return {
+    ...wider,
+    ...(paths.size > 0 && { largeIntegers: [...paths] }),
+    ...(emptyText.length > 0 && { emptyText }),
+  };
 }
 
 function widerOf(newer: OutputColumn, older: OutputColumn): OutputColumn {
@@ -144,13 +156,16 @@ async function columnsOf(
   try {
     const input = await file.open();
     const reading = ParquetRows.open(parquetFile(input, file.size));
-    const { types, widening, largeIntegers } = await reading.finally(() => input.close());
+    const { types, widening, largeIntegers, emptyText } = await reading.finally(() =>
+      input.close(),
+    );
     return Object.entries(types).map(([name, type]) => ({
       name,
       type,
       isInferred: true,
       ...(type === 'int64' && widening.includes(name) && { canWiden: true as const }),
       ...(largeIntegers.has(name) && { largeIntegers: largeIntegers.get(name) }),
+      ...(emptyText.has(name) && { emptyText: emptyText.get(name) }),
     }));
   } catch (error) {
     const codes = ['CONNECTOR_FAILED', 'PARQUET_UNREADABLE', 'SOURCE_UNREADABLE'] as const;

@@ -25,7 +25,13 @@ import type { EarlierParts } from './earlier-parts.ts';
 import type { PartOptions } from './part-options.ts';
 import { PART_PREFIX, type PartStore } from './part-store.ts';
 import { partition, selection, withoutPartitionColumns } from './partitioning.ts';
-import { hasGrown, lateColumnsWarning, schemaPartName, textColumnWarning } from './schema-part.ts';
+import {
+  hasGrown,
+  jsonTextWarning,
+  lateColumnsWarning,
+  schemaPartName,
+  textColumnWarning,
+} from './schema-part.ts';
 
 /** The most rejections of one append. Delivery repeats it without those results, and then gets the next rejections. */
 const REJECTIONS_MAX = 2000;
@@ -124,6 +130,8 @@ export class PartWriter implements Destination {
     const { columns } = schema;
     this.#requireColumns(columns.length);
     if (hasGrown(earlier, columns)) await this.#storeSchema(earlier, columns);
+    for (const name of schema.withJsonText)
+      await this.#context.warn?.(jsonTextWarning(this.#named, name));
     await this.#remember(columns);
     return (some) => joined(writeParquet(columns, [some], options));
   }
