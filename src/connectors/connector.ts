@@ -414,6 +414,11 @@ export interface SinkConnector<Options = unknown, Checked = unknown>
   extends Side<Options, SinkSpec, Checked> {
   /** True if it encodes files itself, and so can take `format: parquet`. */
   readonly writesFiles?: boolean;
+  /** A file of an earlier run in this sink that a source of the same connector reads; null if there is none. */
+  partReadBy?(
+    context: CheckedContext<Options, SinkSpec, Checked>,
+    source: { readonly url: string; readonly checked: unknown },
+  ): Promise<string | null>;
   /**
    * Only for a sink that can be a mirror (`apply`): whether its check found rows that the snapshot
    * would delete.

@@ -31,6 +31,7 @@ export {
   guaranteesOf,
   handoverProblem,
   lostRecords,
+  ownPartIn,
   partitionFoldersOf,
   peekAt,
   registeredFields,

@@ -67,6 +67,7 @@ def _source(graph: Graph, source: Source) -> dict[str, Any]:
         'isFollowOptional': source.is_follow_optional,
         'mayBeView': source.may_be_view,
         'isServerView': source.is_server_view,
+        'isHistory': source in graph.history_sources(),
         'queriedAs': source.queried_as,
         'queriedColumns': source.queried_columns,
         'takesValues': source.form.takes_values,

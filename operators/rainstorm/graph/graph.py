@@ -112,11 +112,14 @@ class Graph:
         self._check_histories()
         self.check_followed([source for source in self.sources if source.follow])
 
+    def history_sources(self) -> list[Source]:
+        histories = [node.history for node in self.nodes if isinstance(node, Timed) and node.history]
+        return [node for node in reachable(histories, lambda each: each.inputs) if isinstance(node, Source)]
+
     def _check_histories(self) -> None:
         written = [sink.path for sink in self.sinks if sink.path]
-        histories = [node.history for node in self.nodes if isinstance(node, Timed) and node.history]
-        for node in reachable(histories, lambda each: each.inputs):
-            if isinstance(node, Source) and node.path and any(is_within(node.path, path) for path in written):
+        for source in self.history_sources():
+            if source.path and any(is_within(source.path, path) for path in written):
                 raise GraphError(OWN_HISTORY)
 
     def check_followed(self, followed: Sequence[Source]) -> None:

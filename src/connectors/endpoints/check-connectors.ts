@@ -168,6 +168,25 @@ export function checkUseOfSources(job: Job): void {
   }
 }
 
+/** A file that source number `index` reads, and that another run has stored in a sink of the job; null if there is none. */
+export async function ownPartIn(
+  job: Job,
+  index: number,
+  host: ConnectorHost,
+): Promise<string | null> {
+  const { file: url, connector } = job.spec.sources[index];
+  if (connector?.checked === undefined) return null;
+  const source = { url, checked: connector.checked };
+  for (const output of sinksOf(job)) {
+    const bound = output.sink.connector?.kind === connector.kind ? boundSink(output) : null;
+    const find = bound?.side.partReadBy;
+    if (bound === null || find === undefined) continue;
+    const part = await limited(bound, host, (context) => find(context, source));
+    if (part !== null) return part;
+  }
+  return null;
+}
+
 /** Checks a few at a time, because a server takes only so many connections. */
 function inLanes<T, R>(
   items: readonly T[],

@@ -61,10 +61,10 @@ export async function* selectedObjects(
   const isFolder = selection.kind === 'folder';
   const root = rootOf(selection);
   const rest = isFolder ? '*' : selection.pattern.slice(root.length);
-  const matches = isFolder ? folderMatcher() : matcherOf(rest);
+  const matches = keyMatcher(selection);
   const isSelected = ({ key }: S3Object): boolean => {
     listed(key);
-    return key.startsWith(root) && !key.endsWith('/') && matches(key.slice(root.length));
+    return matches(key);
   };
   const listings: Listing[] = [{ prefix: prefixOf(selection), isDeep: /\/|\*\*/.test(rest) }];
   for (const listing of listings) {
@@ -82,6 +82,13 @@ export async function* selectedObjects(
       yield objects.filter((object) => !isRepeat(object) && isSelected(object));
     }
   }
+}
+
+export function keyMatcher(selection: Several): (key: string) => boolean {
+  const root = rootOf(selection);
+  const matches =
+    selection.kind === 'folder' ? folderMatcher() : matcherOf(selection.pattern.slice(root.length));
+  return (key) => key.startsWith(root) && !key.endsWith('/') && matches(key.slice(root.length));
 }
 
 interface Selected extends Pick<TableSearch, 'note' | 'ignoresOrder'> {
@@ -183,7 +190,8 @@ export async function isEmptyTable(bucket: Bucket, selection: Selection): Promis
 
 type Several = Exclude<Selection, { readonly kind: 'object' }>;
 
-function prefixOf(selection: Several): string {
+/** What all selected keys start with. */
+export function prefixOf(selection: Several): string {
   return selection.kind === 'folder' ? selection.prefix : selection.pattern.split(/[*?[]/, 1)[0];
 }
 

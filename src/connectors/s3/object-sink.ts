@@ -1,15 +1,16 @@
 /** A folder in S3 as a sink, which holds its parts as objects (`parts/part-writer.ts`). */
 import type { SinkConnector } from '../connector.ts';
 import { invalid } from '../external/errors.ts';
-import { checkEarlierParts, type EarlierParts } from '../parts/earlier-parts.ts';
+import { checkEarlierParts, type EarlierParts, hasRowsOfOtherRun } from '../parts/earlier-parts.ts';
 import { checkPartSettings, rollLimits } from '../parts/part-options.ts';
 import { PART_PREFIX, type PartStore, type StoredFile } from '../parts/part-store.ts';
 import { PartWriter } from '../parts/part-writer.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
 import type { Server } from './aws-settings.ts';
 import { Bucket } from './bucket.ts';
-import { selectedObjects } from './find-objects.ts';
+import { keyMatcher, prefixOf, selectedObjects } from './find-objects.ts';
 import { ObjectInput } from './object-input.ts';
+import type { CheckedSource } from './object-list.ts';
 import { keyProblem, parseS3Url, type S3SinkOptions, sinkOptions } from './options.ts';
 
 /** Room for the name of an object after its folder. */
@@ -36,6 +37,22 @@ export const s3Sink: SinkConnector<S3SinkOptions, Server & EarlierParts> = {
     // Readers of a folder skip this name, in case a server does store it.
     await bucket.checkWritable(`${folderOf(url)}_write-check`);
     return { ...bucket.server, ...earlier };
+  },
+
+  async partReadBy(context, source) {
+    const { url, checked, spec } = context;
+    const { server, selection } = source.checked as CheckedSource;
+    const isSameBucket =
+      server.endpoint === checked.endpoint &&
+      parseS3Url(source.url).bucket === parseS3Url(url).bucket;
+    if (!isSameBucket || spec.again !== 'append' || selection.kind === 'object') return null;
+    const [folder, prefix] = [folderOf(url), prefixOf(selection)];
+    if (!folder.startsWith(prefix) && !prefix.startsWith(folder)) return null;
+    const isRead = keyMatcher(selection);
+    for await (const file of new ObjectFolder(new Bucket(context, checked), url).list()) {
+      if (hasRowsOfOtherRun(context, file) && isRead(folder + file.path)) return file.shown;
+    }
+    return null;
   },
 
   async open(context, writer) {

@@ -3,6 +3,7 @@ import { type ConnectorHost, checkConnectors } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { type JobSpec, type SourceSpec, sinkSpecs, withSinks } from '../../job/index.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
+import { checkOwnArchives } from './own-archives.ts';
 import { resolveSinks } from './resolve-sink.ts';
 
 interface Place {
@@ -34,5 +35,10 @@ export async function checkSystems(
     ...sinks[i],
     ...(connector && { connector }),
   }));
-  return { spec: withSinks({ ...spec, sources: checked.sources }, tagged), notes };
+  const warnings =
+    only === 'sources' ? [] : await checkOwnArchives({ id, spec: checked }, streams, host);
+  return {
+    spec: withSinks({ ...spec, sources: checked.sources }, tagged),
+    notes: [...notes, ...warnings],
+  };
 }

@@ -73,6 +73,8 @@ const source = z.object({
   mayBeView: z.boolean().optional(),
   /** It stands for a view that the server computes. */
   isServerView: z.boolean().optional(),
+  /** A `timed` step reads it as a history. */
+  isHistory: z.boolean().optional(),
   /** How a query reads it: as a table without a key, with a key, or with a key in `lookup()`. */
   queriedAs: z.enum(['rows', 'keyed', 'looked up']).optional(),
   /** A query names it without a format, so its rows may be any JSON values. */

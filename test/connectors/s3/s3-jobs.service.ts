@@ -448,3 +448,20 @@ s3Test('a filter on partition columns skips the other objects', async (t, place)
   t.is(stdout, '{"n":1}\n{"n":2}\n', stderr);
   t.regex(stderr, /records in +2\n/);
 });
+
+s3Test(
+  'earlier parts in its output are no history for a job, and a source warns',
+  async (t, place) => {
+    const row = '{"id":1,"ts":"2026-03-01T10:00:00Z"}\n';
+    await s3.put({ [`own/out/part-${'0'.repeat(32)}_k0-0.jsonl`]: row, 'own/in.jsonl': row });
+    const [archive, url] = [s3.url('own/out/'), s3.url('own/out', 'again=append')];
+    const query = `FROM timed('${s3.url('own/in.jsonl')}', 'ts', history := '${archive}', key := 'id')`;
+    const { code, stderr } = await place.run(['sql', query, '-o', url]);
+    t.is(code, 2, stderr);
+    t.regex(stderr, /the job writes to the folder s3:\/\/test\/own\/out\/,/);
+
+    const sources = ['own/', 'own/**/*.jsonl'].map((key) => ({ url: s3.url(key) }));
+    const said = await place.done(t, place.job({ sources, stages: [same], sink: { url } }));
+    t.deepEqual(said.match(/\S+(?= includes earlier results)/g), ['s3://test/own/**/*.jsonl']);
+  },
+);
