@@ -2,7 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import { taskKey } from '../../src/control/index.ts';
 import { present, seededRandom, silentLog } from '../../src/core/index.ts';
-import { type JobSpec, SOURCE_STAGE } from '../../src/job/index.ts';
+import { type JobSpec, type QueryEdit, SOURCE_STAGE } from '../../src/job/index.ts';
 import { afterDraining, obstaclesInRounds } from '../../src/job-manager/update/stranded-records.ts';
 import { DESTINATION, JOB, jobOf, programOf } from './worker-jobs.ts';
 import { Site } from './worker-site.ts';
@@ -105,19 +105,27 @@ function withKeyedQuery(spec: JobSpec): JobSpec {
   return { ...spec, stages: [spec.stages[0], { ...spec.stages[1], part }], queries: [query] };
 }
 
-test('rows on their way to a keyed task prevent an edit only if the job has failed', async (t) => {
+test('rows on their way to a keyed task prevent any edit but a correction', async (t) => {
   const { spec, time, fs, leader, record, settled, kill } = await withHangingStage(t);
-  const partitioned = withKeyedQuery(spec);
-  const obstacles = (state: 'failed' | 'suspended') =>
-    obstaclesInRounds(fs, { ...record(), spec: partitioned, state });
+  const partitioned = () => ({ ...record(), spec: withKeyedQuery(spec) });
+  const ordinary = { followsOldRows: true };
+  const afterFailure = (...edits: Partial<QueryEdit>[]) =>
+    obstaclesInRounds(fs, { ...partitioned(), state: 'failed' }, edits);
+  const options = { fs, leader, known: { record: partitioned } };
+  let decisions = 0;
+  const edit = () =>
+    afterDraining(options, { id: JOB, spec, ...ordinary }, [], async () => {
+      decisions++;
+    });
 
-  const checked = leader.whileResting(JOB, async () => {
-    const problem = 'it has failed before pass1 had processed the rows of the old query';
-    t.like(await obstacles('failed'), [{ problem }]);
-    t.deepEqual(await obstacles('suspended'), []);
-  });
+  t.deepEqual(await afterFailure({ hasRowsLeft: true }), []);
+  const refused = edit();
   kill();
-  await settled(checked);
+  await t.throwsAsync(settled(refused), { message: /have not processed all rows of the old one/ });
   await time.run(3000);
-  t.deepEqual(await settled(obstacles('failed')), []);
+  t.deepEqual(await settled(afterFailure(ordinary)), []);
+  const [{ remedy }] = await settled(afterFailure(ordinary, { hasRowsLeft: true }));
+  t.regex(remedy, /--keep-state/);
+  await settled(edit());
+  t.is(decisions, 1);
 });

@@ -40,7 +40,7 @@ from .folders import add_filename, warnings_of_missing
 from .loaded_columns import decide_quoted_nulls, quoted_null_warnings
 from .lookup_tables import add_lookup_facts
 from .new_tables import NewTable
-from .query_edits import as_next_revision, is_same_edit
+from .query_edits import as_next_revision, correctable_revisions, is_same_edit
 from .query_lineage import check_new_readers, next_lineage
 from .schema_edits import converted_binding, depends_on_schema
 from .sink_types import apply_sink_types, keep_sink_types
@@ -152,6 +152,7 @@ def _bind(
     if stored and ('edit' in head or is_same_edit(stored, binding)):
         binding = as_next_revision(stored, replace(binding, lineage=lineage), stored_digest, dropped)
         binding.repair = stored.repair if is_same_edit(stored, binding) and not repair else repair
+        binding.correctable = correctable_revisions(stored, binding, dropped)
     return binding, node.digest
 
 

@@ -22,11 +22,19 @@ def as_next_revision(stored: Binding, edited: Binding, digest: str, dropped: Seq
     return replace(edited, revision=revision, origin=origin)
 
 
+def correctable_revisions(stored: Binding, edited: Binding, dropped: Sequence[str]) -> int:
+    """The value of `Binding.correctable` for the revision after `stored`."""
+    from ..sql.api import is_correction
+
+    if stored.plan is None or edited.plan is None:
+        return 0
+    is_alike = edited.has_plan_of(stored) or (not dropped and is_correction(stored.plan, edited.plan, edited.repair))
+    return stored.correctable + 1 if is_alike else 0
+
+
 def is_same_edit(stored: Binding, compiled: Binding) -> bool:
     """Whether a query that has been edited from now on has only got another text for its plan."""
-    if stored.plan is None or compiled.plan is None:
-        return False
-    return stored.revision > 0 and stored.plan.fingerprint == compiled.plan.fingerprint
+    return stored.revision > 0 and compiled.has_plan_of(stored)
 
 
 def with_earlier_columns(binding: Binding) -> Binding:

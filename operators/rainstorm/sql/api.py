@@ -89,8 +89,8 @@ if TYPE_CHECKING:
     from .edit.gained_stores import recomputed_outputs, without_gained
     from .edit.kept_slots import IN_ONE_TASK, obstacles_in_slots, with_kept_slots
     from .edit.older_nodes import suits_older_nodes
-    from .edit.repair import repair_or_switch
-    from .edit.replays import replays_for_gained
+    from .edit.repair import as_repair, is_correction, repair_or_switch, repaired
+    from .edit.replays import Seed, replays_for_gained
     from .edit.stored_columns import has_same_state, is_stored
     from .edit.transition import (
         ADDED,
@@ -137,8 +137,8 @@ _IMPORTED_ON_USE = {
     '.edit.gained_stores': ['recomputed_outputs', 'without_gained'],
     '.edit.kept_slots': ['IN_ONE_TASK', 'obstacles_in_slots', 'with_kept_slots'],
     '.edit.older_nodes': ['suits_older_nodes'],
-    '.edit.repair': ['repair_or_switch'],
-    '.edit.replays': ['replays_for_gained'],
+    '.edit.repair': ['as_repair', 'is_correction', 'repair_or_switch', 'repaired'],
+    '.edit.replays': ['Seed', 'replays_for_gained'],
     '.edit.stored_columns': ['has_same_state', 'is_stored'],
     '.edit.transition': [
         'ADDED',
@@ -320,6 +320,10 @@ __all__ = [
     'read_marks',
     'recomputed_outputs',
     'repair_or_switch',
+    'repaired',
+    'as_repair',
+    'is_correction',
+    'Seed',
     'replays_for_gained',
     'rounds_given',
     'sql_type',

@@ -48,7 +48,7 @@ export async function continueJob(
   if (plan.code !== null) {
     const digests = plan.isRebuiltNext ? null : judged;
     const { code } = plan;
-    await afterDraining(options, { id: job, spec: code.spec }, command.dropState ?? [], () =>
+    await afterDraining(options, { ...code, id: job }, command.dropState ?? [], () =>
       applyUpdate(options, known.record(job), code, digests),
     );
   }

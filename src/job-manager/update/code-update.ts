@@ -86,6 +86,8 @@ export interface PlannedCode {
 /** New code that has also loaded the job's state. */
 export interface CheckedCode extends PlannedCode {
   readonly isChecked: true;
+  /** The keyed tasks of its query must process their rows first (`stranded-records.ts`). */
+  readonly followsOldRows?: boolean;
   /** The files of the sources that it adds. */
   readonly staged?: readonly StagedFile[];
 }

@@ -127,7 +127,7 @@ export async function inspectFromNow(
     ...edits.flatMap((query) => query.obstacles),
     ...obstaclesInRemovedStages(stored, spec),
     ...(await obstaclesInChannels(fs, record, spec, dropState)),
-    ...(await obstaclesInRounds(fs, record)),
+    ...(await obstaclesInRounds(fs, record, edits)),
     ...(await obstaclesInGraph(options, stored, plan)),
     ...(await obstaclesInSinks({ id: job, spec, fs }, host, edits)),
     ...unknownNames(dropped, [...droppableNames(parts, spec), ...steps]),
@@ -146,6 +146,7 @@ export async function inspectFromNow(
     hasOtherSettings: false,
     notes,
     isChecked: true,
+    followsOldRows: edits.some((query) => query.followsOldRows),
     ...(planned.staged.length > 0 && { staged: planned.staged }),
   };
   const independent = edits

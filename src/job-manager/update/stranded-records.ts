@@ -1,5 +1,6 @@
 /**
  * The records on their way to a stage that an edit removes, or gives event time. The edited code cannot process them.
+ * Nor may an edit of a partitioned query wait behind rows: if one of them failed, its query could no longer be corrected.
  *
  * The logs of a job that is not running show whether there are any. A running job is suspended before the edit is
  * decided, and then checked in the same way, because it may lose a task while it pauses.
@@ -14,6 +15,7 @@ import {
   type JobPlan,
   type JobSpec,
   planJob,
+  type QueryEdit,
   queriesOf,
   stageOf,
 } from '../../job/index.ts';
@@ -21,6 +23,10 @@ import type { Leader } from '../../leader/index.ts';
 import { hasWaitingInput, readCut, unlessMoved } from '../runs/cut.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { newlyTimedStages } from './first-event-time.ts';
+
+const RESUME_FIRST = 'resume the old code and edit the job while it runs';
+const CORRECT_FIRST =
+  'if an expression has failed, first correct only that with --keep-state, keeping its columns and its type';
 
 interface DrainOptions {
   readonly fs: FileSystem;
@@ -34,17 +40,22 @@ interface DrainOptions {
  */
 export async function afterDraining(
   { fs, leader, known }: DrainOptions,
-  edited: Pick<JobPlan, 'id' | 'spec'>,
+  edited: Pick<JobPlan, 'id' | 'spec'> & Pick<QueryEdit, 'followsOldRows'>,
   dropped: readonly string[],
   decide: () => Promise<void>,
 ): Promise<void> {
   const { state, spec } = known.record(edited.id);
   const stored = decodeJobSpec(spec);
   const removesStage = stored.stages.some((_, i) => isLeaving(stored, edited.spec, i + 1));
-  const mustDrain = removesStage || newlyTimedStages(stored, edited.spec).length > 0;
+  const mustDrain =
+    edited.followsOldRows || removesStage || newlyTimedStages(stored, edited.spec).length > 0;
   if (!mustDrain || (state !== 'running' && state !== 'starting')) return decide();
   return leader.whileResting(edited.id, async () => {
-    const [obstacle] = await obstaclesInChannels(fs, known.record(edited.id), edited.spec, dropped);
+    const record = known.record(edited.id);
+    const [obstacle] = [
+      ...(await obstaclesInChannels(fs, record, edited.spec, dropped)),
+      ...(await obstaclesInRounds(fs, record, [edited])),
+    ];
     if (obstacle === undefined) return decide();
     const problem = `cannot apply the edit: ${obstacle.problem}; repeat the command once the job has caught up`;
     throw fault('USAGE', { problem });
@@ -71,33 +82,35 @@ export async function obstaclesInChannels(
   const behind = await stagesWithInput(fs, stored, record, (stage) => timed.includes(stage));
   const ofTimed = behind.map((name) => ({
     problem: `the stage ${name} has not processed all records that were read without event time`,
-    remedy: 'resume the old code and edit the job while it runs',
+    remedy: RESUME_FIRST,
   }));
   const ofRemoved = stages
     .filter((name) => !dropped.includes(name))
     .map((name) => ({
       problem: `it removes the stage ${name}, which has not processed all records that were sent to it`,
-      remedy: `resume the old code and edit the job while it runs, or pass --drop-state ${name} to give them up`,
+      remedy: `${RESUME_FIRST}, or pass --drop-state ${name} to give them up`,
     }));
   return [...ofRemoved, ...ofTimed];
 }
 
-/** An edit reaches the keyed tasks of a query only after the earlier rows, so it cannot help them past one that fails. */
+/** Only a correction overtakes the rows in a partitioned query (`runtime/query/corrections.py`). */
 export async function obstaclesInRounds(
   fs: FileSystem,
   record: JobRecord,
+  edits: readonly Pick<QueryEdit, 'followsOldRows' | 'hasRowsLeft'>[],
 ): Promise<EditObstacle[]> {
-  if (record.state !== 'failed') return [];
+  const isDrainedLater = record.state === 'running' || record.state === 'starting';
+  if (isDrainedLater || !edits.some((edit) => edit.followsOldRows)) return [];
   const plan = planJob(record.job, decodeJobSpec(record.spec));
   const stages = await stagesWithInput(fs, plan, record, (number) => {
     const stage = plan.spec.stages[number - 1];
     return stage?.part?.mode === 'keyed' && queriesOf(plan.spec, stage).length > 0;
   });
-  return stages.map((name) => ({
-    problem: `it has failed before ${name} had processed the rows of the old query`,
-    remedy:
-      'resume the old code first, or run `rainstorm update` without --from-now to build a new version',
-  }));
+  if (stages.length === 0 && !edits.some((edit) => edit.hasRowsLeft)) return [];
+  const problem = 'the tasks of its query have not processed all rows of the old one';
+  const remedy =
+    record.state === 'failed' ? `${CORRECT_FIRST}, or else ${RESUME_FIRST}` : RESUME_FIRST;
+  return [{ problem, remedy }];
 }
 
 /** For a job that is about to resume. */

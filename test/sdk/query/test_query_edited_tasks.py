@@ -7,6 +7,7 @@ from random import Random
 
 from edited_job import FOLLOW, STREAM_TYPES, Refused
 from local_process import LocalProcess
+from rainstorm._errors import UnsupportedError
 from sql_model.job import SLOTS, Job
 
 KEYS = 'abcdef'
@@ -37,7 +38,7 @@ class EditedTasks:
         job.fault_rate = 0
         return job
 
-    def _compile(self, query, stored, drop=()):
+    def _compile(self, query, stored, drop=(), repair=''):
         sql = f"CREATE VIEW events AS FROM timed('in', 'ts'); COPY ({query}) TO 'out'"
         script = f'from rainstorm.api import script\nscript.declare_script({sql!r}, {{}}, {FOLLOW})'
         if self.function:
@@ -51,6 +52,7 @@ class EditedTasks:
         if stored:
             queries = {step: {'outputs': [], 'clocks': [None]} for step in stored}
             request['edit'] = {'dropped': drop, 'sinks': {'out': 'out'}, 'sources': [], 'queries': queries}
+            request['edit']['repair'] = repair
         ((compiled, _),) = LocalProcess(script).ask(request)
         (known,) = compiled['queries']
         return script, {'followed': ['in'], 'queries': {known['step']: known}}
@@ -61,15 +63,33 @@ class EditedTasks:
                 if row:
                     self.results[tuple(value for value in row.values() if value is not None)] += weight
 
-    def edit(self, query, drop=()):
+    def edit(self, query, drop=(), repair=''):
         job = self.job
-        job.script, job.members = self._compile(query, job.members['queries'], drop)
+        job.script, job.members = self._compile(query, job.members['queries'], drop, repair)
         log = job.reader.log
         check = {'open': job.reader.opening(), 'sizes': [*map(len, log)], 'last': True, 'reportsEdits': True}
         checked, _ = LocalProcess(job.script).ask({'kind': 'check', **check}, b''.join(log))[-1]
         if obstacles := checked['edits'][0]['obstacles']:
             raise Refused(obstacles[0]['problem'])
         job.close()
+        return checked['edits'][0]
+
+    def fail(self):
+        """Runs each keyed task as far as it gets, and returns the errors. A batch that fails is sent again."""
+        errors = []
+        self.job.reader.settle()
+        for task in self.job.keyed:
+            (channel,) = task.channels
+            try:
+                while task.is_busy:
+                    uncommitted = list(channel)
+                    task.step()
+            except UnsupportedError as error:
+                errors.append(str(error))
+                channel.clear()
+                channel.extend(uncommitted)
+        self.job.close()
+        return ' '.join(errors)
 
     def send(self, *ticks):
         """Only the reading part runs. Tick n has a row with the value n for each key, at n * 30 seconds."""
@@ -142,3 +162,39 @@ class Edits(unittest.TestCase):
         tasks.function = 'x + 2'
         with self.assertRaisesRegex(Refused, 'partitioned.*need the function f as it was'):
             tasks.edit(query, drop=['out'])
+
+
+class Corrections(unittest.TestCase):
+    def test_a_second_correction_overtakes_the_rows_and_the_first(self):
+        query = TOTALS.format("(CASE WHEN k = 'a' AND sum(v) > 1 THEN '{}' ELSE sum(v)::TEXT END)::INT AS s")
+        tasks = EditedTasks(query.format('bad'))
+        for tick in (1, 2, 3):
+            tasks.send(tick)
+        self.assertRegex(tasks.fail(), 'bad.*--keep-state')
+        tasks.edit(query.format('worse'), repair='if-possible')
+        tasks.send(4)
+        self.assertIn('worse', tasks.fail())
+        self.assertFalse(tasks.edit(query.format('-1'), repair='if-possible')['followsOldRows'])
+        tasks.run_one_task_ahead()
+        tasks.job.close()
+        tasks.job.rescale([2, 0] * (SLOTS // 2))
+        tasks.send(5)
+        self.assertEqual(tasks.rows(), {(key, -1 if key == 'a' else 15): 1 for key in KEYS})
+
+    def test_an_edit_that_fails_on_the_kept_totals_is_corrected(self):
+        tasks = EditedTasks(TOTALS.format('sum(v)::TINYINT AS s'))
+        tasks.send(1, 2)
+        self.assertTrue(tasks.edit(TOTALS.format('(100 * sum(v))::TINYINT AS s'))['followsOldRows'])
+        self.assertIn('300', tasks.fail())
+        tasks.edit(TOTALS.format('(10 * sum(v))::TINYINT AS s'), repair='if-possible')
+        self.assertEqual(tasks.rows(), for_each_key(30))
+
+    def test_a_function_is_corrected(self):
+        query = TOTALS.format('f(count(*)) AS n')
+        tasks = EditedTasks(query, function='[0, 10][x]')
+        tasks.send(1)
+        tasks.send(2)
+        self.assertRegex(tasks.fail(), '(?s)IndexError.*--keep-state')
+        tasks.function = '10 * x'
+        tasks.edit(query, repair='if-possible')
+        self.assertEqual(tasks.rows(), for_each_key(20))

@@ -59,6 +59,8 @@ _SEPARATE_MEMBERS = (
     'quoted_nulls',
     'output_formats',
 )
+# The members of a binding that describe its edits, and are plain JSON.
+_EDIT_MEMBERS = ('revision', 'lateness', 'repair', 'correctable', 'corrected_by', 'converted')
 
 
 @dataclass(frozen=True)
@@ -113,6 +115,8 @@ class Binding:
         edition: The edition of the compiler's rules for a plan that is compiled later. A job of an earlier release may
             still run on that release's nodes, so it keeps the first edition.
         repair: What --keep-state has declared about this revision (`sql/edit/repair.py`).
+        correctable: How many of the revisions just before this one can take its plan at any time (`corrections.py`).
+        corrected_by: The later revision whose plan this one has taken in that way, or 0.
         converted: The encoded binding for the last schema file, if the task converts its state to that.
     """
 
@@ -127,6 +131,8 @@ class Binding:
     lateness: Mapping[str, int] = field(default_factory=dict)
     edition: int = LATEST_EDITION
     repair: str = ''
+    correctable: int = 0
+    corrected_by: int = 0
     converted: str = ''
     lineage: Lineage = field(default_factory=Lineage)
 
@@ -153,6 +159,19 @@ class Binding:
         if self.origin is not None:
             return self.origin.signature
         return f'the query {self.plan.fingerprint if self.plan else digest}'
+
+    def follows(self, other: Binding) -> bool:
+        """Whether a task runs this binding later than the other."""
+        return (self.generation, self.corrected_by) > (other.generation, other.corrected_by)
+
+    def has_plan_of(self, other: Binding) -> bool:
+        """Earlier versions that are finishing their windows do not count."""
+        ours, theirs = (binding.handover.plan if binding.handover else binding.plan for binding in (self, other))
+        return ours is not None and theirs is not None and ours.fingerprint == theirs.fingerprint
+
+    def corrects(self, running: Binding) -> bool:
+        """Whether the job's binding has a correction that the running one lacks."""
+        return 0 < self.revision - running.revision <= self.correctable and not self.has_plan_of(running)
 
     def latest(self) -> Binding:
         """This binding with the schemas and the plan for the last schema file."""
@@ -197,7 +216,7 @@ class Binding:
         data.update(origin=self.origin and vars(self.origin), handover=self.handover and self.handover.to_json())
         data['lineage'] = {name: value for name, value in vars(self.lineage).items() if value}
         # These are stored only if set.
-        for name in ('revision', 'origin', 'handover', 'lateness', 'edition', 'repair', 'converted', 'lineage'):
+        for name in (*_EDIT_MEMBERS, 'origin', 'handover', 'edition', 'lineage'):
             if not data[name]:
                 del data[name]
         data.update((name, values) for name, values in separate.items() if any(values))
@@ -210,7 +229,7 @@ class Binding:
         if data['plan']:
             data = with_present_urls(data, [spec['name'] for spec in data['plan']['inputs']], tables)
         schemas = _decode_schemas(data)
-        optional = ('untyped', 'generation', 'sinks', 'revision', 'lateness', 'converted')
+        optional = ('untyped', 'generation', 'sinks', *_EDIT_MEMBERS)
         others = {name: data[name] for name in optional if name in data}
         if 'guesses' not in data and not data['plan']:
             others['sinks'] = {}  # the release without `guesses` gave changes; see `keeps_rows`
@@ -218,7 +237,6 @@ class Binding:
             others['origin'] = Origin(**data['origin'])
         if 'handover' in data:
             others['handover'] = Handover.from_json(data['handover'])
-        others['repair'] = data.get('repair', '')
         others['lineage'] = Lineage(**data.get('lineage', {}))
         others['edition'] = data.get('edition', FIRST_EDITION)
         plan = data['plan'] and Plan.from_json({**data['plan'], 'edition': others['edition']})

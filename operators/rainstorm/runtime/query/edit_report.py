@@ -59,6 +59,7 @@ def report_edit(query: QueryOperator, edit: PendingEdit) -> dict[str, Any]:
         'views': view_changes,
         'obstacles': [asdict(obstacle) for obstacle in obstacles],
         'outputs': [asdict(output) for output in transition.outputs],
+        'followsOldRows': edit.follows_old_rows,
         'holdsCalls': query.state.holds_calls,
         'needsNewNodes': not edit.suits_older_nodes(binding, views, transition),
     }

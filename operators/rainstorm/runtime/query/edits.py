@@ -161,11 +161,11 @@ class Edits:
     def _replace_plan(self, binding: Binding, transition: Transition) -> None:
         """Moves the state to the edited plan, and adds the rows that follow from it (`sql/edit/replays.py`)."""
         handover = transition.handover
-        seeds = [(*handover.insertion(writer), query) for query, writer in transition.retractions]
-        seeds += [(*handover.insertion(writer), '') for writer in transition.seeds]
+        retractions = [(*handover.insertion(writer), query) for query, writer in transition.retractions]
         emptied = [number for number, change in enumerate(transition.outputs) if change.action in (ADDED, DROPPED)]
         combined = self._with_handover(binding, handover, transition.origins)
-        self._query.switch_plan(PlanSwitch(combined, transition.origins, transition.reshaped, seeds, emptied))
+        switch = PlanSwitch(combined, transition.origins, transition.reshaped, retractions, transition.seeds, emptied)
+        self._query.switch_plan(switch)
 
     def _with_handover(self, binding: Binding, handover: Handover, origins: Mapping[str, str]) -> Binding:
         running = self._state.binding.plan

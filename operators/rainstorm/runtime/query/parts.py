@@ -16,6 +16,7 @@ Keys hash to a fixed number of *slots*, and each slot is owned by one keyed task
 6. The end of a round also carries a switch to another plan (`edits.py`), so all parts switch between the same rounds.
    Each plan has a *generation*. The merging part holds the messages of a later one until it has switched too.
 7. A task without slots misses a switch, but has no rows. It gets the plan before any row, from whichever task sends it.
+8. A correction does not wait for its switch (`corrections.py`).
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ from itertools import islice
 from operator import length_hint
 
 from ..._batch import WholeBatch
+from ..._dataclass import replace
 from ..._pieces import Piece
 from ...graph.planner import Part
 from ...sql.api import KEYED, MERGE, READ, SLOTS
@@ -69,13 +71,43 @@ def _send_blocks(operator: QueryOperator, port: Port, owners: Sequence[int] | No
             port.add(block.target, message(RECORDS, '', block.count, payload, PARQUET_ROWS), block.count)
 
 
-class Reader(QueryOperator):
+class QueryPart(QueryOperator):
+    def _take_correction(self) -> None:
+        """Call this before a flush (8)."""
+        if self._stored_binding.corrects(self.state.binding):
+            from .corrections import correct
+
+            with refusing():
+                correct(self.state, self._stored_binding)
+
+    @property
+    def _has_rows_left(self) -> bool:
+        """Whether it has committed rows that its plan has yet to compute."""
+        return False
+
+    def report_change(self, reports_edits: bool) -> dict[str, Any] | None:
+        report = super().report_change(reports_edits)
+        if not (reports_edits and self._has_rows_left):
+            return report
+        return {'step': self.name, 'views': [], 'outputs': [], 'obstacles': [], **(report or {}), 'hasRowsLeft': True}
+
+
+class Reader(QueryPart):
     role = READ
     port: Port
 
     @property
     def _owners(self) -> frozenset[int]:
         return frozenset(self.port.table or [0])
+
+    @property
+    def _has_rows_left(self) -> bool:
+        plan = self.state.binding.plan
+        return plan is not None and self.state.view.has_new_rows([store.name for store in plan.stores])
+
+    def flush(self, in_parts: bool = True) -> None:
+        self._take_correction()
+        super().flush(in_parts)
 
     def _drain(self) -> None:
         self._announce_plan()
@@ -88,7 +120,7 @@ class Reader(QueryOperator):
         self._end_round(switch)  # (6)
         switch.apply(self)
         self.state.task.put('tasks with the plan', self._owners)
-        if switch.seeds:  # their results must leave now, even if no input follows
+        if switch.retractions or switch.seeds:  # their results must leave now, even if no input follows
             self._end_round()
 
     def _announce_plan(self) -> None:
@@ -121,7 +153,7 @@ class Reader(QueryOperator):
             self.port.add(task, message(ROUND_END, '', 1, payload))
 
 
-class Receiver(QueryOperator):
+class Receiver(QueryPart):
     """A part whose input is the messages of the previous one."""
 
     def __init__(self, context: Context, node: Query) -> None:
@@ -151,9 +183,14 @@ class Receiver(QueryOperator):
     def _switch(self, described: Mapping[str, Any]) -> None:
         """The task may already have an announced plan (7)."""
         switch = PlanSwitch.from_json(described, self.node.table_names)
-        if switch.binding.generation > self.state.binding.generation:
-            with refusing(), self.context.unhurried:
-                switch.apply(self)
+        if switch.binding.generation <= self.state.binding.generation:
+            return
+        with refusing(), self.context.unhurried:
+            if self._stored_binding.corrects(switch.binding):  # its seeds may be what has failed (8)
+                from .corrections import corrected
+
+                switch = replace(switch, binding=corrected(switch.binding, self._stored_binding))
+            switch.apply(self)
 
 
 class KeyedTask(Receiver):
@@ -195,6 +232,8 @@ class KeyedTask(Receiver):
     def _end_round(self, payload: bytes) -> bool:
         """Flushes, sends the results, and passes the end on. False if a large flush needs further commits first."""
         end = json.loads(payload)
+        if not self.state.view.has_parts:
+            self._take_correction()
         view = self.state.view
         self._round = end['round']
         self._error_if_late = end.get('errorIfLate')
@@ -219,6 +258,10 @@ class KeyedTask(Receiver):
     @property
     def has_parts(self) -> bool:
         return bool(self._waiting.data)
+
+    @property
+    def _has_rows_left(self) -> bool:
+        return self.has_parts
 
     def release(self, shares: Sequence[Sequence[int]]) -> Iterator[tuple[int, Changes]]:
         """Hands slots over to other tasks. `shares` has the slots for each; this yields its number and a piece.

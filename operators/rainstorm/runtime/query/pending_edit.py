@@ -17,6 +17,7 @@ from ...sql.api import (
     Edit,
     Handover,
     Obstacle,
+    as_repair,
     describe_views,
     obstacles_in_slots,
     repair_or_switch,
@@ -130,13 +131,26 @@ class PendingEdit:
         tables = tables_of(node, binding.schemas)
         return describe_views(node.text, tables, node.python_functions, binding.plan, output_names(self._query))
 
+    @property
+    def _is_correction(self) -> bool:
+        return self._query.role is not None and self._edited.corrects(self._state.binding)
+
+    @property
+    def follows_old_rows(self) -> bool:
+        """Whether the rows on their way through a partitioned query would still run under another plan."""
+        is_other_plan = not (self._is_correction or self._edited.has_plan_of(self._state.binding))
+        return self._query.role is not None and is_other_plan
+
     def decide(self, binding: Binding, views: Sequence[ShownView]) -> Transition:
         """How each output would continue under `binding`. The `views` are needed only if state is dropped."""
-        transition = repair_or_switch(self._facts(binding, views), self._edited.repair)
+        facts = self._facts(binding, views)
+        transition = as_repair(facts) if self._is_correction else repair_or_switch(facts, self._edited.repair)
         if self._query.role is None or transition.obstacles:
             return transition
         if self.changes_tables or self.previous_outputs != [0]:
             return replace(transition, obstacles=[_OTHER_ENDPOINTS])
+        if self._is_correction:
+            return transition
         assert self._state.binding.plan is not None
         return replace(transition, obstacles=obstacles_in_slots(self._state.binding.plan, transition))
 

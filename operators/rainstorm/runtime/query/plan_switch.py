@@ -6,7 +6,7 @@ The decision is plain data, because the reading part of a partitioned query send
 from __future__ import annotations
 
 from ..._dataclass import dataclass, field
-from ...sql.api import KEYED, MERGE
+from ...sql.api import KEYED, MERGE, Handover, Seed
 from .binding import Binding
 from .consumers import output_operators
 from .sink_keys import TABLE_PREFIX
@@ -24,15 +24,17 @@ class PlanSwitch:
     """`origins` and `reshaped` are those of a `Transition`.
 
     Attributes:
-        seeds: Each has a store, a query for the rows that it gets, and either '' or a query over the old state, whose
-            result the first one reads (`sql/edit/replays.py`).
+        retractions: Each has a store, a query for the rows that it gets, and a query over the old state, whose result
+            the first one reads (`sql/edit/replays.py`).
+        seeds: The members of each `Seed`.
         emptied: The outputs that start empty.
     """
 
     binding: Binding
     origins: Mapping[str, str] = field(default_factory=dict)
     reshaped: Mapping[str, Sequence[int | None]] = field(default_factory=dict)
-    seeds: Sequence[Sequence[str]] = ()
+    retractions: Sequence[Sequence[str]] = ()
+    seeds: Sequence[Sequence[Any]] = ()
     emptied: Sequence[int] = ()
 
     def to_json(self) -> dict[str, Any]:
@@ -44,12 +46,17 @@ class PlanSwitch:
 
     def apply(self, query: QueryOperator) -> None:
         state = query.state
-        seeds = self.seeds if query.role in (None, KEYED) else ()
-        old_results = [state.view.export(old) if old else b'' for _, _, old in seeds]
+        has_stores = query.role in (None, KEYED)
+        retractions = self.retractions if has_stores else ()
+        old_results = [state.view.export(old) for _, _, old in retractions]
         state.replace_plan(self.binding, self.origins, self.reshaped)
         state.view.fill_constants(self.origins)
-        for (store, rows, _), exported in zip(seeds, old_results):
+        for (store, rows, _), exported in zip(retractions, old_results):
             state.view.seed(store, rows, exported)
+        assert self.binding.plan is not None
+        handover = self.binding.handover or Handover(self.binding.plan)
+        for members in self.seeds if has_stores else ():
+            state.view.seed(*handover.insertion(Seed(*members).writer(handover.plan)))
         query.forget_results()
         if query.role in (None, MERGE):
             for output in self.emptied:

@@ -19,6 +19,7 @@ import os
 import weakref
 from time import monotonic, thread_time
 
+from ..._dataclass import replace
 from ...sql.api import (
     FILLED,
     Handover,
@@ -237,7 +238,8 @@ class ViewState(StepState):
 
     def plan_values(self) -> dict[str, Any]:
         """The `values` that give this plan to a task which has no rows, and may have missed an edit."""
-        return {'widened': self.binding.encode(), 'origins': {}} if self.binding.generation else {}
+        binding = replace(self.binding, corrected_by=0)  # a task that only lacks a correction must keep its rows
+        return {'widened': binding.encode(), 'origins': {}} if binding.generation else {}
 
     def _pinned_packages(self) -> PinnedPackages | None:
         plan = self.binding.plan
@@ -300,14 +302,14 @@ class ViewState(StepState):
     def _apply_to_view(self, values: Mapping[str, Any]) -> None:
         if 'binding' in values:
             logged = self._decoded(values['binding'])
-            if self.binding.plan is None or logged.generation > self.binding.generation:
+            if self.binding.plan is None or logged.follows(self.binding):
                 self.binding = logged
                 self._is_binding_logged = True
         if 'piece' in values and not self.skips_rows:
             self._restore(values['piece'])
         if not self.skips_rows and not self._is_repeated(values):
             self._apply_moved(values)
-        if 'widened' in values and (wider := self._decoded(values['widened'])).generation > self.binding.generation:
+        if 'widened' in values and (wider := self._decoded(values['widened'])).follows(self.binding):
             if self.skips_rows:
                 self.binding = wider
             else:

@@ -25,6 +25,7 @@ from ..duckdb.syntax import Syntax, Tree, function_name
 from ..plan import Plan
 from ..script.limits import deep_recursion
 from .added_members import with_added_members
+from .handover import Handover
 from .old_guards import with_old_guards
 from .signatures import Signatures
 from .store_graph import StoreGraph, writers_of
@@ -43,21 +44,35 @@ def repair_or_switch(edit: Edit, declared: str) -> Transition:
     ordinary = plan_transition(edit)
     ordinary.handover = with_old_guards(edit.running, ordinary.handover, ordinary.origins)
     if _only_adds_members(edit):
-        return _repair(edit, 'the new members are null in earlier rows')
+        return as_repair(edit, 'the new members are null in earlier rows')
     if edit.named or edit.covered or old.fingerprint == new.fingerprint or _outline(old) != _outline(new):
         return ordinary
     if list(edit.previous) != list(range(len(edit.outputs))):  # a new output lacks the earlier results
         return ordinary
-    adds_try = old.functions == new.functions and _count_tries(new) > _count_tries(old)
-    if adds_try and _are_alike(old, new, _WithoutTry):
-        return _repair(edit, 'try() changes no earlier result')
+    if _only_adds_try(old, new):
+        return as_repair(edit, 'try() changes no earlier result')
     if not (ordinary.obstacles or declared == IF_POSSIBLE) or not _are_alike(old, new, _ByOperands):
         return ordinary
     if declared:
-        return _repair(edit, 'earlier rows are not computed again')
+        return as_repair(edit)
     *others, last = ordinary.obstacles
     remedy = f'{last.remedy}, or pass --keep-state if the edit only corrects the rows that have failed'
     return replace(ordinary, obstacles=[*others, replace(last, remedy=remedy)])
+
+
+@deep_recursion()
+def is_correction(old: Plan, new: Plan, declared: str) -> bool:
+    """Whether an edit is a repair whatever the state, and leaves each row of a partitioned query in its slot."""
+    if old.partitioning is None or new.partitioning is None:
+        return False
+    if old.partitioning.slots != new.partitioning.slots or _outline(old) != _outline(new):
+        return False
+    return _only_adds_try(old, new) or (declared == IF_POSSIBLE and _are_alike(old, new, _ByOperands))
+
+
+def _only_adds_try(old: Plan, new: Plan) -> bool:
+    adds_try = old.functions == new.functions and _count_tries(new) > _count_tries(old)
+    return adds_try and _are_alike(old, new, _WithoutTry)
 
 
 def _only_adds_members(edit: Edit) -> bool:
@@ -68,9 +83,15 @@ def _only_adds_members(edit: Edit) -> bool:
     return retyped is not None and _outline(retyped) == _outline(edit.plan) and _are_alike(retyped, edit.plan, Syntax)
 
 
-def _repair(edit: Edit, reason: str) -> Transition:
-    functions = {name: edit.plan.functions.get(name, code) for name, code in edit.running.functions.items()}
-    handover = replace(edit.running, plan=edit.plan, functions=functions)
+def repaired(running: Handover, plan: Plan) -> tuple[Handover, dict[str, str]]:
+    """The handover with the repaired plan, and the origins of its stores, which all keep their rows."""
+    functions = {name: plan.functions.get(name, code) for name, code in running.functions.items()}
+    handover = replace(running, plan=plan, functions=functions)
+    return handover, {store.name: store.name for store in handover.combined().running_stores()}
+
+
+def as_repair(edit: Edit, reason: str = 'earlier rows are not computed again') -> Transition:
+    handover, origins = repaired(edit.running, edit.plan)
     outputs = []
     for number, name in enumerate(edit.outputs):
         detail = f'it keeps its state; {reason}'
@@ -78,8 +99,7 @@ def _repair(edit: Edit, reason: str) -> Transition:
         extended = [column for column, kind in new.items() if kind != old[column]]
         action = AT_POSITION if extended else KEEP_STATE
         outputs.append(OutputChange(name, action, detail, nulled=handover.nulled_columns(number), extended=extended))
-    stores = [layout.name for layout in handover.combined().running_stores()]
-    return Transition(handover, outputs, origins=dict(zip(stores, stores)), is_repair=True)
+    return Transition(handover, outputs, origins=origins, is_repair=True)
 
 
 def _outline(plan: Plan) -> list[object]:

@@ -10,7 +10,7 @@ A *seed* is such a query. It runs once, at the switch, and the next flush passes
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 from ..._dataclass import replace
@@ -29,6 +29,19 @@ class Retraction(NamedTuple):
 
     query: str
     writer: Writer
+
+
+class Seed(NamedTuple):
+    """The number of a writer, and the stores for `replaying` it. It has no SQL, so it also fits a corrected plan."""
+
+    number: int
+    replayed: Sequence[str]
+    empty: Sequence[str]
+
+    def writer(self, plan: Plan) -> Writer:
+        graph = StoreGraph.of(plan)
+        writer = graph.writers[self.number]
+        return replace(writer, query=replaying(graph, writer, self.replayed, self.empty))
 
 
 def is_replayable(graph: StoreGraph, store: str, kept: Collection[str]) -> bool:
@@ -116,7 +129,7 @@ def _positions(plan: Plan, output: int) -> dict[str, int]:
 
 def seeds_of(
     stores: KeptStores, whole: Collection[int], new: Collection[int], changing: Collection[int]
-) -> list[Writer]:
+) -> list[Seed]:
     """The seeds of some outputs of the edited plan.
 
     Those in `whole` get all rows that follow from the kept state. A `new` one starts from now, but needs the rows that
@@ -137,10 +150,10 @@ def seeds_of(
     wanted.update(output_store(output) for output in new if output in changing)
 
     seeds = []
-    for writer in graph.writers:
+    for number, writer in enumerate(graph.writers):
         # `fill_constants` covers the rows that come from no table, except for results.
         is_filled = list(writer.causes) == [START] and writer.store not in seeded
         if writer.store in fresh and writer.store in wanted and writer.table is None and not is_filled:
             replayed = kept.intersection(graph.upstream(writer.store, only_followed=True))
-            seeds.append(replace(writer, query=replaying(graph, writer, replayed, fresh)))
+            seeds.append(Seed(number, sorted(replayed), sorted(fresh)))
     return seeds

@@ -32,7 +32,7 @@ from .first_event_time import gains_event_time, notes_on_event_time
 from .handover import Handover
 from .kept_stores import KeptStores
 from .old_versions import NEEDS_HISTORY, Inexact, OldVersions
-from .replays import Retraction, is_replayable, lasting, retraction_of, seeds_of
+from .replays import Retraction, Seed, is_replayable, lasting, retraction_of, seeds_of
 from .signatures import Signatures
 from .store_graph import Writer, output_store
 from .table_numbers import TableNumbers
@@ -128,7 +128,7 @@ class Transition:
     rewindowed: set[int] = field(default_factory=set)
     is_repair: bool = False
     reshaped: dict[str, list[int | None]] = field(default_factory=dict)
-    seeds: list[Writer] = field(default_factory=list)
+    seeds: list[Seed] = field(default_factory=list)
     retractions: list[Retraction] = field(default_factory=list)
 
 

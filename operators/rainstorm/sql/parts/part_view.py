@@ -97,9 +97,10 @@ class PartView(SwitchingView):
     def take_stores(
         self, other: SwitchingView, origins: Mapping[str, str], reshaped: Mapping[str, Sequence[int | None]]
     ) -> None:
-        """A part takes only its own stores. It switches between two rounds, when its results have left."""
+        """A part takes only its own stores. Results can be waiting only if the new plan is a correction."""
         if self._role is not None:
-            origins = {store: origin for store, origin in origins.items() if store in self._layouts and store != RESULT}
+            own = [store for store in self._layouts if store != RESULT or other._state.progress.unreleased]
+            origins = {store: origin for store, origin in origins.items() if store in own}
         super().take_stores(other, origins, reshaped)
 
     # Rounds.
