@@ -189,6 +189,22 @@ class Corrections(unittest.TestCase):
         tasks.edit(TOTALS.format('(10 * sum(v))::TINYINT AS s'), repair='if-possible')
         self.assertEqual(tasks.rows(), for_each_key(30))
 
+    def test_a_join_leaves_out_the_pairs_that_fail(self):
+        query = 'SELECT k, (100 * (a.v + b.v))::TINYINT AS s FROM events a JOIN events b USING (k)'
+        tasks = EditedTasks(query)
+        tasks.send(0, 1)
+        self.assertIn('200', tasks.fail())
+        tasks.edit(f'{query} WHERE a.v + b.v < 2', repair='if-possible')
+        self.assertEqual(tasks.rows(), for_each_key(0) | {(key, 100): 2 for key in KEYS})
+
+    def test_a_failure_of_the_query_from_before_an_edit_has_another_remedy(self):
+        tasks = EditedTasks(MINUTES.format('(200 * count(*))::TINYINT AS n'))
+        tasks.job.table = [0] * SLOTS
+        tasks.send(0)
+        tasks.edit(MINUTES.format('sum(v)::TINYINT AS n'))
+        tasks.send(2)
+        self.assertRegex(tasks.fail(), 'from before an edit.*200.*--restart')
+
     def test_a_function_is_corrected(self):
         query = TOTALS.format('f(count(*)) AS n')
         tasks = EditedTasks(query, function='[0, 10][x]')

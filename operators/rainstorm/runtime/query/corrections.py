@@ -3,7 +3,7 @@
 An edit reaches the keyed tasks after the earlier rows (`parts.py`), so it cannot help them past a row that fails.
 A *correction* therefore overtakes those rows: each part takes it from the job's binding before its next flush.
 
-1. The compiler has decided which earlier revisions the job's plan corrects (`hosts/query_edits.py`), so all parts agree.
+1. The compiler has decided which revisions the job's plan corrects (`hosts/query_edits.py`), so all parts agree.
 2. Their stores, slots and results have the same layout. Rows from a part with either plan thus fit one with the other.
 3. A corrected binding keeps its generation and revision. The usual switch follows, and brings the new ones.
 """

@@ -28,6 +28,7 @@ from ..chunk import FOREVER
 from ..sinks import LineSink
 from .consumers import keeps_arrays, output_operators
 from .job_clock import JobClock
+from .old_failures import blaming_old_versions
 from .passed_time import relies_on_passed_time, take_watermarks
 from .results import Results
 from .table_backlogs import TableBacklogs
@@ -323,7 +324,8 @@ class QueryOperator(QueryTables):
         with refusing():
             # Earlier versions of an edited query emit their last windows first.
             while self.edits and (limit := self.edits.next_limit()) is not None:
-                self.state.view.flush_until(limit)
+                with blaming_old_versions(self.state):
+                    self.state.view.flush_until(limit)
                 self.state.originals.note_flush(self.state.view.take_admitted())
                 self._drain()
                 self.edits.retire()
@@ -352,7 +354,7 @@ class QueryOperator(QueryTables):
         self._due_with_backlog_at = began + backlog_rest
 
     def _flush_view(self, in_parts: bool = True) -> None:
-        with self._blaming_views():
+        with self._blaming_views(), blaming_old_versions(self.state):
             self.state.flush(in_parts and self.context.commits_parts)
         if late := self.state.view.take_late_changes():
             if refusal := self._stray_refusal():

@@ -67,7 +67,10 @@ def is_correction(old: Plan, new: Plan, declared: str) -> bool:
         return False
     if old.partitioning.slots != new.partitioning.slots or _outline(old) != _outline(new):
         return False
-    return _only_adds_try(old, new) or (declared == IF_POSSIBLE and _are_alike(old, new, _ByOperands))
+    if declared != IF_POSSIBLE:
+        return _only_adds_try(old, new)
+    # Results that are never retracted may follow from unchanged stores in any way.
+    return _are_alike(old, new, _ByOperands) or (new.append_only and _are_alike(old, new, Syntax, with_outputs=False))
 
 
 def _only_adds_try(old: Plan, new: Plan) -> bool:
@@ -114,13 +117,13 @@ def _count_tries(plan: Plan) -> int:
     return sum(len(re.findall(r'(?i)\btry(?:_cast)?\(', writer.query)) for writer in writers_of(plan))
 
 
-def _are_alike(old: Plan, new: Plan, reading: type[Syntax]) -> bool:
+def _are_alike(old: Plan, new: Plan, reading: type[Syntax], with_outputs: bool = True) -> bool:
     def signatures_of(plan: Plan) -> list[object]:
         graph = StoreGraph.of(plan)
         signatures = Signatures(syntax, replace(plan, functions={}), graph)
         return [
             *map(signatures.of_store, graph.stores),
-            *map(signatures.of_output, range(len(plan.each_output()))),
+            *map(signatures.of_output, range(len(plan.each_output())) if with_outputs else ()),
             *map(signatures.of_event_time, range(len(plan.inputs))),
         ]
 

@@ -127,9 +127,7 @@ def _positions(plan: Plan, output: int) -> dict[str, int]:
     return dict(zip(names, plan.outputs[output].positions if plan.outputs else range(len(names))))
 
 
-def seeds_of(
-    stores: KeptStores, whole: Collection[int], new: Collection[int], changing: Collection[int]
-) -> list[Seed]:
+def seeds_of(stores: KeptStores, whole: Collection[int], new: Collection[int], changing: Collection[int]) -> list[Seed]:
     """The seeds of some outputs of the edited plan.
 
     Those in `whole` get all rows that follow from the kept state. A `new` one starts from now, but needs the rows that

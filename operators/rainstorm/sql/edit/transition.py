@@ -34,7 +34,7 @@ from .kept_stores import KeptStores
 from .old_versions import NEEDS_HISTORY, Inexact, OldVersions
 from .replays import Retraction, Seed, is_replayable, lasting, retraction_of, seeds_of
 from .signatures import Signatures
-from .store_graph import Writer, output_store
+from .store_graph import output_store
 from .table_numbers import TableNumbers
 
 KEEP_STATE = 'keep-state'

@@ -64,13 +64,13 @@ class PartView(SwitchingView):
         self._role = role
         self._layouts = {layout.name: layout for layout in self._plan.stores}
         self._block_rows = FIRST_BLOCK_ROWS
-        self._positions = statement_positions(plan, role)
+        self.statement_positions = statement_positions(plan, role)
         self._fingerprint = plan.fingerprint
 
     def figures(self) -> dict[str, Any]:
         """Its time and state in terms of the whole plan, as an answer reports them (native-proto/batch.md)."""
         statements = [0] * len(self._whole.statements)
-        for own_position, position in enumerate(self._positions):
+        for own_position, position in enumerate(self.statement_positions):
             statements[position] = _microseconds(self.timings.statements[own_position])
         return {
             'plan': self._fingerprint,

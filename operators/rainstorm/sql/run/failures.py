@@ -11,9 +11,9 @@ from ..duckdb.errors import DataError, DuckError, SqlError
 
 _SUM_OVERFLOW = lazy_pattern('Overflow in (HUGEINT addition|SUM of DECIMAL)')
 _USE_TRY = (
-    ' The rows are already stored, so none can become a dead letter. Wrap the expression in try(...) to get null '
-    'instead, or correct it. A followed job takes that edit with `rainstorm update JOB --from-now --keep-state`, and '
-    'then continues with all its state.'
+    ' The rows are already stored, so none can become a dead letter. Correct the expression, or get null instead with '
+    'TRY_CAST or, unless it has an aggregate, with try(...). A followed job takes that edit with '
+    '`rainstorm update JOB --from-now --keep-state`, and then continues with all its state.'
 )
 
 
