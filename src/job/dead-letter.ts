@@ -17,6 +17,8 @@ import type { StageSpec } from './job-spec.ts';
 export interface DeadLetterLine {
   /** The id of the record; see `formatTupleId`. */
   readonly id: string;
+  /** For a value from another task, the id of the source record that it was made of. */
+  readonly source?: string;
   /** For a record from Kafka, its topic, partition and offset: `orders/3@1234`. */
   readonly offset?: string;
   /** name of the stage */
@@ -205,11 +207,11 @@ export interface InputNaming {
 
 /** Names an input that cannot be traced to a source record, such as `a result of parse`. Null for any other. */
 export function resultNameOf(
-  { stage: name }: Pick<DeadLetterLine, 'stage'>,
+  { stage: name, source }: Pick<DeadLetterLine, 'stage' | 'source'>,
   stages: InputNaming['stages'],
 ): string | null {
   const stage = stages.findIndex((candidate) => candidate.name === name) + 1;
-  if (stage === 0 || !isBehindStream(stages, stage)) return null;
+  if (source !== undefined || stage === 0 || !isBehindStream(stages, stage)) return null;
   const makers = inputsOf(stages, stage).filter((input) => input > 0);
   return `a result of ${makers.map((input) => stages[input - 1].name).join(' or ')}`;
 }
@@ -229,8 +231,8 @@ function originOfRejected({ id, stage }: DeadLetterLine): string {
 
 function originOfFailed(letter: DeadLetterLine, { sources, stages }: InputNaming): string {
   if (letter.offset !== undefined) return letter.offset;
-  if (isOfEnd(letter)) return 'a result at the end of the input';
-  const [, file, number, derivation] = RECORD_ID.exec(letter.id) ?? [];
+  if (letter.source === undefined && isOfEnd(letter)) return 'a result at the end of the input';
+  const [, file, number, derivation] = RECORD_ID.exec(letter.source ?? letter.id) ?? [];
   const isTaskLetter = file === `${letter.stage}[${letter.task}]`; // see `taskLetterId`
   if (isTaskLetter) return `a value passed to ${letter.step ?? 'a step'}`;
   const result = resultNameOf(letter, stages);

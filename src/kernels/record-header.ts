@@ -20,6 +20,7 @@ export const recordHeader = z.object({
       reason: z.string(),
       trace: z.string(),
       at: z.number().optional(),
+      source: z.string().optional(),
       step: z.string().optional(),
       offset: z.string().optional(),
       resend: z

@@ -13,7 +13,7 @@
  *     "keep":    [* [bytes: uint, skip: uint, dead: [* uint]]],
  *     "dead":    [* { "id": tstr, "key": bstr, "value": bstr, "reason": tstr, "trace": tstr,
  *                   ? "at": number,         ; milliseconds since 1970
- *                   ? "step": tstr, ? "offset": tstr,
+ *                   ? "step": tstr, ? "source": tstr, ? "offset": tstr,
  *                   ? "resend": { "input": uint, ? "line": tstr, ? "payload": tstr } }],
  *     ? "changes": [* bytes: uint],
  *     ? "state": any,

@@ -45,6 +45,13 @@ export interface KeptState {
   readonly state: Uint8Array;
 }
 
+/** Where a record from another part was in its source. `line` is as in `BatchTags`. */
+export interface SourcePosition {
+  readonly input: number;
+  readonly line: number;
+  readonly offset: string | undefined;
+}
+
 /** An input that its operator could not answer. */
 export interface DeadInput {
   /** Which input of its batch, from 0. */
@@ -61,6 +68,7 @@ export interface DeadInput {
   readonly text?: string;
   /** The function that raised. */
   readonly step?: string | undefined;
+  readonly source?: SourcePosition;
   /** An opaque line that retries what failed. */
   readonly retry?: string;
 }
@@ -121,6 +129,7 @@ export interface DetachedFailure {
   readonly trace: string;
   /** The function that raised. */
   readonly step?: string | undefined;
+  readonly source?: SourcePosition;
   /** The source record that failed: its producer, and its number as in `BatchTags.line`. */
   readonly origin?: {
     readonly input: number;

@@ -45,7 +45,7 @@ export async function lettersOf(service: Service, name: string): Promise<Letters
     const group = withLetter(
       groups.get(key),
       letter,
-      letter.offset ?? resultNameOf(letter, stages),
+      letter.offset ?? letter.source ?? resultNameOf(letter, stages),
     );
     groups.delete(key); // the newest group comes last
     groups.set(key, group);

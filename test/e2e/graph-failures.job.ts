@@ -55,8 +55,8 @@ for (const tasks of ['1', '2']) {
       t.deepEqual(others, []);
       t.like(JSON.parse(letter.value), { id: 20 });
       t.false('resend' in letter);
-      if (tasks === '1') t.is(letter.id, 'events.jsonl:20');
-      else t.regex(letter.input, /^a value passed to numbered: /);
+      t.is(tasks === '1' ? letter.id : letter.source, 'events.jsonl:20');
+      t.regex(letter.input, /^line 21 of events.jsonl: /);
 
       rmSync(place.path('broken'));
       await place.done(t, ['dlq', 'retry', 'job']);

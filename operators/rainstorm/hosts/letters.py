@@ -5,6 +5,7 @@ from __future__ import annotations
 from .._report import Place, cause_of, shown
 from .._results import text_of
 from .._rows import Row
+from ..runtime.chunk import TEXT_NOT_SENT
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -34,7 +35,9 @@ class Letters:
         """Earlier answers covered `answered` records of the batch. `is_opaque`: users cannot read the input line."""
         place = Place(failure)
         record = None if failure.line is None else failure.line - answered
-        origin = _with_text(failure.origin, failure, delimiters) if isinstance(failure.origin, tuple) else None
+        sent = self._sent_position(failure) if is_opaque or record is None else None
+        has_text = isinstance(failure.origin, tuple) and sent is None
+        origin = _with_text(failure.origin, failure, delimiters) if has_text else None
         step = place.role or (failure.retry[0] if failure.retry else 'a step')
         letter: dict[str, Any] = {'record': record, 'step': step, 'reason': cause_of(failure)}
         letter.update(trace=place.trace(), value=shown(failure.record))
@@ -45,6 +48,8 @@ class Letters:
                 letter['origin']['offsets'] = offsets
         elif record is None or is_opaque:
             letter['text'] = _readable(failure.record)
+        if sent is not None:
+            letter['source'] = {'input': sent[0], 'line': sent[1], 'offsets': sent[3:]}
         if record is not None or origin is not None:
             if not failure.is_whole and (origin or not is_opaque):
                 letter['partly'] = True
@@ -59,8 +64,15 @@ class Letters:
         if (is_opaque or not failure.is_whole) and self._can_retry:
             retries = self._retries.setdefault(identity, [])
             self._retries[identity] = None if retries is None or failure.retry is None else [*retries, failure.retry]
-            if first is letter and self._context.retries_have_origins:
-                self._origins[identity] = origin or self._origin_in_batch(failure, delimiters)
+            if first is letter and self._context.sends_origins:
+                self._origins[identity] = origin or sent or self._origin_in_batch(failure, delimiters)
+
+    def _sent_position(self, failure: Failure) -> Origin | None:
+        """Where a record from another part was in its source."""
+        origin = failure.origin
+        if isinstance(origin, int) and failure.line is not None:
+            origin = self._context.detach(origin)
+        return origin if isinstance(origin, tuple) and origin[2] is TEXT_NOT_SENT else None
 
     def _origin_in_batch(self, failure: Failure, delimiters: dict[int, str]) -> Origin | None:
         if failure.line is None or not isinstance(failure.origin, int):

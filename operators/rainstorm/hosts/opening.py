@@ -31,8 +31,8 @@ if TYPE_CHECKING:
 
 # The first `pythonApi` whose nodes can restore the lines of `sql/run/row_texts.py`.
 _LINES_API = 6
-# The first `pythonApi` whose nodes expect a source record in a retry payload.
-_RETRY_ORIGINS_API = 7
+# The first `pythonApi` whose nodes expect a source record in a retry payload, and source positions in a message.
+_ORIGINS_API = 7
 # The first `pythonApi` that refuses wrong clocks and mixed decimal separators.
 _INPUT_CHECKS_API = 6
 
@@ -105,7 +105,7 @@ def _context(
     context.transactions = head.get('transactions', {})
     context.spills_joins = not head.get('spill', {}).get('keepsJoins')
     context.logs_rows_as_lines = head.get('pythonApi', _LINES_API) >= _LINES_API
-    context.retries_have_origins = head.get('pythonApi', _RETRY_ORIGINS_API) >= _RETRY_ORIGINS_API
+    context.sends_origins = head.get('pythonApi', _ORIGINS_API) >= _ORIGINS_API
     context.checks_input = not _predates_input_checks(head)
     context.queries = head.get('queries', {})
     context.can_rebuild = head.get('canRebuild', False)

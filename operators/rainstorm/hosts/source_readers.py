@@ -149,6 +149,12 @@ def origins_in(head: dict[str, Any], piece: Piece) -> Callable[[int], tuple[Any,
     return lambda at: None if at < 0 else (index, lines[line_of(at)], original(at))
 
 
+def numbering_in(head: dict[str, Any], first: int) -> tuple[int, Sequence[int], Sequence[list[Any]]]:
+    """`Context.numbering` for the records of a batch from the index `first` on."""
+    lines = range(head['line'], head['line'] + head['records']) if 'line' in head else head.get('lines', ())
+    return head.get('input', 0), lines[first:], head.get('offsets', ())
+
+
 def _with_offsets(origin: tuple[int, int, Any], runs: list[list[Any]]) -> tuple[Any, ...]:
     """Adds the run of offsets that has the record. Each run begins with the number of its first record."""
     return (*origin, runs[bisect_left(runs, [origin[1] + 1]) - 1])

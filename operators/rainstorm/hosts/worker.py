@@ -37,7 +37,7 @@ from .migration import Migration
 from .opening import open_part
 from .part_output import PartOutput
 from .recycling import Recycler
-from .source_readers import SourceReaders, origins_in
+from .source_readers import SourceReaders, numbering_in, origins_in
 from .state_guard import StateGuard
 from .table_clocks import keep_stored_clocks
 
@@ -239,6 +239,7 @@ class Worker(Answering):
         self._answered = -self._combination.records  # earlier batches may still wait for their answer
         self._blanks = ()
         self._is_opaque = False
+        self.context.numbering = None
         self.context.unanswered = self._combination.records
         self.built.route(head)
         if self._sampler or 'sample' in head:
@@ -381,6 +382,7 @@ class Worker(Answering):
             self._locate(head, records - left)
             piece = batch.next_piece()
             self.context.detach = origins_in(head, piece)
+            self.context.numbering = None if self._is_opaque else numbering_in(head, batch.first)
             size = min(left, max(self._slice_records, self.context.least_records))
             if self._is_opaque:
                 self._marks += self.runner.receive(index, piece, size, head.get('retried', False))

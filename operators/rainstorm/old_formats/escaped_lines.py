@@ -68,7 +68,14 @@ class _LinePort(Port):
         return min(GROUP_RECORDS, 1 + self._records_sent // GROWTH)
 
     def encode_records(
-        self, edge: str, position: int, first: int, picks: Sequence[int], columns: Columns, slots: Sequence[int] | None
+        self,
+        edge: str,
+        position: int,
+        first: int,
+        picks: Sequence[int],
+        columns: Columns,
+        slots: Sequence[int] | None,
+        sources: bytes,
     ) -> bytes:
         self._records_sent += len(picks)
         values: Any = columns[-1]

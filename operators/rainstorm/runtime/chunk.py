@@ -25,6 +25,8 @@ CACHED_RECORDS = 768
 
 # Where the other values made from the same source record are: there are none, in this chunk, or anywhere.
 ALONE, TOGETHER, SCATTERED = 2, 1, 0
+# Takes the place of the source's text in the origin of a record from another part (`source_positions.py`).
+TEXT_NOT_SENT = False
 
 
 class Chunk:
@@ -144,6 +146,8 @@ class SourceChunk(Chunk):
 def gather(column: Sequence[Any] | None, picks: Sequence[int]) -> list[Any] | None:
     if column is None:
         return None
+    if type(column) is range and column == range(len(column)):  # the origins of a source's records
+        return list(picks)
     if type(picks) is range and picks.step == 1:
         return list(column[picks.start : picks.stop])
     return list(itemgetter(*picks)(column)) if len(picks) > 1 else [column[index] for index in picks]

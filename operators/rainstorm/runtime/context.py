@@ -121,7 +121,7 @@ class Context:
         self.unhurried = DeadlinePause()  # for work that no record's deadline counts
         self.can_rebuild = False  # the engine can read all input again, and replace the results
         self.never_rebuilds = False  # it is certain not to
-        self.retries_have_origins = False  # a value that fails again names its source record
+        self.sends_origins = False  # retry payloads and messages name their source records
         self.unanswered = 0  # records of earlier batches that will be answered with the present one
         self.least_records = 1  # a smaller slice would leave concurrent calls idle
         self.chunk_records: int | None = CACHED_RECORDS  # None if a step works better on long lists
@@ -142,6 +142,8 @@ class Context:
         self.parse_json: Callable[[str], Any] | None = None  # a faster parser that suits the current lines
         self.taken: Piece | None = None  # the source's records that are passing through the steps
         self.detach: Callable[[int], Any] = lambda index: None
+        # The arguments of `source_positions.Numbering` for the current piece, if it is from a source.
+        self.numbering: tuple[int, Sequence[int], Sequence[list[Any]]] | None = None
         # Gives `detach` for a batch that a query takes as text.
         self.origins_in: Callable[[Piece], Callable[[int], Any]] = lambda piece: lambda index: None
         self.active = Chunk(())

@@ -27,6 +27,7 @@ from .merge import Merge
 from .messages import WATERMARK, control_message, record_message
 from .operator import Operator
 from .sent_objects import Objects, message_reducers
+from .source_positions import UNNUMBERED, Numbering, encode_positions
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -92,9 +93,16 @@ class Port:
         self.counts[task] += count
 
     def encode_records(
-        self, edge: str, position: int, first: int, picks: Sequence[int], columns: Columns, slots: Sequence[int] | None
+        self,
+        edge: str,
+        position: int,
+        first: int,
+        picks: Sequence[int],
+        columns: Columns,
+        slots: Sequence[int] | None,
+        sources: bytes,
     ) -> bytes:
-        return record_message(edge, position, first, picks, columns, slots)
+        return record_message(edge, position, first, picks, columns, slots, sources)
 
     def encode_control(self, kind: int, edge: str, value: int) -> bytes:
         return control_message(kind, edge, value)
@@ -137,6 +145,10 @@ class Outlet(Operator):
         self.has_times = is_ranked or node.is_timed
         self.key: Key | None = None
         self._objects = Objects()
+        # Tracing every record through an earlier part or a batch step would take too long.
+        reads_source = any(given.source is not None for given in context.inputs)
+        follows_batch = any(earlier.kind == 'batch' for earlier in context.graph.upstream(node))
+        self._sends_origins = context.sends_origins and reads_source and not follows_batch
         self._position, self._count = NEVER, 0
         self._finite, self._has_ended = NEVER, False
         self._sent: dict[int, int] = {}
@@ -162,7 +174,8 @@ class Outlet(Operator):
         if self.port.table is not None and chunk.keys is not None:
             slots = self.port.slots_of(self.key.routed(chunk.keys) if self.key else chunk.keys)
             routes = self.port.route(slots)
-        columns = times, chunk.ranks, chunk.keys, chunk.events, chunk.values, slots
+        origins = chunk.origins if self._sends_origins else None
+        columns = times, chunk.ranks, chunk.keys, chunk.events, chunk.values, slots, origins
         for task, picks in enumerate(routes):
             while picks:
                 messages = -(-len(picks) // self.port.message_records())
@@ -177,13 +190,15 @@ class Outlet(Operator):
     ) -> None:
         """A message that is much too large, or has a record that cannot be pickled, is halved."""
         pick = picker(picks)
-        all_times, ranks, keys, events, values, slots = columns
+        all_times, ranks, keys, events, values, slots, origins = columns
         times, ranks, values = all_times and pick(all_times), ranks and pick(ranks), pick(values)
         keys, slots = keys and pick(keys), slots and pick(slots)
         events = times if events is all_times else events and pick(events)
+        numbering = Numbering(*self.context.numbering) if self.context.numbering else UNNUMBERED
+        sources = encode_positions(numbering, pick(origins)) if origins else b''
         message_reducers.begin(self._objects)
         try:
-            message = self.port.encode_records(*head, picks, (times, ranks, keys, events, values), slots)
+            message = self.port.encode_records(*head, picks, (times, ranks, keys, events, values), slots, sources)
         except Exception as error:
             if len(picks) == 1:
                 reason = f'the record cannot be sent to another task: {error}; use plain data, or run with one task'

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import filterfalse
+
 from .._loop import Loop
 from .._steps import Filter, Spread, Transform
 from .._unfinished import UNAWAITED
@@ -177,7 +179,7 @@ class Mapping(Operator):
         if self._notes_drops:
             end = last + 1 - chunk.left()
             taken, missing = range(end - reached[0], end), {*(last - one for one in left), *(one[0] for one in failed)}
-            output = chunk.derive(results, lambda: [at for at in taken if at not in missing] if missing else taken)
+            output = chunk.derive(results, lambda: [*filterfalse(missing.__contains__, taken)] if missing else taken)
         elif self.is_traced:
             output = chunk.derive(results, lambda: [last - one for one in left], TOGETHER if self.spread else ALONE)
         else:

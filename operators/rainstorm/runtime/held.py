@@ -81,8 +81,9 @@ def _cut(column: list[Any], count: int) -> list[Any]:
 
 def _origins(numbers: Sequence[int], tracers: Sequence[Tracer]) -> list[Any]:
     low, high = min(numbers, default=0), max(numbers, default=0)
-    origins: dict[int, Any] = {}
-    for first, size, trace in tracers:
-        if first <= high and low < first + size:
-            origins.update(enumerate(trace() or (), first))
-    return list(map(origins.get, numbers))
+    needed = [(first, size, trace) for first, size, trace in tracers if first <= high and low < first + size]
+    start = needed[0][0] if needed else 0
+    origins: list[Any] = []
+    for _, size, trace in needed:
+        origins += trace() or [None] * size
+    return [origins[number - start] for number in numbers]

@@ -17,6 +17,7 @@ from .._batch import Batch
 from .._pieces import Piece
 from . import pickled_columns
 from .received import Decoded
+from .source_positions import decode_positions
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -24,11 +25,13 @@ if TYPE_CHECKING:
     from typing import Any
 
     from .received import Columns
+    from .source_positions import Position
 
 # Kind, codec, flags, size, the start and the end of the range, and the bytes of the edge and of the payload.
 HEADER = Struct('<BBBxHHHHI')
 RECORDS, WATERMARK, GENERATION = range(3)
-HAS_TIMES, HAS_SLOTS, EVENTS_ARE_TIMES = 1, 2, 4
+HAS_TIMES, HAS_SLOTS, EVENTS_ARE_TIMES, HAS_SOURCES = 1, 2, 4, 8
+SOURCES_LENGTH = Struct('<I')
 PICKLED_COLUMNS = 1
 DECODERS = {PICKLED_COLUMNS: pickled_columns.decode}
 # Watermarks reach beyond 64 bits.
@@ -47,9 +50,15 @@ def control_message(kind: int, edge: str, value: int) -> bytes:
 
 
 def record_message(
-    edge: str, position: int, first: int, picks: Sequence[int], columns: Columns, slots: Sequence[int] | None
+    edge: str,
+    position: int,
+    first: int,
+    picks: Sequence[int],
+    columns: Columns,
+    slots: Sequence[int] | None,
+    sources: bytes = b'',
 ) -> bytes:
-    """Raises whatever pickling the records raises."""
+    """`sources` are the encoded source positions. Raises whatever pickling the records raises."""
     times, causes, keys, events, values = columns
     size, flags, readable = len(picks), 0, b''
     if times is not None and events is times:
@@ -63,6 +72,9 @@ def record_message(
     if slots is not None:
         flags, readable = flags | HAS_SLOTS, readable + pack(f'<{size}H', *slots)
     payload = pickled_columns.encode(position, first, picks, (times, causes, keys, events, values))
+    if sources:
+        flags |= HAS_SOURCES
+        payload = b''.join((SOURCES_LENGTH.pack(len(sources)), sources, payload))
     return message(RECORDS, edge, size, payload, PICKLED_COLUMNS, flags, readable)
 
 
@@ -76,7 +88,18 @@ class Message:
         self.edge = str(data[offset + HEADER.size : self._times_at], 'utf-8', 'surrogatepass')
         payload_at = self._times_at + self.size * (8 * bool(self.flags & HAS_TIMES) + 2 * bool(self.flags & HAS_SLOTS))
         self.end = payload_at + payload
+        self._sources: memoryview | None = None
+        if self.flags & HAS_SOURCES:
+            sources_at = payload_at + SOURCES_LENGTH.size
+            payload_at = sources_at + SOURCES_LENGTH.unpack_from(data, payload_at)[0]
+            self._sources = data[sources_at:payload_at]
         self.payload = data[payload_at : self.end]
+
+    def source_positions(self, start: int) -> Sequence[Position]:
+        """Those of its records from `start` on."""
+        if self._sources is None:
+            return [None] * (self.stop - start)
+        return decode_positions(self._sources)[start : self.stop]
 
     def value(self) -> int:
         return int.from_bytes(self.payload, 'little', signed=True)
@@ -103,6 +126,15 @@ class MessagePiece(Piece):
         self._data = memoryview(data)
         self._message = Message(self._data, 0)
         self._decoded: tuple[int, Sequence[int], list[Any]] | None = None  # kept while a message is read in slices
+        self._positions: list[Position] = []
+        self._unlocated = deque([(self._message, self._message.start)])  # the messages that those lack so far
+
+    def source_position(self, index: int) -> Position:
+        """That of a record that has been read."""
+        while index >= len(self._positions):
+            found, start = self._unlocated.popleft()
+            self._positions += found.source_positions(start)
+        return None if index < 0 else self._positions[index]
 
     def read(self, limit: int) -> Iterator[tuple[str, Decoded | int]]:
         """The next `limit` of them, with their edges."""
@@ -112,6 +144,7 @@ class MessagePiece(Piece):
         while index < last:
             if self._message.start == self._message.stop:
                 self._message, self._decoded = Message(self._data, self._message.end), None
+                self._unlocated.append((self._message, self._message.start))
             found = self._message
             start, stop = found.start, min(found.stop, found.start + last - index)
             found.start, index = stop, index + stop - start

@@ -233,8 +233,11 @@ class Runner:
             self._prepare(index)
             return self.built.queries[0].receive(piece, limit)  # type: ignore[attr-defined, no-any-return]
         from .exchange import RETRIED
+        from .messages import MessagePiece
         from .received import Records, in_runs
 
+        if isinstance(piece, MessagePiece):
+            self.context.detach = piece.source_position
         marks = 0
         self.context.may_hold = True
         for edge, found in in_runs(self.built.read_messages(piece, limit), self.context.chunk_records):

@@ -231,9 +231,9 @@ async function* currentLetters(service: Service, job: string, { stages }: JobSpe
 }
 
 /** Names a record of a file as `dlq ls` does, and explains why its id has another number. */
-function placeOf({ id, input }: LetterDetails): string {
+function placeOf({ id, source = id, input }: LetterDetails): string {
   const position = POSITION_IN_INPUT.exec(input)?.[1];
-  return position === undefined ? id : `${position} (id ${id}, which counts from 0)`;
+  return position === undefined ? id : `${position} (id ${source}, which counts from 0)`;
 }
 
 /** A dead letter with its stack trace. `place` identifies the record that failed. */

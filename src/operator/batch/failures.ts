@@ -1,7 +1,7 @@
 /** Turns the failures that a process reports into future dead letters. */
 import { madeBeside, madeOfSeveral, withReachedState } from '../../job/index.ts';
 import { offsetOf } from '../../tuples/index.ts';
-import type { DeadInput, DetachedFailure } from '../types.ts';
+import type { DeadInput, DetachedFailure, SourcePosition } from '../types.ts';
 import type { ResultsMessage } from './messages.ts';
 
 type Failure = ResultsMessage['failed'][number];
@@ -34,7 +34,13 @@ export function failuresIn({ failed }: ResultsMessage): Failures {
     dead.set(
       index,
       other === undefined
-        ? { ...letter, text: text ?? value, step, ...(retry !== undefined && { retry }) }
+        ? {
+            ...letter,
+            text: text ?? value,
+            step,
+            ...sourceOf(failure),
+            ...(retry !== undefined && { retry }),
+          }
         : { ...other, trace: joined(other.trace, trace) },
     );
   }
@@ -52,6 +58,7 @@ function detachedFailure(failure: Failure): DetachedFailure {
   return {
     value: origin?.text ?? text ?? value,
     step,
+    ...sourceOf(failure),
     reason: `raised ${failure.reason}`,
     trace: isUntraced ? madeOfSeveral(value) + failure.trace : traceOf(failure),
     ...(origin !== undefined && {
@@ -64,6 +71,12 @@ function detachedFailure(failure: Failure): DetachedFailure {
     }),
     ...(retry !== undefined && { retry }),
   };
+}
+
+function sourceOf({ source }: Failure): { source?: SourcePosition } {
+  if (source === undefined) return {};
+  const { input, line, offsets } = source;
+  return { source: { input, line, offset: offsetOf(line, offsets) } };
 }
 
 function traceOf({ trace, value = '', partly, reachedState }: Failure): string {

@@ -12,6 +12,7 @@ import { compiledMessage, describedMessage, plannedMessage, streamMessage } from
 
 const count = z.number().int().min(0);
 const text = z.string();
+const offsets = z.array(z.tuple([count, text, count]));
 
 /** A record that failed, and becomes a dead letter. */
 const failure = z.object({
@@ -24,9 +25,11 @@ const failure = z.object({
       line: count.nullish(),
       text,
       layout: declaredLayout.optional(),
-      offsets: z.array(z.tuple([count, text, count])).optional(),
+      offsets: offsets.optional(),
     })
     .optional(),
+  /** Where a record from another part was in its source. */
+  source: z.object({ input: count, line: count, offsets }).optional(),
   /** What to show instead of an opaque input. */
   text: text.optional(),
   /** An opaque line that retries what failed. */

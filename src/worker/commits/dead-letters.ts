@@ -87,6 +87,7 @@ export class DeadLetterPort {
     const { stage, index } = this.#options;
     const letter = {
       id: death.id,
+      source: death.source,
       offset: death.offset,
       stage,
       task: index,

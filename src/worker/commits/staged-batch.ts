@@ -38,6 +38,7 @@ export interface StagedDeath {
   /** when it was staged, in milliseconds since 1970; a letter that is written again keeps it */
   readonly at?: number | undefined;
   readonly offset?: string | undefined;
+  readonly source?: string | undefined;
   readonly step?: string | undefined;
   readonly resend?: Resend | undefined;
 }

@@ -3,7 +3,7 @@
  *
  * 1. A letter has the id and the text of the source record that failed, if that is known.
  * 2. Otherwise its id is made from the task and its position in the input, which no other letter of the job has,
- *    and it names the step that failed.
+ *    and it names the step that failed. A record from another part may also name its position in the source.
  * 3. An opaque record is never a letter's value. Its retry payload is kept in `resend`, which users do not see.
  */
 import { decodedBlock, type InputNames } from '../../connectors/index.ts';
@@ -98,7 +98,7 @@ export class BatchLetters {
   async #ofInput(
     { position, tags = {} }: FailedBatch,
     block: Block | null,
-    { index, reason, trace, text = '', retry, step }: DeadInput,
+    { index, reason, trace, text = '', retry, step, source }: DeadInput,
   ): Promise<StagedDeath> {
     const { clock, names, opening, stageName } = this.#options;
     const own = (bytes: Uint8Array, ends: Uint32Array): Uint8Array =>
@@ -128,14 +128,22 @@ export class BatchLetters {
       key: NO_KEY,
       value: Buffer.from(text),
       ...about,
+      ...(await this.#position(source)),
       resend,
       ...(step !== undefined && { step }),
     };
   }
 
+  async #position(source: DeadInput['source']): Promise<Pick<StagedDeath, 'source' | 'offset'>> {
+    if (source === undefined) return {};
+    const { input, line, offset } = source;
+    const id = await this.#options.names.idOf(blockOfRecord(input, line), 0);
+    return { source: id, ...(offset && { offset }) };
+  }
+
   async #detached(failure: DetachedFailure, ownId: string, input: number): Promise<StagedDeath> {
     const { clock, names, sources } = this.#options;
-    const { value, reason, trace, origin, retry, step } = failure;
+    const { value, reason, trace, origin, retry, step, source } = failure;
     const isKnown = origin !== undefined && origin.input < sources && origin.line !== null;
     const id = isKnown ? await names.idOf(blockOfRecord(origin.input, origin.line), 0) : ownId;
     const canResend = origin !== undefined || retry !== undefined;
@@ -147,6 +155,7 @@ export class BatchLetters {
       trace,
       at: clock.wall(),
       ...(origin?.offset && { offset: origin.offset }),
+      ...(await this.#position(source)),
       ...(!isKnown && step !== undefined && { step }),
       ...(canResend && { resend: resendOf(origin?.input ?? input, retry, origin?.layout) }),
     };

@@ -201,7 +201,7 @@ class IdleSource(unittest.TestCase):
     """The results of two tasks are merged, and no input follows the retry."""
 
     RUNNING = "@s.process(key='key')\ndef running(r, n=0):\n    yield {'sum': n + price(r)}\n    return n + price(r)\n"
-    MERGED = RUNNING + "@s.process(**TTL)\ndef merged(record, state=0):\n    yield record\n    return 0\n"
+    MERGED = RUNNING + '@s.process(**TTL)\ndef merged(record, state=0):\n    yield record\n    return 0\n'
 
     def test_a_retried_record_passes_a_merge_after_the_earlier_results_of_its_key(self):
         timed = "s.timed('at')\nTTL = {'ttl': '1d'}\n"
@@ -264,7 +264,7 @@ class OtherSteps(unittest.TestCase):
 
     def test_a_step_that_changed_its_record_before_the_failure_gets_the_original(self):
         for change, nested in ("record['at'] *= 2", '(1,)'), ("record['nested'][0] *= 2", '[1]'):
-            nest = f"s.transform(lambda r: dict(r, at=1, nested={nested}))\n"
+            nest = f's.transform(lambda r: dict(r, at=1, nested={nested}))\n'
             double = f'@s.transform\ndef doubled(record):\n    {change}\n    return record\n'
             fold = f"@s.process(key='key')\ndef p(record, n=0):\n    {change}\n    yield parsed(record)\n    return 0\n"
             for steps in PROCESS + double + PARSE, PROCESS + fold:
@@ -316,6 +316,22 @@ class OtherSteps(unittest.TestCase):
                 [(_, letter, _)] = job.retry(is_fixed=False).letters
                 self.assertEqual(letter['origin'], origin)
             self.assertEqual(sorted(job.retry().end().results), [1, 1, 3, 7])
+
+    def test_a_record_from_another_task_names_its_source_position(self):
+        prices = ['$1', 'skipped', '2', '$3', '4']
+        lines = [json.dumps({'key': 'a', 'at': START + 6 * n, 'price': text}).encode() for n, text in enumerate(prices)]
+        runs = [[5, 'in/2', 40], [7, 'in/0', 9], [9, 'in/1', 0]]
+        sources = [{'input': 0, 'line': 5, 'offsets': runs[:1]}, {'input': 0, 'line': 8, 'offsets': runs[1:2]}]
+        skip = "s.filter(lambda record: record['price'] != 'skipped')\n"
+        for steps in skip, skip + TIMED:
+            job = Job(steps + PROCESS + 's.transform(price)', True, has_splits=steps != skip)
+            job.feed((0, '0'))
+            job.send(0, lines, input=0, line=5, offsets=runs, notice={'split': 'f'})
+            job.feed((60, '0'))
+            for is_fixed in False, True:
+                self.assertEqual([letter['source'] for _, letter, _ in job.letters], sources)
+                job.retry(is_fixed)
+            self.assertEqual(sum(job.end().results), 10)
 
     def test_a_retried_record_that_waits_for_the_watermark_keeps_its_position(self):
         job = Job(TIMED + PARSE + total("every='1h'"), False).feed((1, '1'))
