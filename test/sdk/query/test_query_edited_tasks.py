@@ -91,13 +91,13 @@ class EditedTasks:
         self.job.close()
         return ' '.join(errors)
 
-    def send(self, *ticks):
+    def send(self, *ticks, **tags):
         """Only the reading part runs. Tick n has a row with the value n for each key, at n * 30 seconds."""
         lines = []
         for n in ticks:
             time = f'2026-03-01T00:{n // 2:02}:{n % 2 * 30:02}'
             lines += [json.dumps({'id': n, 'ts': time, 'k': key, 'v': n, 'u': 7}) + '\n' for key in KEYS]
-        self.job.send('in', {'kind': 'batch', 'records': len(lines)}, ''.join(lines).encode())
+        self.job.send('in', {'kind': 'batch', 'records': len(lines), **tags}, ''.join(lines).encode())
         self.job.reader.settle()
 
     def run_one_task_ahead(self):
@@ -210,7 +210,10 @@ class Corrections(unittest.TestCase):
         tasks = EditedTasks(query, function='[0, 10][x]')
         tasks.send(1)
         tasks.send(2)
+        tasks.send(3, notice={'transaction': 'open'})  # these rows wait in the reading part
         self.assertRegex(tasks.fail(), '(?s)IndexError.*--keep-state')
         tasks.function = '10 * x'
-        tasks.edit(query, repair='if-possible')
-        self.assertEqual(tasks.rows(), for_each_key(20))
+        self.assertTrue(tasks.edit(query, repair='if-possible')['hasRowsLeft'])
+        tasks.send(4, notice={'transaction': 'end'})
+        tasks.job.close()
+        self.assertEqual(tasks.rows(), for_each_key(40))
