@@ -39,9 +39,9 @@ SKIPPED = '_\t\n\v\f\r'
 # GLOB patterns for what follows the seconds of a usual timestamp, by the length of the whole timestamp.
 _MILLIS = '.' + '[0-9]' * 3
 _MICROS = '.' + '[0-9]' * 6
-_OFFSET = '[-+]??:?[0-9]'
 TIMESTAMP_ENDINGS = {19: '', 23: _MILLIS, 26: _MICROS}
-_ZONED_ENDINGS = {20: 'Z', 24: f'{_MILLIS}Z', 25: _OFFSET, 27: f'{_MICROS}Z', 32: _MICROS + _OFFSET}
+# With a zone there are too many endings for that. PostgreSQL, for example, writes `.25+00`.
+_USUAL_INSTANT = r'[12]\d{3}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d{1,6})?(Z|[+-]\d\d(:?\d\d)?)'
 _USUAL_DAY = '[12]???-??-?[0-9]'
 
 
@@ -88,7 +88,7 @@ def is_usual(raw: str, value: str, data_type: DataType, skipped: str) -> str:
     if kind == 'date':
         return f"{raw} GLOB '{_USUAL_DAY}'"
     if kind.startswith('timestamp'):
-        return _is_usual_timestamp(raw, has_zone='tz' in kind)
+        return _is_usual_instant(raw) if 'tz' in kind else _is_usual_timestamp(raw)
     return 'false'
 
 
@@ -110,13 +110,13 @@ def _is_usual_double(raw: str, value: str, skipped: str) -> str:
     return ' AND '.join(tests)
 
 
-def _is_usual_timestamp(raw: str, has_zone: bool) -> str:
-    endings = _ZONED_ENDINGS if has_zone else TIMESTAMP_ENDINGS
+def _is_usual_timestamp(raw: str) -> str:
     start = f'{_USUAL_DAY}[T ][0-2]?:[0-5][0-9]:[0-5][0-9]'
-    shapes = ' '.join(f"WHEN {size} THEN {raw} GLOB '{start}{ending}'" for size, ending in endings.items())
-    by_length = f'CASE strlen({raw}) {shapes} END'
-    if not has_zone:
-        return by_length
-    # Classes of characters double the time of a GLOB, so the most common spelling gets a pattern with fewer.
-    is_utc = f"{raw} GLOB '20??-??-??T[0-2]?:??:?[0-9]Z' AND NOT contains({raw}, ' ')"
-    return f'CASE WHEN {is_utc} THEN true ELSE {by_length} END'
+    shapes = ' '.join(f"WHEN {size} THEN {raw} GLOB '{start}{ending}'" for size, ending in TIMESTAMP_ENDINGS.items())
+    return f'CASE strlen({raw}) {shapes} END'
+
+
+def _is_usual_instant(raw: str) -> str:
+    # The most common spelling gets a GLOB with few classes of characters, which takes half the time.
+    is_utc = f"strlen({raw}) = 20 AND {raw} GLOB '20??-??-??T[0-2]?:??:?[0-9]Z' AND NOT contains({raw}, ' ')"
+    return _any_of([is_utc, f'regexp_full_match({raw}, {literal(_USUAL_INSTANT)})'])
