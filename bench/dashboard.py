@@ -11,7 +11,7 @@
 | idle | The share of a core for one view that compares with `current_date`, over 1,500,000 rows that do not change. |
 | refresh | The server's time for `REFRESH MATERIALIZED VIEW` of the same eight queries. |
 
-In `change`, the jobs of all sizes and executables take turns, and the figures are medians of the rounds. `trickle` also
+The jobs take turns, or in `idle` run at the same time, and the figures are medians of the rounds. `trickle` also
 prints the time of the server's processes that work for the job. Each result table must equal its query in PostgreSQL.
 Not measured: the first load, and what logical replication adds to the writers' own work.
 """
@@ -24,8 +24,9 @@ from collections import defaultdict
 from contextlib import ExitStack
 from pathlib import Path
 from statistics import median
+from typing import NamedTuple
 
-from idle_view import idle_share
+from idle_view import idle_shares
 from process_usage import cpu_seconds_of
 from shop import Dashboard, Shop, dashboard
 from steady_load import steady_load
@@ -37,6 +38,12 @@ TRANSACTIONS_PER_ROUND = 10
 WARM_UP_ROUNDS = 2
 # A shorter measurement would depend on where it cuts the rests.
 RESTS_MIN = 3
+
+
+class Trickle(NamedTuple):
+    job_share: float
+    server_share: float
+    lags: list[float]
 
 
 def seconds_per_transaction(job: Dashboard) -> float:
@@ -51,14 +58,18 @@ def median_ratio(times: list[float], others: list[float]) -> float:
     return median(seconds / other for seconds, other in zip(times, others))
 
 
-def change(options: argparse.Namespace, folder: Path) -> None:
+def sides(options: argparse.Namespace) -> dict[str, str]:
     executables = {'ours': options.executable}
     if options.baseline:
         executables['baseline'] = options.baseline
+    return executables
+
+
+def change(options: argparse.Namespace, folder: Path) -> None:
     times = defaultdict(list)
     with ExitStack() as running:
         jobs = {}
-        for side, executable in executables.items():
+        for side, executable in sides(options).items():
             for orders in options.orders:
                 name = f'{side}_{orders}'
                 shop = Shop(options.port, name, orders)
@@ -76,34 +87,53 @@ def change(options: argparse.Namespace, folder: Path) -> None:
         print(line, flush=True)
 
 
+def trickle_round(job: Dashboard, rate: float, freshness: float, seconds: float) -> Trickle:
+    steady_load(job, rate, max(5, freshness))
+    backends = job.shop.other_backends()
+    began, job_before, server_before = time.monotonic(), job.cpu_seconds(), cpu_seconds_of(backends)
+    lags = steady_load(job, rate, max(seconds, RESTS_MIN * freshness))
+    elapsed = time.monotonic() - began
+    job_share = (job.cpu_seconds() - job_before) / elapsed
+    server_share = (cpu_seconds_of(backends) - server_before) / elapsed
+    job.catch_up()
+    return Trickle(job_share, server_share, lags)
+
+
+def print_trickle(title: str, rounds: list[dict[str, Trickle]]) -> None:
+    shares = {side: [one[side].job_share for one in rounds] for side in rounds[0]}
+    for side in shares:
+        lags = [lag for one in rounds for lag in one[side].lags]
+        server_share = median(one[side].server_share for one in rounds)
+        line = f'{title}, {side}: {median(shares[side]):.1%} of a core'
+        if side == 'ours' and 'baseline' in shares:
+            line += f', {median_ratio(shares[side], shares["baseline"]):.2f} times the baseline'
+        print(f'{line}, the server {server_share:.1%}; lag {median(lags):.2f} s, at most {max(lags):.2f} s', flush=True)
+
+
 def trickle(options: argparse.Namespace, folder: Path) -> None:
-    shop = Shop(options.port, 'trickle', options.orders[0])
+    shops = {side: Shop(options.port, f'trickle_{side}', options.orders[0]) for side in sides(options)}
     if options.server_views:
-        shop.define_views_in_server()
+        for shop in shops.values():
+            shop.define_views_in_server()
     for freshness in options.freshness:
-        with dashboard(options.executable, shop, folder / 'trickle', freshness) as job:
-            # The tables of a job that resumes are already current, so only a new change shows that it has started.
-            shop.commit()
-            job.catch_up()
+        with ExitStack() as running:
+            jobs = {}
+            for side, executable in sides(options).items():
+                jobs[side] = running.enter_context(dashboard(executable, shops[side], folder / side, freshness))
+                # The tables of a job that resumes are already current, so only a new change shows that it has started.
+                shops[side].commit()
+                jobs[side].catch_up()
             for rate in options.rates:
-                steady_load(job, rate, max(5, freshness))
-                backends = shop.other_backends()
-                began, job_before, server_before = time.monotonic(), job.cpu_seconds(), cpu_seconds_of(backends)
-                lags = steady_load(job, rate, max(options.seconds, RESTS_MIN * freshness))
-                elapsed = time.monotonic() - began
-                job_share = (job.cpu_seconds() - job_before) / elapsed
-                server_share = (cpu_seconds_of(backends) - server_before) / elapsed
-                print(
-                    f'trickle, {rate:g} a second, freshness {freshness:g} s: {job_share:.1%} of a core,'
-                    f' the server {server_share:.1%}; lag {median(lags):.2f} s, at most {max(lags):.2f} s',
-                    flush=True,
-                )
+                rounds = [
+                    {side: trickle_round(job, rate, freshness, options.seconds) for side, job in jobs.items()}
+                    for _ in range(options.rounds)
+                ]
+                print_trickle(f'trickle, {rate:g} a second, freshness {freshness:g} s', rounds)
 
 
 def idle(options: argparse.Namespace, folder: Path) -> None:
-    for number, executable in enumerate(filter(None, (options.executable, options.baseline))):
-        share = idle_share(executable, options.port, folder / f'idle{number}', options.seconds)
-        print(f'idle, {executable}: {share:.1%} of a core', flush=True)
+    for side, shares in idle_shares(sides(options), options, folder).items():
+        print(f'idle, {side}: {median(shares):.1%} of a core', flush=True)
 
 
 def refresh(options: argparse.Namespace, _folder: Path) -> None:

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import argparse
 import signal
 import subprocess
 import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import psycopg  # type: ignore[import-not-found]
@@ -20,8 +23,9 @@ POLL_SECONDS = 0.5
 SETTLING_SECONDS = 30
 
 
-def idle_share(executable: str, port: int, folder: Path, seconds: float) -> float:
-    """The share of a core that all processes of the job use. The new database is named after `folder`."""
+@contextmanager
+def _idle_job(executable: str, port: int, folder: Path) -> Iterator[int]:
+    """Yields the job's process id once it has results. The new database is named after `folder`."""
     server = f'postgres://test@127.0.0.1:{port}'
     with psycopg.connect(f'{server}/postgres', autocommit=True) as connection:
         connection.execute(f'CREATE DATABASE {folder.name}'.encode())
@@ -34,13 +38,26 @@ def idle_share(executable: str, port: int, folder: Path, seconds: float) -> floa
             try:
                 while database.execute("SELECT to_regclass('shown')").fetchone() == (None,) and job.poll() is None:
                     time.sleep(POLL_SECONDS)
-                time.sleep(SETTLING_SECONDS)
-                before = cpu_seconds_of(process_tree(job.pid))
-                time.sleep(seconds)
-                used = cpu_seconds_of(process_tree(job.pid)) - before
+                yield job.pid
                 is_equal = sorted(database.execute('TABLE shown')) == sorted(database.execute('TABLE recent'))
                 if job.poll() is not None or not is_equal:
                     raise SystemExit('the job has failed, or its table differs from the view')
-                return used / seconds
             finally:
                 job.send_signal(signal.SIGINT)
+
+
+def idle_shares(executables: dict[str, str], options: argparse.Namespace, folder: Path) -> dict[str, list[float]]:
+    """For each executable and round, the share of a core that all processes of the job use."""
+    shares: dict[str, list[float]] = {side: [] for side in executables}
+    with ExitStack() as running:
+        jobs = {
+            side: running.enter_context(_idle_job(executable, options.port, folder / f'idle_{side}'))
+            for side, executable in executables.items()
+        }
+        time.sleep(SETTLING_SECONDS)
+        for _ in range(options.rounds):
+            before = {side: cpu_seconds_of(process_tree(pid)) for side, pid in jobs.items()}
+            time.sleep(options.seconds)
+            for side, pid in jobs.items():
+                shares[side].append((cpu_seconds_of(process_tree(pid)) - before[side]) / options.seconds)
+    return shares
