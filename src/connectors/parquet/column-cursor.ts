@@ -103,6 +103,15 @@ export class ColumnCursor {
     return value;
   }
 
+  /** Moves past the first value that passes `test`. False if the chunk has none. */
+  some(test: (value: unknown) => boolean): boolean {
+    while (this.definition >= 0) {
+      if (this.definition < this.#definitionMax) this.skip();
+      else if (test(this.take())) return true;
+    }
+    return false;
+  }
+
   /** Moves past at most `most` entries of a column that does not repeat. */
   takeRun(most: number): Run {
     if (this.definition < 0) throw new Error('a column has too few values');

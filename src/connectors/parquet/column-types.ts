@@ -2,6 +2,7 @@
 import { type DataType, DECIMAL_DIGITS_MAX } from '../../job/index.ts';
 import { hasForm, isInteger } from '../types/forms.ts';
 import { elementsOf, type Field, membersOf } from '../types/row.ts';
+import { isValidJson } from './json-values.ts';
 import { type SchemaElement, scalarOf } from './scalar-types.ts';
 
 export interface ColumnType {
@@ -23,13 +24,31 @@ const OPTIONAL = { repetition_type: 'OPTIONAL' } as const;
 export function columnType(type: DataType, isInferred = false): ColumnType {
   if (type.kind === 'list') return listOf(columnType(type.item, isInferred));
   if (type.kind === 'map') return mapOf(columnType(type.key), columnType(type.value, isInferred));
-  if (type.kind === 'struct' && type.fields.size > 0) return structOf(type.fields, isInferred);
+  if (type.kind === 'struct' && type.fields.size > 0)
+    return structOf(type.fields, (member) => columnType(member, isInferred));
   const stored = storedAs(type);
   const { element, isNatural, convert } = scalarOf(stored);
   return {
     type: stored,
     elements: (name) => [{ ...element, name, ...OPTIONAL }],
     convert: isInferred ? (field) => (isNatural(field) ? convert(field) : undefined) : convert,
+  };
+}
+
+/** The column for a stored type whose JSON at `paths` is written as text (`parts/json-as-text.ts`). */
+export function withTextAt(type: DataType, paths: readonly string[], path = ''): ColumnType {
+  const inner = (member: DataType, step: string) => withTextAt(member, paths, path + step);
+  if (type.kind === 'list') return listOf(inner(type.item, '[]'));
+  if (type.kind === 'map') return mapOf(inner(type.key, '{}'), inner(type.value, '[]'));
+  if (type.kind === 'struct')
+    return structOf(type.fields, (member, name) => inner(member, `.${name}`));
+  const column = columnType(type);
+  if (type.kind !== 'json' || !paths.includes(path)) return column;
+  const needsNoQuotes = ({ kind, text }: Field): boolean =>
+    kind === 'string' && text.isWellFormed() && !isValidJson(Buffer.from(text));
+  return {
+    ...columnType({ kind: 'string' }),
+    convert: (field) => (needsNoQuotes(field) ? field.text : column.convert(field)),
   };
 }
 
@@ -109,8 +128,11 @@ function mapOf(key: ColumnType, value: ColumnType): ColumnType {
   };
 }
 
-function structOf(types: ReadonlyMap<string, DataType>, isInferred: boolean): ColumnType {
-  const fields = new Map([...types].map(([name, type]) => [name, columnType(type, isInferred)]));
+function structOf(
+  types: ReadonlyMap<string, DataType>,
+  columnOf: (type: DataType, name: string) => ColumnType,
+): ColumnType {
+  const fields = new Map([...types].map(([name, type]) => [name, columnOf(type, name)]));
   return {
     type: { kind: 'struct', fields: new Map([...fields].map(([name, { type }]) => [name, type])) },
     elements: (name) => [

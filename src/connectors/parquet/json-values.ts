@@ -157,11 +157,15 @@ function appendString(out: ByteSink, value: unknown): void {
   appendJsonString(out, { bytes }, 0, bytes.length);
 }
 
+export function isValidJson(text: Buffer): boolean {
+  const end = skipValue(text, skipSpace(text, 0, text.length), text.length, 1);
+  return end >= 0 && skipSpace(text, end, text.length) === text.length;
+}
+
 /** A value that is not valid JSON becomes a string. */
 function appendJson(out: ByteSink, value: unknown): void {
   const text = bytesOf(value as Uint8Array).bytes;
-  const end = skipValue(text, skipSpace(text, 0, text.length), text.length, 1);
-  if (end < 0 || skipSpace(text, end, text.length) !== text.length) {
+  if (!isValidJson(text)) {
     appendString(out, value);
     return;
   }

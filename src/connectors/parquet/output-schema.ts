@@ -11,7 +11,6 @@ import { type DataType, formatType, parseType, type SinkSpec } from '../../job/i
 import { type Field, jsonOf, type Row } from '../types/row.ts';
 import { integerOf, isEmptyCell } from '../types/values.ts';
 import { type ColumnType, columnType, physical } from './column-types.ts';
-import { TextMembers, textPaths } from './text-members.ts';
 import { type InferenceRules, TypeInference, typeWithoutValues } from './type-inference.ts';
 import { fitsDouble, largeIntegerPaths, widerColumn } from './wider-types.ts';
 
@@ -29,8 +28,8 @@ export interface OutputColumn {
   readonly canWiden?: true;
   /** The paths of the members of a nested column that have had an integer which is not exact as a double. */
   readonly largeIntegers?: readonly string[] | undefined;
-  /** The paths of its text members that are known to be null in all files so far. */
-  readonly emptyText?: readonly string[] | undefined;
+  /** The paths of its JSON that is stored as text (`parts/json-as-text.ts`). */
+  readonly jsonAsText?: readonly string[] | undefined;
 }
 
 export type SchemaSettings = Pick<
@@ -50,7 +49,6 @@ interface Column {
   fixed: FixedType | null;
   canWiden: boolean;
   readonly largeIntegers: Set<string>;
-  text: TextMembers;
   /** The first value that `fixed` cannot hold. */
   misfit: Field | null;
   isSeen: boolean;
@@ -58,11 +56,6 @@ interface Column {
 
 export function storedType(text: string, isInferred = false): ColumnType {
   return columnType(present(parseType(text), `${text} is a type`), isInferred);
-}
-
-/** The paths at which the files with this column may have strings. */
-export function pathsWithText({ type, emptyText = [] }: OutputColumn): string[] {
-  return textPaths(storedType(type).type).filter((path) => !emptyText.includes(path));
 }
 
 /** The physical value of a cell; undefined if the column cannot hold it. */
@@ -76,8 +69,6 @@ export class OutputSchema {
   readonly #fixed = new Map<string, FixedType>();
   readonly #sourceTypes: ReadonlyMap<string, string>;
   readonly #isOnlyFile: boolean;
-  /** Only a query turns a column of an archive into JSON. */
-  readonly #tracksText: boolean;
   readonly #rules: InferenceRules;
   #hasRows = false;
   /** The declared columns that each of several files has, even if none of its rows has them. */
@@ -86,7 +77,6 @@ export class OutputSchema {
   /** @param earlier the columns of the sink's previous files; null if it writes only one */
   constructor(sink: SchemaSettings, earlier: readonly OutputColumn[] | null = null) {
     this.#isOnlyFile = earlier === null;
-    this.#tracksText = earlier !== null && sink.widensToText === true;
     this.#sourceTypes = new Map(Object.entries(sink.sourceTypes ?? {}));
     // Plain JSON in later files may have any shape.
     const nestsPlain = earlier === null && sink.infersNested === true;
@@ -105,9 +95,7 @@ export class OutputSchema {
     const known = sink.header?.columns ?? sink.columns;
     for (const name of [...(earlier ?? []).map((column) => column.name), ...known])
       this.#column(name);
-    for (const column of earlier ?? []) {
-      const { name, type, canWiden = false, largeIntegers = [] } = column;
-      this.#column(name).text = new TextMembers(pathsWithText(column));
+    for (const { name, type, canWiden = false, largeIntegers = [] } of earlier ?? []) {
       this.#column(name).canWiden &&= canWiden || type === 'null';
       this.addLargeIntegers(name, largeIntegers);
     }
@@ -148,18 +136,6 @@ export class OutputSchema {
     for (const path of paths) this.#column(name).largeIntegers.add(path);
   }
 
-  /** Notes a member that has values which `add` does not get. */
-  addValuesAt(name: string, path: string): void {
-    this.#column(name).text.addPath(path);
-  }
-
-  /** The inferred text columns and members, such as `props.note`, that take objects or lists as JSON text. */
-  get withJsonText(): string[] {
-    return [...this.#columns].flatMap(([name, { fixed, text }]) =>
-      fixed?.isInferred ? text.withJsonIn(fixed.column.type).map((path) => name + path) : [],
-    );
-  }
-
   get columns(): OutputColumn[] {
     // Without rows, the declared columns and those of the source or query are all that is known.
     if (!this.#hasRows) for (const name of this.#fixed.keys()) this.#column(name);
@@ -175,20 +151,17 @@ export class OutputSchema {
         return { name, type, isInferred: false };
       }
       const isFixed = fixed !== null && misfit === null;
-      const dataType = isFixed ? fixed.column.type : inference.type;
-      const type = formatType(dataType);
+      const type = formatType(isFixed ? fixed.column.type : inference.type);
       // Inferred text would refuse the numbers of later files.
       const isInferred = isFixed ? fixed.isInferred : !inference.hasWideDecimals;
       const widens = canWiden && isInferred && type === 'int64' && !this.#isOnlyFile;
       const largeIntegers = [...column.largeIntegers].sort();
-      const emptyText = this.#tracksText ? column.text.emptyIn(dataType) : [];
       return {
         name,
         type,
         isInferred,
         ...(widens && { canWiden }),
         ...(largeIntegers.length > 0 && { largeIntegers }),
-        ...(emptyText.length > 0 && { emptyText }),
       };
     });
   }
@@ -234,12 +207,10 @@ export class OutputSchema {
   #widened(name: string, field: Field): FixedType | null {
     const fixed = this.#fixed.get(name);
     if (!fixed?.isInferred || cellOf(fixed.column, field) !== undefined) return null;
-    const { canWiden, largeIntegers, text } = this.#column(name);
+    const { canWiden, largeIntegers } = this.#column(name);
     const mayBecomeDouble = (path: string): boolean =>
       path === '' ? canWiden : !largeIntegers.has(path);
-    const staysText = (path: string): boolean => text.isPublished(path);
-    const rules = { ...this.#rules, mayBecomeDouble, staysText };
-    const type = widerColumn(fixed.column.type, field, rules);
+    const type = widerColumn(fixed.column.type, field, { ...this.#rules, mayBecomeDouble });
     if (type === null || cellOf(columnType(type), field) === undefined) return null;
     return { column: columnType(type, true), isInferred: true };
   }
@@ -249,9 +220,11 @@ export class OutputSchema {
     const wider = this.#widened(name, field);
     if (wider !== null) this.#fixed.set(name, wider);
     column.fixed = wider ?? column.fixed;
-    const type = column.fixed?.column.type ?? field.type;
-    if (this.#tracksText) column.text.add(field, type);
-    if (field.kind === 'nested') this.addLargeIntegers(name, largeIntegerPaths(field, type));
+    if (field.kind === 'nested')
+      this.addLargeIntegers(
+        name,
+        largeIntegerPaths(field, column.fixed?.column.type ?? field.type),
+      );
     if (!column.canWiden) return;
     const integer = field.kind === 'number' ? integerOf(field.text) : undefined;
     if (integer === undefined) column.canWiden = column.fixed === null || isEmptyCell(field);
@@ -268,7 +241,6 @@ export class OutputSchema {
       fixed: this.#fixed.get(name) ?? null,
       canWiden: true,
       largeIntegers: new Set<string>(),
-      text: new TextMembers([]),
       misfit: null,
       isSeen: false,
     };

@@ -8,7 +8,7 @@ import zlib from 'node:zlib';
 import type { ColumnChunk, FileMetaData } from 'hyparquet';
 import { fault, isFault, reasonOf } from '../../core/index.ts';
 import { type FieldTypes, formatType, parseType } from '../../job/index.ts';
-import { ByteSink } from '../../kernels/index.ts';
+import { ByteSink, bytesOf } from '../../kernels/index.ts';
 import type { Column } from '../../tuples/index.ts';
 import type { SourceInput } from '../source-input.ts';
 import type { ColumnBuilder } from './column-builder.ts';
@@ -18,6 +18,7 @@ import { appendAscii } from './json-values.ts';
 import { objectWriter, VariantColumn } from './row-writer.ts';
 import { type FieldChoice, type SourceField, sourceFields } from './source-fields.ts';
 import { canPassOn, GROUP_ROWS_MIN, type StoredChunk, storedGroup } from './stored-groups.ts';
+import { leavesOf } from './wider-types.ts';
 import { writerMetadata } from './writer-metadata.ts';
 
 const FOOTER_BYTES_MAX = 256 * 1024 * 1024;
@@ -112,8 +113,38 @@ export class ParquetRows {
     return writerMetadata(this.#metadata).largeIntegers;
   }
 
-  get emptyText(): ReadonlyMap<string, readonly string[]> {
-    return writerMetadata(this.#metadata).emptyText;
+  /** By field, the paths of its JSON that is stored as text. */
+  get jsonAsText(): ReadonlyMap<string, readonly string[]> {
+    const paths = new Map<string, string[]>();
+    for (const { name, path } of writerMetadata(this.#metadata).jsonAsText)
+      paths.set(name, [...(paths.get(name) ?? []), path]);
+    return paths;
+  }
+
+  /** Whether a text column or member has a value that passes `test`. Call this before reading rows. */
+  async hasString(
+    leaf: { readonly name: string; readonly path: string },
+    test: (text: Buffer) => boolean,
+  ): Promise<boolean> {
+    const field = this.#fields.find(({ name }) => name === leaf.name);
+    if (!field?.type) return false;
+    const index = leavesOf(field.type).findIndex(
+      ([path, { kind }]) => path === leaf.path && kind === 'string',
+    );
+    if (index < 0) return false;
+    const cursor = field.cursors[index];
+    for (const { columns } of this.#metadata.row_groups) {
+      const chunk = columns.at(cursor.number);
+      if (chunk === undefined) throw unreadable(this.#file, 'a row group lacks columns');
+      if (chunk.meta_data?.num_values === (chunk.meta_data?.statistics?.null_count ?? 0n)) continue;
+      const [{ bytes, about }] = await readChunks(this.#file, [chunk]);
+      const isFound = decoding(this.#file, () => {
+        cursor.start(bytes, about);
+        return cursor.some((value) => test(bytesOf(value as Uint8Array).bytes));
+      });
+      if (isFound) return true;
+    }
+    return false;
   }
 
   /** Moves forward to `row`. Row groups before it are not read. */

@@ -91,7 +91,9 @@ class GroupCutter {
   constructor(options: GroupOptions) {
     this.#options = options;
     this.#names = options.columns.map(({ name }) => name);
-    this.#shapes = options.columns.map(({ type }) => shapeOf(storedType(type).type, 0));
+    this.#shapes = options.columns.map(({ type, jsonAsText }) =>
+      jsonAsText ? null : shapeOf(storedType(type).type, 0),
+    );
     this.#rowsMax = Math.ceil(GROUP_VALUES / Math.max(1, options.columns.length));
   }
 
@@ -110,9 +112,9 @@ class GroupCutter {
       ({ name }) => reader.selects(name) || reader.selectsInside(name),
     );
     const toParse = new Map(selected.map((column) => [column.name, column]));
-    const converted = columns.map(({ name, type }, i) => {
+    const converted = columns.map(({ name, type, jsonAsText }, i) => {
       const column = toParse.get(name);
-      if (column?.type !== type) return null;
+      if (column?.type !== type || jsonAsText) return null;
       if (skips(i, column.leaves, [types]) && !reader.selectsInside(name)) toParse.delete(name);
       return column.leaves;
     });

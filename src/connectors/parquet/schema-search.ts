@@ -121,14 +121,13 @@ export class SchemaSearch {
     const isKnown = isNull || this.#withValues.has(name);
     if (!isDeclared || !isKnown || this.#neverSkipped.has(name)) return false;
     this.#skipped.add(column);
-    this.#addStatistics(column, leaves);
+    this.#addExtremes(column, leaves);
     return true;
   }
 
-  /** The extremes of skipped integers decide whether later files may have doubles, and skipped strings rule out JSON. */
-  #addStatistics({ name, type }: OutputColumn, chunks: readonly LeafChunk[]): void {
+  /** The extremes of skipped integers decide whether later files may have doubles. */
+  #addExtremes({ name, type }: OutputColumn, chunks: readonly LeafChunk[]): void {
     for (const [i, [path, leaf]] of leavesOf(storedType(type).type).entries()) {
-      if (chunks[i].count > 0) this.schema.addValuesAt(name, path);
       for (const bound of leaf.kind === 'int64' ? chunks[i].bounds : []) {
         const extreme = Buffer.from(bound).readBigInt64LE();
         if (path === '')

@@ -1,14 +1,14 @@
 /** The fields that the rows of a Parquet file have as records: its columns, its pandas index and its partition values. */
-import type { FileMetaData, SchemaElement } from 'hyparquet';
+import type { FileMetaData, SchemaElement, SchemaTree } from 'hyparquet';
 import type { DataType, PartitionField } from '../../job/index.ts';
 import { type ByteSink, bytesOf } from '../../kernels/index.ts';
 import { type ColumnBuilder, flatBuilder, JsonBuilder } from './column-builder.ts';
 import type { ColumnCursor } from './column-cursor.ts';
 import { type Conversion, conversionsOf, type FolderTypes } from './folder-types.ts';
 import { hyparquet } from './hyparquet.ts';
-import { appendAscii } from './json-values.ts';
+import { appendAscii, logicalTypeOf } from './json-values.ts';
 import { type FileField, fileFields } from './row-writer.ts';
-import { NO_METADATA, type RangeIndex, writerMetadata } from './writer-metadata.ts';
+import { type JsonLeaf, NO_METADATA, type RangeIndex, writerMetadata } from './writer-metadata.ts';
 
 export interface FieldChoice extends FolderTypes {
   /** Absent: all. One that the file lacks is null in every row. */
@@ -46,8 +46,11 @@ export function sourceFields(
   choice: FieldChoice,
   fileName: string,
 ): SourceField[] {
-  const { leaves, indexes, zones } = choice.ignoresMetadata ? NO_METADATA : writerMetadata(file);
+  const { leaves, indexes, zones, jsonAsText } = choice.ignoresMetadata
+    ? NO_METADATA
+    : writerMetadata(file);
   const schema = hyparquet().parquetSchema(file);
+  for (const leaf of jsonAsText) markAsJson(schema, leaf);
   const fieldsWith = (conversions?: ReadonlyMap<number, Conversion>) =>
     chosen(fileFields(schema, leaves, conversions, choice.marksJsonNulls), choice);
   const own = fieldsWith();
@@ -77,6 +80,16 @@ export function sourceFields(
   }
   const names = choice.columns ?? [...byName.keys()];
   return names.map((name) => byName.get(name) ?? constantField({ name, value: null }));
+}
+
+/** Another program may have kept the footer's entry while it dropped or retyped the column. */
+function markAsJson(schema: SchemaTree, { name, index }: JsonLeaf): void {
+  const leavesBelow = (node: SchemaTree): SchemaTree[] =>
+    node.children.length === 0 ? [node] : node.children.flatMap(leavesBelow);
+  const field = schema.children.find(({ element }) => element.name === name);
+  const leaf = field && leavesBelow(field).at(index);
+  if (leaf === undefined || logicalTypeOf(leaf.element)?.type !== 'STRING') return;
+  leaf.element = { ...leaf.element, converted_type: 'JSON', logical_type: { type: 'JSON' } };
 }
 
 function chosen(all: readonly FileField[], { columns, ignoresCase }: FieldChoice): FileField[] {

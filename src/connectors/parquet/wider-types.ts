@@ -9,7 +9,6 @@
  * 4. If a query's value has another shape, its whole column becomes JSON, so that no row is lost. With plain text,
  *    DuckDB's `union_by_name` would keep the nested type, and fail to cast the text to it. It would keep a UUID too,
  *    so that also widens to JSON.
- * 5. A column or member with strings in earlier parts stays text, and takes the JSON text of any value (`text-members.ts`).
  *
  *   struct<price:int64> and {"price": 2.5, "code": "A"} -> struct<price:double,code:string>
  */
@@ -36,7 +35,6 @@ const DOUBLE: DataType = { kind: 'double' };
 /** A *path* names a member within its column, as in `.items[].price`. That of the column itself is empty. */
 export interface WideningRules extends InferenceRules {
   mayBecomeDouble(path: string): boolean;
-  staysText(path: string): boolean;
 }
 
 /** A type for `field` and for the earlier values of the type `before`; null if there is none. */
@@ -107,7 +105,6 @@ function widerScalar(
   const isDouble = physical(columnType(DOUBLE, true), field) !== undefined;
   if (before.kind === 'int64' && isDouble && rules.mayBecomeDouble(path)) return DOUBLE; // (1)
   if (!rules.widensToText) return null;
-  if (before.kind === 'string' && rules.staysText(path)) return before; // (5)
   const needsJson = field.kind === 'nested' || isNested(before) || before.kind === 'uuid'; // (4)
   const text: DataType = { kind: needsJson ? 'json' : 'string' };
   // The members of a query's JSON value have no types.
@@ -173,10 +170,10 @@ function isNested({ kind }: DataType): boolean {
   return kind === 'struct' || kind === 'list' || kind === 'map';
 }
 
-export function isList({ kind, text }: Field): boolean {
+function isList({ kind, text }: Field): boolean {
   return kind === 'nested' && text[0] === '[';
 }
 
-export function isObject({ kind, text }: Field): boolean {
+function isObject({ kind, text }: Field): boolean {
   return kind === 'nested' && text[0] === '{';
 }

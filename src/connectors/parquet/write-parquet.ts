@@ -4,17 +4,23 @@ import { assert, present } from '../../core/index.ts';
 import type { ParquetCodec, TextOptions } from '../../job/index.ts';
 import { mapLeaves } from '../types/forms.ts';
 import { type Row, RowReader, type RowSettings } from '../types/row.ts';
-import { type ColumnType, columnType } from './column-types.ts';
+import { type ColumnType, columnType, withTextAt } from './column-types.ts';
 import { hyparquet } from './hyparquet.ts';
 import type { Blocks, Kernels } from './logged-results.ts';
 import { cellOf, type OutputColumn, storedType } from './output-schema.ts';
 import { recompress } from './recompress.ts';
 import { type Converted, type Group, rowGroups } from './row-groups.ts';
 import type { SchemaElement } from './scalar-types.ts';
+import { leavesOf } from './wider-types.ts';
 import { arrowMetadata } from './write-arrow-schema.ts';
 import { type IndexedChunk, leafPlaces, spliceChunk, writeChunk } from './write-chunk.ts';
 import { sparkMetadata } from './write-spark-schema.ts';
-import { EMPTY_TEXT_KEY, LARGE_INTEGERS_KEY, WIDENING_KEY } from './writer-metadata.ts';
+import {
+  JSON_AS_TEXT_KEY,
+  type JsonLeaf,
+  LARGE_INTEGERS_KEY,
+  WIDENING_KEY,
+} from './writer-metadata.ts';
 
 /** These types get no statistics, because their bytes have no order, or the library would count empty lists as nulls. */
 const WITHOUT_STATISTICS = ['null', 'json', 'interval', 'list', 'map', 'struct'];
@@ -59,7 +65,7 @@ export class ParquetFile {
     const library = hyparquet();
     this.#columns = columns;
     this.#codec = codec;
-    this.#types = columns.map(({ type }) => storedType(type));
+    this.#types = columns.map(writtenType);
     this.#values = columns.map(() => []);
     this.#writer = new library.ByteWriter();
     this.#file = new library.ParquetWriter({
@@ -156,7 +162,7 @@ export class ParquetFile {
 
 /** What readers need to know beside Parquet's own schema; undefined if nothing. */
 export function footerMetadata(columns: readonly OutputColumn[]): ParquetWriter['kvMetadata'] {
-  const fields = new Map(columns.map(({ name, type }) => [name, storedType(type).type]));
+  const fields = new Map(columns.map((column) => [column.name, writtenType(column).type]));
   const entries = [...(arrowMetadata(fields) ?? []), ...sparkMetadata(fields)];
   const widening = columns.filter(({ canWiden }) => canWiden).map(({ name }) => name);
   if (widening.length > 0) entries.push({ key: WIDENING_KEY, value: JSON.stringify(widening) });
@@ -164,11 +170,23 @@ export function footerMetadata(columns: readonly OutputColumn[]): ParquetWriter[
     largeIntegers ? { name, paths: largeIntegers } : [],
   );
   if (large.length > 0) entries.push({ key: LARGE_INTEGERS_KEY, value: JSON.stringify(large) });
-  const empty = columns.flatMap(({ name, emptyText }) =>
-    emptyText ? { name, paths: emptyText } : [],
-  );
-  if (empty.length > 0) entries.push({ key: EMPTY_TEXT_KEY, value: JSON.stringify(empty) });
+  const json = jsonLeaves(columns);
+  if (json.length > 0) entries.push({ key: JSON_AS_TEXT_KEY, value: JSON.stringify(json) });
   return entries.length > 0 ? entries : undefined;
+}
+
+function writtenType({ type, jsonAsText }: OutputColumn): ColumnType {
+  const column = storedType(type);
+  return jsonAsText ? withTextAt(column.type, jsonAsText) : column;
+}
+
+function jsonLeaves(columns: readonly OutputColumn[]): JsonLeaf[] {
+  return columns.flatMap(({ name, type, jsonAsText }) => {
+    if (jsonAsText === undefined) return [];
+    return leavesOf(storedType(type).type).flatMap(([path, { kind }], index) =>
+      kind === 'json' && jsonAsText.includes(path) ? { name, path, index } : [],
+    );
+  });
 }
 
 function schemaOf(columns: readonly SchemaElement[][]): SchemaElement[] {

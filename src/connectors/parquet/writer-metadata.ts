@@ -10,8 +10,17 @@ import { type ArrowLeaf, arrowLeaves } from './arrow-schema.ts';
 export const WIDENING_KEY = 'rainstorm:can-widen';
 /** Likewise for `largeIntegers`, with the `name` and the `paths` of each column. */
 export const LARGE_INTEGERS_KEY = 'rainstorm:large-integers';
-/** Likewise for `emptyText`. */
-export const EMPTY_TEXT_KEY = 'rainstorm:empty-text';
+/** Likewise for `jsonAsText`, with a `JsonLeaf` for each path. */
+export const JSON_AS_TEXT_KEY = 'rainstorm:json-as-text';
+
+/** A Parquet column of text that holds JSON. */
+export interface JsonLeaf {
+  /** Of its top-level field. */
+  readonly name: string;
+  readonly path: string;
+  /** Among the leaves of that field. */
+  readonly index: number;
+}
 
 /** An index of evenly spaced integers, which pandas stores only here. */
 export interface RangeIndex {
@@ -31,7 +40,7 @@ export interface WriterMetadata {
   readonly periods: readonly string[];
   readonly widening: readonly string[];
   readonly largeIntegers: ReadonlyMap<string, readonly string[]>;
-  readonly emptyText: ReadonlyMap<string, readonly string[]>;
+  readonly jsonAsText: readonly JsonLeaf[];
 }
 
 export const NO_METADATA: WriterMetadata = {
@@ -41,7 +50,7 @@ export const NO_METADATA: WriterMetadata = {
   periods: [],
   widening: [],
   largeIntegers: new Map(),
-  emptyText: new Map(),
+  jsonAsText: [],
 };
 
 export function writerMetadata(file: FileMetaData): WriterMetadata {
@@ -69,16 +78,16 @@ export function writerMetadata(file: FileMetaData): WriterMetadata {
   const zones = matching(pandas?.columns, zoned);
   const period = z.object({ name: z.string(), numpy_type: z.string().startsWith('period[') });
   const columnPaths = z.object({ name: z.string(), paths: z.array(z.string()) });
-  const pathsAt = (key: string): Map<string, string[]> =>
-    new Map(matching(stored(key, JSON.parse), columnPaths).map(({ name, paths }) => [name, paths]));
+  const jsonLeaf = z.object({ name: z.string(), path: z.string(), index: z.int() });
+  const large = matching(stored(LARGE_INTEGERS_KEY, JSON.parse), columnPaths);
   return {
     leaves: leaves.length === columns ? leaves : [],
     indexes,
     zones: new Map(zones.map(({ name, metadata }) => [name, metadata.timezone])),
     periods: matching(pandas?.columns, period).map(({ name }) => name),
     widening: matching(stored(WIDENING_KEY, JSON.parse), z.string()),
-    largeIntegers: pathsAt(LARGE_INTEGERS_KEY),
-    emptyText: pathsAt(EMPTY_TEXT_KEY),
+    largeIntegers: new Map(large.map(({ name, paths }) => [name, paths])),
+    jsonAsText: matching(stored(JSON_AS_TEXT_KEY, JSON.parse), jsonLeaf),
   };
 }
 

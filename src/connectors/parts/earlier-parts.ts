@@ -1,10 +1,10 @@
 /** Judges the parts that earlier runs have stored in the folder of a sink, and finds their Parquet columns. */
 import { Readable } from 'node:stream';
-import { isFault, mapConcurrent } from '../../core/index.ts';
+import { type Fault, isFault, mapConcurrent } from '../../core/index.ts';
 import { formatType, type SinkSpec } from '../../job/index.ts';
 import type { CheckContext } from '../connector.ts';
 import { failed } from '../external/errors.ts';
-import { type OutputColumn, pathsWithText, storedType } from '../parquet/output-schema.ts';
+import { type OutputColumn, storedType } from '../parquet/output-schema.ts';
 import { ParquetRows, parquetFile } from '../parquet/read-parquet.ts';
 import { partitionValues } from '../paths/partitions.ts';
 import { mapLeaves } from '../types/forms.ts';
@@ -13,7 +13,7 @@ import { isWider } from './schema-part.ts';
 
 /** Each run continues the columns of those before it, so a few are enough even if some ran at the same time. */
 const RUNS_READ = 16;
-const READS_AT_ONCE = 4;
+export const READS_AT_ONCE = 4;
 const SCHEMA_RUN = `${PART_PREFIX}-schema`;
 /** Other writers, such as Spark, also call their files parts. */
 const ROWS_PART = /^part-[\da-f]{32}_k/;
@@ -116,10 +116,11 @@ async function earlierColumns(
   for (const name of context.spec.partitionBy ?? []) columns.delete(name);
   const declared = new Map(Object.entries(context.spec.types ?? {}));
   return Array.from(columns.values(), (column) => {
-    const { name, type } = column;
+    const { name, type, jsonAsText } = column;
     const wanted = declared.get(name);
     if (wanted === undefined || type === 'null') return column;
-    if (asRead(wanted) === type) return { name, type: wanted, isInferred: false };
+    if (asRead(wanted) === type)
+      return { name, type: wanted, isInferred: false, ...(jsonAsText && { jsonAsText }) };
     throw failed(
       context,
       `the column '${name}' has the type ${type} in the ${noun}s that are already there, and cannot become ${wanted}; declare that type, or choose another folder`,
@@ -130,15 +131,9 @@ async function earlierColumns(
 /** Parts that were stored within the same second may come in any order. */
 function merged(newer: OutputColumn | undefined, older: OutputColumn): OutputColumn {
   if (newer === undefined) return older;
-  const { emptyText: emptyInOne = [], ...wider } = widerOf(newer, older);
-  const withText = [newer, older].flatMap(pathsWithText);
-  const emptyText = emptyInOne.filter((path) => !withText.includes(path));
+  const wider = widerOf(newer, older);
   const paths = new Set([newer, older].flatMap(({ largeIntegers = [] }) => largeIntegers));
-  return {
-    ...wider,
-    ...(paths.size > 0 && { largeIntegers: [...paths] }),
-    ...(emptyText.length > 0 && { emptyText }),
-  };
+  return paths.size === 0 ? wider : { ...wider, largeIntegers: [...paths] };
 }
 
 function widerOf(newer: OutputColumn, older: OutputColumn): OutputColumn {
@@ -156,7 +151,7 @@ async function columnsOf(
   try {
     const input = await file.open();
     const reading = ParquetRows.open(parquetFile(input, file.size));
-    const { types, widening, largeIntegers, emptyText } = await reading.finally(() =>
+    const { types, widening, largeIntegers, jsonAsText } = await reading.finally(() =>
       input.close(),
     );
     return Object.entries(types).map(([name, type]) => ({
@@ -165,16 +160,20 @@ async function columnsOf(
       isInferred: true,
       ...(type === 'int64' && widening.includes(name) && { canWiden: true as const }),
       ...(largeIntegers.has(name) && { largeIntegers: largeIntegers.get(name) }),
-      ...(emptyText.has(name) && { emptyText: emptyText.get(name) }),
+      ...(jsonAsText.has(name) && { jsonAsText: jsonAsText.get(name) }),
     }));
   } catch (error) {
-    const codes = ['CONNECTOR_FAILED', 'PARQUET_UNREADABLE', 'SOURCE_UNREADABLE'] as const;
-    if (!isFault(error) || !codes.some((code) => error.code === code)) throw error;
+    if (!isUnreadable(error)) throw error;
     context.note(
       `warning: the new ${noun}s may get other column types than ${file.shown}: ${error.message}`,
     );
     return [];
   }
+}
+
+export function isUnreadable(error: unknown): error is Fault {
+  const codes = ['CONNECTOR_FAILED', 'PARQUET_UNREADABLE', 'SOURCE_UNREADABLE'] as const;
+  return isFault(error) && codes.some((code) => error.code === code);
 }
 
 /** The type that a reader finds for a column of the declared one. */

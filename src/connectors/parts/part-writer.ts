@@ -22,16 +22,11 @@ import { encodeRows, resultEncoder } from '../results/result-encoder.ts';
 import type { Chunks } from '../results/whole-lines.ts';
 import { RowReader } from '../types/row.ts';
 import type { EarlierParts } from './earlier-parts.ts';
+import { withJsonAsText } from './json-as-text.ts';
 import type { PartOptions } from './part-options.ts';
 import { PART_PREFIX, type PartStore } from './part-store.ts';
 import { partition, selection, withoutPartitionColumns } from './partitioning.ts';
-import {
-  hasGrown,
-  jsonTextWarning,
-  lateColumnsWarning,
-  schemaPartName,
-  textColumnWarning,
-} from './schema-part.ts';
+import { hasGrown, lateColumnsWarning, schemaPartName, textColumnWarning } from './schema-part.ts';
 
 /** The most rejections of one append. Delivery repeats it without those results, and then gets the next rejections. */
 const REJECTIONS_MAX = 2000;
@@ -127,11 +122,9 @@ export class PartWriter implements Destination {
       const rejections = await this.#findMisfits(schema, results);
       if (rejections.length > 0) return rejections;
     }
-    const { columns } = schema;
+    const columns = await withJsonAsText(this.#store, earlier, schema.columns);
     this.#requireColumns(columns.length);
     if (hasGrown(earlier, columns)) await this.#storeSchema(earlier, columns);
-    for (const name of schema.withJsonText)
-      await this.#context.warn?.(jsonTextWarning(this.#named, name));
     await this.#remember(columns);
     return (some) => joined(writeParquet(columns, [some], options));
   }

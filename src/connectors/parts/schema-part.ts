@@ -81,12 +81,6 @@ export function textColumnWarning(
   return { topic: `text column ${url} ${names[0]}`, message };
 }
 
-/** @param name a column, or a member such as `props.note` */
-export function jsonTextWarning({ url, noun }: Named, name: string): JobWarning {
-  const message = `'${name}' is text in the earlier ${noun}s in ${url}, so its objects and lists are stored as JSON text; to keep them apart from strings, declare the column as JSON with --types, and load all input into another folder`;
-  return { topic: `JSON text ${url} ${name}`, message };
-}
-
 /** Whether a column got the type of `one` after that of `other`. */
 export function isWider(one: OutputColumn, other: OutputColumn): boolean {
   return widthOf([one]) > widthOf([other]);

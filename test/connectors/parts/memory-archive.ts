@@ -4,12 +4,10 @@ import { checkEarlierParts } from '../../../src/connectors/parts/earlier-parts.t
 import type { PartStore, StoredFile } from '../../../src/connectors/parts/part-store.ts';
 import { PartWriter } from '../../../src/connectors/parts/part-writer.ts';
 import { ResultBlock } from '../../../src/connectors/result-block.ts';
-import type { JobWarning } from '../../../src/job/index.ts';
 
 export class MemoryArchive implements PartStore {
   readonly noun = 'file';
   readonly parts = new Map<string, Buffer>();
-  readonly warnings: string[] = [];
   #context: object = {};
   #remembered: unknown = null;
 
@@ -21,7 +19,6 @@ export class MemoryArchive implements PartStore {
       spec: { format: 'parquet', again: 'append', columns: [] },
       options: {},
       takesQueryResults: writer === 'SQL',
-      warn: async ({ message }: JobWarning) => void this.warnings.push(message),
     };
     this.#context = { ...context, checked: await checkEarlierParts(context as never, this) };
     this.#remembered = null;

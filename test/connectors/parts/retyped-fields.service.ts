@@ -1,7 +1,6 @@
 /** A field of an archive takes every kind of value after every other, as a column, a member and an item. */
 import { join } from 'node:path';
 import test from 'ava';
-import { BATCH_ROWS } from '../../../src/connectors/parquet/logged-results.ts';
 import { Place } from '../../e2e/helpers/place.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { runTool, toolsMissing } from '../parquet/tools.ts';
@@ -76,21 +75,41 @@ for (const writer of ['SQL', 'Python'] as const) {
   });
 }
 
-test('an object becomes text only if an earlier part has a string in its place', async (t) => {
-  // The schema does not get the values after the first rows one by one.
-  const lateWord = [...Array<Value>(BATCH_ROWS).fill(NULL), WORD];
+/** Each part comes from another job. */
+async function archiveOf(parts: readonly Value[], nest: Nesting): Promise<MemoryArchive> {
+  const archive = new MemoryArchive();
+  for (const [id, [x, type]] of parts.map(nest).entries()) {
+    await archive.startRun('SQL');
+    await archive.append([{ id, x }], { x: type });
+  }
+  return archive;
+}
+
+test('objects after strings are read back as objects, and strings as strings', async (t) => {
+  const strings = ['word', '', '7', 'null', 'NaN', '"quoted"', ' {"a":1}', '{', 'a\nb'];
+  const parts: Value[] = [WORD, OBJECT, [7, 'int64'], NULL];
+  for (const text of strings) parts.push([text, 'json']);
   for (const nest of NESTINGS) {
-    for (const earlier of [[NULL], lateWord]) {
-      const archive = new MemoryArchive();
-      for (const values of [[NULL], earlier, [NULL], [OBJECT]]) {
-        await archive.startRun('SQL');
-        const rows = values.map((value) => ({ x: nest(value)[0] }));
-        await archive.append(rows, { x: nest(values[0])[1] });
-      }
-      const isText = earlier === lateWord;
-      const [x] = nest(isText ? ['{"a":1}', 'string'] : OBJECT);
-      t.deepEqual((await archive.rows()).at(-1), { x });
-      t.is(/stored as JSON text; .* --types/.test(String(archive.warnings)), isText);
+    const rows = parts.map(nest).map(([x], id) => ({ id, x }));
+    t.deepEqual(await (await archiveOf(parts, nest)).rows(), rows);
+  }
+});
+
+testUnless(toolsMissing, 'DuckDB gets JSON unless an earlier part has a word', async (t) => {
+  const place = new Place(t);
+  const cases: { earlier: Value; read: unknown[] }[] = [
+    { earlier: NULL, read: [null, null, { a: 1 }, 'word'] },
+    { earlier: ['[2]', 'string'], read: [[2], null, { a: 1 }, 'word'] },
+    { earlier: WORD, read: ['word', null, '{"a":1}', 'word'] },
+  ];
+  const expected: object[][] = [];
+  for (const nest of NESTINGS) {
+    for (const { earlier, read } of cases) {
+      const { parts } = await archiveOf([earlier, NULL, OBJECT, WORD], nest);
+      for (const [name, content] of parts) place.write(`${expected.length}/${name}`, content);
+      expected.push(read.map((value, id) => ({ id, x: nest([value, 'json'])[0] })));
     }
   }
+  const folders = expected.map((_, i) => place.path(String(i)));
+  t.deepEqual(await runTool(join(import.meta.dirname, 'union_rows.py'), ...folders), expected);
 });
