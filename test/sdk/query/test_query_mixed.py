@@ -14,6 +14,7 @@ from rainstorm.formats.data_types import parse_type
 from rainstorm.runtime.query.result_form import TYPED, ResultReaders
 from rainstorm.sql.api import JSON_LINES, Table, TableUses, View, compile_query
 from rainstorm.sql.infer import check
+from rainstorm.sql.infer.choose import accepts
 from rainstorm.sql.run import batch
 from rainstorm.sql.run.few_rows import BATCHES_BEFORE_PLANNING
 from soak import scaled
@@ -67,6 +68,34 @@ class MixedValues(unittest.TestCase):
             for sampled in (1, 2, 3):
                 task = Task(f"SELECT g, {wrapper} LIKE 'a%' AS r FROM t", table[:sampled]).send(table)
                 self.assertEqual(column(task), [None, True, False], (wrapper, sampled))
+
+    def test_more_retyped_columns_need_no_more_compilations(self):
+        def compilations(copies, job, select):
+            pairs = [(7, OBJECT), ('ann', OBJECT), (7, 'ann')] * copies
+            names = [f'v{number}' for number in range(len(pairs))]
+            first, second = (dict(zip(names, values)) for values in zip(*pairs))
+            with mock.patch.object(accepts, 'verdict_on', wraps=accepts.verdict_on) as compiling:
+                task = rebuilt(f'SELECT {select or ", ".join(names)} FROM t', [first], [second], job=job)
+            self.assertIn(second, [ast.literal_eval(row) for row, _ in task.results])
+            return compiling.call_count
+
+        for job, select in ((Bounded, '*'), (Rebuilding, '')):
+            self.assertEqual(compilations(3, job, select), compilations(2, job, select))
+
+    def test_columns_that_can_interact_are_not_tried_together(self):
+        for query, expected in {
+            'FROM t WHERE b > 1 ORDER BY b': True,
+            'SELECT a, b + 1 FROM t': True,
+            'FROM t WHERE a = b': False,
+            'SELECT coalesce(x, b) FROM (SELECT a AS x, b FROM t)': False,
+            'FROM t WHERE #1 = #2': False,
+            'SELECT b AS a FROM t': False,
+            'SELECT a FROM t UNION ALL SELECT b FROM t': False,
+            'SELECT [*COLUMNS(*)] FROM t': False,
+            'FROM t UNPIVOT (v FOR k IN (a, b))': False,
+            'FROM t NATURAL JOIN u': False,
+        }.items():
+            self.assertEqual(TableUses([query], 't').of(('int64',), ('a',)).is_only_selected, expected, query)
 
     def test_an_edit_that_needs_text_in_place_of_json_is_refused(self):
         query = "COPY (SELECT g, v FROM 'in' WHERE {}) TO 'out';"

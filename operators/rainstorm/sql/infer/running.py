@@ -104,6 +104,11 @@ class RunningTable:
             return self.query.accepts(Candidate(name, kind, path=name, order=CODES))
         return self.query.accepts(Candidate(name, kind))
 
+    def try_together(self, types: Iterable[tuple[str, str]]) -> None:
+        """Call this before asking `accepts` about these columns and types. It changes no answer."""
+        if changes := [Candidate(name, kind) for name, kind in types]:
+            self.query.try_together(changes)
+
     def is_ruled_out(self, name: str, kind: str) -> bool:
         """A column never returns to a type. Naming it as the event time declares that it is not text."""
         time = self.spec.computed_time.column if self.spec.computed_time else self.spec.time

@@ -171,6 +171,16 @@ class Uses:
         flow = DerivedFlow(self.query, [self._name], known)
         return only_copies(flow) and not is_joined_by_name(self.query, self._name)
 
+    @cached_property
+    @deep_recursion()
+    def is_only_selected(self) -> bool:
+        """Whether nothing combines the column with another, or gives its name to another."""
+        if self.query.given_names & {ANY_NAME, self._name} or self.is_united:
+            return False
+        readers = DerivedFlow(self.query, [self._name], ()).readers()
+        is_computed = any(node['type'] not in ('COLUMN_REF', 'STAR') for node in readers)
+        return not is_computed and not is_joined_by_name(self.query, self._name)
+
     @deep_recursion()
     def strings_beside(self, known: Collection[str]) -> list[str]:
         return strings_beside(DerivedFlow(self.query, [self._name], known))

@@ -110,6 +110,18 @@ class QueryIndex:
                 names.add(ANY_NAME)
         return frozenset(names)
 
+    @cached_property
+    def given_names(self) -> frozenset[str]:
+        """The aliases of expressions, and ANY_NAME if it renames columns in another way or reads them by position."""
+        names = set()
+        for node in self.nodes:
+            may_rename = column_aliases(node) or node.get('rename_list') or node.get('columns')
+            if may_rename or node.get('type') == 'PIVOT' or node.get('class') == 'POSITIONAL_REFERENCE':
+                names.add(ANY_NAME)
+            elif 'class' in node and node.get('alias'):
+                names.add(node['alias'].lower())
+        return frozenset(names)
+
     def read_among(self, columns: Collection[str]) -> set[str]:
         """Those of a table's columns that the query may read."""
         return set(columns) if ANY_NAME in self.column_names else _spelled_as(self.column_names, columns)

@@ -6,7 +6,7 @@ only stands in for an unknown one, that column takes the first stand-in with whi
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from functools import cached_property, partial
 from itertools import chain
@@ -133,15 +133,57 @@ class AcceptsChanges:
         self._side = side
         self._accepts = Accepts(query.question)
         self._answers: dict[Candidate, bool] = {}
+        self._joint_plans: dict[Candidate, Plan | None] = {}  # of the group in which each was accepted
 
     def accepts(self, change: Candidate) -> bool:
-        """The queries that read the results must accept it too, unless they are invalid anyway."""
         if change not in self._answers:
-            reader_error = self._query.question.reader_error
-            with self._query.unhurried:
-                plan = self.own_verdict([change]).plan
-                self._answers[change] = plan is not None and not (reader_error(plan) and not reader_error(self.plan))
+            self._answers[change] = self._accepts_all([change])
         return self._answers[change]
+
+    def try_together(self, changes: Iterable[Candidate]) -> None:
+        """Answers for many columns at once, because a compilation for each would take quadratic time.
+
+        Columns that are only selected cannot interact, so a query that accepts all their changes accepts each one.
+        """
+        by_column = {change.column: change for change in changes if change not in self._answers}
+        if len(by_column) < 2:
+            return
+        with self._query.unhurried:
+            group = [change for name, change in by_column.items() if self._is_only_selected(name)]
+        self._try_group(group)
+
+    def _is_only_selected(self, name: str) -> bool:
+        return self.table.uses.of(self.table.types.type_of(name), (name,)).is_only_selected
+
+    def _try_group(self, group: Sequence[Candidate]) -> None:
+        if len(group) < 2:
+            for change in group:
+                self.accepts(change)
+        elif self._accepts_all(group):
+            self._answers.update(dict.fromkeys(group, True))
+            self._joint_plans.update(dict.fromkeys(group, self.verdict(group).plan))
+        else:
+            middle = len(group) // 2
+            self._try_group(group[:middle])
+            self._try_group(group[middle:])
+
+    def _accepts_all(self, changes: Sequence[Candidate]) -> bool:
+        """The queries that read the results must accept them too, unless they are invalid anyway."""
+        reader_error = self._query.question.reader_error
+        with self._query.unhurried:
+            plan = self.own_verdict(changes).plan
+            return plan is not None and not (reader_error(plan) and not reader_error(self.plan))
+
+    def retyped_outputs(self, change: Candidate) -> list[bool]:
+        """For each output, whether an accepted change would give it other types."""
+        if joint_plan := self._joint_plans.get(change):
+            pairs = list(zip(self.plan.each_output(), joint_plan.each_output()))
+            by_name = [old.columns.get(change.column) != new.columns.get(change.column) for old, new in pairs]
+            # Any other output that has changed may have this column under another name.
+            if by_name == [old.columns != new.columns for old, new in pairs]:
+                return by_name
+        plan = self.verdict([change]).accepted_plan()
+        return [old.columns != new.columns for old, new in zip(self.plan.each_output(), plan.each_output())]
 
     def own_verdict(self, changes: Sequence[Candidate]) -> Verdict:
         """That of the latest revision alone."""

@@ -16,6 +16,7 @@ A path that the sample has made text also stays text in two more cases:
 from __future__ import annotations
 
 from collections.abc import Callable
+from itertools import compress
 
 from ....formats.data_types import format_type, parse_type
 from ...duckdb.errors import SqlError
@@ -141,10 +142,13 @@ def text_for_json(table: RunningTable) -> Choice:
 
 def json_for_text(table: RunningTable) -> Choice:
     choice = Choice()
-    for key, profile in having(table.profiles, NESTED):
+    nested = list(having(table.profiles, NESTED))
+    paths = [path_of(key) for key, profile in nested if REFUSED not in profile.kinds]
+    table.try_together((path[0], format_type(_as_json(table.known_type(path[0]), path))) for path in paths)
+    for key, profile in nested:
         path = path_of(key)
         name = '.'.join(path)
-        as_json = with_members(_chosen_type(choice, table, path[0]), {path: ('json',)}, path[:1])
+        as_json = _as_json(_chosen_type(choice, table, path[0]), path)
         if REFUSED in profile.kinds:
             problem = (
                 f'column {name}: an object or array does not fit the text that the job has stored; '
@@ -157,6 +161,10 @@ def json_for_text(table: RunningTable) -> Choice:
             problem = f'an object or array in the column {name} is read as text, like the other values'
             _tolerate(choice, table, path, f'{problem}; declare the column as VARCHAR to confirm that, or as JSON')
     return choice
+
+
+def _as_json(column_type: DataType, path: Path) -> DataType:
+    return with_members(column_type, {path: ('json',)}, path[:1])
 
 
 def _needs_json(table: RunningTable, path: Path, profile: Profile, kind: str) -> bool:
@@ -177,12 +185,11 @@ def _needs_json(table: RunningTable, path: Path, profile: Profile, kind: str) ->
 
 def _formats_that_show(table: RunningTable, change: Candidate) -> set[str]:
     """The formats of the outputs that would get other types."""
-    query = table.query
-    outputs = list(zip(query.plan.each_output(), query.verdict([change]).accepted_plan().each_output()))
-    formats = query.table.output_formats
-    if len(formats) != len(outputs):  # an earlier revision of the query is still running
-        formats = [TYPED] * len(outputs)
-    return {form for form, (before, after) in zip(formats, outputs) if before.columns != after.columns}
+    retyped = table.query.retyped_outputs(change)
+    formats = table.query.table.output_formats
+    if len(formats) != len(retyped):  # an earlier revision of the query is still running
+        formats = [TYPED] * len(retyped)
+    return set(compress(formats, retyped))
 
 
 def _chosen_type(choice: Choice, table: RunningTable, name: str) -> DataType:

@@ -31,6 +31,7 @@ from .shapes import preferring_text
 def holding_misfits(table: RunningTable) -> Choice:
     choice = Choice()
     lost = frozenset[int]()  # (4)
+    _try_together(table, MISFIT, must_accept=table.rejects_unusable)
     for name, profile in having(table.profiles, MISFIT):
         readings = [found._replace(rejected=found.rejected - lost) for found in profile.readings_of(MISFIT)]
         readings = [reading for reading in readings if has_possible_shape(table, name, reading)]  # (5)
@@ -47,10 +48,25 @@ def holding_misfits(table: RunningTable) -> Choice:
 
 def holding_odd_values(table: RunningTable) -> Choice:
     choice = Choice()
+    _try_together(table, ODD, must_accept=True)
     for name, profile in having(table.profiles, ODD):
         kind, _ = _widened(table, name, profile.readings_of(ODD), must_accept=True)
         _add_change(choice, table, name, kind, profile.values_of(ODD)[0])
     return choice
+
+
+def _try_together(table: RunningTable, cause: str, must_accept: bool) -> None:
+    """Announces the types that `_widened` will ask about first."""
+    narrowest = {}
+    as_json = {}
+    for name, profile in having(table.profiles, cause):
+        best = next((reading for reading in profile.readings_of(cause) if not reading.rejected), None)
+        if best and (must_accept or best.has_objects):
+            narrowest[name] = _column_type(table, name, best)
+        if best and best.has_objects:
+            as_json[name] = _column_type(table, name, best._replace(kind='json'))
+    table.try_together(narrowest.items())
+    table.try_together(as_json.items())
 
 
 def _add_change(choice: Choice, table: RunningTable, name: str, kind: str, example: Value) -> None:
@@ -85,8 +101,12 @@ def _widened(table: RunningTable, name: str, readings: Sequence[Reading], must_a
     return format_type(column_type), rejected
 
 
+def _column_type(table: RunningTable, name: str, reading: Reading) -> str:
+    return format_type(with_type_at(table.known_type(name), reading.place, parse_type(reading.kind)))
+
+
 def _is_accepted(table: RunningTable, name: str, reading: Reading) -> bool:
-    kind = format_type(with_type_at(table.known_type(name), reading.place, parse_type(reading.kind)))
+    kind = _column_type(table, name, reading)
     return not table.is_ruled_out(name, kind) and table.accepts(name, kind, _misfits(table, name))
 
 

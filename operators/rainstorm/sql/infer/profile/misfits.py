@@ -118,6 +118,9 @@ def _whole_readings(batch: RawBatch, unfit: Misfits) -> dict[str, list[Reading]]
     while trials := {name: left.pop(0) for name, left in untried.items() if left}:
         kinds = {name: reading.kind for name, reading in trials.items() if reading.kind != 'string'}
         still_unfit = _read_as(batch, kinds) if kinds else {}
+        if table.rejects_unusable:
+            fitting = [name for name in trials if name not in kinds or name not in still_unfit]
+            table.try_together((name, trials[name].kind) for name in fitting)
         for name, reading in trials.items():
             rejected = frozenset(still_unfit.get(name, ()) if name in kinds else ())
             readings[name].append(reading._replace(rejected=rejected))
