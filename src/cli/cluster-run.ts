@@ -220,8 +220,7 @@ async function followOnce(
   try {
     const spec = await service.spec(job);
     const commandFor = (words: readonly string[]): string => commandAt(target, flags.data, words);
-    const { quiet } = flags;
-    following = new Following({ service, spec, io, quiet, startedAt, commandFor });
+    following = new Following({ service, spec, io, quiet: flags.quiet, startedAt, commandFor });
     const first = await service.job(job);
     const plan = planJob(first.job, spec);
     const output = printedSink(plan, flags);
@@ -250,7 +249,7 @@ async function followOnce(
       await following.say(`job ${view.name} keeps running; follow it with \`${again}\``);
       return 0;
     }
-    const published = sinksOf(plan).filter((each) => publishedName(each) !== null);
+    const published = publishedSinks(plan);
     if (hasEnded && published.length > 0) {
       for (const each of published) await whenPublished(service, each, io);
       const ofStdout = isPrinted ? (printing?.warnings() ?? []) : [];
@@ -258,7 +257,8 @@ async function followOnce(
       following.outputWarnings = () => warnings;
     }
     await (hasEnded ? copy?.finish(service, true) : copy?.stop());
-    await following.conclude(await withObstacle(fs, plan, view, obstacle), first);
+    const unwritten = unwrittenAfterFailure(plan, printing);
+    await following.conclude(await withObstacle(fs, plan, view, obstacle), first, unwritten);
     const hasSeenEnd = !isResting(first.state);
     await awaitAfterRun(cluster, view, { io, signal: left.signal, hasSeenEnd });
     return 0;
@@ -309,4 +309,15 @@ export async function attached(followed: Followed, job: string): Promise<ExitCod
     close();
   }
   return followInCluster(followed, found.job);
+}
+
+/** The leader publishes the files of a bounded job only if that completes. */
+function unwrittenAfterFailure(plan: JobPlan, printing: ResultWriter | null): JobSink[] {
+  const unprinted = (printing?.unwritten() ?? []).filter(({ sink }) => isPipe(sink.file));
+  if (plan.spec.sources.some(({ follow }) => follow)) return unprinted;
+  return [...unprinted, ...publishedSinks(plan)];
+}
+
+function publishedSinks(plan: JobPlan): JobSink[] {
+  return sinksOf(plan).filter((output) => publishedName(output) !== null);
 }

@@ -196,15 +196,19 @@ export class Following {
 
   /**
    * Prints how the job ended. `first`: its state when this run began.
+   * @param unwritten the outputs that got no results, if it has failed
    * @throws JOB_FAILED
    */
-  async conclude(view: JobView, first: JobView): Promise<void> {
+  async conclude(view: JobView, first: JobView, unwritten: readonly JobSink[]): Promise<void> {
     const { io, spec, quiet, commandFor } = this.#options;
     for (const warning of await this.#newWarnings(view)) await this.say(warning);
     if (view.state === 'failed') {
       // A strict job fails after it has processed all input, so its counts are final.
-      if (spec.strict && hadOnlyFailed(view) && jobCause(view)?.hasOnlyFailed !== true)
-        await this.say(renderSummary(await this.#summary(view, first), io.terminal('stderr')));
+      if (spec.strict && hadOnlyFailed(view) && jobCause(view)?.hasOnlyFailed !== true) {
+        const summary = await this.#summary(view, first);
+        const names = unwritten.map((output) => this.#outputName(output));
+        await this.say(renderSummary({ ...summary, unwritten: names }, io.terminal('stderr')));
+      }
       // A followed job is usually a service, whose log is all that the person on call has.
       if (!quiet || spec.sources.some(({ follow }) => follow))
         await this.say(`To see the job in the web UI, run: ${commandFor(['ui'])}`);

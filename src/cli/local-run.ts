@@ -204,7 +204,8 @@ export class LocalRun {
     if (wider !== null) return { kind: 'rebuild', types: wider };
     await results.finish(view.state === 'finished' || view.state === 'stopped');
     try {
-      await following.conclude(await withObstacle(service.fs, plan, view, this.#obstacle), first);
+      const last = await withObstacle(service.fs, plan, view, this.#obstacle);
+      await following.conclude(last, first, results.unwritten());
     } finally {
       const canResume = view.state === 'suspended' || view.state === 'failed';
       const retained = canResume ? retainedBy({ id: job, spec: this.#stored }) : [];

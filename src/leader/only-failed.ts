@@ -20,6 +20,7 @@
  */
 
 import { type Counts, taskKey } from '../control/index.ts';
+import { messageClauses } from '../core/index.ts';
 import {
   causeOf,
   consumersOf,
@@ -197,8 +198,11 @@ function reasonFor(
 ): string {
   const summary = whatFailed(job, barrier, letter);
   if (letter === null) return summary;
+  // A connector's reason may have a remedy. An exception of the user's is never divided.
+  const cause = causeOf(letter);
+  const [problem, ...hints] = 'rejected' in barrier ? messageClauses(cause) : [cause];
   return [
-    `${summary} (${causeOf(letter)})`,
+    [`${summary} (${problem})`, ...hints].join('; '),
     `The first was ${inputOf(withoutTimes(letter, job.plan.spec.stages), job.plan.spec)}`,
     ...traceLines(letter),
     'Fix the cause and run the same command again; the job will start over',

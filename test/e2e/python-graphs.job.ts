@@ -161,11 +161,13 @@ test.serial(
   async (t) => {
     const place = new Place(t);
     const words = ['run', 'timed.py', 'in.jsonl', '--to', 'out.txt', '--strict'];
-    place.write('timed.py', TIMED);
+    place.write('timed.py', TIMED.replace('# late', "events.branch().to('all.jsonl.gz')"));
     place.write('in.jsonl', events([30, 1], [10, 2], [40, 0]));
     const { code, stderr } = await place.run(words);
     t.is(code, 1);
     t.regex(oneLine(stderr), /strict, and 1 record arrived too late for .*, and 1 record failed/);
+    t.regex(stderr, /out\.txt \(1 record\)/);
+    t.regex(stderr, /all\.jsonl\.gz \(not written\)/);
 
     place.write('timed.py', TIMED.replace('# late', "events.late().to('late.jsonl')"));
     place.write('in.jsonl', events([30, 1], [10, 2], [40, 4]));

@@ -46,6 +46,14 @@ test('a job has failed when each input of a stage did, in all its tasks together
   t.is(leader.state, 'failed');
 });
 
+test('the remedy of a sink that rejects every record follows the problem', (t) => {
+  const leader = working();
+  leader.report('a 1/0 finished 10 rejected', 'a 1/1 finished 10 rejected');
+  const reason = "the table has no column 'a; b'; add it";
+  const [failed] = leader.letter({ ...letter, stage: 'sink', reason, trace: '' });
+  t.regex(failed, /20 in all \(the table has no column 'a; b'\); add it\n/);
+});
+
 test('one input that got through is enough for a job to finish', (t) => {
   const leader = working();
   leader.report('a 1/0 finished 10 dead', 'a 1/1 finished 9 dead');

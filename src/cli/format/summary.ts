@@ -34,6 +34,8 @@ export interface JobSummary {
   readonly output:
     | string
     | readonly { readonly name: string; readonly file: string; readonly records: number }[];
+  /** The paths or names of those that a failed job has left as they were. */
+  readonly unwritten?: readonly string[];
   /** The first lines of the output; those beyond `FIRST_LINES_MAX` are left out. */
   readonly firstLines: readonly string[];
 }
@@ -131,10 +133,11 @@ function factsOf(summary: JobSummary): [label: string, value: string][] {
   ];
 }
 
-function outputFacts({ output }: JobSummary): [label: string, value: string][] {
-  if (typeof output === 'string') return [['output', output]];
-  return output.map(({ name, file, records }) => [
-    `sink ${name}`,
-    `${file} (${humanCount(records)} ${records === 1 ? 'record' : 'records'})`,
-  ]);
+function outputFacts({ output, unwritten = [] }: JobSummary): [label: string, value: string][] {
+  if (typeof output === 'string')
+    return [['output', unwritten.includes(output) ? `${output} (not written)` : output]];
+  return output.map(({ name, file, records }) => {
+    const count = `${humanCount(records)} ${records === 1 ? 'record' : 'records'}`;
+    return [`sink ${name}`, `${file} (${unwritten.includes(file) ? 'not written' : count})`];
+  });
 }

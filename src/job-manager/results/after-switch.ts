@@ -47,6 +47,7 @@ export function afterSwitch(files: ResultWriter, { fs, plan, clock }: Version): 
       await (isComplete || (await hasSwitched()) ? files.finish(isComplete) : files.close());
     },
     warnings: () => files.warnings(),
+    unwritten: () => files.unwritten(),
     close: () => stopWaiting().then(() => files.close()),
   };
 }

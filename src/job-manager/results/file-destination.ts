@@ -54,6 +54,8 @@ export interface ResultWriter {
   finish(isComplete: boolean): Promise<void>;
   /** About the output written so far. */
   warnings(): readonly OutputWarning[];
+  /** The outputs that it has not touched. Some are written only if their job completes. */
+  unwritten(): readonly JobSink[];
   /** Leaves the output as it is. May be called again. */
   close(): Promise<void>;
 }
@@ -154,6 +156,10 @@ export class FileDestination implements LogDestination, ResultWriter {
 
   warnings(): readonly OutputWarning[] {
     return this.#encoder?.warnings() ?? [];
+  }
+
+  unwritten(): readonly JobSink[] {
+    return this.#encoder === null ? [this.#options.output] : [];
   }
 
   async close(): Promise<void> {

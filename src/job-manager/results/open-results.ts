@@ -87,6 +87,7 @@ export async function openResults(options: ResultOptions): Promise<ResultWriter>
       for (const each of published) await each.finish(isComplete);
     },
     warnings: () => all().flatMap((each) => each.warnings()),
+    unwritten: () => all().flatMap((each) => each.unwritten()),
     close,
   };
   return all().length === 0 ? writer : afterSwitch(writer, options);

@@ -35,6 +35,7 @@ export function untilDrained(
       if (!(await completed)) await file.finish(isComplete || (await isDrained()));
     },
     warnings: () => file.warnings(),
+    unwritten: () => file.unwritten(),
     async close() {
       stop.abort();
       await Promise.allSettled([completed]); // a failure has gone to `broken`

@@ -109,7 +109,9 @@ export async function* decodeSavepoint(
   };
   try {
     if (!MAGIC.equals(await reader.take(MAGIC.length))) {
-      throw refused('it is not a savepoint; `rainstorm savepoint JOB PATH` writes one');
+      throw refused(
+        'it is not a savepoint; `rainstorm savepoint JOB PATH` writes one; to read it as input, use `rainstorm run FILE INPUT` or --source NAME=INPUT in place of --from',
+      );
     }
     digest.update(MAGIC);
     const version = (await take(U32_BYTES)).readUInt32LE();

@@ -43,6 +43,11 @@ test('a file is refused if it is cut anywhere, has any byte changed, or is exten
   t.true(await isRefused(Buffer.concat([file, Buffer.of(0)])));
 });
 
+test('the refusal of another kind of file says how to pass an input', async (t) => {
+  const checking = checkSavepoint(Readable.from([Buffer.from('GET /\n')]), 'in.log');
+  await t.throwsAsync(checking, { message: /not a savepoint; .*`rainstorm run FILE INPUT`/ });
+});
+
 test('a file that lacks a whole frame is refused', async (t) => {
   const [whole, shorter] = [await fileOf(frames), await fileOf(frames.slice(0, 2))];
   const endBytes = shorter.length - shorter.indexOf('{"kind":"end"}') + 8;
