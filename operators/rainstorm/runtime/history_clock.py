@@ -43,7 +43,7 @@ class HistoryClock(Clock):
 
     @cached_property
     def history(self) -> HistoryBuffer:
-        return HistoryBuffer(self.state)
+        return HistoryBuffer(self.state, self._key_of)
 
     def rebuild(self) -> None:
         super().rebuild()
@@ -77,8 +77,7 @@ class HistoryClock(Clock):
             return
         times = chunk.events or ()
         self.count(self.node, len(times), 0)
-        for entry in zip(times, self._new_ranks(chunk), self._keys_of(chunk.values), chunk.values):
-            self.history.add(*entry)
+        self.history.add(times, self._new_ranks(chunk), chunk.values)
         limit = self.outliers.wrong_clocks.limit
         task = self.state.task
         task.put('history until', max([self._newest_in_history, *(time for time in times if time <= limit)]))
@@ -87,10 +86,9 @@ class HistoryClock(Clock):
     def _new_ranks(self, chunk: Chunk) -> Sequence[int]:
         return self.ranks_of(Chunk(chunk.values))
 
-    def _keys_of(self, records: Sequence[Any]) -> list[tuple[str, ...]]:
+    def _key_of(self, record: Any) -> tuple[str, ...]:
         """Keys are compared as text, because an archive may have stored numbers as strings."""
-        names = self.node.history_key
-        return [tuple(_field_text(record, name) for name in names) for record in records]
+        return tuple(_field_text(record, name) for name in self.node.history_key)
 
     def _stamp(self, chunk: Chunk, newest: int, is_punctual: bool) -> Chunk:
         accepted = super()._stamp(chunk, newest, is_punctual)
@@ -106,11 +104,12 @@ class HistoryClock(Clock):
         if not self.has_history:
             return
         highest = FOREVER if self._is_loading else self.state.task.data.get('highest in history', NEVER)
-        for time, rank, key in zip(times, self._new_ranks(chunk), self._keys_of(chunk.values)):
-            if time <= highest:
-                self.history.claim(time, rank, key)
-                if '' in key:
-                    self._warn_of_missing(self.node.history_key[key.index('')])
+        picks = [index for index, time in enumerate(times) if time <= highest]
+        keys = [self._key_of(chunk.values[index]) for index in picks]
+        self.history.claim([times[index] for index in picks], self._new_ranks(chunk), keys)
+        for key in keys:
+            if '' in key:
+                self._warn_of_missing(self.node.history_key[key.index('')])
 
     def _warn_of_missing(self, field: str) -> None:
         found = f'{self.node.step} has a record without a value for the key {field}'

@@ -6,25 +6,28 @@ records of its time, so one pass in order finds all duplicates, whichever of the
 
 from __future__ import annotations
 
+from itertools import repeat
 from operator import itemgetter
 
 from .queue_table import QueueTable
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
     from typing import Any
 
     from .store import StepState
 
 _TABLE = 'history'
 _CLAIM, _RECORD = range(2)
-# An entry has a time, one of these two kinds, a rank, a key and a record.
+# An entry has a time, one of these two kinds, a rank, and then the key of a claim or a record.
 _id_of = itemgetter(0, 1, 2)
 
 
 class HistoryBuffer:
-    def __init__(self, state: StepState) -> None:
+    def __init__(self, state: StepState, key_of: Callable[[Any], Any]) -> None:
         self._state = state
+        self._key_of = key_of
         self._table = QueueTable(state.is_logged)
         state.add_table(_TABLE, self._table)
         state.order_of = lambda name: _id_of if name == _TABLE else None
@@ -42,14 +45,14 @@ class HistoryBuffer:
         """Whether a record has been left out."""
         return 'has duplicates' in self._state.task.data
 
-    def add(self, time: int, rank: int, key: Any, record: Any) -> None:
-        self._put((time, _RECORD, rank, key, record))
+    def add(self, times: Iterable[int], ranks: Iterable[int], records: Iterable[Any]) -> None:
+        self._put(list(zip(times, repeat(_RECORD), ranks, records)))
 
-    def claim(self, time: int, rank: int, key: Any) -> None:
-        self._put((time, _CLAIM, rank, key, None))
+    def claim(self, times: Iterable[int], ranks: Iterable[int], keys: Iterable[Any]) -> None:
+        self._put(list(zip(times, repeat(_CLAIM), ranks, keys)))
 
-    def _put(self, entry: tuple[Any, ...]) -> None:
-        self._table.push(_id_of(entry), entry)
+    def _put(self, entries: list[tuple[int, int, int, Any]]) -> None:
+        self._table.push(dict(zip(map(_id_of, entries), entries)))
 
     def relieve(self) -> None:
         """Call this once the changes are logged. Entries are read only once, so memory would not speed them up."""
@@ -66,14 +69,14 @@ class HistoryBuffer:
         task = self._state.task
         claimed_at, claimed = task.data.get('claimed', (None, set()))
         records = []
-        for time, kind, rank, key, record in self._table.pop((before,), most):
-            if time != claimed_at:
-                claimed_at, claimed = time, set()
+        for time, kind, rank, content in self._table.pop((before,), most):
             if kind == _CLAIM:
-                claimed.add(key)
-            elif key in claimed:
+                if time != claimed_at:
+                    claimed_at, claimed = time, set()
+                claimed.add(content)
+            elif time == claimed_at and self._key_of(content) in claimed:
                 task.put('has duplicates', True)
             else:
-                records.append((time, rank, record))
+                records.append((time, rank, content))
         task.put('claimed', (claimed_at, claimed))
         return records

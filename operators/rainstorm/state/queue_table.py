@@ -9,7 +9,9 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from heapq import heappop, heappush
+from itertools import chain
 
 from .table import Table
 
@@ -23,49 +25,69 @@ RUN_ENTRIES = 65_536
 
 
 class QueueTable(Table):
-    __slots__ = ('_heap',)
+    __slots__ = ('_runs',)
 
     def __init__(self, is_logged: bool) -> None:
         super().__init__(is_logged)
-        self._heap: list[Any] = []  # the keys in memory
+        self._runs: list[list[Any]] = []  # a heap of sorted lists, which hold the keys in memory
 
     def rebuild(self) -> None:
         """Call this after a restore or a spill."""
-        self._heap = sorted(self.data)
+        self._runs = []
+        self._add_run(sorted(self.data))
+
+    def _add_run(self, keys: list[Any]) -> None:
+        if keys:
+            heappush(self._runs, keys)
 
     @property
     def is_full(self) -> bool:
         return len(self.data) >= RUN_ENTRIES
 
-    def push(self, key: Any, value: Any) -> None:
-        self.put(key, value)
-        heappush(self._heap, key)
+    def push(self, entries: dict[Any, Any]) -> None:
+        self.data.update(entries)
+        if self.is_logged:
+            self.fresh.update(entries)
+        self._add_run(sorted(entries))
 
     def first_key(self) -> Any:
         """Its entry is then in memory. None if the table is empty."""
-        heap = self._heap
         cold = self.cold
-        while cold and (block := cold.first_block()) and (not heap or block.low <= heap[0]):
-            for _, key, value in cold.entries(block):
-                if key not in self.data:  # (3)
-                    self.data[key] = value
-                    heappush(heap, key)
+        while cold and (block := cold.first_block()) and (not self._runs or block.low <= self._runs[0][0]):
+            loaded = {key: value for _, key, value in cold.entries(block) if key not in self.data}  # (3)
             cold.remove(block)
-            if len(heap) >= RUN_ENTRIES:  # (4)
-                heap.sort()
+            self.data.update(loaded)
+            self._add_run(list(loaded))
+            if self.is_full:  # (4)
+                keys = sorted(chain.from_iterable(self._runs))
                 kept = RUN_ENTRIES // 4
-                cold.write([(key, key, self.data.pop(key)) for key in heap[kept:]])
-                del heap[kept:]
-        return heap[0] if heap else None
+                cold.write([(key, key, self.data.pop(key)) for key in keys[kept:]])
+                self._runs = [keys[:kept]]
+        return self._runs[0][0] if self._runs else None
 
     def pop(self, before: Any, most: int) -> list[Any]:
         """Deletes up to `most` entries whose keys are below `before`, and returns their values in order."""
-        keys: list[Any] = []
-        while len(keys) < most and (key := self.first_key()) is not None and key < before:
-            keys.append(heappop(self._heap))
-        values = [self.data[key] for key in keys]
-        self.delete_all(keys)
+        values: list[Any] = []
+        while len(values) < most and (keys := self._next_keys(before, most - len(values))):
+            values += map(self.data.__getitem__, keys)
+            self.delete_all(keys)
         return values
+
+    def _next_keys(self, before: Any, most: int) -> list[Any]:
+        """Removes the first keys from their runs, and stops where the next block on disk begins."""
+        self.first_key()
+        if (spilled := self.first_spilled()) is not None:
+            before = min(before, spilled)
+        keys: list[Any] = []
+        while self._runs and self._runs[0][0] < before:
+            run = heappop(self._runs)
+            cut = bisect_left(run, before)
+            keys += run[:cut]
+            del run[:cut]
+            self._add_run(run)
+        keys.sort()
+        self._add_run(keys[most:])
+        return keys[:most]
 
     def fetch(self, keys: Iterable[Any]) -> None:
         """Only a restore calls this, before it sets the keys, which may stay on disk (3)."""
@@ -75,5 +97,7 @@ class QueueTable(Table):
             return
         last = max(keys)  # (2)
         self.rebuild()
-        while (key := self.first_key()) is not None and key <= last:
-            del self.data[heappop(self._heap)]
+        while earlier := self._next_keys(last, RUN_ENTRIES):
+            for key in earlier:
+                del self.data[key]
+        self.data.pop(last, None)

@@ -4,7 +4,7 @@ import gc
 import tempfile
 import tracemalloc
 import unittest
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from random import Random
 from unittest import mock
 
@@ -25,7 +25,7 @@ class Sorter:
         self.store.memory = NEVER_REACHED
         self.store.folder = tempfile.gettempdir()
         self.step = self.store.step('timed', '')
-        self.buffer = HistoryBuffer(self.step)
+        self.buffer = HistoryBuffer(self.step, str)
         self.table = self.step.tables['history']
         self._codec = Codec()
         for entry in log:
@@ -33,9 +33,8 @@ class Sorter:
             self.buffer.relieve()
         self.buffer.rebuild()
 
-    def add(self, times: Iterable[int], record: object = None) -> bytes:
-        for time in times:
-            self.buffer.add(time, time, (), record)
+    def add(self, times: Sequence[int], record: object = None) -> bytes:
+        self.buffer.add(times, times, [record] * len(times))
         return self.commit()
 
     def take(self, most: int) -> list[int]:

@@ -17,7 +17,6 @@ from .table_clock import QueryClock
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
     from typing import Any
 
 
@@ -52,8 +51,8 @@ class QueryHistoryClock(QueryClock, HistoryClock):
             self.report(chunk, rows.failed, {0: self.node.label})
         return chunk.derive(rows.data.decode().split('\n')[:-1], lambda: rows.picks)
 
-    def _keys_of(self, records: Sequence[Any]) -> list[tuple[str, ...]]:
-        return super()._keys_of(list(map(_lowercase_fields, records)) if self.node.history_key else records)
+    def _key_of(self, record: Any) -> tuple[str, ...]:
+        return super()._key_of(_lowercase_fields(record))
 
     @property
     def _passes_unsorted(self) -> bool:

@@ -13,6 +13,7 @@ from decimal import Decimal
 from functools import lru_cache
 from math import isfinite
 
+from ..._json_lines import scan
 from ..._results import DICTIONARIES, lines_of
 from ..._rows import Row
 from ...formats.connect import PLACEHOLDER_MARKS, Envelopes, decode_exactly
@@ -233,10 +234,23 @@ def _fields_of(record: Any, is_csv: bool, columns: tuple[str, ...]) -> Any:
 
 
 def _is_object_line(record: Any) -> bool:
+    if type(record) is not str or '\n' in record:
+        return False
     try:
-        return type(record) is str and '\n' not in record and isinstance(parse_line(record.encode()), dict)
+        return _is_ascii_object(record) or isinstance(parse_line(record.encode()), dict)
     except ValueError:  # `_fields_of` reports the cause
         return False
+
+
+def _is_ascii_object(line: str) -> bool:
+    """Recognizes most lines much faster than `parse_line`, which also allows extensions and checks surrogates."""
+    if not line.isascii() or '\\u' in line:
+        return False
+    try:
+        value, end = scan(line, 0)
+    except (StopIteration, ValueError):
+        return False
+    return type(value) is dict and end == len(line)
 
 
 def _deletion_of(record: Any, table: TableInput) -> dict[str, Any] | None:
