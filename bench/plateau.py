@@ -6,6 +6,9 @@
 `history.py` and `history.sql` count the events of each hour in a Parquet archive, once for each size. The archive is
 shuffled, which is the worst case: all sorted runs overlap.
 
+`rebuild.sql` also deduplicates the events, and keeps 640 bytes of each. It replaces the rows of a table, so like a
+rebuild it holds its first flush until the history ends. Set RAINSTORM_STATE_MEMORY to see it spill.
+
 `application.sql` follows a file, deduplicates and archives its events, and finds sessions. It runs once, gets an hour
 of events at a time, and reports at each size. Its live state is level.
 
@@ -17,6 +20,7 @@ from __future__ import annotations
 import json
 import re
 import signal
+import sqlite3
 import subprocess
 import time
 from collections.abc import Iterator
@@ -36,12 +40,21 @@ PRIME = 2_654_435_761
 COLUMNS = f"""id, 1700002800000 + id * {3_600_000 // HOUR_ROWS} AS ms, epoch_ms(ms)::TIMESTAMPTZ AS ts,
     id // 5000 * 500 + id % 500 AS visitor, '/products/' || id % 997 AS page"""
 HOURS = "SELECT count(*) AS n FROM tumble(events, ts, INTERVAL '1 hour') GROUP BY window_start"
+OLD_TABLE = "CREATE TABLE texts (digit INTEGER PRIMARY KEY, text TEXT); INSERT INTO texts VALUES (0, '')"
 JOBS = {
     'history.py': """import rainstorm
 events = rainstorm.jsonl('events.jsonl', follow=True).timed('ms', history='archive/', key='id')
 events.aggregate({'n': rainstorm.agg.count()}, every='1h').to('hours.jsonl')
 rainstorm.run()""",
     'history.sql': f"""CREATE VIEW events AS FROM timed('events.jsonl', 'ts', history := 'archive/', key := 'id');
+COPY ({HOURS}) TO 'hours.jsonl'""",
+    'rebuild.sql': f"""CREATE VIEW events AS
+  FROM (
+    SELECT id, ts, repeat(md5(id::VARCHAR), 20) AS text
+    FROM timed('events.jsonl', 'ts', history := 'archive/', key := 'id')
+  )
+  QUALIFY row_number() OVER (PARTITION BY id, ts ORDER BY ts) = 1;
+COPY (SELECT id % 10 AS digit, max(text) AS text FROM events GROUP BY digit) TO 'sqlite:texts.db/texts';
 COPY ({HOURS}) TO 'hours.jsonl'""",
     'application.sql': f"""CREATE VIEW events AS
   FROM timed('events.jsonl', 'ts') QUALIFY row_number() OVER (PARTITION BY id, ts ORDER BY ts) = 1;
@@ -94,6 +107,10 @@ class Trial:
     @contextmanager
     def _running(self) -> Iterator[subprocess.Popen[bytes]]:
         options = ['--follow', '--freshness', '0'] if self._name.endswith('.sql') else []
+        if self._name == 'rebuild.sql':
+            with closing(sqlite3.connect(self._folder / 'texts.db')) as database:
+                database.executescript(OLD_TABLE)
+            options.append('--replace-rows')
         with subprocess.Popen([self._executable, 'run', self._name, '--quiet', *options], cwd=self._folder) as job:
             try:
                 yield job

@@ -9,6 +9,7 @@
    record is not behind the goal. A late record replaces nothing.
 5. Once the goal has passed the history, only records from wrong clocks are left. They then wait like any others, and
    this is an ordinary clock.
+6. If its records only pile up in a later `union` or join, the history pauses like any input, and so stays on disk.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from .stamps import shown_time
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
     from typing import Any
 
     from ..graph.routes import Route
@@ -40,6 +41,7 @@ class HistoryClock(Clock):
     def __init__(self, context: Context, node: Timed, routes: Sequence[Route]) -> None:
         super().__init__(context, node, routes)
         self._history_side = len(node.inputs) - 1
+        self.paused_inputs: Callable[[int], set[int]] = lambda _: set()  # becomes `Runner.paused`
 
     @cached_property
     def history(self) -> HistoryBuffer:
@@ -144,10 +146,28 @@ class HistoryClock(Clock):
         return FOREVER if has_passed_history else goal  # (5)
 
     @property
-    def has_portion(self) -> bool:
-        """Whether more of the history may leave now."""
+    def _history_inputs(self) -> set[int]:
+        return self.upstream[self._history_side].all_inputs()
+
+    @property
+    def _is_due(self) -> bool:
+        """Whether the source lets more of the history leave."""
         first = None if self._is_loading else self.history.first_time()
         return first is not None and first < self._due_before()
+
+    def replayed_inputs(self) -> set[int]:
+        """The inputs that have ended, but for which a later step may still wait, because their records are due."""
+        return self._history_inputs if self._is_due else set()
+
+    @property
+    def has_portion(self) -> bool:
+        """Whether more of the history may leave now."""
+        return self._is_due and not (self.context.commits_parts and self._is_paused)
+
+    @property
+    def _is_paused(self) -> bool:  # (6)
+        inputs = self._history_inputs
+        return bool(inputs) and inputs <= self.paused_inputs(PORTION_ENTRIES)
 
     @property
     def is_behind(self) -> bool:
@@ -197,11 +217,13 @@ class HistoryClock(Clock):
         super().release_until(watermark)
 
     def slowest(self) -> set[int]:
-        return self.upstream[self._history_side].slowest() if self._is_loading else super().slowest()
+        if self._is_loading:
+            return self.upstream[self._history_side].slowest()
+        return self.replayed_inputs() or super().slowest()
 
     def ahead(self, limit: int) -> set[int]:
         if self._is_loading:  # (1)
-            return self.all_inputs() - self.upstream[self._history_side].all_inputs()
+            return self.all_inputs() - self._history_inputs
         return super().ahead(limit)
 
 

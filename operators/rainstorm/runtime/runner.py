@@ -55,6 +55,8 @@ class Runner:
         is_stateful = bool(context.store.steps)
         self._state = context.store.step(' inputs', 'inputs').task if is_stateful else None
         self._pending = context.store.step(PENDING, 'pending').table('waiting') if is_stateful else None
+        for clock in builder.histories:
+            clock.paused_inputs = self.paused
         for query in builder.queries:
             before = context.graph.upstream(query.node)
             query.clock.earlier = [other for other in builder.queries if other is not query and other.node in before]
@@ -356,6 +358,9 @@ class Runner:
         for clock in self.built.histories:
             for index in sorted(clock.all_inputs()):
                 self.end_input(index)
+        if any(clock.has_history for clock in self.built.histories):  # it must not pause for another input
+            for index in range(len(self.context.inputs)):
+                self.end_input(index)
         for query in self.built.queries:
             sources = self.context.graph.upstream(query.node) if query.has_final_rows else ()
             for index, producer in enumerate(self.context.inputs):
@@ -378,10 +383,11 @@ class Runner:
         needed: set[int] = set()
         if len(self.context.inputs) <= 1:
             return paused
+        ended = self.ended.difference(*(clock.replayed_inputs() for clock in self.built.histories))
         # An input that a later operator waits for is never paused, or the job would stall.
         for operator in reversed(self.built.operators):
             ahead = operator.ahead(limit)
-            slowest = operator.slowest() - paused - self.ended if ahead else None
+            slowest = operator.slowest() - paused - ended if ahead else None
             if slowest:
                 needed |= slowest
                 paused |= ahead - needed

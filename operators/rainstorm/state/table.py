@@ -140,12 +140,13 @@ class Table:
 
     def discard(self, keys: list[Any]) -> None:
         """Repeat the deletions of a changelog entry, without logging them."""
-        self.fetch(keys)
+        cold = self.cold
         for key in keys:
+            if cold is not None:
+                if cold.count and key not in self.data:  # one at a time, because together they may not fit in memory
+                    cold.load(key)
+                cold.places.pop(key, None)
             self.data.pop(key, None)
-        if self.cold is not None:
-            for key in keys:
-                self.cold.places.pop(key, None)
 
     def reset(self) -> None:
         """Forget all values without logging that."""

@@ -25,6 +25,11 @@ class QueryHistoryClock(QueryClock, HistoryClock):
     def _awaits_plan(self) -> bool:
         return not self.has_history and super()._awaits_plan
 
+    @property
+    def _is_paused(self) -> bool:
+        """A query without a plan would hold the rows in memory."""
+        return self._time_reader.awaits_other_sample(self._side) or super()._is_paused
+
     def can_bypass(self, count: int) -> bool:
         return not self.has_history and super().can_bypass(count)
 

@@ -4,12 +4,14 @@ The rows before a lookup are checked only in the next flush (`sql/run/deferred_r
 
 1. That flush usually comes before the next commit, so a batch is described only if a commit or a failure needs it.
 2. A large flush runs again after a crash. So its rejected rows are stored, and reported with its first results.
+3. A job that replaces a table flushes only after all its history. So stored batches spill, and return one at a time.
 """
 
 from __future__ import annotations
 
 from typing import Any, NamedTuple
 
+from ...state.table import ARRIVAL
 from ..chunk import ALONE
 from ..context import Failure
 
@@ -27,6 +29,7 @@ if TYPE_CHECKING:
     # Gives an `Original`, as a plain tuple, for each line of a batch.
     Describe = Callable[[], Sequence[tuple[Any, Any]]]
 
+_TABLE = 'originals'
 _ADMITTED = 'admitted'
 
 
@@ -69,7 +72,8 @@ def describing(chunk: Chunk, rows: Rows, detach: Callable[[int], Any]) -> Descri
 class Originals:
     def __init__(self, state: StepState) -> None:
         self._state = state
-        self._stored = state.table('originals')
+        self._stored = state.table(_TABLE)
+        state.order_of = {_TABLE: ARRIVAL}.get  # (3)
         self._unstored: dict[int, tuple[DeferredBatch, Describe]] = {}  # by the number of the batch
 
     @property
@@ -103,12 +107,14 @@ class Originals:
         if not batches:
             return
         names = [table.name for table in node.tables]
+        by_batch: dict[int, list[tuple[int, int, str, str]]] = {}
         for name, number, row, problem, text in rejected:
-            if name not in names:  # an edit has just removed the table
-                continue
-            original = Original(*self._of_batch(number)[row])
-            yield original.failure(context, node, names.index(name), RowError(problem), text)
-        for number in batches:
+            if name in names:  # otherwise an edit has just removed the table
+                by_batch.setdefault(number, []).append((names.index(name), row, problem, text))
+        for number in sorted(batches):
+            for side, row, problem, text in by_batch.get(number, ()):
+                original = Original(*self._of_batch(number)[row])
+                yield original.failure(context, node, side, RowError(problem), text)
             if self._unstored.pop(number, None) is None:
                 self._stored.fetch([number])
                 self._stored.delete(number)

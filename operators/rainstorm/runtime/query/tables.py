@@ -396,6 +396,14 @@ class QueryTables(ViewFeeder):
             return True
         return sum(sizes) >= SAMPLE_BYTES
 
+    def awaits_other_sample(self, side: int) -> bool:
+        """Whether it holds rows of this table, and cannot be compiled before the first row of another."""
+        if self.state.binding.plan is not None:
+            return False
+        held = {HeldBatch(*stored).side for stored in self._held.data.values()}
+        unknown = {other for other, schema in enumerate(self.state.binding.schemas) if schema.columns is None}
+        return side in held and bool(unknown - held - self._task('ended'))
+
     def _absorb_all_held(self) -> None:
         """Absorbs the held batches in the order of their arrival, each under the split that it came from."""
         batches = (HeldBatch(*stored) for _, stored in sorted(self._held.clear().items()))
