@@ -9,25 +9,28 @@ from pathlib import Path
 class Usage:
     def __init__(self) -> None:
         self._ticks: dict[int, int] = {}
-        self._pages = 0
-        self._peak_pages = 0  # includes the processes that check an edit
+        self._latest: list[int] = []
+        self._peak: list[int] = []  # includes the processes that check an edit
 
     def sample(self, pid: int) -> None:
-        self._pages = self._visit(pid)
-        self._peak_pages = max(self._peak_pages, self._pages)
+        self._latest = self._visit(pid)
+        self._peak = max(self._peak, self._latest, key=sum)
 
-    def _visit(self, pid: int) -> int:
-        """Returns the resident pages of a process and its descendants."""
+    def _visit(self, pid: int) -> list[int]:
+        """Returns the resident MiB of a process, and then of each descendant."""
         try:
             fields = Path(f'/proc/{pid}/stat').read_text().rpartition(')')[2].split()
             children = Path(f'/proc/{pid}/task/{pid}/children').read_text().split()
         except (FileNotFoundError, ProcessLookupError):  # it has just ended
-            return 0
+            return []
         user, system, resident = int(fields[11]), int(fields[12]), int(fields[21])
         self._ticks[pid] = user + system
-        return resident + sum(self._visit(int(child)) for child in children)
+        sizes = [resident * os.sysconf('SC_PAGE_SIZE') >> 20]
+        for child in children:
+            sizes += self._visit(int(child))
+        return sizes
 
     def __str__(self) -> str:
         seconds = sum(self._ticks.values()) / os.sysconf('SC_CLK_TCK')
-        latest, peak = (pages * os.sysconf('SC_PAGE_SIZE') >> 20 for pages in (self._pages, self._peak_pages))
-        return f'{seconds:.0f} CPU s, {latest} MiB, at most {peak} MiB'
+        shares = ' + '.join(map(str, self._peak))
+        return f'{seconds:.0f} CPU s, {sum(self._latest)} MiB, at most {sum(self._peak)} MiB ({shares}, engine first)'
