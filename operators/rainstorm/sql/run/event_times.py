@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 from functools import cache
 from itertools import count
 
@@ -40,4 +41,6 @@ def undeclared_times(data: bytes, column: str) -> list[tuple[int, int]]:
 
 @cache
 def _database() -> Database:
-    return Database()
+    database = Database()
+    atexit.register(database.close)
+    return database
