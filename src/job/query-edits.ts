@@ -39,6 +39,8 @@ export const queryEdit = z.strictObject({
   obstacles: z.array(editObstacle).readonly(),
   /** Whether its state depends on earlier results of its Python functions. */
   holdsCalls: z.boolean().optional(),
+  /** An old query would finish its windows with expressions that --keep-state would correct. */
+  missesRepair: z.boolean().optional(),
   /** It is partitioned, and the rows on their way through it would still run under the old plan. */
   followsOldRows: z.boolean().optional(),
   /** A task of a partitioned query has stored such rows. That may be all that it reports. */

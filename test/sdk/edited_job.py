@@ -112,6 +112,7 @@ class EditedJob:
         self._sql, self._queries, self._generation = sql, queries, self._generation + 1
         parts = [part for report in reports for part in (*report['views'], *report['outputs'])]
         self.needs_new_nodes = any(report.get('needsNewNodes') for report in reports)
+        self.misses_repair = any(report.get('missesRepair') for report in reports)
         self.details = {part['name']: part['detail'] for part in parts}
         self.restart()
         self._send_table()

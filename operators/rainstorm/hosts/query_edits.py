@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from .._dataclass import replace
-from ..runtime.query.binding import Binding, Origin
+from ..runtime.query.binding import OLD_WINDOWS, Binding, Origin
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -28,7 +28,8 @@ def correctable_revisions(stored: Binding, edited: Binding, dropped: Sequence[st
 
     if stored.plan is None or edited.plan is None:
         return 0
-    is_alike = edited.has_plan_of(stored) or (not dropped and is_correction(stored.plan, edited.plan, edited.repair))
+    keeps_state = all(name.startswith(OLD_WINDOWS) for name in dropped)
+    is_alike = edited.has_plan_of(stored) or (keeps_state and is_correction(stored.plan, edited.plan, edited.repair))
     return stored.correctable + 1 if is_alike else 0
 
 

@@ -89,7 +89,7 @@ if TYPE_CHECKING:
     from .edit.gained_stores import recomputed_outputs, without_gained
     from .edit.kept_slots import IN_ONE_TASK, obstacles_in_slots, with_kept_slots
     from .edit.older_nodes import suits_older_nodes
-    from .edit.repair import as_repair, is_correction, repair_or_switch, repaired
+    from .edit.repair import as_repair, is_correction, misses_repair, repair_or_switch, repaired
     from .edit.replays import Seed, replays_for_gained
     from .edit.stored_columns import has_same_state, is_stored
     from .edit.transition import (
@@ -137,7 +137,7 @@ _IMPORTED_ON_USE = {
     '.edit.gained_stores': ['recomputed_outputs', 'without_gained'],
     '.edit.kept_slots': ['IN_ONE_TASK', 'obstacles_in_slots', 'with_kept_slots'],
     '.edit.older_nodes': ['suits_older_nodes'],
-    '.edit.repair': ['as_repair', 'is_correction', 'repair_or_switch', 'repaired'],
+    '.edit.repair': ['as_repair', 'is_correction', 'misses_repair', 'repair_or_switch', 'repaired'],
     '.edit.replays': ['Seed', 'replays_for_gained'],
     '.edit.stored_columns': ['has_same_state', 'is_stored'],
     '.edit.transition': [
@@ -323,6 +323,7 @@ __all__ = [
     'repaired',
     'as_repair',
     'is_correction',
+    'misses_repair',
     'Seed',
     'replays_for_gained',
     'rounds_given',

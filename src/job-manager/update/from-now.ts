@@ -50,7 +50,7 @@ import {
   withAbandonedSinks,
 } from './graph-changes.ts';
 import { checkTables, withNextGeneration } from './reload-tables.ts';
-import { repairMode } from './repair.ts';
+import { obstaclesAfterFailure, repairMode } from './repair.ts';
 import { warningsOfLetters } from './stranded-letters.ts';
 import { obstaclesInChannels, obstaclesInRounds } from './stranded-records.ts';
 import { readWritten } from './written-job.ts';
@@ -75,6 +75,8 @@ type Change = Pick<CodeChange, 'id' | 'manifest' | 'dropState' | 'keepState' | '
  * (`runtime/query/edits.py`).
  */
 const FUTURE_ROWS = 'future-rows';
+/** `--drop-state old:OUTPUT` names the windows that the query from before an edit has yet to finish. */
+const OLD_WINDOWS = 'old:';
 const AS_NEW_JOB = 'undo that part of the edit, or run the edited file as a job of its own';
 const IN_ONE_TASK =
   'first move it to one task with `rainstorm savepoint` and `rainstorm run --from` without --tasks or `tasksMax`';
@@ -125,12 +127,13 @@ export async function inspectFromNow(
   const obstacles = [
     ...misfits,
     ...edits.flatMap((query) => query.obstacles),
+    ...obstaclesAfterFailure(record, edits),
     ...obstaclesInRemovedStages(stored, spec),
     ...(await obstaclesInChannels(fs, record, spec, dropState)),
     ...(await obstaclesInRounds(fs, record, edits)),
     ...(await obstaclesInGraph(options, stored, plan)),
     ...(await obstaclesInSinks({ id: job, spec, fs }, host, edits)),
-    ...unknownNames(dropped, [...droppableNames(parts, spec), ...steps]),
+    ...unknownNames(dropped, parts, [...droppableNames(parts, spec), ...steps]),
   ];
   if (stored.names === 'hydfs' && obstacles.length === 0 && needsNewNodes(stored, spec, edits))
     options.leader.requireFeature('edited-graphs', 'apply this edit with --from-now');
@@ -242,9 +245,15 @@ function droppableNames(parts: readonly EditedPart[], spec: JobSpec): string[] {
   return [...parts, ...removedSinks, ...removedStages].map(({ name }) => name);
 }
 
-function unknownNames(dropped: readonly string[], known: readonly string[]): EditObstacle[] {
+function unknownNames(
+  dropped: readonly string[],
+  parts: readonly EditedPart[],
+  known: readonly string[],
+): EditObstacle[] {
+  const outputs = parts.filter(({ kind }) => kind === 'output');
+  const special = [FUTURE_ROWS, ...outputs.map(({ name }) => OLD_WINDOWS + name)];
   return dropped
-    .filter((name) => name !== FUTURE_ROWS && !known.includes(name))
+    .filter((name) => !special.includes(name) && !known.includes(name))
     .map((name) => ({
       problem: `--drop-state ${name} names no view, output or stateful step`,
       remedy: `name one of ${[...new Set(known)].join(', ')}`,

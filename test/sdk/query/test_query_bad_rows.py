@@ -317,5 +317,58 @@ class Repairs(unittest.TestCase):
         self.assertEqual(job.ids(0), [7, 8])
 
 
+class OldWindows(unittest.TestCase):
+    """The query from before an edit fails in its last windows."""
+
+    MINUTES = "tumble(events, ts, '1min')"
+    SESSIONS = 'session(events, ts, INTERVAL 20 SECOND, key := v)'
+    LATER = (row(3, '8', 130), row(4, '9', 250))
+
+    def query(self, items: str, windows: str = MINUTES) -> str:
+        return f"""CREATE VIEW events AS FROM {TIMED};
+            COPY (SELECT {items} FROM {windows} GROUP BY window_start, v) TO 'windows.jsonl';
+            COPY (SELECT count(*) AS total FROM events) TO 'total.jsonl';"""
+
+    def failed_job(self, before: str, after: str) -> Job:
+        job = Job(before)
+        job.send([row(1, '$7')])
+        job.edit(after)
+        job.send([row(2, '$6', 1)])
+        self.assertRaisesRegex(UnsupportedError, '--drop-state old:windows`', job.send, self.LATER)
+        return job
+
+    def finished(self, job: Job) -> list[int]:
+        job.send(self.LATER)
+        self.assertIsNone(job.binding.handover)
+        job.end()
+        self.assertEqual((job.total, job.letters), (4, []))
+        return job.ids(0)
+
+    def test_another_expression_stays_and_its_windows_can_be_given_up(self) -> None:
+        for windows in scaled([self.SESSIONS], [self.MINUTES, self.SESSIONS]):
+            with self.subTest(windows):
+                edited = self.query('{}::INT AS id', windows)
+                job = self.failed_job(edited.format('max(k)'), edited.format('min(k)'))
+                corrected = edited.format("ltrim(min(k), '$')")
+                job.edit(corrected, repair='if-possible')
+                self.assertRaises(UnsupportedError, job.send, self.LATER)
+                job.edit(corrected, drop=('old:windows',))
+                self.assertEqual(self.finished(job), [8, 9])
+
+    def test_a_dead_letter_is_retried_into_an_old_window(self) -> None:
+        job = Job(self.query('median(k::INT) AS id'))
+        job.send([row(1, '8'), row(2, '$6', 1)])
+        edited = self.query('max(id) AS m, median({}::INT) AS id')
+        job.edit(edited.format('k'))
+        job.flush()
+        for declared in '', 'if-possible':
+            job.edit(edited.format("ltrim(k, '$')"), repair=declared)
+            self.assertEqual(job.misses_repair, not declared)
+        job.retry()
+        self.assertTrue(job.binding.handover.graph().window_bounds('earlier0'), 'a further edit needs them')
+        job.end()
+        self.assertEqual(job.ids(0), [7])
+
+
 if __name__ == '__main__':
     unittest.main()

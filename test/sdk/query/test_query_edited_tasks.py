@@ -197,13 +197,27 @@ class Corrections(unittest.TestCase):
         tasks.edit(f'{query} WHERE a.v + b.v < 2', repair='if-possible')
         self.assertEqual(tasks.rows(), for_each_key(0) | {(key, 100): 2 for key in KEYS})
 
-    def test_a_failure_of_the_query_from_before_an_edit_has_another_remedy(self):
+    def failed_in_old_windows(self, edited):
+        """The reading part has already retired the old query."""
         tasks = EditedTasks(MINUTES.format('(200 * count(*))::TINYINT AS n'))
         tasks.job.table = [0] * SLOTS
         tasks.send(0)
-        tasks.edit(MINUTES.format('sum(v)::TINYINT AS n'))
-        tasks.send(2)
-        self.assertRegex(tasks.fail(), 'from before an edit.*200.*--restart')
+        tasks.edit(edited)
+        tasks.send(2, 3, 4)
+        self.assertRegex(tasks.fail(), 'from before an edit.*200.*--keep-state.*--drop-state old:out`')
+        return tasks
+
+    def test_the_query_from_before_an_edit_is_corrected_too(self):
+        query = MINUTES.format('({} * count(*))::TINYINT AS n, sum(v) AS s')
+        tasks = self.failed_in_old_windows(query.format(200))
+        tasks.edit(query.format(20) + " HAVING count(*) > 1 OR k = 'a'", repair='if-possible')
+        self.assertEqual(tasks.rows(), {(0, 'a', 20): 1} | {(1, key, 40, 5): 1 for key in KEYS})
+
+    def test_only_the_windows_of_that_query_are_given_up(self):
+        query = MINUTES.format('sum(v) AS s')
+        tasks = self.failed_in_old_windows(query)
+        tasks.edit(query, drop=['old:out'])
+        self.assertEqual(tasks.rows(), {(1, key, 5): 1 for key in KEYS})
 
     def test_a_function_is_corrected(self):
         query = TOTALS.format('f(count(*)) AS n')

@@ -59,6 +59,8 @@ _SEPARATE_MEMBERS = (
     'quoted_nulls',
     'output_formats',
 )
+# `--drop-state old:OUTPUT` gives up the windows that the earlier versions of an output have yet to finish.
+OLD_WINDOWS = 'old:'
 # The members of a binding that describe its edits, and are plain JSON.
 _EDIT_MEMBERS = ('revision', 'lateness', 'repair', 'correctable', 'corrected_by', 'converted')
 
@@ -171,7 +173,21 @@ class Binding:
 
     def corrects(self, running: Binding) -> bool:
         """Whether the job's binding has a correction that the running one lacks."""
-        return 0 < self.revision - running.revision <= self.correctable and not self.has_plan_of(running)
+        if not 0 < self.revision - running.revision <= self.correctable:
+            return False
+        return not self.has_plan_of(running) or self.gives_up_windows_of(running)
+
+    def dropped_since(self, running: Binding) -> list[str]:
+        """The names after --drop-state, in all edits that the running binding lacks."""
+        assert self.origin is not None
+        return [name for name, revision in self.origin.dropped.items() if revision > running.revision]
+
+    def gives_up_windows_of(self, running: Binding) -> bool:
+        """For a partitioned query, which has a single output."""
+        handover = running.handover
+        if handover is None or all(map(handover.has_given_up, handover.versions)):
+            return False
+        return any(name.startswith(OLD_WINDOWS) for name in self.dropped_since(running))
 
     def latest(self) -> Binding:
         """This binding with the schemas and the plan for the last schema file."""

@@ -60,6 +60,7 @@ def report_edit(query: QueryOperator, edit: PendingEdit) -> dict[str, Any]:
         'obstacles': [asdict(obstacle) for obstacle in obstacles],
         'outputs': [asdict(output) for output in transition.outputs],
         'followsOldRows': edit.follows_old_rows,
+        'missesRepair': edit.misses_repair(binding, views, transition),
         'holdsCalls': query.state.holds_calls,
         'needsNewNodes': not edit.suits_older_nodes(binding, views, transition),
     }

@@ -1,42 +1,58 @@
-"""Gives its own remedy to a failure in an earlier version of an edited query, which no edit of the text can reach."""
+"""Gives its own remedy to a failure in an earlier version of an edited query."""
 
 from __future__ import annotations
 
 from contextlib import contextmanager
 
 from ...sql.api import DataError
+from .binding import OLD_WINDOWS
+from .consumers import output_names
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from .state import ViewState
-
-_FOR_FUNCTION = 'If a Python function has failed, correct it and run `rainstorm update JOB --from-now --keep-state`.'
-_IN_ONE_TASK = (
-    'Otherwise edit the expression, and give up the open windows with '
-    '`rainstorm update JOB --from-now --drop-state OUTPUT`.'
-)
-_IN_SEVERAL_TASKS = 'Otherwise correct the expression, and start over with `rainstorm run --restart`.'
+    from .step import QueryOperator
 
 
 @contextmanager
-def blaming_old_versions(state: ViewState) -> Iterator[None]:
+def blaming_old_versions(query: QueryOperator) -> Iterator[None]:
     try:
         yield
     except DataError as error:
-        if error.statement is None or not _is_old(state, error.statement):
+        if error.statement is None or not (outputs := _old_outputs(query.state, error.statement)):
             raise
-        problem = f'the query from before an edit failed in its last windows: {error.cause.rstrip(".")}.'
-        remedy = _IN_ONE_TASK if state.role is None else _IN_SEVERAL_TASKS
-        raise DataError(f'{problem} {_FOR_FUNCTION} {remedy}', error.cause, error.statement) from error
+        from shlex import quote
+
+        names = [name for number, name in enumerate(output_names(query)) if _running_number(query, number) in outputs]
+        if not names:  # a pending edit removes those outputs
+            raise
+        options = ' '.join(f'--drop-state {quote(OLD_WINDOWS + name)}' for name in names)
+        message = (
+            f'the query from before an edit failed in its last windows: {error.cause.rstrip(".")}. '
+            'Correct the expression or function in the present query, and run '
+            '`rainstorm update JOB --from-now --keep-state`. If it is no longer there, or the failure remains, '
+            f'give up only those windows with `rainstorm update JOB --from-now {options}`.'
+        )
+        raise DataError(message, error.cause, error.statement) from error
 
 
-def _is_old(state: ViewState, statement: int) -> bool:
-    """The statements of earlier versions come last (`Handover.combined`). The merging part runs none of them."""
-    binding = state.binding
+def _running_number(query: QueryOperator, output: int) -> int | None:
+    return query.edits.running_number(output) if query.edits else output
+
+
+def _old_outputs(state: ViewState, statement: int) -> set[int]:
+    """The outputs whose earlier versions have a statement. Those come last (`Handover.combined`)."""
+    plan = state.binding.plan
+    handover = state.binding.handover
     positions = state.view.statement_positions
-    if binding.handover is None or binding.plan is None or not positions:
-        return False
-    old = sum(writer.table is None for writer in binding.handover.writers)
-    return positions[statement] >= len(binding.plan.statements) - old
+    if handover is None or plan is None or not positions:  # the merging part runs none of them
+        return set()
+    old = [writer.store for writer in handover.writers if writer.table is None]
+    place = positions[statement] - (len(plan.statements) - len(old))
+    if place < 0:
+        return set()
+    graph = handover.graph()
+    versions = [version for version in handover.versions if not handover.has_given_up(version)]
+    return {version.output for version in versions if old[place] in (version.store, *graph.upstream(version.store))}

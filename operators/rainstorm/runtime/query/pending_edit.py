@@ -13,12 +13,14 @@ from ..._dataclass import replace
 from ...graph.query import Query
 from ...graph.refusals import locating
 from ...sql.api import (
+    DROPPED,
     IN_ONE_TASK,
     Edit,
     Handover,
     Obstacle,
     as_repair,
     describe_views,
+    misses_repair,
     obstacles_in_slots,
     repair_or_switch,
     suits_older_nodes,
@@ -28,12 +30,13 @@ from ..clock import Clock
 from ..split_times import newest_of_all
 from ..stamps import shown_time
 from ..wrong_clocks import highest_outlier
+from .binding import OLD_WINDOWS
 from .consumers import output_names
 from .planning import compile_final, tables_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Collection, Sequence
 
     from ...sql.api import Plan, ShownView, Transition
     from .binding import Binding
@@ -121,9 +124,7 @@ class PendingEdit:
     @property
     def dropped_names(self) -> list[str]:
         """The names after --drop-state, in all edits that have not been applied."""
-        assert self._edited.origin is not None
-        applied = self._state.binding.revision
-        return [name for name, revision in self._edited.origin.dropped.items() if revision > applied]
+        return self._edited.dropped_since(self._state.binding)
 
     def views(self, binding: Binding) -> list[ShownView]:
         assert binding.plan is not None
@@ -145,6 +146,8 @@ class PendingEdit:
         """How each output would continue under `binding`. The `views` are needed only if state is dropped."""
         facts = self._facts(binding, views)
         transition = as_repair(facts) if self._is_correction else repair_or_switch(facts, self._edited.repair)
+        if facts.given_up:
+            transition = _giving_up(transition, facts.given_up)
         if self._query.role is None or transition.obstacles:
             return transition
         if self.changes_tables or self.previous_outputs != [0]:
@@ -153,6 +156,9 @@ class PendingEdit:
             return transition
         assert self._state.binding.plan is not None
         return replace(transition, obstacles=obstacles_in_slots(self._state.binding.plan, transition))
+
+    def misses_repair(self, binding: Binding, views: Sequence[ShownView], transition: Transition) -> bool:
+        return misses_repair(self._facts(binding, views), transition)
 
     def suits_older_nodes(self, binding: Binding, views: Sequence[ShownView], transition: Transition) -> bool:
         if self.changes_tables or self._query.role is not None:
@@ -183,6 +189,7 @@ class PendingEdit:
             named=[number for number, name in enumerate(names) if name in dropped],
             covered=[number for number, output in enumerate(outputs) if reads_any(output, dropped_views, views)],
             named_stores=dropped_stores,
+            given_up=[number for number, name in enumerate(names) if OLD_WINDOWS + name in dropped],
             text=self._query.node.text,
         )
 
@@ -226,6 +233,16 @@ class PendingEdit:
             elif not isinstance(operator.node, Query):
                 operators += [earlier for earlier in operator.upstream.values() if earlier not in operators]
         return clocks
+
+
+def _giving_up(transition: Transition, outputs: Collection[int]) -> Transition:
+    """The keyed tasks may still have a version that the reading part has retired, so the report cannot list it."""
+    changes = []
+    for number, change in enumerate(transition.outputs):
+        loss = 'any windows that the old query has yet to finish get no results'
+        detail = f'{change.detail}; {loss}' if change.action == DROPPED else f'{loss}; its other state stays'
+        changes.append(replace(change, detail=detail) if number in outputs else change)
+    return replace(transition, handover=transition.handover.giving_up(outputs), outputs=changes)
 
 
 def input_sides(query: Query, plan: Plan) -> list[int]:

@@ -324,7 +324,7 @@ class QueryOperator(QueryTables):
         with refusing():
             # Earlier versions of an edited query emit their last windows first.
             while self.edits and (limit := self.edits.next_limit()) is not None:
-                with blaming_old_versions(self.state):
+                with blaming_old_versions(self):
                     self.state.view.flush_until(limit)
                 self.state.originals.note_flush(self.state.view.take_admitted())
                 self._drain()
@@ -354,7 +354,7 @@ class QueryOperator(QueryTables):
         self._due_with_backlog_at = began + backlog_rest
 
     def _flush_view(self, in_parts: bool = True) -> None:
-        with self._blaming_views(), blaming_old_versions(self.state):
+        with self._blaming_views(), blaming_old_versions(self):
             self.state.flush(in_parts and self.context.commits_parts)
         if late := self.state.view.take_late_changes():
             if refusal := self._stray_refusal():

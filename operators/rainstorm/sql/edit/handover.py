@@ -9,6 +9,7 @@ that fill them) that are still needed. `Handover.combined` merges both into the 
 3. An earlier version reads those stores of the edited plan that it has in common with it.
 4. An output keeps the columns of its earlier versions until they have finished. Other versions leave them null.
 5. A store that has begun empty never emits a window that may lack earlier rows: it has a `Skip`, or a `Span`.
+6. A version that is *given up* computes nothing. It stays until its end, because the later one lacks its rows.
 """
 
 from __future__ import annotations
@@ -22,6 +23,8 @@ from ..duckdb.text import as_columns, columns, commas, parameter
 from ..meaning import Meaning
 from ..plan import RESULT, Guard, Input, Output, Plan, Statement, StoreLayout
 from .store_graph import StoreGraph, Writer, closed_at, output_store, with_stores, writers_of
+
+_NO_ROWS = ' AS given_up WHERE false LIMIT 0'
 
 
 @dataclass(frozen=True)
@@ -154,6 +157,24 @@ class Handover:
             guards=[guard for guard in self.guards if guard.store in needed],
             reads=self.reads if kept else (),
         )
+
+    def has_given_up(self, version: Version) -> bool:
+        return any(writer.store == version.store and writer.query.endswith(_NO_ROWS) for writer in self.writers)
+
+    def giving_up(self, outputs: Collection[int]) -> Handover:
+        """Gives up the earlier versions of these outputs (6). No store changes, so this is possible at any time."""
+        wanted = [version for version in self.versions if version.output in outputs or self.has_given_up(version)]
+        others = self.without(wanted, (), ())
+        sessions: set[str] = set()
+        for span in self.spans:
+            sessions.update((span.held, span.extents, span.emitted))
+        writers = []
+        for writer in self.writers:
+            # A version ends only once its sessions have closed.
+            closes_sessions = writer.table is None and sessions.issuperset([writer.store, *writer.reads])
+            stays = closes_sessions or writer in others.writers or writer.query.endswith(_NO_ROWS)
+            writers.append(writer if stays else replace(writer, query=f'SELECT * FROM ({writer.query}){_NO_ROWS}'))
+        return replace(self, writers=writers, guards=others.guards)
 
     def combined(self) -> Plan:
         """The plan that runs. Raises SqlError if the edited query has another type for a column in `reads`."""

@@ -62,11 +62,12 @@ class OldVersions:
         return self._description(pending[-1]) if pending else ''
 
     def _description(self, version: Version) -> str:
+        verb = 'has given up' if self._running.has_given_up(version) else 'finishes'
         if not version.session:
-            return f'the old query finishes the windows that end by {iso(version.until)}; later ones are new'
+            return f'the old query {verb} the windows that end by {iso(version.until)}; later ones are new'
         last = self._spans[version.session].until
         assert last is not None
-        return f'the old query finishes the sessions that begin by {iso(last)}; later ones are new'
+        return f'the old query {verb} the sessions that begin by {iso(last)}; later ones are new'
 
     def finish(self, output: int) -> str:
         """Lets the running version of an output finish, and describes that. Raises Inexact."""
@@ -122,6 +123,8 @@ class OldVersions:
             if end is None:
                 raise Inexact('would have windows of another length or offset, which repeat or skip some starts')
             until = end
+        if until > version.until and self._running.has_given_up(version):
+            raise Inexact('has given up the windows of an earlier edit, and would lose more until those have ended')
         return replace(version, until=until, tables=sorted({*tables, *version.tables}))
 
     def _first_common_end(self, bounds: list[list[str]], gained: Collection[str], start: int, newest: int) -> int:

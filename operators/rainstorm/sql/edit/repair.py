@@ -1,12 +1,13 @@
 """Recognizes a *repair*: an edit that gives a result where an expression has failed, and changes no earlier one.
 
-The edited plan then continues with every store, even those whose rows await the flush that has failed. No old version
-keeps running, because it would fail again. Two kinds of edit count:
+The edited plan then continues with every store, even those whose rows await the flush that has failed. The old plan
+does not keep running, because it would fail again. Two kinds of edit count:
 
 1. One that only adds try() or TRY_CAST. All stored rows have passed the expression, so they are the same in both plans.
 2. With --keep-state, any edit of scalar expressions, filters and Python functions. The user vouches for the earlier
    results. Each stored column must still have the same type, and come from the same columns by the same operators.
 
+A repair also reaches the versions that earlier edits have left (`old_expressions.py`).
 An edit that only extends a STRUCT continues in the same way (`added_members.py`).
 """
 
@@ -17,15 +18,15 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from ..._dataclass import replace
-from ..compile.sliding import is_unnest
 from ..duckdb.database import UTC
-from ..duckdb.functions import AGGREGATES
 from ..duckdb.scratch import scratch_database
-from ..duckdb.syntax import Syntax, Tree, function_name
+from ..duckdb.syntax import Syntax, Tree
 from ..plan import Plan
 from ..script.limits import deep_recursion
 from .added_members import with_added_members
+from .flat_statements import is_scalar
 from .handover import Handover
+from .old_expressions import with_corrected_versions
 from .old_guards import with_old_guards
 from .signatures import Signatures
 from .store_graph import StoreGraph, writers_of
@@ -33,7 +34,6 @@ from .transition import AT_POSITION, KEEP_STATE, Edit, OutputChange, Transition,
 
 # When --keep-state makes a repair. An ordinary switch needs no promise, but it keeps the old expression for a while.
 IF_REFUSED, IF_POSSIBLE = 'if-refused', 'if-possible'
-_NOT_SCALAR = ('COLUMN_REF', 'WINDOW', 'SUBQUERY', 'STAR', 'POSITIONAL_REFERENCE')
 
 
 @deep_recursion()
@@ -45,10 +45,10 @@ def repair_or_switch(edit: Edit, declared: str) -> Transition:
     ordinary.handover = with_old_guards(edit.running, ordinary.handover, ordinary.origins)
     if _only_adds_members(edit):
         return as_repair(edit, 'the new members are null in earlier rows')
-    if edit.named or edit.covered or old.fingerprint == new.fingerprint or _outline(old) != _outline(new):
+    if not _keeps_outline(edit):
         return ordinary
-    if list(edit.previous) != list(range(len(edit.outputs))):  # a new output lacks the earlier results
-        return ordinary
+    if old.fingerprint == new.fingerprint:  # a version that is given up must not flush first
+        return as_repair(edit) if edit.given_up else ordinary
     if _only_adds_try(old, new):
         return as_repair(edit, 'try() changes no earlier result')
     if not (ordinary.obstacles or declared == IF_POSSIBLE) or not _are_alike(old, new, _ByOperands):
@@ -58,6 +58,21 @@ def repair_or_switch(edit: Edit, declared: str) -> Transition:
     *others, last = ordinary.obstacles
     remedy = f'{last.remedy}, or pass --keep-state if the edit only corrects the rows that have failed'
     return replace(ordinary, obstacles=[*others, replace(last, remedy=remedy)])
+
+
+def _keeps_outline(edit: Edit) -> bool:
+    has_same_outputs = list(edit.previous) == list(range(len(edit.outputs)))  # a new one lacks the earlier results
+    return has_same_outputs and not (edit.named or edit.covered) and _outline(edit.running.plan) == _outline(edit.plan)
+
+
+@deep_recursion()
+def misses_repair(edit: Edit, transition: Transition) -> bool:
+    """Whether an earlier version would keep expressions that the same edit with --keep-state would correct."""
+    handover = transition.handover
+    if transition.is_repair or transition.obstacles or all(map(handover.has_given_up, handover.versions)):
+        return False
+    old = edit.running.plan
+    return old.fingerprint != edit.plan.fingerprint and _keeps_outline(edit) and _are_alike(old, edit.plan, _ByOperands)
 
 
 @deep_recursion()
@@ -86,8 +101,11 @@ def _only_adds_members(edit: Edit) -> bool:
     return retyped is not None and _outline(retyped) == _outline(edit.plan) and _are_alike(retyped, edit.plan, Syntax)
 
 
+@deep_recursion()
 def repaired(running: Handover, plan: Plan) -> tuple[Handover, dict[str, str]]:
     """The handover with the repaired plan, and the origins of its stores, which all keep their rows."""
+    if running.versions and _are_alike(running.plan, plan, _ByOperands):
+        running = with_corrected_versions(running, plan)
     functions = {name: plan.functions.get(name, code) for name, code in running.functions.items()}
     handover = replace(running, plan=plan, functions=functions)
     return handover, {store.name: store.name for store in handover.combined().running_stores()}
@@ -183,4 +201,4 @@ def _operands(tree: Any) -> Iterator[Tree]:
 
 
 def _is_operand(node: Tree) -> bool:
-    return node.get('class') in _NOT_SCALAR or function_name(node) in AGGREGATES or is_unnest(node)
+    return node.get('class') == 'COLUMN_REF' or not is_scalar(node)

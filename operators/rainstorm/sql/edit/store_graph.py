@@ -157,12 +157,17 @@ class StoreGraph:
         """Whether a store keeps no rows from one flush to the next."""
         return self.stores[store].dead == 'true'
 
+    def closing(self, store: str) -> str:
+        """For a store of windows, the condition for the rows that a flush closes."""
+        dead = self.stores[store].dead or ''
+        dead_now = dead.replace(f'{BEFORE}.', f'{NOW}.')
+        return f'{dead_now} AND NOT {dead}'
+
     def window_bounds(self, store: str) -> list[str]:
         """For a store of windows, expressions of `WATERMARK` below which a key is closed. Empty for any other store."""
         dead = self.stores[store].dead or ''
         # Such a store has a reader that selects the rows which die in this flush.
-        dead_now = dead.replace(f'{BEFORE}.', f'{NOW}.')
-        closing = f'FROM {store} WHERE {dead_now} AND NOT {dead}'
+        closing = f'FROM {store} WHERE {self.closing(store)}'
         if not dead or not any(closing in writer.query for writer in self.writers):
             return []
         return [_ANY_WATERMARK.sub(WATERMARK, bound) for bound in _BOUND.findall(dead)]

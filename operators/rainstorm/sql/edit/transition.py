@@ -62,6 +62,7 @@ class Edit:
         named: The outputs that --drop-state names.
         covered: The outputs that read a view that --drop-state names.
         named_stores: The stores of those views.
+        given_up: The outputs whose earlier versions --drop-state names.
         text: The edited query.
     """
 
@@ -75,6 +76,7 @@ class Edit:
     named: Collection[int] = ()
     covered: Collection[int] = ()
     named_stores: Collection[str] = ()
+    given_up: Collection[int] = ()
     text: str = ''
 
     def may_drop(self, output: int) -> bool:
