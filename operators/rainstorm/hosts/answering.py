@@ -150,8 +150,11 @@ class Answering(StateFrames):
         }
         return {name: value for name, value in optional.items() if value}
 
+    def _paused_inputs(self) -> set[int]:
+        return self.runner.paused(WAITING_RECORDS)
+
     def _event_time(self) -> Head:
-        members: Head = {'paused': sorted(self.runner.paused(WAITING_RECORDS)), 'newest': take_newest(self.built)}
+        members: Head = {'paused': sorted(self._paused_inputs()), 'newest': take_newest(self.built)}
         if (watermark := lowest_watermark(self.built)) not in (None, self._watermark):
             members['watermark'] = self._watermark = watermark
         return members

@@ -149,6 +149,8 @@ class Worker(Answering):
         keeping = {node.label for node in graph.steps if isinstance(node, Aggregate) and node.has_windows}
         self._letters = Letters(self.context, keeping, is_current)
         self.runner = Runner(builder)
+        for clock in builder.histories:
+            clock.paused_inputs = self._paused_inputs
         self._combination = Combination(
             is_allowed=bool(builder.queries) and not graph.user_steps(),
             may_absorb=bool(builder.queries) and _has_steps_only_after_queries(graph),

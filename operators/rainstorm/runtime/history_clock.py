@@ -10,6 +10,8 @@
 5. Once the goal has passed the history, only records from wrong clocks are left. They then wait like any others, and
    this is an ordinary clock.
 6. If its records only pile up in a later `union` or join, the history pauses like any input, and so stays on disk.
+   One decision covers both kinds of pause, or a paused history could wait for a paused input.
+7. It does not pause while the first flush of a rebuild waits for it, because that flush must not show a part of it.
 """
 
 from __future__ import annotations
@@ -30,6 +32,7 @@ if TYPE_CHECKING:
     from ..graph.routes import Route
     from ..graph.time import Timed
     from .context import Context
+    from .query.step import QueryOperator
 
 PORTION_ENTRIES = 16_384
 # Among records with the same time, those of the history come before those of any split.
@@ -41,7 +44,8 @@ class HistoryClock(Clock):
     def __init__(self, context: Context, node: Timed, routes: Sequence[Route]) -> None:
         super().__init__(context, node, routes)
         self._history_side = len(node.inputs) - 1
-        self.paused_inputs: Callable[[int], set[int]] = lambda _: set()  # becomes `Runner.paused`
+        self.paused_inputs: Callable[[], set[int]] = set  # those that the host pauses (6)
+        self.later_queries: list[QueryOperator] = []
 
     @cached_property
     def history(self) -> HistoryBuffer:
@@ -165,9 +169,11 @@ class HistoryClock(Clock):
         return self._is_due and not (self.context.commits_parts and self._is_paused)
 
     @property
-    def _is_paused(self) -> bool:  # (6)
+    def _is_paused(self) -> bool:
+        if any(query.is_first_flush_due for query in self.later_queries):  # (7)
+            return False
         inputs = self._history_inputs
-        return bool(inputs) and inputs <= self.paused_inputs(PORTION_ENTRIES)
+        return bool(inputs) and inputs <= self.paused_inputs()  # (6)
 
     @property
     def is_behind(self) -> bool:

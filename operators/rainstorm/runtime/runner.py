@@ -55,14 +55,14 @@ class Runner:
         is_stateful = bool(context.store.steps)
         self._state = context.store.step(' inputs', 'inputs').task if is_stateful else None
         self._pending = context.store.step(PENDING, 'pending').table('waiting') if is_stateful else None
-        for clock in builder.histories:
-            clock.paused_inputs = self.paused
         for query in builder.queries:
             before = context.graph.upstream(query.node)
             query.clock.earlier = [other for other in builder.queries if other is not query and other.node in before]
             query.clock.sorting = [step for step in builder.sorting if step.node in before]
             query.histories = [clock for clock in builder.histories if clock.node in before]
             query.clock.windows = [step for step in builder.windows if step.node in before]
+            for clock in query.histories:
+                clock.later_queries.append(query)
         self._groups: list[CommitGroup] = []
         if any('committedBy' in terms for terms in context.transactions.values()):
             from .commits import commit_groups

@@ -7,13 +7,31 @@ from collections.abc import Iterable
 from typing import Any
 from unittest import mock
 
+from channel import sections_in
 from local_process import LocalProcess
+from rainstorm.hosts import answering
 from rainstorm.runtime import history_clock
 from rainstorm.state import cold_queue, disk, memory, queue_table
 from timed_job import text_of
 
 RUN = 20
 PORTION = 10
+WAITING = 5
+STREAMS = """import rainstorm
+a = rainstorm.jsonl('a', follow=True, name='a')
+a.timed('ts', history=rainstorm.jsonl('old-a', name='old_a'), key='id')
+b = rainstorm.jsonl('b', follow=True, name='b')
+"""
+JOIN = f"""{STREAMS}
+a.join(b.timed('ts'), key='id', before='1s')(lambda record, match=None: record)
+a.to('out')"""
+# The first union waits for `b`, and the second one for the history.
+TWO_UNIONS = f"""{STREAMS}
+rainstorm.union(a.branch(), b.branch().timed('ts', late='1h')).to('slow')
+rainstorm.union(a, b.timed('ts')).to('fast')"""
+QUERY_BESIDE_UNION = f"""{STREAMS}
+rainstorm.union(a.branch(), b.timed('ts')).to('both')
+rainstorm.sql('SELECT id FROM a', a=a).to('out')"""
 UNION = """import rainstorm
 def read(name):
     history = rainstorm.jsonl(f'old-{name}', name=f'old_{name}')
@@ -39,6 +57,7 @@ class Job:
         self._log: list[bytes] = []
         self.ids: list[int] = []
         self.failed: list[Any] = []
+        self.paused: list[str] = []
         self.peak = 0
         self._start()
 
@@ -48,6 +67,7 @@ class Job:
         plan = {'parallel': False, 'splitSources': []}
         [part] = process.ask({'kind': 'plan', **plan})[0][0]['parts']
         self._sources = part['sources']
+        self._has_sections = len(part['outputs']) > 1
         opening = {
             'part': {**part, 'plan': plan},
             'inputs': [{'source': name, 'name': name, 'snapshot': name in self._snapshots} for name in self._sources],
@@ -84,9 +104,12 @@ class Job:
 
     def _batch(self, head: dict[str, Any], data: bytes) -> None:
         for answer, body in self._process.ask({'kind': 'batch', **head}, data):
-            lines = body[: len(body) - answer.get('state', 0)].splitlines()
-            self.ids += [json.loads(line)['id'] for line in lines if line.startswith(b'{')]
+            results = body[: len(body) - answer.get('state', 0)]
+            if self._has_sections:
+                results = b''.join(lines for *_, lines in sections_in(results))
+            self.ids += [json.loads(line)['id'] for line in results.splitlines() if line.startswith(b'{')]
             self.failed += answer.get('failed', ())
+        self.paused = [self._sources[index] for index in answer.get('paused', ())]
         self.peak = max(self.peak, self._entries())
         if answer.get('postponed'):
             self.mark(restored=True)
@@ -104,6 +127,7 @@ class Memory(unittest.TestCase):
     def setUp(self) -> None:
         for patch in (
             mock.patch.object(history_clock, 'PORTION_ENTRIES', PORTION),
+            mock.patch.object(answering, 'WAITING_RECORDS', WAITING),
             mock.patch.object(queue_table, 'RUN_ENTRIES', RUN),
             mock.patch.object(cold_queue, 'BLOCK_ENTRIES', 4),
             mock.patch.object(disk, 'BUCKETS', 4),
@@ -121,6 +145,32 @@ class Memory(unittest.TestCase):
         job.send('b', [599, 900])
         self.assertEqual(job.ids, sorted([*range(0, 600, 3), *range(600), 900]))
         self.assertLess(job.peak, 2 * (RUN + 2 * PORTION))
+
+    def test_a_history_pauses_while_a_join_waits_for_its_other_input(self) -> None:
+        job = Job(JOIN)
+        job.load('old_a', range(200))
+        job.send('a', [199, 1000])
+        self.assertGreater(job.waiting, 200 - 2 * PORTION)
+        job.restart_from_snapshot()
+        self.assertNotIn('b', job.paused)
+        job.send('b', [100])
+        self.assertAlmostEqual(job.waiting, 100, delta=2 * PORTION)
+        job.send('b', [900])
+        self.assertEqual(job.ids, list(range(200)))
+
+    def test_a_history_does_not_wait_for_a_paused_input(self) -> None:
+        job = Job(TWO_UNIONS)
+        job.load('old_a', range(200))
+        job.send('b', range(100, 100 + WAITING + 1))
+        job.send('a', [199, 1000])
+        self.assertGreater(job.waiting, 0)
+        self.assertNotIn('b', job.paused)
+
+    def test_a_rebuild_shows_the_whole_history_although_another_branch_waits(self) -> None:
+        job = Job(QUERY_BESIDE_UNION, is_replacing=True)
+        job.load('old_a', range(60))
+        job.send('a', [59, 60], notice={'transaction': 'end'})
+        self.assertEqual(job.ids, list(range(61)))
 
     def test_a_stopped_job_emits_a_paused_history_in_portions(self) -> None:
         job = Job(UNION.replace("read('b')", "rainstorm.jsonl('b', follow=True, name='b').timed('ts')"))

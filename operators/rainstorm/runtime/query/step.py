@@ -224,6 +224,13 @@ class QueryOperator(QueryTables):
         return self._snapshots - self._task('loaded')
 
     @property
+    def is_first_flush_due(self) -> bool:
+        """Whether it has waited for snapshots, and has them all."""
+        if not self._snapshots or 'has flushed' in self.state.task.data:
+            return False
+        return self._snapshots.issubset(self._task('loaded'))
+
+    @property
     def has_open_transaction(self) -> bool:
         """A transaction over several tables ends with one marker for each."""
         return bool(self._task('open'))
