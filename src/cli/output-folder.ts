@@ -6,6 +6,9 @@ import { namesLocalFolder, parseLocation } from '../job/index.ts';
 import { errorCode, nodeDisk } from '../storage/index.ts';
 import type { Flags } from './options.ts';
 
+/** An unexpanded `~/`, or a URL that has lost a slash, as in `s3:/bucket`. Creating it would hide the mistake. */
+const MISTAKEN_FOLDER = /^(?:~[^/]*|[a-z][a-z0-9+.-]*:)\//i;
+
 interface FolderOptions extends Partial<Pick<Flags, 'output' | 'detach'>> {
   readonly cwd: string;
   /** A preview needs the folder too, to check that the file can be written. */
@@ -20,7 +23,7 @@ export async function withOutputFolder<T>(
   // A detached job writes only to HyDFS, and an archive creates its own folder.
   if (output === undefined || detach || namesLocalFolder(output)) return use();
   const location = parseLocation(output);
-  if (location.kind !== 'local') return use();
+  if (location.kind !== 'local' || MISTAKEN_FOLDER.test(output)) return use();
   const created = await createFoldersOf(resolve(cwd, location.path));
   const result = await use().catch(async (error: unknown) => {
     await removeEmpty(created);

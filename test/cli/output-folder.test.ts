@@ -14,6 +14,8 @@ test('-o creates missing folders, which a preview or a refusal removes again', a
   t.deepEqual(await withOutputFolder({ ...options, detach: true }, list), []);
   for (const output of ['-', 'a/b/', 'a/?again=append', 's3://a/b.csv', 'hydfs:a/b.csv'])
     t.deepEqual(await withOutputFolder({ ...options, output }, list), [], output);
+  for (const output of ['~/a/b.csv', 's3:/a/b.csv'])
+    t.deepEqual(await withOutputFolder({ ...options, output }, list), [], output);
 
   const failLater = () => {
     writeFileSync(place.path(options.output), '');
