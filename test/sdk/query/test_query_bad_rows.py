@@ -355,6 +355,12 @@ class OldWindows(unittest.TestCase):
                 job.edit(corrected, drop=('old:windows',))
                 self.assertEqual(self.finished(job), [8, 9])
 
+    def test_a_correction_reaches_the_argument_of_unnest(self) -> None:
+        edited = self.query('unnest([{}::INT]) AS id, count(*) AS n')
+        job = self.failed_job(self.query('unnest([max(k)::INT]) AS id'), edited.format('max(k)'))
+        job.edit(edited.format("ltrim(max(k), '$')"), repair='if-possible')
+        self.assertEqual(self.finished(job), [7, 8, 9])
+
     def test_a_dead_letter_is_retried_into_an_old_window(self) -> None:
         job = Job(self.query('median(k::INT) AS id'))
         job.send([row(1, '8'), row(2, '$6', 1)])

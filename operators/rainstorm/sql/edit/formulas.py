@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from ..compile.sliding import is_unnest
 from ..duckdb.functions import AGGREGATES
 from ..duckdb.syntax import Syntax, Tree, arguments, function_name, walk
 from ..duckdb.text import columns
@@ -19,7 +20,7 @@ from .store_graph import StoreGraph, Writer
 
 
 class Projection(NamedTuple):
-    """A SELECT of scalar expressions, or the arguments of an aggregate. `scope` has the formulas of its input."""
+    """A SELECT of scalar expressions, or the arguments of an aggregate or unnest(). `scope` describes its input."""
 
     select: Tree
     scope: Rows
@@ -55,7 +56,7 @@ class Formulas(QuerySignatures):
         if is_projection(node):
             self.projections.append(Projection(node, scope))
         for call in walk(node['select_list']):
-            if function_name(call) in AGGREGATES:
+            if function_name(call) in AGGREGATES or is_unnest(call):
                 self.projections.append(Projection({'select_list': arguments(call), 'where_clause': None}, scope))
         selected = []
         for item in node['select_list']:
