@@ -348,3 +348,20 @@ test('a corrected function continues a failed job with its total and its dead le
   await place.done(t, ['dlq', 'retry', 'q']);
   await totalIs(50);
 });
+
+test('a correction of the windows of a failed job is refused without --keep-state', async (t) => {
+  const place = new Place(t);
+  const write = (value: string): string =>
+    place.write('q.sql', READINGS + minutes(`${value}::TINYINT AS n`, 'minutes.jsonl'));
+  write('sum(temp)');
+  addReadings(place, 0, 7, { temp: 1 });
+  const job = follow(t, place, 'q.sql', '--follow');
+  await place.untilLines(1, 'minutes.jsonl');
+  addReadings(place, 7, 13);
+  t.regex(oneLine((await job.ended).stderr), /out of range.*--keep-state/);
+
+  write('sum(least(temp, 1))');
+  const { code, stderr } = await place.run(['update', 'q', '--from-now']);
+  t.is(code, 2, stderr);
+  t.regex(oneLine(stderr), /open windows would still use the old expressions.*pass --keep-state/s);
+});
