@@ -100,10 +100,10 @@ def trickle_round(job: Dashboard, rate: float, freshness: float, seconds: float)
 
 
 def print_trickle(title: str, rounds: list[dict[str, Trickle]]) -> None:
-    shares = {side: [one[side].job_share for one in rounds] for side in rounds[0]}
+    shares = {side: [trial[side].job_share for trial in rounds] for side in rounds[0]}
     for side in shares:
-        lags = [lag for one in rounds for lag in one[side].lags]
-        server_share = median(one[side].server_share for one in rounds)
+        lags = [lag for trial in rounds for lag in trial[side].lags]
+        server_share = median(trial[side].server_share for trial in rounds)
         line = f'{title}, {side}: {median(shares[side]):.1%} of a core'
         if side == 'ours' and 'baseline' in shares:
             line += f', {median_ratio(shares[side], shares["baseline"]):.2f} times the baseline'

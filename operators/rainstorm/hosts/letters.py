@@ -35,8 +35,8 @@ class Letters:
         """Earlier answers covered `answered` records of the batch. `is_opaque`: users cannot read the input line."""
         place = Place(failure)
         record = None if failure.line is None else failure.line - answered
-        sent = self._sent_position(failure) if is_opaque or record is None else None
-        has_text = isinstance(failure.origin, tuple) and sent is None
+        position = self._source_position(failure) if is_opaque or record is None else None
+        has_text = isinstance(failure.origin, tuple) and position is None
         origin = _with_text(failure.origin, failure, delimiters) if has_text else None
         step = place.role or (failure.retry[0] if failure.retry else 'a step')
         letter: dict[str, Any] = {'record': record, 'step': step, 'reason': cause_of(failure)}
@@ -48,8 +48,9 @@ class Letters:
                 letter['origin']['offsets'] = offsets
         elif record is None or is_opaque:
             letter['text'] = _readable(failure.record)
-        if sent is not None:
-            letter['source'] = {'input': sent[0], 'line': sent[1], 'offsets': sent[3:]}
+        if position is not None:
+            index, line, _, *offsets = position
+            letter['source'] = {'input': index, 'line': line, 'offsets': offsets}
         if record is not None or origin is not None:
             if not failure.is_whole and (origin or not is_opaque):
                 letter['partly'] = True
@@ -65,9 +66,9 @@ class Letters:
             retries = self._retries.setdefault(identity, [])
             self._retries[identity] = None if retries is None or failure.retry is None else [*retries, failure.retry]
             if first is letter and self._context.sends_origins:
-                self._origins[identity] = origin or sent or self._origin_in_batch(failure, delimiters)
+                self._origins[identity] = origin or position or self._origin_in_batch(failure, delimiters)
 
-    def _sent_position(self, failure: Failure) -> Origin | None:
+    def _source_position(self, failure: Failure) -> Origin | None:
         """Where a record from another part was in its source."""
         origin = failure.origin
         if isinstance(origin, int) and failure.line is not None:

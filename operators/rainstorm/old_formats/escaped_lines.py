@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
     from typing import Any
 
-    from ..runtime.received import Columns
+    from ..runtime.messages import OutgoingRecords
 
 # A group commits as a whole, so groups only grow once many records have been sent: by one for each GROWTH records.
 GROUP_RECORDS = 128
@@ -67,21 +67,13 @@ class _LinePort(Port):
     def message_records(self) -> int:
         return min(GROUP_RECORDS, 1 + self._records_sent // GROWTH)
 
-    def encode_records(
-        self,
-        edge: str,
-        position: int,
-        first: int,
-        picks: Sequence[int],
-        columns: Columns,
-        slots: Sequence[int] | None,
-        sources: bytes,
-    ) -> bytes:
-        self._records_sent += len(picks)
-        values: Any = columns[-1]
+    def encode_records(self, records: OutgoingRecords) -> bytes:
+        self._records_sent += len(records.picks)
+        values: Any = records.columns[-1]
         if isinstance(values[0], Row) and len(set(map(type, values))) == 1:
             values = _Call(list, _Call(map, _Call(row_type, values[0].keys()), list(map(tuple, values))))
-        return message(RECORDS, edge, len(picks), encode_line((edge, position, first, picks, *columns[:-1], values)))
+        group = records.edge, records.position, records.first, records.picks, *records.columns[:-1], values
+        return message(RECORDS, records.edge, len(records.picks), encode_line(group))
 
     def encode_control(self, kind: int, edge: str, value: int) -> bytes:
         return message(kind, edge, 1, encode_line((edge, value)))

@@ -24,7 +24,7 @@ from ..state.nan_keys import canonical
 from ..state.slots import slots_of
 from .chunk import FOREVER, NEVER, SCATTERED, Chunk, picker
 from .merge import Merge
-from .messages import WATERMARK, control_message, record_message
+from .messages import WATERMARK, OutgoingRecords, control_message, record_message
 from .operator import Operator
 from .sent_objects import Objects, message_reducers
 from .source_positions import UNNUMBERED, Numbering, encode_positions
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from ..graph.nodes import Node
     from .context import Context
     from .operator import Failed
-    from .received import Columns, Records
+    from .received import Records
 
 # Each cut of a batch copies and decodes a message once more, so messages are kept small.
 MESSAGE_RECORDS = 1024
@@ -92,17 +92,8 @@ class Port:
         self.messages.setdefault(task, []).append(message)
         self.counts[task] += count
 
-    def encode_records(
-        self,
-        edge: str,
-        position: int,
-        first: int,
-        picks: Sequence[int],
-        columns: Columns,
-        slots: Sequence[int] | None,
-        sources: bytes,
-    ) -> bytes:
-        return record_message(edge, position, first, picks, columns, slots, sources)
+    def encode_records(self, records: OutgoingRecords) -> bytes:
+        return record_message(records)
 
     def encode_control(self, kind: int, edge: str, value: int) -> bytes:
         return control_message(kind, edge, value)
@@ -196,9 +187,10 @@ class Outlet(Operator):
         events = times if events is all_times else events and pick(events)
         numbering = Numbering(*self.context.numbering) if self.context.numbering else UNNUMBERED
         sources = encode_positions(numbering, pick(origins)) if origins else b''
+        records = OutgoingRecords(*head, picks, (times, ranks, keys, events, values), slots, sources)
         message_reducers.begin(self._objects)
         try:
-            message = self.port.encode_records(*head, picks, (times, ranks, keys, events, values), slots, sources)
+            message = self.port.encode_records(records)
         except Exception as error:
             if len(picks) == 1:
                 reason = f'the record cannot be sent to another task: {error}; use plain data, or run with one task'

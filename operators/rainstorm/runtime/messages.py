@@ -49,18 +49,39 @@ def control_message(kind: int, edge: str, value: int) -> bytes:
     return message(kind, edge, 1, value.to_bytes(VALUE_BYTES, 'little', signed=True))
 
 
-def record_message(
-    edge: str,
-    position: int,
-    first: int,
-    picks: Sequence[int],
-    columns: Columns,
-    slots: Sequence[int] | None,
-    sources: bytes = b'',
-) -> bytes:
-    """`sources` are the encoded source positions. Raises whatever pickling the records raises."""
-    times, causes, keys, events, values = columns
-    size, flags, readable = len(picks), 0, b''
+class OutgoingRecords:
+    """The content of one record message.
+
+    Attributes:
+        position: That of the sender's input.
+        first: The number of their chunk's first record, among those that this position has caused.
+        picks: Their indexes in that chunk.
+        sources: Their encoded source positions.
+    """
+
+    def __init__(
+        self,
+        edge: str,
+        position: int,
+        first: int,
+        picks: Sequence[int],
+        columns: Columns,
+        slots: Sequence[int] | None,
+        sources: bytes = b'',
+    ) -> None:
+        self.edge = edge
+        self.position = position
+        self.first = first
+        self.picks = picks
+        self.columns = columns
+        self.slots = slots
+        self.sources = sources
+
+
+def record_message(records: OutgoingRecords) -> bytes:
+    """Raises whatever pickling the records raises."""
+    times, causes, keys, events, values = records.columns
+    size, flags, readable = len(records.picks), 0, b''
     if times is not None and events is times:
         flags, events = EVENTS_ARE_TIMES, None
     if times is not None:
@@ -69,13 +90,14 @@ def record_message(
             flags, times = flags | HAS_TIMES, None
         except StructError:
             pass  # the time of the end of the input needs more bits, so these times stay in the payload
-    if slots is not None:
-        flags, readable = flags | HAS_SLOTS, readable + pack(f'<{size}H', *slots)
-    payload = pickled_columns.encode(position, first, picks, (times, causes, keys, events, values))
-    if sources:
+    if records.slots is not None:
+        flags, readable = flags | HAS_SLOTS, readable + pack(f'<{size}H', *records.slots)
+    columns = times, causes, keys, events, values
+    payload = pickled_columns.encode(records.position, records.first, records.picks, columns)
+    if sources := records.sources:
         flags |= HAS_SOURCES
         payload = b''.join((SOURCES_LENGTH.pack(len(sources)), sources, payload))
-    return message(RECORDS, edge, size, payload, PICKLED_COLUMNS, flags, readable)
+    return message(RECORDS, records.edge, size, payload, PICKLED_COLUMNS, flags, readable)
 
 
 class Message:
@@ -96,7 +118,7 @@ class Message:
         self.payload = data[payload_at : self.end]
 
     def source_positions(self, start: int) -> Sequence[Position]:
-        """Those of its records from `start` on."""
+        """The source positions of its records from `start` on."""
         if self._sources is None:
             return [None] * (self.stop - start)
         return decode_positions(self._sources)[start : self.stop]
@@ -127,10 +149,10 @@ class MessagePiece(Piece):
         self._message = Message(self._data, 0)
         self._decoded: tuple[int, Sequence[int], list[Any]] | None = None  # kept while a message is read in slices
         self._positions: list[Position] = []
-        self._unlocated = deque([(self._message, self._message.start)])  # the messages that those lack so far
+        self._unlocated = deque([(self._message, self._message.start)])  # messages whose positions are not decoded
 
     def source_position(self, index: int) -> Position:
-        """That of a record that has been read."""
+        """The source position of a record that has been read."""
         while index >= len(self._positions):
             found, start = self._unlocated.popleft()
             self._positions += found.source_positions(start)

@@ -11,7 +11,7 @@ from channel import data_of, items_in
 from rainstorm._rows import row_of
 from rainstorm.old_formats.escaped_lines import decode_line, encode_line
 from rainstorm.runtime.chunk import END, FOREVER, NEVER
-from rainstorm.runtime.messages import WATERMARK, MessagePiece, control_message, record_message
+from rainstorm.runtime.messages import WATERMARK, MessagePiece, OutgoingRecords, control_message, record_message
 from rainstorm.runtime.received import in_runs
 
 
@@ -54,13 +54,17 @@ def orders(size):
     return keys, [row_of(('customer', 'amount', 'state'), (key, str(n), 'paid')) for n, key in enumerate(keys)]
 
 
+def encoded(*members):
+    return record_message(OutgoingRecords(*members))
+
+
 class Messages(unittest.TestCase):
     def test_records_keep_their_values_and_types(self):
         dice = random.Random(1)
         for _ in range(1500):
             shapes, fields = (dice.sample(choices, dice.choice((1, 1, 2, 3))) for choices in (SHAPES, FIELDS))
             values = [dice.choice(shapes)(*dice.choices(fields, k=2)) for _ in range(dice.choice((1, 9, 20)))]
-            message = record_message('e', 0, 0, range(len(values)), (None, None, None, None, values), None)
+            message = encoded('e', 0, 0, range(len(values)), (None, None, None, None, values), None)
             [(_, records)] = read(items_in(message))
             self.assertEqual(repr(records.values), repr(values))
 
@@ -72,7 +76,7 @@ class Messages(unittest.TestCase):
             times = [dice.choice((0, END)) - 5] * 10
             times += range(times[0], times[0] + 20)
             events = dice.choice((times, times[::-1]))
-            message = record_message('e', 7, 100, picks, (times, None, keys, events, values), [3] * 30)
+            message = encoded('e', 7, 100, picks, (times, None, keys, events, values), [3] * 30)
             start, stop = sorted(dice.sample(range(31), 2))
             runs = [records for _, records in read(items_in(message)[start:stop], dice.randint(1, 30))]
             found = [
@@ -86,7 +90,7 @@ class Messages(unittest.TestCase):
             self.assertEqual(found, expected[start:stop])
 
     def test_times_slots_and_watermarks_can_be_read_without_unpickling(self):
-        message = record_message('e', 0, 0, range(2), ([-1, 1 << 60], None, None, None, 'ab'), [5, 1023])
+        message = encoded('e', 0, 0, range(2), ([-1, 1 << 60], None, None, None, 'ab'), [5, 1023])
         self.assertEqual(struct.unpack_from('<2q2H', message, 17), (-1, 1 << 60, 5, 1023))
         for watermark in NEVER, -1, FOREVER:
             message = control_message(WATERMARK, 'é', watermark)
@@ -95,7 +99,7 @@ class Messages(unittest.TestCase):
 
     def test_rows_take_less_space_than_their_csv_with_their_keys_and_slots(self):
         keys, values = orders(400)
-        message = record_message('e', 0, 0, range(0, 800, 2), (None, None, keys, None, values), [0] * 400)
+        message = encoded('e', 0, 0, range(0, 800, 2), (None, None, keys, None, values), [0] * 400)
         self.assertLess(len(message), sum(len(','.join(row)) + 1 for row in values))
 
 

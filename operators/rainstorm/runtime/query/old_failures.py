@@ -49,10 +49,11 @@ def _old_outputs(state: ViewState, statement: int) -> set[int]:
     positions = state.view.statement_positions
     if handover is None or plan is None or not positions:  # the merging part runs none of them
         return set()
-    old = [writer.store for writer in handover.writers if writer.table is None]
-    place = positions[statement] - (len(plan.statements) - len(old))
-    if place < 0:
+    old_stores = [writer.store for writer in handover.writers if writer.table is None]
+    old_index = positions[statement] - (len(plan.statements) - len(old_stores))
+    if old_index < 0:
         return set()
+    store = old_stores[old_index]
     graph = handover.graph()
     versions = [version for version in handover.versions if not handover.has_given_up(version)]
-    return {version.output for version in versions if old[place] in (version.store, *graph.upstream(version.store))}
+    return {version.output for version in versions if store in (version.store, *graph.upstream(version.store))}

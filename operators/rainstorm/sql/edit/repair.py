@@ -60,9 +60,13 @@ def repair_or_switch(edit: Edit, declared: str) -> Transition:
     return replace(ordinary, obstacles=[*others, replace(last, remedy=remedy)])
 
 
-def _keeps_outline(edit: Edit) -> bool:
+def _keeps_outputs(edit: Edit) -> bool:
     has_same_outputs = list(edit.previous) == list(range(len(edit.outputs)))  # a new one lacks the earlier results
-    return has_same_outputs and not (edit.named or edit.covered) and _outline(edit.running.plan) == _outline(edit.plan)
+    return has_same_outputs and not (edit.named or edit.covered)
+
+
+def _keeps_outline(edit: Edit) -> bool:
+    return _keeps_outputs(edit) and _outline(edit.running.plan) == _outline(edit.plan)
 
 
 @deep_recursion()
@@ -94,8 +98,7 @@ def _only_adds_try(old: Plan, new: Plan) -> bool:
 
 
 def _only_adds_members(edit: Edit) -> bool:
-    has_same_outputs = list(edit.previous) == list(range(len(edit.outputs)))
-    if edit.named or edit.covered or not (has_same_outputs and edit.running.is_over):
+    if not (_keeps_outputs(edit) and edit.running.is_over):
         return False
     retyped = with_added_members(edit.text, edit.running.plan, edit.plan)
     return retyped is not None and _outline(retyped) == _outline(edit.plan) and _are_alike(retyped, edit.plan, Syntax)
