@@ -12,6 +12,7 @@
  * A stage's number is its index in `view.stages`, where 0 is the source. A Python file may run as
  * several stages, its *parts*, which the display shows as one row.
  */
+import { recordsIn, recordsOut } from '../job/index.ts';
 import {
   describeWatermark,
   inputStages,
@@ -20,13 +21,10 @@ import {
   type Limit,
   limitOf,
   queuedFor,
-  recordsIn,
-  recordsOut,
   type StageView,
   sentTo,
   wasReplaced,
 } from '../leader/index.ts';
-import { filteredBy } from './filtered-records.ts';
 import type { ProgressSnapshot, StageProgress } from './format/index.ts';
 
 /** Only a finished job shows 100%, because outputs may follow the last input. */
@@ -123,13 +121,14 @@ function rowProgress(stages: Stages, row: Row, bottleneck: Limit | null): StageP
   if (parts.length === 1) return parts[0];
   const rowName = stages[row[0]].part?.of;
   const mainPart = parts.find(({ name }) => name === rowName) ?? parts[0];
+  const filtered = parts.map((part) => part.filtered);
   const slowPart = parts.find(({ limit }) => limit !== undefined);
   return {
     ...(slowPart ?? mainPart), // for the load and the number of tasks
     name: mainPart.name,
     in: sum(entryStages(stages, row).map((stage) => recordsIn(stages[stage].counts))),
     out: sum(row.map((stage) => recordsLeavingRow(stages, row, stage))),
-    filtered: 0,
+    filtered: filtered.every((count) => count !== null) ? sum(filtered) : null,
     lag: sum(parts.map(({ lag }) => lag)),
     dead: sum(parts.map(({ dead }) => dead)),
     restarts: sum(parts.map(({ restarts }) => restarts)),
@@ -149,13 +148,13 @@ function recordsLeavingRow(stages: Stages, row: Row, stage: number): number {
 
 function stageProgress(stage: StageView, lag: number): StageProgress {
   const { name, counts, busy = 0, sharing } = stage;
-  const { dead = 0, restarts = 0 } = counts;
+  const { filtered = 0, dead = 0, restarts = 0 } = counts;
   const tasks = sharing === undefined ? {} : { tasks: sharing };
   return {
     name,
     in: recordsIn(counts),
     out: recordsOut(counts),
-    filtered: filteredBy(stage),
+    filtered: stage.isFilteredUnknown ? null : filtered,
     lag,
     dead,
     restarts,

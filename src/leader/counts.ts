@@ -24,21 +24,3 @@ export function sumCounts(all: Iterable<Counts>): Counts {
   }
   return sum;
 }
-
-/** The records that were consumed, without control messages, markers and blank rows. */
-export function recordsIn(counts: Counts): number {
-  // A Parquet row group counts once in `in` and `out`. Its other rows are stored under keys of their own.
-  const { in: consumed = 0, marks = 0, packed: extraGroupRows = 0 } = counts;
-  return consumed - marks + extraGroupRows;
-}
-
-/** The records without a result. The boundaries of transactions in a pass-through stage are no records. */
-export function recordsFiltered(counts: Counts): number {
-  return (counts.filtered ?? 0) - (counts.boundaries ?? 0) - (counts.unfiltered ?? 0);
-}
-
-/** The records that were emitted, without control messages. */
-export function recordsOut(counts: Counts): number {
-  const { out: emitted = 0, sentMarks = 0, sentPacked: extraGroupRows = 0 } = counts;
-  return emitted - sentMarks + extraGroupRows;
-}

@@ -35,7 +35,7 @@ export {
   STARTED_OVER,
   wasReplaced,
 } from './causes.ts';
-export { recordsFiltered, recordsIn, recordsOut, sumCounts } from './counts.ts';
+export { sumCounts } from './counts.ts';
 export type { Gauge, TimeShares } from './gauge.ts';
 export { EVENTS_KEPT } from './job-turn.ts';
 export { Leader } from './leader.ts';

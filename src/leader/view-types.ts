@@ -23,6 +23,8 @@ export interface StageView {
   /** Tasks that are recorded as done. */
   readonly done: number;
   readonly counts: Counts;
+  /** `counts.filtered` is 0 because the engine cannot tell which inputs had no result. */
+  readonly isFilteredUnknown?: boolean;
   /** Records per second, summed over its tasks. */
   readonly rate: number;
   /** The share of the last second in which an operator was busy, averaged over tasks with keys. */
@@ -111,6 +113,8 @@ export interface TaskView {
   readonly state: Exclude<AttemptPhase, 'drained'> | 'quiet' | 'waiting' | 'done' | 'ended';
   readonly epoch: number;
   readonly counts: Counts;
+  /** `counts.filtered` is 0 because the engine cannot tell which inputs had no result. */
+  readonly isFilteredUnknown?: boolean;
   readonly rate: number;
   /** Share of the last second in which the operator had something to do; older leaders do not say. */
   readonly busy?: number;

@@ -12,6 +12,7 @@ import {
   isElastic,
   lateCounts,
   producersOf,
+  recordsFiltered,
   sourcesOfStage,
   stageOf,
   stageSpecOf,
@@ -118,6 +119,18 @@ function withRejected(counts: Counts): Counts {
   return counts.rejected ? { ...counts, dead: (counts.dead ?? 0) + counts.rejected } : counts;
 }
 
+/** `counts.filtered` is a number even if it is unknown, because programs rely on its type. */
+function viewCounts(
+  counts: Counts,
+  filtered: number | null,
+): Pick<TaskView, 'counts' | 'isFilteredUnknown'> {
+  const { unmatched: _, ...shown } = counts;
+  return {
+    counts: counts.filtered === undefined ? shown : { ...shown, filtered: filtered ?? 0 },
+    ...(filtered === null && { isFilteredUnknown: true }),
+  };
+}
+
 /** A later part is held back by an earlier one; only the parts that read sources can name the cause. */
 function jobWatermark({ plan }: JobRun, stages: readonly StageView[]): Pick<JobView, 'watermark'> {
   const timed = stages.filter(({ watermark }) => watermark !== undefined);
@@ -155,6 +168,7 @@ function viewStages(state: LeaderState, record: JobRecord, run: JobRun): StageVi
     const done = views.filter((view) => view.state === 'done').length;
     const rate = views.reduce((sum, view) => sum + view.rate, 0);
     const counts = sumCounts(views.map((view) => view.counts));
+    const filtered = views.some((view) => view.isFilteredUnknown) ? null : counts.filtered;
     const shares: Pick<StageView, 'sharing' | 'moving'> = isElastic(run.plan, stage)
       ? viewSharing(record, run, stage)
       : {};
@@ -172,7 +186,7 @@ function viewStages(state: LeaderState, record: JobRecord, run: JobRun): StageVi
       kind,
       tasks,
       done,
-      counts,
+      ...viewCounts(counts, filtered),
       rate,
       ...load,
       ...shares,
@@ -300,7 +314,7 @@ function viewAttempts(state: LeaderState, { record, run, task }: TaskFacts): Tas
     operator: plannedOperator(run, task),
     state: done === null ? taskStateToWire(attempt?.phase ?? stateWithoutAttempt) : 'done',
     epoch: assignment?.epoch ?? 0,
-    counts: withRejected(counts),
+    ...viewCounts(withRejected(counts), recordsFiltered(run.plan.spec, task.stage, counts)),
     ...(attempt?.gauge.outage && record.state !== 'failed' ? { outage: attempt.gauge.outage } : {}),
     rate: attempt?.gauge.rate ?? 0,
     busy: attempt?.gauge.busy ?? 0,

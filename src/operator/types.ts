@@ -80,7 +80,8 @@ export interface DeadInput {
  * words that are no tuple. `marks` are inputs that were no records: blank rows, markers and watermarks;
  * `sentMarks` are the watermarks among the outputs. `packed` and `sentPacked` are the rows that have no sequence number
  * of their own, because they came or left in a row group, and `unfiltered` are the inputs that only seem filtered for
- * that reason. Each `warnings` entry carries its warning.
+ * that reason. `unmatched` is there once the number of results no longer tells how many inputs had one.
+ * Each `warnings` entry carries its warning.
  */
 export type NamedCount = readonly [name: string, by: number, warning?: JobWarning];
 

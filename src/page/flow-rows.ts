@@ -9,16 +9,8 @@
  * "limit" is the stage that is the job's bottleneck.
  */
 import { humanBytes, humanCount, humanPercent, humanRate, shortCount } from '../core/index.ts';
-import { allSinksOf } from '../job/index.ts';
-import {
-  costOf,
-  inputStages,
-  limitOf,
-  queuedFor,
-  recordsIn,
-  recordsOut,
-  type StageView,
-} from '../leader/index.ts';
+import { allSinksOf, recordsIn, recordsOut } from '../job/index.ts';
+import { costOf, inputStages, limitOf, queuedFor, type StageView } from '../leader/index.ts';
 import type { Backlog } from './backlog.ts';
 import { deadOf, type JobFacts } from './facts.ts';
 import { lagText } from './lag-text.ts';

@@ -3,7 +3,7 @@
  * tasks. All texts are formatted here, so that the browser only has to display them.
  */
 import { humanCount, humanRate, roughDuration } from '../core/index.ts';
-import { sumOfLate } from '../job/index.ts';
+import { recordsIn, sumOfLate } from '../job/index.ts';
 import {
   describeLimit,
   describeStaleViews,
@@ -11,7 +11,6 @@ import {
   describeWatermark,
   isResting,
   type JobView,
-  recordsIn,
   resultCount,
   type TaskView,
 } from '../leader/index.ts';

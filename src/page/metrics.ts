@@ -222,7 +222,9 @@ function healthWanted(
 
 function workMetrics({ stages, unread }: NodeFigures): Metric[] {
   const count = (name: 'in' | 'out' | 'filtered' | 'dead' | 'restarts'): Sample[] =>
-    stages.map(({ job, stage, [name]: value }) => [{ job, stage }, value]);
+    stages.flatMap(({ job, stage, [name]: value }): Sample[] =>
+      value === null ? [] : [[{ job, stage }, value]],
+    );
   const seconds = stages.flatMap((totals): Sample[] => {
     const { job, stage } = totals;
     const names = Object.entries(states) as [keyof typeof states, string][];
@@ -241,7 +243,7 @@ function workMetrics({ stages, unread }: NodeFigures): Metric[] {
     ),
     counter(
       'rainstorm_tuples_filtered_total',
-      'Input records that produced no output.',
+      'Input records that neither had a result nor failed, for the stages where that is known.',
       count('filtered'),
     ),
     counter(

@@ -13,10 +13,12 @@ import {
   isPipe,
   type JobSpec,
   type PartStep,
+  recordsIn,
+  recordsOut,
   type StagePart,
   sourcesOfStage,
 } from '../job/index.ts';
-import { recordsIn, recordsOut, type StageView } from '../leader/index.ts';
+import type { StageView } from '../leader/index.ts';
 import type { JobFacts } from './facts.ts';
 import type { StepGraph } from './view.ts';
 import { type Linked, shortName, withViews } from './view-boxes.ts';

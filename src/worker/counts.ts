@@ -59,7 +59,7 @@ export interface TaskCounts
   in: number;
   /** output records */
   out: number;
-  /** inputs answered with no output */
+  /** inputs that the outputs of their batch do not account for; users see `recordsFiltered` instead */
   filtered: number;
   /** inputs written to the dead letter file */
   dead: number;

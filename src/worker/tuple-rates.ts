@@ -1,5 +1,5 @@
+import { recordsIn, recordsOut } from '../job/index.ts';
 import type { TaskCounts } from './counts.ts';
-import { recordCount } from './work-totals.ts';
 
 /**
  * An attempt's input and output rates, in records per second. Counts recovered from the log belong
@@ -17,7 +17,7 @@ export class TupleRates {
 
   /** Starts an interval at `now`, ignoring earlier counts. */
   begin(counts: TaskCounts, now: number): void {
-    this.#counted = { in: recordCount(counts, 'in'), out: recordCount(counts, 'out') };
+    this.#counted = { in: recordsIn(counts), out: recordsOut(counts) };
     this.#at = now;
   }
 
@@ -25,8 +25,8 @@ export class TupleRates {
   measure(counts: TaskCounts, now: number): void {
     const seconds = (now - this.#at) / 1000;
     if (seconds <= 0) return;
-    this.in = Math.max(0, recordCount(counts, 'in') - this.#counted.in) / seconds;
-    this.out = Math.max(0, recordCount(counts, 'out') - this.#counted.out) / seconds;
+    this.in = Math.max(0, recordsIn(counts) - this.#counted.in) / seconds;
+    this.out = Math.max(0, recordsOut(counts) - this.#counted.out) / seconds;
     this.begin(counts, now);
   }
 }

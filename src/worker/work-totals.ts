@@ -4,7 +4,14 @@
  * An *attempt* is one run of a task. It inherits the counts of earlier attempts from its log. Those
  * were counted on the nodes that did the work, so only its own increments are added here.
  */
-import { type JobSpec, lateCounts, sumOfLate } from '../job/index.ts';
+import {
+  type JobSpec,
+  lateCounts,
+  recordsFiltered,
+  recordsIn,
+  recordsOut,
+  sumOfLate,
+} from '../job/index.ts';
 import type { TaskCounts } from './counts.ts';
 
 /** How long a job's totals are kept after its last task has left this node. */
@@ -13,7 +20,6 @@ const KEPT_MS = 3_600_000;
 const counted = [
   'in',
   'out',
-  'filtered',
   'dead',
   'restarts',
   // The milliseconds that tasks have spent in each state:
@@ -24,7 +30,10 @@ const counted = [
 ] as const satisfies readonly (keyof TaskCounts)[];
 
 type Late = { dropped: number; handled: number };
-type Totals = { [N in (typeof counted)[number]]: number };
+type Totals = { [N in (typeof counted)[number]]: number } & {
+  /** Null if it is unknown. */
+  filtered: number | null;
+};
 
 export interface StageTotals extends Readonly<Totals> {
   /** Names of the job and of its stage. */
@@ -38,8 +47,8 @@ interface Progress {
   readonly before: TaskCounts;
   readonly counts: TaskCounts;
   readonly now: number;
-  /** The job and the stage's number, which determine whether late records are handled. */
-  readonly spec: JobSpec | null;
+  /** The job and the stage's number, which determine what counts as filtered or as handled late. */
+  readonly spec: JobSpec;
   readonly number: number;
 }
 
@@ -55,10 +64,8 @@ export class WorkTotals {
   readonly #stages = new Map<string, Kept>();
 
   /** Adds the difference between `counts` and `before`, both from the same attempt. */
-  add(
-    { job, stage }: Pick<StageTotals, 'job' | 'stage'>,
-    { before, counts, now, spec, number }: Progress,
-  ): void {
+  add({ job, stage }: Pick<StageTotals, 'job' | 'stage'>, progress: Progress): void {
+    const { before, counts, now, spec, number } = progress;
     const key = JSON.stringify([job, stage]);
     const kept = this.#stages.get(key) ?? {
       job,
@@ -71,6 +78,7 @@ export class WorkTotals {
     kept.updatedAt = now;
     for (const name of counted)
       kept.totals[name] += Math.max(0, recordCount(counts, name) - recordCount(before, name));
+    kept.totals.filtered = addFiltered(kept.totals.filtered, progress);
     const lateBefore = lateCounts(spec, number, before);
     const lateNow = lateCounts(spec, number, counts);
     for (const outcome of ['dropped', 'handled'] as const) {
@@ -93,30 +101,22 @@ export class WorkTotals {
   }
 }
 
-/** A task counts messages, but not every message is one record. These counts give the difference. */
-interface Corrections {
-  /** The messages received and sent that are not records, such as watermarks. */
-  readonly marks?: number;
-  readonly sentMarks?: number;
-  /** A Parquet row group is one message. These are its further rows, received and sent. */
-  readonly packed?: number;
-  readonly sentPacked?: number;
-  /** The inputs that only seem filtered, because their results left in a row group. */
-  readonly unfiltered?: number;
-  /** The boundaries of transactions that a pass-through stage has dropped. */
-  readonly boundaries?: number;
+/** The total stays unknown once the share of any task is. */
+function addFiltered(
+  total: number | null,
+  { before, counts, spec, number }: Progress,
+): number | null {
+  const earlier = recordsFiltered(spec, number, before);
+  const current = recordsFiltered(spec, number, counts);
+  if (total === null || earlier === null || current === null) return null;
+  return total + Math.max(0, current - earlier);
 }
 
 /** The count `name` in records instead of messages. Rejected records are dead letters too. */
-export function recordCount(
-  counts: TaskCounts & Corrections,
-  name: (typeof counted)[number],
-): number {
+function recordCount(counts: TaskCounts, name: (typeof counted)[number]): number {
   if (name === 'dead') return counts.dead + (counts.rejected ?? 0);
-  if (name === 'in') return counts.in - (counts.marks ?? 0) + (counts.packed ?? 0);
-  if (name === 'out') return counts.out - (counts.sentMarks ?? 0) + (counts.sentPacked ?? 0);
-  if (name === 'filtered')
-    return counts.filtered - (counts.unfiltered ?? 0) - (counts.boundaries ?? 0);
+  if (name === 'in') return recordsIn(counts);
+  if (name === 'out') return recordsOut(counts);
   return counts[name];
 }
 

@@ -3,12 +3,12 @@ import { filteredOut } from '../../src/cli/filtered-records.ts';
 
 const source = { name: 'source', kind: 'source', counts: { out: 12_000 } };
 
-function filter(input: number, filtered: number, counts = {}) {
+function filter(input: number, filtered: number) {
   return {
     name: `drops-${filtered}`,
     kind: 'filter',
     from: [input],
-    counts: { filtered, ...counts },
+    counts: { filtered },
   };
 }
 
@@ -18,9 +18,4 @@ test('a record that another branch may keep is not filtered out', (t) => {
   t.is(filteredOut([source, filter(0, 5), filter(1, 7), filter(1, 8), filter(3, 9)]), 5);
   const apart = [filter(0, 5), filter(0, 7)].map((stage) => ({ ...stage, sourceRecords: 6000 }));
   t.is(filteredOut([source, ...apart]), 12);
-});
-
-test('the results of several outputs do not tell how many records were filtered out', (t) => {
-  const script = filter(0, 6000, { sent2: 3000, sent3: 3000 });
-  t.is(filteredOut([source, script, filter(1, 0), filter(1, 0)]), 0);
 });

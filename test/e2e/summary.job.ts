@@ -105,3 +105,24 @@ test.serial('off a terminal progress is a line at a time, and --quiet leaves it 
   t.notRegex(quiet, /^sums: /m);
   t.regex(quiet, /^job sums \(\w{8}\) starts\nsums finished; .*\n {2}records in /);
 });
+
+test.serial('a generator has a count of filtered records unless it yields several', async (t) => {
+  const place = new Place(t);
+  const script = (ending: string, copies: number): string => `import rainstorm
+lines = rainstorm.lines()
+@lines.transform
+def repeat(line):
+    if line.endswith('${ending}'):
+        yield from [line] * ${copies}
+lines.run()
+`;
+  place.write('in.txt', `${range(0, 1000).join('\n')}\n`);
+  place.write('once.py', script('0', 1));
+  place.write('twice.py', script('00', 2));
+  const stages = ['once', 'twice'].map((name) => ({ name, type: 'transform', run: `${name}.py` }));
+  const said = await place.done(t, place.job({ name: 'copies', sources: ['in.txt'], stages }));
+  const [view] = await place.list<JobView[]>('jobs');
+  t.like(view.stages[1], { counts: { filtered: 900 }, isFilteredUnknown: undefined });
+  t.like(view.stages[2], { counts: { out: 18, filtered: 0 }, isFilteredUnknown: true });
+  t.is(fact(said, 'filtered out'), 900);
+});

@@ -181,15 +181,28 @@ test('a job counts as failed for a day, unless a later one has its name', async 
 test('a record that a connector rejects counts as a dead letter', (t) => {
   const totals = new WorkTotals();
   const before = { dead: 1 };
-  totals.add({ job: 'j', stage: 's' }, { before, counts: { dead: 2, rejected: 3 }, now: 0 });
+  totals.add(
+    { job: 'j', stage: 's' },
+    { before, counts: { dead: 2, rejected: 3 }, now: 0, number: 0 },
+  );
   t.is(totals.all(0)[0].dead, 4);
 });
 
-test('the boundaries of transactions are not counted as filtered records', (t) => {
+test('a stage has a series of filtered records only if their number is known', async (t) => {
   const totals = new WorkTotals();
-  const counts = { filtered: 5, boundaries: 2 };
-  totals.add({ job: 'j', stage: 's' }, { before: { filtered: 0 }, counts, now: 0 });
-  t.is(totals.all(0)[0].filtered, 3);
+  const spec = { stages: [{ protocol: 'batch', type: 'transform' }] };
+  const progress = { before: { in: 2, out: 1 }, now: 0, spec, number: 1 };
+  const counts = { in: 9, marks: 2, out: 3, filtered: 6 };
+  totals.add({ job: 'j', stage: 'pick' }, { ...progress, counts });
+  totals.add({ job: 'j', stage: 'split' }, { ...progress, counts: { ...counts, unmatched: 1 } });
+  const service = {
+    figures: async () => ({ stages: totals.all(0), unread: [] }),
+    jobs: async () => [],
+  };
+  const text = await metricsText({ service, cluster: null });
+  t.deepEqual(text.match(/^rainstorm_tuples_filtered.*/gm), [
+    'rainstorm_tuples_filtered_total{job="j",stage="pick"} 3',
+  ]);
 });
 
 test('late records are counted as dropped or handled, without those of earlier attempts', async (t) => {
@@ -247,8 +260,8 @@ test('a task that moves in adds what it does here, and ended jobs leave after an
   const counts = { in: 5000, out: 10, dead: 2, restarts: 0, working: 100 };
   const place = { job: 'sensors', stage: 'clean' };
   const more = { ...counts, in: 5003, working: 150 };
-  totals.add(place, { before: counts, counts: more, now: 0 });
-  totals.add(place, { before: counts, counts: { ...counts, in: 0 }, now: 1 });
+  totals.add(place, { before: counts, counts: more, now: 0, number: 0 });
+  totals.add(place, { before: counts, counts: { ...counts, in: 0 }, now: 1, number: 0 });
   t.like(totals.all(1)[0], { ...place, in: 3, dead: 0, working: 50 });
   t.is(totals.all(3_600_001).length, 1);
   t.is(totals.all(3_600_002).length, 0);

@@ -64,6 +64,8 @@ class Process:
                     head.setdefault(name, {})[key] = head.get(name, {}).get(key, 0) + number
             if 'warnings' in part:
                 head['warnings'] = {**head.get('warnings', {}), **part['warnings']}
+            if 'unmatched' in part:
+                head['unmatched'] = True
             for name in {'marks', 'texts'} & part.keys():
                 head[name] = head.get(name, 0) + part[name]
             head['records'] += part['records']

@@ -108,6 +108,7 @@ class Answering(StateFrames):
         self._combination.answered(size, result_bytes=size - members.get('state', 0))
         self._answered += records
         self._marks = context.texts = 0
+        context.is_unmatched = False
         context.late.clear()
         context.found_outliers.clear()
         counters.clear()
@@ -142,6 +143,7 @@ class Answering(StateFrames):
             'outliers': [[*name, run] for name, run in context.found_outliers.items()],
             'counters': dict(counters),
             'texts': context.texts,
+            'unmatched': context.is_unmatched or not all(query.is_matched for query in self.built.queries),
             'warnings': take_warnings(),
             'satisfied': self.runner.satisfied(),
             'queries': {query.name: query.state.view.figures() for query in self.built.queries if query.state.has_view},

@@ -106,6 +106,7 @@ class CallsOperator(Operator):
         else:
             picks = [call.start for call in calls for _ in call.results]
             siblings = TOGETHER if any(len(call.results) > 1 for call in calls) else ALONE
+            self.context.is_unmatched |= siblings == TOGETHER
             output = chunk.derive([result for call in calls for result in call.results], lambda: picks, siblings)
         if failed:
             failed.sort(key=lambda one: one[0])

@@ -111,6 +111,7 @@ class Context:
         self.inherited_outliers: Mapping[str, Sequence[str]] = {}  # by split, the runs of `outlier_runs.py`
         self.found_outliers: dict[tuple[str, str], str] = {}  # by split and id, the runs that the host has to report
         self.texts = 0  # results of the job's own output that are strings, and so are written without quotes
+        self.is_unmatched = False  # since the last answer, a result was not the only one of a record
         self.inliner: Inliner | None = None
         self.watch: Watch | None = None
         self.tap: Tap | None = None

@@ -150,7 +150,10 @@ class Mapping(Operator):
         if self.spread is not None:
             name = self.spread.name
             loop.add(f'found = [*{loop.call(self.spread.fn, refused=UNAWAITED)}]', name)
-            loop.add(f'if len(found) > 1 and found[0] is found[-1]: {loop.bind(refuse_same)}(found[0])', name)
+            loop.enter('if len(found) > 1:')
+            loop.add(f'if found[0] is found[-1]: {loop.bind(refuse_same)}(found[0])', name)
+            loop.add(f'{loop.bind(self.context)}.is_unmatched = True')
+            loop.leave()
             loop.add('results += found')
             loop.add('left += [remaining()] * len(found)')
             return loop.function('remaining, results, left, notes', ['r = None']), loop

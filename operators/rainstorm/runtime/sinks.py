@@ -154,7 +154,10 @@ class LineSink(Operator):
                     current_types = types
                     lines = []
                     parts.append((types, lines))
-            lines.append(b'%s%s\n' % (control_of(result), line))
+            control = control_of(result)
+            if control and not is_boundary(result):  # a truncation has no input, and an update may also delete
+                self.context.is_unmatched = True
+            lines.append(b'%s%s\n' % (control, line))
         # A pass-through stage numbers every line.
         count = len(results) - (0 if self.is_forwarded else sum(map(is_boundary, results)))
         return count, b''.join([self._typed(b''.join(part), types) for types, part in parts])

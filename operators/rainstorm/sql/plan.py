@@ -78,6 +78,8 @@ _OPTIONAL_OF_PLANS = (
     'edition',
     'floors',
 )
+# What can add rows in a generated insertion.
+_ADDS_ROWS = r'(?i)\b(unnest|unlist|join|union|lateral)\b'
 
 
 @dataclass(frozen=True)
@@ -296,6 +298,18 @@ class Plan:
             if any(store == RESULT for store, _ in table.inserts):
                 return True
         return False
+
+    @property
+    def only_selects(self) -> bool:
+        """Whether it is certain to only filter and project, so that each row gives at most one result, and at once."""
+        if self.statements or self.order or self.outputs or not self.append_only:
+            return False
+        if any(operator.name != 'select' for operator in self.operators):
+            return False
+        for table in self.inputs:
+            if len(table.inserts) != 1 or re.search(_ADDS_ROWS, table.inserts[0][1]):
+                return False
+        return True
 
     @property
     def is_orderless(self) -> bool:

@@ -2,14 +2,8 @@
 
 import type { HotKeyView, Service } from '../../api/index.ts';
 import { isLive } from '../../control/index.ts';
-import {
-  describeLimit,
-  isResting,
-  type JobView,
-  recordsIn,
-  recordsOut,
-  type TaskView,
-} from '../../leader/index.ts';
+import { recordsIn, recordsOut } from '../../job/index.ts';
+import { describeLimit, isResting, type JobView, type TaskView } from '../../leader/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { humanCount, humanPercent, humanRate, visible } from '../format/index.ts';

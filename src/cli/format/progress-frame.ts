@@ -41,7 +41,8 @@ export interface StageProgress {
   readonly name: string;
   readonly in: number;
   readonly out: number;
-  readonly filtered: number;
+  /** Null if it is unknown. */
+  readonly filtered: number | null;
   /** Tuples that were sent to the stage and are not committed yet. */
   readonly lag: number;
   /** Inputs that became dead letters. */
@@ -166,7 +167,7 @@ function stageLines(stages: readonly StageProgress[]): string[] {
     visible(stage.name),
     `in ${humanCount(stage.in)}`,
     `out ${humanCount(stage.out)}`,
-    `filtered ${humanCount(stage.filtered)}`,
+    `filtered ${stage.filtered === null ? '-' : humanCount(stage.filtered)}`,
     `queued ${humanCount(stage.lag)}`,
     [...ifAny(stage, 'dead', 'restarts'), ...limitTexts(stage)].join(', '),
   ]);

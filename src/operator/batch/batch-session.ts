@@ -305,7 +305,7 @@ export class BatchSession implements ProtocolSession {
 
   /** Flattens the figures of an answer into counts with names such as `parse.in`. */
   #countsIn(message: ReportedCounts): NamedCount[] {
-    const { counts, late, counters, checksums, marks, texts, warnings } = message;
+    const { counts, late, counters, checksums, marks, texts, unmatched, warnings } = message;
     const named: NamedCount[] = [];
     for (const [i, [inputs, outputs]] of counts.entries()) {
       if (inputs === 0 && outputs === 0) continue;
@@ -317,6 +317,7 @@ export class BatchSession implements ProtocolSession {
     for (const [i, sum] of checksums.entries()) named.push([`checksum.${i}`, sum]);
     if (marks > 0) named.push(['marks', marks]);
     if (texts > 0) named.push(['texts', texts]);
+    if (unmatched === true) named.push(['unmatched', 1]);
     for (const [topic, text] of Object.entries(warnings))
       named.push(['warnings', 1, { topic, message: text }]);
     return named;

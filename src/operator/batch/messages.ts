@@ -69,6 +69,8 @@ const results = z.object({
   marks: count.default(0),
   /** How many results of the job's own output were strings, which their lines do not show. */
   texts: count.default(0),
+  /** The number of results does not tell how many inputs had one. */
+  unmatched: z.boolean().optional(),
   /** The producers from which it wants nothing for now. */
   paused: z.array(count).default([]),
   /** The producers from which it needs nothing more. */
@@ -183,7 +185,7 @@ export type ProcessMessage = z.output<typeof message>;
 export type ResultsMessage = z.output<typeof results>;
 export type ReportedCounts = Pick<
   ResultsMessage,
-  'counts' | 'late' | 'counters' | 'checksums' | 'marks' | 'texts' | 'warnings'
+  'counts' | 'late' | 'counters' | 'checksums' | 'marks' | 'texts' | 'unmatched' | 'warnings'
 >;
 
 /** @throws ZodError for anything that is no message */

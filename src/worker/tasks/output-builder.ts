@@ -54,7 +54,7 @@ export interface BuiltOutputs {
   readonly outputs: StagedOutput[];
   /** The number of records emitted. */
   readonly out: number;
-  /** The number of inputs without output. */
+  /** The inputs that no output accounts for, which `verify` checks. Users see `recordsFiltered` instead. */
   readonly filtered: number;
   /** For each key field, how many outputs lacked it. */
   readonly missing: readonly number[];

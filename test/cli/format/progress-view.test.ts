@@ -29,7 +29,7 @@ function at(elapsedMs: number, change: Partial<ProgressSnapshot['source']> = {})
         busy: 0.9,
       },
       {
-        ...{ name: 'count by key', in: 12, out: 12, filtered: 0, lag: 4, dead: 0, restarts: 0 },
+        ...{ name: 'count by key', in: 12, out: 12, filtered: null, lag: 4, dead: 0, restarts: 0 },
         ...{ busy: 0.97, limit: 'stage', tasks: 2, needed: 3 },
       },
     ],
@@ -52,7 +52,7 @@ test('a terminal shows a bar, the rate, what is left, and a line per stage with 
   t.deepEqual(screen.lines, [
     'signs  running  ████████████░░░░░░░░░░░░  50%  5,000 records  1,000/s  5.0 s left',
     '  pick          in 5,000  out 12  filtered 1,234  queued 3  2 failed, 7 operator restarts',
-    '  count by key  in 12     out 12  filtered 0      queued 4  2 tasks, bottleneck (97% busy), needs 3',
+    '  count by key  in 12     out 12  filtered -      queued 4  2 tasks, bottleneck (97% busy), needs 3',
     '',
   ]);
 });

@@ -1,4 +1,4 @@
-"""Which partitions a query filters out."""
+"""Which partitions a query filters out, and whether its filtered rows can be counted."""
 
 import unittest
 
@@ -43,6 +43,19 @@ class UnusedValues(unittest.TestCase):
             'FROM t WHERE city::INTEGER = 1',
         ):
             self.assertEqual(unused(sql), [], sql)
+
+
+class OnlySelects(unittest.TestCase):
+    def test_a_query_that_may_repeat_combine_or_delay_rows_does_more(self) -> None:
+        self.assertTrue(compile_query('SELECT id + 1 FROM t WHERE id > 3', TABLES).only_selects)
+        for sql in (
+            "SELECT regexp_split_to_table(city, ' ') FROM t",
+            'SELECT n FROM t, range(id) AS r(n)',
+            'FROM t UNION ALL FROM t',
+            'FROM t ORDER BY id',
+            'SELECT count(*) FROM t',
+        ):
+            self.assertFalse(compile_query(sql, TABLES).only_selects, sql)
 
 
 if __name__ == '__main__':

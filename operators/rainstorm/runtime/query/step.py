@@ -315,6 +315,12 @@ class QueryOperator(QueryTables):
             return bool(self._held.data)
         return self.has_parts or self.state.view.has_changed
 
+    @property
+    def is_matched(self) -> bool:
+        """Whether each row so far has had either one result, or none for good."""
+        plan = self.state.binding.plan
+        return (plan is None or plan.only_selects) and not self.has_unflushed
+
     def can_flush_early(self, within_transaction: bool) -> bool:
         """Whether the rows of an earlier process can be flushed before this one has caught up (1), (6)."""
         has_flushed = ('round' if self.role == READ else 'has flushed') in self.state.task.data
