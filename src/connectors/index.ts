@@ -64,6 +64,7 @@ export {
 } from './endpoints/endpoints.ts';
 export { connectorPosition } from './endpoints/external-source.ts';
 export { notesOnSeparateCommits, withSharedCommits } from './endpoints/group-sinks.ts';
+export { hasLiteralObject } from './endpoints/literal-object.ts';
 export { sharedTargets } from './endpoints/shared-targets.ts';
 export { surveyViews } from './endpoints/survey-views.ts';
 export { tagConnectors } from './endpoints/tag-connectors.ts';

@@ -2,7 +2,10 @@
 import test from 'ava';
 import { type SourceSpec, sourceSettings, WRITTEN } from '../../src/job/index.ts';
 import { readAs } from '../../src/job-manager/streams/source-readers.ts';
-import { unappliedSetting, warningsOfUrl } from '../../src/job-manager/update/unrecorded-url.ts';
+import {
+  unappliedSetting,
+  undecidedSettings,
+} from '../../src/job-manager/update/unrecorded-url.ts';
 import type { DescribedSource } from '../../src/operator/index.ts';
 import { detectCsv } from '../../src/records/index.ts';
 
@@ -62,7 +65,7 @@ function outcome(name: string, before: SourceSpec, now: SourceSpec, options = CA
   const job = stored(before, options);
   const refusal = unappliedSetting(job, now, { options });
   if (refusal !== null) return refusal;
-  return warningsOfUrl(job, now, { options }).join().includes(`${name}=`) ? 'warned' : 'fits';
+  return undecidedSettings(job, now, { options }).includes(name) ? 'undecided' : 'fits';
 }
 
 test('every setting of the schema has values here', (t) => {
@@ -79,7 +82,7 @@ test('an added, edited or removed setting is refused by its name, and an unchang
     for (const before of ['none', ...values]) {
       for (const now of ['none', ...values]) {
         const found = outcome(name, sourceWith(before), sourceWith(now));
-        if (before === now) t.regex(found, /^(fits|warned)$/, `${name}=${now}`);
+        if (before === now) t.regex(found, /^(fits|undecided)$/, `${name}=${now}`);
         else if (found !== `the setting ${name} has changed`)
           accepted.push(`${name} ${before} to ${now} ${found}`);
       }
@@ -88,13 +91,13 @@ test('an added, edited or removed setting is refused by its name, and an unchang
   // Those that fit only spell out how the job reads the source anyway.
   t.deepEqual(accepted, [
     'pattern none to true fits',
-    'pattern true to none warned',
+    'pattern true to none undecided',
     'decimal none to . fits',
     'decimal . to none fits',
   ]);
 });
 
-test('where decimals would be detected, their removal is refused or else gets a warning', (t) => {
+test('where decimals would be detected, their removal is refused or else left undecided', (t) => {
   const detecting = { ...CALL, decimal: 'auto' } as const;
   const bounded = { ...PLAIN, follow: false };
   const changed = 'the setting decimal has changed';
@@ -102,6 +105,6 @@ test('where decimals would be detected, their removal is refused or else gets a 
   for (const decimal of ['.', ['price']] as const) {
     t.is(outcome('decimal', { ...bounded, decimal }, bounded, detecting), changed);
     t.is(outcome('decimal', bounded, { ...bounded, decimal }, detecting), changed);
-    t.is(outcome('decimal', { ...PLAIN, decimal }, PLAIN, detecting), 'warned');
+    t.is(outcome('decimal', { ...PLAIN, decimal }, PLAIN, detecting), 'undecided');
   }
 });

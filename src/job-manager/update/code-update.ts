@@ -219,7 +219,8 @@ export async function planCode(
   const described = await withCompleteFiles(opened, options.fs, stored);
   const parsing = hasSameParsing === true ? null : written.parsing;
   const { baseDir, files, requirements, envFrom } = written.spec;
-  const replanned = await replan(stored, described, { parsing, clock: options.clock, edit });
+  const job = { id, spec: stored, fs: options.fs, host: connectorHost(options, id) };
+  const replanned = await replan(job, described, { parsing, clock: options.clock, edit });
   const [misfit] = replanned.misfits;
   if (misfit !== undefined && !edit) throw unsupportedChange(stored, misfit, replanned);
   const { envFrom: _, ...planned } = replanned.spec;

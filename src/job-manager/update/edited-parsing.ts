@@ -1,9 +1,10 @@
-/** Compares how the edited code opens each source with how the job has read it so far. Pure. */
-import type { SourceSpec } from '../../job/index.ts';
+/** Compares how the edited code opens each source with how the job has read it so far. */
 import type { DescribedJob } from '../streams/describe-job.ts';
+import { readAs } from '../streams/source-readers.ts';
 import { confirmsDetected } from './detected-parsing.ts';
 import type { Origins } from './endpoint-origins.ts';
-import { unappliedSetting, warningsOfUrl } from './unrecorded-url.ts';
+import { type ExaminedJob, judgeRemoval } from './removed-settings.ts';
+import { unappliedSetting, undecidedSettings } from './unrecorded-url.ts';
 import { differingSetting, type WrittenJob, writtenOf } from './written-job.ts';
 
 export interface EditedParsing {
@@ -12,19 +13,19 @@ export interface EditedParsing {
   readonly warnings: readonly string[];
 }
 
-export function editedParsing(
-  sources: readonly SourceSpec[],
+export async function editedParsing(
+  storedJob: ExaminedJob,
   job: DescribedJob,
   before: WrittenJob['parsing'],
   origins: Origins,
-): EditedParsing {
+): Promise<EditedParsing> {
   const now = writtenOf(job).parsing;
   const hasSchema = job.written.stages.some(({ schema }) => schema !== undefined);
   const warnings: string[] = [];
   for (const [i, source] of job.spec.sources.entries()) {
     const origin = origins.sources[i];
     if (origin < 0) continue;
-    const stored = sources[origin];
+    const stored = storedJob.spec.sources[origin];
     const old = before[origin];
     const edited = now[i] && { ...now[i], url: old?.url && now[i].url };
     const isConfirmed = hasSchema && old && edited && confirmsDetected(stored, old, edited);
@@ -33,7 +34,12 @@ export function editedParsing(
       const isListed = edited?.decimal === '.' || Array.isArray(edited?.decimal);
       const reading = { options: old, hasListedDecimals: hasSchema && isListed };
       setting = unappliedSetting(stored, source, reading) ?? setting;
-      warnings.push(...warningsOfUrl(stored, source, reading));
+      const undecided = setting === null ? undecidedSettings(stored, source, reading) : [];
+      for (const name of undecided) {
+        const removal = await judgeRemoval(storedJob, origin, readAs(source, old, undefined), name);
+        if (removal.kind === 'removed') setting = removal.clause;
+        if (removal.kind === 'unknown') warnings.push(removal.warning);
+      }
     }
     if (setting !== null)
       return { misfit: `${source.file} would be parsed differently (${setting.trim()})`, warnings };

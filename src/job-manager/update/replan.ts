@@ -40,6 +40,7 @@ import {
 } from './endpoint-options.ts';
 import { type Origins, originsOf } from './endpoint-origins.ts';
 import { changedEventTime } from './first-event-time.ts';
+import type { ExaminedJob } from './removed-settings.ts';
 import {
   changedLinks,
   changedTasks,
@@ -88,7 +89,7 @@ export interface Replanned {
 
 /** @throws what planning a new job throws */
 export async function replan(
-  stored: JobSpec,
+  { spec: stored, ...access }: ExaminedJob,
   job: DescribedJob,
   { parsing, clock, edit }: Replanning,
 ): Promise<Replanned> {
@@ -103,7 +104,8 @@ export async function replan(
   if (graphMisfit !== null) return unfit(graphMisfit);
   const decimals = editedDecimals(stored, job, origins);
   if (decimals.misfit !== null && !edit) return unfit(decimals.misfit);
-  const parsed = parsing && editedParsing(decimals.sources, job, parsing, origins);
+  const examined = { ...access, spec: { ...stored, sources: decimals.sources } };
+  const parsed = parsing && (await editedParsing(examined, job, parsing, origins));
   if (parsed?.misfit) return unfit(parsed.misfit);
   const planned = await planEdited(stored, job, origins, { parsing, clock, edit });
   const queryMisfit = edit ? changedFeeders(stored, planned) : changedQuery(stored, planned);

@@ -30,14 +30,15 @@ export function unappliedSetting(
   return name === undefined ? null : `the setting ${name} has changed`;
 }
 
-/** Names the settings whose removal cannot be detected. A refusal would also stop the jobs that never had them. */
-export function warningsOfUrl(stored: SourceSpec, edited: SourceSpec, reading: Reading): string[] {
+/** The settings that the URL may have lost. Only the source itself shows whether that matters (`removed-settings.ts`). */
+export function undecidedSettings(
+  stored: SourceSpec,
+  edited: SourceSpec,
+  reading: Reading,
+): string[] {
   return fitsOf(stored, edited, reading)
     .filter(([, fit]) => fit === 'unknown')
-    .map(
-      ([name]) =>
-        `warning: an earlier release did not record whether the URL of ${stored.file} had ${name}=, so the job reads it as before; use --restart if you have removed that option`,
-    );
+    .map(([name]) => name);
 }
 
 function fitsOf(
