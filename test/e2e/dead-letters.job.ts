@@ -54,6 +54,7 @@ test('a stage without state gives the results behind the others, and what fails 
     listed.map((line) => line.endsWith('(retried)')),
     [true, true, true, true, false],
   );
+  t.is((await place.run(['dlq', 'show', 'flat'])).stdout.match(/\(retried\)$/gm)?.length, 4);
   const rows = JSON.parse((await place.run(['dlq', 'ls', 'flat', '--json'])).stdout);
   t.deepEqual(
     rows.map(({ retried }: { retried: boolean }) => retried),

@@ -238,9 +238,9 @@ function placeOf({ id, source = id, input }: LetterDetails): string {
 
 /** A dead letter with its stack trace. `place` identifies the record that failed. */
 function detailText(letter: LetterDetails, place: string): string {
-  const { number, stage, task, reason, key, value, trace } = letter;
+  const { number, stage, task, reason, key, value, trace, retried } = letter;
   const facts = [
-    `${number}  ${place}`,
+    `${number}  ${place}${retried ? '  (retried)' : ''}`,
     `operator: ${stage}[${task}] ${reason}`,
     `key: ${key}`,
     `value: ${value}`,
