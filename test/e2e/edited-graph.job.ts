@@ -189,6 +189,7 @@ test('a file gains its first stateful step, and resumes with that state', async 
   const job = follow(t, place, 'q.py');
   await place.untilLines(2, 'plain.jsonl');
   writeScript(place, counting('added'), "rows.to('plain.jsonl')");
+  t.regex((await place.run(['update', 'q'])).stderr, /only with `rainstorm update q --from-now`/);
   await place.done(t, ['update', 'q', '--from-now']);
   addReadings(place, 2, 4);
   await place.untilLines(2, 'added.jsonl');

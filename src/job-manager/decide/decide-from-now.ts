@@ -52,7 +52,7 @@ export function withAdviceFromNow(
   // The remedy `RUN_AGAIN` means that a version is possible once the job is running.
   const isVersionImpossible =
     first.code === 'UPDATE_UNSUPPORTED' && first.parameters.orMove !== RUN_AGAIN;
-  const supportsFromNow = plan.spec.queries !== undefined && isFollowed(plan) && !view.isPending;
+  const supportsFromNow = isFollowed(plan) && !view.isPending;
   if (!isVersionImpossible || !supportsFromNow || dropState.length > 0) return refused;
   if (obstaclesInScripts(scripts, { verb }, earlier).length > 0) return refused;
   if (fromNow === undefined) return { kind: 'inspect', topic: 'fromNow' };
