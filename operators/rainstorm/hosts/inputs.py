@@ -33,8 +33,12 @@ def is_url(path: str) -> bool:
     return '://' in path or path.startswith('hydfs:') or path.lower().startswith('sqlite:')
 
 
+class ParquetFiles(str):
+    """A folder or pattern with several Parquet files, which the engine lists itself."""
+
+
 def needs_engine(path: str) -> bool:
-    return is_url(path) or path.lower().endswith('.parquet')
+    return is_url(path) or isinstance(path, ParquetFiles) or path.lower().endswith('.parquet')
 
 
 def needs_job(path: str) -> bool:
@@ -53,6 +57,8 @@ def files_of(path: str) -> list[str]:
     files = sorted(folder_files(path) if os.path.isdir(path) else pattern_files(path), key=natural_order)
     if not files:
         raise Unreadable(f'cannot read {path}: no file matches it')
+    if len(files) > 1 and all(map(needs_engine, files)):
+        return [ParquetFiles(path)]
     return files
 
 

@@ -75,6 +75,12 @@ class Relayed(unittest.TestCase):
         found = rainstorm.sql(query.format("'sqlite:shop.db/mixed'")).collect()
         self.assertEqual([tuple(row.values()) for row in found], expected)
 
+    def test_an_archive_of_several_parts_is_read_with_its_partitions(self):
+        Path('in.csv').write_text('n,country\n1,DE\n2,FR\n')
+        rainstorm.sql("FROM 'in.csv'").to_parquet('archive/?partitionBy=country')
+        found = rainstorm.sql("FROM read_parquet('archive/') ORDER BY n").collect()
+        self.assertEqual(found, [{'n': 1, 'country': 'DE'}, {'n': 2, 'country': 'FR'}])
+
     def test_the_engines_refusal_is_raised(self):
         with self.assertRaisesRegex(Unreadable, 'nothing'):
             rainstorm.jsonl('sqlite:shop.db/nothing').collect()
