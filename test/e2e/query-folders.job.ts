@@ -26,6 +26,14 @@ test.serial('filename = true adds the column to the star of only that source', a
   t.is(stdout, '{"id":1,"n":2,"filename":"drops/a.csv","name":"tea"}\n', stderr);
 });
 
+test.serial('read_parquet() refuses a file in another format', async (t) => {
+  const place = new Place(t);
+  place.write('a.csv', 'id,n\n1,2\n');
+  const { stdout, stderr } = await place.run(['sql', "FROM read_parquet('a.csv')"]);
+  t.is(stdout, '');
+  t.regex(stderr, /read_parquet\(\) cannot read a\.csv, because it is not Parquet/);
+});
+
 test.serial('a partition with fractions is a number, unless that loses a digit', async (t) => {
   const place = new Place(t);
   place.write('fees/rate=9.5/month=06/version=1.10/a.csv', 'n\n1\n');

@@ -266,6 +266,7 @@ def _apply_written_options(table: TableInput, reference: Reference, outline: Out
     """Applies what csv(), source(), lookup() and late() say about a table."""
     source_options = reference.source or {}
     apply_csv_options(table, reference.csv or {})
+    table.expects_parquet = reference.is_parquet
     table.shows_filename = reference.shows_filename
     table.is_looked_up = table.name in outline.looked_up
     table.takes_inserts = source_options.get('inserts', False)
@@ -374,7 +375,7 @@ def _history_of(table: TableInput, reference: Reference, paths: Mapping[str, str
             raise GraphError(f'the history {table.name} is followed, so it would never end; read it without follow')
         return table.node
     path = paths.get(reference.history, reference.history)
-    return declare_source(replace(reference, csv=None), path, False, False, outline.column_names)
+    return declare_source(replace(reference, csv=None, is_parquet=False), path, False, False, outline.column_names)
 
 
 def _add_clock(table: TableInput, reference: Reference, history: Node | None) -> None:

@@ -12,7 +12,8 @@ from .._bytecode import IS_STARTED
 from .._files import Format
 from .._table import Dialect
 from .._warnings import warn
-from ..graph.nodes import Source
+from ..graph.nodes import GraphError, Source
+from ..graph.refusals import not_parquet
 from .running import declare, is_on_spark
 from .table_options import csv_format
 
@@ -54,6 +55,8 @@ def declare_source(
     scheme = scheme_of(path)
     is_messages = scheme == 'kafka' and has_tombstones
     envelope = is_messages or (scheme in POSTGRES and follow)
+    if reference.is_parquet and _is_plain_python() and _is_other_than_parquet(path):
+        raise GraphError(not_parquet(reference.name))
     if reference.lines is not None:
         form = Format('lines', **reference.lines)
     elif reference.csv is not None:
@@ -71,6 +74,26 @@ def declare_source(
     return node
 
 
+def _is_plain_python() -> bool:
+    """Otherwise the engine or Spark's driver looks at the data later."""
+    return not (IS_STARTED or is_on_spark())
+
+
+def _is_other_than_parquet(path: str) -> bool:
+    """Whether its first local file has another format."""
+    from .._encoding import Unreadable
+    from ..hosts.inputs import files_of
+
+    try:
+        first = files_of(path)[0]
+        if not os.path.isfile(first):
+            return False
+        with open(first, 'rb') as file:
+            return file.read(4) not in (b'PAR1', b'')
+    except (Unreadable, OSError):  # reading the file reports this
+        return False
+
+
 def _format_of(path: str, columns: Sequence[str], declares_json: bool) -> Format:
     """The format of a source that is not declared as CSV or lines."""
     scheme = scheme_of(path)
@@ -80,7 +103,7 @@ def _format_of(path: str, columns: Sequence[str], declares_json: bool) -> Format
         return Format('jsonl')
     kind = 'jsonl' if is_json else 'csv'
     has_values = False
-    is_plain_python = not (IS_STARTED or is_on_spark())  # the engine and Spark's driver look at the data later
+    is_plain_python = _is_plain_python()
     if is_plain_python:
         kind, has_values = _detected_kind(path, kind, columns)
     form = Format(kind, dialect=Dialect(decimal='auto') if kind == 'csv' else None)

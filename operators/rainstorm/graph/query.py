@@ -65,6 +65,7 @@ class TableInput:
         self.declares_quote = False
         self.allows_quoted_nulls: bool | None = None  # as in csv(); None if the query does not say
         self.is_looked_up = False  # the query reads it within lookup()
+        self.expects_parquet = False  # it is read with read_parquet()
         self.shows_filename = False  # it is read with `filename = true`
         self.takes_inserts = False  # its updates and deletes are ignored
         self.migration: str | None = None  # 'old' or 'new': the version that lookup() gives around a migration

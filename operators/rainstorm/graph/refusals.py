@@ -110,3 +110,8 @@ def located_warning(node: Query, warning: str) -> str:
 def _set_place(error: SqlError, place: Place, file: QueryFile | None) -> None:
     error.place = place
     error.position = file.position_of(place) if file else ''
+
+
+def not_parquet(source: str) -> str:
+    remedy = f"write FROM '{source}', which detects the format"
+    return f'read_parquet() cannot read {source}, because it is not Parquet; {remedy}'

@@ -29,7 +29,7 @@ from ..sql.api import (
 )
 from .folders import add_partitions, unite_schemas, use_logged_columns
 from .source_tables import row_types
-from .stale_schemas import check_format
+from .stale_schemas import check_format, check_parquet
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -56,6 +56,8 @@ class NewTable:
         self.fields: dict[str, set[str]] = {}  # by sampled file, where the engine does not warn of missing ones
         self.has_quoted_empties = False  # it quotes every field, and may have empty ones (`loaded_columns.py`)
         with about_table(table.name):
+            if table.expects_parquet:
+                check_parquet(table, self.facts)
             if table.listed_format:
                 check_format(table, self.facts, samples)
             self.schema = _schema(graph, node, table, sources, samples, self.fields)

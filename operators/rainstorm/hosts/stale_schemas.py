@@ -1,7 +1,8 @@
-"""Compares the entries of a schema file with what the engine has found in their sources, before a job starts."""
+"""Compares what a schema file or a query declares with what the engine has found in the sources."""
 
 from __future__ import annotations
 
+from ..graph.refusals import not_parquet
 from ..runtime.query.closed_tables import foreign_header
 from ..sql.api import SqlError, unlisted_field
 
@@ -25,6 +26,13 @@ def typed_format(facts: Facts) -> str | None:
     if not (facts.get('types') or facts.get('registered')):
         return None
     return 'native' if connector in ('postgres', 'kafka') else 'parquet'
+
+
+def check_parquet(table: TableInput, facts: Facts) -> None:
+    """Raises SqlError if the source of `read_parquet()` is something else. It may have no files yet."""
+    is_text = typed_format(facts) is None and bool(_files_with_rows(facts))
+    if is_text or facts.get('connector') in ('sqlite', 'postgres', 'kafka'):
+        raise SqlError(not_parquet(table.name))
 
 
 def check_format(table: TableInput, facts: Facts, samples: bytes) -> None:

@@ -6,6 +6,7 @@ from pathlib import Path
 from unittest import mock
 
 from rainstorm.api import running
+from rainstorm.api.query import sql
 from rainstorm.api.script import declare_script
 from rainstorm.graph.followed_views import use_views
 from rainstorm.graph.fusion import Fusions
@@ -157,6 +158,12 @@ class Positions(unittest.TestCase):
         for views in ([], [view]):
             self.check_script(ranked, 'puts nulls last', views)
         self.check_script("FROM 'postgres://db/shop/t' ORDER BY →s DESC LIMIT 3", 'puts nulls last')
+
+    def test_read_parquet_of_a_csv_file_in_plain_python(self):
+        with tempfile.TemporaryDirectory() as folder:
+            Path(folder, 'a.csv').write_text('k,s\n1,a\n')
+            with self.assertRaisesRegex(GraphError, 'because it is not Parquet'):
+                sql(f"FROM '{folder}' a, read_parquet('{folder}') b")
 
     def test_once_the_first_rows_have_shown_the_columns(self):
         job = TimedJob("from rainstorm import jsonl, sql\nsql('FROM t JOIN t u USING (x)', t=jsonl('t')).to('out')")

@@ -46,7 +46,8 @@ class Reference:
     If that reads the table through a `view`, `time` is a column of the view.
 
     `csv`, `lines` and `source` are the options of the function of that name, if it reads the table.
-    `read_json()` sets `is_json`, and the option `filename = true` sets `shows_filename` (`duckdb_readers.py`).
+    `read_json()` sets `is_json`, `read_parquet()` sets `is_parquet`, and the option `filename = true` sets
+    `shows_filename` (`duckdb_readers.py`).
 
     With `late_of`, it is no source, but stands for the late rows of that table (`late_rows.py`).
     """
@@ -66,6 +67,7 @@ class Reference:
     history: str | bool = False
     history_key: tuple[str, ...] = ()
     is_json: bool = False
+    is_parquet: bool = False
     shows_filename: bool = False
 
     @property
@@ -317,8 +319,9 @@ class Query:
             check_date_formats((csv or {}).get('dateformat', ()), self._syntax)
         except ValueError as error:
             raise self.error(str(error), table) from None
-        is_json = READER_FORMATS[function_name(call)] == 'json'
-        return Reference(path, is_quoted=True, csv=csv, is_json=is_json, shows_filename=shows_filename)
+        kind = READER_FORMATS[function_name(call)]
+        reference = Reference(path, is_quoted=True, csv=csv, shows_filename=shows_filename)
+        return replace(reference, is_json=kind == 'json', is_parquet=kind == 'parquet')
 
     def _source(self, call: Tree, table: Tree) -> Reference:
         try:
@@ -390,6 +393,8 @@ class Query:
             raise self.error(f'{problem}. Put timed() into a view, and read only that.', table)
         if reference.time is not None:
             self._give_time(reference, table)
+        if reference.is_parquet:
+            self.references[reference.name] = replace(self.references[reference.name], is_parquet=True)
         self.places.setdefault(reference.name, table)
         name = input_name(list(self.references).index(reference.name))
         kept = {key: table[key] for key in ('sample', 'column_name_alias', 'query_location') if key in table}
