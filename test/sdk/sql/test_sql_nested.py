@@ -74,6 +74,19 @@ class NestedJson(unittest.TestCase):
             rows = b''.join(one.data for one in view.results('rows')).decode().splitlines()
         return [json.loads(one) for one in rows], ' '.join(plan.warnings), text.getvalue()
 
+    def test_the_index_zero_warns_for_a_list_but_not_for_json(self):
+        table = Table({'l': 'list<struct<tags:list<string>>>', 'j': 'json', 's': 'struct<l:json>'}, True)
+        for query, name in (
+            ('SELECT l[0].tags FROM t', 'l'),
+            ('SELECT t.L[0] AS l FROM t', 'l'),
+            ('SELECT l[1].tags[0] FROM t', 'tags'),
+            ('SELECT item.tags[0] FROM (SELECT unnest(l) AS item FROM t)', 'tags'),
+            ('SELECT l[1], j[0], s.l[0], (l::JSON)[0] FROM t', None),
+            ('SELECT l[0] FROM (SELECT l::JSON AS l FROM t)', None),
+        ):
+            found = [text.partition(',')[0] for text in compile_query(query, {'t': table}).warnings]
+            self.assertEqual(found, [f'{name}[0] is always NULL'] if name else [], query)
+
     def test_nested_times_compare_as_times(self):
         times = '2026-05-04T12:00:00+09:00', '2026-05-04T08:00:00Z'
         sample = ''.join(json.dumps({'o': {'at': one}, 'l': [{'at': one}], 'm': [one]}) + '\n' for one in times)

@@ -38,6 +38,7 @@ from .builder import Builder
 from .clock import check_no_marker
 from .clock_calls import CLOCK_WORDS, MARKER, clock_calls, with_clock_time, with_markers
 from .clock_pins import with_pinned_markers
+from .list_indexes import zero_index_warnings
 from .doubts import cast_warnings, list_warnings, text_order_warnings
 from .first_arrivals import remove_fences, with_fences
 from .folded_columns import folded_columns
@@ -129,6 +130,7 @@ def _complete(plan: Plan, compiler: _Compiler, watched: Collection[str]) -> None
     plan.warnings += list_warnings(compiler.tables, plan)
     plan.warnings += text_order_warnings(compiler.index, compiler.tables, plan)
     plan.warnings += cast_warnings(compiler.index, compiler.tables)
+    plan.warnings += zero_index_warnings(compiler.index, compiler.tables)
     for spec in plan.inputs:
         table = compiler.tables[spec.name]
         spec.known_fields = known_fields(table) if spec.name in watched else {}
