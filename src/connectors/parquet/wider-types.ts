@@ -114,7 +114,7 @@ function widerScalar(
   return holdsAll(wanted, before) ? wanted : text; // (2)
 }
 
-function holdsAll(wide: DataType, narrow: DataType): boolean {
+export function holdsAll(wide: DataType, narrow: DataType): boolean {
   if (narrow.kind === 'date') return wide.kind === 'timestamp';
   if (narrow.kind === 'float') return wide.kind === 'double';
   const needed = digitsOf(narrow);
@@ -166,7 +166,7 @@ export function leavesOf(type: DataType, path = ''): [path: string, type: DataTy
   return [...type.fields].flatMap(([name, member]) => leavesOf(member, `${path}.${name}`));
 }
 
-function isNested({ kind }: DataType): boolean {
+export function isNested({ kind }: DataType): boolean {
   return kind === 'struct' || kind === 'list' || kind === 'map';
 }
 

@@ -15,8 +15,8 @@ import { isValidJson } from '../parquet/json-values.ts';
 import { type OutputColumn, storedType } from '../parquet/output-schema.ts';
 import { ParquetRows, parquetFile } from '../parquet/read-parquet.ts';
 import { leavesOf } from '../parquet/wider-types.ts';
-import { isUnreadable, READS_AT_ONCE } from './earlier-parts.ts';
 import type { PartStore, StoredFile } from './part-store.ts';
+import { isUnreadable, READS_AT_ONCE } from './stored-parts.ts';
 
 interface Leaf {
   readonly name: string;
@@ -28,6 +28,7 @@ export async function withJsonAsText(
   store: PartStore,
   earlier: readonly OutputColumn[],
   now: readonly OutputColumn[],
+  signal: AbortSignal,
 ): Promise<OutputColumn[]> {
   const before = new Map(earlier.map((column) => [column.name, column]));
   const retyped = now.flatMap(({ name, type }) => {
@@ -36,7 +37,7 @@ export async function withJsonAsText(
     const texts = pathsOf(oldType, 'string');
     return pathsOf(type, 'json').flatMap((path) => (texts.includes(path) ? { name, path } : []));
   });
-  const found = await leavesWithWords(store, retyped);
+  const found = await leavesWithPlainText(store, retyped, signal);
   return now.map((column) => {
     const added = found.filter(({ name }) => name === column.name).map(({ path }) => path);
     const paths = [...(before.get(column.name)?.jsonAsText ?? []), ...added];
@@ -52,11 +53,16 @@ function pathsOf(type: string, kind: DataType['kind']): string[] {
 }
 
 /** Those at which some part has a string that is not valid JSON. */
-async function leavesWithWords(store: PartStore, leaves: readonly Leaf[]): Promise<Leaf[]> {
+async function leavesWithPlainText(
+  store: PartStore,
+  leaves: readonly Leaf[],
+  signal: AbortSignal,
+): Promise<Leaf[]> {
   if (leaves.length === 0) return [];
   const undecided = new Set(leaves);
   const search = (file: StoredFile) => searchPart(file, [...undecided]);
   for await (const found of mapConcurrent(store.list(), READS_AT_ONCE, search)) {
+    signal.throwIfAborted();
     for (const leaf of found) undecided.delete(leaf);
     if (undecided.size === 0) break;
   }

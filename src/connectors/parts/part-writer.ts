@@ -22,11 +22,12 @@ import { encodeRows, resultEncoder } from '../results/result-encoder.ts';
 import type { Chunks } from '../results/whole-lines.ts';
 import { RowReader } from '../types/row.ts';
 import type { EarlierParts } from './earlier-parts.ts';
+import { areSame, FolderSchema } from './folder-schema.ts';
 import { withJsonAsText } from './json-as-text.ts';
 import type { PartOptions } from './part-options.ts';
 import { PART_PREFIX, type PartStore } from './part-store.ts';
 import { partition, selection, withoutPartitionColumns } from './partitioning.ts';
-import { hasGrown, lateColumnsWarning, schemaPartName, textColumnWarning } from './schema-part.ts';
+import { lateColumnsWarning } from './schema-part.ts';
 
 /** The most rejections of one append. Delivery repeats it without those results, and then gets the next rejections. */
 const REJECTIONS_MAX = 2000;
@@ -63,6 +64,7 @@ export class PartWriter implements Destination {
   /** The settings for the content of a part. */
   readonly #sink: SinkSpec;
   readonly #compression: SinkCompression | undefined;
+  readonly #folderSchema: FolderSchema;
   /** The CSV or Parquet columns of the parts so far. Later parts only add to them. */
   #columns: unknown;
 
@@ -72,6 +74,9 @@ export class PartWriter implements Destination {
     this.#store = store;
     this.#sink = withoutPartitionColumns(context.spec);
     this.#compression = context.options.compression === 'gzip' ? 'gzip' : context.spec.compression;
+    this.#folderSchema = new FolderSchema(context, store, (path, columns) =>
+      this.#storeEmptyPart(path, columns),
+    );
     this.#columns = writer.remembered;
   }
 
@@ -97,6 +102,8 @@ export class PartWriter implements Destination {
       );
     }
     await this.#store.sync();
+    if (isParquet)
+      await this.#folderSchema.check(this.#parquetColumns, [...(divided?.partitions.keys() ?? [])]);
     return [];
   }
 
@@ -106,27 +113,57 @@ export class PartWriter implements Destination {
 
   /** Decides the columns of a batch (3), or finds the results that do not fit the earlier ones. */
   async #prepareParquet(results: Results): Promise<Encode | Rejection[]> {
-    const { checked, takesQueryResults, kernels } = this.#context;
-    const earlier = (this.#columns ?? checked.columns ?? []) as OutputColumn[];
+    const own = this.#parquetColumns;
+    let earlier = own;
+    let schema = await this.#findSchema(own, results);
+    if (Array.isArray(schema)) return schema;
+    // A repeated batch changes no column, so all its parts keep the same ones (3).
+    if (
+      !areSame(
+        own.map(({ jsonAsText, ...column }) => column),
+        schema.columns,
+      )
+    ) {
+      const shared = await this.#folderSchema.adopt(own);
+      const wider = areSame(own, shared) ? schema : await this.#findSchema(shared, results);
+      if (!Array.isArray(wider)) [earlier, schema] = [shared, wider];
+    }
+    const columns = await withJsonAsText(
+      this.#store,
+      earlier,
+      schema.columns,
+      this.#context.signal,
+    );
+    this.#requireColumns(columns.length);
+    // This precedes `#remember`, so that a crash cannot skip it.
+    await this.#folderSchema.grow(earlier, columns);
+    await this.#remember(columns);
+    const options = { sink: this.#sink, kernels: this.#context.kernels };
+    return (some) => joined(writeParquet(columns, [some], options));
+  }
+
+  get #parquetColumns(): readonly OutputColumn[] {
+    return (this.#columns ?? this.#context.checked.columns ?? []) as OutputColumn[];
+  }
+
+  async #findSchema(
+    earlier: readonly OutputColumn[],
+    results: Results,
+  ): Promise<OutputSchema | Rejection[]> {
+    const { takesQueryResults, kernels } = this.#context;
     const settings = { ...this.#sink, widensToText: takesQueryResults === true };
     const newSchema = (): OutputSchema => new OutputSchema(settings, earlier);
-    const options = { sink: this.#sink, kernels };
-    let schema = await SchemaSearch.find({
-      ...options,
+    const found = await SchemaSearch.find({
+      sink: this.#sink,
+      kernels,
       log: () => [results],
       newSchema,
-      accepts: (found, row) => found.misfit(row) === null,
+      accepts: (schema, row) => schema.misfit(row) === null,
     });
-    if (schema === null) {
-      schema = newSchema();
-      const rejections = await this.#findMisfits(schema, results);
-      if (rejections.length > 0) return rejections;
-    }
-    const columns = await withJsonAsText(this.#store, earlier, schema.columns);
-    this.#requireColumns(columns.length);
-    if (hasGrown(earlier, columns)) await this.#storeSchema(earlier, columns);
-    await this.#remember(columns);
-    return (some) => joined(writeParquet(columns, [some], options));
+    if (found !== null) return found;
+    const schema = newSchema();
+    const rejections = await this.#findMisfits(schema, results);
+    return rejections.length > 0 ? rejections : schema;
   }
 
   async #findMisfits(schema: OutputSchema, results: Results): Promise<Rejection[]> {
@@ -167,40 +204,15 @@ export class PartWriter implements Destination {
     throw failed(this.#context, problem);
   }
 
-  /** Stores a part without rows that has the new columns. This precedes `#remember`, so that a crash cannot skip it. */
-  async #storeSchema(
-    earlier: readonly OutputColumn[],
-    now: readonly OutputColumn[],
-  ): Promise<void> {
-    const folder = this.#context.spec.partitionBy === undefined ? '' : await this.#firstPartition();
-    if (folder !== null) {
-      const content = await joined(writeParquet(now, [], { sink: this.#sink }));
-      await this.#store.create(folder + schemaPartName(now), content, FILE_TYPES.parquet[1]);
-      await this.#store.sync();
-    }
-    const [before, after] = [earlier, now].map((columns) => columns.map(({ name }) => name));
-    await this.#warnOfLateColumns(before, after);
-    const warning = textColumnWarning(this.#named, earlier, now);
-    if (warning !== null) await this.#context.warn?.(warning);
-  }
-
-  /** The partition that readers list first; null if there is none. Readers refuse a file beside the partitions. */
-  async #firstPartition(): Promise<string | null> {
-    let first: Buffer | null = null;
-    for await (const { path } of this.#store.list()) {
-      const folder = Buffer.from(path.slice(0, path.lastIndexOf('/') + 1));
-      if (first === null || Buffer.compare(folder, first) < 0) first = folder;
-    }
-    return first === null ? null : first.toString();
-  }
-
-  get #named(): { readonly url: string; readonly noun: string } {
-    return { url: this.#context.url, noun: this.#store.noun };
+  async #storeEmptyPart(path: string, columns: readonly OutputColumn[]): Promise<void> {
+    const content = await joined(writeParquet(columns, [], { sink: this.#sink }));
+    await this.#store.create(path, content, FILE_TYPES.parquet[1]);
+    await this.#store.sync();
   }
 
   async #warnOfLateColumns(earlier: readonly string[], now: readonly string[]): Promise<void> {
-    const isParquet = this.#sink.format === 'parquet';
-    const warning = lateColumnsWarning({ ...this.#named, isParquet }, earlier, now);
+    const named = { url: this.#context.url, noun: this.#store.noun, isParquet: false };
+    const warning = lateColumnsWarning(named, earlier, now);
     if (warning !== null) await this.#context.warn?.(warning);
   }
 
@@ -212,7 +224,7 @@ export class PartWriter implements Destination {
 
   /** Logs the columns before a part has them, so that a later attempt cannot choose other types. */
   async #remember(columns: unknown): Promise<void> {
-    if (JSON.stringify(columns) === JSON.stringify(this.#columns)) return;
+    if (areSame(columns, this.#columns)) return;
     await this.#writer.remember(columns);
     this.#columns = columns;
   }

@@ -81,6 +81,15 @@ export function textColumnWarning(
   return { topic: `text column ${url} ${names[0]}`, message };
 }
 
+export function conflictWarning(
+  { url }: Named,
+  own: OutputColumn,
+  other: OutputColumn,
+): JobWarning {
+  const message = `this job writes the column '${own.name}' to ${url} as ${own.type}, but another job has written it as ${other.type}, so other programs may fail to read it or change its values; declare the same type in both jobs with --types, and load all input into another folder`;
+  return { topic: `conflicting column ${url} ${own.name}`, message };
+}
+
 /** Whether a column got the type of `one` after that of `other`. */
 export function isWider(one: OutputColumn, other: OutputColumn): boolean {
   return widthOf([one]) > widthOf([other]);
@@ -102,7 +111,7 @@ function widthOf(columns: readonly OutputColumn[]): number {
   return width;
 }
 
-function widthOfType(type: DataType): number {
+export function widthOfType(type: DataType): number {
   if (type.kind === 'list') return OTHER_WIDTH + widthOfType(type.item);
   if (type.kind === 'map') return OTHER_WIDTH + widthOfType(type.value);
   const digits = digitsOf(type);

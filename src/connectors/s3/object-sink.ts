@@ -1,10 +1,11 @@
 /** A folder in S3 as a sink, which holds its parts as objects (`parts/part-writer.ts`). */
 import type { SinkConnector } from '../connector.ts';
 import { invalid } from '../external/errors.ts';
-import { checkEarlierParts, type EarlierParts, hasRowsOfOtherRun } from '../parts/earlier-parts.ts';
+import { checkEarlierParts, type EarlierParts } from '../parts/earlier-parts.ts';
 import { checkPartSettings, rollLimits } from '../parts/part-options.ts';
 import { PART_PREFIX, type PartStore, type StoredFile } from '../parts/part-store.ts';
 import { PartWriter } from '../parts/part-writer.ts';
+import { hasRowsOfOtherRun } from '../parts/stored-parts.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
 import type { Server } from './aws-settings.ts';
 import { Bucket } from './bucket.ts';

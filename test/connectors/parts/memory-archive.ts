@@ -5,26 +5,44 @@ import type { PartStore, StoredFile } from '../../../src/connectors/parts/part-s
 import { PartWriter } from '../../../src/connectors/parts/part-writer.ts';
 import { ResultBlock } from '../../../src/connectors/result-block.ts';
 
+let runs = 0;
+
 export class MemoryArchive implements PartStore {
   readonly noun = 'file';
-  readonly parts = new Map<string, Buffer>();
+  readonly parts: Map<string, Buffer>;
+  readonly warnings: string[] = [];
   #context: object = {};
   #remembered: unknown = null;
+  #writer: PartWriter | null = null;
+
+  /** Jobs that run at the same time share their `parts`. */
+  constructor(parts = new Map<string, Buffer>()) {
+    this.parts = parts;
+  }
 
   /** Starts a job, which knows the columns only from the parts. */
-  async startRun(writer: 'SQL' | 'Python'): Promise<void> {
+  async startRun(writer: 'SQL' | 'Python', settings = {}): Promise<void> {
+    runs += 1;
     const context = {
       url: 'archive/',
-      id: `run${this.parts.size}`,
-      spec: { format: 'parquet', again: 'append', columns: [] },
+      id: `${String(runs).padStart(32, '0')}_k`,
+      spec: { format: 'parquet', again: 'append', columns: [], ...settings },
       options: {},
+      signal: new AbortController().signal,
+      warn: ({ message }: { message: string }) => this.warnings.push(message),
       takesQueryResults: writer === 'SQL',
     };
     this.#context = { ...context, checked: await checkEarlierParts(context as never, this) };
     this.#remembered = null;
+    this.restart();
   }
 
-  /** Writes a part in a new attempt of that job. Returns the rows that are no dead letters. */
+  /** The next part comes from a new attempt. */
+  restart(): void {
+    this.#writer = null;
+  }
+
+  /** Writes a part of that job. Returns the rows that are no dead letters. */
   async append(rows: readonly object[], types: object): Promise<readonly object[]> {
     const remember = async (columns: unknown) => {
       this.#remembered = JSON.parse(JSON.stringify(columns));
@@ -34,7 +52,8 @@ export class MemoryArchive implements PartStore {
     const ends = Int32Array.from(bytes.keys()).filter((at) => bytes[at] === 10);
     const block = ResultBlock.of(bytes, ends, 'plain', JSON.stringify(types));
     const batch = { from: this.parts.size, to: this.parts.size + 1, records: [], block };
-    const rejections = await new PartWriter(this.#context as never, attempt, this).append(batch);
+    this.#writer ??= new PartWriter(this.#context as never, attempt, this);
+    const rejections = await this.#writer.append(batch);
     if (rejections.length === 0) return rows;
     const others = rows.filter((_, i) => !rejections.some(({ index }) => index === i));
     return this.append(others, types);

@@ -45,7 +45,8 @@ async function fill(first: Value, nest: Nesting, writer: 'SQL' | 'Python') {
   const archive = new MemoryArchive();
   const kept: object[] = [];
   for (const part of [0, 1, 2]) {
-    if (part !== 1) await archive.startRun(writer);
+    if (part === 1) archive.restart();
+    else await archive.startRun(writer);
     const values = VALUES.map((second) => nest([first, second, OBJECT][part]));
     const rows = values.map(([value], i) => ({ id: 100 * part + i, [`c${i}`]: value }));
     const types = values.map(([, type], i) => [`c${i}`, type]);

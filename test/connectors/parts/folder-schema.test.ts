@@ -1,0 +1,106 @@
+/** Jobs that write one Parquet archive at the same time. */
+import test from 'ava';
+import { readColumns } from '../../../src/connectors/parts/stored-parts.ts';
+import { fault } from '../../../src/core/index.ts';
+import { MemoryArchive } from './memory-archive.ts';
+
+/** Both start before either has written. */
+async function twoJobs(writer: 'SQL' | 'Python', settings = {}) {
+  const one = new MemoryArchive();
+  const other = new MemoryArchive(one.parts);
+  for (const job of [one, other]) await job.startRun(writer, settings);
+  return [one, other];
+}
+
+/** The types of the file that readers open first. */
+async function shownTypes(archive: MemoryArchive) {
+  const files = [];
+  for await (const file of archive.list()) files.push(file);
+  const [first] = files.sort((a, b) => (a.path < b.path ? -1 : 1));
+  const columns = await readColumns([first], (problem) => Promise.reject(new Error(problem)));
+  return Object.fromEntries(columns.map(({ name, type }) => [name, type]));
+}
+
+function conflicts(...jobs: MemoryArchive[]) {
+  return jobs.flatMap(({ warnings }) => warnings.filter((text) => text.includes('another job')));
+}
+
+test('queries that take turns choose the same types as runs that follow each other', async (t) => {
+  const values = [
+    [true, 'boolean'],
+    [7, 'int64'],
+    [2 ** 60, 'int64'],
+    [2.5, 'double'],
+    ['word', 'string'],
+    [{ a: 1 }, 'struct<a:int64>'],
+    [{ b: 1 }, 'struct<b:int64>'],
+  ];
+  for (const pair of values.flatMap((first) => values.map((second) => [first, second]))) {
+    const jobs = await twoJobs('SQL');
+    const serial = new MemoryArchive();
+    for (const [i, [x, type]] of pair.entries()) {
+      await serial.startRun('SQL');
+      for (const job of [serial, jobs[i]]) await job.append([{ x }], { x: type });
+    }
+    t.deepEqual(await shownTypes(jobs[0]), await shownTypes(serial));
+    t.deepEqual(await jobs[0].rows(), await serial.rows());
+    t.deepEqual(conflicts(serial, ...jobs), []);
+  }
+});
+
+test('readers see the columns and members that two jobs add at the same moment', async (t) => {
+  const [one, other] = await twoJobs('SQL');
+  for (const job of [one, other]) await job.append([{ id: 1 }], { id: 'int64' });
+  await Promise.all([
+    one.append([{ a: 1, p: { m: 1, n: 2.5 } }], { a: 'int64', p: 'struct<m:int64,n:double>' }),
+    other.append([{ b: 1, p: { m: 2.5, n: 1 } }], { b: 'int64', p: 'struct<m:double,n:int64>' }),
+  ]);
+  const p = 'struct<m:double,n:double>';
+  t.deepEqual(await shownTypes(one), { id: 'int64', a: 'int64', b: 'int64', p });
+  t.deepEqual(conflicts(one, other), []);
+});
+
+test('the new first partition of a backfill shows a column that the live job has added', async (t) => {
+  const [live, backfill] = await twoJobs('Python', { partitionBy: ['day'] });
+  await backfill.append([{ day: 2, id: 1 }], {});
+  await live.append([{ day: 9, id: 2, late: 'x' }], {});
+  await backfill.append([{ day: 1, id: 3 }], {});
+  t.deepEqual(await shownTypes(live), { id: 'int64', late: 'string' });
+});
+
+test('a new attempt restores the schema that was deleted with the first partition', async (t) => {
+  const [job] = await twoJobs('Python', { partitionBy: ['day'] });
+  for (const day of [1, 2]) await job.append([{ day, id: day }], {});
+  await job.append([{ day: 3, id: 3, late: 'x' }], {});
+  for (const path of job.parts.keys()) if (path.startsWith('day=1/')) job.parts.delete(path);
+  job.restart();
+  await job.append([{ day: 4, id: 4 }], {});
+  t.deepEqual(await shownTypes(job), { id: 'int64', late: 'string' });
+});
+
+test('a Python job keeps its rows, and warns if its type conflicts with that of another job', async (t) => {
+  for (const [first, second, count] of [
+    [true, 7, 1],
+    [2 ** 60, 2.5, 1],
+    [7, 2.5, 0],
+  ] as const) {
+    const [one, other] = await twoJobs('Python');
+    await one.append([{ x: first }], {});
+    await other.append([{ x: second }], {});
+    t.deepEqual(await one.rows(), [{ x: first }, { x: second }]);
+    t.is(conflicts(other).length, count);
+  }
+});
+
+test('a part that is deleted after it was listed does not fail the job', async (t) => {
+  const [one, other] = await twoJobs('SQL');
+  await one.append([{ x: 1 }], { x: 'int64' });
+  const open = () =>
+    Promise.reject(fault('SOURCE_CHANGED', { source: 'part', how: 'it was deleted' }));
+  other.list = async function* () {
+    for await (const file of one.list()) yield { ...file, open };
+  };
+  await other.append([{ x: 2 }], { x: 'int64' });
+  t.deepEqual(await one.rows(), [{ x: 1 }, { x: 2 }]);
+  t.regex(other.warnings[0], /may get other column types/);
+});
