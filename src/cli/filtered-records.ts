@@ -1,7 +1,10 @@
 /** Which records without a result a run reports as filtered out. */
 import { inputStages, type StageView } from '../leader/index.ts';
 
-type Stage = Pick<StageView, 'name' | 'kind' | 'part' | 'from' | 'sourceRecords' | 'counts'>;
+type Stage = Pick<
+  StageView,
+  'name' | 'kind' | 'part' | 'from' | 'sourceRecords' | 'counts' | 'isFilteredUnknown'
+>;
 
 /**
  * What one branch drops, another may keep, so only the stages before the job branches count. A stateful stage has used
@@ -12,6 +15,7 @@ export function filteredOut(stages: readonly Stage[]): number {
   const stateful = stages.filter(({ kind }) => kind === 'aggregate').map(writtenName);
   return stages
     .filter((stage, i) => !stateful.includes(writtenName(stage)) && !isInBranch(stages, i))
+    .filter((stage) => !stage.isFilteredUnknown)
     .reduce((sum, { counts }) => sum + (counts.filtered ?? 0), 0);
 }
 

@@ -345,7 +345,7 @@ export {
 export { INLINE_QUERY, isQuery, isQueryJob } from './query-stage.ts';
 export { isReadAsUpserts } from './query-upserts.ts';
 export { type ConsumedLog, type RebuiltJob, readRebuilt, rebuiltFileName } from './rebuilt-job.ts';
-export { recordsFiltered, recordsIn, recordsOut } from './record-counts.ts';
+export { recordsFiltered, recordsIn, recordsOut, surplusInputs } from './record-counts.ts';
 export { recordTypes } from './record-types.ts';
 export { type RefusedViews, refusedViewsOf, refusingViews } from './refused-views.ts';
 export {

@@ -2,14 +2,14 @@
  * Turns what a task or a stage has counted into the numbers of records that users see.
  *
  * A task counts messages, and not every message is one record (see `NamedCount`). Its own `filtered` only
- * balances each batch for `verify`, so everything that shows filtered records takes them from `recordsFiltered`.
+ * balances each batch for `verify`, so it is shown only where `recordsFiltered` has no exact count.
  */
 import { inputsOf } from './job-graph.ts';
 import type { JobSpec, StageSpec } from './job-spec.ts';
 import { queriesOf } from './queries.ts';
 
 type CountName = 'in' | 'out' | 'filtered' | 'dead' | 'unmatched';
-type Correction = 'marks' | 'sentMarks' | 'packed' | 'sentPacked';
+type Correction = 'marks' | 'sentMarks' | 'packed' | 'sentPacked' | 'boundaries' | 'unfiltered';
 type MessageCounts = { readonly [Name in CountName | Correction]?: number };
 
 /** These steps give a record at most one result, and at once, unless their process reports `unmatched`. */
@@ -55,6 +55,15 @@ export function recordsFiltered(
       return Math.max(0, recordsIn(counts) - recordsOut(counts) - dead);
     }
   }
+}
+
+/** The inputs of each batch less its results. That equals the filtered records if each input has at most one result, at once. */
+export function surplusInputs({
+  filtered = 0,
+  boundaries = 0,
+  unfiltered = 0,
+}: MessageCounts): number {
+  return filtered - boundaries - unfiltered;
 }
 
 /** Whether the plan of a Python or SQL stage neither repeats records, nor combines or delays them. */

@@ -23,7 +23,7 @@ export interface StageView {
   /** Tasks that are recorded as done. */
   readonly done: number;
   readonly counts: Counts;
-  /** `counts.filtered` is 0 because the engine cannot tell which inputs had no result. */
+  /** The engine cannot tell which inputs had no result, so `counts.filtered` only compares inputs with results. */
   readonly isFilteredUnknown?: boolean;
   /** Records per second, summed over its tasks. */
   readonly rate: number;
@@ -113,7 +113,7 @@ export interface TaskView {
   readonly state: Exclude<AttemptPhase, 'drained'> | 'quiet' | 'waiting' | 'done' | 'ended';
   readonly epoch: number;
   readonly counts: Counts;
-  /** `counts.filtered` is 0 because the engine cannot tell which inputs had no result. */
+  /** The engine cannot tell which inputs had no result, so `counts.filtered` only compares inputs with results. */
   readonly isFilteredUnknown?: boolean;
   readonly rate: number;
   /** Share of the last second in which the operator had something to do; older leaders do not say. */

@@ -119,14 +119,15 @@ function withRejected(counts: Counts): Counts {
   return counts.rejected ? { ...counts, dead: (counts.dead ?? 0) + counts.rejected } : counts;
 }
 
-/** `counts.filtered` is a number even if it is unknown, because programs rely on its type. */
+/** `counts.filtered` keeps the task's own count if the exact one is unknown, because programs rely on it. */
 function viewCounts(
   counts: Counts,
   filtered: number | null,
 ): Pick<TaskView, 'counts' | 'isFilteredUnknown'> {
   const { unmatched: _, ...shown } = counts;
   return {
-    counts: counts.filtered === undefined ? shown : { ...shown, filtered: filtered ?? 0 },
+    counts:
+      counts.filtered === undefined ? shown : { ...shown, filtered: filtered ?? counts.filtered },
     ...(filtered === null && { isFilteredUnknown: true }),
   };
 }

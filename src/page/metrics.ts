@@ -222,9 +222,7 @@ function healthWanted(
 
 function workMetrics({ stages, unread }: NodeFigures): Metric[] {
   const count = (name: 'in' | 'out' | 'filtered' | 'dead' | 'restarts'): Sample[] =>
-    stages.flatMap(({ job, stage, [name]: value }): Sample[] =>
-      value === null ? [] : [[{ job, stage }, value]],
-    );
+    stages.map(({ job, stage, [name]: value }) => [{ job, stage }, value]);
   const seconds = stages.flatMap((totals): Sample[] => {
     const { job, stage } = totals;
     const names = Object.entries(states) as [keyof typeof states, string][];
@@ -243,8 +241,15 @@ function workMetrics({ stages, unread }: NodeFigures): Metric[] {
     ),
     counter(
       'rainstorm_tuples_filtered_total',
-      'Input records that neither had a result nor failed, for the stages where that is known.',
+      'Input records that neither had a result nor failed, or inputs less results where that is unknown.',
       count('filtered'),
+    ),
+    gauge(
+      'rainstorm_tuples_filtered_unknown',
+      '1 for a stage whose count of filtered records only compares its inputs with its results.',
+      stages
+        .filter((totals) => totals.isFilteredUnknown)
+        .map(({ job, stage }) => [{ job, stage }, 1]),
     ),
     counter(
       'rainstorm_dead_letters_total',

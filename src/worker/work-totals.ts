@@ -11,6 +11,7 @@ import {
   recordsIn,
   recordsOut,
   sumOfLate,
+  surplusInputs,
 } from '../job/index.ts';
 import type { TaskCounts } from './counts.ts';
 
@@ -31,8 +32,9 @@ const counted = [
 
 type Late = { dropped: number; handled: number };
 type Totals = { [N in (typeof counted)[number]]: number } & {
-  /** Null if it is unknown. */
-  filtered: number | null;
+  filtered: number;
+  /** `filtered` only compares inputs with results. */
+  isFilteredUnknown?: boolean;
 };
 
 export interface StageTotals extends Readonly<Totals> {
@@ -78,7 +80,7 @@ export class WorkTotals {
     kept.updatedAt = now;
     for (const name of counted)
       kept.totals[name] += Math.max(0, recordCount(counts, name) - recordCount(before, name));
-    kept.totals.filtered = addFiltered(kept.totals.filtered, progress);
+    addFiltered(kept.totals, progress);
     const lateBefore = lateCounts(spec, number, before);
     const lateNow = lateCounts(spec, number, counts);
     for (const outcome of ['dropped', 'handled'] as const) {
@@ -102,14 +104,13 @@ export class WorkTotals {
 }
 
 /** The total stays unknown once the share of any task is. */
-function addFiltered(
-  total: number | null,
-  { before, counts, spec, number }: Progress,
-): number | null {
+function addFiltered(totals: Totals, { before, counts, spec, number }: Progress): void {
   const earlier = recordsFiltered(spec, number, before);
   const current = recordsFiltered(spec, number, counts);
-  if (total === null || earlier === null || current === null) return null;
-  return total + Math.max(0, current - earlier);
+  const isKnown = earlier !== null && current !== null;
+  const added = isKnown ? current - earlier : surplusInputs(counts) - surplusInputs(before);
+  totals.filtered += Math.max(0, added);
+  if (!isKnown) totals.isFilteredUnknown = true;
 }
 
 /** The count `name` in records instead of messages. Rejected records are dead letters too. */

@@ -123,6 +123,7 @@ lines.run()
   const said = await place.done(t, place.job({ name: 'copies', sources: ['in.txt'], stages }));
   const [view] = await place.list<JobView[]>('jobs');
   t.like(view.stages[1], { counts: { filtered: 900 }, isFilteredUnknown: undefined });
-  t.like(view.stages[2], { counts: { out: 18, filtered: 0 }, isFilteredUnknown: true });
+  t.like(view.stages[2], { counts: { out: 18 }, isFilteredUnknown: true });
+  t.true(view.stages[2].counts.filtered >= 100 - 18);
   t.is(fact(said, 'filtered out'), 900);
 });

@@ -188,7 +188,7 @@ test('a record that a connector rejects counts as a dead letter', (t) => {
   t.is(totals.all(0)[0].dead, 4);
 });
 
-test('a stage has a series of filtered records only if their number is known', async (t) => {
+test('a stage keeps its series of filtered records, and is marked if their number is unknown', async (t) => {
   const totals = new WorkTotals();
   const spec = { stages: [{ protocol: 'batch', type: 'transform' }] };
   const progress = { before: { in: 2, out: 1 }, now: 0, spec, number: 1 };
@@ -202,6 +202,8 @@ test('a stage has a series of filtered records only if their number is known', a
   const text = await metricsText({ service, cluster: null });
   t.deepEqual(text.match(/^rainstorm_tuples_filtered.*/gm), [
     'rainstorm_tuples_filtered_total{job="j",stage="pick"} 3',
+    'rainstorm_tuples_filtered_total{job="j",stage="split"} 6',
+    'rainstorm_tuples_filtered_unknown{job="j",stage="split"} 1',
   ]);
 });
 
