@@ -1,7 +1,7 @@
 /** The edges between the stages of a `JobView`. */
-import type { StageView } from './view-types.ts';
+import type { FormerWriterView, StageView } from './view-types.ts';
 
-type Stages = readonly Pick<StageView, 'from' | 'sourceRecords' | 'counts'>[];
+type Stages = readonly Pick<StageView, 'from' | 'sourceRecords' | 'counts' | 'formerWriter'>[];
 
 /** The numbers of the stages that stage `stage` reads. */
 export function inputStages(stages: Stages, stage: number): readonly number[] {
@@ -16,11 +16,23 @@ export function writingStages<T extends Stages[number]>(stages: readonly T[]): T
 
 /** How many records all sinks have been given; undefined while that is not known. */
 export function resultCount(stages: Stages): number | undefined {
-  // Only `delivered` includes the rejected results that were sent again.
-  const known = writingStages(stages).flatMap(({ counts: { out, rejected = 0, delivered = 0 } }) =>
-    out === undefined ? [] : Math.max(out - rejected, delivered),
-  );
+  const known = writingStages(stages).flatMap(({ counts, formerWriter }) => {
+    const { out, rejected = 0, delivered = 0 } = counts;
+    if (out === undefined) return [];
+    const earlier = formerWriter === undefined ? 0 : writtenDirectly(stages, formerWriter);
+    // Only `delivered` includes the rejected results that were sent again.
+    return Math.max(earlier + out - rejected, delivered);
+  });
   return known.length === 0 ? undefined : known.reduce((sum, count) => sum + count);
+}
+
+/** The results that a stage wrote to its sink, before an edit gave it consumers. */
+function writtenDirectly(stages: Stages, { stage, hasOneOutput }: FormerWriterView): number {
+  const { counts } = stages[stage];
+  const sent = stages.map((_, consumer) => counts[`sent${consumer}`] ?? 0);
+  // The consumers of a single output all get the same results.
+  const passedOn = hasOneOutput ? Math.max(...sent) : sent.reduce((sum, count) => sum + count);
+  return Math.max(0, (counts.out ?? 0) - passedOn);
 }
 
 /**

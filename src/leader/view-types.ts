@@ -25,6 +25,8 @@ export interface StageView {
   readonly counts: Counts;
   /** The engine cannot tell which inputs had no result, so `counts.filtered` only compares inputs with results. */
   readonly isFilteredUnknown?: boolean;
+  /** The stage that wrote this stage's sink until an edit added an output. */
+  readonly formerWriter?: FormerWriterView;
   /** Records per second, summed over its tasks. */
   readonly rate: number;
   /** The share of the last second in which an operator was busy, averaged over tasks with keys. */
@@ -127,4 +129,9 @@ export interface TaskView {
   /** The steps that it runs, if it is a part of a Python file. */
   readonly steps?: readonly string[];
   readonly logFile: string;
+}
+
+export interface FormerWriterView {
+  readonly stage: number;
+  readonly hasOneOutput: boolean;
 }

@@ -11,6 +11,7 @@ import { truncate } from '../core/index.ts';
 import {
   isElastic,
   lateCounts,
+  predecessorOf,
   producersOf,
   recordsFiltered,
   sourcesOfStage,
@@ -194,9 +195,17 @@ function viewStages(state: LeaderState, record: JobRecord, run: JobRun): StageVi
       ...(time === null ? {} : { time, ...viewSpeed(gauges) }),
       ...(stage === 0 ? viewWanted(run, counts) : viewInputs(state, record, run, stage)),
       ...viewPart(run, stage, views),
+      ...viewFormerWriter(run, stage),
       ...(oneTaskReason && { oneTaskReason }),
     };
   });
+}
+
+function viewFormerWriter({ plan }: JobRun, successor: number): Pick<StageView, 'formerWriter'> {
+  const stage = predecessorOf(plan.spec, successor)?.stage;
+  if (stage === undefined) return {};
+  const hasOneOutput = (stageSpecOf(plan, stage).part?.outputs.length ?? 1) === 1;
+  return { formerWriter: { stage, hasOneOutput } };
 }
 
 function viewInputs(
