@@ -111,7 +111,8 @@ test('rows on their way to a keyed task prevent any edit but a correction', asyn
   const ordinary = { followsOldRows: true };
   const afterFailure = (...edits: Partial<QueryEdit>[]) =>
     obstaclesInRounds(fs, { ...partitioned(), state: 'failed' }, edits);
-  const options = { fs, leader, known: { record: partitioned } };
+  const atRest = { hasRowsLeft: false };
+  const options = { fs, leader, known: { record: partitioned }, loadEdits: async () => [atRest] };
   let decisions = 0;
   const edit = () =>
     afterDraining(options, { id: JOB, spec, ...ordinary }, [], async () => {
@@ -126,6 +127,10 @@ test('rows on their way to a keyed task prevent any edit but a correction', asyn
   t.deepEqual(await settled(afterFailure(ordinary)), []);
   const [{ remedy }] = await settled(afterFailure(ordinary, { hasRowsLeft: true }));
   t.regex(remedy, /--keep-state/);
+  atRest.hasRowsLeft = true;
+  await t.throwsAsync(settled(edit()), { message: /have not processed all rows/ });
+  atRest.hasRowsLeft = false;
+  await time.run(3000);
   await settled(edit());
   t.is(decisions, 1);
 });

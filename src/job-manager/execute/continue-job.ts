@@ -5,7 +5,9 @@
  * only record which scripts it has now, so that the next command can detect further edits.
  */
 import type { Submitted } from '../../api/index.ts';
+import type { JobRecord } from '../../control/index.ts';
 import { present } from '../../core/index.ts';
+import { planJob } from '../../job/index.ts';
 import { isResting } from '../../leader/index.ts';
 import type { Context } from '../decide/command.ts';
 import type { Facts } from '../decide/facts.ts';
@@ -21,6 +23,7 @@ import {
 } from '../runs/script-versions.ts';
 import { storeFreshness } from '../stored/job-freshness.ts';
 import { applyUpdate } from '../update/code-update.ts';
+import { loadState } from '../update/from-now.ts';
 import { admitCode } from '../update/loaded-code.ts';
 import { reloadChangedTables } from '../update/reload-tables.ts';
 import { afterDraining, warningsOfRecords } from '../update/stranded-records.ts';
@@ -48,8 +51,12 @@ export async function continueJob(
   if (plan.code !== null) {
     const digests = plan.isRebuiltNext ? null : judged;
     const { code } = plan;
-    await afterDraining(options, { ...code, id: job }, command.dropState ?? [], () =>
-      applyUpdate(options, known.record(job), code, digests),
+    const loadEdits = (record: JobRecord) => loadState(options, planJob(job, code.spec), record);
+    await afterDraining(
+      { fs, leader, known, loadEdits },
+      { ...code, id: job },
+      command.dropState ?? [],
+      () => applyUpdate(options, known.record(job), code, digests),
     );
   }
   const outputs = (plan.parts ?? []).filter(({ kind }) => kind === 'output');

@@ -211,7 +211,7 @@ async function obstaclesInJob(
 }
 
 /** Loads the state of the unfinished tasks into the new code, which reports how each query would continue. */
-function loadState(
+export function loadState(
   options: CodeUpdateOptions,
   plan: JobPlan,
   record: JobRecord,

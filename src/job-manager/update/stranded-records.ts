@@ -32,6 +32,8 @@ interface DrainOptions {
   readonly fs: FileSystem;
   readonly leader: Pick<Leader, 'whileResting'>;
   readonly known: Pick<KnownJobs, 'record'>;
+  /** What the edited queries report about the state that is stored now. */
+  loadEdits(record: JobRecord): Promise<readonly Pick<QueryEdit, 'hasRowsLeft'>[]>;
 }
 
 /**
@@ -39,7 +41,7 @@ interface DrainOptions {
  * @throws USAGE
  */
 export async function afterDraining(
-  { fs, leader, known }: DrainOptions,
+  { fs, leader, known, loadEdits }: DrainOptions,
   edited: Pick<JobPlan, 'id' | 'spec'> & Pick<QueryEdit, 'followsOldRows'>,
   dropped: readonly string[],
   decide: () => Promise<void>,
@@ -52,9 +54,11 @@ export async function afterDraining(
   if (!mustDrain || (state !== 'running' && state !== 'starting')) return decide();
   return leader.whileResting(edited.id, async () => {
     const record = known.record(edited.id);
+    // A part may have paused with rows of an open transaction.
+    const atRest = edited.followsOldRows ? await loadEdits(record) : [];
     const [obstacle] = [
       ...(await obstaclesInChannels(fs, record, edited.spec, dropped)),
-      ...(await obstaclesInRounds(fs, record, [edited])),
+      ...(await obstaclesInRounds(fs, record, [edited, ...atRest])),
     ];
     if (obstacle === undefined) return decide();
     const problem = `cannot apply the edit: ${obstacle.problem}; repeat the command once the job has caught up`;
