@@ -34,7 +34,7 @@ def is_url(path: str) -> bool:
 
 
 class ParquetFiles(str):
-    """A folder or pattern with several Parquet files, which the engine lists itself."""
+    """A folder or pattern with only Parquet files, which the engine lists itself."""
 
 
 def needs_engine(path: str) -> bool:
@@ -57,7 +57,7 @@ def files_of(path: str) -> list[str]:
     files = sorted(folder_files(path) if os.path.isdir(path) else pattern_files(path), key=natural_order)
     if not files:
         raise Unreadable(f'cannot read {path}: no file matches it')
-    if len(files) > 1 and all(map(needs_engine, files)):
+    if all(map(needs_engine, files)):
         return [ParquetFiles(path)]
     return files
 

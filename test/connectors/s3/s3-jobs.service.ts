@@ -465,3 +465,10 @@ s3Test(
     t.deepEqual(said.match(/\S+(?= includes earlier results)/g), ['s3://test/own/**/*.jsonl']);
   },
 );
+
+s3Test('a query reads no decimal commas if the URL declares the point', async (t, place) => {
+  await s3.put({ 'points/1.csv': 'id;sizes\n1;1,5\n2;12,25\n' });
+  const url = `${s3.url('points/1.csv')}&decimal=.`;
+  const { stdout } = await place.run(['sql', `SELECT sizes FROM '${url}'`]);
+  t.is(stdout, '{"sizes":"1,5"}\n{"sizes":"12,25"}\n');
+});

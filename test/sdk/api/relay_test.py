@@ -80,6 +80,8 @@ class Relayed(unittest.TestCase):
         rainstorm.sql("FROM 'in.csv'").to_parquet('archive/?partitionBy=country')
         found = rainstorm.sql("FROM read_parquet('archive/') ORDER BY n").collect()
         self.assertEqual(found, [{'n': 1, 'country': 'DE'}, {'n': 2, 'country': 'FR'}])
+        next(Path('archive/country=FR').iterdir()).unlink()
+        self.assertEqual(rainstorm.sql("FROM 'archive/'").collect(), found[:1])
 
     def test_the_engines_refusal_is_raised(self):
         with self.assertRaisesRegex(Unreadable, 'nothing'):
