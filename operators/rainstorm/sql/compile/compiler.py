@@ -38,12 +38,12 @@ from .builder import Builder
 from .clock import check_no_marker
 from .clock_calls import CLOCK_WORDS, MARKER, clock_calls, with_clock_time, with_markers
 from .clock_pins import with_pinned_markers
-from .list_indexes import zero_index_warnings
 from .doubts import cast_warnings, list_warnings, text_order_warnings
 from .first_arrivals import remove_fences, with_fences
 from .folded_columns import folded_columns
 from .inputs import inputs_of
 from .join_order import is_lateral
+from .list_indexes import zero_index_warnings
 from .lookups import ChangingStream, Lookups, refuse_recomputing
 from .maintained import ALL_RULES, LaterRules, with_kept_sinks
 from .notes import Notes
