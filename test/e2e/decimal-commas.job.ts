@@ -47,3 +47,13 @@ test.serial('a query does not take padded thousands for fractions', async (t) =>
     t.is((await place.run(['sql', `SELECT sum(v) AS n FROM ${table}`])).stdout, '{"n":3736.5}\n');
   }
 });
+
+test.serial('a query reads no decimal commas if the job file declares the point', async (t) => {
+  const place = new Place(t);
+  place.write('b.csv', 'id;sizes\n1;1,5\n2;12,25\n');
+  place.write('sizes.sql', "SELECT sizes FROM '-'");
+  const sources = [{ file: 'b.csv', format: 'csv', decimal: '.' }];
+  const stages = [{ name: 'sizes', type: 'transform', run: 'sizes.sql' }];
+  await place.done(t, place.job({ sources, stages, sink: { file: 'out.jsonl' } }));
+  t.is(place.text('out.jsonl'), '{"sizes":"1,5"}\n{"sizes":"12,25"}\n');
+});

@@ -90,7 +90,7 @@ def _schema(
         schema.form = CHANGES
     schema.take_dialect(is_csv='csv' in facts)
     schema.is_partitioned = facts.get('isPartitioned', False)
-    if schema.is_csv:
+    if schema.is_csv and not facts.get('declaresPoint'):
         schema.take_layout(table, facts['csv'])
     declared = row_types(facts, 'types', schema.form)
     schema.is_log = table.is_log = facts.get('isLog', False)

@@ -3,7 +3,7 @@
  * tables: declared types, keys and partitions, and samples of text from which it infers the other columns.
  *
  *   const facts = await QueryFacts.of(spec, script, input);
- *   const { sources, data } = facts.frame();   // send these to the compiler
+ *   const { sources, data } = facts.frame(declaresPoint);   // send these to the compiler
  *   await facts.search('coupon');              // if it misses a column: sample more, and compile again
  */
 import {
@@ -89,7 +89,10 @@ export class QueryFacts {
   }
 
   /** The content of a `compile` request. `data` has all samples in a row, and `sources` has their byte ranges. */
-  frame(): { sources: Record<string, object>; data: Buffer } {
+  frame(declaresPoint: (table: string) => boolean): {
+    sources: Record<string, object>;
+    data: Buffer;
+  } {
     const texts: Uint8Array[] = [];
     let end = 0;
     const appendSample = ({ text, ...rest }: Sample): object => {
@@ -99,7 +102,8 @@ export class QueryFacts {
     };
     const sources = [...this.#tables].map(([name, { facts, samples }]) => {
       const [first, ...further] = samples.map(appendSample);
-      return [name, { ...first, further, searched: [...this.#searched], ...facts }];
+      const sampled = { ...first, further, searched: [...this.#searched] };
+      return [name, { ...sampled, ...facts, declaresPoint: declaresPoint(name) }];
     });
     return { sources: Object.fromEntries(sources), data: Buffer.concat(texts) };
   }

@@ -68,8 +68,11 @@ export async function withQueries(
     const bindings = Object.fromEntries(kept.map(({ step, binding }) => [step, binding]));
     const digests = Object.fromEntries(kept.map(({ step, digest }) => [step, digest]));
     const wider = sampled && kept.length === 0 ? await readWiderTypes(sampled.fs, sampled.id) : [];
+    // A resolved source also has '.' if its first rows merely show no decimal commas.
+    const declaresPoint = (table: string): boolean =>
+      described.sources[facts.sourceOf(table)]?.decimal === '.';
     const compile = (known = facts) => {
-      const { sources, data } = known.frame();
+      const { sources, data } = known.frame(declaresPoint);
       const request = {
         sources: edit && sampled ? withStoredDatabases(sources, known, edit) : sources,
         stored: bindings,

@@ -86,7 +86,7 @@ class Schema:
     def take_layout(self, table: TableInput, layout: Mapping[str, Any]) -> None:
         """`layout` has the `delimiter`, `names` and `decimals` that were detected in a CSV file."""
         dialect = table.origin.form.dialect if isinstance(table.origin, Source) else None
-        is_undeclared = dialect and dialect.decimal in (None, 'auto') and not _url_declares_point(table)
+        is_undeclared = dialect and dialect.decimal in (None, 'auto')
         if is_undeclared and (layout['decimals'] or layout['delimiter'][0] == ';'):
             self.take_dialect(decimals=[layout['names'][place] for place in layout['decimals']])
         if detects_decimals(table):
@@ -150,9 +150,4 @@ class Schema:
 
 def detects_decimals(table: TableInput) -> bool:
     dialect = table.origin.form.dialect if isinstance(table.origin, Source) else None
-    return dialect is not None and dialect.decimal == 'auto' and not _url_declares_point(table)
-
-
-def _url_declares_point(table: TableInput) -> bool:
-    path = table.origin.path if isinstance(table.origin, Source) else None
-    return path is not None and '://' in path and 'decimal=.' in path.partition('?')[2].split('&')
+    return dialect is not None and dialect.decimal == 'auto'
