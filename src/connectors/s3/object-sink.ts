@@ -46,10 +46,12 @@ export const s3Sink: SinkConnector<S3SinkOptions, Server & EarlierParts> = {
     const isSameBucket =
       server.endpoint === checked.endpoint &&
       parseS3Url(source.url).bucket === parseS3Url(url).bucket;
-    if (!isSameBucket || spec.again !== 'append' || selection.kind === 'object') return null;
-    const [folder, prefix] = [folderOf(url), prefixOf(selection)];
+    if (!isSameBucket || spec.again !== 'append') return null;
+    const folder = folderOf(url);
+    const isSingle = selection.kind === 'object';
+    const prefix = isSingle ? selection.object.key : prefixOf(selection);
     if (!folder.startsWith(prefix) && !prefix.startsWith(folder)) return null;
-    const isRead = keyMatcher(selection);
+    const isRead = isSingle ? (key: string) => key === prefix : keyMatcher(selection);
     for await (const file of new ObjectFolder(new Bucket(context, checked), url).list()) {
       if (hasRowsOfOtherRun(context, file) && isRead(folder + file.path)) return file.shown;
     }

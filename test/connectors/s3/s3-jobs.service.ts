@@ -453,22 +453,26 @@ s3Test(
   'earlier parts in its output are no history for a job, and a source warns',
   async (t, place) => {
     const row = '{"id":1,"ts":"2026-03-01T10:00:00Z"}\n';
-    await s3.put({ [`own/out/part-${'0'.repeat(32)}_k0-0.jsonl`]: row, 'own/in.jsonl': row });
+    const part = `own/out/part-${'0'.repeat(32)}_k0-0.jsonl`;
+    await s3.put({ [part]: row, 'own/in.jsonl': row });
     const [archive, url] = [s3.url('own/out/'), s3.url('own/out', 'again=append')];
     const query = `FROM timed('${s3.url('own/in.jsonl')}', 'ts', history := '${archive}', key := 'id')`;
     const { code, stderr } = await place.run(['sql', query, '-o', url]);
     t.is(code, 2, stderr);
     t.regex(stderr, /the job writes to the folder s3:\/\/test\/own\/out\/,/);
 
-    const sources = ['own/', 'own/**/*.jsonl'].map((key) => ({ url: s3.url(key) }));
+    const sources = ['own/', 'own/**/*.jsonl', part].map((key) => ({ url: s3.url(key) }));
     const said = await place.done(t, place.job({ sources, stages: [same], sink: { url } }));
-    t.deepEqual(said.match(/\S+(?= includes earlier results)/g), ['s3://test/own/**/*.jsonl']);
+    t.deepEqual(said.match(/\S+(?= includes earlier results)/g), [
+      's3://test/own/**/*.jsonl',
+      `s3://test/${part}`,
+    ]);
   },
 );
 
 s3Test('a query reads no decimal commas if the URL declares the point', async (t, place) => {
   await s3.put({ 'points/1.csv': 'id;sizes\n1;1,5\n2;12,25\n' });
-  const url = `${s3.url('points/1.csv')}&decimal=.`;
+  const url = `${s3.url('points/1.csv')}&decimal=%2E`;
   const { stdout } = await place.run(['sql', `SELECT sizes FROM '${url}'`]);
   t.is(stdout, '{"sizes":"1,5"}\n{"sizes":"12,25"}\n');
 });
