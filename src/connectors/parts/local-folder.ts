@@ -30,6 +30,9 @@ const NAME_BYTES_MAX = 255;
 
 type Context = Pick<ConnectorContext<unknown, unknown>, 'url' | 'baseDir' | 'id' | 'signal'>;
 
+/** Listing a large archive would otherwise wait for the thread pool once for each part. */
+const STATS_AT_ONCE = 64;
+
 export class LocalFolder implements PartStore {
   readonly noun = 'file';
   readonly #context: Context;
@@ -97,14 +100,17 @@ export class LocalFolder implements PartStore {
       const entries = await this.#reporting(() =>
         readdir(join(this.#root, folder), { withFileTypes: true }).catch(nullIfMissing),
       );
+      const parts: string[] = [];
       for (const entry of entries ?? []) {
         const path = folder + entry.name;
         if (entry.isDirectory()) {
           if (isPartitionFolder(entry.name)) folders.push(`${path}/`);
-          continue;
-        }
-        const file = entry.name.startsWith(PART_PREFIX) ? await this.#describe(path) : null;
-        if (file !== null) yield file;
+        } else if (entry.name.startsWith(PART_PREFIX)) parts.push(path);
+      }
+      for (let at = 0; at < parts.length; at += STATS_AT_ONCE) {
+        const paths = parts.slice(at, at + STATS_AT_ONCE);
+        const files = await Promise.all(paths.map((path) => this.#describe(path)));
+        yield* files.filter((file) => file !== null);
       }
     }
   }

@@ -1,4 +1,4 @@
-/** Tells which run has stored a part, and reads the columns of Parquet parts. */
+/** Identifies which run has stored a part, and reads the columns of Parquet parts. */
 import { Readable } from 'node:stream';
 import { type Fault, isFault, mapConcurrent } from '../../core/index.ts';
 import type { OutputColumn } from '../parquet/output-schema.ts';
@@ -54,7 +54,7 @@ function nameOf({ path }: StoredFile): string {
 
 /**
  * The columns of each file, in order. Appending needs no permission to read, so a part that cannot be read is only reported.
- * @param report gets the end of a sentence about the new parts
+ * @param report receives what may happen to the new parts, such as "may get other column types"
  */
 export async function readColumns(
   files: readonly StoredFile[],
