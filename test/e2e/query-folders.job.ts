@@ -149,3 +149,14 @@ test.serial('a partition that is only copied keeps its text, with a warning', as
   const midnight = "SELECT n FROM 'fees' WHERE day = '2026-04-02 00:00:00'";
   t.is((await place.run(['sql', midnight])).stdout, '{"n":1}\n');
 });
+
+test.serial('a Parquet file without rows causes no warning about its columns', async (t) => {
+  const place = new Place(t);
+  place.write('in.csv', 'a,b\n1,2\n');
+  const copies = `COPY (FROM 'in.csv') TO 'full.parquet';
+    COPY (SELECT a FROM 'in.csv') TO 'narrow.parquet';
+    COPY (SELECT a FROM 'in.csv' WHERE a = 0) TO 'none.parquet'`;
+  await place.done(t, ['sql', copies]);
+  const { stderr } = await place.run(['sql', "FROM '*.parquet'"]);
+  t.deepEqual(stderr.match(/\S+(?= has no column b)/g), ['narrow.parquet']);
+});

@@ -34,7 +34,9 @@ export async function warnOfColumns(
   const names = typeof header === 'object' && format !== 'lines' && format !== 'json' ? header : [];
   const missing = warningOfMissing(file, types === null ? names : Object.keys(types));
   const surplus = types && warningOfSurplus(file, types);
-  for (const warning of [missing, surplus]) if (warning !== null) await warn?.(warning);
+  const isEmpty = records instanceof ParquetRecords && records.end === 0;
+  for (const warning of [isEmpty ? null : missing, surplus])
+    if (warning !== null) await warn?.(warning);
 }
 
 function warningOfMissing(file: QueriedFile, own: readonly string[]): JobWarning | null {
