@@ -9,6 +9,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 
 from ..._dataclass import replace
+from ..._warnings import warn
 from ...graph.nodes import Source
 from ...graph.query import MESSAGES, ROWS, Query
 from ...sql.api import (
@@ -130,6 +131,12 @@ class ViewFeeder(TypedTables):
             raise UnsupportedError(
                 f'{table.name} has a truncate event, which has no order among the changes in its other partitions; '
                 'add start=TIME to the URL, with the time of the truncation, and run the job with --restart'
+            )
+        if absorbed.late and self.context.is_retried:
+            warn(
+                f'late retry {table.name}',
+                f'the watermark has passed retried rows of {table.name}, so only late() gets them; '
+                'to count them in the other results, read the input again, as `rainstorm help edit-queries` describes',
             )
         if self._split is not None:
             self._split.dropped += absorbed.late
