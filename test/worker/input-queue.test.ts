@@ -96,3 +96,9 @@ test('a pause is ignored when nothing else could arrive', (t) => {
   linked.pause([0]);
   t.deepEqual(drained(linked), ['0'], 'backpressure would starve the other producer');
 });
+
+test('other input waits until all retried letters have been taken', (t) => {
+  const rules = { separatesProducers: true, retryFeed: 1 };
+  t.deepEqual(drained(queueOf(2, rules, '0 1 0')), ['1']);
+  t.deepEqual(drained(queueOf(2, rules, '0 1 0 1.')), ['1 1.', '0 0']);
+});

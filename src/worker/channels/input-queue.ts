@@ -14,6 +14,7 @@
  *   Q4  Pausing cannot deadlock the job. A paused producer is left alone only while the operator
  *       waits for another one, and while backpressure on it cannot reach a producer that is
  *       awaited.
+ *   Q5  Retried dead letters precede all other input, which could move the watermark past them.
  */
 import type { SequencedBlock } from '../../kernels/index.ts';
 import {
@@ -95,6 +96,8 @@ type QueuedItem = QueuedBlock | QueuedEnd;
 export interface InputRules {
   /** Lists of producers that are taken one after the other (Q2). */
   readonly sequences?: readonly (readonly number[])[];
+  /** The producer of retried dead letters. It depends on no other task, and always ends (Q5). */
+  readonly retryFeed?: number;
   /** Each batch has the records of one producer. */
   readonly separatesProducers?: boolean;
   /** The producers whose ends the operator is notified of, except for the last one to end. */
@@ -222,10 +225,11 @@ export class InputQueue {
     return oldest;
   }
 
-  /** Applies the order of sequences (Q2) and the pauses (Q4). */
+  /** Applies the order of retries (Q5) and of sequences (Q2), and the pauses (Q4). */
   #openLanes(): readonly Lane[] {
-    const { sequences = [] } = this.#rules;
+    const { sequences = [], retryFeed } = this.#rules;
     const isLive = (producer: number): boolean => !this.#lanes[producer].hasEnded;
+    if (retryFeed !== undefined && isLive(retryFeed)) return [this.#lanes[retryFeed]];
     const later = new Set(sequences.flatMap((sequence) => sequence.filter(isLive).slice(1)));
     const due = [...this.#lanes.keys()].filter((producer) => !later.has(producer));
     const paused = new Set(this.#paused);

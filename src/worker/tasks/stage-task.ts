@@ -29,12 +29,7 @@
  *     and a move of its state wait. The same holds for the history of a `timed` step.
  */
 import { type Fault, failpoint } from '../../core/index.ts';
-import {
-  isRemovedStage,
-  readInheritedOutliers,
-  stageSpecOf,
-  type TaskRetries,
-} from '../../job/index.ts';
+import { readInheritedOutliers, stageSpecOf, type TaskRetries } from '../../job/index.ts';
 import type { InputFeedback, Operator, OperatorCommand, Watermark } from '../../operator/index.ts';
 import type { TaskLag } from '../../wire/index.ts';
 import type { Inbox } from '../channels/inbox.ts';
@@ -64,7 +59,7 @@ import type { Task, TaskContext, TaskState } from './task-context.ts';
 import { openInputs } from './task-inputs.ts';
 import { TaskLife } from './task-life.ts';
 import { openOutputs, type TaskOutputs } from './task-outputs.ts';
-import { openRetries, RetryFeed, retriedIds } from './task-retry.ts';
+import { feedsLetters, openRetries, RetryFeed, retriedIds } from './task-retry.ts';
 
 export class StageTask implements Task {
   readonly #context: TaskContext;
@@ -215,8 +210,7 @@ export class StageTask implements Task {
 
   /** Feeds the retried dead letters into the inbox. */
   async #retryDeadLetters({ inbox }: Live): Promise<void> {
-    if (this.#retries === null || this.#retries.letters === 0) return;
-    if (isRemovedStage(this.#context.plan.spec, this.#context.attempt.stage)) return;
+    if (this.#retries === null || !feedsLetters(this.#context, this.#retries)) return;
     const feed = new RetryFeed(this.#context, this.#retries, inbox);
     this.#life.own(() => feed.close());
     await feed.run();

@@ -7,11 +7,11 @@ import { SlotDrain } from '../channels/slot-drain.ts';
 import { inboxScale } from '../channels/window-scale.ts';
 import { inputRules } from './input-rules.ts';
 import type { Live } from './live-stage.ts';
-import { unreadProducers } from './producers.ts';
+import { producerCount, unreadProducers } from './producers.ts';
 import { StageSlots } from './stage-slots.ts';
 import type { TaskContext } from './task-context.ts';
 import type { TaskOutputs } from './task-outputs.ts';
-import { leastEpochs } from './task-retry.ts';
+import { feedsLetters, leastEpochs } from './task-retry.ts';
 
 interface InputOptions {
   readonly retries: TaskRetries | null;
@@ -33,7 +33,10 @@ export function openInputs(
   const inbox = new Inbox({
     committedSeqs: outputs.recovered.committedSeqs,
     ended: outputs.recovered.ended,
-    rules: inputRules(context.plan, context.attempt.stage),
+    rules: {
+      ...inputRules(context.plan, context.attempt.stage),
+      ...(retries && feedsLetters(context, retries) && { retryFeed: producerCount(context) }),
+    },
     windowScale: inboxScale(context.plan, context.attempt.stage),
     unread: unreadProducers(context.plan, context.attempt.stage),
     restartOnNewEpoch: !context.plan.spec.exactlyOnce,

@@ -14,6 +14,7 @@ import { assert, isFault } from '../../core/index.ts';
 import {
   type DeadLetterLine,
   deadLettersFileName,
+  isRemovedStage,
   isRetried,
   readDeadLetters,
   readRetries,
@@ -188,6 +189,11 @@ export class RetryFeed implements InboundLink {
     }
     if (!batch.isEmpty) yield batch.encode();
   }
+}
+
+/** Whether the task runs a `RetryFeed`. */
+export function feedsLetters({ plan, attempt }: TaskContext, retries: TaskRetries): boolean {
+  return retries.letters > 0 && !isRemovedStage(plan.spec, attempt.stage);
 }
 
 /** The ids of all dead letters that are retried at the task of `context`. */
