@@ -244,20 +244,21 @@ export class Commands {
       deciding ??= firstFacts(this.#options, command).then((facts) => this.#decide(command, facts));
       return deciding;
     };
+    let notes: readonly string[] = [];
     const retried = await this.#options.letters.take({
       job,
       letters,
       mayContinue: async () => (await decided()).decision.kind === 'continue',
-      prepare: async () => void (await this.#act(await decided())),
+      prepare: async () => {
+        const continued = await this.#act(await decided());
+        if (continued.kind === 'resumed') notes = continued.notes ?? [];
+      },
     });
     if (retried.kind === 'edited') return this.#act(await decided());
     if (retried.kind === 'needs-new-run')
       return this.carryOut({ ...command, verb: 'rerun', reason: retried.reason });
-    if (retried.kind === 'taken') {
-      const decision = (await deciding)?.decision;
-      const notes = decision?.kind === 'continue' ? decision.notes : [];
+    if (retried.kind === 'taken')
       return { ...retried, kind: 'retried', job, ...(notes.length > 0 && { notes }) };
-    }
     const isOver = state === 'finished' || state === 'stopped';
     const isComplete = !isOver || (await known.isComplete(known.find(job), plan));
     return isComplete ? { kind: 'unchanged', job, open: retried.open } : { kind: 'ended', job };

@@ -24,7 +24,11 @@ class Shop {
   }
 
   run(...more: string[]): Running {
-    const job = this.place.start(['run', 'priced.sql', '--follow', '--to', 'out.jsonl', ...more]);
+    return this.start(['run', 'priced.sql', '--follow', '--to', 'out.jsonl', ...more]);
+  }
+
+  start(words: readonly string[]): Running {
+    const job = this.place.start(words);
     this.#t.teardown(async () => {
       job.interrupt();
       await job.ended;
@@ -105,6 +109,25 @@ test('a resumed job waits for the new version, and so does one from a savepoint'
   const later = shop.sell('tea');
   shop.run('--from', 'saved');
   t.is(await later, 5);
+});
+
+test('a job that a retry resumes waits for the new version', async (t) => {
+  const shop = new Shop(t, "'prices.csv'");
+  const { place } = shop;
+  const query =
+    "SELECT id, price::INT AS price FROM 'sales.jsonl' JOIN lookup('prices.csv') USING (item)";
+  place.write('priced.sql', query);
+  place.write('sales.jsonl', '{"id": 1, "item": "jam"}\n{"id": 0, "item": "tea"}\n');
+  place.write('prices.csv', 'item,price\ntea,3\njam,five\n');
+  const first = shop.run('--types', 'price=VARCHAR');
+  await shop.priceOf(0);
+  first.interrupt();
+  await first.ended;
+  place.write('prices.csv', 'item,price\ntea,4\njam,5\n');
+  appendFileSync(place.path('sales.jsonl'), '{"id": 2, "item": "tea"}\n');
+  const retry = shop.start(['dlq', 'retry', 'priced']);
+  t.deepEqual([await shop.priceOf(2), await shop.priceOf(1)], [4, 5]);
+  t.regex(retry.stderr(), /the lookup table prices\.csv is read again/);
 });
 
 test('a file with a key is a log of updates, which is read first', async (t) => {

@@ -25,7 +25,7 @@ import { storeFreshness } from '../stored/job-freshness.ts';
 import { applyUpdate } from '../update/code-update.ts';
 import { loadState } from '../update/from-now.ts';
 import { admitCode } from '../update/loaded-code.ts';
-import { reloadChangedTables } from '../update/reload-tables.ts';
+import { reloadChangedTables, reloadsByItself } from '../update/reload-tables.ts';
 import { afterDraining, warningsOfRecords } from '../update/stranded-records.ts';
 import type { ExecuteOptions } from './options.ts';
 import { forgetOthers } from './start-job.ts';
@@ -72,6 +72,8 @@ export async function continueJob(
     await admitCode(fs, stored, judged);
     // Otherwise the next run would rebuild the rows that the user has chosen to keep.
     if (command.keepState) await recordScripts(fs, job, scripts);
+    if (isAtRest || reloadsByItself(stored.spec))
+      notes.push(...(await reloadChangedTables(options, known.planOf(job), known.record(job))));
   } else {
     const awaitsRebuild = plan.code === null ? await isOutdated(fs, job) : plan.isRebuiltNext;
     const record = command.fromNow ? replaceScripts : recordScripts;

@@ -11,6 +11,7 @@ import type { Leader } from '../../leader/index.ts';
 import { SourceRoutes, sourceProgress } from '../../worker/index.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
 import type { ResolveJobOptions } from '../resolve/resolve-job.ts';
+import { hasEnded } from '../stored/job-disk.ts';
 
 /** `spec` with the next generation, if it has tables to reload. */
 export function withNextGeneration(spec: JobSpec): JobSpec {
@@ -48,6 +49,7 @@ export async function reloadChangedTables(
   plan: JobPlan,
   record: JobRecord,
 ): Promise<string[]> {
+  if (record.draining || hasEnded(record)) return []; // its sources send nothing more
   const notes: string[] = [];
   const { sources, tableGeneration = 0 } = plan.spec;
   for (const index of openTables(plan, record)) {
@@ -64,6 +66,11 @@ export async function reloadChangedTables(
   if (notes.length > 0)
     await options.leader.update(plan.id, withNextGeneration(plan.spec), record.fingerprint);
   return notes;
+}
+
+/** Whether a running job would pick up a change to any of its tables without an update. */
+export function reloadsByItself({ sources }: JobSpec): boolean {
+  return sources.every(({ reload }) => reload === undefined || reload.everyMs !== undefined);
 }
 
 /** The numbers of the reloadable sources whose tasks have not finished. */
