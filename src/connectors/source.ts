@@ -35,6 +35,8 @@ export type SourcePosition = object;
 export interface RejectedRecord {
   /** Where it is, such as `orders/3@1234`. */
   readonly id: string;
+  /** Only for a Kafka message; see `DeadLetterLine.offset`. */
+  readonly offset?: string;
   readonly value: string;
   readonly reason: string;
 }

@@ -37,9 +37,10 @@ export class RejectedRecords {
     const name = deadLettersFileName(job);
     this.#writer ??= await fs.openWriter(name, rejectedWriterName(id), epoch, { create: true });
     const writer = this.#writer;
-    const appends = records.map(({ id, value, reason, types }, i) => {
+    const appends = records.map(({ id, offset, value, reason, types }, i) => {
       const letter: DeadLetterLine = {
         id,
+        ...(offset !== undefined && { offset }),
         stage,
         task: 0,
         reason: truncate(reason, REASON_CHARS_MAX),

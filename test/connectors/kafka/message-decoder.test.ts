@@ -26,18 +26,18 @@ async function decode(format: string, texts: readonly (string | null)[]): Promis
     decoded,
   );
   const lines = Buffer.from(decoded.text.take()).toString('latin1');
-  return { lines, rejected: decoded.rejected.length };
+  return { lines, rejected: decoded.rejected.map(({ offset }) => offset) };
 }
 
-test('each value becomes one line or a dead letter, and a tombstone neither', async (t) => {
+test('each value becomes one line or a dead letter with its offset, and a tombstone neither', async (t) => {
   const valid = ['[1.10]', '7', null, '[\r\n1]', '["\xc3\xa9"]'];
   const invalid = ['', '{', '{}x', '["\xff"]', '{}\n{}'];
   t.deepEqual(await decode('json', [...invalid, ...valid]), {
     lines: '[1.10]\n7\n[  1]\n["\xc3\xa9"]\n',
-    rejected: invalid.length,
+    rejected: invalid.map((_, index) => `orders/0@${index}`),
   });
   t.deepEqual(await decode('lines', ['', 'a\n', 'b\nc', null, '\xff']), {
     lines: '\na\n\xff\n',
-    rejected: 1,
+    rejected: ['orders/0@2'],
   });
 });

@@ -167,8 +167,10 @@ export class MessageDecoder {
         this.#add(this.#line(queue, message), message, decoded);
       } catch (error) {
         if (!(error instanceof BadData)) throw error;
+        const offset = `${partition}@${message.offset}`;
         decoded.rejected.push({
-          id: `${partition}@${message.offset}`,
+          id: offset,
+          offset,
           value:
             message.value === null ? '' : textOfBytes(message.value.subarray(0, LINE_BYTES_MAX)),
           reason: error.message,
