@@ -33,6 +33,8 @@ def _read(path: str) -> str:
     try:
         with open(path, encoding='utf-8-sig') as file:
             return file.read()
+    except FileNotFoundError:
+        raise SqlError(f'the file {path} is missing; restore it and run the same command again') from None
     except UnicodeDecodeError as error:
         before = error.object[: error.start].decode()
         position = QueryFile(path).position_of(Place(before, len(before)))

@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { type Clock, silentLog, systemClock, systemRandom } from '../../src/core/index.ts';
@@ -15,6 +15,16 @@ test('a script that dies before it reads is a failed start, with its traceback',
   );
   t.is(events.filter(({ kind }) => kind === 'started').length, 2);
   await t.throwsAsync(pool.submit(batchOf(['x'])), { code: 'OPERATOR_START_FAILED' });
+});
+
+test('a query whose file has been removed names it, without a traceback', async (t) => {
+  const path = join(scratch(t), 'app.sql');
+  writeFileSync(path, 'SELECT 1');
+  const { pool } = poolOf(t, await commandOf(path, [], { protocol: 'batch' }));
+  rmSync(path);
+  await t.throwsAsync(pool.start(), {
+    message: `cannot run app.sql: the file ${path} is missing; restore it and run the same command again`,
+  });
 });
 
 test('a script that never reads is a failed start', async (t) => {
