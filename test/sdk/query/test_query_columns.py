@@ -161,7 +161,7 @@ class NewFields(unittest.TestCase):
         rows = [{'id': n, 'note': 'x' * 9000} for n in range(40)] + [{'id': 40, 'hail': 7}]
         total = rainstorm.sql('SELECT sum(hail) AS hail FROM t', types={'t.hail': 'INTEGER'}, t=rainstorm.jsonl())
         self.assertEqual(total.test(*rows), [{'hail': 7}])
-        with self.assertRaisesRegex(UnsupportedError, 'a type is declared for nm, but t has no such column'):
+        with self.assertRaisesRegex(UnsupportedError, 'for nm, but t has no such column.*remove the declaration'):
             over_csv('SELECT sum(mm) FROM t', 'id,mm', '1,2', types={'t.nm': 'DOUBLE'})
 
 

@@ -185,7 +185,8 @@ def _compile_checked(node: Query, schemas: Sequence[Schema], inputs: Mapping[str
         for name in declared_types(node, table, schema):
             if schema.columns is not None and name not in (*schema.columns, *plan.used[table.name]):
                 problem = f'{table.name} has no such column, and the query does not read it'
-                raise SqlError(f'a type is declared for {name}, but {problem}. Check the spelling.', table=table.name)
+                remedy = 'Check the spelling, or remove the declaration.'
+                raise SqlError(f'a type is declared for {name}, but {problem}. {remedy}', table=table.name)
         plan.warnings += _added_column_warnings(node, table, schema)
     return plan
 
