@@ -96,3 +96,14 @@ test('each rebuild keeps the rows behind a fast clock whose time has passed', as
     await job.shows(`${page}|${count}|${version}`);
   }
 });
+
+test('a type error does not blame the source alone for a value of the history', async (t) => {
+  const place = new Place(t);
+  place.write('old.jsonl', click(1));
+  place.write('clicks.jsonl', click(2).replace('"home"', '7'));
+  const rows = "FROM timed('clicks.jsonl', 'ts', history := 'old.jsonl', key := id)";
+  const running = place.start(['sql', rows, '--follow']);
+  t.teardown(() => running.interrupt());
+  await until(() => running.stderr().includes('does not fit'), { what: 'the type error' });
+  t.regex(running.stderr(), /clicks\.jsonl or its history: column page: "home" does not fit/);
+});

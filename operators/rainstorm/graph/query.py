@@ -91,6 +91,11 @@ class TableInput:
         return self.clock is not None and self.clock.history is not None
 
     @property
+    def has_separate_history(self) -> bool:
+        """Whether its history is a second input, unlike with `history := true`."""
+        return self.clock is not None and bool(self.clock.history_key)
+
+    @property
     def needs_clock(self) -> bool:
         """Whether it needs its clock even for a single file."""
         return self.has_idle or self.has_history

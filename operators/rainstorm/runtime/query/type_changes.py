@@ -188,7 +188,10 @@ class TypeChanges:
     ) -> NarrowTypesError:
         """Without `columns`, the engine attempts no rebuild."""
         name = table.spec.name
-        problem = f'{"stdin" if name == "-" else name}: {choice.problem}'
+        origin = 'stdin' if name == '-' else name
+        if any(declared.name == name and declared.has_separate_history for declared in self._node.tables):
+            origin += ' or its history'  # a batch may have rows of both
+        problem = f'{origin}: {choice.problem}'
         request = {'problem': problem, 'step': self._context.graph.names[self._node], 'table': name, 'columns': columns}
         return NarrowTypesError(f'{problem}; {advice}', request)
 
