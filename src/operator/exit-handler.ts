@@ -9,9 +9,7 @@
  *   probing     It was silent, so its input was closed. If it answered then, it buffers its output.
  *   ending      The input has ended, so the exit is expected. Restart only if it was killed.
  */
-import type { Fault } from '../core/index.ts';
 import type { BatchExchange } from './batch-exchange.ts';
-import { queryFault } from './command/query.ts';
 import { startedBy } from './command/resolve-operator.ts';
 import { neverRead, remedyAtEnd, START_TRIES, startTries } from './exit-rules.ts';
 import type { Exit } from './operator-process.ts';
@@ -28,7 +26,6 @@ interface Supervisor {
   /** Fails the operator if it wrote its answers to its log, and returns whether it did. */
   readonly answersToLog: (session: Session) => boolean;
   readonly fail: Fail;
-  readonly failWith: (error: Fault) => void;
 }
 
 export class ExitHandler {
@@ -110,10 +107,7 @@ export class ExitHandler {
     this.#startFailures += 1;
     const wasNeverSpawned = exit.pid === 0;
     if (this.#startFailures >= startTries(exit) || wasNeverSpawned) {
-      const { command } = this.#options.protocol;
-      const refusal = queryFault(command, exit.code, stderr);
-      if (refusal !== null) return this.#supervisor.failWith(refusal);
-      const how = this.#timeoutReason ?? startedBy(command, exit, stderr);
+      const how = this.#timeoutReason ?? startedBy(this.#options.protocol.command, exit, stderr);
       this.#supervisor.fail('OPERATOR_START_FAILED', { how });
       return;
     }

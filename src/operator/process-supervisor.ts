@@ -27,7 +27,7 @@
  * L9. Faults that a retry cannot cure (wrong protocol, early exit, closed stdout) fail the pool at
  *     once. Only `PoisonDetector` turns a crashing input into a dead letter.
  */
-import { assert, type Fault, fault, present, reasonOf, type Timer } from '../core/index.ts';
+import { assert, fault, present, reasonOf, type Timer } from '../core/index.ts';
 import { BatchExchange } from './batch-exchange.ts';
 import type { BatchQueue } from './batch-queue.ts';
 import type { BatchTags } from './batch-tags.ts';
@@ -93,7 +93,6 @@ export class ProcessSupervisor {
       close: (session) => this.#close(session),
       answersToLog: (session) => this.#answersToLog(session),
       fail: (code, parameters) => this.#fail(code, parameters),
-      failWith: (error) => this.#failWith(error),
     });
     this.#silence = new SilenceTimer({
       clock: options.clock,
@@ -380,13 +379,12 @@ export class ProcessSupervisor {
   // --- failing
 
   #fail<C extends SupervisorFault>(code: C, parameters: SupervisorFaultParameters<C>): void {
-    const stderr = this.session?.process.stderr.all() ?? '';
-    const { command } = this.#options.protocol;
-    this.#failWith(supervisorFault(code, parameters, { command, stderr }));
-  }
-
-  #failWith(error: Fault): void {
     if (this.#phase.kind === 'closed' || this.#phase.kind === 'leaving') return;
+    const stderr = this.session?.process.stderr.all() ?? '';
+    const error = supervisorFault(code, parameters, {
+      command: this.#options.protocol.command,
+      stderr,
+    });
     this.#running.reject(error);
     this.#options.onFailed(error);
   }

@@ -22,9 +22,9 @@ test('a query whose file has been removed names it, without a traceback', async 
   writeFileSync(path, 'SELECT 1');
   const { pool } = poolOf(t, await commandOf(path, [], { protocol: 'batch' }));
   rmSync(path);
-  await t.throwsAsync(pool.start(), {
-    message: `cannot run app.sql: the file ${path} is missing; restore it and run the same command again`,
-  });
+  const { message } = await t.throwsAsync(pool.start(), { code: 'OPERATOR_START_FAILED' });
+  t.true(message.includes(`the file ${path} is missing; restore it`), message);
+  t.notRegex(message, /Traceback/);
 });
 
 test('a script that never reads is a failed start', async (t) => {
