@@ -78,6 +78,7 @@ testUnless(
     await place.done(t, ['stop', 'revenue', '--now']);
     t.deepEqual(await leftovers(), []);
   },
+  { isSerial: true }, // it stops the server that other tests use
 );
 
 testUnless(
