@@ -103,7 +103,10 @@ test('a type error does not blame the source alone for a value of the history', 
   place.write('clicks.jsonl', click(2).replace('"home"', '7'));
   const rows = "FROM timed('clicks.jsonl', 'ts', history := 'old.jsonl', key := id)";
   const running = place.start(['sql', rows, '--follow']);
-  t.teardown(() => running.interrupt());
+  t.teardown(async () => {
+    running.interrupt();
+    await running.ended;
+  });
   await until(() => running.stderr().includes('does not fit'), { what: 'the type error' });
   t.regex(running.stderr(), /clicks\.jsonl or its history: column page: "home" does not fit/);
 });
