@@ -13,6 +13,7 @@ import { RowReader, RowRejected } from '../types/row.ts';
 import { advanceEach } from './advance-each.ts';
 import { BatchWriter, LOADED_ROWS_MIN, type RowRules, sizeOf } from './batch-writer.ts';
 import { Deletions } from './deletions.ts';
+import { readAhead } from './read-ahead.ts';
 import type { SinkMemory } from './sink-memory.ts';
 import { BeginAgain, type ProgressStep, type SqlTable } from './sql-table.ts';
 import { markContinued } from './table-contents.ts';
@@ -295,21 +296,6 @@ export class TableWriter {
     await table.query('ROLLBACK');
     if (newest > epoch) return fenced(context, { epoch, newest });
     return temporary(context, `the job's row in ${PROGRESS_TABLE} has changed`);
-  }
-}
-
-/** Reads the next part of a batch while the database writes one. */
-async function* readAhead<T>(parts: AsyncIterable<T>): AsyncGenerator<T> {
-  const iterator = parts[Symbol.asyncIterator]();
-  try {
-    for (let part = await iterator.next(); part.done !== true; ) {
-      const next = iterator.next();
-      next.catch(() => undefined); // it is thrown below, unless the write has failed first
-      yield part.value;
-      part = await next;
-    }
-  } finally {
-    await iterator.return?.();
   }
 }
 

@@ -197,6 +197,34 @@ testUnless(postgresMissing, 'both routes upsert enums, domains and arrays alike'
   t.deepEqual(outcomes[0], outcomes[1]);
 });
 
+testUnless(
+  postgresMissing,
+  "a large upsert into the sink's own table takes several statements, and keeps each key's last row",
+  async (t) => {
+    const [keys, rounds] = [1500, 4];
+    const lines = Array.from({ length: keys * rounds }, (_, n) =>
+      JSON.stringify({ id: n % keys, n, text: 'x'.repeat(200) }),
+    );
+    await server.sql('CREATE TABLE parts_given (id integer PRIMARY KEY, n integer, text text)');
+    const statements = [];
+    for (const table of ['parts_own', 'parts_given']) {
+      const writer = await openSink(t, table, KEYED);
+      const append = (...rows: string[]) => writer.appendTyped({ id: 'int32' }, ...rows);
+      const totals = () => server.sql(`SELECT count(*), min(n) FROM ${table}`);
+      await append(lines[0]);
+      await noteInserts(table);
+      await server.sql(`ALTER TABLE ${table} ADD CHECK (n >= 0)`);
+      // A row in the last part must undo the earlier parts too.
+      t.like(await append(...lines, '{"id":0,"n":-1,"text":""}'), [{ index: lines.length }]);
+      t.deepEqual(await totals(), ['1|0']);
+      t.deepEqual(await append(...lines), []);
+      t.deepEqual(await totals(), [`${keys}|${keys * (rounds - 1)}`]);
+      statements.push(await countLoads(table));
+    }
+    t.deepEqual(statements, [3, 1]);
+  },
+);
+
 testUnless(postgresMissing, "a query's date before the year 1 stays a date", async (t) => {
   const writer = await openSink(t, 'eras');
   for (const day of ['0044-03-15 (BC)', '0001-12-31 (BC)'])

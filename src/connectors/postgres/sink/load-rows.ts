@@ -1,4 +1,6 @@
-/** Writes a run of puts with one statement, without an object for each field. */
+/** Writes a run of puts with few statements, and without an object for each field. */
+import { setImmediate } from 'node:timers/promises';
+import { readAhead } from '../../sql/read-ahead.ts';
 import { conflictClause, nameList } from '../../sql/statements.ts';
 import { quoteTable } from '../client/address.ts';
 import type { TableColumn, TableDefinition } from '../client/catalog.ts';
@@ -6,6 +8,11 @@ import type { Connection } from '../client/connection.ts';
 import { columnArrays } from './column-arrays.ts';
 import { isOwnTable } from './own-table.ts';
 import { type Statement, typedNulls, updatable } from './upsert.ts';
+
+/** The slices of the first upsert. The server is idle until they have been converted. */
+const FIRST_PART_SLICES = 2;
+/** The server takes about this many times as long to upsert a row as the engine takes to convert it. */
+const PART_GROWTH = 3;
 
 /** Whether the values of each column can be sent as one array. A box, for example, has another delimiter. */
 export function fitsArrays(columns: readonly TableColumn[]): boolean {
@@ -38,8 +45,6 @@ export async function upsertRows(
 ): Promise<void> {
   const { table, columns, keys } = statement;
   const names = columns.map(({ name }) => name);
-  const slices: Uint8Array[] = [];
-  for await (const slice of rows) slices.push(slice);
   const places = keys.map((key) => names.indexOf(key));
   // Each array gets the type of its column without a cast, as in `upsert.ts`. Arrays cannot nest, so those travel as text.
   const values = columns.map(({ name, arrayType }, i) =>
@@ -47,12 +52,35 @@ export async function upsertRows(
       ? `unnest($${i + 1}::text[])::${arrayType}`
       : `unnest(coalesce($${i + 1}, ARRAY[${typedNulls(table, [name])}]))`,
   );
-  // In the order of the key, neighbours share pages, which halves the time. A user's table may depend on the given order.
-  const order = isOwnTable(table) ? `ORDER BY ${places.map((place) => place + 1)}` : '';
-  await connection.query(
-    upsertOf(statement, `SELECT ${values} ${order}`),
-    columnArrays(Buffer.concat(slices), names.length, places),
-  );
+  // A user's table may depend on the given order, and on constraints that are checked after each statement.
+  const isOwn = isOwnTable(table);
+  // In the order of the key, neighbours share pages, which halves the time.
+  const order = isOwn ? `ORDER BY ${places.map((place) => place + 1)}` : '';
+  const upsert = upsertOf(statement, `SELECT ${values} ${order}`);
+  async function* parameters(): AsyncGenerator<string[]> {
+    const firstSlices = isOwn ? FIRST_PART_SLICES : Number.POSITIVE_INFINITY;
+    for await (const part of growingParts(rows, firstSlices))
+      yield columnArrays(part, names.length, places);
+  }
+  for await (const arrays of readAhead(parameters())) await connection.query(upsert, arrays);
+}
+
+/** Joins slices into parts that grow, so that each can be converted while the server writes the one before. */
+async function* growingParts(
+  slices: AsyncIterable<Uint8Array>,
+  firstSlices: number,
+): AsyncGenerator<Buffer> {
+  let wanted = firstSlices;
+  let part: Uint8Array[] = [];
+  for await (const slice of slices) {
+    part.push(slice);
+    if (part.length < wanted) continue;
+    yield Buffer.concat(part);
+    part = [];
+    wanted *= PART_GROWTH;
+    await setImmediate(); // lets the socket send that part
+  }
+  if (part.length > 0) yield Buffer.concat(part);
 }
 
 function upsertOf(statement: Statement, select: string): string {
