@@ -53,8 +53,9 @@ import { checkTimeline } from './timeline.ts';
  * open transaction need not be flushed.
  */
 const END_OF_LOG = `SELECT flushed,
-    CASE WHEN flushed < pg_current_wal_insert_lsn() THEN 3 * setting::int ELSE 0 END AS behind_ms
-  FROM pg_current_wal_flush_lsn() AS flushed, pg_settings WHERE name = 'wal_writer_delay'`;
+    CASE WHEN flushed < pg_current_wal_insert_lsn() THEN 3 * delay_ms ELSE 0 END AS behind_ms
+  FROM pg_current_wal_flush_lsn() AS flushed,
+    date_part('milliseconds', current_setting('wal_writer_delay')::interval) AS delay_ms`;
 /** The SQLSTATEs of text that the server cannot convert to UTF-8. */
 const UNCONVERTIBLE = /^(?:22021|22P05)$/;
 
