@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
@@ -12,6 +11,8 @@ from ...read.ordered_values import CODES, ISO_TIMES, LEADING_ZERO, NUMBERS, SPAC
 from ...read.plain_values import TIME_PATTERNS, is_plain_text
 from ..thresholds import MOSTLY, SIGNED_DIGITS_MAX
 
+_ABSENT = (None, '', *MISSING)
+_TIME = lazy_pattern(TIME_PATTERNS['timestamptz'])
 _OFFSET = lazy_pattern(r':\d\d(\.\d+)? ?[+-](?!00)\d\d')
 _SIGNED_NUMBER = lazy_pattern(rf'\+(0|[1-9]\d{{0,{SIGNED_DIGITS_MAX - 1}}}|(0|[1-9]\d*)\.\d+)')
 
@@ -23,14 +24,14 @@ class OrderedValues(NamedTuple):
 
 def ordered_values(values: Sequence[Any], is_csv: bool) -> OrderedValues | None:
     """The numbers or the times among some parsed JSON values, if they prevail among those that are not null."""
-    present = [value for value in values if value not in (None, '', *MISSING)]
+    present = [value for value in values if value not in _ABSENT]
     texts = [value for value in present if isinstance(value, str)]
     numbers = _fractions(texts) if is_csv else [value for value in present if type(value) in (int, float)]
     # A broken sensor may send ERR most of the time, so the different values are counted too.
     are_varied = len(set(numbers)) > MOSTLY * len(set(map(repr, present))) if numbers else False
     if numbers and (are_varied or len(numbers) >= MOSTLY * len(present)):
         return OrderedValues(CODES if any(map(is_version, texts)) else NUMBERS, numbers)
-    times = [text for text in texts if re.fullmatch(TIME_PATTERNS['timestamptz'], text)]
+    times = list(filter(_TIME.fullmatch, texts))
     if times and len(times) >= MOSTLY * len(present):
         return OrderedValues(_kind_of_times(times), times)
     return None
@@ -42,7 +43,7 @@ def is_signed_number(text: str) -> bool:
 
 def are_signed_numbers(fields: Sequence[Any]) -> bool:
     """Whether only values such as +5 keep some CSV fields from being read as numbers."""
-    texts = [str(field) for field in fields if field not in (None, '', *MISSING)]
+    texts = [str(field) for field in fields if field not in _ABSENT]
     odd = [text for text in texts if LEADING_ZERO.match(text) or not is_plain_text(text, ('double',))]
     # Without a negative number, a column of mostly plus signs may hold dialing codes.
     are_amounts = len(odd) <= MOSTLY * len(texts) or any(text.startswith('-') for text in texts)
