@@ -230,8 +230,8 @@ class Syntax:
             raise at_place(f'invalid SQL: {parsed["error_message"]}', sql, position and max(0, int(position) + shift))
         if parsed['error'] or len(parsed['statements']) != 1:
             raise at_place(
-                'this must be a single query, such as SELECT ... FROM ...; other statements cannot run as a job. '
-                'A PIVOT must list its values: ON column IN (...).',
+                'this must be a single query, and any PIVOT in it must list its values. '
+                'Write SELECT ... FROM ..., or PIVOT ... ON column IN (...). Other statements cannot run as a job.',
                 sql,
                 max(0, shift) if query else None,
             )
