@@ -90,6 +90,7 @@ kafkaTest(
     await add('tenant-b', 'b2');
     await place.untilLines(5, 'skip.txt');
     await resumed.suspend();
+    t.regex(oneLine(resumed.stderr()), /skipped a gap .* tenant-a was deleted/);
     t.deepEqual(place.lines('skip.txt').sort(), ['a1', 'a2', 'a3', 'b1', 'b2']);
   },
 );

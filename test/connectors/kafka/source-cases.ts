@@ -174,11 +174,12 @@ kafkaTest(
     await client.produce('gaps', valued('0'));
     const jobOf = (name: string, options = {}): string[] =>
       copyJob(place, name, { url: url('gaps'), follow: true, ...options });
-    const readUntil = async (name: string, lines: number, options = {}): Promise<void> => {
+    const readUntil = async (name: string, lines: number, options = {}): Promise<string> => {
       const running = follow(t, place, jobOf(name, options));
       await place.untilLines(lines, `${name}.txt`);
       await untilNoLag(client, 'gaps', `rainstorm-${name}`);
       await running.suspend();
+      return oneLine(running.stderr());
     };
     await readUntil('gap', 1);
     await readUntil('skip', 1, { onGap: 'skip' });
@@ -187,7 +188,10 @@ kafkaTest(
     const refused = await place.run(jobOf('gap'));
     t.is(refused.code, 1);
     t.regex(refused.stderr, /offsets 1 to 2 of partition 0 were deleted before they were read/);
-    await readUntil('skip', 2, { onGap: 'skip' });
+    t.regex(
+      await readUntil('skip', 2, { onGap: 'skip' }),
+      /warning: the job has skipped a gap in .*: offsets 1 to 2 of partition 0 were deleted/,
+    );
     t.deepEqual(place.lines('skip.txt'), ['0', '3']);
     const env = { RAINSTORM_KAFKA_ON_GAP: 'skip' };
     const resumed = startRainstorm(t, jobOf('gap'), { cwd: place.dir, env });
@@ -238,6 +242,9 @@ kafkaTest(
     const env = { RAINSTORM_KAFKA_ON_GAP: 'skip' };
     const resumed = startRainstorm(t, jobOf('cut'), { cwd: place.dir, env });
     await place.untilLines(6, 'cut.txt');
+    const isReported = (): boolean =>
+      /skipped a gap .* was truncated/.test(oneLine(resumed.stderr()));
+    await until(isReported, { what: 'the warning' });
     await resumed.kill('SIGKILL');
     t.deepEqual(place.lines('cut.txt'), ['kept', 'lost 1', 'lost 2', 'new 1', 'new 2', 'new 3']);
   },

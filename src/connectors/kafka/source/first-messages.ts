@@ -2,6 +2,7 @@
 import { ByteSink } from '../../../kernels/index.ts';
 import type { Cluster } from '../client/cluster.ts';
 import { EARLIEST, LATEST, listOffsets } from '../client/offsets.ts';
+import { Gaps } from './gaps.ts';
 import { type Decoded, MessageDecoder } from './message-decoder.ts';
 import { currentTopics, type SourceContext } from './source-topics.ts';
 import { TopicReader } from './topic-reader.ts';
@@ -25,7 +26,8 @@ export async function firstMessages(
   );
   let change = Promise.withResolvers<void>();
   const changed = (): void => change.resolve();
-  const reader = new TopicReader({ context, cluster, ranges, absent: [], changed });
+  const gaps = new Gaps(context);
+  const reader = new TopicReader({ context, cluster, ranges, absent: [], gaps, changed });
   const decoded: Decoded = { text: new ByteSink(2 * bytes), count: 0, rejected: [], runs: [] };
   const isEnough = (): boolean =>
     decoded.text.length >= bytes || decoded.count + decoded.rejected.length >= RECORDS_MAX;

@@ -20,6 +20,7 @@ import type {
 import { joinRecords } from '../../source.ts';
 import { type Piece, Splits } from '../../splits.ts';
 import { Cluster } from '../client/cluster.ts';
+import { Gaps } from './gaps.ts';
 import { GroupPublisher } from './group-publisher.ts';
 import { type Decoded, MessageDecoder } from './message-decoder.ts';
 import type { PartitionQueue } from './partition-queue.ts';
@@ -30,12 +31,7 @@ import {
   storePosition,
   type TopicOffsets,
 } from './source-position.ts';
-import {
-  type SourceContext as Context,
-  findTopics,
-  refuseOwnSink,
-  skipsGaps,
-} from './source-topics.ts';
+import { type SourceContext as Context, findTopics, refuseOwnSink } from './source-topics.ts';
 import { type TopicRange, TopicReader } from './topic-reader.ts';
 
 /** About the most that one step takes. */
@@ -51,6 +47,7 @@ interface Opened {
   readonly from: Position;
   readonly ranges: readonly TopicRange[];
   readonly absent: readonly TopicOffsets[];
+  readonly gaps: Gaps;
 }
 
 export class KafkaSource implements Source {
@@ -80,19 +77,17 @@ export class KafkaSource implements Source {
     const cluster = await Cluster.connect(context, context.checked.cluster);
     try {
       const from = loadPosition(context, task.from);
-      const { found, absent } = await findTopics(context, cluster, from.topics);
+      const { found, absent, lost } = await findTopics(context, cluster, from.topics);
+      const gaps = new Gaps(context, task);
+      for (const name of lost) await gaps.passTopic(name);
       const ranges = await Promise.all(
         found.map(async ({ topic, ...stored }) => {
           const { offsets } = stored.from;
           if (task.until !== null) return { topic, offsets, ends: offsets };
-          const range = await readRange(cluster, topic, {
-            ...stored,
-            skipsGaps: skipsGaps(context),
-          });
-          return { topic, ...range };
+          return { topic, ...(await readRange(cluster, topic, stored, gaps)) };
         }),
       );
-      return new KafkaSource(context, task, { cluster, from, ranges, absent });
+      return new KafkaSource(context, task, { cluster, from, ranges, absent, gaps });
     } catch (error) {
       cluster.close();
       throw error;

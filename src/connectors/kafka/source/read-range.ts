@@ -1,8 +1,9 @@
 /** What a source reads of a topic when it opens: the stored offsets, checked against the partitions as they are now. */
-import { failed, temporary } from '../../external/errors.ts';
+import { temporary } from '../../external/errors.ts';
 import type { Cluster, Topic } from '../client/cluster.ts';
 import { LATEST, listOffsets } from '../client/offsets.ts';
 import type { Context } from '../client/security.ts';
+import type { Gaps } from './gaps.ts';
 import { intactOffsets } from './truncation.ts';
 
 export interface Offsets {
@@ -18,14 +19,6 @@ export interface ReadRange {
   readonly ends: readonly number[] | null;
 }
 
-/** Fails for a gap in the topic, unless the user has chosen to skip gaps. */
-export function reportGap(context: Context, skipsGaps: boolean, gap: string): void {
-  const remedy =
-    'to skip the gap, resume the job with RAINSTORM_KAFKA_ON_GAP=skip in the environment';
-  if (!skipsGaps) throw failed(context, `${gap}; ${remedy}`);
-  context.log.warn('skipped a gap in a Kafka topic', { url: context.url, gap });
-}
-
 /** A bounded read has reached a transaction that began before its end and is still open. */
 export function blockedAt(context: Context, { name }: Topic, index: number, offset: number): Error {
   const problem = `a transaction that is still open at offset ${offset} of partition ${index} of ${name} hides the messages after it`;
@@ -39,20 +32,25 @@ export function blockedAt(context: Context, { name }: Topic, index: number, offs
 export async function readRange(
   cluster: Cluster,
   topic: Topic,
-  stored: { readonly from: Offsets; readonly to: Offsets | null; readonly skipsGaps: boolean },
+  { from, to }: { readonly from: Offsets; readonly to: Offsets | null },
+  gaps: Gaps,
 ): Promise<ReadRange> {
   const { context } = cluster;
-  const { from, to, skipsGaps } = stored;
-  const cut = (offset: number, limit: number, index: number, when: string): number => {
+  const cut = async (
+    offset: number,
+    limit: number,
+    index: number,
+    when: string,
+  ): Promise<number> => {
     if (offset <= limit) return offset;
     const gap = `partition ${index} of ${topic.name} was truncated: the broker lost offsets ${limit} to ${offset - 1} ${when}`;
-    reportGap(context, skipsGaps, `${gap}, as in an unclean leader election`);
+    await gaps.pass(`${gap}, as in an unclean leader election`);
     return limit;
   };
   const intact = await intactOffsets(cluster, topic, from.epochs);
-  const offsets = from.offsets.map((offset, index) =>
-    cut(offset, intact[index], index, 'after the job had passed them'),
-  );
+  const offsets: number[] = [];
+  for (const [index, offset] of from.offsets.entries())
+    offsets.push(await cut(offset, intact[index], index, 'after the job had passed them'));
   if (to === null) return { offsets, ends: null };
   const unread = [...to.offsets.keys()].filter((index) => offsets[index] < to.offsets[index]);
   const [intactEnds, latest, stable] = await Promise.all([
@@ -63,7 +61,7 @@ export async function readRange(
   const ends = [...to.offsets];
   for (const index of unread) {
     const limit = Math.min(intactEnds[index], latest[index]);
-    const end = cut(ends[index], limit, index, 'before the job had read them');
+    const end = await cut(ends[index], limit, index, 'before the job had read them');
     ends[index] = Math.max(end, offsets[index]);
     const isBlocked = stable[index] <= offsets[index] && offsets[index] < ends[index];
     if (isBlocked) throw blockedAt(context, topic, index, stable[index]);

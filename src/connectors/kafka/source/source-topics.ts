@@ -35,14 +35,8 @@ export interface FoundTopics {
   readonly found: FoundTopic[];
   /** The topics in the position that no longer exist. */
   readonly absent: TopicOffsets[];
-}
-
-/**
- * The options of an unfinished job cannot change, so it needs the environment variable to pass a
- * gap.
- */
-export function skipsGaps({ options, env }: SourceContext): boolean {
-  return options.onGap === 'skip' || env.RAINSTORM_KAFKA_ON_GAP === 'skip';
+  /** The names of those that may have had unread messages, and so are new gaps (3). */
+  readonly lost: string[];
 }
 
 /** The source's topics as they are now. */
@@ -86,27 +80,19 @@ export async function findTopics(
     checkPartitions(context, topic, from.offsets.length);
     found.push({ topic, from, to: ends === null ? null : { offsets: ends, epochs } });
   }
+  const lost: string[] = [];
   const absent = [...unmatched].map((topic) => {
     const ends = submitted.get(topic.name)?.ends;
     const isRead = ends?.every((end, index) => topic.offsets[index] >= end) ?? false;
-    if (!topic.isGone && !isRead) reportDeleted(context, topic.name);
+    if (!topic.isGone && !isRead) lost.push(topic.name);
     return { ...topic, isGone: true };
   });
-  return { found, absent };
+  return { found, absent, lost };
 }
 
 /** Whether stored offsets are those of this topic, and not of a deleted one with the same name. */
 function belongsTo({ id, isGone }: TopicOffsets, topic: Topic): boolean {
   return id === null || topic.id === null ? !isGone : id === topic.id;
-}
-
-/** A deleted topic may have had unread messages, so it counts as a gap (3). */
-function reportDeleted(context: SourceContext, name: string): void {
-  const gap = `the topic ${name} was deleted or may no longer be read, and may have had unread messages`;
-  const remedy =
-    'to continue without it, resume the job with RAINSTORM_KAFKA_ON_GAP=skip in the environment';
-  if (!skipsGaps(context)) throw temporary(context, `${gap}; ${remedy}`);
-  context.log.warn('skipped a gap in a Kafka topic', { url: context.url, gap });
 }
 
 /** A job that follows its own results would never stop writing. */

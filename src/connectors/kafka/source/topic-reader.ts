@@ -20,16 +20,11 @@ import { Cluster, type Topic } from '../client/cluster.ts';
 import { translate } from '../client/failures.ts';
 import { committedBatches, type Fetched, fetchPartitions } from '../client/fetch.ts';
 import { EARLIEST, LATEST, listOffsets } from '../client/offsets.ts';
+import type { Gaps } from './gaps.ts';
 import { PartitionQueue } from './partition-queue.ts';
-import { blockedAt, type ReadRange, reportGap } from './read-range.ts';
+import { blockedAt, type ReadRange } from './read-range.ts';
 import type { TopicOffsets } from './source-position.ts';
-import {
-  checkPartitions,
-  currentTopics,
-  isSameId,
-  type SourceContext,
-  skipsGaps,
-} from './source-topics.ts';
+import { checkPartitions, currentTopics, isSameId, type SourceContext } from './source-topics.ts';
 import { leaderEpochs } from './truncation.ts';
 
 const BUFFER_BYTES = 32 * 1024 * 1024;
@@ -57,6 +52,7 @@ export interface TopicReaderOptions {
   readonly ranges: readonly TopicRange[];
   /** Topics that were deleted. */
   readonly absent: readonly TopicOffsets[];
+  readonly gaps: Gaps;
   /** A queue has changed, or reading has failed. */
   readonly changed: () => void;
 }
@@ -361,7 +357,7 @@ export class TopicReader {
     const { index, fetchOffset } = queue;
     queue.stableOffset = null;
     if (!queue.isEmpty) return;
-    const { cluster, context } = this.#options;
+    const { cluster, context, gaps } = this.#options;
     const { topic } = this.#topicNamed(queue.topic);
     const partition = `partition ${index}${'topics' in context.checked ? ` of ${topic.name}` : ''}`;
     const first = (await listOffsets(cluster, topic, EARLIEST))[index];
@@ -373,7 +369,7 @@ export class TopicReader {
       fetchOffset < first
         ? `offsets ${fetchOffset} to ${first - 1} of ${partition} were deleted before they were read`
         : `${partition} ends at offset ${last}, before the next offset to read, ${fetchOffset}`;
-    reportGap(context, skipsGaps(context), gap);
+    await gaps.pass(gap);
     queue.fetchOffset = fetchOffset < first ? first : last;
   }
 }
