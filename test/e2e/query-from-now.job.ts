@@ -342,7 +342,9 @@ test('a corrected function continues a failed job with its total and its dead le
   );
   t.regex((await place.run(['dlq', 'ls', 'q'])).stdout, /record 2 of in.csv: .*lab.*fee\(0, 10\)/);
   write('(n or 1)');
-  await place.done(t, ['update', 'q', '--from-now', '--keep-state']);
+  const updated = await place.run(['update', 'q', '--from-now', '--keep-state']);
+  t.is(updated.code, 0, updated.stderr);
+  t.regex(updated.stdout, /revision 2, and is failed until you start it again$/m);
   follow(t, place, 'q.sql', '--follow');
   await totalIs(40);
   await place.done(t, ['dlq', 'retry', 'q']);

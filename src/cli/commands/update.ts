@@ -100,12 +100,17 @@ async function update(line: CommandLine, io: Io): Promise<ExitCode> {
 
   const { view, revision, hadFailed } = await switchCode(name, { file, line, io });
   const job = `job ${view.name} (${view.job.slice(0, 8)})`;
-  const why = view.reason === null ? '' : ` (${view.reason})`;
   const text = isResting(view.state)
-    ? `${job} is updated to revision ${revision}, and is ${view.state}${why}`
+    ? `${job} is updated to revision ${revision}, and is ${view.state}${detailOf(view, hadFailed)}`
     : `${job} is running revision ${revision}`;
   await printResult(line, io, { text, json: { ...view, revision } });
   return view.state === 'failed' && !hadFailed ? 1 : 0;
+}
+
+/** The cause of an earlier failure is left out, because the edit may have removed it. */
+function detailOf({ state, reason }: JobView, hadFailed: boolean): string {
+  if (state === 'failed' && hadFailed) return ' until you start it again';
+  return reason === null ? '' : ` (${reason})`;
 }
 
 /** Attempts the update until it has an outcome. `hadFailed`: the job was not running before it. */
