@@ -15,7 +15,6 @@ from unittest import mock
 from rainstorm.sql.api import CHANGES, JSON_LINES, Plan, SqlError, Table, View, compile_query
 from rainstorm.sql.compile import clock, clock_calls
 from rainstorm.sql.duckdb.database import Database
-from rainstorm.sql.run import view_input
 from rainstorm.sql.run.stores import StoredRows
 from rainstorm.sql.run.ticks import ClockBounds
 from soak import scaled
@@ -195,18 +194,6 @@ class Rules(unittest.TestCase):
         insert.assert_not_called()
         view.tick(midnight * 10**6)
         self.assertEqual([change['op'] for change in results(view)], ['delete'])
-
-    def test_an_idle_tick_ends_the_threads_of_a_large_batch(self) -> None:
-        view = self.view('SELECT count(*) n FROM o WHERE ts::DATE = current_date')
-        threads = []
-        for second, has_batch in enumerate((True, True, False)):
-            view.tick((START + second) * 10**6)
-            if has_batch:
-                with mock.patch.object(view_input, 'threads_for', return_value=2):
-                    view.absorb('o', lines([{'ts': iso(START)}]), JSON_LINES, may_reorder=True)
-            results(view)
-            threads.append(view._database.value("SELECT current_setting('threads')::BIGINT"))
-        self.assertEqual(threads, [2, 2, 1])
 
     def test_the_state_stays_level(self) -> None:
         view, sizes = self.view(UNPAID, slack=0), []

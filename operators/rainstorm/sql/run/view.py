@@ -143,8 +143,6 @@ class View(ViewInput):
             has_ticked = CLOCK in progress.causes and progress.flushed_clock is not None
             if has_ticked and not self._bounds.may_have_moved(values):
                 progress.causes.remove(CLOCK)
-                if not progress.causes:  # each tick of an idle query would wake the threads of its last large batch
-                    self._database.use_threads(1)
             self._run_statements(values, stored_rows=sum(counts.values()))
             for name, query in self._plan.late_counts.items():
                 if name in progress.causes:
