@@ -1,7 +1,10 @@
 /** A gap is a range of messages that a source can no longer read. It fails the job, unless the user has chosen to skip gaps. */
+import type { ConnectorContext } from '../../connector.ts';
 import { failed, temporary } from '../../external/errors.ts';
 import type { SourceOptions } from '../../source.ts';
-import type { SourceContext } from './source-topics.ts';
+import type { KafkaSourceOptions } from '../client/options.ts';
+
+type SourceContext = ConnectorContext<KafkaSourceOptions, unknown>;
 
 const SKIPPING = 'resume the job with RAINSTORM_KAFKA_ON_GAP=skip in the environment';
 
