@@ -43,7 +43,7 @@ def metadata():
     return (f"Metadata-Version: 2.1\nName: {setting('name')}\nVersion: {setting('version')}\n"
             f"Summary: {setting('description')}\nRequires-Python: {setting('requires-python')}\n"
             'License: Apache-2.0\nRequires-Dist: tzdata; sys_platform == "win32"\n'
-            f'Provides-Extra: sql\nRequires-Dist: duckdb=={sql_library_version()}; extra == "sql"\n')
+            f'Provides-Extra: sql\nRequires-Dist: duckdb~={sql_library_version()}; extra == "sql"\n')
 
 
 def write_wheel(directory, contents, platform='any'):

@@ -50,7 +50,10 @@ export type ClusterFeature = (typeof CLUSTER_FEATURES)[number];
 /** The version of the Python package that is embedded in this release. */
 export const PYTHON_API = 7;
 
-/** The version of DuckDB in this release. Stored statements and hashes work only with the one that made them. */
+/**
+ * The version of DuckDB that releases up to 1.0.0 demand of a job and its nodes (F4). Later releases run the plans of
+ * any version, so this stays when the bundled library changes.
+ */
 export const SQL_VERSION = '2.0.0';
 
 /** Features that the schema does not show (F2), each with the jobs that use it. */

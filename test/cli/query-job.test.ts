@@ -1,14 +1,6 @@
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import test from 'ava';
 import { type QueryFlags, queryJob } from '../../src/cli/query-job.ts';
-import {
-  missingFeatures,
-  SQL_VERSION,
-  supportedFeatures,
-  usedFeatures,
-} from '../../src/job/index.ts';
-import { projectRoot } from '../helpers/processes.ts';
+import { SQL_VERSION, supportedFeatures, usedFeatures } from '../../src/job/index.ts';
 
 const jobOf = (text: string, flags: QueryFlags = {}) =>
   queryJob({ query: { text }, data: [], flags, cwd: '/shop' });
@@ -42,14 +34,8 @@ test('a password in a query, an empty query and malformed options are refused', 
   t.throws(() => jobOf('SELECT 1', { key: ['id'] }), { message: /TABLE=COLUMNS/ });
 });
 
-test('a query runs only on a node with its version of DuckDB', (t) => {
-  const missing = (sqlVersion: string): string[] =>
-    missingFeatures(usedFeatures({ ...jobOf('SELECT 1'), sqlVersion }), [...supportedFeatures()]);
-  t.deepEqual(missing(SQL_VERSION), []);
-  t.deepEqual(missing('1.9.0'), ['sqlVersion=1.9.0']);
-  const loader = readFileSync(
-    join(projectRoot, 'operators/rainstorm/sql/duckdb/library.py'),
-    'utf8',
-  );
-  t.true(loader.includes(`LIBRARY_VERSION = '${SQL_VERSION}'`));
+test('nodes and queries name the version of DuckDB that older releases compare', (t) => {
+  const feature = 'sqlVersion=2.0.0';
+  t.true(usedFeatures({ ...jobOf('SELECT 1'), sqlVersion: SQL_VERSION }).includes(feature));
+  t.true(supportedFeatures().has(feature));
 });

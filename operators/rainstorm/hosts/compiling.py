@@ -20,6 +20,7 @@ from ..runtime.query.binding import Binding, Lineage
 from ..runtime.query.closed_tables import continued_schemas
 from ..runtime.query.declarations import types_of_unguessed
 from ..runtime.query.later_queries import LaterQueries
+from ..runtime.query.other_library import library_problem
 from ..runtime.query.planning import QueryQuestion, choose_types
 from ..runtime.query.result_form import ResultReaders
 from ..runtime.query.schema import Schema
@@ -127,6 +128,8 @@ def _bind(
     if stored and 'edit' in head:
         lineage = next_lineage(graph, node, stored, head['edit'])
     may_stay = stored is not None and lineage == stored.lineage and not dropped
+    if stored and 'edit' in head and library_problem(node, stored.plan):
+        may_stay = False
     if stored and may_stay and stored_digest == node.digest and stored.has_schemas(schemas) and not stored.converted:
         if repair and stored.revision:  # the task may not have switched to it yet
             stored.repair = repair

@@ -23,9 +23,9 @@ from .compile.outline import Outline, find_tables, is_row_by_row, outline_of
 from .compile.partitioning import SLOTS
 from .compile.references import Reference
 from .duckdb.database import GROUP_FILES
-from .duckdb.errors import DataError, LibraryError, MalformedError, Place, SqlError, at_place
+from .duckdb.errors import DataError, LibraryError, MalformedError, Place, SqlError, UpgradeError, at_place
 from .duckdb.libc import contains, contains_any
-from .duckdb.library import LIBRARY_VERSION
+from .duckdb.library import LIBRARY_VERSION, library_version
 from .duckdb.python_functions import Declared, Probes, PythonFunction, check_function_names
 from .duckdb.text import default_alias
 from .duckdb.types import DECIMAL_DIGITS_MAX
@@ -57,7 +57,7 @@ from .infer.question import TYPED, QueryTable, Verdict
 from .infer.running import Abilities, Choice, RunningTable
 from .infer.thresholds import NESTING_MAX, SAMPLE_BYTES
 from .meaning import LABELS_REQUEST, REQUEST, Meaning, json_meanings
-from .plan import FIRST_EDITION, GUARDED_ROWS, LATEST_EDITION, RESULT, SKIP, Input, Plan, Spelling, Table
+from .plan import FIRST_EDITION, FIRST_VERSION, GUARDED_ROWS, LATEST_EDITION, RESULT, SKIP, Input, Plan, Spelling, Table
 from .read.decimal_commas import COMMAS_IN_TEXT
 from .read.empty_columns import with_nulls
 from .read.given_types import BYTES, DOUBLE, NOT_GIVEN, SECONDS, TEXT_BYTES, merged_given, rounds_given
@@ -89,6 +89,7 @@ if TYPE_CHECKING:
     from .edit.gained_stores import recomputed_outputs, without_gained
     from .edit.kept_slots import IN_ONE_TASK, obstacles_in_slots, with_kept_slots
     from .edit.older_nodes import suits_older_nodes
+    from .edit.other_library import statement_problem, with_new_statements
     from .edit.repair import as_repair, is_correction, misses_repair, repair_or_switch, repaired
     from .edit.replays import Seed, replays_for_gained
     from .edit.stored_columns import has_same_state, is_stored
@@ -137,6 +138,7 @@ _IMPORTED_ON_USE = {
     '.edit.gained_stores': ['recomputed_outputs', 'without_gained'],
     '.edit.kept_slots': ['IN_ONE_TASK', 'obstacles_in_slots', 'with_kept_slots'],
     '.edit.older_nodes': ['suits_older_nodes'],
+    '.edit.other_library': ['statement_problem', 'with_new_statements'],
     '.edit.repair': ['as_repair', 'is_correction', 'misses_repair', 'repair_or_switch', 'repaired'],
     '.edit.replays': ['Seed', 'replays_for_gained'],
     '.edit.stored_columns': ['has_same_state', 'is_stored'],
@@ -191,6 +193,11 @@ __all__ = [
     'LABELS_REQUEST',
     'LATEST_EDITION',
     'LIBRARY_VERSION',
+    'FIRST_VERSION',
+    'UpgradeError',
+    'library_version',
+    'statement_problem',
+    'with_new_statements',
     'MERGE',
     'MISFIT',
     'NESTED',

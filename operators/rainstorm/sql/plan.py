@@ -49,6 +49,8 @@ LEVEL_COST = 1  # the cost of a change does not grow with the state
 GUARDED_ROWS = 2  # a row that fails after a deduplication or a lookup is rejected
 FIRST_ARRIVALS = 3  # a deduplication keeps the first row to arrive, also before a filter and over bounded input
 LATEST_EDITION = FIRST_ARRIVALS
+# The version of DuckDB that releases up to 1.0.0 demand of a plan. Every fingerprint begins with it.
+FIRST_VERSION = '2.0.0'
 # The members that are stored only if they are set.
 _OPTIONAL_OF_INPUTS = (
     'is_closed',
@@ -326,7 +328,7 @@ class Plan:
         """Equal for two plans if one can continue with the state and the emitted results of the other."""
         inputs = [(list(table.columns), table.key, table.time, table.inserts) for table in self.inputs]
         parts: list[object] = [
-            self.version,
+            FIRST_VERSION,
             list(self.columns.items()),
             inputs,
             [*map(asdict, self.stores), *map(asdict, self.statements)],

@@ -16,6 +16,7 @@ from ..._dataclass import dataclass, field, replace
 from ...graph.query import ROWS
 from ...sql.api import (
     FIRST_EDITION,
+    FIRST_VERSION,
     LATEST_EDITION,
     Handover,
     Plan,
@@ -231,6 +232,9 @@ class Binding:
             del data['sinks']
         data.update(origin=self.origin and vars(self.origin), handover=self.handover and self.handover.to_json())
         data['lineage'] = {name: value for name, value in vars(self.lineage).items() if value}
+        if self.plan and self.plan.version != FIRST_VERSION:  # nodes of earlier releases would refuse it in a plan
+            data['duckdb'] = self.plan.version
+            _set_version(data, FIRST_VERSION)
         # These are stored only if set.
         for name in (*_EDIT_MEMBERS, 'origin', 'handover', 'edition', 'lineage'):
             if not data[name]:
@@ -244,6 +248,8 @@ class Binding:
         data = json.loads(zlib.decompress(b64decode(text)))
         if data['plan']:
             data = with_present_urls(data, [spec['name'] for spec in data['plan']['inputs']], tables)
+        if 'duckdb' in data:
+            _set_version(data, data['duckdb'])
         schemas = _decode_schemas(data)
         optional = ('untyped', 'generation', 'sinks', *_EDIT_MEMBERS)
         others = {name: data[name] for name in optional if name in data}
@@ -259,6 +265,12 @@ class Binding:
         if plan and 'guesses' not in data:
             _distrust_numbers(schemas, plan)
         return Binding(schemas, plan, **others)
+
+
+def _set_version(data: Mapping[str, Any], version: str) -> None:
+    data['plan']['version'] = version
+    if data.get('handover'):
+        data['handover']['plan']['version'] = version
 
 
 def _fields_of(schema: Schema) -> dict[str, Any]:

@@ -37,6 +37,7 @@ from ...state.store import IncompatibleJobError, IncompatibleStateError, StepSta
 from ..query_state import ViewChange
 from .binding import Binding
 from .originals import Originals
+from .other_library import runnable_plan
 from .table_urls import with_present_urls
 
 TYPE_CHECKING = False
@@ -44,7 +45,8 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
     from typing import Any
 
-    from ...sql.api import Plan, Probes, PythonFunction
+    from ...graph.query import Query
+    from ...sql.api import Plan, Probes
     from ...state.store import Changes, Store, TableChanges
     from .pinned_packages import PinnedPackages
 
@@ -64,14 +66,15 @@ RESTORED_BYTES_MAX = 1 << 20
 
 
 class ViewState(StepState):
-    def __init__(self, store: Store, name: str, signature: str, binding: Binding, threads: int) -> None:
+    def __init__(self, store: Store, name: str, signature: str, node: Query, binding: Binding, threads: int) -> None:
         super().__init__(store, name, signature)
         self.binding = binding
+        self._node = node
         self._threads = threads
         self.role: str | None = None
         self.newest_revision = 0  # that of the job's binding
-        self.table_names: Sequence[str] = ()  # as the query spells them now
-        self.functions: Sequence[PythonFunction] = ()
+        self.table_names = node.table_names  # as the query spells them now
+        self.functions = node.python_functions
         self.writes_lines = True
         self.may_convert = True  # False if other views must have the same types
         self.skips_rows = False  # the log is read only to find the present plan
@@ -99,7 +102,10 @@ class ViewState(StepState):
             memory = self.store.memory and max(self.store.memory, MEMORY_BYTES_MIN)
             # The engine removes it after a kill (src/operator/spill-folders.ts).
             folder = os.path.join(self.store.folder, f'sql-spill-{os.getpgrp()}-{os.urandom(8).hex()}')
-            options = {'functions': self.functions, 'writes_lines': self.writes_lines}
+            options: dict[str, Any] = {'functions': self.functions, 'writes_lines': self.writes_lines}
+            options['text'] = self._node.text
+            if self.binding.revision == self.newest_revision:  # an edit must be able to replace a plan that cannot run
+                options['runnable'] = runnable_plan(self._node, self.binding)
             self._view = PartView(self.binding.plan, self.role, self._threads, memory, folder, **options)
             self._close_view = weakref.finalize(self, self._view.close)
         if self._unrestored:

@@ -73,11 +73,9 @@ class TypedTables(StatefulOperator):
         self._stored_binding = binding
         # After `update --from-now`, the log still begins with the query's first plan.
         first = binding if binding.origin is None else Binding.decode(binding.origin.binding, node.table_names)
-        self.state = ViewState(context.store, self.state.name, signature, first, stored.get('threads', 1))
-        self.state.table_names = node.table_names
+        self.state = ViewState(context.store, self.state.name, signature, node, first, stored.get('threads', 1))
         self.state.role = self.role
         context.store.steps[self.state.name] = self.state
-        self.state.functions = node.python_functions
         self.state.newest_revision = binding.revision
         self.state.writes_lines = context.logs_rows_as_lines
         self._running_types: RunningTypes | None = None

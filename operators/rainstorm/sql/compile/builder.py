@@ -111,12 +111,7 @@ class Builder:
         self._store_keys: dict[str, Sequence[str]] = {}
         self._described_bytes = 0
         self._types: dict[str, list[str]] = {}  # by query
-        # Stand-ins for the parameters of a query, so that DuckDB can report its types before it runs.
-        self._placeholders: dict[str, str] = defaultdict(lambda: 'NULL::BIGINT')
-        for n in range(len(inputs)):
-            self._placeholders[f'batch{n}'] = f'shape{n}'
-            self._placeholders[f'{NOW}.ended{n}'] = 'false'
-            self._placeholders[f'{BEFORE}.ended{n}'] = 'false'
+        self._placeholders = placeholders(len(inputs))
 
     def types_of(self, query: str) -> list[str]:
         """The DuckDB types of the columns of a query."""
@@ -343,6 +338,16 @@ class Builder:
         difference = consolidated(union_all([fresh.query, retracted]), names, variants)
         self.insert(output, replace(fresh, query=difference), names, key)
         return output
+
+
+def placeholders(tables: int) -> dict[str, str]:
+    """Stand-ins for the parameters of a query, so that DuckDB can report its types before it runs."""
+    values: dict[str, str] = defaultdict(lambda: 'NULL::BIGINT')
+    for n in range(tables):
+        values[f'batch{n}'] = f'shape{n}'
+        values[f'{NOW}.ended{n}'] = 'false'
+        values[f'{BEFORE}.ended{n}'] = 'false'
+    return values
 
 
 def _is_literal(expression: Tree) -> bool:

@@ -16,7 +16,7 @@ from ..._dataclass import dataclass, replace
 from ...formats.data_types import format_type
 from ..duckdb.database import UTC
 from ..duckdb.errors import DuckError, SqlError, UnreadablePlan
-from ..duckdb.library import LIBRARY_VERSION
+from ..duckdb.library import library_version
 from ..duckdb.optimizers import FOR_PLANNING, allow_optimizers
 from ..duckdb.python_functions import PythonFunction, check_names, register_functions
 from ..duckdb.scratch import scratch_database
@@ -420,7 +420,7 @@ class _Compiler(BoundQuery):
         types = (format_type(from_duck(parse_duck(kind))) for _, kind in self.described)
         name_of = builder.notes.naming({output_name(n): own for n, own in enumerate(self.names)})
         return Plan(
-            version=LIBRARY_VERSION,
+            version=library_version(),
             columns=dict(zip(whole.names, types)),
             key=whole.key,
             append_only=result.append_only,

@@ -31,12 +31,22 @@ SLOTS = 1024
 
 
 def slot_of(key: Sequence[str]) -> str:
+    return slot_of_hash(f'hash({commas(key)})')
+
+
+def key_of_slot(slot: str) -> str:
+    """The inverse of `slot_of`, with commas between the expressions."""
+    before, after = slot_of(['\0']).split('\0')
+    return slot[len(before) : -len(after)]
+
+
+def slot_of_hash(key_hash: str) -> str:
     """SQL for the slot of a row.
 
     It uses middle bits of the hash, because DuckDB's hash tables use the lowest and the highest, which must therefore
     vary among the rows of a task.
     """
-    return f'((hash({commas(key)}) >> 32) % {SLOTS})::SMALLINT'
+    return f'(({key_hash} >> 32) % {SLOTS})::SMALLINT'
 
 
 def with_event_time(result: Relation) -> tuple[Relation, int | None]:

@@ -62,14 +62,18 @@ def source(builder: Builder, table: int, is_static: bool) -> Relation:
     return replace(relation, keys=keys, not_null=frozenset(() if spec.has_null_keys else spec.key), floors=floors)
 
 
+def batch_shape(table: int, spec: Input) -> str:
+    """Creates the empty table that stands in for a batch when DuckDB is asked for the types of a query."""
+    types = [to_duck(parse_type(type_name)) for type_name in spec.columns.values()]
+    shape = commas([f'c{n} {kind}' for n, kind in enumerate(types)], 'n BIGINT', 'is_put BOOLEAN', f'{COMMIT} BIGINT')
+    return f'CREATE OR REPLACE TABLE shape{table} ({shape})'
+
+
 def _inserts(builder: Builder, table: int, is_static: bool) -> Relation:
     """Each row of a batch as an insert: `SELECT c0, c1, 1 AS w FROM $batch0`."""
     spec = builder.inputs[table]
-    types = [to_duck(parse_type(type_name)) for type_name in spec.columns.values()]
-    # This empty table stands in for a batch when the builder asks DuckDB for the types of a query.
-    shape = commas([f'c{n} {kind}' for n, kind in enumerate(types)], 'n BIGINT', 'is_put BOOLEAN', f'{COMMIT} BIGINT')
-    builder.database.run(f'CREATE OR REPLACE TABLE shape{table} ({shape})')
-    selected = commas(columns(len(types)), '1::BIGINT AS w')
+    builder.database.run(batch_shape(table, spec))
+    selected = commas(columns(len(spec.columns)), '1::BIGINT AS w')
     term = Term(f'SELECT {selected} FROM {_batch(table)}', frozenset(), table)
     return Relation((term,), tuple(spec.columns), append_only=True, is_static=is_static)
 

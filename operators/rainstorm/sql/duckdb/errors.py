@@ -1,4 +1,4 @@
-"""The errors of the SQL subpackage. Only `SqlError` and its subclasses are worded for the user.
+"""The errors of the SQL subpackage. Only `SqlError`, its subclasses and `UpgradeError` are worded for the user.
 
 Such an error can quote the line of the query at fault, with a caret below it. A query may contain URLs with passwords,
 so those are masked.
@@ -10,6 +10,7 @@ import re
 from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 
+from ..._errors import UnsupportedError
 from ..._patterns import lazy_pattern
 
 # These three match `src/job/location.ts`. The engine masks passwords too, but would miss a URL that an excerpt has cut.
@@ -147,6 +148,16 @@ class DataError(SqlError):
 
 class LibraryError(SqlError):
     """DuckDB cannot be found or loaded on this machine."""
+
+
+class UpgradeError(UnsupportedError):
+    """A stored query cannot continue on this library. `version` has compiled it, and `remedy` is a further way out."""
+
+    def __init__(self, version: str, reason: str, remedy: str = '') -> None:
+        super().__init__(
+            f'the query cannot continue on this version of DuckDB, because {reason}. Its state is unchanged. '
+            f'Run it with --restart to read the input again, or resume it with DuckDB {version}. {remedy}'.rstrip()
+        )
 
 
 class DuckError(Exception):

@@ -1,7 +1,7 @@
 """Loads DuckDB's C library.
 
-The rewriter reads `EXPLAIN (SQL)`, which is no stable interface, and stored rows contain DuckDB's hashes. So only
-the pinned version is accepted.
+The rewriter reads `EXPLAIN (SQL)`, which is no stable interface. So only the bundled version and its later patch
+releases are accepted.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import sys
 from ctypes import c_char_p, c_int, c_int64, c_uint8, c_uint64, c_void_p
 
 from .errors import LibraryError
-from .locate import find_library
+from .locate import find_library, is_patch_of
 
 LIBRARY_VERSION = '2.0.0'
 
@@ -65,7 +65,7 @@ _SIGNATURES = {
 def load_library() -> ctypes.CDLL:
     """The library, loaded once for each process."""
     path = find_library(LIBRARY_VERSION)
-    remedy = f'Run the job with the rainstorm command, or run `pip install duckdb=={LIBRARY_VERSION}`.'
+    remedy = f'Run the job with the rainstorm command, or run `pip install duckdb~={LIBRARY_VERSION}`.'
     if path is None:
         raise LibraryError(f'SQL needs DuckDB {LIBRARY_VERSION}, which is not installed. {remedy}')
     try:
@@ -78,7 +78,17 @@ def load_library() -> ctypes.CDLL:
             function.restype, function.argtypes = result, arguments
     except (OSError, AttributeError) as error:
         raise LibraryError(f'cannot load DuckDB from {path}: {error}. {remedy}') from None
-    version = library.duckdb_library_version().decode().lstrip('v')
-    if version != LIBRARY_VERSION:
-        raise LibraryError(f'SQL needs DuckDB {LIBRARY_VERSION}, but {path} is version {version}. {remedy}')
+    version = _version_of(library)
+    if not is_patch_of(LIBRARY_VERSION, version):
+        needed = f'DuckDB {LIBRARY_VERSION} or a later patch release'
+        raise LibraryError(f'SQL needs {needed}, but {path} is version {version}. {remedy}')
     return library
+
+
+def library_version() -> str:
+    """The version of the loaded library."""
+    return _version_of(load_library())
+
+
+def _version_of(library: ctypes.CDLL) -> str:
+    return str(library.duckdb_library_version().decode().lstrip('v'))

@@ -29,6 +29,13 @@ def find_library(version: str) -> str | None:
     return _from_program(shutil.which('rainstorm'))
 
 
+def is_patch_of(bundled: str, version: str) -> bool:
+    """Whether `version` is `bundled` or one of its later patch releases, as 2.0.3 is for 2.0.0."""
+    series, _, first_patch = bundled.rpartition('.')
+    own_series, _, patch = version.rpartition('.')
+    return own_series == series and patch.isdecimal() and int(patch) >= int(first_patch)
+
+
 def _complete(extracted: tuple[str, int] | None) -> str | None:
     """The path of an earlier extraction, which saves starting the program."""
     if extracted is None:
@@ -62,7 +69,7 @@ def _in_module(version: str) -> str | None:
     from importlib import metadata, util
 
     try:
-        module = util.find_spec('_duckdb') if metadata.version('duckdb') == version else None
+        module = util.find_spec('_duckdb') if is_patch_of(version, metadata.version('duckdb')) else None
     except metadata.PackageNotFoundError:
         return None
     return module.origin if module else None

@@ -92,6 +92,12 @@ def is_correction(old: Plan, new: Plan, declared: str) -> bool:
     return _are_alike(old, new, _ByOperands) or (new.append_only and _are_alike(old, new, Syntax, with_outputs=False))
 
 
+@deep_recursion()
+def has_same_stores(old: Plan, new: Plan) -> bool:
+    """Whether two plans differ only in how they compute their results from the stores."""
+    return _outline(old) == _outline(new) and _are_alike(old, new, Syntax, with_outputs=False)
+
+
 def _only_adds_try(old: Plan, new: Plan) -> bool:
     adds_try = old.functions == new.functions and _count_tries(new) > _count_tries(old)
     return adds_try and _are_alike(old, new, _WithoutTry)

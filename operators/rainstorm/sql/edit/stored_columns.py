@@ -38,7 +38,7 @@ def _state_signature(plan: Plan) -> list[object]:
     holds_results = plan.stores[-1].merge or any(output.order for output in outputs)
     if holds_results or plan.is_whole or any(spec.looks_up for spec in plan.inputs):  # whole rows wait in a store
         return [plan.fingerprint, [spec.columns for spec in plan.inputs]]
-    parts: list[object] = [plan.version, plan.waits_for]
+    parts: list[object] = [plan.waits_for]
     with scratch_database(plan.time_zone or UTC) as database:
         signatures = Signatures(Syntax(database), plan, StoreGraph.of(plan))
         parts += [(store.name, signatures.of_store(store.name).whole) for store in plan.stores[:-1]]

@@ -17,18 +17,23 @@ When the tasks change, `leaving` exports the rows of some slots, and `adopt` add
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from functools import cached_property
 from typing import Any
 
 from ..._dataclass import asdict, dataclass
 from ..compile.partitioning import SLOTS
+from ..duckdb.hashing import hashing_of
 from ..duckdb.text import bind, commas, literal, parameter
 from ..duckdb.types import parquet_safe, parse_duck
 from ..plan import RESULT, TIME, Plan, StoreLayout
 from ..read.results import changed_keys_query
 from ..run.failures import reported
 from ..run.progress import TableProgress
+from ..run.rehashing import Rehashing
+from ..run.state import StoredForm
 from ..run.switching import SwitchingView
 from ..run.view import PART_BYTES
+from .mixed_libraries import ReaderRehashing, split_hashing, with_hashing, with_original_slots
 from .part_plans import ARRIVED, KEYED, MERGE, READ, ROUNDS, Outbox, part_plan, statement_positions
 
 # A message counts its rows in 16 bits.
@@ -56,16 +61,46 @@ class Block:
 
 
 class PartView(SwitchingView):
-    """Runs the part `role` of a plan, or without a role the whole plan. The other arguments are those of `View`."""
+    """Runs the part `role` of a plan, or without a role the whole plan.
 
-    def __init__(self, plan: Plan, role: str | None, *arguments: Any, **options: Any) -> None:
-        super().__init__(plan if role is None else part_plan(plan, role), *arguments, **options)
-        self._whole = plan
+    `runnable` runs in its place (`edit/other_library.py`), and `text` is the query. The other arguments are those of
+    `View`.
+    """
+
+    def __init__(
+        self,
+        plan: Plan,
+        role: str | None,
+        *arguments: Any,
+        runnable: Plan | None = None,
+        text: str = '',
+        **options: Any,
+    ) -> None:
+        self._whole = runnable or plan
+        self._functions = options.get('functions', ())
+        self._fingerprint = plan.fingerprint
+        rehashing = (ReaderRehashing if role == READ else Rehashing)(self._whole, text)
+        if role is None:
+            own_plan = self._whole
+            options['form'] = StoredForm(self._fingerprint, rehashing)
+        else:
+            own_plan = part_plan(self._with_slots, role)
+            options['form'] = StoredForm(part_plan(plan, role).fingerprint, rehashing)
+        super().__init__(own_plan, *arguments, **options)
         self._role = role
         self._layouts = {layout.name: layout for layout in self._plan.stores}
         self._block_rows = FIRST_BLOCK_ROWS
         self.statement_positions = statement_positions(plan, role)
-        self._fingerprint = plan.fingerprint
+
+    @cached_property
+    def _with_slots(self) -> Plan:
+        return with_original_slots(self._whole, self._functions)
+
+    @property
+    def _slots(self) -> Mapping[str, str]:
+        """By store, an expression for the slot of a row."""
+        partitioning = self._with_slots.partitioning
+        return partitioning.slots if partitioning else {}
 
     def figures(self) -> dict[str, Any]:
         """Its time and state in terms of the whole plan, as an answer reports them (native-proto/batch.md)."""
@@ -173,19 +208,20 @@ class PartView(SwitchingView):
     def receive(self, data: bytes, round_number: int) -> None:
         """Takes a block of the previous part. Only the merging part needs to know its round."""
         with reported():
-            rows = self._opened(data)
+            rows, hashing = self._opened(data)
             if self._role == KEYED:
                 outbox = Outbox(self._whole)
                 queries = {name: outbox.rows_for(name, rows) for name in outbox.columns}
             else:
                 queries = {ARRIVED: f'SELECT * EXCLUDE (w), {round_number}, w FROM ({rows})'}
             for name, query in queries.items():
-                self._added(name, self._state.stores[name].insert(query, self._state.progress.step))
+                rehashed = self._state.rehash(name, hashing)(query)
+                self._added(name, self._state.stores[name].insert(rehashed, self._state.progress.step))
             self._state.compact()
 
     def absorbed(self, owners: Sequence[int]) -> Iterator[tuple[str, Block]]:
         """The rows of each store of a view that has never flushed. Without a shared key, all go to target 0."""
-        slots = self._whole.partitioning.slots if self._whole.partitioning else {}
+        slots = self._slots
         with reported():
             for name, layout in self._layouts.items():
                 shares = _shares(slots[name], owners) if name in slots else _ALL_TO_FIRST_TARGET
@@ -196,13 +232,18 @@ class PartView(SwitchingView):
     def take_absorbed(self, store: str, data: bytes) -> None:
         """Takes a block of `absorbed`, as if this view had absorbed its input."""
         with reported():
-            self._insert(store, self._opened(data))
+            self._insert(store, self._rows_for(store, data))
             self._state.compact()
 
-    def _opened(self, data: bytes) -> str:
-        """A query for the rows of a block. It is valid until the scratch file is written again."""
-        self._database.file.write(data)
-        return f'FROM read_parquet({literal(self._database.file.path)})'
+    def _opened(self, data: bytes) -> tuple[str, str]:
+        """A query for the rows of a block, and their hashing. It is valid until the scratch file is written again."""
+        block, hashing = split_hashing(data)
+        self._database.file.write(block)
+        return f'FROM read_parquet({literal(self._database.file.path)})', hashing
+
+    def _rows_for(self, store: str, data: bytes) -> str:
+        rows, hashing = self._opened(data)
+        return self._state.rehash(store, hashing)(rows)
 
     def _exported(
         self, layout: StoreLayout, condition: str, shares: dict[int, str], start: int = 0, selection: str = _ROWS
@@ -220,7 +261,7 @@ class PartView(SwitchingView):
                 where = f'rowid >= {start} AND rowid < {start + range_rows} AND {condition} AND {share}'
                 rows = selection.replace(_ROWS, f'SELECT {columns} FROM {layout.name} WHERE {where}')
                 if count := self._database.run(f'COPY ({rows}) TO {literal(file.path)} ({_PARQUET_OPTIONS})'):
-                    blocks.append(Block(target, count, file.read()))
+                    blocks.append(Block(target, count, with_hashing(file.read(), hashing_of(self._database))))
             # The width of the rows is unknown in advance, so each range sets the length of the next.
             range_bytes = sum(len(block.data) for block in blocks)
             fitting_rows = range_rows * BLOCK_BYTES // max(range_bytes, 1)
@@ -233,10 +274,9 @@ class PartView(SwitchingView):
     # Moving state.
 
     def slots_in_use(self) -> set[int]:
-        assert self._whole.partitioning is not None
         used: set[int] = set()
         with reported():
-            for store, slot in self._whole.partitioning.slots.items():
+            for store, slot in self._slots.items():
                 rows = self._database.rows(f'SELECT DISTINCT {slot}::BIGINT FROM {store}')
                 used.update(number for (number,) in rows)
         return used
@@ -246,9 +286,8 @@ class PartView(SwitchingView):
 
         `owners` has the target of each slot, or None if it stays. The rows of stores without slots go to target 0.
         """
-        assert self._whole.partitioning is not None
         progress = self._state.progress
-        slots = self._whole.partitioning.slots
+        slots = self._slots
         values = progress.parameters()
         flushed = parameter('flushed')
         with reported():
@@ -284,7 +323,7 @@ class PartView(SwitchingView):
     def adopt(self, store: str, is_flushed: bool, data: bytes) -> None:
         """Adds a block of `leaving`. The caller logs it, and the view must have no other unlogged changes."""
         with reported(), self._state.logged_by_caller() as step:
-            count = self._state.stores[store].insert(self._opened(data), 0 if is_flushed else step)
+            count = self._state.stores[store].insert(self._rows_for(store, data), 0 if is_flushed else step)
             self._state.stores[store].count += count
             if not is_flushed:
                 self._state.cause(store)
@@ -293,9 +332,8 @@ class PartView(SwitchingView):
 
     def remove(self, slots: Sequence[int]) -> None:
         """Deletes the rows of some slots. The caller logs that."""
-        assert self._whole.partitioning is not None
         with reported():
-            for name, slot in self._whole.partitioning.slots.items():
+            for name, slot in self._slots.items():
                 self._state.stores[name].remove(_is_among(slot, set(slots)))
 
     @property

@@ -2,23 +2,21 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection
 
-from ..._patterns import lazy_pattern
 from ..duckdb.database import Database
 from ..duckdb.text import commas
 from ..edit.gained_stores import paired_stores
 from ..plan import RESULT, Plan
+from .rehashing import key_hashes
 from .state import State
 
 _ROWS_AT_ONCE = 1 << 16
-_HASH = lazy_pattern(r'SELECT (hash\(.*?\)) AS h, ', re.DOTALL)
 
 
 def is_lossless(database: Database, old: Plan, new: Plan, stores: Collection[str] | None = None) -> bool:
     """Whether each value in all or some `stores` of `old` survives its cast, and each hash can be computed again."""
-    hashes = _hashes(old)
+    hashes = key_hashes(old)
     for before, after in paired_stores(old, new):
         if stores is not None and before.name not in stores:
             continue
@@ -36,7 +34,7 @@ def is_lossless(database: Database, old: Plan, new: Plan, stores: Collection[str
 
 def copy_state(old: State, old_plan: Plan, new: State, plan: Plan, database: Database) -> None:
     """`database` and `plan` are those of `new`. A key may be hashed in another type even if its store is unchanged."""
-    hashes = _hashes(plan)
+    hashes = key_hashes(plan)
     for before, after in paired_stores(old_plan, plan):
         name = after.name
         if name == RESULT and not old.progress.unreleased and not before.merge:
@@ -65,12 +63,3 @@ def copy_rows(old: State, new: State, name: str, target: str | None = None, sele
 def _becomes_json(narrow: str, wide: str) -> bool:
     """Such text must be quoted, because a cast would parse it."""
     return wide.count('JSON') > narrow.count('JSON') and wide.count('VARCHAR') < narrow.count('VARCHAR')
-
-
-def _hashes(plan: Plan) -> dict[str, str]:
-    """The expression for `h` in each store that has a key, as `Builder.insert` writes it."""
-    inserts: list[tuple[str, str]] = []
-    for spec in plan.inputs:
-        inserts += spec.inserts
-    inserts += [(statement.store, statement.query) for statement in plan.statements]
-    return {store: found[1] for store, query in inserts if (found := _HASH.match(query))}

@@ -12,7 +12,8 @@ update of the results. The *slack* is the number of superfluous rows that a stor
    the state as if the flush had not run, and `restore` keeps its rows aside. After a crash it simply runs again.
 
 An entry or piece is the length of its header (4 bytes, little-endian), the header as JSON, and for each store a Parquet
-file or a few lines (`row_texts.py`). Releases up to fcae8d84 read only the former.
+file or a few lines (`row_texts.py`). Releases up to fcae8d84 read only the former. The header names the *hashing* of
+its rows, unless that is the original one (`rehashing.py`).
 """
 
 from __future__ import annotations
@@ -22,18 +23,21 @@ import weakref
 from collections import Counter
 from collections.abc import Generator, Iterator
 from contextlib import AbstractContextManager, contextmanager
+from functools import partial
 from itertools import groupby
 from typing import Any, NamedTuple
 
 from ..duckdb.database import Database
 from ..duckdb.errors import SqlError
+from ..duckdb.hashing import ORIGINAL, hashing_of
 from ..duckdb.kept_plans import CREATE_SEQUENCES
 from ..duckdb.text import variable
 from ..plan import RESULT, Plan
 from . import row_texts
 from .indexes import Indexes
 from .progress import LargeFlush, Progress, TableProgress
-from .stores import StoredRows
+from .rehashing import Rehashing
+from .stores import Rehash, StoredRows
 
 PIECE_BYTES = 4 << 20
 _FIRST_PIECE_ROWS = 4096
@@ -69,20 +73,30 @@ class _RowRange(NamedTuple):
     condition: str
 
 
+class StoredForm(NamedTuple):
+    """How the entries of a state are marked, and how those from another library are read."""
+
+    fingerprint: str
+    rehashing: Rehashing
+
+
 class State:
-    def __init__(self, database: Database, plan: Plan, slack: int, writes_lines: bool = True) -> None:
+    def __init__(
+        self, database: Database, plan: Plan, slack: int, writes_lines: bool = True, form: StoredForm | None = None
+    ) -> None:
         database.run(CREATE_SEQUENCES)
         self._database = database
         self.stores = {layout.name: StoredRows(database, layout, plan.needs_order) for layout in plan.running_stores()}
         self.indexes = Indexes(database, self.stores)
         self.progress = Progress([TableProgress() for _ in plan.inputs])
-        self._fingerprint = plan.fingerprint
+        self._layouts = {layout.name: layout for layout in plan.running_stores()}
+        self._form = form or StoredForm(plan.fingerprint, Rehashing(plan))
         self._slack = slack
         self._logged_progress = self.progress.copy()
         self._unlogged: Counter[str] = Counter()  # rows, by store
         self._writes_lines = writes_lines
-        # By store, what `restore` has yet to load, each with whether it is lines.
-        self._unloaded: dict[str, list[tuple[bool, memoryview]]] = {}
+        # By store, what `restore` has yet to load, each with whether it is lines, and with its hashing.
+        self._unloaded: dict[str, list[tuple[bool, str, memoryview]]] = {}
         self._snapshots: weakref.WeakSet[Generator[bytes, None, None]] = weakref.WeakSet()
         self._restored_pieces = 0
         self._next_expiry_check = 0
@@ -285,8 +299,18 @@ class State:
 
     def _framed(self, header: dict[str, Any], files: dict[str, bytes]) -> bytes:
         sizes = {name: len(data) for name, data in files.items() if data}
-        head = json.dumps({**header, 'plan': self._fingerprint, 'sizes': sizes}, separators=(',', ':')).encode()
+        if sizes and (hashing := hashing_of(self._database)) != ORIGINAL:
+            header = {**header, 'hashing': hashing}
+        head = json.dumps({**header, 'plan': self._fingerprint(header), 'sizes': sizes}, separators=(',', ':')).encode()
         return b''.join([len(head).to_bytes(4, 'little'), head, *files.values()])
+
+    def _fingerprint(self, header: dict[str, Any]) -> str:
+        """It includes the hashing, so that releases up to 1.0.0 refuse rows whose hashes they would misread."""
+        return self._form.fingerprint + str(header.get('hashing', ''))
+
+    def rehash(self, store: str, hashing: str) -> Rehash:
+        """Gives rows with that hashing the hashes of this library."""
+        return partial(self._form.rehashing.rows, self._database, self._layouts[store], hashing)
 
     def restore(self, data: bytes) -> None:
         """Entries that come in one call are loaded together, which is much faster."""
@@ -312,16 +336,16 @@ class State:
         for name, unloaded in self._unloaded.items():
             store = self.stores[name]
             count = self.stores[name].count
-            for are_lines, run in groupby(unloaded, key=lambda export: export[0]):
+            for (are_lines, hashing), run in groupby(unloaded, key=lambda export: export[:2]):
                 load = store.load_lines if are_lines else store.load
-                load(*(data for _, data in run))
+                load(*(data for _, _, data in run), rehash=self.rehash(name, hashing))
             self._added_rows += store.count - count
         self._unloaded = {}
 
     def _is_next(self, header: dict[str, Any]) -> bool:
         """False for an entry that has been applied already. Raises SqlError for one that is out of order (2)."""
         is_known = 'piece' not in header and header['progress']['logged'] <= self.progress.logged
-        if header['plan'] != self._fingerprint and not is_known:  # a known entry may have narrower types
+        if header['plan'] != self._fingerprint(header) and not is_known:  # a known entry may have narrower types
             raise SqlError('cannot restore the query: the stored state belongs to another query or other column types')
         if 'piece' in header:
             if header['piece'] != self._restored_pieces or self.progress.logged:
@@ -336,12 +360,14 @@ class State:
         if header.get('flush') != self._staged_step:
             self.discard_staged()
             self._staged_step = header.get('flush')
+        hashing = header.get('hashing', ORIGINAL)
         for name, size in header['sizes'].items():
             if name.startswith(_STAGED):
-                self.stores[name.removeprefix(_STAGED)].stage(files[:size])
+                staged = name.removeprefix(_STAGED)
+                self.stores[staged].stage(files[:size], self.rehash(staged, hashing))
             else:
                 unloaded = self._unloaded.setdefault(name.removeprefix(_LINES), [])
-                unloaded.append((name.startswith(_LINES), files[:size]))
+                unloaded.append((name.startswith(_LINES), hashing, files[:size]))
             files = files[size:]
         if progress := header.get('progress'):
             self.progress = Progress.from_json(progress)

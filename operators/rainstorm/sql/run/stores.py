@@ -13,7 +13,7 @@ Only the merge of hot keys deletes rows in place. Their ids stay unused, and `co
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import NamedTuple
 
 from ..._patterns import lazy_pattern
@@ -43,6 +43,9 @@ _LOADING_SLACK = 16
 HOT_KEYS_ROWS_MIN = 2000
 # Numbers, booleans and times, but not lists of them, such as INTEGER[].
 _FIXED_SIZE = lazy_pattern(r'(U?(TINY|SMALL|BIG|HUGE)?INT(EGER)?|BOOLEAN|DOUBLE|FLOAT|DECIMAL|DATE|TIME)[^[]*')
+
+# Wraps a query for the rows that are being loaded. `str` leaves it as it is.
+Rehash = Callable[[str], str]
 
 
 def total_size(row_sizes: list[str]) -> str:
@@ -168,7 +171,7 @@ class StoredRows:
         rows = self._database.rows(f'SELECT {self._line} FROM {self._layout.name} WHERE {condition}')
         return b''.join(line + b'\n' for (line,) in rows)
 
-    def load(self, *exports: memoryview, selected: str = '*') -> None:
+    def load(self, *exports: memoryview, selected: str = '*', rehash: Rehash = str) -> None:
         """Appends the rows of Parquet files, in their order. `selected` is a select list that converts them."""
         database = self._database
         files = database.group_files if len(exports) > 1 and database.group_files else [database.file]
@@ -177,22 +180,23 @@ class StoredRows:
             for file, data in zip(files, exports[start:]):
                 file.write(data)
                 paths.append(literal(file.path))
-            rows = f'SELECT {selected} FROM read_parquet([{commas(paths)}])'
+            rows = rehash(f'SELECT {selected} FROM read_parquet([{commas(paths)}])')
             self.count += database.run(f'INSERT INTO {self._layout.name} {rows}')
 
-    def load_lines(self, *exports: memoryview) -> None:
+    def load_lines(self, *exports: memoryview, rehash: Rehash = str) -> None:
         file = self._database.file
         file.write(b''.join(exports))
-        rows = rows_of_lines(self._layout.types, file.path)
+        rows = rehash(rows_of_lines(self._layout.types, file.path))
         self.count += self._database.run(f'INSERT INTO {self._layout.name} {rows}')
 
-    def stage(self, data: memoryview) -> None:
+    def stage(self, data: memoryview, rehash: Rehash) -> None:
         """Keeps restored rows aside, until it is known whether their flush was logged to its end."""
         name = self._layout.name
         file = self._database.file
         file.write(data)
         self._database.run(f'CREATE TABLE IF NOT EXISTS staged_{name} AS FROM {name} LIMIT 0')
-        self._database.run(f'INSERT INTO staged_{name} FROM read_parquet({literal(file.path)})')
+        rows = rehash(f'FROM read_parquet({literal(file.path)})')
+        self._database.run(f'INSERT INTO staged_{name} {rows}')
         self._has_staged = True
 
     def end_staging(self, keeps_rows: bool) -> None:

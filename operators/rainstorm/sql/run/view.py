@@ -16,8 +16,6 @@ from typing import TYPE_CHECKING
 
 from ..._dataclass import replace
 from ..duckdb.database import UTC, Database
-from ..duckdb.errors import SqlError
-from ..duckdb.library import LIBRARY_VERSION
 from ..duckdb.optimizers import FOR_CHANGES, allow_optimizers
 from ..duckdb.python_functions import Probes, PythonFunction, register_functions
 from ..duckdb.text import bind
@@ -32,7 +30,7 @@ from .large_flushes import added_rows, divided, is_small
 from .progress import LargeFlush, Progress
 from .recasting import copy_state, is_lossless
 from .result_reader import ResultReader
-from .state import State
+from .state import State, StoredForm
 from .ticks import ClockBounds
 from .view_input import ViewInput
 
@@ -58,6 +56,7 @@ class View(ViewInput):
         slack: Overrides how many superfluous rows a store may have.
         functions: The Python functions with which the query was compiled.
         writes_lines: False if a release that reads only Parquet may have to restore the changelog.
+        form: That of the changelog, if `plan` is a part or a substitute of the one that is stored.
     """
 
     def __init__(
@@ -69,12 +68,8 @@ class View(ViewInput):
         slack: int | None = None,
         functions: Sequence[PythonFunction] = (),
         writes_lines: bool = True,
+        form: StoredForm | None = None,
     ) -> None:
-        if plan.version != LIBRARY_VERSION:
-            raise SqlError(
-                f'the query was compiled by DuckDB {plan.version}, and this is {LIBRARY_VERSION}. '
-                'Resume it with the release that started it, or start it again as a new job.'
-            )
         self._outputs = plan.each_output()
         self.result_forms: Sequence[ResultForm] = ()  # what `results_in` will be asked directly after each flush
         self._encoded: list[Lines] = []  # the results of the last flush, if it has read them already
@@ -84,7 +79,7 @@ class View(ViewInput):
             database = Database(threads, memory_limit, spill_directory, plan.time_zone or UTC)
             called = [function for function in functions if function.name in plan.functions]
             self._calls = register_functions(database, called)
-            state = State(database, plan, SLACK_ROWS if slack is None else slack, writes_lines)
+            state = State(database, plan, SLACK_ROWS if slack is None else slack, writes_lines, form)
             allow_optimizers(database, FOR_CHANGES)
             # A statement that compiled within DuckDB's 1,000 levels gets deeper once it reads a batch.
             database.run('SET max_expression_depth = 2000')
