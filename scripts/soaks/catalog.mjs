@@ -6,6 +6,8 @@ import { resolve } from 'node:path';
 import { buildRelease } from '../lib/releases.mjs';
 import {
   node,
+  onLibrary,
+  seedRange,
   seedsFrom,
   sized,
   sqlSeeds,
@@ -81,6 +83,16 @@ export const SOAKS = {
     usage: '[FIRST_SEED:END_SEED]',
     about: 'Compares random queries over changing tables with DuckDB.',
     steps: ([range = '0:2000']) => [sqlSeeds('test/sdk/sql/test_sql_property.py', range)],
+  },
+  duckdb: {
+    usage: '[FIRST_SEED:END_SEED]',
+    about: 'Continues random and stored queries on a later DuckDB, also with another hash().',
+    needs: ['services'],
+    steps: ([range = '0:200']) => [
+      tests(['sdk/other-libraries'], { SQL_SEEDS: seedRange(range) }),
+      onLibrary('patch', tests(['format-4'])),
+      onLibrary('planted-patch', tests(['format-4'])),
+    ],
   },
   'sql-tiers': {
     usage: '[FIRST_SEED:END_SEED]',

@@ -13,11 +13,27 @@ export function tests(args, settings = {}) {
   return { ...node('scripts/test.mjs', ['--timeout=60m', ...args]), env };
 }
 
-/** A Python test module, with the seeds in `range`, such as `0:100`. */
-export function sqlSeeds(module, range) {
+/** Returns `range` if it has the form `0:100`. @throws Complaint */
+export function seedRange(range) {
   const [, first, end] = (/^(\d+):(\d+)$/.exec(range) ?? []).map(Number);
   if (!(first < end)) throw new Complaint(`${range} is not a range of seeds, such as 0:100`);
-  const env = { RAINSTORM_TEST_SOAK: '1', SQL_SEEDS: range };
+  return range;
+}
+
+/** A step whose queries run on a library of test/sdk/sql_model/libraries.py, and in the Python that it is built for. */
+export function onLibrary(name, { command, env }) {
+  const python = 'PYTHONPATH=operators:test/sdk test/servers/lake-tools.sh run';
+  const script = [
+    `RAINSTORM_DUCKDB=$(${python} test/sdk/sql_model/libraries.py ${name})`,
+    `RAINSTORM_TEST_PYTHON=$(${python} -c 'import sys; print(sys.executable)')`,
+    'exec "$@"',
+  ];
+  return { command: ['sh', '-aec', script.join('\n'), 'sh', ...command], env };
+}
+
+/** A Python test module, with the seeds in `range`. */
+export function sqlSeeds(module, range) {
+  const env = { RAINSTORM_TEST_SOAK: '1', SQL_SEEDS: seedRange(range) };
   return { command: ['python3', 'test/sdk/run.py', module], env };
 }
 

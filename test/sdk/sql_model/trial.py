@@ -46,6 +46,7 @@ class Trial:
 
     def steps(self):
         for step in range(STEPS):
+            self.begin_step(step)
             self.pieces = self.view.snapshot() if self.rng.random() < 0.3 else None
             for name in sorted(self.rows.keys() - self.ended):
                 self.feed(name, step)
@@ -58,6 +59,9 @@ class Trial:
             self.snapshot = list(self.pieces) if self.pieces else self.snapshot
             if self.rng.random() < 0.3:
                 self.restore()
+
+    def begin_step(self, step):
+        """A subclass may replace the view here."""
 
     def restore(self):
         self.view.close()

@@ -1,0 +1,174 @@
+"""Queries begin on the bundled DuckDB, and continue on its next patch release and on a library with another hash().
+
+Only the changelog crosses a switch. SQL_SEEDS=FROM:UNTIL runs other seeds, as `npm run soak -- duckdb` does.
+"""
+
+import json
+import os
+import random
+import unittest
+from contextlib import closing
+from unittest import mock
+
+from edited_job import EditedJob
+from query_task import Task
+from rainstorm.sql.api import JSON_LINES, LIBRARY_VERSION, Table, UpgradeError, View, compile_query, library_version
+from rainstorm.sql.duckdb.database import Database
+from rainstorm.sql.duckdb.hashing import ORIGINAL, hashing_of
+from rainstorm.sql.parts import part_view
+from rainstorm.sql.run import rehashing
+from rainstorm.variables import watch
+from runner.modules import is_job_module
+from sql_model.libraries import BUNDLED, patch_release, planted, processes_on, use
+from sql_model.queries import random_query
+from sql_model.tasks_trial import TasksTrial
+from sql_model.trial import MODES, Trial
+
+SEEDS = range(*map(int, os.environ.get('SQL_SEEDS', '0:2').split(':')))
+PATCH = patch_release()
+PLANTED = planted(PATCH)
+COUNTS = 'SELECT k, count(*) AS n FROM a GROUP BY 1'
+JOIN = 'SELECT a.k, count(*) AS n, sum(b.v) AS v FROM a JOIN b ON a.k = b.k GROUP BY 1'
+
+
+class UpgradedTrial(Trial):
+    """Restores on the next library after each step, so the log has entries of all."""
+
+    def run(self):
+        self.libraries = [BUNDLED, PATCH, PLANTED, PLANTED, BUNDLED, PLANTED]
+        super().run()
+
+    def begin_step(self, step):
+        use(self.libraries[step])
+        self.restore()
+
+
+class RollingTrial(TasksTrial):
+    """After the first steps, each process that starts gets any library, and some are killed after each step."""
+
+    def run(self):
+        self.libraries = [BUNDLED]
+        with processes_on(lambda: self.rng.choice(self.libraries)):
+            return super().run()
+
+    def transaction(self, step):
+        super().transaction(step)
+        if step > 0:
+            self.libraries = [BUNDLED, PATCH, PLANTED, PLANTED]
+            self.rng.choice(self.job.tasks).kill()
+            self.job.reader.kill()
+
+
+@mock.patch.object(watch, 'is_user_module', is_job_module)
+class OtherLibraries(unittest.TestCase):
+    def setUp(self):
+        use(BUNDLED)
+
+    def test_the_libraries_differ_as_intended(self):
+        found = []
+        for library in (BUNDLED, PATCH, PLANTED):
+            use(library)
+            with closing(Database()) as database:
+                found.append((library_version() == LIBRARY_VERSION, hashing_of(database) == ORIGINAL))
+        self.assertEqual(found, [(True, True), (False, True), (False, False)])
+
+    def test_random_queries_equal_the_batch_answer(self):
+        for seed in SEEDS:
+            use(BUNDLED)
+            rng = random.Random(seed)
+            sql = random_query(rng, rng.choice([1, 2, 2]))
+            with self.subTest(seed=seed, sql=sql):
+                UpgradedTrial(sql, rng.choices((*MODES, 'keyless'), k=2), seed).run()
+
+    def test_random_partitioned_queries_equal_the_batch_answer(self):
+        for seed in SEEDS[::2]:
+            use(BUNDLED)
+            rng = random.Random(seed)
+            trial = None
+            while trial is None or trial.plan.partitioning is None:
+                trial = RollingTrial(random_query(rng, rng.choice([1, 2])), rng.choices(MODES, k=2), seed)
+            with self.subTest(seed=seed, sql=trial.sql):
+                trial.run()
+
+    def test_the_trial_detects_stale_hashes(self):
+        with mock.patch.object(rehashing, 'can_keep_hashes', return_value=True), self.assertRaises(AssertionError):
+            UpgradedTrial(COUNTS, ['appending'], 0).run()
+
+    def test_the_trial_detects_slots_from_the_new_hash(self):
+        bug = mock.patch.object(part_view, 'with_original_slots', lambda plan, _: plan)
+        with bug, self.assertRaises(AssertionError):
+            RollingTrial(COUNTS, ['appending'], 0).run()
+
+    def test_rows_that_the_reading_part_has_not_sent_keep_their_keys(self):
+        table = Table({'k': 'int64', 'v': 'int64'}, followed=True)
+        plan = compile_query(JOIN, {'a': table, 'b': table})
+        with closing(part_view.PartView(plan, 'read')) as reader:
+            reader.absorb('a', b'{"k": 1}\n', JSON_LINES)
+            reader.absorb('b', b'{"k": 1, "v": 10}\n', JSON_LINES)
+            entry = reader.checkpoint()
+        use(PLANTED)
+        # As the bundled library would, the keyed task takes the hashes of its own library as they are.
+        trusting = mock.patch.object(rehashing, 'can_keep_hashes', lambda _, hashing: hashing != ORIGINAL)
+        reader = part_view.PartView(plan, 'read')
+        keyed = part_view.PartView(plan, 'keyed')
+        with trusting, closing(reader), closing(keyed):
+            reader.restore(entry)
+            reader.absorb('a', b'{"k": 1}\n', JSON_LINES)
+            reader.absorb('b', b'{"k": 1, "v": 5}\n', JSON_LINES)
+            reader.flush()
+            for block in reader.blocks([0] * 1024):
+                keyed.receive(block.data, 1)
+            keyed.flush()
+            self.assertEqual([lines.data for lines in keyed.results('upserts')], [b'{"k":1,"n":4,"v":30}\n'])
+
+    def test_keys_that_parquet_stores_as_another_type_find_their_groups(self):
+        key = 'k::HUGEINT AS a, to_days(k::INTEGER) AS b, [k] AS c, {x: k::DECIMAL(20,2)} AS d'
+        task = Task(f'SELECT max(k) AS k, count(*) AS n FROM (SELECT k, {key} FROM t) GROUP BY a, b, c, d', [{'k': 1}])
+        task.send([{'k': 1}])
+        use(PLANTED)
+        self.assertEqual(task.restart().send([{'k': 1}]).results, [("{'k': 1.0, 'n': 2.0}", 1)])
+
+    def test_types_widen_after_an_upgrade(self):
+        task = Task('SELECT k, sum(v) AS v FROM t GROUP BY 1', [{'k': 'a', 'v': 1}]).send([{'k': 'a', 'v': 1}])
+        for library in (PLANTED, BUNDLED):
+            use(library)
+            task.restart().send([{'k': 'a', 'v': 0.5}])
+        self.assertEqual(task.results, [("{'k': 'a', 'v': 2.0}", 1)])
+
+    def test_an_edit_keeps_the_state_from_before_an_upgrade(self):
+        job = EditedJob("COPY (SELECT k, sum(v) AS v FROM 'in' GROUP BY 1) TO 'out'")
+        job.send([{'k': 'a', 'v': 1}])
+        use(PLANTED)
+        job.edit("COPY (SELECT k, sum(v) * 10 AS v FROM 'in' GROUP BY 1) TO 'out'")
+        job.send([{'k': 'a', 'v': 2}])
+        (changes,) = job.results.values()
+        self.assertEqual(changes[-1]['after'], {'k': 'a', 'v': 30})
+
+    def test_a_query_that_calls_hash_is_refused_only_if_that_has_changed(self):
+        task = Task('SELECT count(*) AS n FROM t GROUP BY hash(k) % 1000', [{'k': 1}]).send([{'k': 1}])
+        use(PLANTED)
+        with self.assertRaisesRegex(UpgradeError, r'calls hash\(\).*--restart.*DuckDB 2\.0\.0'):
+            task.restart().send([{'k': 1}])
+        use(PATCH)
+        self.assertEqual(task.restart().send([{'k': 1}]).results, [("{'n': 2.0}", 1)])
+
+    def test_a_partitioned_key_without_a_formula_is_refused(self):
+        plan = compile_query('SELECT count(*) FROM a GROUP BY k::BIGNUM', {'a': Table({'k': 'int64'}, followed=True)})
+        use(PLANTED)
+        part_view.PartView(plan, None).close()
+        with self.assertRaisesRegex(UpgradeError, r'its key has the type BIGNUM.*single task'):
+            part_view.PartView(plan, 'read')
+
+    def test_older_releases_accept_an_entry_only_if_it_has_their_hashes(self):
+        plan = compile_query(COUNTS, {'a': Table({'k': 'int64'}, followed=True)})
+        for library, is_accepted in ((PATCH, True), (PLANTED, False)):
+            use(library)
+            with closing(View(plan)) as view:
+                view.absorb('a', b'{"k": 1}\n', JSON_LINES)
+                entry = view.checkpoint()
+            header = json.loads(entry[4 : 4 + int.from_bytes(entry[:4], 'little')])
+            self.assertEqual(header['plan'] == plan.fingerprint, is_accepted)
+
+
+if __name__ == '__main__':
+    unittest.main()
