@@ -12,6 +12,7 @@ from unittest import mock
 
 from edited_job import EditedJob
 from query_task import Task
+from rainstorm._errors import UnsupportedError
 from rainstorm.sql.api import JSON_LINES, LIBRARY_VERSION, Table, UpgradeError, View, compile_query, library_version
 from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.duckdb.hashing import ORIGINAL, hashing_of
@@ -134,6 +135,14 @@ class OtherLibraries(unittest.TestCase):
             use(library)
             task.restart().send([{'k': 'a', 'v': 0.5}])
         self.assertEqual(task.results, [("{'k': 'a', 'v': 2.0}", 1)])
+
+    def test_a_query_that_is_too_deep_for_the_patch_release_continues_but_cannot_begin(self):
+        query = f'SELECT sum({" + ".join("v" * 100)}) AS v FROM t'
+        task = Task(query, [{'v': 1}]).send([{'v': 1}])
+        use(PATCH)
+        self.assertEqual(task.restart().send([{'v': 1}]).results, [("{'v': 200.0}", 1)])
+        with self.assertRaisesRegex(UnsupportedError, 'nested too deeply for DuckDB'):
+            Task(query, [{'v': 1}])
 
     def test_an_edit_keeps_the_state_from_before_an_upgrade(self):
         job = EditedJob("COPY (SELECT k, sum(v) AS v FROM 'in' GROUP BY 1) TO 'out'")

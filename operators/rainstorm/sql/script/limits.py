@@ -9,7 +9,8 @@ from itertools import accumulate
 from typing import Any
 
 from ..._patterns import lazy_pattern
-from ..duckdb.errors import SqlError
+from ..duckdb.errors import DuckError, SqlError
+from ..duckdb.library import library_version
 from ..duckdb.syntax import Tree, is_constant
 
 QUERY_BYTES_MAX = 4 << 20
@@ -25,10 +26,11 @@ _FRAMES = 8 * 1000 + 2000
 # Far more open brackets would overflow the stack of DuckDB's parser. Strings and comments are skipped.
 _BRACKETS_MAX = 10_000
 _MARKS = lazy_pattern(r"""'[^']*'|"[^"]*"|--.*|([][(){},])""")
-_TOO_DEEP = (
-    f'the query is nested more than {DEPTH_MAX} levels deep. Each operator, function, join and subquery is a level; '
+_FEWER_LEVELS = (
+    'Each operator, function, join and subquery is a level; '
     'split it with WITH, or add many values with list_sum([a, b, ...]).'
 )
+_TOO_DEEP = f'the query is nested more than {DEPTH_MAX} levels deep. {_FEWER_LEVELS}'
 
 
 def check_size(sql: str) -> None:
@@ -82,6 +84,10 @@ def deep_recursion() -> Iterator[None]:
     except SqlError as error:
         if 'max_expression_depth' in str(error).partition('\n')[0]:
             raise SqlError(_TOO_DEEP) from None
+        raise
+    except DuckError as error:
+        if 'exceeds the maximum nesting depth' in error.summary:  # from 2.0.1 on, at about 80 levels
+            raise SqlError(f'the query is nested too deeply for DuckDB {library_version()}. {_FEWER_LEVELS}') from None
         raise
     finally:
         sys.setrecursionlimit(limit)
