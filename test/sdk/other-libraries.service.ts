@@ -29,9 +29,6 @@ function python(file: string, ...args: string[]) {
 function deleteInput(place: Place): void {
   place.write('in.csv.1', '');
   place.write('in.csv', '');
-}
-
-async function writeHeader(place: Place): Promise<void> {
   feed(place.dir, 0, 0);
 }
 
@@ -52,7 +49,8 @@ testUnless(
     t.regex(stdout, /\d{10}/);
     t.false(stdout.includes(ORIGINAL_HASH_OF_ONE));
     for (const name of scaled(['partitioned-from-now'], Object.keys(JOBS))) {
-      await continueJob(t, name, { prepare: deleteInput, act: writeHeader });
+      const checksItsFile = JOBS[name].end === 'savepoint';
+      await continueJob(t, name, checksItsFile ? {} : { prepare: deleteInput });
     }
   },
   SERIAL,
