@@ -71,6 +71,8 @@ const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
     sources.some(({ delimiter }) => delimiter.endsWith(BEFORE_QUOTES)),
   'partitioned-edits': ({ queries = [] }) =>
     queries.some(({ isEdited, partitioning }) => isEdited && 'key' in partitioning),
+  'later-duckdb': ({ queries = [] }) =>
+    queries.some(({ plan }) => plan && plan.version !== SQL_VERSION),
   'kafka-time-field': ({ sources }) =>
     sources.some(({ connector }) => connector?.options.timeField !== undefined),
 };

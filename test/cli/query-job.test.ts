@@ -1,6 +1,11 @@
 import test from 'ava';
 import { type QueryFlags, queryJob } from '../../src/cli/query-job.ts';
-import { SQL_VERSION, supportedFeatures, usedFeatures } from '../../src/job/index.ts';
+import {
+  SQL_VERSION,
+  type StoredQuery,
+  supportedFeatures,
+  usedFeatures,
+} from '../../src/job/index.ts';
 
 const jobOf = (text: string, flags: QueryFlags = {}) =>
   queryJob({ query: { text }, data: [], flags, cwd: '/shop' });
@@ -38,4 +43,13 @@ test('nodes and queries name the version of DuckDB that older releases compare',
   const feature = 'sqlVersion=2.0.0';
   t.true(usedFeatures({ ...jobOf('SELECT 1'), sqlVersion: SQL_VERSION }).includes(feature));
   t.true(supportedFeatures().has(feature));
+});
+
+test('a plan from a later DuckDB needs nodes that can check it', (t) => {
+  const featuresWith = (version: string): string[] => {
+    const queries = [{ plan: { version } } as StoredQuery];
+    return usedFeatures({ ...jobOf('SELECT 1'), queries });
+  };
+  t.true(featuresWith('2.0.1').includes('later-duckdb'));
+  t.false(featuresWith('2.0.0').includes('later-duckdb'));
 });

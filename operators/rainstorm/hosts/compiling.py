@@ -20,7 +20,7 @@ from ..runtime.query.binding import Binding, Lineage
 from ..runtime.query.closed_tables import continued_schemas
 from ..runtime.query.declarations import types_of_unguessed
 from ..runtime.query.later_queries import LaterQueries
-from ..runtime.query.other_library import library_problem
+from ..runtime.query.other_library import as_compiled_here, library_problem
 from ..runtime.query.planning import QueryQuestion, choose_types
 from ..runtime.query.result_form import ResultReaders
 from ..runtime.query.schema import Schema
@@ -128,7 +128,7 @@ def _bind(
     if stored and 'edit' in head:
         lineage = next_lineage(graph, node, stored, head['edit'])
     may_stay = stored is not None and lineage == stored.lineage and not dropped
-    if stored and 'edit' in head and library_problem(node, stored.plan):
+    if stored and 'edit' in head and library_problem(node, stored):
         may_stay = False
     if stored and may_stay and stored_digest == node.digest and stored.has_schemas(schemas) and not stored.converted:
         if repair and stored.revision:  # the task may not have switched to it yet
@@ -258,7 +258,8 @@ def _converts_later(node: Query, stored: Binding, edited: Binding) -> bool:
     if stored.plan.fingerprint == edited.plan.fingerprint:
         return False
     has_same_types = [spec.columns for spec in stored.plan.inputs] == [spec.columns for spec in edited.plan.inputs]
-    if has_same_types or can_convert(node.text, stored.plan, edited.plan, only_numbers=False):
+    old = as_compiled_here(node, stored.schemas, stored.plan)
+    if has_same_types or can_convert(node.text, old, edited.plan, only_numbers=False):
         return True
     from ..sql.api import has_same_state
 

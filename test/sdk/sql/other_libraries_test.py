@@ -11,8 +11,9 @@ from contextlib import closing
 from unittest import mock
 
 from edited_job import EditedJob
+from local_process import LocalProcess
 from query_task import Task
-from rainstorm._errors import UnsupportedError
+from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.sql.api import JSON_LINES, LIBRARY_VERSION, Table, UpgradeError, View, compile_query, library_version
 from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.duckdb.hashing import ORIGINAL, hashing_of
@@ -60,6 +61,19 @@ class RollingTrial(TasksTrial):
             self.job.reader.kill()
 
 
+class JobWithFunction(EditedJob):
+    """Its text is the definition of a function in the key of a join."""
+
+    def _load(self, definition, stored):
+        name = definition.split()[1].partition('(')[0]
+        query = f'SELECT count(*) AS n FROM t a JOIN t b ON {name}(a.k) = b.k'
+        step = f'rainstorm.sql({query!r}, functions=[{name}], t=rainstorm.jsonl("in", follow=True)).to("out")'
+        process = LocalProcess(f'import rainstorm\n{definition}\n{step}')
+        process.has_batch = lambda *_: False
+        ((described, _),) = process.ask({'kind': 'sources', 'split': [], 'queries': stored})
+        return process, described
+
+
 @mock.patch.object(watch, 'is_user_module', is_job_module)
 class OtherLibraries(unittest.TestCase):
     def setUp(self):
@@ -92,7 +106,8 @@ class OtherLibraries(unittest.TestCase):
                 trial.run()
 
     def test_the_trial_detects_stale_hashes(self):
-        with mock.patch.object(rehashing, 'can_keep_hashes', return_value=True), self.assertRaises(AssertionError):
+        bug = mock.patch.object(rehashing, 'key_hashes', return_value={})
+        with bug, self.assertRaises(AssertionError):
             UpgradedTrial(COUNTS, ['appending'], 0).run()
 
     def test_the_trial_detects_slots_from_the_new_hash(self):
@@ -109,7 +124,7 @@ class OtherLibraries(unittest.TestCase):
             entry = reader.checkpoint()
         use(PLANTED)
         # As the bundled library would, the keyed task takes the hashes of its own library as they are.
-        trusting = mock.patch.object(rehashing, 'can_keep_hashes', lambda _, hashing: hashing != ORIGINAL)
+        trusting = mock.patch.object(part_view, 'LIBRARY_VERSION', library_version())
         reader = part_view.PartView(plan, 'read')
         keyed = part_view.PartView(plan, 'keyed')
         with trusting, closing(reader), closing(keyed):
@@ -144,11 +159,53 @@ class OtherLibraries(unittest.TestCase):
         with self.assertRaisesRegex(UnsupportedError, 'nested too deeply for DuckDB'):
             Task(query, [{'v': 1}])
 
+    def test_declared_types_convert_the_state_after_an_upgrade(self):
+        task = Task('SELECT k, sum(v) AS v FROM t GROUP BY 1', [{'k': 'a', 'v': 1}]).send([{'k': 'a', 'v': 1}])
+        use(PATCH)
+        task.declare({'v': 'DECIMAL(30,2)'}).send([{'k': 'a', 'v': 0.5}])
+        self.assertEqual(task.results, [("{'k': 'a', 'v': 1.5}", 1)])
+
+    def test_a_query_that_compiles_differently_keeps_its_meaning_and_is_not_converted(self):
+        row = {'ts': '2026-03-01T10:00:00.123456789', 'v': 1}
+        task = Task('SELECT sum(v) AS v FROM t GROUP BY ts + INTERVAL 1 HOUR', [row]).send([row])
+        use(PATCH)
+        self.assertEqual(task.restart().send([row]).results, [("{'v': 2.0}", 1)])
+        with self.assertRaises(NarrowTypesError):
+            task.send([{**row, 'v': 0.5}])
+
+    def test_an_earlier_version_refuses_a_plan_whose_functions_it_would_choose_differently(self):
+        for query in ('SELECT count(*) FROM t GROUP BY fmod(v, 0.1)', 'SELECT fmod(sum(v), 0.1) FROM t'):
+            use(PATCH)
+            task = Task(query, [{'v': 1}]).send([{'v': 1}])
+            use(BUNDLED)
+            with self.assertRaisesRegex(UpgradeError, 'a later version has compiled it differently'):
+                task.restart()
+
+    def test_a_join_finds_its_rows_after_the_rules_of_a_time_zone_have_changed(self):
+        row = {'ts': '2027-01-03T04:30:00Z'}
+        days = [f"({side}.ts AT TIME ZONE 'America/Havana')::DATE" for side in 'ab']
+        task = Task(f'SELECT count(*) AS n FROM t a JOIN t b ON {" = ".join(days)}', [row]).send([row])
+        for library in (PATCH, BUNDLED):
+            use(library)
+            task.restart().send([row])
+        self.assertEqual(task.results, [("{'n': 9.0}", 1)])
+
+    def test_a_function_in_a_key_may_have_been_edited_before_an_upgrade(self):
+        job = JobWithFunction('def lowered(k: str) -> str: return k.lower()')
+        job.send([{'k': 'a'}])
+        job.edit('def folded(k: str) -> str: return k.casefold()', repair='if-possible')
+        for library in (BUNDLED, PATCH, PLANTED):
+            use(library)
+            job.restart()
+            job.send([{'k': 'a'}])
+        (changes,) = job.results.values()
+        self.assertEqual(changes[-1]['after'], {'n': 16})
+
     def test_an_edit_keeps_the_state_from_before_an_upgrade(self):
         job = EditedJob("COPY (SELECT k, sum(v) AS v FROM 'in' GROUP BY 1) TO 'out'")
         job.send([{'k': 'a', 'v': 1}])
         use(PLANTED)
-        job.edit("COPY (SELECT k, sum(v) * 10 AS v FROM 'in' GROUP BY 1) TO 'out'")
+        job.edit("COPY (SELECT k, sum(v) * 10 + (hash(k) % 1)::INTEGER AS v FROM 'in' GROUP BY 1) TO 'out'")
         job.send([{'k': 'a', 'v': 2}])
         (changes,) = job.results.values()
         self.assertEqual(changes[-1]['after'], {'k': 'a', 'v': 30})

@@ -86,8 +86,9 @@ class StoredPlans(unittest.TestCase):
         plan.stores[0].types[0] = 'BIGINT'
         self.assertEqual(statement_problem(plan, ()), 'a value that it stores as BIGINT now has the type DOUBLE')
 
-    def test_older_nodes_see_the_version_that_they_demand(self):
-        encoded = self.begin(script_of('abs(sum(v))')).binding.encode()
+    def test_older_nodes_see_the_version_that_they_demand_after_a_conversion(self):
+        binding = self.begin(script_of('abs(sum(v))')).binding
+        encoded = binding.with_plan(binding.plan).encode()
         self.assertEqual(json.loads(zlib.decompress(b64decode(encoded)))['plan']['version'], '2.0.0')
         self.assertEqual(Binding.decode(encoded).plan.version, OLD)
 

@@ -232,7 +232,8 @@ class Binding:
             del data['sinks']
         data.update(origin=self.origin and vars(self.origin), handover=self.handover and self.handover.to_json())
         data['lineage'] = {name: value for name, value in vars(self.lineage).items() if value}
-        if self.plan and self.plan.version != FIRST_VERSION:  # nodes of earlier releases would refuse it in a plan
+        # A task that has converted its state may return to a node that refuses any other version in a plan.
+        if self.plan and self.generation and self.plan.version != FIRST_VERSION:
             data['duckdb'] = self.plan.version
             _set_version(data, FIRST_VERSION)
         # These are stored only if set.

@@ -2,35 +2,64 @@
 
 from __future__ import annotations
 
-from ...sql.api import Handover, SqlError, UpgradeError, library_version
-from .planning import compile_final
+from ..._dataclass import replace
+from ...sql.api import Accepts, Handover, SqlError, UpgradeError, library_version
+from .planning import QueryQuestion, compile_final, tables_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from ...graph.query import Query
     from ...sql.api import Plan
     from .binding import Binding
+    from .schema import Schema
 
 _EDIT = '`rainstorm update JOB --from-now --keep-state` keeps the state if its values still mean the same.'
 
 
-def library_problem(node: Query, plan: Plan | None) -> str | None:
-    """Why this library cannot run a stored plan as it is."""
+def as_compiled_here(node: Query, schemas: Sequence[Schema], plan: Plan) -> Plan:
+    """The plan with the version of this library, if that compiles the query alike.
+
+    Only then can its state be cast for a plan with wider types, whose expressions are taken to mean the same.
+    """
+    if plan.version == library_version():
+        return plan
+    tables = dict(tables_of(node, schemas))
+    for spec in plan.inputs:  # the query may declare other types by now
+        if table := tables.get(spec.name):
+            types = {name: kind for name, kind in spec.columns.items() if name not in table.meanings}
+            tables[spec.name] = replace(table, columns={**table.columns, **types})
+    compiled = Accepts(QueryQuestion(node, schemas, like=plan)).with_inputs(tables).plan
+    is_alike = compiled is not None and compiled.fingerprint == plan.fingerprint
+    return replace(plan, version=library_version()) if is_alike else plan
+
+
+def library_problem(node: Query, binding: Binding) -> str | None:
+    """Why this library cannot run the plan of a binding as it is."""
+    plan = binding.plan
     if plan is None or plan.version == library_version():
         return None
     from ...sql.api import statement_problem
 
+    own = binding.handover.plan if binding.handover else plan
+    if _is_later(own.version) and as_compiled_here(node, binding.schemas, own) is own:
+        return 'a later version has compiled it differently'
     return statement_problem(plan, node.python_functions)
+
+
+def _is_later(version: str) -> bool:
+    return [*map(int, version.split('.'))] > [*map(int, library_version().split('.'))]
 
 
 def runnable_plan(node: Query, binding: Binding) -> Plan:
     """The plan of a binding for the query's present text, or an equivalent one. Raises UpgradeError."""
     stored = binding.plan
     assert stored is not None
-    problem = library_problem(node, stored)
+    problem = library_problem(node, binding)
     if problem is None:
         return stored
-    from ...sql.api import with_new_statements
+    from ...sql.api import statement_problem, with_new_statements
 
     running = binding.handover or Handover(stored)
     try:
@@ -38,6 +67,7 @@ def runnable_plan(node: Query, binding: Binding) -> Plan:
     except SqlError as error:
         problem = f'it no longer compiles ({error.problem})'
         raise UpgradeError(stored.version, problem, f'After you have corrected the query, {_EDIT}') from None
-    if plan is None or library_problem(node, plan):
-        raise UpgradeError(stored.version, f'{problem}, and the new plan has other state', _EDIT)
+    may_retract_others = _is_later(stored.version) and not stored.append_only
+    if plan is None or may_retract_others or statement_problem(plan, node.python_functions):
+        raise UpgradeError(stored.version, f'{problem}, and a new plan may give other values', _EDIT)
     return plan

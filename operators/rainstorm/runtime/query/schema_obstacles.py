@@ -82,7 +82,8 @@ def obstacle_in_plans(node: Query, schemas: Sequence[Schema], old: Plan, new: Pl
         if any(before.columns[name] != after.columns.get(name) for name in before.key or ()):
             return obstacle_to(stored, 'the key of the results must keep its type')
 
-    between = old if stored == changes else _plan_without(node, schemas, new, stored)
+    is_only_step = stored == changes and old.version == new.version
+    between = old if is_only_step else _plan_without(node, schemas, new, stored)
     if between is None or not has_same_state(old, between):
         return obstacle_to(changes, 'the query would then keep other state')
     if recomputed_outputs(old, new) is None:

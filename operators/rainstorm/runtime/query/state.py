@@ -103,7 +103,6 @@ class ViewState(StepState):
             # The engine removes it after a kill (src/operator/spill-folders.ts).
             folder = os.path.join(self.store.folder, f'sql-spill-{os.getpgrp()}-{os.urandom(8).hex()}')
             options: dict[str, Any] = {'functions': self.functions, 'writes_lines': self.writes_lines}
-            options['text'] = self._node.text
             if self.binding.revision == self.newest_revision:  # an edit must be able to replace a plan that cannot run
                 options['runnable'] = runnable_plan(self._node, self.binding)
             self._view = PartView(self.binding.plan, self.role, self._threads, memory, folder, **options)

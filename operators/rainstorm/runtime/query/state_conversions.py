@@ -6,6 +6,7 @@ from ...graph.graph import reachable
 from ...graph.query import Query
 from ...sql.api import Plan, can_convert, can_give_types, has_same_state, needed_spellings
 from .later_queries import LaterQueries
+from .other_library import as_compiled_here
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -27,7 +28,7 @@ class StateConversions:
         self._context = context
         self._node = node
         self._state = state
-        self._plan = state.binding.plan
+        self._plan = as_compiled_here(node, state.binding.schemas, state.binding.plan)
         self.has_upserts = has_upserts
 
     def can_cast(self, plan: Plan, only_numbers: bool) -> bool:
@@ -53,7 +54,7 @@ class StateConversions:
     def can_compute(self, plan: Plan) -> bool:
         view = self._state.view
         is_possible = self._is_alone(plan) and self._keeps_keys(self._plan, plan) and not view.has_parts
-        return is_possible and view.can_compute_as(plan)
+        return is_possible and self._plan.version == plan.version and view.can_compute_as(plan)
 
     def is_lossless(self, plan: Plan) -> bool:
         return self._state.may_convert and self._state.view.can_become(plan)

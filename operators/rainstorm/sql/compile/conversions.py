@@ -294,7 +294,7 @@ def _shape(plan: Plan) -> object:
     stores = [(store.name, len(store.types)) for store in plan.stores]
     rules = [(operator.name, operator.rule, len(operator.key)) for operator in plan.operators]
     results = [(list(output.columns), output.key, output.append_only) for output in plan.each_output()]
-    return results, inputs, rules, stores, writers
+    return plan.version, results, inputs, rules, stores, writers
 
 
 def _is_numeric(node: Tree, syntax: Syntax) -> bool:

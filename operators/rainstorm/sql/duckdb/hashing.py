@@ -6,9 +6,11 @@ column `h`, unless it is `ORIGINAL`, so that a process with another one computes
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from ..._sha256 import sha256
 from .database import Database
-from .library import LIBRARY_VERSION, library_version, load_library
+from .library import library_version, load_library
 
 # That of DuckDB 2.0.0, and so of all rows that releases up to 1.0.0 have stored.
 ORIGINAL = '57e649e15bbe47b4'
@@ -45,6 +47,15 @@ def hashing_of(database: Database) -> str:
     return _by_library[library]
 
 
-def can_keep_hashes(database: Database, hashing: str) -> bool:
-    """A few values cannot show every change, so only the bundled version, which the tests cover, relies on them."""
-    return library_version() == LIBRARY_VERSION and hashing == hashing_of(database)
+class Hasher(NamedTuple):
+    """The library that has hashed some rows.
+
+    A few values cannot show every change, and the expressions of a key may change too, so its version also counts.
+    """
+
+    hashing: str
+    version: str
+
+
+def own_hasher(database: Database) -> Hasher:
+    return Hasher(hashing_of(database), library_version())

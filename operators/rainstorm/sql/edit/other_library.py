@@ -2,6 +2,8 @@
 
 1. Its statements are plain SQL, so they stay if this version accepts them and gives each store the same types. That
    also covers what cannot be compiled again: the plans of earlier releases, and versions that finish their windows.
+   Their casts select the same overloads in a later version, but an earlier one may lack those, so it must also
+   compile the query alike.
 2. Otherwise the query is compiled again. The new statements take over if each store keeps its layout and its
    signature (`signatures.py`). The stored rows then fit both plans, so nothing is converted or logged.
 """

@@ -22,7 +22,8 @@ from typing import Any
 
 from ..._dataclass import asdict, dataclass
 from ..compile.partitioning import SLOTS
-from ..duckdb.hashing import hashing_of
+from ..duckdb.hashing import Hasher, hashing_of
+from ..duckdb.library import LIBRARY_VERSION
 from ..duckdb.text import bind, commas, literal, parameter
 from ..duckdb.types import parquet_safe, parse_duck
 from ..plan import RESULT, TIME, Plan, StoreLayout
@@ -63,23 +64,16 @@ class Block:
 class PartView(SwitchingView):
     """Runs the part `role` of a plan, or without a role the whole plan.
 
-    `runnable` runs in its place (`edit/other_library.py`), and `text` is the query. The other arguments are those of
-    `View`.
+    `runnable` runs in its place (`edit/other_library.py`). The other arguments are those of `View`.
     """
 
     def __init__(
-        self,
-        plan: Plan,
-        role: str | None,
-        *arguments: Any,
-        runnable: Plan | None = None,
-        text: str = '',
-        **options: Any,
+        self, plan: Plan, role: str | None, *arguments: Any, runnable: Plan | None = None, **options: Any
     ) -> None:
         self._whole = runnable or plan
         self._functions = options.get('functions', ())
         self._fingerprint = plan.fingerprint
-        rehashing = (ReaderRehashing if role == READ else Rehashing)(self._whole, text)
+        rehashing = (ReaderRehashing if role == READ else Rehashing)(self._whole, self._functions)
         if role is None:
             own_plan = self._whole
             options['form'] = StoredForm(self._fingerprint, rehashing)
@@ -208,14 +202,14 @@ class PartView(SwitchingView):
     def receive(self, data: bytes, round_number: int) -> None:
         """Takes a block of the previous part. Only the merging part needs to know its round."""
         with reported():
-            rows, hashing = self._opened(data)
+            rows, hasher = self._opened(data)
             if self._role == KEYED:
                 outbox = Outbox(self._whole)
                 queries = {name: outbox.rows_for(name, rows) for name in outbox.columns}
             else:
                 queries = {ARRIVED: f'SELECT * EXCLUDE (w), {round_number}, w FROM ({rows})'}
             for name, query in queries.items():
-                rehashed = self._state.rehash(name, hashing)(query)
+                rehashed = self._state.rehash(name, hasher)(query)
                 self._added(name, self._state.stores[name].insert(rehashed, self._state.progress.step))
             self._state.compact()
 
@@ -235,15 +229,16 @@ class PartView(SwitchingView):
             self._insert(store, self._rows_for(store, data))
             self._state.compact()
 
-    def _opened(self, data: bytes) -> tuple[str, str]:
-        """A query for the rows of a block, and their hashing. It is valid until the scratch file is written again."""
+    def _opened(self, data: bytes) -> tuple[str, Hasher]:
+        """A query for the rows of a block, and their library. It is valid until the scratch file is written again."""
         block, hashing = split_hashing(data)
         self._database.file.write(block)
-        return f'FROM read_parquet({literal(self._database.file.path)})', hashing
+        # A block names no version, so a library other than the bundled one always computes the hashes again.
+        return f'FROM read_parquet({literal(self._database.file.path)})', Hasher(hashing, LIBRARY_VERSION)
 
     def _rows_for(self, store: str, data: bytes) -> str:
-        rows, hashing = self._opened(data)
-        return self._state.rehash(store, hashing)(rows)
+        rows, hasher = self._opened(data)
+        return self._state.rehash(store, hasher)(rows)
 
     def _exported(
         self, layout: StoreLayout, condition: str, shares: dict[int, str], start: int = 0, selection: str = _ROWS
@@ -252,6 +247,7 @@ class PartView(SwitchingView):
 
         Each range gives a block for each target, whose rows `shares` selects. `selection` is a query around the rows.
         """
+        self._state.rehashing.check_current()
         columns = _exported_columns(layout)
         file = self._database.file
         while start < self._state.stores[layout.name].count:

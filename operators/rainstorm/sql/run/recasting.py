@@ -55,9 +55,12 @@ def copy_rows(old: State, new: State, name: str, target: str | None = None, sele
     values = old.progress.parameters()
     if old.is_spent(name, old.progress):
         return
+    target = target or name
+    stale = old.rehashing.stale.get(name)
+    rehash = new.rehash(target, stale) if stale else str
     for start in range(0, store.count, _ROWS_AT_ONCE):
         if data := store.export(f'rowid >= {start} AND rowid < {start + _ROWS_AT_ONCE}', values):
-            new.stores[target or name].load(memoryview(data), selected=selected)
+            new.stores[target].load(memoryview(data), selected=selected, rehash=rehash)
 
 
 def _becomes_json(narrow: str, wide: str) -> bool:

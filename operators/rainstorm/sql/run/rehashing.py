@@ -7,46 +7,78 @@ versions, and the parts of a query can run on different ones.
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from functools import cached_property
 
 from ..._patterns import lazy_pattern
 from ..duckdb.database import Database
 from ..duckdb.errors import UpgradeError
-from ..duckdb.hashing import can_keep_hashes, hashing_of
+from ..duckdb.hashing import Hasher, hashing_of, own_hasher
+from ..duckdb.python_functions import PythonFunction
 from ..duckdb.text import columns, commas
+from ..edit.held_calls import calls
 from ..plan import Plan, StoreLayout
-from ..uses.query_index import index_of
 
 # A version that is given up has a query around each of its own (`edit/handover.py`).
 _HASH = lazy_pattern(r'(?:SELECT \* FROM \()?SELECT (hash\(.*?\)) AS h, ', re.DOTALL)
+# The user's calls whose results depend on hashes. DuckDB's plan qualifies their names, and the rules do not.
+_HASHING_CALL = lazy_pattern(r'\.main\."?(hash|(?:list|array)_(?:distinct|intersect))"?\(')
 
 
 def key_hashes(plan: Plan) -> dict[str, str]:
     """The expression for `h` in each store that has a key, as `Builder.insert` writes it."""
+    return {store: found[1] for store, query in _inserts(plan) if (found := _HASH.match(query))}
+
+
+def _inserts(plan: Plan) -> list[tuple[str, str]]:
     inserts: list[tuple[str, str]] = []
     for spec in plan.inputs:
         inserts += spec.inserts
-    inserts += [(statement.store, statement.query) for statement in plan.statements]
-    return {store: found[1] for store, query in inserts if (found := _HASH.match(query))}
+    return inserts + [(statement.store, statement.query) for statement in plan.statements]
 
 
 class Rehashing:
-    """`plan` is the whole plan, also for a part, and `text` is the query as the user wrote it."""
+    """`plan` is the whole plan, also for a part, and `functions` are those that the query has now.
 
-    def __init__(self, plan: Plan, text: str = '') -> None:
+    Attributes:
+        stale: The stores that keep other hashes, because a function in their key has been edited since. The plan of
+            that edit drops them, or hashes them as it takes them over.
+    """
+
+    def __init__(self, plan: Plan, functions: Sequence[PythonFunction] = ()) -> None:
         self._plan = plan
-        self._text = text
+        self._functions = functions
+        self.stale: dict[str, Hasher] = {}
 
     @cached_property
     def _hashes(self) -> dict[str, str]:
         return key_hashes(self._plan)
 
-    def rows(self, database: Database, layout: StoreLayout, hashing: str, rows: str) -> str:
+    @cached_property
+    def _edited_functions(self) -> list[str]:
+        digests = {function.name: function.digest() for function in self._functions}
+        return [name for name, digest in self._plan.functions.items() if digests.get(name) != digest]
+
+    @cached_property
+    def _hashing_calls(self) -> list[str]:
+        return [found[1] for _, query in _inserts(self._plan) if (found := _HASHING_CALL.search(query))]
+
+    def check_current(self) -> None:
+        """Call this before the stores are searched or saved. Raises UpgradeError."""
+        if self.stale:
+            raise UpgradeError(self._plan.version, 'hash() has changed before it could switch to its edited functions')
+
+    def rows(self, database: Database, layout: StoreLayout, hasher: Hasher, rows: str) -> str:
         """`rows` is a query for rows of the store, with its columns in their order. Raises UpgradeError."""
-        if can_keep_hashes(database, hashing):
+        if hasher == own_hasher(database):
             return rows
-        if hashing != hashing_of(database) and 'hash' in index_of(self._text).functions:
-            raise UpgradeError(self._plan.version, 'it calls hash(), whose results have changed')
+        has_changed = hasher.hashing != hashing_of(database)
+        if has_changed and self._hashing_calls:
+            raise UpgradeError(hasher.version, f'it calls {self._hashing_calls[0]}(), whose results have changed')
+        if any(calls(self._with_hashes(layout.name, ''), name) for name in self._edited_functions):
+            if has_changed:
+                self.stale[layout.name] = hasher
+            return rows
         # Parquet does not keep every type, and a hash depends on it.
         names = columns(len(layout.types))
         casts = [f'{name}::{kind} AS {name}' for name, kind in zip(names, layout.types)]

@@ -12,8 +12,8 @@ update of the results. The *slack* is the number of superfluous rows that a stor
    the state as if the flush had not run, and `restore` keeps its rows aside. After a crash it simply runs again.
 
 An entry or piece is the length of its header (4 bytes, little-endian), the header as JSON, and for each store a Parquet
-file or a few lines (`row_texts.py`). Releases up to fcae8d84 read only the former. The header names the *hashing* of
-its rows, unless that is the original one (`rehashing.py`).
+file or a few lines (`row_texts.py`). Releases up to fcae8d84 read only the former. The header names the version and the
+hashing of DuckDB, where they differ from those of 2.0.0 (`rehashing.py`).
 """
 
 from __future__ import annotations
@@ -29,10 +29,10 @@ from typing import Any, NamedTuple
 
 from ..duckdb.database import Database
 from ..duckdb.errors import SqlError
-from ..duckdb.hashing import ORIGINAL, hashing_of
+from ..duckdb.hashing import ORIGINAL, Hasher, own_hasher
 from ..duckdb.kept_plans import CREATE_SEQUENCES
 from ..duckdb.text import variable
-from ..plan import RESULT, Plan
+from ..plan import FIRST_VERSION, RESULT, Plan
 from . import row_texts
 from .indexes import Indexes
 from .progress import LargeFlush, Progress, TableProgress
@@ -90,13 +90,13 @@ class State:
         self.indexes = Indexes(database, self.stores)
         self.progress = Progress([TableProgress() for _ in plan.inputs])
         self._layouts = {layout.name: layout for layout in plan.running_stores()}
-        self._form = form or StoredForm(plan.fingerprint, Rehashing(plan))
+        self._plan_fingerprint, self.rehashing = form or StoredForm(plan.fingerprint, Rehashing(plan))
         self._slack = slack
         self._logged_progress = self.progress.copy()
         self._unlogged: Counter[str] = Counter()  # rows, by store
         self._writes_lines = writes_lines
-        # By store, what `restore` has yet to load, each with whether it is lines, and with its hashing.
-        self._unloaded: dict[str, list[tuple[bool, str, memoryview]]] = {}
+        # By store, what `restore` has yet to load, each with whether it is lines, and with its library.
+        self._unloaded: dict[str, list[tuple[bool, Hasher, memoryview]]] = {}
         self._snapshots: weakref.WeakSet[Generator[bytes, None, None]] = weakref.WeakSet()
         self._restored_pieces = 0
         self._next_expiry_check = 0
@@ -257,6 +257,7 @@ class State:
     def snapshot(self) -> Iterator[bytes]:
         if self._has_unlogged_changes():
             raise RuntimeError('a snapshot must directly follow a checkpoint')
+        self.rehashing.check_current()
         flush = self.large_flush
         progress = self._durable_progress()
         ranges = [
@@ -299,18 +300,18 @@ class State:
 
     def _framed(self, header: dict[str, Any], files: dict[str, bytes]) -> bytes:
         sizes = {name: len(data) for name, data in files.items() if data}
-        if sizes and (hashing := hashing_of(self._database)) != ORIGINAL:
-            header = {**header, 'hashing': hashing}
+        if sizes:
+            header = {**header, **_described(own_hasher(self._database))}
         head = json.dumps({**header, 'plan': self._fingerprint(header), 'sizes': sizes}, separators=(',', ':')).encode()
         return b''.join([len(head).to_bytes(4, 'little'), head, *files.values()])
 
     def _fingerprint(self, header: dict[str, Any]) -> str:
         """It includes the hashing, so that releases up to 1.0.0 refuse rows whose hashes they would misread."""
-        return self._form.fingerprint + str(header.get('hashing', ''))
+        return self._plan_fingerprint + str(header.get('hashing', ''))
 
-    def rehash(self, store: str, hashing: str) -> Rehash:
-        """Gives rows with that hashing the hashes of this library."""
-        return partial(self._form.rehashing.rows, self._database, self._layouts[store], hashing)
+    def rehash(self, store: str, hasher: Hasher) -> Rehash:
+        """Gives rows from that library the hashes of this one."""
+        return partial(self.rehashing.rows, self._database, self._layouts[store], hasher)
 
     def restore(self, data: bytes) -> None:
         """Entries that come in one call are loaded together, which is much faster."""
@@ -336,9 +337,9 @@ class State:
         for name, unloaded in self._unloaded.items():
             store = self.stores[name]
             count = self.stores[name].count
-            for (are_lines, hashing), run in groupby(unloaded, key=lambda export: export[:2]):
+            for (are_lines, hasher), run in groupby(unloaded, key=lambda export: export[:2]):
                 load = store.load_lines if are_lines else store.load
-                load(*(data for _, _, data in run), rehash=self.rehash(name, hashing))
+                load(*(data for _, _, data in run), rehash=self.rehash(name, hasher))
             self._added_rows += store.count - count
         self._unloaded = {}
 
@@ -360,14 +361,14 @@ class State:
         if header.get('flush') != self._staged_step:
             self.discard_staged()
             self._staged_step = header.get('flush')
-        hashing = header.get('hashing', ORIGINAL)
+        hasher = Hasher(header.get('hashing', ORIGINAL), header.get('duckdb', FIRST_VERSION))
         for name, size in header['sizes'].items():
             if name.startswith(_STAGED):
                 staged = name.removeprefix(_STAGED)
-                self.stores[staged].stage(files[:size], self.rehash(staged, hashing))
+                self.stores[staged].stage(files[:size], self.rehash(staged, hasher))
             else:
                 unloaded = self._unloaded.setdefault(name.removeprefix(_LINES), [])
-                unloaded.append((name.startswith(_LINES), hashing, files[:size]))
+                unloaded.append((name.startswith(_LINES), hasher, files[:size]))
             files = files[size:]
         if progress := header.get('progress'):
             self.progress = Progress.from_json(progress)
@@ -376,6 +377,15 @@ class State:
                 for store in self.stores.values():
                     store.end_staging(keeps_rows=True)
                 self._staged_step = None
+
+
+def _described(hasher: Hasher) -> dict[str, str]:
+    members = {}
+    if hasher.hashing != ORIGINAL:
+        members['hashing'] = hasher.hashing
+    if hasher.version != FIRST_VERSION:
+        members['duckdb'] = hasher.version
+    return members
 
 
 def _next_piece_rows(rows: int, size: int) -> int:

@@ -29,6 +29,7 @@ from .growth import GrowthLimit
 from .large_flushes import added_rows, divided, is_small
 from .progress import LargeFlush, Progress
 from .recasting import copy_state, is_lossless
+from .rehashing import Rehashing
 from .result_reader import ResultReader
 from .state import State, StoredForm
 from .ticks import ClockBounds
@@ -79,6 +80,7 @@ class View(ViewInput):
             database = Database(threads, memory_limit, spill_directory, plan.time_zone or UTC)
             called = [function for function in functions if function.name in plan.functions]
             self._calls = register_functions(database, called)
+            form = form or StoredForm(plan.fingerprint, Rehashing(plan, functions))
             state = State(database, plan, SLACK_ROWS if slack is None else slack, writes_lines, form)
             allow_optimizers(database, FOR_CHANGES)
             # A statement that compiled within DuckDB's 1,000 levels gets deeper once it reads a batch.
@@ -127,6 +129,7 @@ class View(ViewInput):
             return
         state = self._state
         progress = self._state.progress
+        state.rehashing.check_current()
         values = progress.parameters()
         before = progress.copy()
         counts = {name: store.count for name, store in state.stores.items()}
