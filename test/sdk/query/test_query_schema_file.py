@@ -140,7 +140,9 @@ class WithoutSchemaFile(unittest.TestCase):
             ('DOUBLE', {'1_000.5': '1000.5', '+1': '1.0', '007': '7.0'}, ['2026_01', '1_2', '+-1', ' +-1']),
             ('DATE', {'2026-3-1': '2026-03-01'}, ['epoch']),
             ('TIMESTAMPTZ', {'2026-01-01 10:00:00 EST': '2026-01-01 15:00:00+00'}, ['2026-07-01 10:00:00 BST']),
-            ('INTERVAL', {'1.5 years': '1 year 6 months', '1.5 ms': '00:00:00.0015'}, ['1.1 years', '1.5y 1.5us']),
+            ('INTERVAL', {'1.5 years': '1 year 6 months', '1.5 ms': '00:00:00.0015'}, ['1.1 years', '1.5y 1.1y']),
+            ('INTERVAL', {'00:00:01.1234567': '00:00:01.123456', '1.234567ms': '00:00:00.001235'}, []),
+            ('INTERVAL', {'1.234567891s': '00:00:01.234568', '00:01:30s': '00:01:30'}, ['01:30s', '01:30:00 min']),
         ):
             with self.subTest(kind):
                 self.assertEqual(self.declared(kind, [*good, *bad])[:2], (sorted(good.values()), len(bad)))

@@ -5,6 +5,7 @@ the text `raw` beside the result `value`; both are SQL expressions. Regular expr
 have the form `CASE WHEN <a quick test for the usual spelling> THEN true ELSE <the full test> END`.
 
 The rules depend on the `origin` of the type. Only a 'declared' number may drop a leading zero, or round to a float.
+Only a 'declared' interval may drop the digits after its microseconds, which .NET, Go and pandas write.
 A 'listed' timestamp takes no abbreviation of a time zone, and a 'declared' one those that DuckDB reads as is customary.
 """
 
@@ -20,6 +21,7 @@ _LEADING_ZERO = r"'^\s*[+-]?0\d'"
 _SHORT_YEAR = r'^\s*[+-]?\d\d?\D'
 _TIME_AFTER_MIDNIGHT = r"'\d[T ].*[1-9]'"
 _CLOCK = r'\d+:\d\d?(:\d\d?(\.\d*|,0+)?)?'
+_CLOCK_WITH_SECONDS = r'\d+:\d\d:\d\d(\.\d*)?'
 # The cast skips whatever follows a time, such as +02, EST, p.m. or a second time. Only these endings mean nothing.
 _UTC = r'\s*(?i:Z|UTC|GMT|h\.?)?([+-][0:]+)?( UTC| GMT)?\s*'
 _MORNING = r'\s*(0?[1-9]|1[01]):\d\d(:\d\d(\.\d*)?)?\s*(?i:a\. ?m\.?|a)\s*'
@@ -147,10 +149,12 @@ def _keeps_time(raw: str, kind: str) -> str:
     return f'regexp_full_match({raw}, {literal(shape)}) AND {_keeps_fraction(raw, places)}'
 
 
-def keeps_interval(raw: str) -> str:
+def keeps_interval(raw: str, origin: TypeOrigin) -> str:
     """The cast of an interval ends at a time, so it would skip the last word of `1 day 10:00:00 ago`."""
-    shape = rf'[^:]*({_CLOCK}\s*(?i:h|hrs?|hours?)?\s*)?'
-    return f'regexp_full_match({raw}, {literal(shape)}) AND {_keeps_fraction(raw, 6)}'
+    clock = rf'{_CLOCK}\s*(?i:h|hrs?|hours?)?|{_CLOCK_WITH_SECONDS}\s*(?i:z|s|secs?|seconds?)'
+    shape = rf'[^:]*(({clock})\s*)?'
+    has_shape = f'regexp_full_match({raw}, {literal(shape)})'
+    return has_shape if origin == 'declared' else f'{has_shape} AND {_keeps_fraction(raw, 6)}'
 
 
 def _keeps_fraction(raw: str, places: int) -> str:

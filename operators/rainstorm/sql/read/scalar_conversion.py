@@ -32,6 +32,8 @@ _EXACT_FRACTIONS = (
     r'\d{1,3}0*\s*(mil|ms)',
     r'\d{1,6}0*\s*mon',
 )
+# These lose less than a microsecond.
+_TINY_FRACTIONS = r'\d+\s*(millis|ms|mic|us)'
 # The patterns that find each number in it. M means months before the T, and minutes after it.
 _ISO_UNITS = {
     r'^P[^T]*?(-?\d+)Y': 'years',
@@ -53,7 +55,7 @@ def converted_scalar(raw: str, data_type: DataType, origin: TypeOrigin = 'declar
     if kind == 'binary':
         return _binary(raw, encoding=data_type[1])
     if duck == 'INTERVAL':
-        return _interval(raw) if kind == 'interval' else _duration(raw, unit=data_type[1])
+        return _interval(raw, origin) if kind == 'interval' else _duration(raw, unit=data_type[1])
     if (kind == 'date' or kind.startswith('timestamp')) and origin != 'inferred':
         return _calendar(raw, data_type, origin)
     value = f'TRY_CAST({raw} AS {duck})'
@@ -94,7 +96,7 @@ def _duration(raw: str, unit: str | None) -> str:
     return f'try(CASE WHEN {microseconds} % 1 = 0 THEN to_microseconds({microseconds}::BIGINT) END)'
 
 
-def _interval(raw: str) -> str:
+def _interval(raw: str, origin: TypeOrigin) -> str:
     """Reads ISO 8601, a JSON object with Parquet's months, days and milliseconds, or PostgreSQL's text."""
 
     def part(pattern: str, unit: str) -> str:
@@ -105,11 +107,12 @@ def _interval(raw: str) -> str:
 
     iso = ' + '.join(part(pattern, unit) for pattern, unit in _ISO_UNITS.items())
     parts = ' + '.join(f"to_{unit}(({raw}->>'{unit}')::INTEGER)" for unit in ('months', 'days', 'milliseconds'))
-    exact_fraction = literal(rf'\.({"|".join(_EXACT_FRACTIONS)})')
+    fractions = (*_EXACT_FRACTIONS, _TINY_FRACTIONS) if origin == 'declared' else _EXACT_FRACTIONS
+    exact_fraction = literal(rf'\.({"|".join(fractions)})')
     is_inexact = f"regexp_matches(regexp_replace({raw}, {exact_fraction}, ' ', 'gi'), {_INEXACT_INTERVAL})"
     return (
         f'try(CASE WHEN {is_inexact} THEN NULL '
         f'WHEN regexp_full_match({raw}, {_ISO_INTERVAL}) THEN {iso} '
         f"WHEN starts_with({raw}, '{{') THEN {parts} "
-        f"WHEN {keeps_interval(raw)} THEN replace({raw}, '+', '')::INTERVAL END)"
+        f"WHEN {keeps_interval(raw, origin)} THEN replace({raw}, '+', '')::INTERVAL END)"
     )
