@@ -360,6 +360,16 @@ test('a text log waits for its line end until it is rotated, truncated or stoppe
   t.deepEqual(log.read, ['one', 'two', 'four', 'five', 'six']);
 });
 
+test('a quiet text log without a writer warns once that its last line waits', async (t) => {
+  const log = new Log(t, FollowedLog);
+  log.awaitsLineEndsFrom = 0;
+  log.appendLongAgo('one\ntwo');
+  await log.follow();
+  t.deepEqual(log.read, ['one']);
+  t.is(log.warnings.length, 1);
+  t.regex(log.warnings[0], /has no line end, and waits for one.*append a line end/);
+});
+
 test('a rebuild reads the unended line that the earlier job has counted', async (t) => {
   const log = new Log(t, FollowedLog);
   log.awaitsLineEndsFrom = 'one\ntwo'.length;

@@ -7,7 +7,7 @@
  *     for hours, so time alone proves nothing.
  * E2  If the line grows all the same, all of it becomes a dead letter (`broken-lines.ts`).
  * E3  The live file of a single text log is never finished before the job stops. A script may open
- *     it once for each half of a line.
+ *     it once for each half of a line. Where E1 would count its line, the job warns instead.
  */
 import { type Clock, Fault } from '../../core/index.ts';
 import type { JobWarning, SourceSpec } from '../../job/index.ts';
@@ -62,6 +62,8 @@ interface Pending {
   readonly size: number;
   /** When to look for writers, by `Clock.now`. */
   dueAt: number;
+  /** When to consider the warning of E3, once the file is quiet. */
+  warnAt: number;
   /** The line has been tried, and does not make a record. */
   isRefused: boolean;
 }
@@ -99,9 +101,11 @@ export class LastLine {
     const pending = this.#pendingOf(file);
     if (pending.isRefused) return null;
     const now = this.#options.clock.now();
-    const isQuiet = now >= pending.dueAt && !(await this.#options.awaitsLineEnd(file));
+    const isQuiet = now >= pending.dueAt;
+    const awaitsLineEnd = isQuiet && (await this.#options.awaitsLineEnd(file));
+    if (awaitsLineEnd && !this.#isStopping) await this.#warnOfWait(file, pending, now);
     const isStopping = this.#isStopping;
-    const isDue = isStopping || isQuiet;
+    const isDue = isStopping || (isQuiet && !awaitsLineEnd);
     if (isDue && !(await this.#writers.have(file))) return this.#cut(file, pending, first, most);
     if (isDue) pending.dueAt = now + QUIET_MS;
     if (isStopping) await this.#warn('was left out, because a process is still writing the file');
@@ -114,7 +118,8 @@ export class LastLine {
     if (this.#pending?.inode === inode && this.#pending.size === size) return this.#pending;
     const { clock } = this.#options;
     const quietMs = Math.max(0, clock.wall() - modifiedMs); // another machine's clock may be ahead
-    this.#pending = { inode, size, dueAt: clock.now() + QUIET_MS - quietMs, isRefused: false };
+    const dueAt = clock.now() + QUIET_MS - quietMs;
+    this.#pending = { inode, size, dueAt, warnAt: dueAt, isRefused: false };
     return this.#pending;
   }
 
@@ -136,9 +141,19 @@ export class LastLine {
     }
   }
 
-  async #warn(outcome: string): Promise<void> {
+  async #warnOfWait(file: LogGeneration, pending: Pending, now: number): Promise<void> {
+    if (now < pending.warnAt) return;
+    pending.warnAt = now + QUIET_MS;
+    if (await this.#writers.have(file)) return;
+    pending.warnAt = Number.POSITIVE_INFINITY;
+    const outcome =
+      'waits for one, although no process is writing the file; to read it, append a line end, rotate the log or stop the job';
+    await this.#warn(outcome, 'waiting line');
+  }
+
+  async #warn(outcome: string, subject = 'last line'): Promise<void> {
     const { path, warn } = this.#options;
     const message = `the last line of ${path} has no line end, and ${outcome}`;
-    await warn?.({ topic: `last line of ${path}`, message });
+    await warn?.({ topic: `${subject} of ${path}`, message });
   }
 }
