@@ -5,6 +5,7 @@ import { ByteSink, type Bytes, bytesOf } from './growable.ts';
 const TAB = 9;
 const LF = 10;
 const CR = 13;
+const SPACE = 32;
 const QUOTE = 34;
 const APOSTROPHE = 39;
 const PLUS = 43;
@@ -21,11 +22,18 @@ const NUMBER = /^[+-](?:\d[\d.,]*|[.,]\d+)(?:e[+-]?\d+)?%?$/i;
 /** True for text that starts with `=`, `+`, `-` or `@`, unless it is a number or a lone sign. */
 export function isFormula(bytes: Buffer, at: number, end: number): boolean {
   let i = at;
-  while (i < end && (bytes[i] === TAB || bytes[i] === CR)) i++; // spreadsheets skip these
+  while (i < end && isSkipped(bytes[i])) i++;
   if (end - i < 2) return false;
   if (bytes[i] === EQUALS || bytes[i] === AT) return true;
   if (bytes[i] !== PLUS && bytes[i] !== MINUS) return false;
-  return !NUMBER.test(bytes.toString('latin1', i, end));
+  const text = bytes.toString('latin1', i, end);
+  const unpadded = bytes[at] === SPACE ? text.trimEnd() : text;
+  return unpadded.length > 1 && !NUMBER.test(unpadded);
+}
+
+/** Whether a spreadsheet may trim this byte from the start of a cell. */
+function isSkipped(byte: number): boolean {
+  return byte === SPACE || byte === TAB || byte === CR || byte === LF;
 }
 
 /** True for a quoted cell that holds a JSON string with `\n` in it. */

@@ -79,11 +79,23 @@ test('more fields than a CSV file may have are an error', (t) => {
 });
 
 test('formulas are noted or escaped; numbers and lone signs are neither', (t) => {
-  const harmless = [-1, '-12.5', '+1', '-1.5e-3', '-.5', '-5%', '-', 'a=b', '-1.234,5'];
+  const harmless = [
+    -1,
+    '-12.5',
+    '+1',
+    '-1.5e-3',
+    '-.5',
+    '-5%',
+    '-',
+    'a=b',
+    '-1.234,5',
+    ' -1 ',
+    ' - ',
+  ];
   const plain = cells(harmless);
   t.is(plain.rows.formula, null);
   t.is(cells(harmless, { escapesFormulas: true }).csv, plain.csv);
-  for (const formula of ['=1+1', '+1-555-0100', '-2+3', '@SUM(1;2)', '\t=A1']) {
+  for (const formula of ['=1+1', '+1-555-0100', '-2+3', '@SUM(1;2)', '\t=A1', ' =1+1', ' \t @A1']) {
     t.like(cells([formula]), { csv: `a\n${formula}\n`, rows: { formula } });
     t.like(cells([formula], { escapesFormulas: true }), {
       csv: `a\n'${formula}\n`,
