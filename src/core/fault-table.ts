@@ -119,7 +119,7 @@ export const faultTable = {
   SOURCE_LINE_TOO_LONG: {
     domain: 'user',
     exit: 1,
-    says: 'the line {tuple} is longer than 16 MiB; split it before the job reads it',
+    says: '{place} is longer than 16 MiB; split it before the job reads it',
   },
   TUPLE_HAS_NEWLINE: {
     domain: 'user',

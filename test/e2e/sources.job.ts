@@ -106,7 +106,7 @@ for (const [what, ending] of [
       t.is(ended.code, 1);
       t.regex(
         oneLine(ended.stderr),
-        /rainstorm: the job job failed: job\/source\[0\]: the line in\.txt:2 is longer than 16 MiB; split it .*\n$/,
+        /rainstorm: the job job failed: job\/source\[0\]: line 3 of in\.txt is longer than 16 MiB; split it .*\n$/,
       );
     },
   );

@@ -87,7 +87,7 @@ export async function routeText(
       ...routes,
     });
     if (result.overlong !== null) {
-      throw fault('SOURCE_LINE_TOO_LONG', { tuple: `${file}:${result.overlong}` });
+      throw fault('SOURCE_LINE_TOO_LONG', { place: `record ${result.overlong + 1} of ${file}` });
     }
     blocks.push(...result.blocks);
     missing = result.missing.map((lacking, i) => lacking + (missing[i] ?? 0));

@@ -178,6 +178,6 @@ export class ParquetRecords {
   }
 
   #tooLong(number: number): Error {
-    return fault('SOURCE_LINE_TOO_LONG', { tuple: `${this.#options.file}:${number}` });
+    return fault('SOURCE_LINE_TOO_LONG', { place: `row ${number + 1} of ${this.#options.file}` });
   }
 }

@@ -1,5 +1,6 @@
 /** Cuts the text of a source into records, about as many at a time as somebody wants. */
 import { fault } from '../../core/index.ts';
+import { isPipe } from '../../job/index.ts';
 import type {
   KernelPool,
   RecordFormat,
@@ -154,8 +155,11 @@ export class RecordCutter {
         maxTuples,
         ...routes,
       });
-      const tuple = `${file}:${result.overlong ?? first + result.lines}`;
-      if (result.overlong !== null) throw fault('SOURCE_LINE_TOO_LONG', { tuple });
+      if (result.overlong !== null) {
+        const place = await this.#placeOf(result.overlong, buffer.start + result.consumedBytes);
+        throw fault('SOURCE_LINE_TOO_LONG', { place });
+      }
+      const tuple = `${file}:${first + result.lines}`;
       if (result.unclosed === true) throw fault('SOURCE_QUOTE_OPEN', { place: `record ${tuple}` });
       const text = chunk.subarray(0, result.consumedBytes);
       if (result.tallies) decimals?.add(result.tallies, buffer.start + text.length);
@@ -164,6 +168,14 @@ export class RecordCutter {
       // A record longer than expected: look at more.
       if (chunk.length === buffer.bytes.length) return null;
     }
+  }
+
+  /** Names a record by its line where that is known. A pipe keeps too little text to count lines. */
+  async #placeOf(record: number, offset: number): Promise<string> {
+    const { file, text } = this.#options;
+    if (isPipe(file)) return `record ${record + 1} of stdin`;
+    const line = await text.lineAt(offset);
+    return line === null ? `record ${record + 1} of ${file}` : `line ${line} of ${file}`;
   }
 
   #used(text: Uint8Array, { lines: count, blocks, missing }: SplitSourceResult): CutRecords {

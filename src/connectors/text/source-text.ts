@@ -26,6 +26,8 @@ const RAW_BYTES = 256 * 1024;
 const RAW_BYTES_MIN = 4096;
 const NOTHING = new Uint8Array(0);
 const MARK_BYTES = 3;
+const LF = 10;
+const CR = 13;
 
 export interface SourceTextOptions {
   readonly input: SourceInput;
@@ -78,6 +80,25 @@ export class SourceText {
   /** About how much of the file the text before `offset` takes; exact for plain text. */
   fileOffset(offset: number): number {
     return this.#reader?.fileOffset(offset) ?? offset;
+  }
+
+  /** Reads the text again to find the file's line at `offset`, from 1; null if the two differ in their lines. */
+  async lineAt(offset: number): Promise<number | null> {
+    if (this.#marks?.comment !== undefined || this.#reader instanceof ParquetText) return null;
+    const piece = unsetBytes(RAW_BYTES);
+    const otherEnd = this.#isCrEnough ? CR : LF;
+    let line = this.#skip + 1;
+    let followsCr = false;
+    for (let at = 0; at < offset; ) {
+      const got = await this.read(piece.subarray(0, Math.min(RAW_BYTES, offset - at)), at);
+      if (got === 0) return null;
+      for (let i = 0; i < got; i++) {
+        if (piece[i] === otherEnd || (piece[i] === LF && !followsCr)) line += 1;
+        followsCr = piece[i] === CR;
+      }
+      at += got;
+    }
+    return line;
   }
 
   close(): void {
