@@ -22,6 +22,7 @@ from ..read.spellings import AMBIGUOUS
 from ..uses.column_uses import Uses
 from ..uses.orders import correctable_nodes, sorted_results
 from ..uses.query_index import QueryIndex, index_of
+from .mixed_rewrites import corrected_positions
 from .references import input_name
 
 _SHORT_DATE = r'\d\d?([/.-])\d\d?\1\d\d'  # 05/01/26
@@ -114,7 +115,7 @@ def late_order_warnings(sql: str, name: str, table: Table, plan: Plan) -> list[s
 def _order_warnings(query: QueryIndex, name_in_query: str, name: str, table: Table, plan: Plan) -> Iterator[str]:
     for _, key, spelled in _doubts({name: table}):
         column = column_of_path(key)
-        if column not in plan.used[name]:
+        if column not in plan.used[name] or corrected_positions(query, name_in_query, table, key):
             continue
         column_type = parse_type(table.columns[column])
         path = (spelled,) if key == column else tuple(key.split(PATH_SEPARATOR))

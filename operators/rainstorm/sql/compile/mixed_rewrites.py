@@ -9,20 +9,23 @@ Names are matched without their types, so each replacement is valid for an opera
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from copy import deepcopy
 from functools import partial
+from itertools import cycle
 
 from ..._patterns import lazy_pattern
 from ...formats.data_types import parse_type
-from ..duckdb.syntax import Tree, arguments, constant_of, walk
+from ..duckdb.syntax import Tree, arguments, constant_of, order_keys, walk
+from ..duckdb.text import identifier
 from ..plan import Table
 from ..read.conversion import Path
 from ..read.members import PATH_SEPARATOR, paths_to
-from ..read.ordered_values import ISO_TIMES, SPACED_TIMES
+from ..read.ordered_values import ISO_TIMES, NUMBERS, SPACED_TIMES, SQLITE_NUMBERS
 from ..translate.trees import GROUP_BY_ALL, Trees
 from ..uses.column_uses import Uses
 from ..uses.named_flow import NamedFlow
 from ..uses.operands import ORDERING_FUNCTIONS, called_name, order_items, sort_keys
-from ..uses.orders import EXTREMES, correctable_nodes
+from ..uses.orders import EXTREMES, correctable_nodes, is_mixed_key, star_sort_positions, union_keys
 from ..uses.query_index import QueryIndex
 from .references import input_name
 
@@ -53,9 +56,11 @@ def with_mixed_values(trees: Trees, index: QueryIndex, tables: Mapping[str, Tabl
         for path, kind in _mixed_paths(table).items():
             flow = Uses(index, path, parse_type(table.columns[path[0]]), input_name(number)).flow
             nodes = correctable_nodes(flow, kind)
+            positions = corrected_positions(index, input_name(number), table, PATH_SEPARATOR.join(path))
+            rewrites.update(dict.fromkeys(map(id, positions), _position_by_value))
             if kind in (ISO_TIMES, SPACED_TIMES):
                 rewrites.update(dict.fromkeys(map(id, nodes), _without_words))
-            elif nodes:
+            elif nodes or positions:
                 number_flows.append(flow)
                 rewrites.update(dict.fromkeys(map(id, nodes), partial(_by_value, number_flows)))
                 warnings.append(
@@ -82,6 +87,22 @@ def _mixed_paths(table: Table) -> dict[Path, str]:
     """The columns and members that have numbers or times as text or JSON, each with the kind of those values."""
     paths = [*_inferred_paths(table, 'string'), *_inferred_paths(table, 'json')] if table.ordered else []
     return {path: kind for path in paths if (kind := table.ordered.get(PATH_SEPARATOR.join(path)))}
+
+
+def corrected_positions(index: QueryIndex, input_table: str, table: Table, column: str) -> list[Tree]:
+    """The sort keys that stand for a column of numbers beside words, as the 2 in `SELECT * FROM t ORDER BY 2` does."""
+    if column not in table.mixable or table.ordered.get(column) not in (NUMBERS, SQLITE_NUMBERS):
+        return []
+    own = list(table.columns).index(column) + 1
+    found = []
+    for node in index.nodes:
+        keys = zip(order_keys(node), star_sort_positions(node, input_table))
+        found += [key for key, position in keys if position == own]
+    return found
+
+
+def _position_by_value(trees: Trees, _original: Tree, position: Tree) -> Tree:
+    return trees.expression(_SORT_KEY, trees.expression(f'#{constant_of(position)}'))
 
 
 def _is_search(node: Tree) -> bool:
@@ -117,6 +138,8 @@ def _by_value(flows: Sequence[NamedFlow], trees: Trees, original: Tree, node: Tr
 
     if node.get('class') in ('COMPARISON', 'BETWEEN'):
         return _compared_by_value(trees, node, is_mixed)
+    if node.get('type') == 'SET_OPERATION_NODE':
+        return _union_by_value(flows, trees, original, node)
     _expand_order_by_all(trees, node)
     for order, key in zip(order_items(node), sort_keys(original)):
         if is_mixed(key):
@@ -127,6 +150,20 @@ def _by_value(flows: Sequence[NamedFlow], trees: Trees, original: Tree, node: Tr
     _wrap_argument(trees, node, position, _SORT_KEY)
     returns_key = position == 0
     return trees.expression("struct_extract(c0, 'original')", node) if returns_key else node
+
+
+def _union_by_value(flows: Sequence[NamedFlow], trees: Trees, original: Tree, union: Tree) -> Tree:
+    """A set operation sorts only by its result columns, so this gives `FROM (a UNION b) ORDER BY ...`."""
+    orders = []
+    for order, key in zip(cycle(order_items(union)), union_keys(original) or ()):  # ALL is one item for all keys
+        column = trees.expression(identifier(key) if isinstance(key, str) else f'#{key}')
+        is_mixed = any(is_mixed_key(original, key, flow) for flow in flows)
+        orders.append({**order, 'expression': trees.expression(_SORT_KEY, column) if is_mixed else column})
+    outer = deepcopy(trees.query('SELECT * FROM (SELECT 1)'))
+    outer['from_table']['subquery']['node'] = {**union, 'modifiers': [], 'cte_map': outer['cte_map']}
+    outer['cte_map'] = union['cte_map']
+    outer['modifiers'] = [{**part, 'orders': orders} if 'orders' in part else part for part in union['modifiers']]
+    return outer
 
 
 def _compared_by_value(trees: Trees, node: Tree, is_mixed: Callable[[Tree], bool]) -> Tree:

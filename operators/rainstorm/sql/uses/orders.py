@@ -23,6 +23,7 @@ from .operands import (
     is_inequality,
     operands_of,
     ordered_arguments,
+    select_lists,
     sort_keys,
 )
 
@@ -50,6 +51,7 @@ class OrderUses(NamedTuple):
     is_ordered: bool = False  # it sorts or compares them at all, if only as labels or to break ties
     # The kinds that text compares correctly with each other, so that only the place of the other values is in doubt.
     tolerated_kinds: frozenset[str] = frozenset()
+    is_indirect: bool = False  # it sorts a set operation, or a star by position
 
     def misread(self, kind: str) -> bool:
         """Whether text would give other results for values of a kind such as NUMBERS."""
@@ -97,6 +99,7 @@ def order_uses(flow: NamedFlow) -> OrderUses:
         null_wins=all(_picks_default(node, flow.query.queries[0]) for node in ordering),
         is_ordered=any(_orders(node, flow) for node in flow.certain_nodes),
         tolerated_kinds=frozenset(tolerated),
+        is_indirect=any('setop_type' in node or _has_unknown_positions(node) for node in ordering),
     )
 
 
@@ -120,19 +123,67 @@ def _takes_sort_keys(node: Tree, flow: NamedFlow) -> bool:
     picked = list(filter(flow.carries, ordered_arguments(node)))
     if picked and not (called_name(node) in EXTREMES and len(ordered_arguments(node)) == 1):
         return False
-    if node.get('type') == 'SET_OPERATION_NODE':  # it can sort only by its result columns
-        return False
+    if node.get('type') == 'SET_OPERATION_NODE':
+        return any(is_mixed_key(node, key, flow) for key in union_keys(node) or ())
     if node.get('distinct') and sort_keys(node):  # such an aggregate can sort only by its arguments
         return False
     if called_name(node) in _RETURNING_SORT_KEY:
         return False
-    written = order_keys(node)
-    has_star = any(part.get('class') == 'STAR' for part in walk(node.get('select_list', [])))
-    if has_star and any(key['class'] in ('STAR', 'CONSTANT') for key in written):
-        return False  # the positions of the columns are unknown
+    if _has_unknown_positions(node) and not _sorts_only_by_name(node, flow):
+        return False
     compared = picked + list(filter(flow.carries, sort_keys(node)))
-    is_nested = any(called_name(part) in _CONSTRUCTORS or part.get('class') == 'STAR' for part in walk(compared))
-    return bool(compared) and not is_nested
+    return bool(compared) and not _is_nested(compared)
+
+
+def _has_unknown_positions(node: Tree) -> bool:
+    has_star = any(part.get('class') == 'STAR' for part in walk(node.get('select_list', [])))
+    return has_star and any(key['class'] in ('STAR', 'CONSTANT') for key in order_keys(node))
+
+
+def _sorts_only_by_name(node: Tree, flow: NamedFlow) -> bool:
+    """Whether each sort key that has the values names them, as in `SELECT * ... ORDER BY 1, v`."""
+    written, resolved = order_keys(node), sort_keys(node)
+    if len(written) != len(resolved) or any(key['class'] == 'STAR' for key in written):
+        return False
+    return all(key is own for key, own in zip(resolved, written) if flow.carries(key))
+
+
+def union_keys(union: Tree) -> list[str | int] | None:
+    """The name or position of the result column for each sort key of a set operation. None if one is unknown."""
+    sides = list(select_lists(union))
+    has_star = any(part.get('class') == 'STAR' for part in walk(sides))
+    has_positions = not has_star and all(part.get('setop_type') != 'UNION_BY_NAME' for part in walk(union))
+    keys: list[str | int] = []
+    for key in order_keys(union):
+        name = member_name(key) if key['class'] == 'COLUMN_REF' else ''
+        # Any side may name a column.
+        named = [n for side in sides for n, item in enumerate(side, 1) if name and name == _result_name(item)]
+        named += [n for side in sides for n, item in enumerate(side, 1) if name and name == member_name(item)]
+        if key['class'] == 'STAR' and has_positions:
+            keys += range(1, len(sides[0]) + 1)
+        elif isinstance(position := constant_of(key), int):
+            keys.append(position)
+        elif name:
+            keys.append(named[0] if named and has_positions else name)
+        else:
+            return None
+    return keys
+
+
+def _result_name(item: Tree) -> str:
+    return str(item['alias']).lower() or member_name(item)
+
+
+def is_mixed_key(union: Tree, key: str | int, flow: NamedFlow) -> bool:
+    """Whether one of `union_keys` has the values themselves, and not a list or struct of them."""
+    if isinstance(key, str):
+        return key in flow.names
+    items = [item for side in select_lists(union) for item in side[key - 1 : key]]
+    return any(map(flow.carries, items)) and not _is_nested(items)
+
+
+def _is_nested(expressions: list[Tree]) -> bool:
+    return any(called_name(part) in _CONSTRUCTORS or part.get('class') == 'STAR' for part in walk(expressions))
 
 
 def _ordering_nodes(flow: NamedFlow) -> list[Tree]:

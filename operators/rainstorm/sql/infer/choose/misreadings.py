@@ -18,6 +18,7 @@ from ...plan import Plan, Table
 from ...read.conversion import Path
 from ...read.members import collections_around, paths_to, type_at_path
 from ...read.ordered_values import FEW_NUMBERS, NUMBER_KINDS, UNSORTED_TIMES, is_date_code, is_word
+from ...read.plain_values import is_plain_text
 from ..column_types import Candidate, TableTypes
 from ..profiles import MOSTLY_ARRAYS, key_of
 from ..question import QueryTable, Question, planned_types
@@ -111,8 +112,16 @@ class _Column:
             if not kind or kind == FEW_NUMBERS:
                 continue
             is_sorted = len(path) == 1 and self._uses.sorts_by_position(list(types.columns).index(self._name) + 1)
-            if self._is_misordered(path, kind, misfit, may_correct) or (is_sorted and kind in _UNSORTED_KINDS):
+            is_indirect = is_sorted or self._uses.order_of(self._after, path).is_indirect
+            prefers_type = is_indirect and kind in _UNSORTED_KINDS and not self._needs_text(path, kind, misfit)
+            if prefers_type or self._is_misordered(path, kind, misfit, may_correct):
                 yield self._order_error(path, kind)
+
+    def _needs_text(self, path: Path, kind: str, misfit: str) -> bool:
+        """Whether numbers have a word beside them that the job can neither cast nor reject."""
+        other = misfit or self._table.types.doubts.get(key_of(path), '')
+        is_number = is_plain_text(other.removeprefix('+'), ('double',)) or _FORMATTED_NUMBER.search(other)
+        return kind in NUMBER_KINDS and bool(other) and not (is_number or self._table.is_followed)
 
     def _is_misordered(self, path: Path, kind: str, misfit: str, may_correct: bool) -> bool:
         order = self._uses.order_of(self._after, path)
