@@ -128,7 +128,10 @@ def _may_be_respelled(data: bytes, wanted: Mapping[str, DataType]) -> bool:
     fields: set[str] = set()
     for name, kind in wanted.items():
         fields.update(_text_fields(name, kind))
-    return any(re.search(rb'%b\s*:\s*[-\d\[{]' % re.escape(spelling), data) for spelling in _spellings(fields))
+    names = b'|'.join(map(re.escape, sorted(_spellings(fields))))
+    if not fields or not re.search(rb':\s*[-\d\[{]', data):
+        return False
+    return re.search(rb'(?:%b)\s*:\s*[-\d\[{]' % names, data) is not None
 
 
 def _spellings(names: Iterable[str | None]) -> set[bytes]:

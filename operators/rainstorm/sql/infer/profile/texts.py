@@ -13,7 +13,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from itertools import compress
+from itertools import compress, islice
 from typing import Any
 
 from ....formats.data_types import format_type, parse_type
@@ -36,6 +36,8 @@ from .json_types import json_columns
 
 # The first rows rule out most types of a column, so that few patterns need to see the whole sample.
 _SCREENED_ROWS = 100
+# The time to plan a statement grows with the square of its columns.
+_COLUMNS_PER_INSERT = 500
 # Numbers and dates as people write them. No type reads these, and as text they sort in the wrong order.
 _AMOUNT = r"[\s(+\-−\p{Sc}]*\p{Nd}[\p{Nd}.．,'’\p{Zs}]*[\s)\-%\p{Sc}]*"  # ($1,200.50)
 _NUMERIC_DATE = r'\d{1,4}[/.-]\d\d?[/.-]\d{1,4}([T ].*)?'  # 13/01/2026
@@ -122,8 +124,9 @@ def _infer(
         return {name: format_type(kind) for name, kind in types.items()}, {}
 
     database.run('CREATE OR REPLACE TABLE sample (n BIGINT, c VARCHAR, place BIGINT)')
-    if strings:
-        _insert_columns(database, format.read(database, [b'\n'.join(rows) + b'\n'], strings))
+    for first in range(0, len(strings), _COLUMNS_PER_INSERT):
+        wanted = dict(islice(strings.items(), first, first + _COLUMNS_PER_INSERT))
+        _insert_columns(database, format.read(database, [b'\n'.join(rows) + b'\n'], wanted), first)
     _insert_members(database, list(members.values()), first=len(strings))
     is_csv = format.is_empty_null
     patterns = TEXT_PATTERNS if is_csv else TIME_PATTERNS
@@ -161,10 +164,10 @@ def _judge_texts(
     return found, doubts
 
 
-def _insert_columns(database: Database, raw: Raw) -> None:
-    """Adds one row to the sample for each value of the top-level text columns."""
+def _insert_columns(database: Database, raw: Raw, first: int) -> None:
+    """Adds one row to the sample for each value of some top-level text columns, which are numbered from `first`."""
     count = len(raw.values)
-    cells = f'unnest(range({count})), unnest([{commas(f"c{n}" for n in range(count))}]), place'
+    cells = f'unnest(range({first}, {first + count})), unnest([{commas(f"c{n}" for n in range(count))}]), place'
     numbered = f'SELECT {commas(as_columns(raw.values))}, row_number() OVER () - 1 AS place FROM {raw.table}'
     database.run(f'INSERT INTO sample SELECT {cells} FROM ({numbered})')
 
