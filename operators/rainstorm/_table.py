@@ -19,7 +19,7 @@ from ._encoding import Unreadable
 from ._pieces import Piece
 from ._rows import fit, row_type
 from ._warnings import visible
-from .formats.csv_text import BEFORE_QUOTES, regular_lines, lines_of, reader_of, skip_spaces
+from .formats.csv_text import BEFORE_QUOTES, regular_lines, lines_of, reader_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -71,6 +71,7 @@ class Dialect:
         self.declared_texts: Sequence[str] = ()
         self.footer = footer
         self.keeps_empty_strings = False  # a query has `allow_quoted_nulls := false`
+        self.is_only_queried = False  # no Python step or sink gets its rows
         self.quote, self.comment = quote, comment or None
         self.needed: dict[str, str] = {}  # columns, and which step cannot do without
         self.found: tuple[str, ...] = ()  # names in the first file that has any, for parts without a header
@@ -97,6 +98,7 @@ class Dialect:
         dialect.declared_texts = self.declared_texts
         dialect.needed = self.needed
         dialect.keeps_empty_strings = self.keeps_empty_strings
+        dialect.is_only_queried = self.is_only_queried
         dialect.refuses_mixed_decimals = self.refuses_mixed_decimals
         dialect.decimal_problems = self.decimal_problems
         return dialect
@@ -190,8 +192,8 @@ class TableReader:
 
             self.integers = warn_of_thousands(self.integers, self.names, rows, text, self.decimals)
         converted = [place for place in self.decimals if place not in self.texts]
-        if converted and self.delimiter.endswith(BEFORE_QUOTES):  # a space would prevent the conversion
-            skip_spaces(rows, text, self.delimiter[0], converted)
+        if self.delimiter.endswith(BEFORE_QUOTES):
+            self.handle_spaces(rows, text, converted)
         if self.mixed_decimals:
             self.mixed_decimals.check(self.names, self.decimals, rows, self.delimiter)
         for place in converted:
@@ -210,6 +212,18 @@ class TableReader:
         if not is_plain:
             line_of = partial(quoted_line, text, self.delimiter, first)
         return Piece(rows, line_of, made, self.names if is_usual else None, blanks)
+
+    def handle_spaces(self, rows: Rows, text: str, converted: Sequence[int]) -> None:
+        """Drops, marks or reports the spaces before unquoted fields. The `converted` columns have decimal commas."""
+        from .formats.leading_spaces import SpacedField, spaced_fields, warn_of_space
+
+        for row, place in spaced_fields(rows, text, self.delimiter[0]):
+            if place in converted:  # a space would prevent the conversion
+                row[place] = row[place].lstrip(' ')
+            elif self.dialect.is_only_queried:
+                row[place] = SpacedField(row[place])
+            elif self.dialect.delimiter is None and place < len(self.names):
+                warn_of_space(self.names[place])
 
     def regular_piece(self, text: str) -> Piece | None:
         """Rows that need no attention are split as they are read, which takes half the time."""

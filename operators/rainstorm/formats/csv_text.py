@@ -9,7 +9,7 @@ from itertools import islice, repeat
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Iterable, Iterator
     from typing import Any
 
 SAMPLE_ROWS = 2000
@@ -50,16 +50,6 @@ def _without_spaces_before_quotes(lines: Iterable[str], delimiter: str) -> Itera
         parts = quoted_field.split(opening + line)
         is_in_quotes = len(parts) > 1 and not parts[-2]  # the last field has no closing quote
         yield ''.join(parts)[len(opening) :]
-
-
-def skip_spaces(rows: Sequence[list[str]], text: str, delimiter: str, places: Sequence[int]) -> None:
-    """Drops the spaces before unquoted fields in these columns of `rows`, which have been parsed from `text`."""
-    if not (text.startswith(' ') or any(f'{before} ' in text for before in (delimiter, '\n', '\r'))):
-        return
-    for row, spaced in zip(rows, reader_of(lines_of(text), delimiter + ' ')):
-        for place in places:
-            if place < len(row):
-                row[place] = spaced[place]
 
 
 def lines_of(text: str) -> list[str]:

@@ -57,6 +57,7 @@ class Graph:
             if dialect is None:
                 continue
             dialect.needed.update(self.columns_needed(source))
+            dialect.is_only_queried = self._is_only_queried(source)
             if dialect.decimal == ',':
                 from .column_uses import parsed_columns, read_columns
 
@@ -66,6 +67,10 @@ class Graph:
                 from .column_uses import declared_texts
 
                 dialect.declared_texts = sorted(declared_texts(self, source))
+
+    def _is_only_queried(self, node: Node) -> bool:
+        others = [reader for reader, _ in self.consumers[node] if reader.kind != 'sql']
+        return all(reader.kind == 'timed' and self._is_only_queried(reader) for reader in others)
 
     def _declares_types(self) -> bool:
         queries: list[Any] = [node for node in self.nodes if node.kind == 'sql']

@@ -95,6 +95,14 @@ def declared_types(node: Query, table: TableInput, schema: Schema) -> dict[str, 
     return types
 
 
+def decided_types(node: Query, table: TableInput, schema: Schema) -> dict[str, str]:
+    """The types of the columns that are declared, or that have had a value in the sample. It keeps `DIGITS`."""
+    empty = set(schema.types.empty)
+    sampled = {name: kind for name, kind in schema.types.kinds.items() if name not in empty}
+    digits = {name: kind for name, kind in schema.copied.items() if kind == DIGITS}
+    return {**sampled, **declared_types(node, table, schema), **digits}
+
+
 def columns_with_empty_strings(
     node: Query, table: TableInput, schema: Schema, types: Mapping[str, str]
 ) -> frozenset[str]:

@@ -33,8 +33,8 @@ def plain_csv(data: bytes, layout: Mapping[str, Any]) -> bytes | None:
             data = data.replace(b'\r\n', b'\n')
         if skips_spaces:
             data = data.replace(delimiter + b' ', delimiter)
-    if layout['delimiter'].endswith(BEFORE_QUOTES) and layout.get('decimals'):
-        skips_spaces = True  # in the columns with decimal commas
+    if layout['delimiter'].endswith(BEFORE_QUOTES):
+        skips_spaces = True  # in the columns that are not text
     is_ascii = data.isascii()
     if len(delimiter) > 1 or not (is_ascii or is_utf8(data)):
         return None

@@ -27,10 +27,11 @@ from ...sql.api import NOT_GIVEN, contains, parse_line
 from .change_records import change_of, message_change
 from .csv_checks import check_row, is_fence
 from .python_values import given_type
+from .spaced_fields import trim_fields
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
     from typing import Any
 
     from ...formats.connect import Version
@@ -60,8 +61,9 @@ def is_plain_json(data: bytes, form: str) -> bool:
 @lru_cache(maxsize=64)
 def as_columns(header: tuple[str, ...], columns: tuple[str, ...]) -> tuple[str, ...]:
     """The names of a file, spelled as the columns of its table. SQL ignores case, and a later file may use another."""
-    missing = {name.lower(): name for name in reversed(columns) if name not in header}
-    return tuple(name if name in columns else missing.pop(name.lower(), name) for name in header)
+    shared = set(header).intersection(columns)
+    missing = {name.lower(): name for name in reversed(columns) if name not in shared}
+    return tuple(name if name in shared else missing.pop(name.lower(), name) for name in header)
 
 
 def _with_spelled_floats(value: Any) -> Any:
@@ -93,6 +95,7 @@ class Rows:
         self.types: dict[str, str] = {}  # the column types that Kafka Connect's envelopes declare
         self.given = NOT_GIVEN  # the Python types that JSON hides (`python_values.py`)
         self.versions: list[Version] = []  # the schemas in those envelopes
+        self.spaced: list[str] = []  # the text columns that have kept a space (`spaced_fields.py`)
         self.picks: list[int] = []  # for each line, the index of its record
         self.failed: list[tuple[int, Exception, Any]] = []  # the index, the error and the record
 
@@ -121,10 +124,12 @@ def rows_of(
     is_csv: bool,
     columns: tuple[str, ...] = (),
     convert: Callable[[Any], Any] | None = None,
+    types: Mapping[str, str] | None = None,
 ) -> Rows:
     """Converts the records of a table. A string is a line of JSON, or the column `line` if it comes from `lines()`.
 
-    `convert` is applied to each CSV row first, and may reject it with a ValueError.
+    `convert` is applied to each CSV row first, and may reject it with a ValueError. `types` has those of a CSV
+    table's columns that are decided.
     """
     rows = Rows()
     may_be_ordinary = form == ROWS and not table.has_lines and not is_csv
@@ -133,6 +138,8 @@ def rows_of(
         rows.picks = list(range(len(records)))
         return rows
     objects = _objects_of(rows, records, table, form, is_csv, columns, convert)
+    if is_csv:
+        rows.spaced = trim_fields([row for row in objects if type(row) is dict], types or {}, table.spelling)
     written = _write_lines(rows, objects, records)
     if not is_csv:
         rows.given = given_type([fields for fields in written if type(fields) is not str], form != ROWS)

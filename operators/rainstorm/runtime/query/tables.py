@@ -41,6 +41,7 @@ from ..context import Failure
 from .chosen_decimals import check_decimals, comma_dialect
 from .closed_tables import check_header
 from .csv_checks import may_have_stray_quote, retried_row
+from .declarations import decided_types
 from .held_batches import HeldBatch, held_sizes, joined
 from .held_sample import sample_held
 from .later_queries import LaterQueries
@@ -51,6 +52,7 @@ from .planning import compile_sampled
 from .queue import Queue, QueuedBatch
 from .retried_decimals import note_comma_columns, with_points
 from .rows import Rows, as_columns, is_plain_json, rows_of, values_of
+from .spaced_fields import warn_of_spaces
 from .state import ViewState
 from .typed_tables import refusing
 from .view_feeder import ViewFeeder
@@ -314,14 +316,15 @@ class QueryTables(ViewFeeder):
 
     def _rows_of(self, side: int, records: Sequence[Any]) -> Rows:
         schema = self.state.binding.schemas[side]
-        later_commas = note_comma_columns(self.state, self.node.tables[side])
+        table = self.node.tables[side]
+        later_commas = note_comma_columns(self.state, table)
         if schema.has_values:
             rows = values_of(records)
-        elif later_commas and self.context.is_retried:
-            convert = partial(with_points, columns=later_commas)
-            rows = rows_of(records, self.node.tables[side], schema.form, schema.is_csv, self.columns(side), convert)
         else:
-            rows = rows_of(records, self.node.tables[side], schema.form, schema.is_csv, self.columns(side))
+            convert = partial(with_points, columns=later_commas) if later_commas and self.context.is_retried else None
+            types = decided_types(self.node, table, schema) if schema.is_csv else {}
+            rows = rows_of(records, table, schema.form, schema.is_csv, self.columns(side), convert, types)
+            warn_of_spaces(rows.spaced, table, self.state.binding.plan)
         if self.context.is_retried and (reason := self._obstacle_to_retry(side)):
             rows.data = b''
             rows.failed = [(index, RowError(reason), record) for index, record in enumerate(records)]
