@@ -92,6 +92,10 @@ export const compiledQuery = z.strictObject({
   projections: z.record(z.string(), texts),
   /** It loads a CSV file that quotes every field, so it needs to know its sinks' `NOT NULL` columns. Never stored. */
   hasQuotedNulls: z.literal(true).optional(),
+  /** It may infer types from JSON, so it needs to know its sinks' numeric columns. Never stored. */
+  infersJson: z.literal(true).optional(),
+  /** By the name of each CSV source, the columns that a sink stores as numbers. Never stored. */
+  sinkNumbers: z.record(z.string(), texts).optional(),
   /** By the name of each CSV source, the `textColumns` that its script needs. */
   textColumns: z.record(z.string(), texts).optional(),
   /** Its tables with `decimal := ','`, and their `DecimalColumns`. */

@@ -6,11 +6,13 @@ Names are in lower case, and `*` stands for all columns.
 
 from __future__ import annotations
 
+from .._patterns import lazy_pattern
 from ..variables.row_uses import ALL, RowUses
 from .nodes import Sink, keeps_records
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Collection, Mapping
     from typing import Any
 
     from .graph import Graph
@@ -18,6 +20,7 @@ if TYPE_CHECKING:
 
 # These functions of `rainstorm.agg` take their values as they are.
 _KEEPING_TEXT = ('count', 'first', 'last', 'collect', 'distinct', 'approx_distinct')
+_NUMBER_TYPE = lazy_pattern(r'(?i)u?int\d|integer|float|double|decimal')
 
 
 def read_columns(graph: Graph, node: Node) -> set[str]:
@@ -53,7 +56,37 @@ def parsed_columns(graph: Graph, source: Source) -> set[str]:
         for function in [node.function] if isinstance(node, Sink) and node.function else node.functions():
             is_result_parsed = function in numeric or (node.kind == 'transform' and has_later_parser)
             parsed |= RowUses(function).parsed(parsed, is_result_parsed)
-    return parsed
+    return parsed | sink_numbers(graph, source, {})
+
+
+def sink_numbers(graph: Graph, node: Node, tables: Mapping[str, Collection[str]]) -> set[str]:
+    """The columns that a sink stores as numbers, among the node's input rows, or among a source's own.
+
+    `tables` has the numeric columns that the engine has found, by the name of their sink.
+    """
+    numbers: dict[Node, set[str]] = {}
+    for step in reversed(graph.nodes):
+        later = {name for reader, _ in graph.consumers[step] for name in numbers[reader]}
+        if isinstance(step, Sink):
+            numbers[step] = {*tables.get(graph.names[step], ()), *_declared_numbers(step)}
+        else:
+            numbers[step] = _inputs_reaching(step, later) if later else later
+    return numbers[node]
+
+
+def _declared_numbers(sink: Sink) -> set[str]:
+    types = sink.options.get('types') or {}
+    return {name.lower() for name, kind in types.items() if _NUMBER_TYPE.match(kind)}
+
+
+def _inputs_reaching(step: Any, results: set[str]) -> set[str]:
+    if step.kind == 'sql':
+        from ..sql.uses.column_uses import names_reaching
+
+        return names_reaching(step.text, results)
+    if step.kind != 'transform' or step.is_hidden:
+        return results
+    return {name for function in step.functions() for name in RowUses(function).reaching(results)}
 
 
 def declared_texts(graph: Graph, source: Source) -> set[str]:

@@ -23,7 +23,7 @@ from .clock_checks import has_moving_clock
 from .lookup_tables import lookups_of
 from .query_edits import with_earlier_columns
 from .source_tables import source_tables
-from .text_columns import text_columns_of
+from .text_columns import sink_numbers_of, text_columns_of
 from .timed_changes import timed_changes
 
 TYPE_CHECKING = False
@@ -75,6 +75,8 @@ def _described(graph: Graph, node: Query, stored: Binding, digest: str, head: He
         'declaredNumbers': _declared_numbers(graph, node, binding),
         'decimalColumns': _decimal_columns(graph, node, with_earlier_columns(binding)),
         'textColumns': text_columns_of(graph, node, binding),
+        'sinkNumbers': sink_numbers_of(graph, node, binding),
+        'infersJson': any(schema.output_formats or schema.columns is None for schema in binding.schemas),
         'hasQuotedNulls': any(schema.quoted_nulls for schema in binding.schemas),
         'identities': _identities(graph, node, binding),
         'changesOf': _steps_with_changes(graph, node, binding),

@@ -44,7 +44,7 @@ from .new_tables import NewTable
 from .query_edits import as_next_revision, correctable_revisions, is_same_edit
 from .query_lineage import check_new_readers, next_lineage
 from .schema_edits import converted_binding, depends_on_schema
-from .sink_types import apply_sink_types, keep_sink_types
+from .sink_types import apply_sink_numbers, apply_sink_types, keep_sink_types
 from .skipped_partitions import skipped_partitions
 from .source_tables import apply_registered_types
 from .stale_schemas import check_columns
@@ -188,6 +188,7 @@ def _schemas(
     add_order_facts(graph, node, schemas, sources)
     apply_registered_types(graph, node, schemas, sources)
     apply_sink_types(graph, node, schemas, head.get('sinkTypes', {}))
+    apply_sink_numbers(graph, node, schemas, head.get('sinkNumbers', {}))
     decide_quoted_nulls(graph, node, new_tables, samples, head.get('notNull', {}))
     return schemas, new_tables
 

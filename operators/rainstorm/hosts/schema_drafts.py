@@ -90,6 +90,7 @@ def _comma_columns(node: Query, binding: Binding, side: int, columns: Mapping[st
     if comma_dialect(table):  # the reader then lists columns of words too
         uses = decimal_uses(node, binding, side)
         commas = {name for name in commas if name in numbers or uses.get(name.lower()) == 'number'}
+        commas.update(name for name in columns if name.lower() in schema.sink_numbers and name not in numbers)
     commas |= numbers.intersection(schema.types.commas)
     for spec in binding.plan.inputs if binding.plan else ():
         if spec.name == table.name:

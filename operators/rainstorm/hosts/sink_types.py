@@ -30,6 +30,19 @@ def apply_sink_types(graph: Graph, node: Query, schemas: Sequence[Schema], types
             schema.copied[column] = types[result]
 
 
+def apply_sink_numbers(
+    graph: Graph, node: Query, schemas: Sequence[Schema], tables: Mapping[str, Sequence[str]]
+) -> None:
+    """`tables` has the numeric columns of each sink. Those parse the text that they get, so they count as its use."""
+    if not any(tables.values()):
+        return
+    from ..graph.column_uses import sink_numbers
+
+    names = sorted(sink_numbers(graph, node, tables))
+    for schema in schemas:
+        schema.sink_numbers = names
+
+
 def keep_sink_types(graph: Graph, node: Query, schemas: Sequence[Schema]) -> None:
     """A column that an edited query computes with returns to its guessed type, and has no empty strings."""
     if any(schema.loaded for schema in schemas):

@@ -26,6 +26,16 @@ def text_columns_of(graph: Graph, node: Query, binding: Binding) -> Mapping[str,
 
             copied = {name.lower() for name, kind in schema.copied.items() if kind == 'string'}
             texts |= unparsed(graph, source, copied)
+        texts.difference_update(schema.sink_numbers)
         if texts and (schema.is_csv or schema.columns is None):
             found[graph.names[source]] = sorted(texts)
     return found
+
+
+def sink_numbers_of(graph: Graph, node: Query, binding: Binding) -> Mapping[str, Sequence[str]]:
+    """By CSV source, the columns that are no text even if they have mostly words."""
+    return {
+        graph.names[table.origin]: schema.sink_numbers
+        for table, schema in zip(node.tables, binding.schemas)
+        if isinstance(table.origin, Source) and schema.is_csv and schema.sink_numbers
+    }

@@ -83,6 +83,12 @@ class RowUses(CodeDescriber):
             names.add(ALL)
         return names if ALL in self.read(rows=1) else names - {ALL}
 
+    def reaching(self, results: Collection[str]) -> set[str]:
+        """The fields whose text may reach those of its `results`. There are none if it may remove points itself."""
+        if any(_may_remove_points(node) for tree in self._trees for node in ast.walk(tree)):
+            return set()
+        return self.parsed(results, is_result_parsed=False).union(results) - {ALL}
+
     def _parsers(self) -> set[str]:
         """The names of the functions that parse numbers, themselves or through others."""
         parsers = set(_PARSERS)
@@ -91,6 +97,12 @@ class RowUses(CodeDescriber):
                 if _mentioned(*ast.walk(tree)) & parsers:
                     parsers.update(self._names_of.get(tree, ()))
         return parsers
+
+
+def _may_remove_points(node: ast.AST) -> bool:
+    if not (isinstance(node, ast.Call) and node.args):
+        return False
+    return _called(node) in ('sub', 'translate') or _key(node.args[0]) == '.'
 
 
 def _mentioned(*nodes: ast.AST) -> set[str]:

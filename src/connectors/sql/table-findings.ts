@@ -27,6 +27,8 @@ export interface TableFindings {
   readonly declared?: readonly (readonly [string, string])[];
   /** For a user's table, the types in which to read copied columns so that no value changes: `string`, `json` or `digits`. */
   readonly sinkTypes?: FieldTypes;
+  /** The numeric columns of a user's table, if it has any. They parse the text that they get. */
+  readonly numbers?: readonly string[];
   /** A message for each column that a view uses, and that the results would remove or give another type. */
   readonly viewProblems?: readonly string[];
   /** Why the sink cannot write the table, each with its remedy. */
@@ -124,6 +126,14 @@ export function neededTypes(
     if (type !== null) types.set(name, type);
   }
   return types.size === 0 ? {} : { sinkTypes: Object.fromEntries(types) };
+}
+
+export function numericColumns<Column extends { readonly name: string }>(
+  columns: readonly Column[],
+  isNumeric: (column: Column) => boolean,
+): Pick<TableFindings, 'numbers'> {
+  const numbers = columns.filter(isNumeric).map(({ name }) => name);
+  return numbers.length === 0 ? {} : { numbers };
 }
 
 export function declaredColumns(sink: SinkSpec): Pick<TableFindings, 'declared'> {

@@ -12,6 +12,7 @@ import {
   isSameSet,
   type NotNullColumn,
   neededTypes,
+  numericColumns,
   type TableFindings,
 } from '../sql/table-findings.ts';
 import { findOwner } from '../sql/table-owner.ts';
@@ -34,6 +35,7 @@ interface ColumnInfo {
 }
 
 const TEXT_COLUMN = /char|clob|text|json/i;
+const NUMBER_COLUMN = /int|real|floa|doub|num|dec|money/i;
 const NESTED_RESULT = /^(?:struct|list|map)</;
 const NUMBER_RESULT = /^(?:int64|integer|double|decimal)/;
 
@@ -57,11 +59,13 @@ export async function checkTable(context: Context, table: SqliteTable): Promise<
       (await table.query(`SELECT 1 FROM ${table.name} WHERE ${condition} LIMIT 1`)).length > 0,
     isSame,
   });
+  const numbers = !table.isOwn && numericColumns(columns, ({ type }) => NUMBER_COLUMN.test(type));
+  const common = { ...guard, ...numbers };
   const isExact = spec.apply || spec.isMaintained;
   const hasRows = async (): Promise<boolean> =>
     (await table.query(`SELECT 1 FROM ${table.name} LIMIT 1`)).length > 0;
   if (!isExact && !context.takesQueryResults)
-    return isTemporaryNode(context.env) ? { ...guard, hasRows: await hasRows() } : guard;
+    return isTemporaryNode(context.env) ? { ...common, hasRows: await hasRows() } : common;
 
   const findings = findingsOf(spec, {
     id: table.id,
@@ -86,7 +90,7 @@ export async function checkTable(context: Context, table: SqliteTable): Promise<
     ...(mayChange && { viewProblems: await viewProblems(table, shape) }),
     hasRows: await hasRows(),
     ...findings,
-    ...guard,
+    ...common,
   };
 }
 

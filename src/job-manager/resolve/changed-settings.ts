@@ -22,6 +22,7 @@ import { withCompleteFiles } from '../streams/query-sources.ts';
 import { abridgedLists, addedOrRemoved } from './abridged-lists.ts';
 import { checkSources } from './checks.ts';
 import { openJob, type ResolveJobOptions, resolveJob } from './resolve-job.ts';
+import { withSinkNumbers } from './sink-numbers.ts';
 
 export interface ChangedSetting {
   readonly source: string;
@@ -80,7 +81,9 @@ export async function changedSetting(
     sources,
     options,
   );
-  for (const [i, source] of stored.sources.entries()) {
+  // Release 1.0.0 kept text that a sink parses. Its jobs continue that way.
+  const { sources: earlier } = withSinkNumbers({ ...spec, sources: stored.sources });
+  for (const [i, source] of earlier.entries()) {
     const now = spec.sources[i];
     const { delimiter } = isStoredDelimiter(source.delimiter, now.delimiter) ? now : source;
     const before = { ...withoutTextDecimals(source, now), delimiter };

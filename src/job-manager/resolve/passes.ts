@@ -56,6 +56,7 @@ import { dependsOnTables, isLoad, withoutResultShapes, withQueries } from './res
 import { type HeadersOf, resolveSinks } from './resolve-sink.ts';
 import type { ResolveSourceOptions } from './resolve-source.ts';
 import { resolveSources } from './resolve-sources.ts';
+import { withSinkNumbers } from './sink-numbers.ts';
 import { withSourceTypes } from './source-types.ts';
 
 /** Bundled operators whose arguments are columns. */
@@ -115,6 +116,7 @@ const PASSES: readonly Pass[] = [
   decideDelivery,
   reading(decideSources),
   resolveQueries,
+  reading(({ spec }) => ({ spec: withSinkNumbers(spec) })),
   reading(checkWhatIsRead),
   completeSinks,
   ({ spec }) => ({ notes: checkTextOptions(spec) }),

@@ -31,6 +31,7 @@ import { hasQuery } from '../streams/limit-tasks.ts';
 import { type EditFacts, editFrame, withStoredDatabases, withStoredSources } from './edit-facts.ts';
 import { wantsTasks } from './partition-queries.ts';
 import { QueryFacts, type QueryInput } from './query-facts.ts';
+import { dependsOnNumbers, numbersOf, withParsedColumns } from './sink-numbers.ts';
 import { continuedTextColumns, withTextColumns } from './text-columns.ts';
 
 export interface CompileOptions {
@@ -108,7 +109,7 @@ export async function withQueries(
     for (const [name, folders] of Object.entries(answer.skippedFolders ?? {}))
       skipped.set(facts.sourceOf(name), folders);
     facts.nameFiles(answer.namedFiles);
-    spec = withResultTypes(facts.spec, answer.resultTypes);
+    spec = withResultTypes(withTracedNumbers(facts, answer.queries), answer.resultTypes);
     const owner = { of: script, threads: Math.max(tasks, processes) };
     queries.push(
       ...answer.queries.map((query) => ({ ...asStored(query, kept, stream), ...owner })),
@@ -119,8 +120,19 @@ export async function withQueries(
   return { spec, skipped };
 }
 
+function withTracedNumbers(facts: QueryFacts, queries: readonly CompiledQuery[]): JobSpec {
+  const sources = [...facts.spec.sources];
+  for (const { sinkNumbers = {} } of queries) {
+    for (const [name, columns] of Object.entries(sinkNumbers)) {
+      const index = facts.sourceOf(name);
+      if (sources[index]) sources[index] = withParsedColumns(sources[index], columns);
+    }
+  }
+  return { ...facts.spec, sources };
+}
+
 function asStored(
-  { upserts: found, viewPaths, textColumns: texts, ...query }: CompiledQuery,
+  { upserts: found, viewPaths, textColumns: texts, sinkNumbers, ...query }: CompiledQuery,
   kept: readonly StoredQuery[],
   stream: InspectedStream,
 ): Omit<StoredQuery, 'of' | 'threads'> {
@@ -139,22 +151,31 @@ function asStored(
 
 /** Whether the queries must be compiled again with what the check of the sinks has found. */
 export function dependsOnTables(checked: JobSpec): boolean {
-  if (sinkTypesOf(checked) !== undefined) return true;
+  if (sinkTypesOf(checked) !== undefined || dependsOnNumbers(checked)) return true;
   const hasNotNull = sinkSpecs(checked).some((sink) => notNullOf(sink).length > 0);
   return hasNotNull && (checked.queries ?? []).some(({ hasQuotedNulls }) => hasQuotedNulls);
 }
+
+type ColumnsByOutput = Record<string, string[]>;
 
 /** The members of the `compile` frame that describe the tables which a script writes. */
 function tableFacts(
   checked: JobSpec,
   script: string,
-): { sinkTypes?: FieldTypes; notNull: Record<string, string[]> } {
+): { sinkTypes?: FieldTypes; notNull: ColumnsByOutput; sinkNumbers: ColumnsByOutput } {
   const sinkTypes = sinkTypesOf(checked);
-  const notNull = Object.keys(sinksByOutput(checked, script)).map((output) => {
-    const sinks = sinksOfOutput(checked, script, output) ?? [];
-    return [output, sinks.flatMap(({ sink }) => notNullOf(sink))];
-  });
-  return { ...(sinkTypes && { sinkTypes }), notNull: Object.fromEntries(notNull) };
+  const byOutput = (columnsOf: (sink: SinkSpec) => string[]): ColumnsByOutput => {
+    const entries = Object.keys(sinksByOutput(checked, script)).map((output) => {
+      const sinks = sinksOfOutput(checked, script, output) ?? [];
+      return [output, sinks.flatMap(({ sink }) => columnsOf(sink))];
+    });
+    return Object.fromEntries(entries);
+  };
+  return {
+    ...(sinkTypes && { sinkTypes }),
+    notNull: byOutput(notNullOf),
+    sinkNumbers: byOutput(numbersOf),
+  };
 }
 
 /** The key counts too, because a new table gets it as its primary key. */
@@ -182,7 +203,7 @@ export function withoutResultShapes(spec: JobSpec): JobSpec {
     const { resultColumns, resultTypes, isOfNewVersion, resultView, neverNull, ...stored } = sink;
     return stored;
   });
-  const queries = spec.queries?.map(({ hasQuotedNulls, ...query }) => {
+  const queries = spec.queries?.map(({ hasQuotedNulls, infersJson, ...query }) => {
     if (query.plan === null) return query;
     const { types, neverNull, ...plan } = query.plan;
     const outputs = plan.outputs?.map(({ neverNull, ...output }) => output);

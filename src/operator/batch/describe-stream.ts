@@ -58,6 +58,8 @@ interface CompileRequest extends QuerySteps {
   readonly sinks?: Readonly<Record<string, readonly object[]>>;
   /** By output, the columns that forbid nulls, in lower case. */
   readonly notNull?: Readonly<Record<string, readonly string[]>>;
+  /** By output, the columns that hold numbers, in lower case. */
+  readonly sinkNumbers?: Readonly<Record<string, readonly string[]>>;
   /** For `update --from-now`: see `editFrame`. */
   readonly edit?: object;
   /** See `TableFindings`. */

@@ -56,6 +56,7 @@ _OPTIONAL_MEMBERS = (
 _SEPARATE_MEMBERS = (
     *stored_types.SEPARATE_FIELDS,
     'copied',
+    'sink_numbers',
     'loaded',
     'quoted_nulls',
     'output_formats',

@@ -84,6 +84,7 @@ class QueryQuestion:
                 is_followed=schema.followed,
                 time=table.time,
                 output_formats=schema.output_formats,
+                sink_numbers=schema.sink_numbers,
             )
             for table, schema in zip(node.tables, schemas)
         ]

@@ -58,6 +58,7 @@ class Schema:
     is_sequential: bool = False  # as in `Table`; it is set only for changes in timed()
     is_one_file: bool = False  # it is set only for keyed rows in timed() with an idle time
     copied: dict[str, str] = field(default_factory=dict)  # the types that the sink declares (`hosts/sink_types.py`)
+    sink_numbers: list[str] = field(default_factory=list)  # the names, in lower case, that a sink stores as numbers
     loaded: list[str] = field(default_factory=list)  # the CSV columns that are only copied into tables
     quoted_nulls: list[str] = field(default_factory=list)  # never in `loaded`, because their file quotes every field
     output_formats: list[str] = field(default_factory=list)  # as `ResultReaders.formats` gives them

@@ -28,7 +28,7 @@ from .objects import shows_whole_maps
 from .operands import cast_types, numeric_operands, united_columns
 from .orders import OrderUses, is_grouped, order_uses, star_sort_positions
 from .query_index import ANY_NAME, QueryIndex, index_of
-from .value_flow import DerivedFlow, NumberFlow, TextFlow, ValueFlow, is_joined_by_name
+from .value_flow import DerivedFlow, LoadedFlow, NumberFlow, TextFlow, ValueFlow, is_joined_by_name
 
 _NUMBER_TYPE = lazy_pattern(
     r'double|float\d?|real|dec(imal)?|numeric|long|short|signed|u?(tiny|small|big|huge)?int(eger|\d+)?'
@@ -91,7 +91,12 @@ class Uses:
     @deep_recursion()
     def is_compared(self) -> bool:
         """Whether the query certainly orders or groups the values, so that it matters whether +5 equals 5."""
-        return self.order.is_ordered or is_grouped(self.flow)
+        return self.order.is_ordered or self.is_grouped
+
+    @cached_property
+    @deep_recursion()
+    def is_grouped(self) -> bool:
+        return is_grouped(self.flow)
 
     @cached_property
     def flow(self) -> NamedFlow:
@@ -240,6 +245,19 @@ def parsed_names(sql: str, results: Collection[str], functions: Collection[str])
     """The names that `may_be_parsed`, before the tables are known. All are in lower case, and ANY_NAME means all."""
     query = index_of(sql)
     return {name for name in {ANY_NAME, *query.column_names} if Uses(query, (name,)).may_be_parsed(results, functions)}
+
+
+@deep_recursion()
+def names_reaching(sql: str, results: Collection[str]) -> set[str]:
+    """The names whose text may reach one of the `results` with its number intact. All are in lower case."""
+    query = index_of(sql)
+    renamed = [item['key']['column'].lower() for node in query.nodes for item in node.get('rename_list', ())]
+    found = set()
+    for name in {*results, *renamed, *query.column_names} - {ANY_NAME}:
+        flow = LoadedFlow(query, [name])
+        if not flow.names.isdisjoint(results) and not flow.is_replaced():
+            found.add(name)
+    return found
 
 
 class TextUses(NamedTuple):

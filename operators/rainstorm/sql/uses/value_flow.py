@@ -31,6 +31,7 @@ _SORTING_FUNCTIONS = frozenset('min max mode nullif list_sort list_distinct'.spl
 _PICKING = frozenset('first last any_value mode lag lead first_value last_value nullif ifnull trim ltrim rtrim'.split())
 # The result of these may be the number in any of their arguments.
 _KEEPING_NUMBERS = _PICKING.union('min max arg_min arg_max replace regexp_replace regexp_extract'.split())
+_KEEPING_LOADED_NUMBERS = frozenset('upper lower concat || split_part least greatest'.split())
 
 
 class ValueFlow:
@@ -149,6 +150,35 @@ class NumberFlow(TextFlow):
             return keeps_number and any(map(self.carries, arguments(expression)))
         operands = [expression['child']] if expression.get('child') else expression.get('children')
         return any(map(self.carries, operands)) if operands else super().carries(expression)
+
+
+class LoadedFlow(NumberFlow):
+    """Follows strings to the result columns in which a sink may parse them, through every kind of renaming."""
+
+    def carries(self, expression: Tree) -> bool:
+        if called_name(expression) in _KEEPING_LOADED_NUMBERS:
+            operands = arguments(expression)
+            return '.' not in map(constant_of, operands) and any(map(self.carries, operands))
+        if expression.get('class') in ('OPERATOR', 'CONJUNCTION', 'SUBQUERY'):  # a test or a slice has no such number
+            return any(map(self.carries, passed_operands(expression)))
+        return super().carries(expression) or any(map(self.carries, passed_operands(expression)))
+
+    def _may_be_unnamed(self, node: Tree) -> bool:
+        return False
+
+    def _aliases(self, node: Tree) -> Iterator[str]:
+        return ValueFlow._aliases(self, node)
+
+    def is_replaced(self) -> bool:
+        """Whether one of the names goes to a value that is computed from them, as in `replace(v, '.', '') AS v`."""
+        for node in self.nodes:
+            named = [(item['key'], item['value']) for item in node.get('replace_list', ())]
+            if 'class' in node:
+                named.append((node.get('alias', ''), node))
+            for name, value in named:
+                if self._names_any([name]) and not self.carries(value) and any(map(self.carries, walk(value))):
+                    return True
+        return False
 
 
 class DerivedFlow(ValueFlow):

@@ -18,6 +18,7 @@ import {
   declaredColumns,
   findingsOf,
   neededTypes,
+  numericColumns,
   removedColumnProblem,
   type TableFindings,
 } from '../../sql/table-findings.ts';
@@ -32,7 +33,7 @@ import { lastingLock } from '../client/lasting-lock.ts';
 import { columnNameProblem } from './column-changes.ts';
 import { changedTypes, portableTypesOfView, typesOfView } from './column-types.ts';
 import { userOfColumn } from './column-users.ts';
-import { copiedType } from './copied-types.ts';
+import { copiedType, isNumeric } from './copied-types.ts';
 import { isUnlogged, mayKeepMarker } from './crash-marker.ts';
 import { foreignKeys, isReferredTo } from './foreign-keys.ts';
 import { hasHashedKey } from './long-keys.ts';
@@ -276,7 +277,8 @@ async function checkShape(
     isSame: (name, other) => name === other,
   });
   if (!isOwnTable(table)) {
-    return { ...findings, ...neededTypes(context.spec, (name) => copiedType(table, name)) };
+    const types = neededTypes(context.spec, (name) => copiedType(table, name));
+    return { ...findings, ...types, ...numericColumns(table.columns, isNumeric) };
   }
   if (!mayReshape) return findings;
   // Reshaping drops the columns that the results lack, but a view may still use them.

@@ -1,8 +1,13 @@
 /** The type in which a query should read a column of a file that it copies into a user's table. */
-import type { TableDefinition } from '../client/catalog.ts';
+import type { TableColumn, TableDefinition } from '../client/catalog.ts';
 
 /** A double holds any number with so many digits. */
 const DOUBLE_DIGITS = 15;
+const NUMBER_TYPES = ['int2', 'int4', 'int8', 'numeric', 'float4', 'float8', 'money'];
+
+export function isNumeric({ typeName }: TableColumn): boolean {
+  return NUMBER_TYPES.includes(typeName);
+}
 
 /** As in `TableFindings.sinkTypes`. Null if a guessed type loses nothing that the column could hold. */
 export function copiedType(table: TableDefinition, name: string): string | null {

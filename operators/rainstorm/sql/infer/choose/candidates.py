@@ -55,7 +55,11 @@ RULES = (
     Rule(
         names.NARROWEST,
         preferred=narrowing.numbers_with_signs,
-        for_batch={kinds.MISFIT: widening.holding_misfits, kinds.ODD: widening.holding_odd_values},
+        for_batch={
+            kinds.MISFIT: widening.holding_misfits,
+            kinds.ODD: widening.holding_odd_values,
+            kinds.SIGNED_KEY: widening.warning_of_signs,
+        },
     ),
     Rule(
         names.BESIDE_WORDS,

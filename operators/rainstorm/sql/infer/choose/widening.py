@@ -22,7 +22,7 @@ from ...read.wider_types import common_type
 from ..column_types import Candidate
 from ..profile.misfits import has_possible_shape
 from ..profile.places import type_at, with_type_at
-from ..profiles import MISFIT, ODD, Reading, Value, having
+from ..profiles import MISFIT, ODD, SIGNED_KEY, Reading, Value, having, path_of
 from ..running import Choice, RunningTable
 from .fields import shown_type
 from .shapes import preferring_text
@@ -52,6 +52,18 @@ def holding_odd_values(table: RunningTable) -> Choice:
     for name, profile in having(table.profiles, ODD):
         kind, _ = _widened(table, name, profile.readings_of(ODD), must_accept=True)
         _add_change(choice, table, name, kind, profile.values_of(ODD)[0])
+    return choice
+
+
+def warning_of_signs(table: RunningTable) -> Choice:
+    choice = Choice()
+    for key, profile in having(table.profiles, SIGNED_KEY):
+        name = '.'.join(path_of(key))
+        text = profile.values_of(SIGNED_KEY)[0].text
+        choice.warnings[f'{table.spec.name} {name} signs'] = (
+            f'{table.spec.name}: {name} is read as a number, so the query groups {text} with {text[1:]}; '
+            'declare VARCHAR to keep them apart, or a numeric type to confirm that'
+        )
     return choice
 
 

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from decimal import Decimal
+from functools import partial
 from typing import Any
 
+from ...._patterns import lazy_pattern
 from ....formats.data_types import format_type
 from ...duckdb.types import DataType
 from ...read.input_formats import has_bare_values
@@ -13,13 +16,16 @@ from ...read.long_numbers import SHOWN_CHARS_MAX
 from ...read.members import paths_to
 from ...read.plain_values import is_bare, is_plain_text, pattern_of
 from ...read.rejections import misfit_message
-from ...read.wider_types import wider_types
-from ..profiles import ODD, SIGNED, Place, Profiles, Reading, Value, key_of, seen
+from ...read.wider_types import is_number, wider_types
+from ..profiles import ODD, SIGNED, SIGNED_KEY, Place, Profiles, Reading, Value, key_of, seen
 from ..question import TYPED
 from .empty_objects import parsed_lines, values_at
 from .orders import is_signed_number
-from .places import Values, places, text_of
+from .places import Values, path_to, places, text_of
 from .raw_batch import RawBatch
+
+_CONSTANTS = ('NaN', 'Infinity', '-Infinity')
+_SHORTEST_NUMBER = lazy_pattern(r'(?!-0$)-?(0|[1-9]\d*)(\.(0|\d*[1-9]))?')
 
 
 def odd_values(batch: RawBatch) -> Profiles:
@@ -42,17 +48,49 @@ def odd_values(batch: RawBatch) -> Profiles:
 
 
 def _plain_types(batch: RawBatch, name: str, column: Values) -> Iterator[tuple[str, Place, frozenset[int]]]:
-    # For a sink with typed columns, such as those of Parquet, "5" counts as 5.
-    are_quotes_odd = has_bare_values(batch.format) and TYPED not in batch.table.query.table.output_formats
-
-    def is_odd(value: Any, kind: DataType) -> bool:
-        return (are_quotes_odd and isinstance(value, str) and is_bare(kind)) or not is_plain_text(text_of(value), kind)
-
     for place, present, values in places(batch.table.known_type(name), column):
+        is_odd = partial(_is_odd, batch, path_to(name, place)[-1])
         odd = [value for _, value in values if is_odd(value, present)]
         for kind in (present, *wider_types(present)) if odd else ():
             if kind in (present, ('string',)) or pattern_of(kind) is not None:
                 yield format_type(kind), place, frozenset(n for n, value in enumerate(odd) if is_odd(value, kind))
+
+
+def _is_odd(batch: RawBatch, name: str, value: Any, kind: DataType) -> bool:
+    """For a sink with typed columns, "5" counts as 5. "3.10" counts as 3.1 only if the user has made it a number."""
+    if not is_plain_text(text_of(value), kind):
+        return True
+    if not (isinstance(value, str) and is_bare(kind) and has_bare_values(batch.format)):
+        return False
+    table = batch.table.query.table
+    may_be_cast = name.lower() in table.sink_numbers or not is_number(kind) or _prints_alike(value, kind)
+    return not (may_be_cast and TYPED in table.output_formats)
+
+
+def _prints_alike(text: str, kind: DataType) -> bool:
+    """Whether the number in a plain text gives that text again, apart from the difference between 5 and 5.0."""
+    if text in _CONSTANTS or (kind == ('double',) and repr(float(text)) == text):
+        return True
+    if not _SHORTEST_NUMBER.fullmatch(text):
+        return False
+    return kind != ('double',) or Decimal(repr(float(text))) == Decimal(text)
+
+
+def signed_keys(batch: RawBatch) -> Profiles:
+    """Finds a value such as +49 among numbers that the query groups."""
+    found = {}
+    columns = batch.staged.odd_columns
+    conditions = {name: f"""problem IS NULL AND contains({odd}, '"+')""" for name, odd in columns.items()}
+    for name in batch.met(conditions):
+        column_type = batch.table.type_of(name)
+        signed = f'SELECT DISTINCT {columns[name]} FROM staged WHERE {conditions[name]} ORDER BY 1'
+        column = parsed_lines(text for (text,) in batch.database.texts(signed))
+        for place, kind, values in places(column_type, list(enumerate(column))):
+            path = path_to(name, place)
+            texts = [value for _, value in values if str(value).startswith('+')]
+            if texts and is_number(kind) and batch.table.uses.of(column_type, path).is_grouped:
+                found[key_of(path)] = seen(SIGNED_KEY, [Value(SIGNED_KEY, text=texts[0])])
+    return found
 
 
 def signed_strings(batch: RawBatch) -> Profiles:
