@@ -239,10 +239,10 @@ export const SOAKS = {
   },
   releases: {
     usage: '[EXECUTABLE [--seed=N] [--match=REGEX] [--RELEASE=EXECUTABLE]...]',
-    about: 'Compares generated files and queries with fcae8d84, 30461201 and DuckDB.',
+    about: 'Compares generated files and queries with earlier releases and DuckDB.',
     needs: ['services'],
     steps: ([current = 'bin/rainstorm', ...options]) => {
-      const built = ['fcae8d84', '30461201']
+      const built = ['fcae8d84', '30461201', 'a4f4198c']
         .filter((release) => !options.some((option) => option.startsWith(`--${release}`)))
         .map((release) => `--${release}=${buildRelease(release)}`);
       const args = [current, ...built, ...options];

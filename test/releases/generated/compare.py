@@ -1,4 +1,4 @@
-"""Runs generated programs with two releases and the current build, and lets DuckDB judge each difference."""
+"""Runs generated programs with earlier releases and the current build, and lets DuckDB judge each difference."""
 
 import argparse
 import hashlib
@@ -11,22 +11,18 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from fnmatch import fnmatch
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import duckdb
-from disagreements import FOLLOWED_RELEASES
 from programs import Program, programs
+from sinks import PASSWORD, postgres_server
+from verdicts import FAILED, SILENT, UNEXPLAINED, Outcome, is_silent_change, verdict_on
 
-RELEASES = ('fcae8d84', '30461201')
+RELEASES = ('fcae8d84', '30461201', 'a4f4198c')
 CACHE = Path(os.environ.get('XDG_CACHE_HOME') or Path.home() / '.cache') / 'rainstorm-tests/generated-programs'
 RUN_SECONDS_MAX = 300
 SHOWN_CHARS_MAX = 200
-# The sorted rows of a result, or FAILED.
-Outcome = list[str]
-FAILED = ['failed']
-UNEXPLAINED = 'UNEXPLAINED'
 
 
 @contextmanager
@@ -42,62 +38,53 @@ def rows_of(lines: Iterable[str]) -> Outcome:
     return sorted(json.dumps(json.loads(line, parse_int=float)) for line in lines)
 
 
-def run(executable: Path, program: Program) -> tuple[Outcome, str]:
+def run(executable: Path, program: Program, server: str) -> tuple[Outcome, str]:
     """Returns the outcome and stderr. Results go to a file, because a slow run may print them before a type widens."""
     with input_file(program) as path:
-        output = path.with_name('output.jsonl')
-        command = [executable.resolve(), 'sql', program.query, '--to', output.name, '--quiet']
+        output = program.sink.prepare(path.parent, server)
+        command = [executable.resolve(), 'sql', program.query, *program.options, '--to', output, '--quiet']
         ended = subprocess.run(
             command, cwd=path.parent, input='', capture_output=True, text=True, timeout=RUN_SECONDS_MAX, check=False
         )
         if ended.returncode not in (0, 1, 2):
             raise RuntimeError(f'{executable} ended {program.name} with {ended.returncode}: {ended.stderr}')
-        return FAILED if ended.returncode else rows_of(output.read_text().splitlines()), ended.stderr
+        return FAILED if ended.returncode else rows_of(program.sink.lines(path.parent, server)), ended.stderr
 
 
-def released(release: str, executable: Path, program: Program) -> Outcome:
-    digest = hashlib.sha256(f'{program.query}\n{program.content}'.encode()).hexdigest()
+def released(release: str, executable: Path, program: Program, server: str) -> Outcome:
+    digest = hashlib.sha256(repr((program.query, program.options, program.sink, program.content)).encode()).hexdigest()
     path = CACHE / f'{release}-{digest}.json'
     if not path.exists():
         partial = path.with_suffix(f'.{os.getpid()}')
-        partial.write_text(json.dumps(run(executable, program)))
+        partial.write_text(json.dumps(run(executable, program, server)))
         partial.replace(path)
     outcome, _ = json.loads(path.read_text())
     return outcome
 
 
-def judged(program: Program) -> Outcome:
+def judged(program: Program, judge_query: str) -> Outcome:
     with input_file(program) as path, duckdb.connect() as database:
-        query = f'SELECT to_json(result) FROM ({program.judge_query}) result'
+        query = f'SELECT to_json(result) FROM ({judge_query}) result'
         return rows_of(line for (line,) in database.execute(query, {'path': str(path)}).fetchall())
 
 
-def verdict_on(name: str, outcomes: dict[str, Outcome]) -> str:
-    current = outcomes['current']
-    differing = [release for release in RELEASES if outcomes[release] != current]
-    is_right = current == outcomes['judge']
-    if not differing and current != FAILED:  # a program that never runs compares nothing
-        return 'same' if is_right else 'same, but unlike the judge'
-    if is_right:
-        return f'corrects {" and ".join(differing)}'
-    for pattern, release in FOLLOWED_RELEASES.items():
-        if fnmatch(name, pattern) and differing and release not in differing:
-            return f'follows {release}, as listed'
-    return UNEXPLAINED
-
-
-def compare(program: Program, options: argparse.Namespace) -> str:
+def compare(program: Program, options: argparse.Namespace, server: str) -> str:
     """Prints how the outcomes of a program differ, and returns the verdict."""
-    outcomes = {release: released(release, getattr(options, release), program) for release in RELEASES}
-    outcomes['judge'] = judged(program)
-    outcomes['current'], stderr = run(options.executable, program)
-    verdict = verdict_on(program.name, outcomes)
+    releases = {release: released(release, getattr(options, release), program, server) for release in RELEASES}
+    current, stderr = run(options.executable, program, server)
+    right = [judged(program, query) for query in program.judge_queries]
+    judge = current if current in right else right[0]
+    if program.sink.kind != 'jsonl' and is_silent_change(current, judge, releases, stderr):
+        verdict = SILENT
+    else:
+        verdict = verdict_on(program.name, current, judge, releases)
+    outcomes = {**releases, 'judge': judge, 'current': current}
     lines = [f'{program.name}: {verdict}']
     shared = set.intersection(*map(set, outcomes.values()))
     for name, outcome in outcomes.items():
         own_rows = ' '.join(row for row in outcome if row not in shared)
         lines.append(f'  {name:8} {own_rows[:SHOWN_CHARS_MAX]}')
-    if verdict == UNEXPLAINED:
+    if verdict in (UNEXPLAINED, SILENT):
         lines += [f'  {program.query}', stderr]
     if verdict != 'same':
         print('\n'.join(lines), flush=True)
@@ -116,11 +103,12 @@ def main() -> int:
     if not chosen:
         parser.error(f'no program matches {options.match}')
     CACHE.mkdir(parents=True, exist_ok=True)
-    with ThreadPoolExecutor(os.cpu_count()) as pool:
-        verdicts = Counter(pool.map(lambda program: compare(program, options), chosen))
+    os.environ['PGPASSWORD'] = PASSWORD
+    with postgres_server() as server, ThreadPoolExecutor(os.cpu_count()) as pool:
+        verdicts = Counter(pool.map(lambda program: compare(program, options, server), chosen))
     for verdict, count in verdicts.most_common():
         print(f'{count:4} {verdict}')
-    return int(UNEXPLAINED in verdicts)
+    return int(UNEXPLAINED in verdicts or SILENT in verdicts)
 
 
 if __name__ == '__main__':

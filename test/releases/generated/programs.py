@@ -7,6 +7,8 @@ from collections.abc import Callable, Iterator
 from random import Random
 from typing import NamedTuple
 
+from sinks import Sink
+
 QUERIES = {
     'copy': 'SELECT id, v FROM {table}',
     'extremes': 'SELECT min(v) AS low, max(v) AS high FROM {table}',
@@ -17,7 +19,12 @@ QUERIES = {
     'sum': 'SELECT round(sum(v), 2) AS total FROM {table}',
     'cast': 'SELECT round(sum(try_cast(v AS DOUBLE)), 2) AS total FROM {table}',
     'unread': 'SELECT round(sum(price), 2) AS total FROM {table}',
+    'seconds': 'SELECT count(*) AS n, round(sum(epoch(v)), 3) AS total FROM {table}',
+    'union': 'SELECT id, v FROM {table} UNION ALL SELECT id + 10000, v FROM {table} ORDER BY id, v',
 }
+# Every column is copied into these, and into existing tables if it means one of the types below.
+NEW_SINKS = {'parquet': Sink('parquet'), 'sqlite': Sink('sqlite')}
+TABLE_TYPES = {'BIGINT': 'INTEGER', 'DOUBLE': 'NUMERIC', 'VARCHAR': 'TEXT', 'DATE': 'DATE'}
 # By column and query, what the judge runs instead. No type of DuckDB compares numbers by value beside words.
 JUDGE_QUERIES = {
     ('readings', 'above'): "SELECT count(*) AS n FROM {table} WHERE try_cast(v AS DOUBLE) >= {bound} OR v = 'ERR'",
@@ -28,12 +35,13 @@ NOTE = 'counted during the annual inventory and checked again by the night shift
 
 
 class Column(NamedTuple):
-    layout: str  # 'csv', 'quoted', 'semicolons', 'declared commas' or 'json'
+    layout: str  # 'csv', 'quoted', 'edited', 'semicolons', 'declared commas' or 'json'
     usual: Callable[[Random], object]
     rare: list[object]
     meaning: str  # the type with which the judge reads it
     queries: str
     bound: str = ''
+    declared: str = ''  # its type in --types
 
 
 class Program(NamedTuple):
@@ -41,7 +49,9 @@ class Program(NamedTuple):
     file_name: str
     content: str
     query: str
-    judge_query: str
+    judge_queries: list[str]  # the result of any of them is right
+    options: list[str]
+    sink: Sink
 
 
 def numbers(template: str, *ranges: tuple[int, int]) -> Callable[[Random], str]:
@@ -59,6 +69,7 @@ VERSION = numbers('{}.{}', (1, 3), (0, 9))
 HOST = numbers('192.168.{}.{}', (100, 254), (100, 254))
 DAY = numbers('2026-{:02}-{:02}', (1, 12), (1, 28))
 TIME = numbers('2026-{:02}-{:02} {:02}:30:00', (1, 12), (1, 28), (0, 23))
+DURATION = numbers('00:{:02}:{:02}.5000000', (0, 59), (0, 59))
 NAME = one_of('Ann', 'Ann Lee', 'bob', 'Zoë')
 JUNE = '2026-06-01'
 COLUMNS = {
@@ -71,7 +82,7 @@ COLUMNS = {
     'signed-fractions': Column('csv', FRACTION, ['+2.5'], 'DOUBLE', 'extremes'),
     'phones': Column('csv', numbers('151{}', (1000000, 9999999)), ['+4915112345'], 'VARCHAR', 'copy extremes'),
     'fractions': Column('csv', WHOLE, [0.5, None], 'DOUBLE', 'sum'),
-    'readings': Column('csv', FRACTION, ['ERR'], 'VARCHAR', 'extremes above cast', '30'),
+    'readings': Column('csv', FRACTION, ['ERR'], 'VARCHAR', 'extremes above cast union', '30'),
     'ratings': Column('csv', VERSION, ['unrated'], 'VARCHAR', 'below', '2.5'),
     'zero-dates': Column('csv', DAY, ['0000-00-00'], 'VARCHAR', 'extremes below', JUNE),
     'zero-times': Column('csv', TIME, ['0000-00-00 00:00:00'], 'VARCHAR', 'above', JUNE),
@@ -79,6 +90,10 @@ COLUMNS = {
     'times-of-day': Column('csv', DAY, ['2026-12-30 10:00:00'], 'TIMESTAMP', 'top'),
     'quoted-names': Column('quoted', NAME, ['', 'Lee, "Al"', 'two\nlines'], 'VARCHAR', 'copy groups'),
     'quoted-numbers': Column('quoted', WHOLE, [''], 'BIGINT', 'extremes'),
+    'spaced-dates': Column('edited', DAY, ['2026-12-30'], 'DATE', 'extremes'),
+    'durations': Column('csv', DURATION, ['00:00:01.1234567'], 'INTERVAL', 'seconds', declared='INTERVAL'),
+    'text-prices': Column('declared commas', COMMA, ['1.200', '1.234,56'], 'DOUBLE', '', declared='VARCHAR'),
+    'detected-text-prices': Column('semicolons', COMMA, ['1.200', '1.234,56'], 'DOUBLE', '', declared='VARCHAR'),
     'commas': Column('semicolons', COMMA, [7, None], 'DOUBLE', 'sum'),
     'rare-commas': Column('semicolons', WHOLE, ['2,50'], 'DOUBLE', 'sum'),
     'hosts': Column('declared commas', NAME, ['192.168.178.101', '1.200'], 'VARCHAR', 'copy'),
@@ -89,6 +104,8 @@ COLUMNS = {
     'rare-signs': Column('csv', one_of(None), [9, 100, '+5'], 'BIGINT', 'extremes'),
     'json-versions': Column('json', VERSION, ['2.0.1'], 'VARCHAR', 'extremes'),
     'json-quoted-numbers': Column('json', WHOLE, ['5'], 'BIGINT', 'sum extremes'),
+    'json-quoted-versions': Column('json', one_of(3.8, 3.9), ['3.10'], 'VARCHAR', 'copy'),
+    'json-quoted-prices': Column('json', FRACTION, ['19.90'], 'DOUBLE', 'sum'),
     'json-statuses': Column('json', one_of(200, 404, 500), ['timeout'], 'VARCHAR', 'groups below', '400'),
     'json-zero-dates': Column('json', DAY, ['0000-00-00'], 'VARCHAR', 'above', JUNE),
     'json-objects': Column('json', NAME, [{'id': 7}], 'JSON', 'copy'),
@@ -100,13 +117,26 @@ def programs(seed: int) -> Iterator[Program]:
     for name, column in COLUMNS.items():
         file_name = 'input.jsonl' if column.layout == 'json' else 'input.csv'
         table = f"csv('{file_name}', decimal := ',')" if column.layout == 'declared commas' else f"'{file_name}'"
+        options = ['--types', f'v={column.declared}'] if column.declared else []
         for position in POSITIONS:
             content = content_of(column, position, Random(f'{seed} {name} {position}'))
-            for use in column.queries.split():
+            for label, use, sink in uses_of(column):
                 query = QUERIES[use].format(table=table, bound=column.bound)
                 template = JUDGE_QUERIES.get((name, use), QUERIES[use])
-                judge_query = template.format(table=judge_table(column), bound=column.bound)
-                yield Program(f'{name}/{position}/{use}', file_name, content, query, judge_query)
+                tables = [judge_table(column, meaning) for meaning in meanings_of(column, sink)]
+                judge_queries = [template.format(table=judged, bound=column.bound) for judged in tables]
+                yield Program(f'{name}/{position}/{label}', file_name, content, query, judge_queries, options, sink)
+
+
+def uses_of(column: Column) -> Iterator[tuple[str, str, Sink]]:
+    """The last part of each program's name, its query and its sink."""
+    for use in column.queries.split():
+        yield use, use, Sink('jsonl')
+    for label, sink in NEW_SINKS.items():
+        yield label, 'copy', sink
+    if column.meaning in TABLE_TYPES:
+        for kind in ('sqlite', 'postgres'):
+            yield f'{kind}-table', 'copy', Sink(kind, TABLE_TYPES[column.meaning])
 
 
 def has_decimal_commas(column: Column) -> bool:
@@ -122,22 +152,34 @@ def content_of(column: Column, position: str, dice: Random) -> str:
     if column.layout == 'json':
         return ''.join(f'{json.dumps(row)}\n' for row in rows)
     text = io.StringIO()
+    ending = dice.choice(['\n', '\r\n'])
     writer = csv.DictWriter(
         text,
         list(rows[0]),
         delimiter=';' if has_decimal_commas(column) else ',',
-        quoting=csv.QUOTE_ALL if column.layout == 'quoted' else csv.QUOTE_MINIMAL,
-        lineterminator=dice.choice(['\n', '\r\n']),
+        quoting=csv.QUOTE_ALL if column.layout in ('quoted', 'edited') else csv.QUOTE_MINIMAL,
+        lineterminator=ending,
     )
     writer.writeheader()
-    writer.writerows(rows)
+    for row in rows:
+        if column.layout == 'edited' and row['v'] in column.rare:  # added by hand, with spaces and without quotes
+            text.write(', '.join(map(str, row.values())) + ending)
+        else:
+            writer.writerow(row)
     return text.getvalue()
 
 
-def judge_table(column: Column) -> str:
+def meanings_of(column: Column, sink: Sink) -> list[str]:
+    """Where nothing declares a type, a typed sink may also keep every value as it is written."""
+    if column.declared and not sink.column:
+        return [column.declared]
+    return [column.meaning, 'VARCHAR'] if sink in NEW_SINKS.values() else [column.meaning]
+
+
+def judge_table(column: Column, meaning: str) -> str:
     """The types are declared, so that DuckDB's own guesses do not count."""
-    types = {'id': 'BIGINT', 'v': column.meaning, 'price': 'DOUBLE', 'note': 'VARCHAR'}
+    types = {'id': 'BIGINT', 'v': meaning, 'price': 'DOUBLE', 'note': 'VARCHAR'}
     if column.layout == 'json':
         return f'read_json($path, columns = {types})'
-    dialect = "delim = ';', decimal_separator = ','" if has_decimal_commas(column) else "delim = ','"
+    dialect = "delim = ';', decimal_separator = ',', thousands = '.'" if has_decimal_commas(column) else "delim = ','"
     return f'read_csv($path, header = true, columns = {types}, {dialect})'
