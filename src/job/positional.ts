@@ -37,6 +37,8 @@ import { WRITTEN } from './spec-defaults.ts';
 
 /** A command line that begins with such a file is never the positional form. */
 const JOB_FILE = /\.(?:ya?ml|py)$/i;
+/** A long or short option, but not a negative number. */
+const OPTION = /^-\D/;
 
 /** A job given in the positional form. */
 export interface PositionalJob {
@@ -52,7 +54,7 @@ export interface PositionalJob {
 export function looksPositional(argv: readonly string[]): boolean {
   const [first, second] = argv;
   if (first === undefined || second === undefined) return false;
-  if (first.startsWith('-') || second.startsWith('--') || JOB_FILE.test(first)) return false;
+  if (first.startsWith('-') || OPTION.test(second) || JOB_FILE.test(first)) return false;
   const hasType = argv.some((text) => (STAGE_TYPES as readonly string[]).includes(text));
   return /^\d+$/.test(second) || hasType || argv.length >= 10;
 }

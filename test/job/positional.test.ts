@@ -267,6 +267,7 @@ test('the positional form is told from a job file and its options', (t) => {
   ];
   t.false(looksPositional(['job.yaml', ...many]));
   t.false(looksPositional(['job', ...many]));
+  t.false(looksPositional(['q.sql', '-o', 'out.csv', ...many]));
   t.false(looksPositional(['--json', '2', '3']));
 });
 
