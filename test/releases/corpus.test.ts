@@ -52,6 +52,8 @@ test('a message may be reworded, but a result may not gain a field', (t) => {
   const isKept = (line: string, now: string, before: string) =>
     keeps(line, outcomeOf(line, 0, now), outcomeOf(line, 0, before));
   t.true(isKept('rainstorm stop shop', 'stopped shop\n', 'shop has ended\n'));
+  t.true(isKept('rainstorm run shop.sql 2>&1 || echo failed', 'no such file\n', 'not found\n'));
+  t.false(isKept('rainstorm tasks | wc -l  # live', '1\n', '0\n'));
   t.false(isKept('rainstorm run shop.sql', '{"a":1,"b":2}\n', '{"a":1}\n'));
   t.false(isKept('rainstorm run shop.sql', '{"a":1}', '{"a":1}\n'));
 });

@@ -4,7 +4,15 @@ import { join } from 'node:path';
 import { formatProgram, type Program, parseProgram } from './program.ts';
 
 /** Oldest first. */
-export const RELEASES = ['7efb75f', 'd6f554d', '67db2d49', '6bd4f1f6', 'fcae8d84', '30461201'];
+export const RELEASES = [
+  '7efb75f',
+  'd6f554d',
+  '67db2d49',
+  '6bd4f1f6',
+  'fcae8d84',
+  '30461201',
+  'a4f4198c',
+];
 const FOLDER = join(import.meta.dirname, 'programs');
 const EXTENSION = '.txt';
 

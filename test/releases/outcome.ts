@@ -13,8 +13,10 @@ const PRINTS_MESSAGE = [
   /(?:^|[|;] )rainstorm (?:update|stop|savepoint|verify|plan|init|clean|help|scale|crash-test|tasks|logs)(?: |$)/,
   /(?:^|[|;] )rainstorm (?:op \w+|dlq (?:ls|retry|dismiss)|fs (?:create|append|get|rm))(?: |$)/,
   / --(?:dry-run|costs)(?! --json)/,
-  / 2>&1 \| grep /,
+  / 2>&1 (?:\| grep|\|\| echo) /,
 ];
+/** A command that waits for a number of lines needs that number, even if the lines are a message. */
+const AWAITS_COUNT = /\| wc -l +# live$/;
 export const WILDCARD = '...';
 const PRINTS_JSON = / --json$/;
 const STABLE_FIELDS = new Set(
@@ -26,7 +28,8 @@ const STABLE_NAME = /^[\w-]+$/;
 
 export function outcomeOf(line: string, code: number, stdout: string): Outcome {
   if (PRINTS_JSON.test(line) && code === 0) return { code, stdout: jsonLines(stdout) };
-  if (PRINTS_MESSAGE.some((pattern) => pattern.test(line))) return { code, stdout: [] };
+  const isMessage = PRINTS_MESSAGE.some((pattern) => pattern.test(line));
+  if (isMessage && !AWAITS_COUNT.test(line)) return { code, stdout: [] };
   return { code, stdout: splitLines(stdout) };
 }
 
