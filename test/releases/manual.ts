@@ -36,15 +36,14 @@ export function manualPrograms(release: string, stored: readonly Program[]): Pro
 
 /** Whether one of `pages` begins with the files and commands of `program`, and shows what all its releases did. */
 export function isShownIn(pages: readonly Program[], program: Program): boolean {
+  const recorded = program.releases.map((release) => transcriptOf(program, release));
   return pages.some((page) => {
     const shown = transcriptOf(page, page.releases[0]).slice(0, program.steps.length);
-    return program.releases.every((release) =>
-      isDeepStrictEqual(transcriptOf(program, release), shown),
-    );
+    return recorded.every((transcript) => isDeepStrictEqual(transcript, shown));
   });
 }
 
-function transcriptOf({ steps }: Program, release: string): unknown[] {
+export function transcriptOf({ steps }: Program, release: string): unknown[] {
   return steps.map((step) =>
     step.kind === 'file'
       ? [step.name, withShortOutputOption(step.text)]
