@@ -4,6 +4,7 @@ import json
 import multiprocessing
 import sys
 import time
+import zlib
 from collections.abc import Callable
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition, admin
@@ -69,6 +70,11 @@ def read(topic: str, count: int) -> list[tuple[bytes, float]]:
     return arrived
 
 
+def digest(topic: str, count: str) -> int:
+    """A checksum of the values that ignores their order."""
+    return sum(zlib.crc32(value) for value, _ in read(topic, int(count)))
+
+
 def checked(arrived: list[tuple[bytes, float]], ids: list[int]) -> list[Order]:
     """The results in order of arrival. Exits unless each of the orders `ids` has its result exactly once."""
     results: list[Order] = json.loads(b'[%b]' % b','.join(value for value, _ in arrived))
@@ -116,6 +122,6 @@ def latency(source: str, sink: str, count: str, rate: str, warm_up: str) -> list
 
 if __name__ == '__main__':
     commands: dict[str, Callable[..., object]] = {
-        command.__name__: command for command in (create, fill, check, distinct, latency)
+        command.__name__: command for command in (create, fill, check, digest, distinct, latency)
     }
     print(json.dumps(commands[sys.argv[2]](*sys.argv[3:])))
