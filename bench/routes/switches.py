@@ -18,7 +18,6 @@ PYTHON_STEPS = [
     Route('replicas', 'windows_in_two_tasks', 'hosts/planning.py', 'prefers_replicas(self.graph)', 'False'),
     Route('inlining', 'one_line_functions', '_inlined.py', 'Body(parameters, tree)', 'None'),
     Route('orjson', 'reshaped_json', 'formats/fast_json.py', "tuple(map(int, orjson.__version__.split('.')[:3])) >= _OLDEST_VERSION", 'False'),
-    Route('json-arrays', 'reshaped_json', 'hosts/part_output.py', "head.get('arrays', False)", 'False'),
     Route('time-parts', 'windows', '_time.py', 'not (self.format or self.is_seconds or self.unchecked)', 'False'),
     Route('held-records', 'windows', 'runtime/clock.py', 'context.may_hold', 'False'),
     Route('regular-rows', 'filtered_csv', '_table.py', 'regular_lines(text, delimiter, len(self.names))', 'None'),

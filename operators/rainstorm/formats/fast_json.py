@@ -48,7 +48,7 @@ def parser_for(lines: Sequence[str]) -> Callable[[str], Any] | None:
 
 def flat_lines(records: Sequence[Any]) -> bytes | None:
     """A line for each of one or more dictionaries; None if the standard library has to write them."""
-    indented = _dumped(records, True)
+    indented = _indented(records)
     if indented is None or not all(records):
         return None
     # Only indented output has a space after each colon. Strings never contain a raw line break.
@@ -56,12 +56,7 @@ def flat_lines(records: Sequence[Any]) -> bytes | None:
     return b'{%s}\n' % fields.replace(b'\n  },\n  {\n    ', b'}\n{')
 
 
-def flat_array(records: Sequence[Any]) -> bytes | None:
-    """The same dictionaries as one array without spaces, which the engine turns into those lines."""
-    return _dumped(records, False)
-
-
-def _dumped(records: Sequence[Any], is_indented: bool) -> bytes | None:
+def _indented(records: Sequence[Any]) -> bytes | None:
     orjson = _orjson()
     if orjson is None or not (containers := set(map(type, records))) <= _DICTIONARIES:
         return None
@@ -73,7 +68,7 @@ def _dumped(records: Sequence[Any], is_indented: bool) -> bytes | None:
     if floats is None or sizes and not (min(sizes) >= _SMALLEST and sum(sizes) < _LARGEST):  # NaN makes the sum NaN
         return None
     try:
-        data: bytes = orjson.dumps(records, option=orjson.OPT_INDENT_2 if is_indented else None)
+        data: bytes = orjson.dumps(records, option=orjson.OPT_INDENT_2)
     except TypeError:  # a key that is no string, a large integer or a surrogate
         return None
     return data

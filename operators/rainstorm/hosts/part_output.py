@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from itertools import accumulate
-
 from ..graph.planner import Part
 
 TYPE_CHECKING = False
@@ -27,10 +25,8 @@ class PartOutput:
         self.on_full: Callable[[], None] | None = None  # called when a sink has results for a whole frame
         self._line_sink = line_sink
         self._feeds: dict[str, dict[str, Any]] = head.get('sinks', {})
-        self._takes_arrays: bool = head.get('arrays', False)
         self._lines: dict[Node, list[bytes]] = {}  # by sink, the results that have not been sent
         self._results: dict[Node, int] = {}
-        self._arrays: list[int] = []  # which items of the sole sink's lines are JSON arrays
 
     def sink(self, context: Context, node: Sink) -> LineSink:
         def write(number: int, lines: bytes) -> None:
@@ -39,12 +35,7 @@ class PartOutput:
             if self.on_full and sum(map(len, self._lines[node])) >= LAST_PART_BYTES:
                 self.on_full()
 
-        def write_array(number: int, array: bytes) -> None:
-            self._arrays.append(len(self._lines.get(node, ())))
-            write(number, array)
-
         sink = self._line_sink(context, node, write)
-        sink.write_array = write_array if self._takes_arrays else None
         if feed := self._feeds.get(context.graph.names[node]):
             sink.key, sink.has_controls, sink.is_forwarded = feed['key'], feed['controls'], feed['forwarded']
             sink.is_typed, sink.keeps_infinity = feed['typed'], feed.get('infinite', False)
@@ -69,8 +60,4 @@ class PartOutput:
             if built.has_sections:
                 data.append(b'%d %d %d %d\n' % (index, task, number, sum(map(len, lines))))
             data += lines
-        members: dict[str, Any] = {'results': sum(section[2] for section in sections)}
-        if self._arrays:
-            starts = [0, *accumulate(map(len, data))]
-            members['arrays'], self._arrays = [starts[at : at + 2] for at in self._arrays], []
-        return data, members
+        return data, {'results': sum(section[2] for section in sections)}

@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from .relay import Relay, RelayedConnection
 
 PROTOCOL_VERSION = 2
-_FOR_THE_ENGINE = ('state', 'spill', 'undo', 'arrays', 'transactions')
+_FOR_THE_ENGINE = ('state', 'spill', 'undo', 'transactions')
 
 
 class RelayedRun:

@@ -70,7 +70,6 @@ class LineSink(Operator):
         self._counts_texts = node.path in (None, '-')
         self.name = f'sink {self.name}'
         self.write = write
-        self.write_array: Callable[[int, bytes], None] | None = None  # takes a JSON array instead of lines
         self.has_rows = any(source.form.dialect is not None for source in context.graph.sources)
 
     def push(self, side: int, chunk: Chunk) -> None:
@@ -95,12 +94,11 @@ class LineSink(Operator):
 
     def _write_with_orjson(self, results: Sequence[Any]) -> bool:
         """The fast path for flat records. False if these need the usual one."""
-        from ..formats.fast_json import flat_array, flat_lines
+        from ..formats.fast_json import flat_lines
 
-        data = flat_array(results) if self.write_array else flat_lines(results)
+        data = flat_lines(results)
         if data:
-            write = self.write_array or self.write
-            write(len(results), data)
+            self.write(len(results), data)
         return bool(data)
 
     def write_lines(self, count: int, data: bytes, types: str) -> None:

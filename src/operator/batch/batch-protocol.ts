@@ -56,7 +56,6 @@ export function batchProtocol(options: OperatorPoolOptions, preview?: Preview): 
     state: options.restore !== undefined || undefined,
     spill: options.spill,
     replicas,
-    arrays: (opening !== undefined && !isSectioned) || undefined,
   };
   const recordText = (record: Buffer, tags: BatchTags = {}): string | null => {
     const hasNoText = opening && (isOpaque(opening, tags) || tags.ended || tags.restored);

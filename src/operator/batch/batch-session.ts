@@ -8,7 +8,7 @@
  *
  * `protocol.ts` documents the public members, and `batch-protocol.ts` states the rules B1 to B5.
  */
-import { assert, reasonOf, spareBytes } from '../../core/index.ts';
+import { assert, reasonOf } from '../../core/index.ts';
 import type { BatchTags } from '../batch-tags.ts';
 import type { Exit } from '../operator-process.ts';
 import type {
@@ -32,7 +32,6 @@ import { AFTER_RUN, AFTER_RUN_WITH_STATE } from './continuation.ts';
 import type { CrashBlame } from './crash-blame.ts';
 import { failuresIn, lastFailure } from './failures.ts';
 import { FrameReader, frameHead } from './frames.ts';
-import { expandArrays } from './json-work.ts';
 import {
   type ProcessMessage,
   type ReportedCounts,
@@ -260,11 +259,9 @@ export class BatchSession implements ProtocolSession {
     this.progress += 1;
     const counted = this.#countsIn(message);
     // The data holds the results, followed by `state` bytes of state changes.
-    const sent = data.subarray(0, data.length - state);
+    const lines = data.subarray(0, data.length - state);
     // Copy the changes, because the buffer may be recycled.
-    const changes = new Uint8Array(data.subarray(sent.length));
-    const lines = message.arrays === undefined ? sent : expandArrays(sent, message.arrays);
-    if (lines !== sent) spareBytes.give(data);
+    const changes = new Uint8Array(data.subarray(lines.length));
     if (records === 0 && this.#isEnding) {
       if (lines.length > 0) this.#takeLast(lines, message.results);
       this.#lastCounted.push(...counted);

@@ -100,8 +100,6 @@ const results = z.object({
   outliers: z.array(z.tuple([text, text, text])).optional(),
   /** New warnings for the user, by topic. */
   warnings: z.record(text, text).default({}),
-  /** The ranges of the data that hold JSON arrays instead of lines. */
-  arrays: z.array(z.tuple([count, count])).optional(),
   /** How many bytes at the end of the data say what has changed in the state. */
   state: count.default(0),
 });

@@ -14,7 +14,7 @@ import orjson
 import rainstorm
 from harness import Pipeline, form_of
 from rainstorm._results import lines_of
-from rainstorm.formats.fast_json import flat_array, flat_lines
+from rainstorm.formats.fast_json import flat_lines
 from rainstorm.formats.record import Record
 
 CHARACTERS = 'ab ,:{}"\\\n\t\x00\x1f\x7fé\u2028😀'
@@ -67,8 +67,6 @@ class Writing(unittest.TestCase):
             if (lines := flat_lines(records)) is not None:
                 written += 1
                 self.assertEqual((len(records), lines), lines_of(records, False, self.fail))
-            if (array := flat_array(records)) is not None:
-                self.assertEqual(array.decode(), json.dumps(records, ensure_ascii=False, separators=(',', ':')))
         self.assertGreater(written, 1000)
 
     def test_the_attributes_of_an_object_are_checked_too(self):
@@ -76,7 +74,7 @@ class Writing(unittest.TestCase):
             def __init__(self, value):
                 self.value = value
 
-        self.assertIsNone(flat_array([vars(Reading(float('nan')))]))
+        self.assertIsNone(flat_lines([vars(Reading(float('nan')))]))
 
 
 if __name__ == '__main__':
