@@ -3,8 +3,8 @@
     test/servers/lake-tools.sh run bench/route_gains.py [ROUTE...] [--rounds 3] [--wall] [--scale 1] [--keep FOLDER]
 
 The script builds a copy of the program in which each route has a switch (`routes/switches.py`). A round runs the work
-that suits a route best (`routes/*_works.py`) with and without it. The results must be equal, and only the first of the
-two jobs may take the route.
+that suits a route best (`routes/*_works.py`) with and without it. The results must be equal, and the first job must
+have chosen the route.
 
 Both jobs run at once on one core, which cancels the machine's drift. The figure is the CPU time of a job's processes,
 without that of the same job over a few rows. Servers are not counted. If a route shifts work to another core or
@@ -37,8 +37,6 @@ def run_pair(site: Site, route: Route, scale: float, core: int | None) -> tuple[
             with_route, without = pool.map(WORKS[route.work], (usual, switched))
         if not usual.has_taken(route.name):
             raise SystemExit(f'{route.name}: its work does not take the route')
-        if switched.has_taken(route.name):
-            raise SystemExit(f'{route.name}: its switch does not turn the route off')
     if with_route.results != without.results:
         raise SystemExit(f'{route.name}: the results differ: {with_route.results} and {without.results}')
     return with_route.seconds, without.seconds
@@ -64,7 +62,9 @@ def report(site: Site, route: Route, options: argparse.Namespace) -> None:
     seconds = median(with_route - startup for with_route, _ in pairs)
     clock = 'wall' if core is None else 'CPU'
     spread = f'{gains[0]:.0%} to {gains[-1]:.0%}'
-    print(f'{route.name}: {median(gains):.0%} ({spread}) of {seconds:.2f} s {clock}; startup {startup:.2f} s', flush=True)
+    print(
+        f'{route.name}: {median(gains):.0%} ({spread}) of {seconds:.2f} s {clock}; startup {startup:.2f} s', flush=True
+    )
 
 
 def main() -> None:

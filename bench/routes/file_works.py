@@ -17,7 +17,8 @@ def basket(order, state={'orders': 0, 'countries': {}}):
     state['orders'] += 1
     state['countries'][order.country] = state['countries'].get(order.country, 0) + 1
 """
-SUM = "SELECT country, count(*) AS n, sum(quantity) AS items, max(price) AS top FROM '{}' WHERE status = 'paid' GROUP BY 1"
+SUM = """SELECT country, count(*) AS n, sum(quantity) AS items, max(price) AS top
+    FROM '{}' WHERE status = 'paid' GROUP BY 1"""
 
 
 def _script(job: Job, source: Path, steps: str, keywords: str = '') -> str:
@@ -47,6 +48,7 @@ def windows_in_two_tasks(job: Job) -> Outcome:
 
 
 def many_keys_in_two_tasks(job: Job) -> Outcome:
+    """A function that calls `range` does not count as cheap, so the plan is cut."""
     steps = "s.aggregate(lambda order, n=0: n + len(range(1)), name='n', key='id')\ns.filter(lambda r: r['id'] < '11')"
     return _stream(job, job.orders('ids.csv', 500_000, 'id % 150000 AS id, quantity'), steps, '--tasks', '2')
 
@@ -129,7 +131,9 @@ def one_partition(job: Job) -> Outcome:
 
 def text_functions(job: Job) -> Outcome:
     group = "left(sha256(regexp_replace(ts || customer, '[^0-9]', '', 'g')), 2)"
-    return _query(job, f"SELECT {group} AS bucket, count(*) AS n FROM '{job.orders('orders.parquet', 2_000_000)}' GROUP BY 1")
+    return _query(
+        job, f"SELECT {group} AS bucket, count(*) AS n FROM '{job.orders('orders.parquet', 2_000_000)}' GROUP BY 1"
+    )
 
 
 def sum_of_csv(job: Job) -> Outcome:

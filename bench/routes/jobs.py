@@ -132,7 +132,14 @@ class Job:
     def _start(self, command: Sequence[str | Path]) -> subprocess.Popen[bytes]:
         pinned = command if self._core is None else ['taskset', '-c', str(self._core), *command]
         with open(self.folder / 'log', 'wb') as log:
-            return subprocess.Popen(pinned, cwd=self.folder, env=os.environ | self._environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            return subprocess.Popen(
+                pinned,
+                cwd=self.folder,
+                env=os.environ | self._environment,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+            )
 
     def _timed(self, command: Sequence[str | Path]) -> float:
         began = time.perf_counter()

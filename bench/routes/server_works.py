@@ -117,7 +117,7 @@ def mirrored_updates(job: Job) -> Outcome:
 
 
 def join_of_tables(job: Job) -> Outcome:
-    database = _Database(job, 400_000)
+    database = _Database(job, 1_000_000)
     database.execute("""CREATE TABLE items AS SELECT 3 * id + n AS id, id AS order_id, id % 977 AS cents
         FROM orders, generate_series(0, 2) n; ALTER TABLE items ADD PRIMARY KEY (id)""")
     query = JOIN.format(f"'{database.url}/items'", f"'{database.url}/orders'")

@@ -17,51 +17,174 @@ class Route(NamedTuple):
 PYTHON_STEPS = [
     Route('replicas', 'windows_in_two_tasks', 'hosts/planning.py', 'prefers_replicas(self.graph)', 'False'),
     Route('inlining', 'one_line_functions', '_inlined.py', 'Body(parameters, tree)', 'None'),
-    Route('orjson', 'reshaped_json', 'formats/fast_json.py', "tuple(map(int, orjson.__version__.split('.')[:3])) >= _OLDEST_VERSION", 'False'),
+    Route(
+        'orjson',
+        'reshaped_json',
+        'formats/fast_json.py',
+        "tuple(map(int, orjson.__version__.split('.')[:3])) >= _OLDEST_VERSION",
+        'False',
+    ),
     Route('time-parts', 'windows', '_time.py', 'not (self.format or self.is_seconds or self.unchecked)', 'False'),
     Route('held-records', 'windows', 'runtime/clock.py', 'context.may_hold', 'False'),
     Route('regular-rows', 'filtered_csv', '_table.py', 'regular_lines(text, delimiter, len(self.names))', 'None'),
-    Route('column-totals', 'totals_of_parquet', 'runtime/aggregation.py', 'chunk.split_columns(list(self._variables))', 'None'),
-    Route('key-slots', 'many_keys_in_two_tasks', 'state/slots.py', '[(crc * 0x9E3779B1 & 0xFFFFFFFF) * SLOTS >> 32 for crc in map(crc32, map(str.encode, keys))]', 'list(map(slot_of, keys))'),
-    Route('undo-rollback', 'mutable_state', 'runtime/undo.py', "context.undo == 'none' and context.inliner is not None", 'False'),
-    Route('undo-journal', 'mutable_state_in_plain_python', 'runtime/undo.py', 'CALLS_MIN + journal.size // BYTES_PER_CALL', '1'),
+    Route(
+        'column-totals',
+        'totals_of_parquet',
+        'runtime/aggregation.py',
+        'chunk.split_columns(list(self._variables))',
+        'None',
+    ),
+    Route(
+        'key-slots',
+        'many_keys_in_two_tasks',
+        'state/slots.py',
+        '[(crc * 0x9E3779B1 & 0xFFFFFFFF) * SLOTS >> 32 for crc in map(crc32, map(str.encode, keys))]',
+        'list(map(slot_of, keys))',
+    ),
+    Route(
+        'undo-rollback',
+        'mutable_state',
+        'runtime/undo.py',
+        "context.undo == 'none' and context.inliner is not None",
+        'False',
+    ),
+    Route(
+        'undo-journal',
+        'mutable_state_in_plain_python',
+        'runtime/undo.py',
+        'CALLS_MIN + journal.size // BYTES_PER_CALL',
+        '1',
+    ),
     Route('decimal-counts', 'decimal_commas', 'formats/decimal_tally.py', '_shapes_of(data)', 'data'),
     Route('decimal-columns', 'decimal_commas', '_table.py', 'converted_column(values, len(rows))', 'None'),
 ]
 LARGE_QUERIES = [
-    Route('unsorted-times', 'windows_of_folder', 'runtime/query/table_clock.py', 'needs_no_waiting and is_worthwhile and not self.keeps_order', 'False'),
+    Route(
+        'unsorted-times',
+        'windows_of_folder',
+        'runtime/query/table_clock.py',
+        'needs_no_waiting and is_worthwhile and not self.keeps_order',
+        'False',
+    ),
     Route('bulk-records', 'step_before_query', 'runtime/query/rows.py', '_ordinary_lines(records)', 'None'),
-    Route('first-flush', 'join_of_tables', 'sql/run/view.py', 'first_query(self._database, self._plan, state.stores, n)', 'statement.query'),
-    Route('skipped-partitions', 'one_partition', 'hosts/compiling.py', "skipped_partitions(graph, bindings, head['sources'], samples)", 'None'),
-    Route('threads', 'text_functions', 'sql/read/input_formats.py', 'size // (_PARTS_PER_THREAD * PART_BYTES)', '0', is_wall=True),
-    Route('strict-insertion', 'sum_of_parquet', 'sql/run/intake.py', 'not (is_staging_faster or self.has_join)', 'False'),
+    Route(
+        'first-flush',
+        'join_of_tables',
+        'sql/run/view.py',
+        'first_query(self._database, self._plan, state.stores, n)',
+        'statement.query',
+    ),
+    Route(
+        'skipped-partitions',
+        'one_partition',
+        'hosts/compiling.py',
+        "skipped_partitions(graph, bindings, head['sources'], samples)",
+        'None',
+    ),
+    Route(
+        'threads',
+        'text_functions',
+        'sql/read/input_formats.py',
+        'size // (_PARTS_PER_THREAD * PART_BYTES)',
+        '0',
+        is_wall=True,
+    ),
+    Route(
+        'strict-insertion', 'sum_of_parquet', 'sql/run/intake.py', 'not (is_staging_faster or self.has_join)', 'False'
+    ),
     Route('plain-csv', 'sum_of_csv', 'runtime/query/tables.py', 'plain_csv(data, csv)', 'None'),
 ]
 SMALL_FLUSHES = [
-    Route('scratch-database', 'tiny_queries', 'sql/duckdb/scratch.py', "hasattr(os, 'memfd_create') and database.clear()", 'False'),
+    Route(
+        'scratch-database',
+        'tiny_queries',
+        'sql/duckdb/scratch.py',
+        "hasattr(os, 'memfd_create') and database.clear()",
+        'False',
+    ),
     Route('prepared', 'timed_trickle', 'sql/duckdb/prepared.py', 'self._find(texts)', 'None'),
-    Route('kept-plans', 'trickle_into_views', 'sql/duckdb/prepared.py', 'keeps_plan and not self._is_in_transaction', 'False'),
-    Route('few-rows', 'trickle', 'sql/run/view_input.py', 'self._few_rows[index].insert(intake, blocks, format, check)', 'None'),
-    Route('few-results', 'trickle_into_views', 'sql/run/result_reader.py', 'are_few(plan, form.kind, progress.unreleased)', 'False'),
-    Route('changelog-lines', 'resumed_views', 'sql/run/state.py', 'self._unlogged[name] <= row_texts.ROWS_MAX', 'False'),
+    Route(
+        'kept-plans',
+        'trickle_into_views',
+        'sql/duckdb/prepared.py',
+        'keeps_plan and not self._is_in_transaction',
+        'False',
+    ),
+    Route(
+        'few-rows',
+        'trickle',
+        'sql/run/view_input.py',
+        'self._few_rows[index].insert(intake, blocks, format, check)',
+        'None',
+    ),
+    Route(
+        'few-results',
+        'trickle_into_views',
+        'sql/run/result_reader.py',
+        'are_few(plan, form.kind, progress.unreleased)',
+        'False',
+    ),
+    Route(
+        'changelog-lines', 'resumed_views', 'sql/run/state.py', 'self._unlogged[name] <= row_texts.ROWS_MAX', 'False'
+    ),
     Route('indexes', 'changes_of_large_state', 'sql/run/indexes.py', 'store.can_be_indexed', 'False'),
 ]
 FILES = [
     Route('text-blocks', 'compiled_filter', 'kernels/source-format.ts', 'takesLines(spec, index)', 'false'),
-    Route('read-row-groups', 'sum_of_parquet', 'connectors/text/parquet-records.ts', 'await reader.stored(most)', 'null'),
-    Route('read-columns', 'totals_of_parquet', 'connectors/text/parquet-records.ts', 'this.#options.takesColumns', 'false'),
-    Route('write-row-groups', 'query_to_parquet', 'job/sink-feeds.ts', "isUpsert(sink) ? undefined : 'parquet'", 'undefined'),
-    Route('parquet-kernel', 'json_results_to_parquet', 'connectors/parquet/row-groups.ts', 'shapeOf(storedType(type).type, 0)', 'null'),
-    Route('declared-schema', 'json_results_to_parquet', 'connectors/parquet/row-groups.ts', 'skips(i, leaves, types)', 'false'),
-    Route('one-pass', 'json_results_to_parquet', 'job-manager/results/file-destination.ts', 'file.writeDraft && encoder.draft', 'false'),
+    Route(
+        'read-row-groups', 'sum_of_parquet', 'connectors/text/parquet-records.ts', 'await reader.stored(most)', 'null'
+    ),
+    Route(
+        'read-columns', 'totals_of_parquet', 'connectors/text/parquet-records.ts', 'this.#options.takesColumns', 'false'
+    ),
+    Route(
+        'write-row-groups',
+        'query_to_parquet',
+        'job/sink-feeds.ts',
+        "isUpsert(sink) ? undefined : 'parquet'",
+        'undefined',
+    ),
+    Route(
+        'parquet-kernel',
+        'json_results_to_parquet',
+        'connectors/parquet/row-groups.ts',
+        'shapeOf(storedType(type).type, 0)',
+        'null',
+    ),
+    Route(
+        'declared-schema',
+        'json_results_to_parquet',
+        'connectors/parquet/row-groups.ts',
+        'skips(i, leaves, types)',
+        'false',
+    ),
+    Route(
+        'one-pass',
+        'json_results_to_parquet',
+        'job-manager/results/file-destination.ts',
+        'file.writeDraft && encoder.draft',
+        'false',
+    ),
 ]
 SERVERS = [
     Route('table-load', 'csv_to_sqlite', 'connectors/sql/batch-writer.ts', 'to - from >= LOADED_ROWS_MIN', 'false'),
-    Route('read-copy', 'first_copy', 'connectors/postgres/source/snapshot-lines.ts', 'source.takesCopy && hasSuitableSize && !needsNotes', 'false'),
+    Route(
+        'read-copy',
+        'first_copy',
+        'connectors/postgres/source/snapshot-lines.ts',
+        'source.takesCopy && hasSuitableSize && !needsNotes',
+        'false',
+    ),
     Route('write-copy', 'parquet_to_postgres', 'sql/run/result_reader.py', 'copy_row(self._outputs[output])', 'None'),
     Route('mirror-text', 'mirrored_updates', 'runtime/runner.py', 'sink.take_text(source, data, count)', 'False'),
     Route('key-list', 'server_view', 'views/refresh/filter-forms.ts', "await costOf('list')", 'Infinity', is_wall=True),
-    Route('kafka-values', 'json_to_kafka', 'connectors/kafka/sink/kafka-destination.ts', 'this.#encoder.isPlain(block)', 'false'),
+    Route(
+        'kafka-values',
+        'json_to_kafka',
+        'connectors/kafka/sink/kafka-destination.ts',
+        'this.#encoder.isPlain(block)',
+        'false',
+    ),
     Route('avro-bytes', 'avro_to_kafka', 'connectors/schemas/avro-schema.ts', 'avroShape(this.#type)', 'undefined'),
 ]
 ROUTES = [*PYTHON_STEPS, *LARGE_QUERIES, *SMALL_FLUSHES, *FILES, *SERVERS]

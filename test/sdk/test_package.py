@@ -54,6 +54,10 @@ class Package(unittest.TestCase):
         said = subprocess.run([sys.executable, '-B', ROOT / 'bench/stream.py', '--small'], capture_output=True, check=True).stdout
         self.assertEqual(len(said.splitlines()), 4)
 
+    def test_the_bench_of_routes_finds_the_place_of_each_switch(self):
+        patch = 'from routes.program import patched_sources; patched_sources()'
+        subprocess.run([sys.executable, '-B', '-c', patch], cwd=ROOT / 'bench', check=True)
+
 
 if __name__ == '__main__':
     unittest.main()
