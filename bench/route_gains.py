@@ -8,7 +8,7 @@ have chosen the route.
 
 Both jobs run at once on one core, which cancels the machine's drift. The figure is the CPU time of a job's processes,
 without that of the same job over a few rows. Servers are not counted. If a route shifts work to another core or
-saves a server's time, the jobs take turns on all cores instead, and the figure is wall time. That needs an idle machine.
+saves a server's time, the jobs take turns on all cores, and the figure is wall time. That needs an idle machine.
 """
 
 from __future__ import annotations

@@ -22,7 +22,8 @@ from .program import NODE
 
 STARTUP_ROWS = 100
 POLL_SECONDS = 0.005
-ORDERS = """SELECT n AS id, 'c' || hash(n) % 5000 AS customer, ['DE', 'FR', 'US', 'GB', 'IT'][1 + n // 7 % 5] AS country,
+ORDERS = """SELECT n AS id, 'c' || hash(n) % 5000 AS customer,
+    ['DE', 'FR', 'US', 'GB', 'IT'][1 + n // 7 % 5] AS country,
     ['paid', 'paid', 'new'][1 + n % 3] AS status, 1 + n % 4 AS quantity, (hash(n, 1) % 90000) / 100 AS price,
     strftime(TIMESTAMP '2026-03-01' + to_milliseconds(n * 11 + n * 7919 % 1000), '%Y-%m-%dT%H:%M:%S.%gZ') AS ts
     FROM range({}) AS numbers(n)"""
