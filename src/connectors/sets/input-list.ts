@@ -294,12 +294,12 @@ export async function placeInList(
 
 /**
  * The file from which a source's format is detected: its first that is not empty. Null if it has no
- * file yet.
+ * file yet. A job that starts from a savepoint may list files that were read and then deleted.
  */
 export async function firstLocation(
   plan: Pick<JobPlan, 'id' | 'spec'>,
   index: number,
-  fs: Pick<FileSystem, 'read'>,
+  fs: FileSystem,
 ): Promise<FileLocation | null> {
   if (plan.spec.sources[index].pattern !== true) return soleLocation(plan, index);
   const files: readonly (SetFile & Pick<LogLine, 'firstPath'>)[] = await readInputList(
@@ -312,7 +312,14 @@ export async function firstLocation(
   // the list of followed logs does not say how large they are
   const isEmpty = ({ identity }: Partial<SetFile>): boolean => identity?.size === 0;
   const first = files.find((file) => !isEmpty(file)) ?? files.at(0);
-  return first === undefined ? null : fileLocation(plan.spec, first.name);
+  if (first === undefined) return null;
+  const location = fileLocation(plan.spec, first.name);
+  if (location.kind !== 'local' || (await logFileAt(location.path)) !== null) return location;
+  for (const name of await namesNow(plan.spec, plan.spec.sources[index], fs)) {
+    const other = fileLocation(plan.spec, name);
+    if (other.kind === 'local' && (await logFileAt(other.path))?.size) return other;
+  }
+  return location;
 }
 
 /**

@@ -157,7 +157,7 @@ async function codeOfRun(
     if (changed !== null)
       throw fault('SOURCE_SETTING_CHANGED', { name: written.name, job, ...changed });
   }
-  await checkSources(withUnloggedSources(plan.spec, written), fs);
+  await checkSources(withUnloggedSources(plan.spec, written), fs, { isResumed: true });
   if (!isAtRest) return null;
 
   // Nodes of an earlier release may still run the jobs that they started, so those keep their spec.

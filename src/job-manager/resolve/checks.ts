@@ -19,8 +19,15 @@ import { destinationFault } from '../results/destination-fault.ts';
 
 const NEWLINE = 10;
 
-/** @throws SOURCE_MISSING, SOURCE_NO_MATCH, SOURCE_UNREADABLE, DESTINATION_IS_SOURCE */
-export async function checkSources(spec: JobSpec, fs: FileSystem): Promise<void> {
+/**
+ * A resumed job may follow a folder whose files have all been read and deleted.
+ * @throws SOURCE_MISSING, SOURCE_NO_MATCH, SOURCE_UNREADABLE, DESTINATION_IS_SOURCE
+ */
+export async function checkSources(
+  spec: JobSpec,
+  fs: FileSystem,
+  { isResumed = false } = {},
+): Promise<void> {
   const destinations = sinkSpecs(spec).map(({ file }) => locate(spec, file));
   await checkDistinct(spec, destinations);
   for (const source of spec.sources) {
@@ -30,7 +37,12 @@ export async function checkSources(spec: JobSpec, fs: FileSystem): Promise<void>
     }
     const location = locate(spec, source.file);
     if (location.kind === 'url') continue; // its connector checks it
-    if (location.kind === 'pipe' || (await listFiles(spec, source, fs)) !== null) continue;
+    if (location.kind === 'pipe') continue;
+    const files = await listFiles(spec, source, fs).catch((error: unknown) => {
+      if (isResumed && source.follow && isFault(error, 'SOURCE_FOLDER_EMPTY')) return [];
+      throw error;
+    });
+    if (files !== null) continue;
     if (location.kind === 'hydfs') await checkStored(location.name, fs);
     else await checkReadable(location.path);
     for (const destination of destinations) {
