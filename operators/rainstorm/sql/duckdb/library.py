@@ -13,7 +13,7 @@ import sys
 from ctypes import c_char_p, c_int, c_int64, c_uint8, c_uint64, c_void_p
 
 from .errors import LibraryError
-from .locate import find_library, is_patch_of
+from .locate import LIBRARY_VARIABLE, find_library, is_patch_of
 
 LIBRARY_VERSION = '2.0.0'
 
@@ -66,6 +66,8 @@ def load_library() -> ctypes.CDLL:
     """The library, loaded once for each process."""
     path = find_library(LIBRARY_VERSION)
     remedy = f'Run the job with the rainstorm command, or run `pip install duckdb~={LIBRARY_VERSION}`.'
+    if os.environ.get(LIBRARY_VARIABLE):
+        remedy = f'Correct {LIBRARY_VARIABLE}, or unset it to use the bundled library.'
     if path is None:
         raise LibraryError(f'SQL needs DuckDB {LIBRARY_VERSION}, which is not installed. {remedy}')
     try:
