@@ -1,4 +1,4 @@
-"""The programs on which the two releases disagree, and the current build follows the one that the judge does not."""
+"""The programs on which releases disagree, and the current build follows one that the judge does not."""
 
 # Maps a pattern for the names of programs to that release.
 FOLLOWED_RELEASES = {
@@ -6,4 +6,7 @@ FOLLOWED_RELEASES = {
     'readings/*/extremes': '30461201',
     # A quoted number makes its column text. The extremes are the judge's, but as strings.
     'json-quoted-numbers/*/extremes': '30461201',
+    # These sinks spell an interval unlike the judge, and a4f4198c lacks the row with seven digits.
+    'durations/*/parquet': '30461201',
+    'durations/*/sqlite': '30461201',
 }
