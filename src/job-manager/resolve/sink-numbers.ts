@@ -4,11 +4,14 @@
  */
 import type { TableFindings } from '../../connectors/index.ts';
 import {
+  isTextColumn,
   type JobSpec,
+  namesTable,
   parseType,
   type SinkSpec,
   type SourceSpec,
   sinkSpecs,
+  withSinks,
 } from '../../job/index.ts';
 
 const NUMBER_KIND = /^(?:u?int\d+|integer|float|double|decimal)$/;
@@ -45,8 +48,43 @@ export function withParsedColumns(source: SourceSpec, names: readonly string[]):
 }
 
 /** For a job without a query, whose columns are matched by name. A query traces its own. */
-export function withSinkNumbers(spec: JobSpec): JobSpec {
+export function withSinkNumbers(checked: JobSpec): JobSpec {
+  const spec = withKnownNumbers(checked);
   const names = sinkSpecs(spec).flatMap(numbersOf);
   if (spec.queries !== undefined || names.length === 0) return spec;
   return { ...spec, sources: spec.sources.map((source) => withParsedColumns(source, names)) };
+}
+
+/** Release 1.0.0 did not look for numeric columns, and its jobs keep reading their sources as they began. */
+export function warningsOfUnknownNumbers(spec: JobSpec): string[] {
+  const texts = spec.sources.flatMap(unconvertedColumns).join(', ');
+  if (texts === '') return [];
+  const problem = `${spec.name} began with release 1.0.0, and converts no decimal commas in ${texts}`;
+  return sinkSpecs(spec)
+    .filter(hasUnknownNumbers)
+    .map(
+      ({ file }) =>
+        `warning: ${problem}; if ${file} stores such a column as a number, 1.200 becomes 1.2, so load the rows again with --restart`,
+    );
+}
+
+/** Records that a table has no numeric columns, where that warning would otherwise apply. */
+function withKnownNumbers(spec: JobSpec): JobSpec {
+  if (warningsOfUnknownNumbers(spec).length === 0) return spec;
+  const sinks = sinkSpecs(spec).map((sink) => {
+    if (sink.connector === undefined || !hasUnknownNumbers(sink)) return sink;
+    const checked = { ...(sink.connector.checked as TableFindings), numbers: [] };
+    return { ...sink, connector: { ...sink.connector, checked } };
+  });
+  return withSinks(spec, sinks);
+}
+
+function hasUnknownNumbers({ file, connector }: SinkSpec): boolean {
+  const { numbers, isNew } = (connector?.checked ?? {}) as TableFindings;
+  return namesTable(file) && numbers === undefined && !isNew;
+}
+
+function unconvertedColumns(source: SourceSpec): string[] {
+  const listed = typeof source.decimal === 'string' ? [] : source.decimal.map(String);
+  return listed.filter((name) => isTextColumn(source, name));
 }
