@@ -45,8 +45,8 @@ testUnless(
       .map((word) => `'${word}'`)
       .join(' ');
     const script = [
-      // It holds the Python package, but not the logs.
-      'mount -t tmpfs -o size=6m tmpfs small',
+      // It holds the operators, but not the logs.
+      'mount -t tmpfs -o size=2m tmpfs small',
       `${run}; echo "first: $?"`,
       // by both names: with one, mount repeats options that only root may give
       'mount -o remount,size=100m tmpfs small',

@@ -11,10 +11,17 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { listFiles, locate, resolveInputLists } from '../../connectors/index.ts';
-import { type Clock, closingAfter, isFault, silentLog } from '../../core/index.ts';
+import {
+  type Clock,
+  closingAfter,
+  embedded,
+  isFault,
+  processEnvironment,
+  silentLog,
+} from '../../core/index.ts';
 import { type FileSystem, LocalFileSystem } from '../../hydfs/index.ts';
 import { draftsSchema, isPipe, type JobSpec } from '../../job/index.ts';
-import { bundledOperators, type OperatorCommand } from '../../operator/index.ts';
+import { cachedOperators, type OperatorCommand } from '../../operator/index.ts';
 import { dataDir, nodeDisk } from '../../storage/index.ts';
 import { withDefaultArguments } from '../package/default-arguments.ts';
 import { OperatorCommands, pythonEnvironments } from '../package/operators.ts';
@@ -46,7 +53,13 @@ export async function previewJob(
 ): Promise<ResolvedJob> {
   const dir = dataDir(await mkdtemp(join(tmpdir(), 'rainstorm-plan-')));
   const environments = pythonEnvironments({ dir, clock, log: silentLog, vm: 'this machine' });
-  const operators = new OperatorCommands(bundledOperators(dir.operators), environments, clock);
+  const bundled = cachedOperators(dir.operators, {
+    texts: embedded,
+    host: processEnvironment(),
+    clock,
+    log: silentLog,
+  });
+  const operators = new OperatorCommands(bundled, environments, clock);
   try {
     const described = await withDefaultArguments(spec, async (spec) => {
       const commands: OperatorCommand[] = [];
@@ -89,6 +102,7 @@ export async function previewJob(
     const { spec: resolved, notes } = await runPasses({ job, facts: known, clock });
     return { spec: resolved, notes: [...notes, ...notesOnOrder(job, facts)] };
   } finally {
+    bundled.close();
     await operators.forget(ID);
     await rm(dir.root, { recursive: true, force: true });
   }

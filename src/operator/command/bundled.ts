@@ -114,6 +114,22 @@ export function writtenOperators(
   return operatorsIn(directory, join(directory, PACKAGES));
 }
 
+/**
+ * Writes the shim and the operators, but not the package, into `directory`. The scripts under the shim can import from
+ * there, so it also gets a link to the package in the folder that `packages` prepares.
+ * @throws DISK_FULL
+ */
+export function writtenScripts(
+  texts: Readonly<Record<string, string>>,
+  directory: string,
+  packages: () => string,
+): Pick<BundledOperators, 'path'> {
+  const names = operatorFiles(texts).filter((name) => !name.includes('/'));
+  const paths = new Map(names.map((name) => [name, writtenFile(texts, directory, name)]));
+  writingTo(directory, () => linkPackage(join(packages(), PACKAGE), directory));
+  return { path: (name) => paths.get(name) ?? null };
+}
+
 /** Writes only the file `name` into `directory`, and returns its path. @throws DISK_FULL */
 export function writtenFile(
   texts: Readonly<Record<string, string>>,

@@ -8,6 +8,7 @@
  *   C3  A long run survives the cache's deletion. Python reaches the package through a link in the data directory, and
  *       a run that outlasts `BORROWED_MS` points that link at a copy of its own. It writes one file at a time,
  *       because all of them would hold up its records for a tenth of a second.
+ *   C4  The shim and the bundled operators are never borrowed. They are few, and get a folder of their own.
  */
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, isAbsolute, join } from 'node:path';
@@ -22,6 +23,7 @@ import {
   PACKAGES,
   writtenFile,
   writtenOperators,
+  writtenScripts,
 } from './bundled.ts';
 import type { HostEnvironment } from './environment.ts';
 import { QUERY_SCRIPT } from './query.ts';
@@ -30,6 +32,8 @@ import { QUERY_SCRIPT } from './query.ts';
 const DIGEST = 'operators-digest';
 /** Followed by a boot id (C2). */
 const VERIFIED = 'verified-';
+/** The folder of C4. */
+const SCRIPTS = 'scripts';
 export const BORROWED_MS = 5000;
 
 export interface CachedOperatorsOptions {
@@ -70,18 +74,21 @@ export function cachedOperators(
       });
     }
   };
+  const packages = (): string => {
+    if (own !== null || !existsSync(cached)) return extract().packages();
+    timer ??= clock.timer(BORROWED_MS, leaveCache);
+    return borrowed.packages();
+  };
+  let scripts: Pick<BundledOperators, 'path'> | null = null;
   return {
     names: borrowed.names,
-    // Python imports from a script's own folder first, so that of queries goes beside the link (C3).
-    path: (name) =>
-      name === QUERY_SCRIPT
-        ? writtenFile(texts, join(directory, PACKAGES), name)
-        : extract().path(name),
-    packages: () => {
-      if (own !== null || !existsSync(cached)) return extract().packages();
-      timer ??= clock.timer(BORROWED_MS, leaveCache);
-      return borrowed.packages();
+    path: (name) => {
+      // Python imports from a script's own folder first, so that of queries goes beside the link (C3).
+      if (name === QUERY_SCRIPT) return writtenFile(texts, join(directory, PACKAGES), name);
+      scripts ??= writtenScripts(texts, join(directory, SCRIPTS), packages);
+      return scripts.path(name);
     },
+    packages,
     close,
   };
 }

@@ -56,6 +56,20 @@ test('a short query extracts only its script', (t) => {
   t.deepEqual(readdirSync(data), ['packages']);
 });
 
+test('a bundled operator is extracted without the package, which it can still import', (t) => {
+  const { data, cache, clock, run } = machine(t);
+  const bundled = run();
+  const script = bundled.path('identity.py') ?? '';
+  t.is(bundled.path('missing.py'), null);
+  t.deepEqual(readdirSync(data), ['packages', 'scripts']);
+  t.is(imported(dirname(script)), 'package a');
+  clock.advance(BORROWED_MS);
+  rmSync(cache, { recursive: true });
+  t.is(bundled.path('identity.py'), script);
+  t.is(readFileSync(script, 'utf8'), 'identity');
+  t.is(imported(dirname(script)), 'package a');
+});
+
 test('a longer run survives the deletion of the cache', (t) => {
   const { cache, clock, run } = machine(t);
   const bundled = run();
