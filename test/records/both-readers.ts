@@ -25,6 +25,7 @@ export type Outcome = { readonly records: readonly Row[] } | { readonly error: s
  * same place, so backslashes are hidden from it.
  */
 function parse<T>(json: string): T {
+  if (!json.includes('\\')) return JSON.parse(json); // a reviver is many times slower
   const restore = (text: string): string => text.replaceAll('\ue000', '\\');
   return JSON.parse(json.replaceAll('\\\\', '\ue000'), (_, value) => {
     if (typeof value === 'string') return restore(value);

@@ -30,4 +30,4 @@ def read(case):
         return {'error': str(error)}
 
 
-json.dump([read(case) for case in json.load(sys.stdin)], sys.stdout)
+print(json.dumps([read(case) for case in json.load(sys.stdin)]))

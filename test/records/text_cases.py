@@ -32,4 +32,4 @@ def answer(case: dict[str, Any]) -> Any:
     return ''.join(requoter.rewritten(piece, False) for piece in case['pieces']) + requoter.rewritten('', True)
 
 
-json.dump([answer(case) for case in json.load(sys.stdin)], sys.stdout)
+print(json.dumps([answer(case) for case in json.load(sys.stdin)]))
