@@ -34,7 +34,8 @@ export default {
   ...ava,
   // Otherwise ava splits each shard again where a CI service sets variables such as CI_NODE_TOTAL.
   utilizeParallelBuilds: false,
-  nodeArguments: [`--import=${hooks.href}`],
+  // V8 would shrink the heap with several full collections whenever a test waits.
+  nodeArguments: ['--no-memory-reducer', `--import=${hooks.href}`],
   sortTestFiles: (a, b) => order.indexOf(a) - order.indexOf(b),
   nonSemVerExperiments: { observeRunsFromConfig: true },
   observeRun({ events }) {

@@ -21,6 +21,7 @@ const { RAINSTORM_TEST_GROUPS: file, RAINSTORM_TEST_SOURCES: sources } = process
 const groups = file === undefined ? {} : JSON.parse(readFileSync(file));
 const turns = new URL('grouped-tests.mjs', import.meta.url).href;
 const late = new URL('late-optimization.mjs', import.meta.url).href;
+const rare = new URL('rare-collections.mjs', import.meta.url).href;
 let isGroup = false;
 /** What the script exports, once it was run. */
 let loadersByPath = null;
@@ -57,7 +58,7 @@ function testModule(url) {
     `${process.env.RAINSTORM_TEST_STRIPPED}/${decodeURIComponent(url.slice(test.length))}`,
     'utf8',
   );
-  const added = isTestFile(url) ? [importOf(late), ...others(fileURLToPath(url))] : [];
+  const added = isTestFile(url) ? [...tuning(url, stripped), ...others(fileURLToPath(url))] : [];
   return { format: 'module', source: [stripped, ...added].join('\n'), shortCircuit: true };
 }
 
@@ -69,6 +70,12 @@ function prepareProcess(path) {
   const files = [path, ...(groups[path] ?? [])];
   const folder = files.every((file) => mayUseMemory(join(root, 'test'), file)) && memoryFolder();
   if (folder) process.env.TMPDIR = folder;
+}
+
+/** The imports that set V8's flags. Tests that measure their own memory, and unit tests, keep its usual collections. */
+function tuning(url, source) {
+  const keepsCollections = tierOf(url) === 'unit' || source.includes('memoryUsage');
+  return (keepsCollections ? [late] : [late, rare]).map(importOf);
 }
 
 function importOf(url) {
@@ -90,7 +97,7 @@ function loaders() {
 
 function runSources(path) {
   const script = compile(readFileSync(path, 'latin1'), readFileSync(`${path}.bin`));
-  // Only the program itself lets buffers pile up between two collections: tests see what they hold.
+  // Tests see what they hold, unless rare-collections.mjs lets buffers pile up.
   setFlagsFromString('--no-external-memory-accounted-in-global-limit');
   const own = { exports: {} };
   script.runInThisContext()(own.exports, load, own, path, dirname(path));
