@@ -48,6 +48,10 @@ with kept_bytecode():
         import gc as _gc
 
         _code_cache.install()
+    from . import _standard_modules
+
+    _standard_modules.install()
+    if IS_STARTED:
         from .hosts import YOUNG_OBJECTS as _YOUNG_OBJECTS
 
         _gc.set_threshold(_YOUNG_OBJECTS, 20, 20)  # before the imports, which only create live objects

@@ -132,7 +132,7 @@ test('a name that would hide a module which the package needs is refused, or nam
   const made = await place.run(['op', 'new', 'json']);
   t.is(made.code, 2);
   t.regex(made.stderr, /a script named json\.py would shadow the module json/);
-  place.write('json.py', 'import rainstorm\nrainstorm.jsonl().run()\n');
+  place.write('json.py', 'import json\nimport rainstorm\nrainstorm.jsonl().run()\n');
   place.write('in.jsonl', '1\n');
   const { code, stderr } = await place.run(['run', 'json.py', 'in.jsonl']);
   t.is(code, 1);

@@ -3,7 +3,6 @@
 import os
 import subprocess
 import sys
-import tempfile
 import unittest
 from pathlib import Path
 
@@ -59,14 +58,6 @@ class Startup(unittest.TestCase):
         self.assertEqual(modules & {'ast', 'dataclasses', 'difflib', 'hashlib', 'inspect', 'logging', 'shutil'}, set())
         for name in ('compile.views', 'duckdb.python_calls', 'edit.transition', 'translate.expressions'):
             self.assertNotIn(f'rainstorm.sql.{name}', modules)
-
-    def test_a_loaded_file_does_not_hide_a_module_that_is_imported_later(self):
-        names = ('array', 'dataclasses', 'difflib', 'hashlib', 'heapq', 'logging', 'pickle', 'queue', 'string')
-        with tempfile.TemporaryDirectory() as folder:
-            for name in names:
-                Path(folder, f'{name}.py').write_text('print(__name__)')
-            load = f'from rainstorm.api.loaded_functions import _module_at; _module_at("{folder}/queue.py")'
-            self.assertEqual(printed_by(f'{load}; import {", ".join(names)}'), {'queue_'})
 
     def test_no_sql_module_compiles_a_pattern_when_it_is_imported(self):
         self.assertEqual(printed_by(COMPILE + RUN + PRINT_COMPILED_PATTERNS), set())

@@ -9,12 +9,15 @@ import inspect
 import os
 import sys
 import traceback
+from collections.abc import Sequence
 from importlib import import_module
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from importlib.util import module_from_spec, spec_from_file_location
 from types import FunctionType, ModuleType
 from typing import Any
 
 from .._dataclass import replace
+from .._standard_modules import standard_spec
 from ..graph.nodes import GraphError
 from ..sql.api import Load, Outline, PythonFunction, SqlError, at_place, check_function_names
 from ..variables.code_digest import setup_digest
@@ -22,8 +25,8 @@ from .sql_functions import declared_functions
 
 # A loaded file may list the packages whose upgrades do not affect its functions under this name.
 UNPINNED = 'RAINSTORM_UNPINNED'
-# Other queries import these on first use. Once the user's folder is on the path, a file such as `queue.py` would
-# take the place of a standard module that they need.
+# Released programs rely on this: a loaded file that imports one of these modules, or one that they import, gets the
+# standard module even if its folder has a file such as `queue.py`.
 _IMPORTED_BEFORE_LOAD = ('dataclasses', 'difflib', 'hashlib', 'pickle', '..sql.duckdb.python_calls', '..sql.run.view')
 
 
@@ -90,9 +93,9 @@ def _module_at(path: str) -> ModuleType:
     for needed in _IMPORTED_BEFORE_LOAD:
         import_module(needed, __package__)
     folder, filename = os.path.split(path)
-    name = filename.removesuffix('.py')
-    while name in sys.modules:
-        if getattr(sys.modules[name], '__file__', None) == path:
+    name = stem = filename.removesuffix('.py')
+    while name in sys.modules or standard_spec(name):
+        if getattr(sys.modules.get(name), '__file__', None) == path:
             return sys.modules[name]
         name += '_'  # another module has its name, such as `text.py` of two folders
     if folder not in sys.path:
@@ -100,5 +103,21 @@ def _module_at(path: str) -> ModuleType:
     spec = spec_from_file_location(name, path)
     assert spec is not None and spec.loader is not None
     module = sys.modules[name] = module_from_spec(spec)
+    if standard_spec(stem):
+        sys.meta_path.insert(sys.meta_path.index(PathFinder), _RenamedFile(stem, path, module))
     spec.loader.exec_module(module)
     return module
+
+
+class _RenamedFile(SourceFileLoader):
+    """A loaded file leaves the name of a standard module free, until another file of the user imports it."""
+
+    def __init__(self, name: str, path: str, module: ModuleType) -> None:
+        super().__init__(name, path)
+        self._module = module
+
+    def find_spec(self, name: str, path: Sequence[str] | None, target: object = None) -> ModuleSpec | None:
+        return ModuleSpec(name, self) if name == self.name else None
+
+    def exec_module(self, module: ModuleType) -> None:
+        sys.modules[self.name] = self._module
