@@ -38,9 +38,16 @@ test('the shards together run every test file and the linters exactly once', (t)
 
 test('the steps of CI together select every test file once', (t) => {
   const script = readFileSync(join(import.meta.dirname, '../../.ci/run'), 'utf8');
-  const steps = [...script.matchAll(/^step npm test -- (.*)"--shard=\$shard"/gm)];
+  const steps = [...script.matchAll(/^ *step npm test -- (.*)"--shard=\$shard"/gm)];
   const selected = steps.flatMap(([, words]) => selectTests(words.match(/\S+/g) ?? []).files);
   t.deepEqual(selected.sort(), allTestFiles());
+});
+
+test('CI runs the commands of the README before it changes the environment', (t) => {
+  const script = readFileSync(join(import.meta.dirname, '../../.ci/run'), 'utf8');
+  const [unchanged] = script.split(/RAINSTORM_|\bPATH=|\bexport /);
+  t.regex(unchanged, /^step npm start$/m);
+  t.regex(unchanged, /^ *step npm test \|\|/m);
 });
 
 test('npm test refuses an invalid shard', (t) => {
