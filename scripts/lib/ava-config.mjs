@@ -10,6 +10,7 @@ import { subscribe } from 'node:diagnostics_channel';
 import { appendFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from './setup.mjs';
+import { probeSeconds } from './speed-probe.mjs';
 import { allTestFiles } from './test-files.mjs';
 import { inStartOrder } from './test-order.mjs';
 
@@ -52,6 +53,7 @@ async function record(events, path) {
       const seconds = childrenSeconds();
       line.processorSeconds = seconds - before;
       before = seconds;
+      line.probeSeconds = probeSeconds();
     }
     appendFileSync(path, `${JSON.stringify(line)}\n`);
   }

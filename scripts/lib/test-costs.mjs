@@ -3,6 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { processOf } from './ava-tally.mjs';
 import { root } from './setup.mjs';
+import { slownessOf } from './speed-probe.mjs';
+import { sum } from './test-budgets.mjs';
 
 const TABLE = 'dist/tests/costs.tsv';
 const PRINTED_FILES = 10;
@@ -27,19 +29,22 @@ export function costsOf(events) {
   return costs.sort((a, b) => b.processorSeconds - a.processorSeconds);
 }
 
-/** Prints the costliest files, and writes all of them to a table. */
-export function reportCosts(events) {
-  const costs = costsOf(events);
-  const rows = costs.map(({ file, seconds, processorSeconds, starts }) =>
-    [processorSeconds.toFixed(1), seconds.toFixed(1), starts, file].join('\t'),
-  );
-  const lines = ['CPU s\twall s\tstarts\tfile', ...rows];
-  writeFileSync(join(root, TABLE), `${lines.join('\n')}\n`);
-  console.log(lines.slice(0, PRINTED_FILES + 1).join('\n'));
-  const total = sum(costs, 'processorSeconds').toFixed(1);
-  console.log(`${total}\t\t${sum(costs, 'starts')}\tin total; ${TABLE} lists every file`);
+/** The lines of the table. A scaled time is the processor time that the reference machine would need. */
+export function costLines(events) {
+  const slowness = slownessOf(events);
+  const rows = costsOf(events).map(({ file, seconds, processorSeconds, starts }) => {
+    const times = [processorSeconds, processorSeconds / slowness, seconds];
+    return [...times.map((time) => time.toFixed(1)), starts, file].join('\t');
+  });
+  return ['CPU s\tscaled\twall s\tstarts\tfile', ...rows];
 }
 
-function sum(objects, field) {
-  return objects.reduce((total, object) => total + (object[field] ?? 0), 0);
+/** Prints the costliest files, and writes all of them to a table. */
+export function reportCosts(events) {
+  const lines = costLines(events);
+  writeFileSync(join(root, TABLE), `${lines.join('\n')}\n`);
+  console.log(lines.slice(0, PRINTED_FILES + 1).join('\n'));
+  const total = sum(events, 'processorSeconds');
+  const times = `${total.toFixed(1)}\t${(total / slownessOf(events)).toFixed(1)}`;
+  console.log(`${times}\t\t${sum(events, 'starts')}\tin total; ${TABLE} lists every file`);
 }
