@@ -47,21 +47,6 @@ test('an archive is refused as the history of the job that writes it', async (t)
   t.regex(redirected.stderr, /hint: read that folder in a second job/);
 });
 
-test('a history in CSV is refused beside a source with types', async (t) => {
-  const place = new Place(t);
-  place.write('old.csv', 'id,page,ts\n1,home,2026-03-01T00:00:01Z\n');
-  place.write('clicks.jsonl', click(1));
-  const { stderr } = await place.run(['sql', counting("history := 'old.csv', key := id")]);
-  t.regex(stderr, /the history of clicks.jsonl is CSV/);
-});
-
-test('the warning about a late row in a single file names history', async (t) => {
-  const place = new Place(t);
-  place.write('clicks.jsonl', clicks([9, 1]));
-  const { stderr } = await place.run(['sql', counting("late := '1s'")]);
-  t.regex(stderr, /dropped a record with the event time 2026-03-01T00:00:01Z.* history := true/);
-});
-
 test('a Python job emits a history of several portions while its source is silent', async (t) => {
   const place = new Place(t);
   place.write('old.jsonl', clicks(range(0, 40_000).reverse()));

@@ -61,10 +61,10 @@ test.serial('a query can name a field that only late rows have', async (t) => {
 test.serial('a Parquet folder has the columns and types of all its files', async (t) => {
   const place = new Place(t);
   place.write('orders/_SUCCESS', '');
-  const write = (name: string, query: string) =>
-    place.done(t, ['sql', query, '--to', `orders/${name}.parquet`]);
-  await write('a', "SELECT 1 AS id, {city: 'Ulm'} AS place, DATE '2026-01-01' AS seen WHERE false");
-  await write('b', "SELECT 2.5 AS ID, {floor: 3} AS place, 'X' AS coupon");
+  const copies = `
+    COPY (SELECT 1 AS id, {city: 'Ulm'} AS place, DATE '2026-01-01' AS seen WHERE false) TO 'orders/a.parquet';
+    COPY (SELECT 2.5 AS ID, {floor: 3} AS place, 'X' AS coupon) TO 'orders/b.parquet'`;
+  await place.done(t, ['sql', copies]);
   const { stdout } = await place.run(['sql', "SELECT *, typeof(seen) AS kind FROM 'orders'"]);
   t.is(
     stdout,
@@ -75,10 +75,9 @@ test.serial('a Parquet folder has the columns and types of all its files', async
 test.serial('a Parquet folder neither rounds an integer nor encodes a string', async (t) => {
   const place = new Place(t);
   place.write('ids/_SUCCESS', '');
-  const write = (name: string, query: string) =>
-    place.done(t, ['sql', query, '--to', `ids/${name}.parquet`]);
-  await write('a', "SELECT 9007199254740993 AS id, 'one' AS name");
-  await write('b', "SELECT 0.5::DOUBLE AS id, 'two'::BLOB AS name");
+  const copies = `COPY (SELECT 9007199254740993 AS id, 'one' AS name) TO 'ids/a.parquet';
+    COPY (SELECT 0.5::DOUBLE AS id, 'two'::BLOB AS name) TO 'ids/b.parquet'`;
+  await place.done(t, ['sql', copies]);
   const { stdout } = await place.run(['sql', "SELECT id, decode(name) AS name FROM 'ids'"]);
   t.is(stdout, '{"id":9007199254740993.000000000,"name":"one"}\n{"id":0.500000000,"name":"two"}\n');
 });

@@ -57,17 +57,6 @@ class Shop {
   }
 }
 
-test('a file that is saved again replaces the table', async (t) => {
-  const shop = new Shop(t, "'prices.csv'");
-  shop.place.write('prices.csv', 'item,price\ntea,3\njam,5\n');
-  shop.run();
-  t.is(await shop.priceOf(0), 3);
-  shop.place.write('prices.csv', 'item,price\ntea,4\n');
-  await shop.untilPrice('tea', 4);
-  t.is(await shop.sell('jam'), null);
-  t.is(await shop.priceOf(0), 3);
-});
-
 test('a version is not used while it is written, or if it lacks a column', async (t) => {
   const shop = new Shop(t, "'prices.csv'");
   shop.place.write('prices.csv', 'item,price\ntea,3\njam,5\n');
@@ -159,7 +148,7 @@ test('after an outage, the stream waits for the backlog of its table', async (t)
   t.is(await sold, 5);
 });
 
-test.serial('the file of a second lookup is replaced too', async (t) => {
+test.serial('a file that is saved again replaces its table, also in a second lookup', async (t) => {
   const shop = new Shop(t, "'items.csv') USING (item) LEFT JOIN lookup('prices.csv'");
   shop.place.write('items.csv', 'item,shelf\ntea,1\n');
   shop.place.write('prices.csv', 'item,price\ntea,3\njam,5\n');

@@ -48,15 +48,6 @@ firsts.to('out.jsonl')`;
   t.notRegex(stderr, WARNING);
 });
 
-test('a step that reads a column gets rows', async (t) => {
-  const script = `firsts = rainstorm.sql(FIRSTS, follow=True)
-firsts.filter(lambda row: row.id > 0)
-firsts.to('out.jsonl')`;
-  const { results, stderr } = await follow(t, ['run', 'job.py'], script);
-  t.deepEqual(results, ROWS);
-  t.notRegex(stderr, WARNING);
-});
-
 test('--emit refuses a form that the query cannot give', async (t) => {
   const place = new Place(t);
   place.write('events.log', EVENTS);

@@ -20,15 +20,6 @@ test.serial('a bounded query reads stdin again with wider types', async (t) => {
   t.regex(stderr, /warning: code of \S+ is text, .* compares it alphabetically/);
 });
 
-test.serial('a union keeps the strings of one table beside the objects of another', async (t) => {
-  const place = new Place(t);
-  place.write('a.jsonl', '{"v":"a"}\n{"v":{"k":1}}\n');
-  place.write('b.jsonl', '{"v":"b"}\n');
-  await place.done(t, ['sql', "FROM 'a.jsonl' UNION ALL FROM 'b.jsonl'", '--to', 'out.txt']);
-  const values = place.lines().map((line) => JSON.parse(line).v);
-  t.deepEqual(values.sort(), ['a', 'b', '{"k":1}']);
-});
-
 test.serial('a query may name a field that comes late on stdin', async (t) => {
   const rows = Array.from({ length: 2000 }, () => `{"note":"${PADDING}"}\n`);
   const place = new Place(t);
@@ -49,17 +40,6 @@ test.serial('a late field and a wider value replace the rows of a file', async (
     [lines.length, lines[0], lines[300]],
     [301, '{"n":1.0,"coupon":null}', '{"n":0.5,"coupon":7}'],
   );
-});
-
-test.serial('a column without values in the sample gets the type of its first ones', async (t) => {
-  const place = new Place(t);
-  const empty = `{"n":null,"o":null,"code":null,"note":"${PADDING}"}\n`.repeat(300);
-  place.write('in.jsonl', `${empty}{"n":9,"o":{"x":1},"code":7}\n{"n":10}\n`);
-  place.write('in.csv', `m,note\n${`NA,${PADDING}\n`.repeat(300)}9,\n10,\n`);
-  const query = `SELECT max(n) AS n, any_value(o) AS o, max(coalesce(code, '-')) AS code,
-    (SELECT max(m) FROM 'in.csv') AS m, (SELECT count(m) FROM 'in.csv') AS values FROM 'in.jsonl'`;
-  const { stdout, stderr } = await place.run(['sql', query]);
-  t.is(stdout, '{"n":10,"o":{"x":1},"code":"7","m":10,"values":2}\n', stderr);
 });
 
 test.serial('a query that cannot take text fails, and continues as declared', async (t) => {

@@ -15,6 +15,10 @@ class Refused(Exception):
     pass
 
 
+class CompileError(AssertionError):
+    pass
+
+
 class EditedJob:
     """Reads the followed sources 'in' and 'more', which have these `splits`, and looks up the rows of `table` in 'dim'.
 
@@ -34,8 +38,33 @@ class EditedJob:
     def prepare(self, graph):
         """A subclass may change the graph of each process, as a schema file does."""
 
+    def program(self, sql):
+        return f'from rainstorm.api import script\nscript.declare_script({sql!r}, {{}}, {FOLLOW})'
+
+    def source_facts(self, is_edit):
+        """The members of the `compile` frame that describe the sources, and its data."""
+        facts = {'partitions': [], 'envelope': False}
+        sampled = {'sample': [0, len(self._sample)], 'isAll': True} if self._sample else {'types': STREAM_TYPES}
+        sources = {
+            'in': {**facts, 'follow': True, **({} if is_edit else sampled)},
+            'more': {**facts, 'follow': True, 'types': STREAM_TYPES},
+            'dim': {**facts, 'follow': False, 'isReloaded': True, 'types': TABLE_TYPES},
+        }
+        return {'sources': sources, 'checksState': True}, self._sample or b''
+
+    def input_facts(self, sources):
+        """The members of the `open` frame that describe the sources."""
+        return {
+            'inputs': [name and {'source': name, 'name': name, 'records': {'format': 'lines'}} for name in sources],
+            'followed': [name for name in sources if name not in (None, 'dim')],
+            'reloaded': ['dim'] * ('dim' in sources),
+        }
+
+    format_row = staticmethod(json.dumps)
+    parse_result = staticmethod(json.loads)
+
     def _load(self, sql, stored):
-        process = LocalProcess(f'from rainstorm.api import script\nscript.declare_script({sql!r}, {{}}, {FOLLOW})')
+        process = LocalProcess(self.program(sql))
         self.prepare(process.worker.graph)
         process.has_batch = lambda _, is_combining=False: self.postpones and not is_combining
         split = ['in', 'more'] * bool(self._splits)
@@ -44,25 +73,19 @@ class EditedJob:
 
     def _compile(self, sql, stored, edit):
         process, described = self._load(sql, stored)
-        facts = {'partitions': [], 'envelope': False}
-        sampled = {'sample': [0, len(self._sample)], 'isAll': True} if self._sample else {'types': STREAM_TYPES}
-        sources = {
-            'in': {**facts, 'follow': True, **(sampled if not stored else {})},
-            'more': {**facts, 'follow': True, 'types': STREAM_TYPES},
-            'dim': {**facts, 'follow': False, 'isReloaded': True, 'types': TABLE_TYPES},
-        }
+        facts, samples = self.source_facts(is_edit=bool(stored))
         request = {
             'kind': 'compile',
-            'sources': sources,
-            'checksState': True,
+            **facts,
             'clocks': described.get('clocks', []),
             'stored': {step: query['binding'] for step, query in stored.items()},
             'digests': {step: query['digest'] for step, query in stored.items()},
         }
         if edit:
             edit = {**edit, **self._continued(described)}
-        ((compiled, _),) = process.ask({**request, **({'edit': edit} if edit else {})}, self._sample or b'')
-        assert 'error' not in compiled, compiled
+        ((compiled, _),) = process.ask({**request, **({'edit': edit} if edit else {})}, samples)
+        if 'error' in compiled:
+            raise CompileError(compiled['error'])
         return {query['step']: query for query in compiled['queries']}
 
     def _continued(self, described):
@@ -83,11 +106,9 @@ class EditedJob:
         [part] = described['plan']
         sources = [name if name in part['sources'] else None for name in self._sources]
         sources += [name for name in part['sources'] if name not in sources]
-        inputs = [name and {'source': name, 'name': name, 'records': {'format': 'lines'}} for name in sources]
         wanted = {'name': part['name'], 'plan': PLAN, 'outputs': part['outputs']}
-        followed = [name for name in part['sources'] if name != 'dim']
-        members = {'followed': followed, 'reloaded': ['dim'] * ('dim' in sources), 'state': True, 'dataFormat': 4}
-        return process, {'part': wanted, 'inputs': inputs, 'queries': queries, **members}, described['steps']
+        opening = {'part': wanted, 'queries': queries, 'state': True, 'dataFormat': 4, **self.input_facts(sources)}
+        return process, opening, described['steps']
 
     def restart(self):
         """Starts a process that knows only the log."""
@@ -128,12 +149,16 @@ class EditedJob:
 
     def _send_table(self):
         if 'dim' in self._sources:
-            self._versions += 1
-            version = {'generation': self._generation, 'count': self._versions}
-            number = self._sources.index('dim')
-            self._batch(number, self._table, {'table': version})
-            notice = {'table': {**version, 'complete': True}}
-            self._ask({'records': 1, 'input': number, 'marker': True, 'notice': notice})
+            self.send_version('dim', self._table)
+
+    def send_version(self, source, rows):
+        """Replaces the rows of a lookup table."""
+        self._versions += 1
+        version = {'generation': self._generation, 'count': self._versions}
+        number = self._sources.index(source)
+        self._batch(number, rows, {'table': version})
+        notice = {'table': {**version, 'complete': True}}
+        self._ask({'records': 1, 'input': number, 'marker': True, 'notice': notice})
 
     def send(self, rows, split=None, loses_answer=False, source='in'):
         """With `loses_answer`, the process dies before its commit, and a new one gets the batch again."""
@@ -148,7 +173,7 @@ class EditedJob:
         self._batch(number, rows, notice)
 
     def _batch(self, number, rows, notice, commits=True):
-        data = ''.join(f'{json.dumps(row)}\n' for row in rows).encode()
+        data = ''.join(f'{self.format_row(row)}\n' for row in rows).encode()
         self._ask({'records': len(rows), 'input': number, **({'notice': notice} if notice else {})}, data, commits)
 
     def end(self):
@@ -163,7 +188,7 @@ class EditedJob:
             self.log += [results[size:]] if results[size:] else []
             sections = sections_in(results[:size]) if self._sinks[1:] else [(0, 0, 0, results[:size])]
             for output, _, _, lines in sections:
-                self.results.setdefault(self._sinks[output], []).extend(map(json.loads, lines.splitlines()))
+                self.results.setdefault(self._sinks[output], []).extend(map(self.parse_result, lines.splitlines()))
 
     def continue_snapshot(self):
         """Requests one more part. A complete snapshot replaces the log up to where it began."""

@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import test from 'ava';
 import { rainstormCommand } from '../helpers/processes.ts';
-import type { Outcome, Run } from './cases/case-file.ts';
+import type { Outcome } from './cases/case-file.ts';
+import type { Run } from './cases/runs.ts';
 import { MALLOC_TUNING } from './malloc-tuning.ts';
 
 export interface ModuleResult {

@@ -39,9 +39,6 @@ class Task:
     def text_of(self, rows: list[dict[str, Any]]) -> bytes:
         return lines(rows)
 
-    def parse(self, line: bytes) -> Any:
-        return json.loads(line, parse_int=float)
-
     def script(self, types: dict[str, str]) -> str:
         table = '' if self.layout else 't=rainstorm.jsonl("in")'
         return f'import rainstorm\nrainstorm.sql({self.query!r}, types={types!r}, {table}).to("out")'
@@ -107,7 +104,8 @@ class Task:
     def _ask(self, head: dict[str, Any], body: bytes) -> None:
         for answer, data in self._process.ask(head, body):
             split = len(data) - answer.get('state', 0)
-            for result in map(self.parse, data[:split].splitlines()):
+            for line in data[:split].splitlines():
+                result = json.loads(line, parse_int=float)
                 change = result if 'op' in result else {'before': None, 'after': result}
                 self.rows.subtract([repr(change['before'])] if change['before'] else [])
                 self.rows.update([repr(change['after'])] if change['after'] else [])

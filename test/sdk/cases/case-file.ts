@@ -1,23 +1,22 @@
 /** Parses the SQL cases of this folder. README.md describes their format. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { type Directive, type Run, runsOf } from './runs.ts';
 
-type Step = { readonly kind: 'batch'; readonly rows: string[] } | { readonly kind: 'restart' };
+/** The sink of a query, or of the final SELECT of a script. */
+export const DEFAULT_SINK = 'out';
 
-/** One job of a case. */
-export interface Run {
-  readonly query: string;
-  readonly source: string;
-  /** The header, or null for JSON Lines. */
-  readonly csv: string | null;
-  readonly types: Record<string, string>;
-  readonly sample: string[];
-  readonly steps: Step[];
+export interface Rows {
+  readonly kind: 'rows';
+  readonly sinks: Record<string, string[]>;
+  readonly rejected: number;
 }
-
-type Rows = { readonly kind: 'rows'; readonly rows: string[]; readonly rejected: number };
-export type Outcome = Rows | { readonly kind: 'error' | 'crash'; readonly message: string };
-export type Expected = Rows | { readonly kind: 'error'; readonly pattern: RegExp };
+export type Outcome =
+  | (Rows & { readonly warnings: string })
+  | { readonly kind: 'error' | 'crash'; readonly message: string };
+export type Expected =
+  | (Rows & { readonly warnings: RegExp[] })
+  | { readonly kind: 'error'; readonly pattern: RegExp };
 
 export interface Case {
   readonly name: string;
@@ -26,13 +25,8 @@ export interface Case {
   readonly isReplayed: boolean;
 }
 
-interface Directive {
-  readonly word: string;
-  readonly value: string;
-}
-
-const DIRECTIVE = /^(?:(query|source|csv|types|sample|anywhere|batch) (.+)|(restart|replay))$/;
-const SOURCES = ['followed', 'bounded', 'pipe'];
+const DIRECTIVE =
+  /^(?:(query|table|source|csv|types|sample|anywhere|batch|edit|refused) (.+)|(restart|replay))$/;
 
 /** The name of each case begins with that of its file. */
 export function allCases(): Case[] {
@@ -80,66 +74,33 @@ function parseDirective(line: string): Directive {
 
 /** Refuses directives that would be ignored, or would not run in the order in which they are written. */
 function checkOrder(words: string[]): void {
-  for (const word of ['csv', 'types']) {
-    if (words.indexOf(word) !== words.lastIndexOf(word)) throw new Error(`${word} is repeated`);
-  }
-  const firstStep = words.findIndex((word) => word === 'batch' || word === 'restart');
+  const firstStep = words.findIndex((word) => ['batch', 'restart', 'edit'].includes(word));
   const lastSample = words.findLastIndex((word) => word === 'sample' || word === 'anywhere');
   if (firstStep >= 0 && lastSample > firstStep) {
     throw new Error(`${words[lastSample]} must come before ${words[firstStep]}`);
   }
-}
-
-function runsOf(directives: Directive[]): Run[] {
-  const queries = valuesOf(directives, 'query');
-  if (queries.length === 0) throw new Error('the case has no query');
-  const sources = (valuesOf(directives, 'source').join(' ') || 'followed').split(' ');
-  const csv = valuesOf(directives, 'csv').at(0) ?? null;
-  const types = JSON.parse(valuesOf(directives, 'types').at(0) ?? '{}');
-  const runs: Run[] = [];
-  for (const query of queries) {
-    for (const source of sources) {
-      if (!SOURCES.includes(source)) throw new Error(`unknown source: ${source}`);
-      for (const input of inputsOf(directives)) runs.push({ query, source, csv, types, ...input });
-    }
+  if (words.some((word, index) => word === 'refused' && words[index - 1] !== 'edit')) {
+    throw new Error('refused must follow edit');
   }
-  return runs;
-}
-
-/** The input for each place at which the sample may end. */
-function* inputsOf(directives: Directive[]): Generator<Pick<Run, 'sample' | 'steps'>> {
-  const sampled = valuesOf(directives, 'sample');
-  const movable = valuesOf(directives, 'anywhere');
-  const later: Step[] = [];
-  for (const { word, value } of directives) {
-    if (word === 'batch') later.push(batchOf(value));
-    if (word === 'restart') later.push({ kind: 'restart' });
-  }
-  for (let end = 0; end <= movable.length; end += 1) {
-    yield {
-      sample: [...sampled, ...movable.slice(0, end)].flatMap(rowsOf),
-      steps: [...movable.slice(end).map(batchOf), ...later],
-    };
+  if (words.includes('replay') && (words.includes('table') || words.includes('edit'))) {
+    throw new Error('a case with table or edit cannot be replayed');
   }
 }
 
 function parseExpected(lines: string[]): Expected {
   const error = /^error (.+)$/.exec(lines.join('\n'));
   if (error !== null) return { kind: 'error', pattern: new RegExp(error[1], 's') };
-  const rejected = /^rejected (\d+)$/.exec(lines.at(-1) ?? '');
-  const rows = rejected === null ? lines : lines.slice(0, -1);
-  for (const row of rows) JSON.parse(row);
-  return { kind: 'rows', rows, rejected: Number(rejected?.[1] ?? 0) };
-}
-
-function valuesOf(directives: Directive[], wanted: string): string[] {
-  return directives.filter(({ word }) => word === wanted).map(({ value }) => value);
-}
-
-function batchOf(text: string): Step {
-  return { kind: 'batch', rows: rowsOf(text) };
-}
-
-function rowsOf(text: string): string[] {
-  return text.split(' | ');
+  const sinks: Record<string, string[]> = {};
+  const warnings: RegExp[] = [];
+  let sink = DEFAULT_SINK;
+  let rejected = 0;
+  for (const line of lines) {
+    const [, word, value] = /^(sink|warning|rejected) (.+)$/.exec(line) ?? [];
+    if (word === 'sink') sink = value;
+    else if (word === 'warning') warnings.push(new RegExp(value));
+    else if (word === 'rejected') rejected = Number(value);
+    else sinks[sink] = [...(sinks[sink] ?? []), line];
+  }
+  for (const row of Object.values(sinks).flat()) JSON.parse(row);
+  return { kind: 'rows', sinks, rejected, warnings };
 }

@@ -3,10 +3,12 @@ import test from 'ava';
 import { Place } from '../../e2e/helpers/place.ts';
 import { oneLine } from '../../helpers/one-line.ts';
 import { rainstorm } from '../../helpers/processes.ts';
-import { allCases, type Outcome, type Run } from './case-file.ts';
+import { allCases, DEFAULT_SINK, type Outcome } from './case-file.ts';
 import { mismatchOf } from './mismatch.ts';
+import type { Run } from './runs.ts';
 
-function writeJob(place: Place, { query, csv, types, sample, steps }: Run): void {
+function writeJob(place: Place, { query, tables, types, steps }: Run): void {
+  const [{ csv, sample }] = tables;
   const header = csv === null ? [] : [csv];
   const later = steps.flatMap((step) => (step.kind === 'batch' ? step.rows : []));
   place.write('in', [...header, ...sample, ...later, ''].join('\n'));
@@ -24,7 +26,12 @@ for (const { name, runs, expected } of allCases().filter(({ isReplayed }) => isR
     const rejected = Number(/(\d+) records? failed/.exec(message)?.[1] ?? 0);
     const outcome: Outcome =
       code === 0 || rejected > 0
-        ? { kind: 'rows', rows: place.lines('out.jsonl'), rejected }
+        ? {
+            kind: 'rows',
+            sinks: { [DEFAULT_SINK]: place.lines('out.jsonl') },
+            rejected,
+            warnings: message,
+          }
         : { kind: 'error', message };
     t.is(mismatchOf(outcome, expected), null, stderr);
   });

@@ -10,8 +10,10 @@ for (const { name, runs, expected } of allCases()) {
   test.serial(name, async (t) => {
     for (const run of runs) {
       const mismatch = mismatchOf(await workers.runQuery(run), expected);
-      const variant = `${run.query}\n${run.source} source, ${run.sample.length} rows in the sample`;
-      t.true(mismatch === null, `${variant}\n${mismatch}`);
+      const tables = run.tables.map(
+        ({ name, source, sample }) => `${name}: ${source}, ${sample.length} rows in the sample`,
+      );
+      t.true(mismatch === null, [run.query, ...tables, mismatch].join('\n'));
     }
   });
 }
