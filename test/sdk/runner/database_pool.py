@@ -8,9 +8,13 @@ import atexit
 import gc
 from unittest import mock
 
+from rainstorm.sql.duckdb import instances
 from rainstorm.sql.duckdb.database import UTC, Database
 from rainstorm.sql.duckdb.library import load_library
 from rainstorm.sql.duckdb.table_file import TableFile
+
+# Enough for most modules.
+INHERITED_INSTANCES = 6
 
 _open = Database.__init__
 _close = Database.close
@@ -22,6 +26,12 @@ def install():
     load_library()
     Database.__init__ = _borrow
     Database.close = _give_back
+
+
+def open_for_children():
+    """Opens instances that each forked process gets a copy of. They have no threads and no memory files yet."""
+    while len(instances._ready) < INHERITED_INSTANCES:
+        instances._ready.append(instances._open())
 
 
 def fresh_instances():

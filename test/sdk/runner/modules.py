@@ -8,6 +8,7 @@ from importlib import import_module
 from pathlib import Path
 
 import rainstorm
+from rainstorm._exit import exit_successfully, skip_teardown
 from rainstorm.hosts import recycling
 from rainstorm.variables import user_code, watch
 
@@ -57,4 +58,5 @@ def run_and_exit(file, arguments=()):
         sys.exit(f'{path.name} skips a test or expects it to fail')
     if result.testsRun == 0:
         sys.exit(f'{path.name} has no tests to run')
-    sys.exit(0)
+    skip_teardown()
+    exit_successfully()

@@ -2,6 +2,8 @@
 
 import gc
 
+from rainstorm.hosts import YOUNG_OBJECTS
+
 from . import database_pool, statement_cache
 
 
@@ -10,3 +12,4 @@ def install():
     database_pool.install()
     statement_cache.install()
     gc.freeze()
+    gc.set_threshold(YOUNG_OBJECTS, 20, 20)  # as in a job

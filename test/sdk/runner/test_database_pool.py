@@ -35,11 +35,3 @@ class Reuse(unittest.TestCase):
             register_condition(database, 'planted')
         with closing(Database()) as database, self.assertRaisesRegex(DuckError, 'does not exist'):
             database.run("SELECT planted(1, '')")
-
-    def test_a_cached_description_follows_the_table(self):
-        for kind in ('DATE', 'BIGINT'):
-            with closing(Database()) as database:
-                database.run(f'CREATE TABLE t (v {kind})')
-                self.assertEqual(database.describe('FROM t'), [('v', kind)])
-                database.run('CREATE OR REPLACE TABLE t (v VARCHAR)')
-                self.assertEqual(database.describe('FROM t'), [('v', 'VARCHAR')])

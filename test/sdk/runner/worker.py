@@ -5,6 +5,7 @@ import os
 import sys
 import tempfile
 
+from .database_pool import open_for_children
 from .modules import run_and_exit
 from .sql_case import outcome_of
 
@@ -17,6 +18,7 @@ def serve():
 
 def run_forked(path):
     """Runs a module in a child process, so that it cannot affect the next. Its CPU time includes its subprocesses."""
+    open_for_children()
     with tempfile.TemporaryFile() as output, open(os.devnull) as no_input:
         child = os.fork()
         if child == 0:
