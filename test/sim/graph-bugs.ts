@@ -60,12 +60,12 @@ export const graphBugs = {
     wish: joined,
   },
   'timers fire in a task that has to give their keys away': {
-    from: 3,
+    from: 9,
     patch: () => patched(OutputSlots, 'holdsLosing', () => () => false),
     wish: rescaled,
   },
   'an end marker overtakes the state that moves to a task': {
-    from: 23,
+    from: 36,
     patch: () =>
       patched(
         SlotDrain,

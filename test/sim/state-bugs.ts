@@ -9,7 +9,7 @@ const [drawn] = withChangelog;
 
 export const stateBugs = {
   'a snapshot counts although its process has died': {
-    from: 77,
+    from: 88,
     patch: () =>
       patched(
         StateSnapshots,

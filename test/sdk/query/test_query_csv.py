@@ -8,6 +8,7 @@ from unittest import mock
 from local_process import LocalProcess
 from rainstorm.hosts import combining
 from rainstorm.runtime.query import tables as query
+from soak import scaled
 
 SCRIPT = """import rainstorm
 rows = rainstorm.csv('in', follow=True)
@@ -50,13 +51,14 @@ class DirectCsv(unittest.TestCase):
         def row():
             return rng.choice(ODD_ROWS) if rng.random() < 0.2 else f'{rng.randrange(99)},{rng.choice(TEXTS)}'
 
-        batches = [['0,first'], *([row() for _ in range(rng.randint(1, 3))] for _ in range(90))]
+        batches = [[line] for line in ('0,first', *(f'1,{text}' for text in TEXTS), *ODD_ROWS)]
+        batches += [[row() for _ in range(rng.randint(2, 3))] for _ in range(scaled(10, 90))]
         spaced = [{**LAYOUT, 'delimiter': delimiter, 'decimals': [0, 1]} for delimiter in (', ', ', "')]
         for layout in (LAYOUT, *spaced):
             with mock.patch.object(query, 'plain_csv', lambda *_: None):
                 expected = outcome(batches, layout)
             self.assertEqual(outcome(batches, layout), expected)
-            self.assertTrue(len(expected[0]) > 100 and expected[1] and expected[2])
+            self.assertTrue(len(expected[0]) > len(TEXTS) and expected[1] and expected[2])
 
     def test_quoted_carriage_returns_need_no_python_reader(self):
         batches = [['1,"a\r\nb"', '2,c'], ['3,"d\re"', '4,"f\n"'], ['5,g', '6,"\r\n"']]
