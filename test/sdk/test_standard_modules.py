@@ -11,8 +11,9 @@ from pathlib import Path
 
 OPERATORS = Path(__file__).resolve().parents[2] / 'operators'
 LIBRARY = [sysconfig.get_path('stdlib'), *(folder for folder in sys.path if folder.endswith('lib-dynload'))]
+FILE_NAMES = [module.name for module in pkgutil.iter_modules(LIBRARY)]
 # A future statement precedes all code of the package.
-STANDARD_NAMES = {module.name for module in pkgutil.iter_modules(LIBRARY)} - {'__future__'}
+STANDARD_NAMES = {*FILE_NAMES, *sys.builtin_module_names} - {'__future__'}
 LOAD = 'from rainstorm.api.loaded_functions import _module_at as load\n'
 # These need array, csv, html, select and uuid, among many others.
 LATE_IMPORTS = """

@@ -94,7 +94,7 @@ def _module_at(path: str) -> ModuleType:
         import_module(needed, __package__)
     folder, filename = os.path.split(path)
     name = stem = filename.removesuffix('.py')
-    while name in sys.modules or standard_spec(name):
+    while name in sys.modules or name in sys.builtin_module_names or standard_spec(name):
         if getattr(sys.modules.get(name), '__file__', None) == path:
             return sys.modules[name]
         name += '_'  # another module has its name, such as `text.py` of two folders
