@@ -19,6 +19,7 @@ INHERITED_INSTANCES = 6
 _open = Database.__init__
 _close = Database.close
 _idle = []  # the databases that own the instances
+_inherited = []  # instances without an owner yet
 
 
 def install():
@@ -30,8 +31,8 @@ def install():
 
 def open_for_children():
     """Opens instances that each forked process gets a copy of. They have no threads and no memory files yet."""
-    while len(instances._ready) < INHERITED_INSTANCES:
-        instances._ready.append(instances._open())
+    while len(_inherited) < INHERITED_INSTANCES:
+        _inherited.append(instances._open())
 
 
 def fresh_instances():
@@ -59,6 +60,8 @@ def _take_owner():
         gc.collect()  # closes the views of workers that a test has dropped
     if _idle:
         return _idle.pop()
+    if _inherited:
+        instances._ready.append(_inherited.pop())
     owner = Database.__new__(Database)
     _open(owner)
     return owner
