@@ -1,6 +1,6 @@
 /** Hosts of a test's own SSH server, a hosts file about them, and the commands run against them. */
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { signal } from '../../helpers/process-tree.ts';
 import { type Ended, rainstormCommand, startProcess } from '../../helpers/processes.ts';
@@ -117,12 +117,20 @@ export class Provisioned {
   }
 
   #killNodes(): void {
-    const found = readdirSync(this.#far, { recursive: true, encoding: 'utf8' });
-    for (const path of found.filter((each) => basename(each) === 'node.pid')) {
-      const pid = pidIn(join(this.#far, path));
+    for (const path of pidFilesIn(this.#far)) {
+      const pid = pidIn(path);
       if (isRunning(pid)) signal(pid, 'SIGKILL');
     }
   }
+}
+
+/** Skips data directories, in which running nodes remove folders. */
+function pidFilesIn(folder: string): string[] {
+  return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
+    const path = join(folder, entry.name);
+    if (entry.name === 'node.pid') return [path];
+    return entry.isDirectory() && entry.name !== 'data' ? pidFilesIn(path) : [];
+  });
 }
 
 /** The process that a file `node.pid` names. */
