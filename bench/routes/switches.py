@@ -158,13 +158,6 @@ FILES = [
         'skips(i, leaves, types)',
         'false',
     ),
-    Route(
-        'one-pass',
-        'json_results_to_parquet',
-        'job-manager/results/file-destination.ts',
-        'file.writeDraft && encoder.draft',
-        'false',
-    ),
 ]
 SERVERS = [
     Route('table-load', 'csv_to_sqlite', 'connectors/sql/batch-writer.ts', 'to - from >= LOADED_ROWS_MIN', 'false'),

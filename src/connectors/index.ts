@@ -91,7 +91,6 @@ export { openSource, reopenSource } from './open-source.ts';
 export { decodedBlock } from './parquet/decoded-block.ts';
 export { unitsDiffer } from './parquet/folder-types.ts';
 export { jsonRuns } from './parquet/logged-results.ts';
-export type { DraftChunks } from './parquet/parquet-encoder.ts';
 export { isParquetInput } from './parquet/parquet-text.ts';
 export { ParquetRows, parquetFile } from './parquet/read-parquet.ts';
 export { fixedFolder, isPattern, matcherOf } from './paths/file-pattern.ts';

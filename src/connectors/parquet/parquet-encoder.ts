@@ -1,16 +1,13 @@
 /**
  * Turns a job's output log into one Parquet file. The schema comes from all rows, so the log is read for the schema
- * and then for the rows. A draft needs one pass if the first rows give the same schema, as declared types do.
+ * and then for the rows.
  */
 import { present } from '../../core/index.ts';
 import type { SinkSpec } from '../../job/index.ts';
 import type { Blocks, Kernels } from './logged-results.ts';
 import { type OutputColumn, OutputSchema, type SchemaSettings } from './output-schema.ts';
 import { SchemaSearch, type SearchOptions } from './schema-search.ts';
-import { ParquetFile, writeParquet } from './write-parquet.ts';
-
-/** The bytes of a file. Those before a `restart` are void. */
-export type DraftChunks = AsyncIterable<Uint8Array | 'restart'>;
+import { writeParquet } from './write-parquet.ts';
 
 export interface ParquetWarning {
   readonly topic: string;
@@ -39,23 +36,6 @@ export class ParquetEncoder {
     yield* writeParquet(this.#conclude(await SchemaSearch.find(options)), log(), options);
   }
 
-  /** The same file, encoded with the guessed schema. If the guess was wrong, it yields `restart` and begins again. */
-  async *draft(log: () => Blocks): DraftChunks {
-    const options = this.#options(log);
-    const search = await SchemaSearch.start(options);
-    const file = new ParquetFile(search.guess, this.#sink.parquetCodec);
-    for await (const group of search.groups(file)) {
-      file.isValid &&= haveSameTypes(search.schema.columns, search.guess);
-      if (file.isValid) yield await file.writeGroup(group);
-    }
-    const columns = this.#conclude(await search.finish());
-    if (file.isValid && haveSameTypes(columns, search.guess)) yield await file.finish(columns);
-    else {
-      yield 'restart';
-      yield* writeParquet(columns, log(), options);
-    }
-  }
-
   /** The warnings about the file that was encoded last. */
   warnings(): ParquetWarning[] {
     return this.#warnings;
@@ -75,10 +55,4 @@ export class ParquetEncoder {
     ];
     return columns;
   }
-}
-
-function haveSameTypes(a: readonly OutputColumn[], b: readonly OutputColumn[]): boolean {
-  const isSame = ({ name, type }: OutputColumn, i: number): boolean =>
-    name === b[i].name && type === b[i].type;
-  return a.length === b.length && a.every(isSame);
 }

@@ -13,7 +13,7 @@ import type { LeafChunk } from '../../kernels/index.ts';
 import { type Row, RowReader } from '../types/row.ts';
 import { BATCH_ROWS, type Blocks, type Kernels, rowBatches } from './logged-results.ts';
 import { type OutputColumn, type OutputSchema, storedType } from './output-schema.ts';
-import { type Converted, type Group, rowGroups } from './row-groups.ts';
+import { type Group, rowGroups } from './row-groups.ts';
 import { fitsDouble, leavesOf } from './wider-types.ts';
 
 export interface SearchOptions {
@@ -24,12 +24,6 @@ export interface SearchOptions {
   newSchema(): OutputSchema;
   /** Whether the schema may take this row, or part of a row. Default: yes. */
   accepts?(schema: OutputSchema, row: Row): boolean;
-}
-
-/** Encodes the rows with the guessed columns, while they are searched. */
-export interface Draft {
-  readonly isValid: boolean;
-  add(row: Row, converted: Converted): void;
 }
 
 export class SchemaSearch {
@@ -69,23 +63,21 @@ export class SchemaSearch {
     return (await SchemaSearch.start(options)).#run();
   }
 
-  /** Reads the results. Call it once, and then `finish`. */
-  groups(draft: Draft | null): AsyncGenerator<Group> {
+  #groups(): AsyncGenerator<Group> {
     return rowGroups(this.#options.log(), {
       columns: this.guess,
       reader: this.#reader,
       kernels: this.#options.kernels,
-      encodes: () => draft?.isValid === true,
+      encodes: () => false,
       skips: (column, leaves, types) => this.#skips(this.guess[column], leaves, types),
-      take: (row, converted, number) => {
+      take: (row, _, number) => {
         if (number >= this.#sample.length) this.#add(row);
-        if (draft?.isValid) draft.add(row, converted);
       },
     });
   }
 
   /** Null if a row is not accepted. */
-  async finish(): Promise<OutputSchema | null> {
+  async #finish(): Promise<OutputSchema | null> {
     if (this.#hasRefusedRow) return null;
     const types = new Map(this.schema.columns.map(({ name, type }) => [name, type]));
     const warnings = this.schema.warnings();
@@ -99,8 +91,8 @@ export class SchemaSearch {
   }
 
   async #run(): Promise<OutputSchema | null> {
-    for await (const _ of this.groups(null)) if (this.#hasRefusedRow) break;
-    return this.finish();
+    for await (const _ of this.#groups()) if (this.#hasRefusedRow) break;
+    return this.#finish();
   }
 
   #add(row: Row): void {

@@ -50,9 +50,7 @@ export async function* writeParquet(
 }
 
 /** Each method returns the next bytes of the file. The library encodes the columns that the kernel has left. */
-export class ParquetFile {
-  /** False once a value has not fit its column. */
-  isValid = true;
+class ParquetFile {
   readonly #columns: readonly OutputColumn[];
   readonly #types: readonly ColumnType[];
   readonly #codec: ParquetCodec | undefined;
@@ -79,13 +77,12 @@ export class ParquetFile {
     for (let i = 0; i < converted.length; i++) {
       if (converted[i] !== null) continue;
       const value = cellOf(this.#types[i], row.get(this.#columns[i].name));
-      this.isValid &&= value !== undefined;
+      assert(value !== undefined, 'the schema holds every value');
       this.#values[i].push(value);
     }
   }
 
   async writeGroup({ rows, converted, bytes }: Group): Promise<Uint8Array> {
-    assert(this.isValid, 'the schema holds every value');
     const file = this.#file;
     const writer = this.#writer;
     const start = writer.offset;

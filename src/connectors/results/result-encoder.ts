@@ -8,7 +8,7 @@
 import { type JobSpec, type SinkSpec, suggest } from '../../job/index.ts';
 import { ByteSink, CsvRows, TextCells } from '../../kernels/index.ts';
 import type { Kernels } from '../parquet/logged-results.ts';
-import { type DraftChunks, ParquetEncoder } from '../parquet/parquet-encoder.ts';
+import { ParquetEncoder } from '../parquet/parquet-encoder.ts';
 import type { ResultBlock } from '../result-block.ts';
 import type { EarlierResults } from './earlier-results.ts';
 import { type Chunks, wholeLines } from './whole-lines.ts';
@@ -37,8 +37,6 @@ export interface ResultEncoder {
   encode(lines: Uint8Array): Uint8Array;
   /** For a format that is not written row by row: the whole file. The other members are then unused. */
   file?(log: () => AsyncIterable<ResultBlock>): AsyncGenerator<Uint8Array>;
-  /** The same file, usually in one pass. */
-  draft?(log: () => AsyncIterable<ResultBlock>): DraftChunks;
   /** What the user should know about the results encoded so far. */
   warnings(): OutputWarning[];
 }
@@ -175,10 +173,6 @@ class ParquetFileEncoder extends LineEncoder {
 
   file(log: () => AsyncIterable<ResultBlock>): AsyncGenerator<Uint8Array> {
     return this.#parquet.file(log);
-  }
-
-  draft(log: () => AsyncIterable<ResultBlock>): DraftChunks {
-    return this.#parquet.draft(log);
   }
 
   override warnings(): OutputWarning[] {

@@ -13,7 +13,6 @@
 import {
   type BatchLimits,
   type Chunks,
-  type DraftChunks,
   destinationFileName,
   type EarlierResults,
   earlierTable,
@@ -68,8 +67,6 @@ export interface OutputFile {
   readonly delay: number | 'end-of-run' | 'end-of-job';
   /** Makes `content` the job's part of the file. It begins with what was written before, unless (3) applies. */
   write(content: Chunks, encoder: ResultEncoder): Promise<void>;
-  /** The same, if the file can take back what it was given. */
-  writeDraft?(content: DraftChunks): Promise<void>;
   /** Absent if the file takes only snapshots. */
   append?(rows: readonly Uint8Array[]): Promise<void>;
   /** Called after the last write of a run. */
@@ -197,8 +194,7 @@ export class FileDestination implements LogDestination, ResultWriter {
     const encoder = resultEncoder(this.#sink, file.earlier, output.spec, kernels);
     // The log is scanned beyond what is delivered, so that many late fields cost one rewrite.
     await encoder.scan((this.#table === null ? loggedResults(this.fs, output) : results).lines);
-    if (file.writeDraft && encoder.draft) await file.writeDraft(encoder.draft(results.blocks));
-    else await file.write(encodeResults(encoder, results, file.earlier, this.#sink), encoder);
+    await file.write(encodeResults(encoder, results, file.earlier, this.#sink), encoder);
     return encoder;
   }
 

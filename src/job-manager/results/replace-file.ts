@@ -4,13 +4,7 @@
  */
 import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import {
-  type Chunks,
-  claimDestination,
-  type DraftChunks,
-  locateSink,
-  readEarlier,
-} from '../../connectors/index.ts';
+import { type Chunks, claimDestination, locateSink, readEarlier } from '../../connectors/index.ts';
 import { failpoint, isFault } from '../../core/index.ts';
 import type { WritableFiles } from '../../hydfs/index.ts';
 import { isPipe, isUpsert, type JobSink, type SinkRef } from '../../job/index.ts';
@@ -41,13 +35,10 @@ export async function openLocalSnapshot(options: LocalOptions): Promise<OutputFi
   };
   // A snapshot encodes the whole log each time, which is wasted on a job that will end by itself.
   const isEndless = output.spec.sources.some(({ file, follow }) => follow || isPipe(file));
-  const write = (content: Chunks | DraftChunks): Promise<void> =>
-    replaceFile({ path, output, content, disk, beforeRename });
   return {
     earlier: { kind: 'none' },
     delay: isUpsert(output.sink) || isEndless ? SNAPSHOT_MS : 'end-of-job',
-    write,
-    ...(output.sink.format === 'parquet' && { writeDraft: write }),
+    write: (content) => replaceFile({ path, output, content, disk, beforeRename }),
     async finish(isComplete) {
       if (isComplete) await markExported(fs, output);
     },
@@ -58,7 +49,7 @@ export interface Replacement {
   /** With all links resolved. */
   readonly path: string;
   readonly output: SinkRef;
-  readonly content: Chunks | DraftChunks;
+  readonly content: Chunks;
   readonly disk: Pick<Disk, 'syncDir'>;
   /** Called when the new file is durable, before it replaces the old one. */
   readonly beforeRename: () => Promise<void> | void;
@@ -74,9 +65,8 @@ export async function replaceFile(replacement: Replacement): Promise<void> {
       await copyOwnerAndMode(handle, path);
       let length = 0;
       for await (const chunk of content) {
-        if (chunk === 'restart') await handle.truncate(0);
-        else await writeAll(handle, chunk, length);
-        length = chunk === 'restart' ? 0 : length + chunk.length;
+        await writeAll(handle, chunk, length);
+        length += chunk.length;
       }
       await handle.sync();
     } finally {

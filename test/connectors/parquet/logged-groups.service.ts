@@ -34,16 +34,12 @@ const ROWS = 700;
 
 const script = (name: string): string => join(import.meta.dirname, name);
 
-/** A draft has the same bytes, because the engine recognizes its file by deriving it again. */
+/** The bytes must not depend on how the log is read, because the engine recognizes its file by deriving it again. */
 async function fileOf(t: ExecutionContext, log: Buffer, settings: Partial<SinkSpec> = {}) {
   const encoder = new ParquetEncoder({ ...SINK, ...settings, widensToText: true });
   const bytes = await buffer(encoder.file(() => resultBlocks([log], 'controlled')));
   const halves = [log.subarray(0, log.length >> 1), log.subarray(log.length >> 1)];
-  let draft: Uint8Array[] = [];
-  for await (const chunk of encoder.draft(() => resultBlocks(halves, 'controlled'))) {
-    draft = chunk === 'restart' ? [] : [...draft, chunk];
-  }
-  t.true(bytes.equals(Buffer.concat(draft)));
+  t.true(bytes.equals(await buffer(encoder.file(() => resultBlocks(halves, 'controlled')))));
   return { bytes, warnings: encoder.warnings() };
 }
 

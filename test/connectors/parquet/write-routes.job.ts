@@ -1,4 +1,5 @@
 /** The Parquet kernel and the search for a schema, against a schema that sees every field and the library's encoder. */
+import { buffer } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
 import fc from 'fast-check';
 import type { Kernels } from '../../../src/connectors/parquet/logged-results.ts';
@@ -153,17 +154,11 @@ async function compare(
   const schema = new OutputSchema(sink);
   for (const row of rows) schema.add(row);
   const expected = await parquetByRow(schema.columns, rows);
-  for (const route of ['file', 'draft'] as const) {
-    const encoder = new ParquetEncoder(sink, kernels);
-    let chunks: Uint8Array[] = [];
-    for await (const chunk of encoder[route](log)) {
-      chunks = chunk === 'restart' ? [] : [...chunks, chunk];
-    }
-    const what = `${route} of ${reported(runs[0].types)} up to ${runs.at(-1)?.lines.at(-1)?.slice(0, 200)}`;
-    t.true(expected.equals(Buffer.concat(chunks)), what);
-    const warnings = encoder.warnings().map(({ message }) => message);
-    t.deepEqual(warnings, [...schema.warnings().values()], what);
-  }
+  const encoder = new ParquetEncoder(sink, kernels);
+  const what = `${reported(runs[0].types)} up to ${runs.at(-1)?.lines.at(-1)?.slice(0, 200)}`;
+  t.true(expected.equals(await buffer(encoder.file(log))), what);
+  const warnings = encoder.warnings().map(({ message }) => message);
+  t.deepEqual(warnings, [...schema.warnings().values()], what);
 }
 
 const cycle = (values: readonly string[], length: number): string[] =>
