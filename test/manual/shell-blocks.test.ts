@@ -23,6 +23,8 @@ const UNCHECKED = [
   'npm install -g .',
   'python3 -m venv .venv && . .venv/bin/activate',
   'python3 -m pip install pyspark',
+  'pip install duckdb==2.0.1',
+  `export RAINSTORM_DUCKDB=$(python3 -c 'import _duckdb; print(_duckdb.__file__)')`,
   'pip uninstall rainstorm',
   'rm -r .rainstorm ~/.cache/rainstorm',
 ];

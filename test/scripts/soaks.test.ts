@@ -12,7 +12,8 @@ test('every soak names scripts and test files that exist', (t) => {
     for (const { command } of steps(ARGUMENTS[name] ?? [])) {
       const script = command.findLast((word) => /\.(mjs|ts|py)$/.test(word));
       t.true(existsSync(join(root, script)), `${name}: ${script}`);
-      if (script === 'scripts/test.mjs') t.notThrows(() => selectTests(command.slice(2)), name);
+      const args = command.slice(command.indexOf(script) + 1);
+      if (script === 'scripts/test.mjs') t.notThrows(() => selectTests(args), name);
     }
   }
 });

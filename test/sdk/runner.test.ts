@@ -95,8 +95,16 @@ test('an SQL case runs with each query, source and end of the sample', (t) => {
   const restart = { kind: 'restart' };
   const batch = { kind: 'batch', rows: ['2'] };
   t.is(runs.length, 8);
-  t.like(runs[0], { query: 'A', source: 'pipe', sample: ['1'], steps: [batch, restart] });
-  t.like(runs[7], { query: 'B C', source: 'bounded', sample: ['1', '2'], steps: [restart] });
+  t.like(runs[0], {
+    query: 'A',
+    tables: [{ source: 'pipe', sample: ['1'] }],
+    steps: [batch, restart],
+  });
+  t.like(runs[7], {
+    query: 'B C',
+    tables: [{ source: 'bounded', sample: ['1', '2'] }],
+    steps: [restart],
+  });
 });
 
 test('a malformed SQL case is refused', (t) => {
