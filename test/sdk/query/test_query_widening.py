@@ -16,7 +16,7 @@ from rainstorm.runtime.query import type_changes
 from rainstorm.runtime.query.binding import Binding
 from rainstorm.runtime.query.state import ViewState
 from rainstorm.runtime.query.state_conversions import StateConversions
-from rainstorm.sql.api import JSON_LINES, Csv, Plan, Table, View, compile_query
+from rainstorm.sql.api import JSON_LINES, Csv, Plan, Table, View, compile_query, library_version
 from rainstorm.sql.read.wider_types import common_type
 from rainstorm.sql.uses.orders import OrderUses
 from rainstorm.state.store import IncompatibleStateError
@@ -118,7 +118,9 @@ class Followed(unittest.TestCase):
             assert plan is not None
             return plan
 
-        rules = StateConversions(mock.Mock(transactions={}), mock.Mock(), mock.Mock(), has_upserts=True)
+        state = mock.Mock()
+        state.binding.plan.version = library_version()
+        rules = StateConversions(mock.Mock(transactions={}), mock.Mock(), state, has_upserts=True)
         old = plan_with('INTEGER')
         accepted = [kind for kind in ('UBIGINT', 'DOUBLE', 'INTERVAL') if rules._keeps_keys(old, plan_with(kind))]
         self.assertEqual(accepted, ['UBIGINT', 'DOUBLE'])
