@@ -205,6 +205,7 @@ export const options = {
   undo: flag('--undo', 'let a drained node take work again'),
   script: flag('--script', 'print a SQL file that keeps each view NAME in a table live_NAME'),
   switch: flag('--switch', 'print the SQL that points readers at those tables, and its undo'),
+  release: flag('--release', "print SQL for a migration's start, so that no job blocks it"),
   self: flag('--self', 'show only the node that you are connected to'),
   ids: flag('--ids', 'show ring ids, in ring order'),
   suspects: flag('--suspects', 'show only members that are suspected of having failed'),

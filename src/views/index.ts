@@ -15,12 +15,15 @@ export {
 } from './definition/reader-mark.ts';
 export { rowSecurityRows } from './definition/row-security.ts';
 export { readSteadily } from './definition/steady-read.ts';
+export { OWN_TABLE_MARK } from './definition/table-mark.ts';
 export {
   listMaterializedViews,
   liveTableOf,
   type MaterializedView,
 } from './readers/materialized-views.ts';
 export { releaseReaders } from './readers/reader-views.ts';
+export { markingSql, markPublication, PUBLISHING_LOCK } from './readers/release-marks.ts';
+export { releaseSql } from './readers/release-sql.ts';
 export { readSwitchFacts, type SwitchFacts } from './readers/switch-facts.ts';
 export {
   commentedOut,
@@ -35,7 +38,7 @@ export { findPin, requestPin } from './refresh/pins.ts';
 export { findView, type PreparedView, prepareView } from './refresh/prepared-view.ts';
 export { planRefresh } from './refresh/refresh-method.ts';
 export { Refresher } from './refresh/refresher.ts';
-export { OWN_TABLE_MARK, tableProblem } from './refresh/result-table.ts';
+export { tableProblem } from './refresh/result-table.ts';
 export { beginAt } from './refresh/snapshot.ts';
 export type {
   ChangedRow,

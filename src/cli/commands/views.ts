@@ -6,6 +6,8 @@ import {
   commentedOut,
   liveTableOf,
   type MaterializedView,
+  type RelationName,
+  releaseSql,
   type SwitchFacts,
   switchSql,
   switchWarnings,
@@ -18,6 +20,7 @@ import { visible } from '../format/index.ts';
 import { type Io, write } from '../io.ts';
 import { printListing, printResult, type Shown } from './print.ts';
 
+const FILES = ['script', 'switch', 'release'] as const;
 const NONE = 'the database has no materialized views';
 
 const COLUMNS: readonly Shown<SurveyedView>[] = [
@@ -29,11 +32,13 @@ const COLUMNS: readonly Shown<SurveyedView>[] = [
 async function views(line: CommandLine, io: Io): Promise<ExitCode> {
   const [, url, ...names] = line.words;
   const { flags } = line;
-  if (flags.script && flags.switch)
-    throw usage('--script and --switch print different files; choose one');
+  const [file, other] = FILES.filter((name) => flags[name]);
+  if (other !== undefined)
+    throw usage(`--${file} and --${other} print different files; choose one`);
   if (flags.undo && !flags.switch) throw usage('--undo undoes a switch; add --switch');
   const host = { env: io.env, clock: io.clock, log: silentLog, baseDir: io.cwd };
   await surveyViews(url, host, async (survey) => {
+    if (flags.release) return printRelease(line, io, survey, names);
     const chosen = choose(survey.views, names);
     if (flags.switch) return printSwitch(line, io, survey, chosen);
     const rows: SurveyedView[] = [];
@@ -49,7 +54,7 @@ function choose(
 ): readonly MaterializedView[] {
   if (names.length === 0) return all;
   const chosen = names.flatMap((name) => {
-    const found = all.filter(({ schema, table }) => [table, `${schema}.${table}`].includes(name));
+    const found = all.filter((view) => hasName(view, name));
     if (found.length > 1) throw usage(`several schemas have a view ${name}; write SCHEMA.${name}`);
     if (found.length === 1) return found;
     throw usage(`there is no materialized view ${name}; leave out the names to list all`);
@@ -90,6 +95,8 @@ async function printScript(
     lines.push(view.method === null ? commentedOut(copy) : copy);
     if (view.method === null) await warn(io, remarksOf(view));
   }
+  if (rows.every(({ method }) => method === null))
+    throw usage('none of the views can be followed, so there is no script; see the warnings above');
   const script = lines.join('\n');
   await printResult(line, io, { text: script, json: { script } });
 }
@@ -125,6 +132,33 @@ async function printSwitch(
   await printResult(line, io, { text, json: { switch: sql, undo } });
 }
 
+async function printRelease(
+  line: CommandLine,
+  io: Io,
+  survey: ViewSurvey,
+  names: readonly string[],
+): Promise<void> {
+  const chosen: RelationName[] = [];
+  for (const name of names) chosen.push(await anyView(survey, name));
+  const release = releaseSql(chosen);
+  await printResult(line, io, { text: release, json: { release } });
+}
+
+/** A job may follow a plain view too, which the survey does not list. */
+async function anyView(survey: ViewSurvey, name: string): Promise<RelationName> {
+  if (survey.views.some((view) => hasName(view, name))) return choose(survey.views, [name])[0];
+  const [schema, ...rest] = name.split('.');
+  const found =
+    (await survey.findView({ schema: '', table: name })) ??
+    (rest.length > 0 ? await survey.findView({ schema, table: rest.join('.') }) : null);
+  if (found === null) throw usage(`there is no view ${name}; leave out the names to release all`);
+  return found;
+}
+
+function hasName({ schema, table }: RelationName, name: string): boolean {
+  return name === table || name === `${schema}.${table}`;
+}
+
 async function warn(io: Io, warnings: readonly string[]): Promise<void> {
   for (const warning of warnings) await write(io.stderr, `warning: ${visible(warning)}\n`);
 }
@@ -143,8 +177,9 @@ materialized view current, and changes nothing. Name views to leave out the othe
   rainstorm run views.sql --follow
   rainstorm views $DB --switch > switch.sql
 
-Review switch.sql, and run it with psql. See \`rainstorm help materialized-views\`.`,
-  flags: ['json', 'script', 'switch', 'undo'],
+Review switch.sql, and run it with psql. Begin a migration that drops a type or replaces a key with
+the SQL of --release. See \`rainstorm help materialized-views\`.`,
+  flags: ['json', 'script', 'switch', 'undo', 'release'],
   optionTexts: {
     undo: { form: '--undo', says: 'with --switch, print only the SQL that undoes it' },
   },

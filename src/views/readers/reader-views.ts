@@ -6,6 +6,7 @@
  */
 import { definitionNameOf } from '../definition/reader-mark.ts';
 import { type Catalog, quoteRelation, type RelationName } from '../session.ts';
+import { takeDroppedIndexes } from './release-marks.ts';
 import { creation, readProperties, type Selection, viewClause } from './view-properties.ts';
 
 export interface TableMigration extends Selection {
@@ -31,14 +32,15 @@ export const DEPENDENTS = `SELECT DISTINCT ev_class AS view,
 
 /**
  * Drops the reader views that would block the migration.
- * @returns the statements that the same transaction must run once the table has its new columns
+ * @returns the statements that the same transaction must run once the table has its new columns. They
+ *   also create the indexes that `release-sql.ts` has dropped.
  */
 export async function releaseReaders(
   catalog: Catalog,
   migration: TableMigration,
 ): Promise<string[]> {
   const { table, columns, retyped } = migration;
-  const statements: string[] = [];
+  const statements = await takeDroppedIndexes(catalog, table);
   for (const { oid } of await catalog.query(READERS, [quoteRelation(table)])) {
     const reader = await readProperties(catalog, Number(oid));
     const keepsColumns = reader.columns.every(

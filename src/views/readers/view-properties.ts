@@ -21,7 +21,7 @@ export interface ViewProperties extends RelationName {
 /** Selects `options` for the relation `c`. */
 export const VIEW_OPTIONS = `coalesce(
   CASE c.relkind WHEN 'v' THEN ' WITH (' || array_to_string(c.reloptions, ', ') || ')' END, '')`;
-const GRANTEE = "CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END";
+export const GRANTEE = "CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END";
 
 const PROPERTIES = `SELECT json_build_object('schema', nspname, 'table', relname, 'owner', relowner::regrole::text,
     'options', ${VIEW_OPTIONS}, 'comment', quote_literal(obj_description(c.oid, 'pg_class')),

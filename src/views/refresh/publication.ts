@@ -8,6 +8,7 @@
  * 3. `pg_publication_tables` is not used. From PostgreSQL 16 on, it locks every published table, so
  *    all views would wait for a migration of any.
  */
+import { markingSql, markPublication, PUBLISHING_LOCK } from '../readers/release-marks.ts';
 import { type Catalog, quoteName } from '../session.ts';
 import type { Publication } from './types.ts';
 
@@ -76,7 +77,7 @@ const SERVER_OBSTACLE = `SELECT CASE
   END AS obstacle`;
 
 /** Autovacuum gives up its lock after one `deadlock_timeout`. */
-const WAIT_FOR_LOCK = "SET LOCAL lock_timeout = '2s'";
+const WAIT_FOR_LOCK = `SET LOCAL lock_timeout = '2s'; SELECT pg_advisory_xact_lock(${PUBLISHING_LOCK})`;
 
 /** Why no table can report its changes; null if nothing is known to prevent that. */
 export async function serverObstacle(
@@ -126,7 +127,9 @@ export async function publish(
   );
   const present = new Set(rows.flatMap((row) => row.name ?? []));
   const publication = `PUBLICATION ${quoteName(name)}`;
-  if (rows.length === 0 && wanted.size > 0) await catalog.query(`CREATE ${publication}`);
+  if (rows.length > 0)
+    await markPublication(catalog, name, true); // an earlier release set no mark
+  else if (wanted.size > 0) await catalog.query(`CREATE ${publication}; ${markingSql(name)}`);
   const changes = {
     DROP: [...present].filter((table) => !wanted.has(table)),
     ADD: [...wanted].filter((table) => !present.has(table)),

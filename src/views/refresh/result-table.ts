@@ -5,6 +5,7 @@
  * that has a default or is generated is the user's, and stays.
  */
 import { createHash } from 'node:crypto';
+import { OWN_TABLE_MARK } from '../definition/table-mark.ts';
 import { releaseReaders } from '../readers/reader-views.ts';
 import {
   type Catalog,
@@ -18,8 +19,6 @@ import { ViewProblem } from './failures.ts';
 import { keyIndexOf } from './key-filter.ts';
 import type { PreparedView } from './prepared-view.ts';
 
-/** The comment on a table that a job has created. */
-export const OWN_TABLE_MARK = 'Created by RainStorm, which adds a column for each new field';
 const KEY_INDEX_PREFIX = 'rainstorm_key_';
 
 export interface ResultTable extends RelationName {

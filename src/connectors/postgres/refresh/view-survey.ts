@@ -2,6 +2,7 @@
 
 import type { ExplainedView } from '../../../job/index.ts';
 import {
+  findDefinition,
   listMaterializedViews,
   liveTableOf,
   type MaterializedView,
@@ -58,6 +59,11 @@ export class ViewSurvey {
       table: this.#urlOf(liveTableOf(view)),
       isSwitched: view.reader !== null,
     };
+  }
+
+  /** Null unless a view of either kind has this name. An empty schema means the search path. */
+  findView(name: RelationName): Promise<RelationName | null> {
+    return findDefinition(this.#connection, name);
   }
 
   switchFacts(view: MaterializedView): Promise<SwitchFacts> {

@@ -11,7 +11,7 @@ import { present } from '../../../core/index.ts';
 import type { MirroredColumns } from '../../../job/index.ts';
 import { releaseReaders } from '../../../views/index.ts';
 import { failed } from '../../external/errors.ts';
-import { TableObstacle, TransactionRejected } from '../../sql/sql-table.ts';
+import { BeginAgain, TableObstacle, TransactionRejected } from '../../sql/sql-table.ts';
 import type { Row } from '../../types/row.ts';
 import { quoteTable, type TableName } from '../client/address.ts';
 import { describeTable, type TableDefinition } from '../client/catalog.ts';
@@ -38,6 +38,9 @@ import { type Session, type Target, throwRejection } from './sink-session.ts';
 import type { TableLocks } from './table-locks.ts';
 import { NO_OBJECTS, readObjects } from './table-objects.ts';
 import { viewTypeProblems } from './view-types.ts';
+
+/** The SQLSTATEs of an undefined type, a mismatch of types and an undefined operator. */
+const TYPE_MISMATCHES = ['42704', '42804', '42883'];
 
 export class TableShape {
   readonly lateKey: LateKey;
@@ -161,10 +164,25 @@ export class TableShape {
 
   /** Like `throwRejection`, but a renamed label of a view's enum asks for a rebuild. */
   async rejectValues(error: unknown): Promise<never> {
+    await this.#beginAgainIfRetyped(error);
     const request = renamedLabel(error, this.definition, this.#target);
     if (request === null) throwRejection(error);
     await this.#connection.query('ROLLBACK');
     throw request;
+  }
+
+  /** A write may have waited for a migration that has released the view, and given its table other types. */
+  async #beginAgainIfRetyped(error: unknown): Promise<void> {
+    const isOfTypes = TYPE_MISMATCHES.includes(serverError(error)?.code ?? '');
+    if (!isOfTypes || this.#target.viewTypes === undefined) return;
+    await this.#connection.query('ROLLBACK');
+    const typesOf = (table: TableDefinition | null) =>
+      table?.columns.map(({ type }) => type).join();
+    const now = await describeTable(this.#connection, this.#target);
+    // The rollback has undone any change that this transaction had made itself.
+    const isUnaltered =
+      this.#describedIn === this.#session.transaction && this.emptyIn !== this.#describedIn;
+    if (isUnaltered && typesOf(now) !== typesOf(this.definition)) throw new BeginAgain();
   }
 
   /**

@@ -355,8 +355,12 @@ export class ChangeStream {
    * running check may have ended the stream itself, and a new one explains a missing publication.
    */
   #fail(error: unknown): void {
-    if (!this.#isChecking && asRetryable(error) === null) this.#startCheck();
-    void this.#checking.then(() => this.#events.failed(error));
+    void this.#checking.then(async () => {
+      // A check that was running may have begun before the migration that dropped the publication.
+      if (!this.#isChecking && asRetryable(error) === null) this.#startCheck();
+      await this.#checking;
+      this.#events.failed(error);
+    });
   }
 
   #tick(): void {

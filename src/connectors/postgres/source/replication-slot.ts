@@ -8,6 +8,7 @@
  *    and is dropped only when the job can no longer resume.
  */
 import { isFault, reasonOf } from '../../../core/index.ts';
+import { markingSql, PUBLISHING_LOCK } from '../../../views/index.ts';
 import { failed } from '../../external/errors.ts';
 import { retrying } from '../../external/outage.ts';
 import { quoteName } from '../../sql/statements.ts';
@@ -52,7 +53,7 @@ export async function enableFailover(
 export async function prepareSlot(
   tables: readonly CheckedSource[],
   connection: Connection,
-  version: number,
+  { version, isReleasable }: { readonly version: number; readonly isReleasable: boolean },
 ): Promise<void> {
   const [context] = tables;
   await dropSlot(context, connection);
@@ -65,10 +66,11 @@ export async function prepareSlot(
     if (found !== null) throw failed(table, found.problem);
   }
   const names = [...new Set(tables.map(({ checked }) => quoteTable(checked)))];
-  await connection.query(
-    `SET LOCAL lock_timeout = '5s';
-     CREATE PUBLICATION ${name} FOR TABLE ${names.join(', ')} WITH (publish_via_partition_root)`,
-  );
+  const create = `CREATE PUBLICATION ${name} FOR TABLE ${names.join(', ')} WITH (publish_via_partition_root)`;
+  const statements = isReleasable
+    ? [`SELECT pg_advisory_xact_lock(${PUBLISHING_LOCK})`, create, markingSql(name)]
+    : [create];
+  await connection.query(`SET LOCAL lock_timeout = '5s'; ${statements.join('; ')}`);
 }
 
 /**

@@ -44,7 +44,7 @@ export async function ownsPublication(
   connection: Connection,
 ): Promise<boolean> {
   if (handoverOf(context) === undefined) return true;
-  const isMarked = `EXISTS (SELECT FROM pg_publication WHERE obj_description(oid, 'pg_publication') = $1)`;
+  const isMarked = `EXISTS (SELECT FROM pg_publication WHERE split_part(obj_description(oid, 'pg_publication'), chr(10), 1) = $1)`;
   return holds(connection, `(${hasSlot(context)} OR ${isMarked})`, [slotName(context)]);
 }
 

@@ -76,6 +76,10 @@ export class SourceTable {
     this.#task = task;
   }
 
+  get plan(): SourceOptions['plan'] {
+    return this.#task.plan;
+  }
+
   get job(): JobSpec {
     return this.#task.plan.spec;
   }

@@ -21,6 +21,7 @@ import { omittedChangesProblem, readAmong } from './column-access.ts';
 import { changedColumns, type ReadColumns } from './column-marks.ts';
 import type { PassedDefinitions } from './passed-definitions.ts';
 import { checkQueriedColumns, rekeyed } from './queried-columns.ts';
+import { ReleaseWatch } from './release-watch.ts';
 import { identityProblem, isLockedExclusively } from './replica-identity.ts';
 import { dropSlotAndPublication, START_OVER } from './replication-slot.ts';
 import { publicationName } from './slot-names.ts';
@@ -68,10 +69,17 @@ export type WatchedSessions = Sessions & { readonly watch: DatabaseWatch };
 export class DatabaseWatch {
   readonly #watches: readonly (readonly [oid: number, watch: TableWatch])[];
   readonly #views: ViewWatch;
+  readonly #release: ReleaseWatch;
 
   constructor(tables: readonly SourceTable[], options: WatchOptions) {
     this.#watches = tables.map((table) => [table.oid, new TableWatch(table, options)]);
     this.#views = new ViewWatch(tables);
+    this.#release = new ReleaseWatch(tables);
+  }
+
+  /** Whether a migration may drop the publication. */
+  get isReleasable(): boolean {
+    return this.#release.isReleasable;
   }
 
   /**
@@ -93,6 +101,7 @@ export class DatabaseWatch {
   }
 
   async #checkViews(connection: Connection): Promise<void> {
+    await this.#release.check(connection);
     if (this.#views.isNeeded) await this.#views.check(await this.version(connection));
   }
 
