@@ -7,6 +7,7 @@
  *   await new Refresher({ views, publication, connect, openFeed, ... }).run();
  */
 
+export { distributedTables, HAS_CITUS } from './definition/distributed-tables.ts';
 export {
   definitionNameOf,
   definitionOf,

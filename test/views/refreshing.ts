@@ -1,7 +1,10 @@
 /** Runs a Refresher in this process, over a schema of its own. Each view V has the table live_V. */
 import { Connection } from '../../src/connectors/postgres/client/connection.ts';
 import type { PostgresContext } from '../../src/connectors/postgres/client/connection-options.ts';
-import { openChangeFeed } from '../../src/connectors/postgres/refresh/change-feed.ts';
+import {
+  openChangeFeed,
+  replicationObstacle,
+} from '../../src/connectors/postgres/refresh/change-feed.ts';
 import { silentLog, systemClock } from '../../src/core/index.ts';
 import {
   Refresher,
@@ -75,6 +78,7 @@ export class Refreshing {
       clock: systemClock,
       freshnessMs: () => ON_DEMAND_MS,
       connect: () => Connection.open(context),
+      replicationObstacle: () => replicationObstacle(context),
       openFeed: (onChange) =>
         openChangeFeed(context, { epoch: 0, publication: publication.name, onChange }),
       onStatus: async () => {},

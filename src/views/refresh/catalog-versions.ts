@@ -3,6 +3,7 @@
  * certain rows of the catalog do. It sums their `xmin`, the transaction that last wrote each.
  */
 
+import { distributedTables, HAS_CITUS } from '../definition/distributed-tables.ts';
 import { definitionOf } from '../definition/reader-mark.ts';
 import { type Catalog, quoteRelation, quoteText, type RelationName } from '../session.ts';
 
@@ -23,6 +24,7 @@ export interface ViewVersion {
 }
 
 export interface DatabaseVersion {
+  /** Also of the set of distributed tables. */
   readonly settings: string;
   readonly publication: string;
 }
@@ -88,7 +90,7 @@ const DATABASE_VERSION = `SELECT
     `pg_publication_rel WHERE prpubid = ${OF_PUBLICATION}`,
     // These rows stand for TABLES IN SCHEMA, whose own catalog older servers lack.
     `pg_depend WHERE refclassid = 'pg_publication'::regclass AND refobjid = ${OF_PUBLICATION}`,
-  )} AS publication`;
+  )} AS publication, ${HAS_CITUS} AS has_citus`;
 
 export function readViewVersions(
   catalog: Catalog,
@@ -110,6 +112,7 @@ export async function readDatabaseVersion(
   catalog: Catalog,
   publication: string,
 ): Promise<DatabaseVersion> {
-  const [version] = await catalog.query<DatabaseVersion>(DATABASE_VERSION, [publication]);
-  return version;
+  const [version] = await catalog.query(DATABASE_VERSION, [publication]);
+  const distributed = version.has_citus === 't' ? await distributedTables(catalog) : [];
+  return { settings: `${version.settings}${distributed}`, publication: version.publication };
 }

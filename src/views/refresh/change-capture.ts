@@ -7,6 +7,7 @@
  * 3. A new slot waits for the server's open transactions. If that takes long, or if the server
  *    refuses, the views are refreshed on a timer meanwhile.
  * 4. Only one slot is created at a time, or a long transaction would let us use up the server's.
+ * 5. Nothing is published until a replication connection has been opened.
  */
 import { isFault, reasonOf, sleep } from '../../core/index.ts';
 import type { InputTable } from '../keys/analysis.ts';
@@ -73,6 +74,10 @@ export class ChangeCapture {
     return this.retryAt === Number.NEGATIVE_INFINITY;
   }
 
+  get hasSlot(): boolean {
+    return this.#slot.kind === 'open';
+  }
+
   /** If anyone else has altered the publication, it may have lacked a table for a while. */
   checkPublication(version: string): void {
     if (version === this.#publicationVersion) return;
@@ -129,6 +134,7 @@ export class ChangeCapture {
   async takeVisible(snapshot: Snapshot): Promise<TableChange[]> {
     const slot = this.#slot;
     if (slot.kind === 'open') {
+      await slot.feed.confirm(snapshot.session);
       try {
         await slot.feed.reach(snapshot.flushedLsn ?? (await this.#writeBarrier()));
       } catch (error) {
@@ -157,6 +163,9 @@ export class ChangeCapture {
     this.checkPublication(await readVersion());
     this.retryAt = Number.POSITIVE_INFINITY;
     this.#serverObstacle = await serverObstacle(session, publication);
+    // Only a server that can report changes gets a publication (5).
+    if (this.#slot.kind === 'closed' && tables.length > 0)
+      this.#serverObstacle ??= await this.#options.replicationObstacle().catch(reasonOf);
     if (this.#serverObstacle !== null) this.retryAt = clock.now() + RETRY_MS;
     const captured = this.#serverObstacle === null ? tables : [];
     if (publication.isOwn) {

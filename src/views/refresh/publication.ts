@@ -8,6 +8,7 @@
  * 3. `pg_publication_tables` is not used. From PostgreSQL 16 on, it locks every published table, so
  *    all views would wait for a migration of any.
  */
+import { distributedTables, HAS_CITUS } from '../definition/distributed-tables.ts';
 import { markingSql, markPublication, PUBLISHING_LOCK } from '../readers/release-marks.ts';
 import { type Catalog, quoteName } from '../session.ts';
 import type { Publication } from './types.ts';
@@ -60,7 +61,7 @@ const LEAVES = `WITH RECURSIVE tree (root, oid) AS (
         SELECT FROM pg_attribute WHERE attrelid = c.oid AND attgenerated <> '' AND NOT attisdropped
           AND (relreplident = 'f' OR attnum = ANY (indkey))) THEN 'has a generated column in its replica identity'
       WHEN NOT pg_has_role(relowner, 'USAGE') THEN 'belongs to another role, who alone may publish it'
-    END) AS json
+    END) AS json, ${HAS_CITUS} AS has_citus
   FROM tree JOIN pg_class c USING (oid)
     LEFT JOIN pg_index i ON indrelid = c.oid AND indisvalid AND indimmediate
       AND CASE relreplident WHEN 'i' THEN indisreplident WHEN 'd' THEN indisprimary ELSE false END
@@ -75,6 +76,9 @@ const SERVER_OBSTACLE = `SELECT CASE
     WHEN $1 AND NOT has_database_privilege(current_database(), 'CREATE')
       THEN 'the user needs CREATE on the database for a publication'
   END AS obstacle`;
+
+/** Polling would not work either, since its rows have no system columns here. */
+const DISTRIBUTED = { reportedAs: null, isReadable: false, obstacle: 'is distributed by Citus' };
 
 /** Autovacuum gives up its lock after one `deadlock_timeout`. */
 const WAIT_FOR_LOCK = `SET LOCAL lock_timeout = '2s'; SELECT pg_advisory_xact_lock(${PUBLISHING_LOCK})`;
@@ -94,7 +98,9 @@ export async function readLeaves(
   publication: Publication,
 ): Promise<Leaf[]> {
   const rows = await catalog.query(LEAVES, [tables, publication.name]);
-  return rows.map(({ json }) => JSON.parse(json));
+  const distributed = new Set(rows[0]?.has_citus === 't' ? await distributedTables(catalog) : []);
+  const leaves: Leaf[] = rows.map(({ json }) => JSON.parse(json));
+  return leaves.map((leaf) => (distributed.has(leaf.oid) ? { ...leaf, ...DISTRIBUTED } : leaf));
 }
 
 /** Why a table with these leaves cannot report its changes; null if it does, or once the job has published it. */

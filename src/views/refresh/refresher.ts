@@ -158,7 +158,7 @@ export class Refresher {
     this.#generation = generation;
 
     const beganAt = this.#now;
-    const snapshot = await Snapshot.take(this.#pool);
+    const snapshot = await Snapshot.take(this.#pool, { hasSlot: this.#capture.hasSlot });
     await this.#noticeMigrations(snapshot, idle);
     await this.#noticePinRequests(snapshot, idle);
     await this.#pollTables(snapshot);
@@ -288,10 +288,11 @@ export class Refresher {
       const limitMs = lane === 'quick' && this.#views.length > 1 ? QUICK_LANE_MS_MAX : null;
       const started = [...quick, ...slow].map((view) => {
         const keys = view.state.start(this.#cycle);
-        return {
-          view,
-          refresh: { keys, snapshot: snapshot.retain(), pinRequest: view.pinRequest, limitMs },
-        };
+        // Only a view with keys depends on the cycle's snapshot. Any other takes a later one, so
+        // that a pooler's single connection can serve the cycle and the refresh in turn.
+        const isBound = keys !== 'all' || view.state.method?.kind === 'key';
+        const at = isBound ? snapshot.retain() : null;
+        return { view, refresh: { keys, snapshot: at, pinRequest: view.pinRequest, limitMs } };
       });
       this.#runLane(lane, started).catch(this.#ended.reject);
     }

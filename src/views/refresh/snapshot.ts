@@ -17,6 +17,8 @@ const IDLE_SECONDS_MAX = 60;
  */
 const SETTINGS = `SET LOCAL idle_in_transaction_session_timeout = '${IDLE_SECONDS_MAX}s';
   SET LOCAL lock_timeout = '500ms'; SET LOCAL row_security = off; SET LOCAL jit = off`;
+const FLUSHED_LSN = `(SELECT lsn FROM pg_current_wal_insert_lsn() AS lsn
+  WHERE pg_current_wal_flush_lsn() >= lsn)`;
 const BEGIN = 'BEGIN ISOLATION LEVEL REPEATABLE READ';
 
 export class Snapshot {
@@ -24,18 +26,18 @@ export class Snapshot {
   readonly id: string;
   /** Whether it sees the changes of a committed transaction. */
   readonly sees: (xid: number) => boolean;
-  /** Every commit that it sees lies before this LSN. Null if the server has yet to flush it. */
+  /** Every commit that it sees lies before this LSN. Null if that is unknown or not yet flushed. */
   readonly flushedLsn: string | null;
   readonly #pool: SessionPool;
   #users = 1;
 
-  static async take(pool: SessionPool): Promise<Snapshot> {
+  /** Without a slot it asks for no LSN, which servers such as Amazon Aurora would refuse. */
+  static async take(pool: SessionPool, { hasSlot }: { hasSlot: boolean }): Promise<Snapshot> {
     const session = await pool.take();
     const [row] = await session.query(
       `${BEGIN}; ${SETTINGS};
        SELECT pg_export_snapshot() AS id, txid_current_snapshot() AS xids,
-         CASE WHEN pg_current_wal_flush_lsn() >= lsn THEN lsn END AS lsn
-       FROM pg_current_wal_insert_lsn() AS lsn`,
+         ${hasSlot ? FLUSHED_LSN : 'NULL'} AS lsn`,
     );
     return new Snapshot(pool, session, row);
   }
@@ -68,6 +70,11 @@ export class Snapshot {
     this.#users -= 1;
     if (this.#users === 0) await this.#pool.rollBack(this.session);
   }
+}
+
+/** Begins a transaction with a snapshot of its own. */
+export async function beginNow(session: Session): Promise<void> {
+  await session.query(`${BEGIN}; ${SETTINGS}`);
 }
 
 /** Begins a transaction that sees an exported snapshot. @throws Conflict if that has expired */

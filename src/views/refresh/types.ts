@@ -58,6 +58,8 @@ export interface ChangedRow {
 export interface ChangeFeed {
   /** Resolves once all transactions that committed before this LSN have been reported. */
   reach(lsn: string): Promise<void>;
+  /** Lets the server discard the log that has been read. A transaction serves for only one call. */
+  confirm(session: Session): Promise<void>;
   close(): void;
 }
 
@@ -74,6 +76,8 @@ export interface RefreshOptions {
   /** The freshness that the user has named, which lifts the limit on the server's load. */
   freshnessMs(): number | null;
   connect(): Promise<Session>;
+  /** Why no replication connection can be had, as behind some poolers; null if one can. */
+  replicationObstacle(): Promise<string | null>;
   /** Reports each change that commits after it has resolved. A string is why the server refuses. */
   openFeed(onChange: (row: ChangedRow) => void): Promise<ChangeFeed | string>;
   /** Called when a view gets another method or problem. */

@@ -16,7 +16,7 @@ import { Conflict, type Failure, failureOf, ViewProblem } from './failures.ts';
 import { announcePin, copySnapshot } from './pins.ts';
 import { findView, type PreparedView, prepareView } from './prepared-view.ts';
 import type { SessionPool } from './session-pool.ts';
-import { beginAt, type Snapshot } from './snapshot.ts';
+import { beginAt, beginNow, type Snapshot } from './snapshot.ts';
 import type { ServerView } from './types.ts';
 import { type TableLayout, writeAllKeys, writeKeys } from './write-rows.ts';
 
@@ -31,8 +31,8 @@ export type Outcome =
 
 export interface Refresh {
   readonly keys: Keys;
-  /** The refresh releases it. */
-  readonly snapshot: Snapshot;
+  /** The refresh releases it. With null, it takes its own. */
+  readonly snapshot: Snapshot | null;
   readonly pinRequest: string | undefined;
   /** A statement that takes longer cancels the refresh. */
   readonly limitMs: number | null;
@@ -90,12 +90,13 @@ export class ViewWriter {
   async refresh({ keys, snapshot, pinRequest, limitMs }: Refresh): Promise<Outcome> {
     const { definition } = this;
     if (definition.kind !== 'prepared') {
-      await snapshot.release();
+      await snapshot?.release();
       return definition;
     }
     const session = await this.#pool.take();
     try {
-      await beginAt(session, snapshot.id).finally(() => snapshot.release());
+      if (snapshot === null) await beginNow(session);
+      else await beginAt(session, snapshot.id).finally(() => snapshot.release());
       if (!(await this.target.mayWrite(session)))
         throw new Conflict('the job has yet to take the table over');
       await session.query(timeoutSql(limitMs) + definition.view.searchPath);

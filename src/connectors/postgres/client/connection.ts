@@ -21,6 +21,7 @@ import { joinCopyData } from './copy-joiner.ts';
 import { Inbox } from './inbox.ts';
 import { endSessionsSql, isWorkingSql } from './other-sessions.ts';
 import { ping } from './ping.ts';
+import { identifySystem, type ServerIdentity, withPoolerRemedy } from './replication.ts';
 import { PROBE_AFTER_MS, SILENCE_MS_MAX, SilenceWatch } from './silence-watch.ts';
 
 export { serverError } from './connection-errors.ts';
@@ -48,10 +49,17 @@ interface Wire extends EventEmitter {
 export interface ConnectOptions {
   /** The epoch of the task's attempt. A later attempt has a higher one; see `endOlderSessions`. */
   readonly epoch?: number;
-  readonly isReplication?: boolean;
+}
+
+/** A connection that has proved to be a replication connection (`replication.ts`). */
+export interface Replication extends ServerIdentity {
+  readonly connection: Connection;
+  /** As the server has it, since a pooler may change it. */
+  readonly applicationName: string;
 }
 
 interface SessionOptions extends ConnectOptions {
+  readonly isReplication?: boolean;
   /** It only asks about another session, and starts no probe of its own. */
   readonly isProbe?: boolean;
 }
@@ -83,6 +91,28 @@ export class Connection {
   /** The connection is closed when `context.signal` aborts. */
   static open(context: PostgresContext, options: ConnectOptions = {}): Promise<Connection> {
     return connectToAny(context, (login) => new Connection(context, login, options).#connect());
+  }
+
+  /**
+   * The only way to a replication connection.
+   * @throws CONNECTOR_FAILED if a pooler refuses it, or opens an ordinary session instead
+   */
+  static async openReplication(
+    context: PostgresContext,
+    options: ConnectOptions = {},
+  ): Promise<Replication> {
+    const logIn = (login: Login) =>
+      new Connection(context, login, { ...options, isReplication: true }).#connect();
+    let connection: Connection | undefined;
+    try {
+      connection = await connectToAny(context, logIn);
+      const identity = await identifySystem(connection);
+      const [{ application_name }] = await connection.query('SHOW application_name');
+      return { ...identity, connection, applicationName: application_name };
+    } catch (error) {
+      connection?.close();
+      throw withPoolerRemedy(context, error);
+    }
   }
 
   private constructor(context: PostgresContext, login: Login, options: SessionOptions) {
@@ -175,8 +205,13 @@ export class Connection {
     return inbox;
   }
 
-  sendFrame(frame: Buffer): void {
-    if (this.#loss === null) this.#wire.sendCopyFromChunk(frame);
+  /** Sends CopyData messages in one write. */
+  sendFrames(frames: readonly Buffer[]): void {
+    if (this.#loss !== null) return;
+    const { stream } = this.#wire;
+    stream.cork();
+    for (const frame of frames) this.#wire.sendCopyFromChunk(frame);
+    stream.uncork();
   }
 
   /**

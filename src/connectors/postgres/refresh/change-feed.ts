@@ -1,27 +1,32 @@
 /**
  * Reports changed rows from a temporary replication slot, for the views that the server refreshes.
  *
- * The slot ends with its connection, and each change is confirmed as soon as it has arrived. So the
- * server retains no log for a job that is down, and the next attempt refreshes all keys instead.
+ * The slot ends with its connection, and a change is confirmed once it has arrived. So the server
+ * retains no log for a job that is down, and the next attempt refreshes all keys instead.
+ *
+ * If the slot advances only with a new stream (`slot-confirmer.ts`), a new connection continues
+ * with a copy of it. The changes of an unfinished transaction are then reported twice.
  */
 import { present, sleep, type Timer } from '../../../core/index.ts';
-import type { ChangedRow, ChangeFeed } from '../../../views/index.ts';
+import type { ChangedRow, ChangeFeed, Session } from '../../../views/index.ts';
 import { temporary } from '../../external/errors.ts';
 import { quoteName } from '../../sql/statements.ts';
 import { holds } from '../client/catalog.ts';
 import { Connection, serverError } from '../client/connection.ts';
 import type { PostgresContext } from '../client/connection-options.ts';
+import { poolerRefusal } from '../client/replication.ts';
 import {
+  formatLsn,
   type Lsn,
   parseLsn,
   parseWalMessage,
   type RelationColumn,
-  statusUpdate,
   type Tuple,
   type WalMessage,
 } from '../source/pgoutput.ts';
+import { SlotConfirmer } from '../source/slot-confirmer.ts';
 import { slotName } from '../source/slot-names.ts';
-import { readingSettings, serverVersion } from '../source/source-sessions.ts';
+import { openForReading } from '../source/source-sessions.ts';
 
 const STATUS_INTERVAL_MS = 1000;
 const TRANSACTION_POLL_MS = 100;
@@ -32,28 +37,65 @@ export interface FeedOptions {
   onChange(row: ChangedRow): void;
 }
 
+/** A connection and its temporary slot. */
+interface Stream {
+  readonly connection: Connection;
+  readonly slot: string;
+  readonly confirmer: SlotConfirmer;
+}
+
+/** Why no replication connection can be had; null if one can. It changes nothing. */
+export async function replicationObstacle(context: PostgresContext): Promise<string | null> {
+  try {
+    (await Connection.openReplication(context)).connection.close();
+    return null;
+  } catch (error) {
+    return `the job gets no replication connection (${refusalOf(error)})`;
+  }
+}
+
 /** A string is the server's reason for refusing. */
 export async function openChangeFeed(
   context: PostgresContext,
   options: FeedOptions,
 ): Promise<ChangeFeed | string> {
-  let connection: Connection | undefined;
   try {
-    connection = await Connection.open(context, { epoch: options.epoch, isReplication: true });
-    await connection.query(readingSettings('SESSION', await serverVersion(connection)));
+    const stream = await openStream(context, options.epoch, async ({ connection, slot }) => {
+      await connection.query(
+        `CREATE_REPLICATION_SLOT ${slot} TEMPORARY LOGICAL pgoutput NOEXPORT_SNAPSHOT`,
+      );
+      await awaitOpenTransactions(context, connection);
+    });
+    return new SlotReader(context, stream, options);
+  } catch (error) {
+    return refusalOf(error);
+  }
+}
+
+/** @throws `error`, unless it is the answer of a server or a pooler */
+function refusalOf(error: unknown): string {
+  const refusal = poolerRefusal(error) ?? serverError(error)?.message;
+  if (refusal === undefined) throw error;
+  return refusal;
+}
+
+async function openStream(
+  context: PostgresContext,
+  epoch: number,
+  createSlot: (stream: Stream) => Promise<void>,
+): Promise<Stream> {
+  const replication = await openForReading(context, epoch);
+  const { connection } = replication;
+  try {
     // The previous slot may outlive its connection for a moment.
     const [{ pid }] = await connection.query('SELECT pg_backend_pid() AS pid');
     const slot = slotName({ jobName: context.jobName, id: `views_${pid}` });
-    await connection.query(
-      `CREATE_REPLICATION_SLOT ${slot} TEMPORARY LOGICAL pgoutput NOEXPORT_SNAPSHOT`,
-    );
-    await awaitOpenTransactions(context, connection);
-    return new SlotReader(context, connection, slot, options);
+    const stream = { connection, slot, confirmer: new SlotConfirmer(context, replication) };
+    await createSlot(stream);
+    return stream;
   } catch (error) {
-    connection?.close();
-    const refusal = serverError(error);
-    if (refusal === null) throw error;
-    return refusal.message;
+    connection.close();
+    throw error;
   }
 }
 
@@ -72,9 +114,12 @@ async function awaitOpenTransactions(
 
 class SlotReader implements ChangeFeed {
   readonly #context: PostgresContext;
-  readonly #connection: Connection;
   readonly #options: FeedOptions;
   readonly #columns = new Map<number, readonly RelationColumn[]>();
+  #stream: Stream;
+  #isRestarting = false;
+  #isClosed = false;
+  #confirmAt = 0;
   /** Every commit before this LSN has been reported. */
   #position: Lsn = 0n;
   #xid = 0;
@@ -82,20 +127,11 @@ class SlotReader implements ChangeFeed {
   #failure: { readonly error: unknown } | null = null;
   #onProgress: (() => void) | null = null;
 
-  constructor(
-    context: PostgresContext,
-    connection: Connection,
-    slot: string,
-    options: FeedOptions,
-  ) {
+  constructor(context: PostgresContext, stream: Stream, options: FeedOptions) {
     this.#context = context;
-    this.#connection = connection;
+    this.#stream = stream;
     this.#options = options;
-    this.#read(slot).catch((error: unknown) => {
-      this.#failure = { error };
-      this.close();
-      this.#onProgress?.();
-    });
+    this.#follow(stream);
   }
 
   async reach(lsn: string): Promise<void> {
@@ -108,21 +144,69 @@ class SlotReader implements ChangeFeed {
     if (this.#failure !== null) throw this.#failure.error;
   }
 
-  close(): void {
-    this.#timer?.cancel();
-    this.#connection.close();
+  async confirm(session: Session): Promise<void> {
+    const now = this.#context.clock.now();
+    if (now < this.#confirmAt || this.#isRestarting) return;
+    this.#confirmAt = now + STATUS_INTERVAL_MS;
+    const { confirmer } = this.#stream;
+    // Only a stream that has started accepts status updates.
+    if (this.#timer !== null) await confirmer.confirm(session, this.#position);
+    if (confirmer.isRestartDue) this.#restart().catch((error: unknown) => this.#fail(error));
   }
 
-  async #read(slot: string): Promise<never> {
+  close(): void {
+    this.#isClosed = true;
+    this.#endStream();
+  }
+
+  #endStream(): void {
+    this.#timer?.cancel();
+    this.#timer = null;
+    this.#stream.connection.close();
+  }
+
+  #fail(error: unknown): void {
+    this.#failure ??= { error };
+    this.close();
+    this.#onProgress?.();
+  }
+
+  /** The old stream runs until the new one is ready. */
+  async #restart(): Promise<void> {
+    this.#isRestarting = true;
+    const old = this.#stream;
+    const next = await openStream(this.#context, this.#options.epoch, async (stream) => {
+      const { connection, slot, confirmer } = stream;
+      await connection.query(
+        `SELECT pg_copy_logical_replication_slot('${old.slot}', '${slot}', true)`,
+      );
+      await confirmer.advanceBeforeStart(slot, this.#position);
+    });
+    if (this.#isClosed) return next.connection.close();
+    this.#endStream();
+    this.#stream = next;
+    this.#isRestarting = false;
+    this.#follow(next);
+  }
+
+  #follow(stream: Stream): void {
+    this.#read(stream).catch((error: unknown) => {
+      if (stream === this.#stream) this.#fail(error);
+    });
+  }
+
+  async #read(stream: Stream): Promise<void> {
     const names = quoteName(this.#options.publication).replaceAll("'", "''");
-    const inbox = this.#connection.frames(
-      `START_REPLICATION SLOT ${slot} LOGICAL 0/0 (proto_version '1', publication_names '${names}')`,
+    const from = formatLsn(this.#position);
+    const inbox = stream.connection.frames(
+      `START_REPLICATION SLOT ${stream.slot} LOGICAL ${from} (proto_version '1', publication_names '${names}')`,
     );
     for (;;) {
       const frames = await inbox.take();
+      if (stream !== this.#stream) return;
       if (frames === null) throw temporary(this.#context, 'the server ended replication');
       for (const frame of frames) this.#handle(parseWalMessage(frame));
-      if (this.#timer === null) this.#sendStatus();
+      if (this.#timer === null && !this.#isClosed) this.#sendStatus();
       this.#onProgress?.();
     }
   }
@@ -172,8 +256,7 @@ class SlotReader implements ChangeFeed {
   /** The reply keeps a quiet connection alive, and has the position of a server that is never idle. */
   #sendStatus(): void {
     const { clock } = this.#context;
-    const status = { received: this.#position, flushed: this.#position, wallMs: clock.wall() };
-    this.#connection.sendFrame(statusUpdate({ ...status, wantsReply: true }));
+    this.#stream.confirmer.report(this.#position, true);
     this.#timer = clock.timer(STATUS_INTERVAL_MS, () => this.#sendStatus());
   }
 }

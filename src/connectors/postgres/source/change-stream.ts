@@ -5,7 +5,7 @@
  * decoded by `take`. Each call returns one *step*: a batch of records and the position after it. A
  * position also has *marks*, fingerprints of the catalog that reveal migrations (`table-marks.ts`).
  *
- * 1. The slot advances only to positions that the job has made durable.
+ * 1. The slot advances only to positions that the job has made durable (`slot-confirmer.ts`).
  * 2. The slot and the tables are checked at the start and then periodically. A server that shuts
  *    down waits for its replication clients; the failing check makes a backpressured job let go.
  * 3. A step that begins inside a transaction ends with its commit, so a busy table still has steps
@@ -30,18 +30,12 @@ import { ChangeRecords } from './change-records.ts';
 import { ChangeStep } from './change-step.ts';
 import { CommitTimes } from './commit-times.ts';
 import { GateWatch } from './gate-watch.ts';
-import {
-  isWalData,
-  type Lsn,
-  parseLsn,
-  parseWalMessage,
-  statusUpdate,
-  unfinishedFrames,
-} from './pgoutput.ts';
+import { isWalData, type Lsn, parseLsn, parseWalMessage, unfinishedFrames } from './pgoutput.ts';
 import { checkSlot, publicationLiteral } from './replication-slot.ts';
+import { SlotConfirmer } from './slot-confirmer.ts';
 import { slotName } from './slot-names.ts';
 import type { ChangePosition, CheckedSource } from './source-options.ts';
-import { ACCEPT_ANY_BYTES } from './source-sessions.ts';
+import { ACCEPT_ANY_BYTES, replicationOf } from './source-sessions.ts';
 import type { SourceTable, Taken } from './source-table.ts';
 import { type CatalogMarks, catalogMarks, marksOfTable } from './table-marks.ts';
 import type { WatchedSessions } from './table-watch.ts';
@@ -74,6 +68,11 @@ interface Checked {
   readonly marks: CatalogMarks;
 }
 
+interface Opened extends Checked {
+  readonly from: ChangePosition;
+  readonly confirmer: SlotConfirmer;
+}
+
 export interface StreamEvents {
   /** `take` may have something new. */
   arrived(): void;
@@ -96,6 +95,7 @@ export class ChangeStream {
   readonly #gate: GateWatch | null;
   readonly #inbox: Inbox<Buffer>;
   readonly #commitTimes: CommitTimes;
+  readonly #confirmer: SlotConfirmer;
   /** The accepted frames. Those before `#nextFrame` have been decoded. */
   #frames: Buffer[] = [];
   #nextFrame = 0;
@@ -110,9 +110,8 @@ export class ChangeStream {
   /** The position after the last step. */
   #taken: ChangePosition;
   #marks: CatalogMarks;
-  /** How far the job has logged the changes, and how much of that the server is told (1). */
+  /** How far the job has logged the changes (1). */
   #durable: Lsn = 0n;
-  #confirmed: Lsn = 0n;
   #timer: Timer;
   #ticks = 0;
   /** Each tick allows one step that has no records and only moves the position. */
@@ -126,20 +125,24 @@ export class ChangeStream {
   static async open(
     tables: readonly SourceTable[],
     sessions: WatchedSessions,
-    from: ChangePosition,
+    { from, isDurable }: { readonly from: ChangePosition; readonly isDurable: boolean },
     events: StreamEvents,
   ): Promise<ChangeStream> {
     const [{ context }] = tables;
-    const timeline = await checkTimeline(context, sessions.data, from);
+    const replication = replicationOf(sessions);
+    const timeline = await checkTimeline(context, replication, from);
     const checked = await checkSlotAndTables(context, sessions, from);
+    const confirmer = new SlotConfirmer(context, replication);
+    if (isDurable) await confirmer.advanceBeforeStart(slotName(context), parseLsn(from.lsn));
     await sessions.data.query(ACCEPT_ANY_BYTES);
-    return new ChangeStream(tables, sessions, { from: { ...from, timeline }, ...checked }, events);
+    const opened = { from: { ...from, timeline }, confirmer, ...checked };
+    return new ChangeStream(tables, sessions, opened, events);
   }
 
   private constructor(
     tables: readonly SourceTable[],
     sessions: WatchedSessions,
-    { from, serverLsn, marks }: Checked & { from: ChangePosition },
+    { from, confirmer, serverLsn, marks }: Opened,
     events: StreamEvents,
   ) {
     const [{ context }] = tables;
@@ -148,6 +151,7 @@ export class ChangeStream {
     this.#events = events;
     this.#tables = tables;
     this.#commitTimes = new CommitTimes(context.clock);
+    this.#confirmer = confirmer;
     this.#taken = from;
     this.serverLsn = serverLsn;
     this.#marks = marks;
@@ -246,7 +250,12 @@ export class ChangeStream {
     return parseLsn(this.#decoder.position.lsn) < this.serverLsn;
   }
 
-  /** Lets the server discard its log before `position`, with the next status update (1). */
+  /** The slot advances only if the source is opened again. */
+  get isRestartDue(): boolean {
+    return this.#confirmer.isRestartDue && !this.#isGated;
+  }
+
+  /** Lets the server discard its log before `position`, after the next check (1). */
   confirm(position: ChangePosition): void {
     this.#durable = parseLsn(position.lsn);
   }
@@ -366,39 +375,37 @@ export class ChangeStream {
   #tick(): void {
     const { clock } = this.#context;
     this.#timer = clock.timer(TICK_MS, () => this.#tick());
-    // A running check would take an advancing slot for the work of another client.
-    if (!this.#isChecking) this.#confirmed = this.#durable;
-    const received = parseLsn(this.#taken.lsn);
-    const flushed = this.#confirmed;
-    if (this.#isStreaming) {
-      const wantsReply = this.#ticks % TICKS_PER_REPLY === 0;
-      const status = { received, flushed, wallMs: clock.wall(), wantsReply };
-      this.#sessions.data.sendFrame(statusUpdate(status));
-    }
+    const wantsReply = this.#ticks % TICKS_PER_REPLY === 0;
+    if (this.#isStreaming) this.#confirmer.report(parseLsn(this.#taken.lsn), wantsReply);
     this.#ticks += 1;
     if (this.#ticks % TICKS_PER_CHECK === 0 && !this.#isChecking) this.#startCheck();
     this.#mayLogEmptyStep = true;
-    if (this.#hasMoved) this.#events.arrived();
+    if (this.#hasMoved || this.isRestartDue) this.#events.arrived();
   }
 
   /** Starts the periodic check of the slot and the tables (2). */
   #startCheck(): void {
     this.#isChecking = true;
+    this.#checking = this.#check().catch((error: unknown) => {
+      this.#hasFailedCheck = true;
+      this.#events.failed(error);
+    });
+  }
+
+  async #check(): Promise<void> {
     const at = { lsn: this.#taken.lsn, ...this.#marks };
     const wall = this.#context.clock.wall();
-    this.#checking = checkSlotAndTables(this.#context, this.#sessions, at).then(
-      ({ serverLsn, marks }) => {
-        this.serverLsn = serverLsn;
-        this.checkedAt = wall;
-        // Equal marks keep their identity, which saves `#hasNewMarks` a comparison at each step.
-        if (!isDeepStrictEqual(marks, this.#marks)) this.#marks = marks;
-        this.#isChecking = false;
-      },
-      (error: unknown) => {
-        this.#hasFailedCheck = true;
-        this.#events.failed(error);
-      },
-    );
+    const { serverLsn, marks } = await checkSlotAndTables(this.#context, this.#sessions, at);
+    // During the check, an advancing slot would look like the work of another client.
+    if (this.#isStreaming)
+      await this.#sessions.control.run((session) =>
+        this.#confirmer.confirm(session, this.#durable),
+      );
+    this.serverLsn = serverLsn;
+    this.checkedAt = wall;
+    // Equal marks keep their identity, which saves `#hasNewMarks` a comparison at each step.
+    if (!isDeepStrictEqual(marks, this.#marks)) this.#marks = marks;
+    this.#isChecking = false;
   }
 }
 

@@ -5,7 +5,7 @@
  */
 import { failed } from '../../external/errors.ts';
 import { holds, type TableDefinition } from '../client/catalog.ts';
-import { Connection, serverError } from '../client/connection.ts';
+import { Connection } from '../client/connection.ts';
 import { identityProblem, partitionedIdentity } from './replica-identity.ts';
 import { publicationName } from './slot-names.ts';
 import type { SourceContext } from './source-options.ts';
@@ -21,11 +21,6 @@ import {
 
 /** For `pg_copy_logical_replication_slot` and `publish_via_partition_root`. */
 const SERVER_VERSION_MIN = 13;
-/**
- * The SQLSTATEs with which a pooler refuses a replication connection, and an ordinary session its
- * commands.
- */
-const NO_REPLICATION_STATES = ['08P01', '42601'];
 
 type Omissions = Pick<FoundTable, 'unpublished' | 'omittedChanges'>;
 
@@ -66,7 +61,7 @@ export async function checkFollowing(
       `the publication ${watched.publication} does not exist, or does not publish the whole table; create it without a row filter, and for a partitioned table with publish_via_partition_root`,
     );
   }
-  await checkReplication(context);
+  (await Connection.openReplication(context)).connection.close();
   return omissionsOf(unpublished, ownsPublication ? null : state.publication);
 }
 
@@ -97,11 +92,6 @@ function requirements(
       condition: "current_setting('wal_level') = 'logical'",
       problem:
         'following needs logical replication; set wal_level = logical and restart the server',
-    },
-    {
-      condition: "current_setting('synchronous_standby_names') NOT LIKE '%*%'",
-      problem:
-        'synchronous_standby_names has a *, so every commit could wait for this job; list the standbys by name',
     },
     {
       condition:
@@ -148,19 +138,4 @@ async function checkNewPartitions(
   context.note(
     `warning: ${problem}; set each partition's identity in the transaction that creates it`,
   );
-}
-
-async function checkReplication(context: SourceContext): Promise<void> {
-  try {
-    const connection = await Connection.open(context, { isReplication: true });
-    await connection.query('IDENTIFY_SYSTEM').finally(() => connection.close());
-  } catch (error) {
-    const refusal = serverError(error);
-    if (refusal === null || !NO_REPLICATION_STATES.includes(refusal.code)) throw error;
-    throw failed(
-      context,
-      `following needs a replication connection (${refusal.message}); connect to the server itself instead of a pooler`,
-      error,
-    );
-  }
 }

@@ -49,7 +49,7 @@ import type {
   StartPosition,
   TablePosition,
 } from './source-options.ts';
-import { ControlSession, readingSettings, serverVersion } from './source-sessions.ts';
+import { ControlSession, openForReading, serverVersion } from './source-sessions.ts';
 import { SourceTable, type Taken } from './source-table.ts';
 import type { FoundTable } from './table-state.ts';
 import { DatabaseWatch, type WatchedSessions } from './table-watch.ts';
@@ -215,14 +215,15 @@ export class DatabaseSource implements Source {
     if (phase.kind === 'snapshot') await phase.steps.close();
   }
 
-  /** Takes the next changes, unless it is time to emit a deferred copy or to copy stale tables. */
+  /** Takes the next changes, unless it is time for a deferred copy, for stale tables or for a new stream. */
   async #takeChanges(stream: ChangeStream, most: number): Promise<Taken | null> {
     const { position } = this;
     if (position.kind === 'changes' && dueCopy(this.#tables, position))
       return this.#reopenAt(position);
     if (position.kind !== 'changes' || this.isInTransaction) return stream.take(most);
     const stale = this.#staleAt(position);
-    if (stale.length === 0) return stream.take(most);
+    if (stale.length === 0)
+      return stream.isRestartDue ? this.#reopenAt(position) : stream.take(most);
     for (const table of stale) {
       const message = `${table.staleness(position)}, so the table is copied again`;
       await table.warn({ topic: message, message });
@@ -346,7 +347,8 @@ export class DatabaseSource implements Source {
       });
       await enableFailover(this.#context, sessions);
     }
-    const stream = await ChangeStream.open(this.#tables, sessions, from, {
+    const start = { from, isDurable: from === this.#task.from };
+    const stream = await ChangeStream.open(this.#tables, sessions, start, {
       arrived: this.#task.arrived,
       failed: (error) => this.#fail(error),
     });
@@ -367,12 +369,12 @@ export class DatabaseSource implements Source {
       return serverVersion(connection);
     });
     if (!follow) control.close();
-    const data = await Connection.open(context, { epoch, isReplication: follow });
-    if (follow) await data.query(readingSettings('SESSION', version));
+    const replication = follow ? await openForReading(context, epoch) : null;
+    const data = replication?.connection ?? (await Connection.open(context, { epoch }));
     const writer = await fence();
     const isResuming = this.#task.from !== null;
     const watch = new DatabaseWatch(this.#tables, { version, isResuming });
-    return { sessions: { control, data, version, watch }, writer };
+    return { sessions: { control, data, replication, version, watch }, writer };
   }
 
   #enter(phase: Phase): void {

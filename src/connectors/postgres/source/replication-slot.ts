@@ -10,7 +10,7 @@
 import { isFault, reasonOf } from '../../../core/index.ts';
 import { markingSql, PUBLISHING_LOCK } from '../../../views/index.ts';
 import { failed } from '../../external/errors.ts';
-import { retrying } from '../../external/outage.ts';
+import { type RetryContext, retrying } from '../../external/outage.ts';
 import { quoteName } from '../../sql/statements.ts';
 import { quoteTable } from '../client/address.ts';
 import { holds } from '../client/catalog.ts';
@@ -180,7 +180,7 @@ async function dropSlot(context: SourceContext, connection: Connection): Promise
 /**
  * Retries `request` while the slot is in use (55006). A terminated session holds it for a moment.
  */
-export function whenSlotIsFree<T>(context: SourceContext, request: () => Promise<T>): Promise<T> {
+export function whenSlotIsFree<T>(context: RetryContext, request: () => Promise<T>): Promise<T> {
   const when = (error: unknown): boolean => serverError(error)?.code === '55006';
   return retrying(context, request, { firstPauseMs: 25, when });
 }

@@ -38,13 +38,13 @@ import type {
   SnapshotPosition,
   StoredTable,
 } from './source-options.ts';
-import { readingSettings, type Sessions } from './source-sessions.ts';
+import { readingSettings, replicationOf, type Sessions } from './source-sessions.ts';
 import type { SourceTable } from './source-table.ts';
 import { declaredFields } from './source-types.ts';
 import { catalogMarks, marksOf, marksOfTable, type TableMarks } from './table-marks.ts';
 import { readTableState, type TableState } from './table-state.ts';
 import type { WatchedSessions } from './table-watch.ts';
-import { checkTimeline, currentTimeline } from './timeline.ts';
+import { checkTimeline } from './timeline.ts';
 
 /** A wait for other transactions is shown to the user after this time. */
 const QUIET_WAIT_MS = 3000;
@@ -99,7 +99,7 @@ export async function storeFollowedSnapshot(
   );
   await data.query(`DROP_REPLICATION_SLOT ${slot}`);
   await enableFailover(tables[0], sessions);
-  const timeline = await currentTimeline(data);
+  const { timeline } = replicationOf(sessions);
   return { ...stored, lsn, sqlTypes, timeline, ...catalogMarks(marks) };
 }
 
@@ -114,7 +114,7 @@ export async function storeStaleTables(
   file: SnapshotFile,
 ): Promise<SnapshotPosition> {
   const stale = tables.filter((table) => table.staleness(from) !== undefined);
-  const timeline = await checkTimeline(tables[0].context, sessions.data, from);
+  const timeline = await checkTimeline(tables[0].context, replicationOf(sessions), from);
   const contexts = stale.map(({ context }) => context);
   const { slot, lsn, marks, sqlTypes, stored } = await copyWithSlot(contexts, sessions, file);
   await sessions.data.query(`DROP_REPLICATION_SLOT ${slot}`);

@@ -6,7 +6,9 @@
  * 2. Reading a table takes as long as it takes, so the session that does it has no timeouts.
  * 3. Every other session keeps the server's timeouts, and may be ended whenever it is idle.
  */
-import { Connection, serverError } from '../client/connection.ts';
+import { present } from '../../../core/index.ts';
+import { Connection, type Replication, serverError } from '../client/connection.ts';
+import type { PostgresContext } from '../client/connection-options.ts';
 import type { SourceContext } from './source-options.ts';
 
 /** The text formats that `json-encoder.ts` expects, whatever the server's defaults are. */
@@ -56,6 +58,22 @@ export function withoutTimeouts(scope: 'LOCAL' | 'SESSION', version: number): st
   return timeouts.map(([name]) => `SET ${scope} ${name} = '0'`).join('; ');
 }
 
+/** A replication connection for reading rows and changes. Only its settings may last (1). */
+export async function openForReading(
+  context: PostgresContext,
+  epoch: number,
+): Promise<Replication> {
+  const replication = await Connection.openReplication(context, { epoch });
+  const { connection } = replication;
+  try {
+    await connection.query(readingSettings('SESSION', await serverVersion(connection)));
+    return replication;
+  } catch (error) {
+    connection.close();
+    throw error;
+  }
+}
+
 /** Runs short queries on a connection that is opened again after the server has ended it (3). */
 export class ControlSession {
   readonly #open: () => Promise<Connection>;
@@ -102,7 +120,13 @@ export interface Sessions {
   readonly control: ControlSession;
   /** For rows and changes: a replication connection if the source is followed. */
   readonly data: Connection;
+  /** What `data` has proved to be; null unless the source is followed. */
+  readonly replication: Replication | null;
   readonly version: number;
+}
+
+export function replicationOf({ replication }: Sessions): Replication {
+  return present(replication, 'a followed source has a replication connection');
 }
 
 /** SQL_ASCII databases hold any bytes. Asked for UTF-8, the server would refuse a change that can no longer be corrected. */

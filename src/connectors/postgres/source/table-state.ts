@@ -4,6 +4,7 @@
  *
  * The `xmin` of a catalog row, the transaction that last wrote it, serves as the row's version.
  */
+import { distributedTables, HAS_CITUS } from '../../../views/index.ts';
 import type { ColumnMeanings, MirrorFacts } from '../../connector.ts';
 import { quoteTable, quoteText, type TableName } from '../client/address.ts';
 import type { Connection } from '../client/connection.ts';
@@ -91,6 +92,8 @@ export interface TableState {
   /** The relation that now has the name with which the job was submitted. */
   readonly named: { readonly oid: number; readonly kind: string } | null;
   readonly publication: PublicationState | null;
+  /** Citus keeps its rows in shards. */
+  readonly isDistributed: boolean;
 }
 
 export interface WatchedTable {
@@ -133,7 +136,7 @@ export async function readTableState(
   connection: Connection,
   { table, publication, version }: WatchedTable,
 ): Promise<TableState> {
-  const [{ json }] = await connection.query(
+  const [{ json, has_citus }] = await connection.query(
     `WITH RECURSIVE ${tableTree(table.oid)},
      ${tableLineage(table.oid)}
      SELECT json_build_object(
@@ -143,9 +146,10 @@ export async function readTableState(
        'key', ${keySql(table)},
        'named', ${namedRelationSql(table)},
        'publication', ${publicationSql(publication, version)}
-     ) AS json`,
+     ) AS json, ${HAS_CITUS} AS has_citus`,
   );
-  return JSON.parse(json);
+  const distributed = has_citus === 't' ? await distributedTables(connection) : [];
+  return { ...JSON.parse(json), isDistributed: distributed.includes(table.oid) };
 }
 
 /**
@@ -230,7 +234,11 @@ function publicationSql(publication: string, version: number): string {
 }
 
 /** Why the server would not report the changes of some rows, with the remedy. */
-export function unreportedRows({ members }: TableState, table: FoundTable): string | null {
+export function unreportedRows(state: TableState, table: FoundTable): string | null {
+  const { members, isDistributed } = state;
+  if (isDistributed) {
+    return `${quoteTable(table)} is distributed by Citus, so its changes are not reported; read it without \`follow\`, or follow a view of it with --refresh server`;
+  }
   const root = members.find(({ oid }) => oid === table.oid);
   const child = members.find((member) => member !== root);
   if (root?.kind === 'r' && child !== undefined) {

@@ -3,24 +3,17 @@
  * further than that, it has processed transactions that no longer exist, and the same positions now hold others.
  */
 import { failed } from '../../external/errors.ts';
-import type { Connection } from '../client/connection.ts';
+import type { Replication } from '../client/connection.ts';
 import { parseLsn } from './pgoutput.ts';
 import { START_OVER } from './replication-slot.ts';
 import type { ChangePosition, CheckedSource } from './source-options.ts';
 
-/** @param connection a replication connection */
-export async function currentTimeline(connection: Connection): Promise<number> {
-  const [{ timeline }] = await connection.query('IDENTIFY_SYSTEM');
-  return Number(timeline);
-}
-
 /** Returns the server's timeline, if its history includes `from`. @throws CONNECTOR_FAILED */
 export async function checkTimeline(
   context: CheckedSource,
-  connection: Connection,
+  { connection, timeline: now }: Replication,
   { timeline: before, lsn, partial, copied }: ChangePosition,
 ): Promise<number> {
-  const now = await currentTimeline(connection);
   if (before === undefined || before === now) return now;
   const [history] = now > before ? await connection.query(`TIMELINE_HISTORY ${now}`) : [];
   // Each line has an earlier timeline, the position at which it ended, and a reason.

@@ -30,7 +30,7 @@ export async function pinCommit(
   const queries: ViewQuery[] = [];
   for (const view of views) queries.push(await readViewQuery(context, view));
   // This session keeps the database's own settings, on which the result of a view may depend.
-  const connection = await Connection.open(context, { isReplication: true });
+  const { connection } = await Connection.openReplication(context);
   await connection.query(withoutTimeouts('SESSION', await serverVersion(connection)));
   const lsn = await takeSnapshot(context, connection, queries).catch((error) => {
     if (serverError(error)?.code !== LOCK_NOT_AVAILABLE) throw error;

@@ -1,0 +1,213 @@
+/** What keeps a job from harming its server, and from following what the server does not report. */
+import test, { type ExecutionContext } from 'ava';
+import { OpenAgain } from '../../../src/connectors/external/errors.ts';
+import { Connection } from '../../../src/connectors/postgres/client/connection.ts';
+import {
+  openChangeFeed,
+  replicationObstacle,
+} from '../../../src/connectors/postgres/refresh/change-feed.ts';
+import {
+  mayNameStandby,
+  SlotConfirmer,
+} from '../../../src/connectors/postgres/source/slot-confirmer.ts';
+import { type Clock, systemClock } from '../../../src/core/index.ts';
+import { until } from '../../helpers/poll.ts';
+import { testUnless } from '../../helpers/skip.ts';
+import { Refreshing } from '../../views/refreshing.ts';
+import { serialTest } from './followed-run.ts';
+import { PostgresServer, poolerMissing, postgresMissing } from './server.ts';
+import { ids, insert, submitSource } from './source-reader.ts';
+
+const server = new PostgresServer();
+const SHOP = `CREATE TABLE sales (id int PRIMARY KEY, shop text); INSERT INTO sales VALUES (1, 'a');
+  CREATE VIEW totals AS SELECT shop, count(*) FROM sales GROUP BY 1`;
+const WAITING = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+const STANDBYS = "SELECT sync_state FROM pg_stat_replication WHERE sync_state <> 'async'";
+
+test.before(async () => {
+  if (postgresMissing !== null) return;
+  await server.start();
+  await server.sql('ALTER DATABASE postgres SET synchronous_commit = local');
+  server.renewSessions();
+});
+test.after.always(() => server.remove());
+
+async function shopFor(t: ExecutionContext, schema: string): Promise<Refreshing> {
+  const shop = await Refreshing.create(server, schema, SHOP);
+  t.teardown(() => shop.stop());
+  return shop;
+}
+
+const holds = async (condition: string) => (await server.sql(`SELECT ${condition}`))[0] === 't';
+
+async function nameStandbys(names: string): Promise<void> {
+  await server.sql(`ALTER SYSTEM SET synchronous_standby_names = '${names}'`);
+  await server.sql('SELECT pg_reload_conf()');
+}
+
+/** Asks for standbys that never come, and leaves the commit of `statement` waiting. Returns an LSN after it. */
+async function commitWaiting(t: ExecutionContext, names: string, statement: string) {
+  await nameStandbys(names);
+  t.teardown(() => nameStandbys(''));
+  const commit = (sql: string) => server.sql(`SET LOCAL synchronous_commit = on; ${sql}`);
+  const commitWaits = async (sql: string): Promise<boolean> => {
+    let hasEnded = false;
+    void commit(sql).then(() => {
+      hasEnded = true;
+    });
+    await until(async () => hasEnded || (await holds(`EXISTS (SELECT ${WAITING})`)), {
+      what: 'the commit',
+    });
+    return !hasEnded;
+  };
+  // The setting takes effect a moment after the reload.
+  const probe = "SELECT pg_logical_emit_message(true, 'probe', '')";
+  await until(() => commitWaits(probe), { what: 'the setting' });
+  await server.sql(`SELECT pg_cancel_backend(pid) ${WAITING}`);
+  await until(() => holds(`NOT EXISTS (SELECT ${WAITING})`), { what: 'the probe to end' });
+  t.true(await commitWaits(statement));
+  const [lsn] = await server.sql('SELECT pg_current_wal_flush_lsn()');
+  return lsn;
+}
+
+/** Its time runs ten times as fast as its timers, so a restart is soon due. */
+function hurriedClock(): Clock {
+  const clock: Clock = Object.create(systemClock);
+  clock.now = () => 10 * systemClock.now();
+  return clock;
+}
+
+test('a setting matches by a star or by the name, in any case', (t) => {
+  const matches = (setting: string) => mayNameStandby(setting, 'My "app" 1');
+  for (const setting of ['*', 'ANY 1 (*)', 'FIRST 2 (a, "*")', '1 (a, "my ""APP"" 1")'])
+    t.true(matches(setting), setting);
+  for (const setting of ['', 'a, b', 'ANY 1 ("my app")']) t.false(matches(setting), setting);
+});
+
+serialTest('a followed table confirms no commit, and its slot still advances', async (t) => {
+  await server.sql('CREATE TABLE paid (id int PRIMARY KEY)');
+  const job = await submitSource(t, server, 'paid', {}, { clock: hurriedClock() });
+  let reader = await job.open();
+  const records: string[] = [];
+  const readUntilConfirmed = (lsn: string) => {
+    const hasPassed = async (): Promise<boolean> => {
+      try {
+        records.push(...((await reader.step(10)) ?? []));
+        reader.source.committed?.(reader.source.position);
+      } catch (error) {
+        if (!(error instanceof OpenAgain)) throw error;
+        reader = await job.open(reader.source.position);
+      }
+      // The source has a step whenever the log has grown.
+      await server.sql("SELECT pg_logical_emit_message(true, 'noise', '')");
+      return (await job.ofSlot(`confirmed_flush_lsn >= '${lsn}'`))[0] === 't';
+    };
+    return until(hasPassed, { what: 'the slot to advance' });
+  };
+  await reader.step(1);
+  await server.sql(insert('paid', 1, 1));
+  await readUntilConfirmed((await server.sql('SELECT pg_current_wal_flush_lsn()'))[0]);
+  await readUntilConfirmed(await commitWaiting(t, 'ANY 1 (*)', insert('paid', 2, 2)));
+  t.deepEqual([await server.sql(STANDBYS), await server.sql('TABLE paid')], [[], ['1']]);
+  await server.sql(insert('paid', 3, 3));
+  t.deepEqual([...records, ...(await reader.read(1))], ids(1, 3));
+});
+
+serialTest('a refreshed view confirms no commit, and its slot still advances', async (t) => {
+  const shop = await shopFor(t, 'refreshed');
+  const context = { ...shop.context(), clock: hurriedClock() };
+  await shop.start(['totals'], {
+    openFeed: (onChange) =>
+      openChangeFeed(context, { epoch: 0, publication: 'refreshed', onChange }),
+  });
+  const change = "INSERT INTO refreshed.sales VALUES (2, 'b')";
+  const lsn = await commitWaiting(t, 'FIRST 1 (absent, "Rainstorm refreshed 0")', change);
+  const hasPassed = async (): Promise<boolean> => {
+    await shop.catchUp();
+    return holds(`(SELECT bool_and(confirmed_flush_lsn >= '${lsn}') FROM pg_replication_slots)`);
+  };
+  await until(hasPassed, { what: 'the slot to advance' });
+  t.deepEqual([await server.sql(STANDBYS), await shop.sql('TABLE sales')], [[], ['1|a']]);
+  await server.sql(`SELECT pg_cancel_backend(pid) ${WAITING}`);
+  await until(async () => (await shop.sql('TABLE sales')).length === 2, { what: 'the commit' });
+  await shop.change("INSERT INTO sales VALUES (3, 'c')");
+  t.deepEqual(await shop.differences('totals'), []);
+  t.is(shop.status('totals').method?.kind, 'key');
+});
+
+serialTest('no position is sent while a commit before it waits for another standby', async (t) => {
+  const shop = await shopFor(t, 'racing');
+  const session = await Connection.open(shop.context());
+  const replication = await Connection.openReplication(shop.context());
+  t.deepEqual(await server.sql('SELECT system_identifier FROM pg_control_system()'), [
+    replication.systemId,
+  ]);
+  const flushed: bigint[][] = [];
+  replication.connection.sendFrames = (frames) =>
+    void flushed.push(frames.map((frame) => frame.readBigUInt64BE(9)));
+  const confirmer = new SlotConfirmer(shop.context(), replication);
+  await commitWaiting(t, 'absent', 'DELETE FROM racing.sales');
+  await confirmer.confirm(session, 10n);
+  await confirmer.confirm(session, 20n);
+  t.deepEqual(flushed, []);
+
+  // A later transaction holds back only later positions.
+  t.teardown(await server.begin('SELECT txid_current()'));
+  await server.sql(`SELECT pg_cancel_backend(pid) ${WAITING}`);
+  await until(async () => (await shop.sql('TABLE sales')).length === 0, { what: 'the commit' });
+  await confirmer.confirm(session, 30n);
+  t.deepEqual(flushed, [[10n, 0n]]);
+});
+
+testUnless(
+  poolerMissing,
+  'a pooler with one ordinary session gets plain SQL on a timer, and keeps its settings',
+  async (t) => {
+    const shop = await shopFor(t, 'pooled');
+    await server.replacePooler('default_pool_size = 1', 'ignore_startup_parameters = replication');
+    const settings = () => server.pooledSql('SELECT name, setting FROM pg_settings', 'test');
+    const before = await settings();
+    const url = server.pooledUrl('pooled.sales');
+    await t.throwsAsync(submitSource(t, server, 'sales', { url }), {
+      message: /needs a replication connection \(an ordinary session was opened instead\)/,
+    });
+
+    // Without logical replication, Amazon Aurora refuses this function.
+    await server.sql('ALTER FUNCTION pg_current_wal_insert_lsn RENAME TO hidden');
+    t.teardown(() => server.sql('ALTER FUNCTION hidden RENAME TO pg_current_wal_insert_lsn'));
+    const context = { ...shop.context(), url };
+    await shop.start(['totals'], {
+      connect: () => Connection.open(context),
+      replicationObstacle: () => replicationObstacle(context),
+    });
+    await shop.change("INSERT INTO sales VALUES (2, 'b')");
+    t.deepEqual(await shop.differences('totals'), []);
+    t.regex(String(shop.status('totals').method?.reason), /no replication connection/);
+    t.deepEqual(await server.sql("SELECT 1 FROM pg_publication WHERE pubname = 'pooled'"), []);
+    const feed = { epoch: 0, publication: 'pooled', onChange: () => t.fail() };
+    t.is(await openChangeFeed(context, feed), 'an ordinary session was opened instead');
+    t.deepEqual(await settings(), before);
+  },
+  { isSerial: true },
+);
+
+serialTest(
+  'a table that Citus distributes is not followed, and its view is on a timer',
+  async (t) => {
+    const shop = await shopFor(t, 'sharded');
+    await server.sql(`SET LOCAL allow_system_table_mods = on;
+    CREATE TABLE pg_catalog.pg_dist_partition (logicalrelid regclass)`);
+    const url = server.directUrl('sharded.sales');
+    const reader = await (await submitSource(t, server, 'sales', { url })).open();
+    await reader.read(1);
+    await shop.start(['totals']);
+    t.is(shop.status('totals').method?.kind, 'key');
+
+    await shop.change("INSERT INTO pg_dist_partition VALUES ('sales')");
+    const reason = 'sharded.sales is distributed by Citus';
+    t.like(shop.status('totals').method, { kind: 'timer', reason });
+    const message = /is distributed by Citus, so its changes are not reported/;
+    await t.throwsAsync(reader.read(1), { message });
+    await t.throwsAsync(submitSource(t, server, 'sales', { url }), { message });
+  },
+);
