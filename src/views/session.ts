@@ -10,12 +10,17 @@ export interface Session {
   readonly isLost: boolean;
   /** Returns values as text. Without `values`, `sql` may be several statements, of which the last gives the rows. */
   query<Row = Record<string, string>>(sql: string, values?: readonly unknown[]): Promise<Row[]>;
+  /** Like `query`, for one SELECT whose names are all built in, whatever else the search path has. */
+  queryCatalog<Row = Record<string, string>>(
+    sql: string,
+    values?: readonly unknown[],
+  ): Promise<Row[]>;
   /** The server's error behind a failure of `query`; null for any other failure. */
   serverError(error: unknown): ServerError | null;
   close(): void;
 }
 
-export type Catalog = Pick<Session, 'query' | 'serverError'>;
+export type Catalog = Pick<Session, 'query' | 'queryCatalog' | 'serverError'>;
 
 export interface RelationName {
   readonly schema: string;

@@ -119,3 +119,23 @@ serialTest('the analysis does not wait for a migration', async (t) => {
   await t.throwsAsync(analyzeView(session, Number(oid)), { message: /lock timeout/ });
   await t.throwsAsync(analyze(session, 'SELECT size_of_b()'), { message: /lock timeout/ });
 });
+
+serialTest("a catalog query has built-in names, and leaves the user's search path", async (t) => {
+  const session = await sessionFor(t);
+  await session.query('CREATE FUNCTION cardinality(oid[]) RETURNS int LANGUAGE sql RETURN -1');
+  const sql = (oids: string) =>
+    `SELECT cardinality(${oids}::oid[]) AS n, to_regclass('a') AS found`;
+  const settings = "SELECT current_setting('search_path') AS path, current_setting('jit') AS jit";
+  const before = await session.query(settings);
+  t.deepEqual(await session.query(sql("'{7}'")), [{ n: '-1', found: 'a' }]);
+  for (const begin of ['SELECT', 'BEGIN']) {
+    await session.query(begin);
+    t.deepEqual(await session.queryCatalog(sql("'{7}'")), [{ n: '1', found: 'a' }]);
+    t.deepEqual(await session.queryCatalog(sql('$1'), [[7]]), [{ n: '1', found: 'a' }]);
+    t.deepEqual(await session.query(settings), before);
+  }
+  await session.query('COMMIT');
+  await t.throwsAsync(session.queryCatalog(sql('$1'), ['no array']), { message: /malformed/ });
+  await t.throwsAsync(session.queryCatalog('TABLE a'), { message: /"a" does not exist/ });
+  t.deepEqual(await session.query(settings), before);
+});

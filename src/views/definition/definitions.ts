@@ -212,7 +212,8 @@ export async function rowsOf<Row>(
   oids: Iterable<number>,
 ): Promise<Row[]> {
   const wanted = [...oids];
-  const rows = wanted.length === 0 ? [] : await catalog.query(sql, [`{${wanted.join(',')}}`]);
+  const rows =
+    wanted.length === 0 ? [] : await catalog.queryCatalog(sql, [`{${wanted.join(',')}}`]);
   return rows.map(({ json }) => JSON.parse(json));
 }
 
@@ -230,7 +231,7 @@ function parsed(text: Item): Item {
 }
 
 export async function readSettings(catalog: Catalog): Promise<Settings> {
-  const [{ json }] = await catalog.query(SETTINGS);
+  const [{ json }] = await catalog.queryCatalog(SETTINGS);
   return JSON.parse(json);
 }
 

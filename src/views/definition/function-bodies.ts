@@ -17,7 +17,7 @@ export async function bindBody(
   oid: number,
   settings = '',
 ): Promise<{ readonly tree: Item; readonly obstacle?: string }> {
-  const [{ body, parameters, result, name }] = await catalog.query(SOURCE, [oid]);
+  const [{ body, parameters, result, name }] = await catalog.queryCatalog(SOURCE, [oid]);
   const statement = body.replace(/[\s;]+$/, '');
   // Without a semicolon, the body cannot end our statement and begin one of its own.
   if (statement.includes(';')) return { tree: null, obstacle: 'has a semicolon within its body' };
@@ -27,7 +27,7 @@ export async function bindBody(
       `CREATE FUNCTION pg_temp.${name}(${parameters}) RETURNS ${result} LANGUAGE sql
        BEGIN ATOMIC ${statement}\n; END`,
     );
-    const [{ tree }] = await catalog.query(COPY);
+    const [{ tree }] = await catalog.queryCatalog(COPY);
     return { tree: parseNodeTree(tree) };
   } catch (error) {
     const message = catalog.serverError(error)?.message;

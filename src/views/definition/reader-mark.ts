@@ -37,7 +37,7 @@ export async function findDefinition(
   catalog: Catalog,
   name: RelationName,
 ): Promise<NamedView | null> {
-  const [found] = await catalog.query(
+  const [found] = await catalog.queryCatalog(
     `SELECT nspname AS schema,
        CASE WHEN ${definitionNameOf('c.oid')} IS NULL THEN c.oid ELSE ${definitionOf('c.oid')} END AS oid
      FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace

@@ -11,7 +11,7 @@ import { definitionOf } from './reader-mark.ts';
  * covers all that users have created, since a function whose body is a string records no dependencies.
  */
 function versionsSql({ table }: RelationName): string {
-  return `SET LOCAL jit = off; WITH RECURSIVE used (class, id) AS (
+  return `WITH RECURSIVE used (class, id) AS (
     SELECT tableoid, oid FROM pg_class WHERE relname = ${quoteText(table)}
     UNION
     SELECT next.* FROM used, LATERAL (
@@ -37,7 +37,7 @@ export async function readSteadily<T>(
   view: RelationName,
   read: () => Promise<T>,
 ): Promise<T> {
-  const readVersions = () => catalog.query(versionsSql(view));
+  const readVersions = () => catalog.queryCatalog(versionsSql(view));
   let [before] = await readVersions();
   for (let attempt = 1; ; attempt++) {
     const [outcome] = await Promise.allSettled([read()]);

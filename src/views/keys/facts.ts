@@ -167,6 +167,7 @@ export async function readFacts(catalog: Catalog, view: number): Promise<Facts> 
     collations: byOid(
       await rowsOf<CollationFacts>(catalog, COLLATIONS, [DEFAULT_COLLATION, ...collationOids]),
     ),
-    hasReadableConstants: encoding === 'UTF8' && (await catalog.query(LITTLE_ENDIAN)).length > 0,
+    hasReadableConstants:
+      encoding === 'UTF8' && (await catalog.queryCatalog(LITTLE_ENDIAN)).length > 0,
   };
 }

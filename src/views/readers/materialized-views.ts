@@ -18,8 +18,7 @@ export interface MaterializedView extends RelationName {
 const NAME_BYTES_MAX = 63;
 
 /** The views of extensions are left out, since they are not the user's to replace. */
-const VIEWS = `SET LOCAL jit = off;
-  WITH readers AS MATERIALIZED (
+const VIEWS = `WITH readers AS MATERIALIZED (
     SELECT oid, relname, ${definitionOf('v.oid')} AS definition FROM pg_class v WHERE relkind = 'v')
   SELECT json_build_object('oid', c.oid::bigint, 'schema', nspname, 'table', coalesce(r.relname, c.relname),
     'reader', CASE WHEN r.oid IS NOT NULL THEN json_build_object('oid', r.oid::bigint, 'definition', c.relname) END,
@@ -34,7 +33,7 @@ const VIEWS = `SET LOCAL jit = off;
   ORDER BY nspname, coalesce(r.relname, c.relname)`;
 
 export async function listMaterializedViews(catalog: Catalog): Promise<MaterializedView[]> {
-  const rows = await catalog.query(VIEWS);
+  const rows = await catalog.queryCatalog(VIEWS);
   return rows.map(({ json }) => JSON.parse(json));
 }
 

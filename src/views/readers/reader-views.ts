@@ -41,13 +41,13 @@ export async function releaseReaders(
 ): Promise<string[]> {
   const { table, columns, retyped } = migration;
   const statements = await takeDroppedIndexes(catalog, table);
-  for (const { oid } of await catalog.query(READERS, [quoteRelation(table)])) {
+  for (const { oid } of await catalog.queryCatalog(READERS, [quoteRelation(table)])) {
     const reader = await readProperties(catalog, Number(oid));
     const keepsColumns = reader.columns.every(
       ({ name }, place) => name === columns[place] && !retyped.includes(name),
     );
     if (keepsColumns && reader.columns.length === columns.length) continue;
-    const [dependent] = keepsColumns ? [] : await catalog.query(DEPENDENTS, [oid]);
+    const [dependent] = keepsColumns ? [] : await catalog.queryCatalog(DEPENDENTS, [oid]);
     if (dependent !== undefined) {
       const problem = `the view ${reader.table} must get other columns, but the ${dependent.name} uses it`;
       throw migration.failure(`${problem}; drop that until the view has them`);

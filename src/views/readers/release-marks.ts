@@ -37,7 +37,7 @@ export async function markPublication(
   publication: string,
   isReleasable: boolean,
 ): Promise<void> {
-  const [found] = await catalog.query<{ comment: string | null }>(
+  const [found] = await catalog.queryCatalog<{ comment: string | null }>(
     `SELECT obj_description(oid, 'pg_publication') AS comment FROM pg_publication
      WHERE pubname = $1 AND pg_has_role(pubowner, 'USAGE')`,
     [publication],
@@ -60,7 +60,7 @@ export async function markPublication(
 export async function takeDroppedIndexes(catalog: Catalog, name: RelationName): Promise<string[]> {
   const table = quoteRelation(name);
   const statements: string[] = [];
-  for (const column of await catalog.query(DROPPED_INDEXES, [table, DROPPED_INDEXES_MARK])) {
+  for (const column of await catalog.queryCatalog(DROPPED_INDEXES, [table, DROPPED_INDEXES_MARK])) {
     const definitions: string[] = JSON.parse(column.json);
     statements.push(...definitions.map(ifStillValid));
     await catalog.query(

@@ -36,7 +36,7 @@ const PROPERTIES = `SELECT json_build_object('schema', nspname, 'table', relname
   FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = $1`;
 
 export async function readProperties(catalog: Catalog, oid: number): Promise<ViewProperties> {
-  const [{ json }] = await catalog.query(PROPERTIES, [oid]);
+  const [{ json }] = await catalog.queryCatalog(PROPERTIES, [oid]);
   return JSON.parse(json);
 }
 

@@ -66,10 +66,7 @@ const TABLE = versionOf(
   'pg_index WHERE indrelid = result',
 );
 
-/** The planner overestimates the recursions, and compiling them would take far longer than running them. */
-const viewVersionsSql = (
-  items: string,
-): string => `SET LOCAL jit = off; WITH watched AS MATERIALIZED (
+const viewVersionsSql = (items: string): string => `WITH watched AS MATERIALIZED (
     SELECT place, routines, CASE WHEN reads_date THEN current_date END AS today,
       ${oidOf('view_name')} AS view, ${oidOf('table_name')} AS result,
       ARRAY(WITH RECURSIVE tree (id) AS (
@@ -105,14 +102,14 @@ export function readViewVersions(
       reads_date: readsDate,
     }),
   );
-  return catalog.query<ViewVersion>(viewVersionsSql(`ARRAY[${items.map(quoteText)}]`));
+  return catalog.queryCatalog<ViewVersion>(viewVersionsSql(`ARRAY[${items.map(quoteText)}]`));
 }
 
 export async function readDatabaseVersion(
   catalog: Catalog,
   publication: string,
 ): Promise<DatabaseVersion> {
-  const [version] = await catalog.query(DATABASE_VERSION, [publication]);
+  const [version] = await catalog.queryCatalog(DATABASE_VERSION, [publication]);
   const distributed = version.has_citus === 't' ? await distributedTables(catalog) : [];
   return { settings: `${version.settings}${distributed}`, publication: version.publication };
 }

@@ -24,7 +24,7 @@ const COLUMNS = `SELECT json_build_object('name', attname, 'type', format_type(a
   WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped ORDER BY attnum`;
 
 export async function readColumns(catalog: Catalog, relation: number): Promise<Column[]> {
-  const rows = await catalog.query(COLUMNS, [relation]);
+  const rows = await catalog.queryCatalog(COLUMNS, [relation]);
   return rows.map(({ json }) => JSON.parse(json));
 }
 

@@ -72,7 +72,10 @@ export class KeyFilter {
     if (!this.#view.readsDefaultPartition) return inConstant;
     // Given a constant list and the view's own IS NOT NULL, PostgreSQL 15.18 and 17.10 wrongly prune
     // a default partition. Neither part below prunes: the first is hashed, and the second can use an index.
-    const inSubquery = conditions(group, (_, array) => `ANY (ARRAY(SELECT unnest(${array})))`);
+    const inSubquery = conditions(
+      group,
+      (_, array) => `ANY (ARRAY(SELECT pg_catalog.unnest(${array})))`,
+    );
     return `(${inConstant}) IS TRUE AND ${inSubquery}`;
   }
 
@@ -98,7 +101,7 @@ function hashOf(value: string, { type }: KeyPart): string {
 /** Equal keys may differ as text, as 1.0 and 1.00 do, so the server removes the duplicates. */
 function keysOf(group: Group): string {
   const items = group.map(({ part, array }) => {
-    const values = array === null ? 'NULL' : `unnest(${array})${part.column.collate}`;
+    const values = array === null ? 'NULL' : `pg_catalog.unnest(${array})${part.column.collate}`;
     return `${values} AS ${quoteName(part.name)}`;
   });
   return `(SELECT DISTINCT ${items.join(', ')}) AS k`;

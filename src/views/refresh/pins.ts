@@ -27,7 +27,7 @@ export function pinKey(table: RelationName): number {
 
 /** Asks for a pin until the session's transaction ends (1). Returns the id of the request. */
 export async function requestPin(session: Catalog, table: RelationName): Promise<string> {
-  const [{ pid }] = await session.query(
+  const [{ pid }] = await session.queryCatalog(
     `SELECT pg_backend_pid() AS pid FROM pg_advisory_xact_lock_shared(${LOCK_CLASS}, ${pinKey(table)})`,
   );
   return `${pid}/${pinKey(table)}`;
@@ -35,7 +35,7 @@ export async function requestPin(session: Catalog, table: RelationName): Promise
 
 /** By `pinKey`, the id of one request. */
 export async function readPinRequests(catalog: Catalog): Promise<Map<number, string>> {
-  const rows = await catalog.query(
+  const rows = await catalog.queryCatalog(
     `SELECT objid AS key, min(pid) AS pid FROM pg_locks
      WHERE locktype = 'advisory' AND classid = ${LOCK_CLASS} AND objsubid = 2 AND database = ${IN_DATABASE}
      GROUP BY 1`,
@@ -58,9 +58,9 @@ export async function announcePin(pin: Catalog, request: string): Promise<void> 
 /** The id of the pinned snapshot; null while there is none (3). */
 export async function findPin(catalog: Catalog, request: string): Promise<string | null> {
   const prefix = prefixOf(request);
-  const [row] = await catalog.query(
-    `SELECT pg_stat_clear_snapshot();
-     SELECT application_name AS name FROM pg_stat_activity WHERE starts_with(application_name, ${quoteText(prefix)})`,
+  await catalog.queryCatalog('SELECT pg_stat_clear_snapshot()');
+  const [row] = await catalog.queryCatalog(
+    `SELECT application_name AS name FROM pg_stat_activity WHERE starts_with(application_name, ${quoteText(prefix)})`,
   );
   return row === undefined ? null : row.name.slice(prefix.length);
 }

@@ -59,7 +59,7 @@ export async function prepareView(catalog: Catalog, oid: number): Promise<Prepar
   );
   const isWorthAsking = key.length > 0 && estimatedCost > SMALL_COST;
   const isKeyCostly = isWorthAsking && (await costWhere(oneKey.join(' AND '))) > estimatedCost / 2;
-  const defaults = await catalog.query(DEFAULT_PARTITIONS, [
+  const defaults = await catalog.queryCatalog(DEFAULT_PARTITIONS, [
     analysis.tables.map((table) => table.oid),
   ]);
   const readsDefaultPartition = defaults.length > 0;
@@ -93,8 +93,8 @@ function searchPathWith(schemas: readonly string[]): string {
   // pg_catalog comes first unless the path names it.
   const added = schemas.filter((schema) => schema !== 'pg_catalog');
   const parts = [
-    "nullif(current_setting('search_path'), '')",
+    "nullif(pg_catalog.current_setting('search_path'), '')",
     ...added.map((schema) => quoteText(quoteName(schema))),
   ];
-  return `SELECT set_config('search_path', concat_ws(', ', ${parts.join(', ')}), true)`;
+  return `SELECT pg_catalog.set_config('search_path', pg_catalog.concat_ws(', ', ${parts.join(', ')}), true)`;
 }

@@ -88,7 +88,7 @@ export async function serverObstacle(
   catalog: Catalog,
   { isOwn }: Publication,
 ): Promise<string | null> {
-  const [{ obstacle }] = await catalog.query(SERVER_OBSTACLE, [isOwn]);
+  const [{ obstacle }] = await catalog.queryCatalog(SERVER_OBSTACLE, [isOwn]);
   return obstacle;
 }
 
@@ -97,7 +97,7 @@ export async function readLeaves(
   tables: readonly number[],
   publication: Publication,
 ): Promise<Leaf[]> {
-  const rows = await catalog.query(LEAVES, [tables, publication.name]);
+  const rows = await catalog.queryCatalog(LEAVES, [tables, publication.name]);
   const distributed = new Set(rows[0]?.has_citus === 't' ? await distributedTables(catalog) : []);
   const leaves: Leaf[] = rows.map(({ json }) => JSON.parse(json));
   return leaves.map((leaf) => (distributed.has(leaf.oid) ? { ...leaf, ...DISTRIBUTED } : leaf));
@@ -126,7 +126,7 @@ export async function publish(
 ): Promise<void> {
   const allowed = leaves.filter(({ obstacle }) => obstacle === null);
   const wanted = new Set(allowed.map((leaf) => leaf.name));
-  const rows = await catalog.query<{ name: string | null }>(
+  const rows = await catalog.queryCatalog<{ name: string | null }>(
     `SELECT prrelid::regclass AS name FROM pg_publication p
      LEFT JOIN pg_publication_rel ON prpubid = p.oid WHERE pubname = $1`,
     [name],

@@ -46,7 +46,7 @@ const TABLE = `SELECT json_build_object('oid', c.oid::bigint, 'isTable', relkind
   ) AS json FROM pg_class c WHERE c.oid = to_regclass($1)`;
 
 export async function findTable(catalog: Catalog, name: RelationName): Promise<ResultTable | null> {
-  const [row] = await catalog.query(TABLE, [quoteRelation(name), OWN_TABLE_MARK]);
+  const [row] = await catalog.queryCatalog(TABLE, [quoteRelation(name), OWN_TABLE_MARK]);
   return row === undefined ? null : { ...name, ...JSON.parse(row.json) };
 }
 

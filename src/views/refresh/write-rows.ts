@@ -49,7 +49,7 @@ export async function writeAllKeys(
   const written =
     before === null ? await countRows(catalog, table) : await write(catalog, comparison, []);
   const hasKeyIndex = await indexKey(catalog, view, shaped);
-  const [rewritten] = await catalog.query(REWRITTEN);
+  const [rewritten] = await catalog.queryCatalog(REWRITTEN);
   if (rewritten !== undefined)
     throw new Conflict(`${rewritten.name} was rewritten during the refresh`);
   return { written, layout: { table, rowKey, hasKeyIndex, forms: new FilterForms() } };

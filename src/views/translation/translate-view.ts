@@ -76,7 +76,7 @@ export async function translateView(
     );
   if (encoding !== 'UTF8') problems.push(`the encoding ${encoding}; views need UTF8`);
   if (problems.length > 0) {
-    const [{ name }] = await catalog.query('SELECT $1::oid::regclass AS name', [oid]);
+    const [{ name }] = await catalog.queryCatalog('SELECT $1::oid::regclass AS name', [oid]);
     throw new ViewRefusal(
       name,
       problems.map((what) => ({ what, place: 'the database' })),

@@ -7,6 +7,7 @@ import { READER_MARK } from '../../../src/views/definition/reader-mark.ts';
 import { Cluster } from '../../cluster/cluster.ts';
 import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
+import { installExtensions } from './extensions.ts';
 import { serialTest } from './followed-run.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
 import { ViewShop } from './view-shop.ts';
@@ -19,7 +20,11 @@ const UNCOMPILED = `ALTER TABLE orders ADD tags text[];
   CREATE VIEW firsts AS SELECT id, tag FROM orders, unnest(tags) tag
   WHERE at < now() ORDER BY at < now(), id LIMIT 3`;
 
-test.before(() => (postgresMissing === null ? server.start() : undefined));
+test.before(async () => {
+  if (postgresMissing !== null) return;
+  await server.start();
+  await installExtensions(server);
+});
 test.after.always(() => server.remove());
 
 function publications(shop: ViewShop): Promise<string[]> {

@@ -82,7 +82,7 @@ const ARRAYS: Record<number, [string, string]> = {
 };
 /** Any type that is neither built in nor one of these arrays is text. */
 const connection = {
-  query: async (_: string, values?: readonly unknown[]) => {
+  queryCatalog: async (_: string, values?: readonly unknown[]) => {
     const [element, delimiter] = ARRAYS[Number(values?.[0])] ?? [];
     return element ? [{ base: '0', typbasetype: '0', element, typelem: element, delimiter }] : [];
   },

@@ -177,7 +177,7 @@ export async function describeTable(
   connection: Connection,
   name: TableName,
 ): Promise<TableDefinition | null> {
-  const [found] = await connection.query(DESCRIBE_TABLE, [quoteTable(name)]);
+  const [found] = await connection.queryCatalog(DESCRIBE_TABLE, [quoteTable(name)]);
   return found === undefined ? null : JSON.parse(found.json);
 }
 
@@ -237,7 +237,7 @@ async function resolveTypes(
   select: string,
   parameter: number | string,
 ): Promise<[string, string][]> {
-  const columns = await connection.query(
+  const columns = await connection.queryCatalog(
     `WITH RECURSIVE resolved (number, name, type, modifier, is_array) AS (
        ${select} UNION ALL ${UNWRAP_ONCE})
      SELECT name,
@@ -251,8 +251,18 @@ async function resolveTypes(
   return columns.map(({ name, type }) => [name, type]);
 }
 
-/** Whether the SQL expression `condition` is true. */
+/** Whether the SQL expression `condition`, which reads only the catalogs, is true. */
 export async function holds(
+  connection: Connection,
+  condition: string,
+  values: readonly unknown[] = [],
+): Promise<boolean> {
+  const [{ holds }] = await connection.queryCatalog(`SELECT ${condition} AS holds`, values);
+  return holds === 't';
+}
+
+/** Like `holds`, for a condition on the user's tables, which may need the operators of their types. */
+export async function rowsSatisfy(
   connection: Connection,
   condition: string,
   values: readonly unknown[] = [],
@@ -266,13 +276,13 @@ export async function holds(
  * the server restarts.
  */
 export async function databaseIdentity(connection: Connection): Promise<string> {
-  const [{ identity }] = await connection.query(
+  const [{ identity }] = await connection.queryCatalog(
     "SELECT extract(epoch FROM pg_postmaster_start_time()) || ' ' || current_database() AS identity",
   );
   return present(identity, 'the identity of a database');
 }
 
 export async function loginOf(connection: Connection): Promise<Login> {
-  const [{ role }] = await connection.query('SELECT current_user AS role');
+  const [{ role }] = await connection.queryCatalog('SELECT current_user AS role');
   return { database: await databaseIdentity(connection), role };
 }

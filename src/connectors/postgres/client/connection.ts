@@ -13,6 +13,7 @@ import { type Fault, fault } from '../../../core/index.ts';
 import { timedOut, unavailable } from '../../external/errors.ts';
 import { loadLibrary } from '../../external/library.ts';
 import { Authentication } from './authentication.ts';
+import { runCatalogQuery } from './catalog-query.ts';
 import { applicationName, type Login } from './client-config.ts';
 import { connectToAny } from './connect.ts';
 import { faultOf, serverError } from './connection-errors.ts';
@@ -149,10 +150,25 @@ export class Connection {
     values: readonly unknown[] = [],
     busyReason = BUSY,
   ): Promise<Row[]> {
-    const run = async () => {
+    return this.#inOrder(busyReason, async () => {
       const results = [await this.#client.query(sql, [...values])].flat();
-      this.#hasAnswered = true;
       return results[results.length - 1].rows;
+    });
+  }
+
+  /** Like `query`, for one SELECT whose names are all built in (`catalog-query.ts`). */
+  queryCatalog<Row = Record<string, string>>(
+    sql: string,
+    values: readonly unknown[] = [],
+  ): Promise<Row[]> {
+    return this.#inOrder(BUSY, () => runCatalogQuery(this.#client, sql, values) as Promise<Row[]>);
+  }
+
+  #inOrder<T>(busyReason: string, ask: () => Promise<T>): Promise<T> {
+    const run = async () => {
+      const answer = await ask();
+      this.#hasAnswered = true;
+      return answer;
     };
     const result = this.#queue.then(() => this.#request(run, this.#watchStatement(busyReason)));
     this.#queue = Promise.allSettled([result]);

@@ -32,7 +32,7 @@ export async function lastingLock(
 ): Promise<string | null> {
   if (!context.isDryRun) return null;
   for (let waitedMs = 0; ; waitedMs += POLL_MS) {
-    const [blocker] = await connection.query(BLOCKERS, [table.oid, purpose === 'write']);
+    const [blocker] = await connection.queryCatalog(BLOCKERS, [table.oid, purpose === 'write']);
     if (blocker === undefined) return null;
     if (waitedMs >= WAIT_MS) {
       const holder = blocker.pid === null ? 'a prepared transaction' : `the session ${blocker.pid}`;

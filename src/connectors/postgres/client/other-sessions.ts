@@ -1,4 +1,5 @@
 /** The statements with which one session of a source or sink inspects and ends the others. */
+import { CATALOG_PATH } from './catalog-query.ts';
 import { applicationPattern } from './client-config.ts';
 import type { PostgresContext } from './connection-options.ts';
 
@@ -7,7 +8,7 @@ import type { PostgresContext } from './connection-options.ts';
  * statements of one query share a transaction, so the role is back afterwards, and a pooler's
  * session is left as it was.
  */
-const AS_LOGIN = 'SET LOCAL ROLE NONE';
+const AS_LOGIN = `SET LOCAL ROLE NONE; ${CATALOG_PATH}`;
 const IS_OTHER_SESSION = 'pid <> pg_backend_pid() AND usename = session_user';
 
 /** The process ids that the server or pooler reported to the two sessions when they logged in. */

@@ -130,7 +130,7 @@ export class Alterations implements EarlyAlterations {
   /** The number of the table's file on the server, which changes with each rewrite. */
   async #file(): Promise<string> {
     const sql = 'SELECT pg_relation_filenode(to_regclass($1)) AS file';
-    const [{ file }] = await this.#session.connection.query(sql, [quoteTable(this.#name)]);
+    const [{ file }] = await this.#session.connection.queryCatalog(sql, [quoteTable(this.#name)]);
     return file;
   }
 

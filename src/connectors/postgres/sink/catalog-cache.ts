@@ -51,7 +51,7 @@ export class CatalogCache {
   async refresh(connection: Connection, tables: readonly string[]): Promise<void> {
     // A transaction that rolled back may have cached its own DDL (2).
     if (this.#phase === 'begun') this.#entries.clear();
-    const found = await connection.query(STAMPS, [tables]);
+    const found = await connection.queryCatalog(STAMPS, [tables]);
     const stamps = new Map(found.map(({ name, stamp }) => [name, stamp]));
     for (const table of tables) {
       const stamp = stamps.get(table);

@@ -26,7 +26,13 @@ import { findOwner } from '../../sql/table-owner.ts';
 import { keyColumns, PROGRESS_TABLE } from '../../sql/table-settings.ts';
 import { isTemporaryNode } from '../../sql/temporary-node.ts';
 import { parseAddress, quoteTable } from '../client/address.ts';
-import { databaseIdentity, describeTable, holds, type TableDefinition } from '../client/catalog.ts';
+import {
+  databaseIdentity,
+  describeTable,
+  holds,
+  rowsSatisfy,
+  type TableDefinition,
+} from '../client/catalog.ts';
 import { Connection, serverError } from '../client/connection.ts';
 import type { ConnectionOptions } from '../client/connection-options.ts';
 import { lastingLock } from '../client/lasting-lock.ts';
@@ -123,7 +129,7 @@ async function checkTarget(context: Context, connection: Connection): Promise<Ch
   const mayRepeat = context.takesQueryResults || isTemporaryNode(context.env);
   const checksRows = deletesRows || (mayRepeat && (await may('SELECT')));
   if (!checksRows) return { schema, ...findings };
-  const hasRows = await holds(connection, `EXISTS (SELECT FROM ${quoteTable(table)})`);
+  const hasRows = await rowsSatisfy(connection, `EXISTS (SELECT FROM ${quoteTable(table)})`);
   if (progress === null) return { schema, hasRows, ...findings };
   const names = { id: quoteTable(table), progress: quoteTable(progress) };
   const owner = await findOwner(names, connection);
@@ -134,7 +140,7 @@ async function checkTarget(context: Context, connection: Connection): Promise<Ch
 async function findTables(context: Context, connection: Connection) {
   const address = parseAddress(context);
   const table = await describeTable(connection, address);
-  const [found] = await connection.query(
+  const [found] = await connection.queryCatalog(
     `SELECT nspname AS schema, has_schema_privilege(oid, 'CREATE') AS creates FROM pg_namespace
      WHERE nspname = coalesce(nullif($1, ''), current_schema())`,
     [table?.schema ?? address.schema],
@@ -227,7 +233,10 @@ function repeatGuardOf(
       const seesAllRows =
         "has_table_privilege($1::oid, 'SELECT') AND NOT row_security_active($1::oid)";
       if (!(await holds(connection, seesAllRows, [table.oid]))) return true;
-      return holds(connection, `EXISTS (SELECT FROM ${quoteTable(table)} WHERE ${condition})`);
+      return rowsSatisfy(
+        connection,
+        `EXISTS (SELECT FROM ${quoteTable(table)} WHERE ${condition})`,
+      );
     },
     isSame: (name, other) => name === other,
   });

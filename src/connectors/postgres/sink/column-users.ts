@@ -17,7 +17,7 @@ export async function canChangeType(
   name: string,
 ): Promise<boolean> {
   await connection.query('SET LOCAL statement_timeout = 0');
-  const [{ used }] = await connection.query(
+  const [{ used }] = await connection.queryCatalog(
     `SELECT EXISTS (SELECT FROM ${table} WHERE ${quoteName(name)} IS NOT NULL)
        OR EXISTS (SELECT FROM pg_depend JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid
                   WHERE refobjid = $1::regclass AND attname = $2) AS used`,
@@ -46,7 +46,7 @@ export async function userOfColumn(
   name: string,
   { migratesReaders = false } = {},
 ): Promise<string | null> {
-  const [found] = await connection.query(
+  const [found] = await connection.queryCatalog(
     `SELECT coalesce('view ' || ev_class::regclass, pg_describe_object(classid, objid, 0)) AS name
      FROM pg_depend JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid
        LEFT JOIN pg_rewrite r ON classid = 'pg_rewrite'::regclass AND r.oid = objid AND ev_type = '1'

@@ -6,7 +6,7 @@ import { failed } from '../../external/errors.ts';
 import type { SinkMemory } from '../../sql/sink-memory.ts';
 import { CRASH_MARKER_TABLE } from '../../sql/table-settings.ts';
 import { quoteTable, type TableName } from '../client/address.ts';
-import { describeTable, holds } from '../client/catalog.ts';
+import { describeTable, holds, rowsSatisfy } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 import { createSharedTable } from './own-table.ts';
 
@@ -79,6 +79,6 @@ export class CrashMarker {
   async #isPresent(connection: Connection): Promise<boolean> {
     if ((await describeTable(connection, this.#markers)) === null) return false;
     const marker = `SELECT FROM ${quoteTable(this.#markers)} WHERE writer = $1`;
-    return holds(connection, `EXISTS (${marker})`, [this.#sink.id]);
+    return rowsSatisfy(connection, `EXISTS (${marker})`, [this.#sink.id]);
   }
 }

@@ -1,7 +1,7 @@
 /** Reads the foreign keys from and to a table. */
 import type { ForeignKey, KeyKind, SelfReference } from '../../sql/sql-table.ts';
 import { quoteTable, type TableName } from '../client/address.ts';
-import { holds } from '../client/catalog.ts';
+import { rowsSatisfy } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 
 const KINDS: Readonly<Record<KeyKind, string>> = {
@@ -16,7 +16,7 @@ export async function foreignKeys(
   to: 'parents' | 'children',
 ): Promise<ForeignKey[]> {
   const [own, other] = to === 'parents' ? ['conrelid', 'confrelid'] : ['confrelid', 'conrelid'];
-  const keys = await connection.query(
+  const keys = await connection.queryCatalog(
     `SELECT nspname AS schema, relname AS table,
        ${KINDS.isImmediate} AS immediate, ${KINDS.actsOnDelete} AS acts,
        to_json(ARRAY(SELECT attname FROM pg_attribute
@@ -39,7 +39,7 @@ export async function isReferredTo(
   name: TableName,
   by: KeyKind,
 ): Promise<boolean> {
-  const children = await connection.query(
+  const children = await connection.queryCatalog(
     `SELECT conrelid::regclass AS child,
        has_table_privilege(conrelid, 'SELECT') AND has_schema_privilege(connamespace, 'USAGE')
          AND NOT row_security_active(conrelid) AS visible,
@@ -51,7 +51,7 @@ export async function isReferredTo(
   );
   for (const { child, visible, columns } of children) {
     const refers = `EXISTS (SELECT FROM ${child} WHERE num_nulls(${columns}) = 0)`;
-    if (visible === 'f' || (await holds(connection, refers))) return true;
+    if (visible === 'f' || (await rowsSatisfy(connection, refers))) return true;
   }
   return false;
 }
@@ -63,7 +63,7 @@ export async function selfReferences(
   const names = (numbers: string) =>
     `ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = conrelid AND attnum = ANY (${numbers})
            ORDER BY array_position(${numbers}, attnum))`;
-  const keys = await connection.query(
+  const keys = await connection.queryCatalog(
     `SELECT json_build_object('columns', ${names('conkey')}, 'referenced', ${names('confkey')}) AS json
      FROM pg_constraint WHERE contype = 'f' AND conrelid = to_regclass($1) AND confrelid = conrelid`,
     [quoteTable(name)],

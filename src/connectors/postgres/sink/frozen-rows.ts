@@ -45,7 +45,7 @@ export async function freezeRows(connection: Connection, table: TableDefinition)
     `SET LOCAL extra_float_digits = 3; SET LOCAL DateStyle = ISO;
      CREATE TEMP TABLE ${saved} AS
        SELECT line, sum(octet_length(line)) OVER (ROWS UNBOUNDED PRECEDING) / ${PAGE_BYTES} AS page
-       FROM (SELECT to_json(ARRAY[${texts}])::text AS line FROM ${quoted}) AS lines;
+       FROM (SELECT pg_catalog.to_json(ARRAY[${texts}])::text AS line FROM ${quoted}) AS lines;
      CREATE INDEX ON ${saved} (page); ANALYZE ${saved}; TRUNCATE ${quoted}`,
   );
   const next = `SELECT page, line FROM ${saved} WHERE page = (SELECT min(page) FROM ${saved} WHERE page > $1)`;
@@ -68,7 +68,7 @@ export async function awaitReaders(
 ): Promise<boolean> {
   // Autovacuum has no user.
   const readers = async (): Promise<string[]> => {
-    const found = await connection.query(
+    const found = await connection.queryCatalog(
       `SELECT virtualxid FROM pg_locks JOIN pg_stat_activity USING (pid)
        WHERE locktype = 'virtualxid' AND granted AND datname = current_database()
          AND backend_xmin IS NOT NULL AND usesysid IS NOT NULL AND pid <> pg_backend_pid()`,

@@ -50,7 +50,7 @@ export async function upsertRows(
   const values = columns.map(({ name, arrayType }, i) =>
     arrayType
       ? `unnest($${i + 1}::text[])::${arrayType}`
-      : `unnest(coalesce($${i + 1}, ARRAY[${typedNulls(table, [name])}]))`,
+      : `pg_catalog.unnest(coalesce($${i + 1}, ARRAY[${typedNulls(table, [name])}]))`,
   );
   // A user's table may depend on the given order, and on constraints that are checked after each statement.
   const isOwn = isOwnTable(table);

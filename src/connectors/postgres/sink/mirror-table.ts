@@ -14,7 +14,7 @@ export async function mirrorFacts(
   table: TableDefinition,
   isFollowed: boolean,
 ): Promise<MirrorFacts> {
-  const [found] = await connection.query(
+  const [found] = await connection.queryCatalog(
     `SELECT relreplident = 'f' AS is_full,
        to_json(ARRAY(
          SELECT json_build_object('columns', ${columnsOfIndex('indexrelid = own.indexrelid')},

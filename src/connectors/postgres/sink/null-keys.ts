@@ -17,7 +17,7 @@ export async function allowNullKeys(
   lock: Lock,
 ): Promise<void> {
   const table = quoteTable(target);
-  const [primary] = await connection.query(
+  const [primary] = await connection.queryCatalog(
     "SELECT conname FROM pg_constraint WHERE contype = 'p' AND conrelid = $1::regclass",
     [table],
   );
@@ -44,7 +44,7 @@ export async function userOfKey(
   table: string,
   constraint: string,
 ): Promise<string | null> {
-  const [dependent] = await connection.query(
+  const [dependent] = await connection.queryCatalog(
     `SELECT coalesce('view ' || ev_class::regclass, pg_describe_object(classid, objid, 0)) AS name
      FROM pg_constraint k JOIN pg_depend ON deptype = 'n' AND (refclassid, refobjid) IN (
          ('pg_constraint'::regclass, k.oid), ('pg_class'::regclass, conindid))

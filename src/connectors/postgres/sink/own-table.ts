@@ -50,7 +50,7 @@ export async function mayAlterOwn(
 
 /** Makes jobs that create or alter the same table take turns, until the transaction ends. */
 export async function lockDefinition(connection: Connection, name: TableName): Promise<void> {
-  await connection.query('SELECT pg_advisory_xact_lock(hashtext($1))', [quoteTable(name)]);
+  await connection.queryCatalog('SELECT pg_advisory_xact_lock(hashtext($1))', [quoteTable(name)]);
 }
 
 /**

@@ -9,7 +9,7 @@
 import { TransactionRejected } from '../../sql/sql-table.ts';
 import { quoteName } from '../../sql/statements.ts';
 import { quoteTable } from '../client/address.ts';
-import { holds, type TableColumn } from '../client/catalog.ts';
+import { rowsSatisfy, type TableColumn } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 import type { KeyedTable } from './delete-rows.ts';
 import { policySuspect, suspectsOf } from './object-problems.ts';
@@ -78,7 +78,7 @@ export class ReadBack {
   /** @param rows what follows FROM in a query for the rows that should be gone */
   async checkGone(rows: string, values: readonly (string | null)[] = []): Promise<void> {
     if (!this.#checksDeletions) return;
-    if (await holds(this.#connection, `EXISTS (SELECT FROM ${rows})`, values))
+    if (await rowsSatisfy(this.#connection, `EXISTS (SELECT FROM ${rows})`, values))
       await this.#failDeletion();
   }
 
@@ -129,7 +129,7 @@ export class ReadBack {
         const given = `(VALUES (false, ${typedNulls(table, names)}), ${listed})
           AS given (is_row, ${names.map((_, i) => `c${i}`)})`;
         const condition = `EXISTS (SELECT FROM ${given} WHERE is_row AND ${test(hasKey)})`;
-        if (await holds(this.#connection, condition, chunk.flat())) return true;
+        if (await rowsSatisfy(this.#connection, condition, chunk.flat())) return true;
       }
     }
     return false;

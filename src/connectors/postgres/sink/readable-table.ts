@@ -28,7 +28,7 @@ export async function readingTable<T>(
     if (lock !== null) throw timedOut(context, lock);
     const progress = await describeTable(connection, { schema, table: PROGRESS_TABLE });
     await connection.query(`BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; ${SETTINGS}`);
-    const columns = await connection.query(
+    const columns = await connection.queryCatalog(
       `SELECT attname FROM pg_attribute WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped
        AND has_column_privilege(attrelid, attnum, 'SELECT') ORDER BY attnum`,
       [table.oid],

@@ -123,7 +123,7 @@ export async function addMissingKey(
 
 /** The primary key first, and then the unique constraints from the oldest on. */
 async function keysOf(connection: Connection, { oid }: TableDefinition): Promise<Key[]> {
-  const keys = await connection.query(
+  const keys = await connection.queryCatalog(
     `SELECT json_build_object('name', conname, 'mayBeOwn', contype = 'p' OR relreplident = 'f', 'columns',
        ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = conrelid AND attnum = ANY (conkey))) AS json
      FROM pg_constraint k JOIN pg_class c ON c.oid = conrelid

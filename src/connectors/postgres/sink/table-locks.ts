@@ -14,10 +14,12 @@
  * 4. A waiting lock blocks new readers. So after a timeout, the sink asks again only when those holders have ended.
  * 5. Waiting for the first lock cannot deadlock. That wait doubles with each timeout, to get past slow readers that overlap.
  */
+
 import { temporary } from '../../external/errors.ts';
 import { type RetryContext, retrying } from '../../external/outage.ts';
 import { BeginAgain, type ExclusiveLocks } from '../../sql/sql-table.ts';
 import { quoteTable, type TableName } from '../client/address.ts';
+import { withCatalogPath } from '../client/catalog-query.ts';
 import { type Connection, serverError } from '../client/connection.ts';
 import { runUnlimited } from './delete-rows.ts';
 import { lockDefinition } from './own-table.ts';
@@ -133,7 +135,7 @@ async function missingLocks(
   name: TableName,
   column: string,
 ): Promise<Map<number, TableName>> {
-  const tables = await connection.query(
+  const tables = await connection.queryCatalog(
     `SELECT c.oid, nspname AS schema, relname AS table FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
      WHERE c.oid IN (
          SELECT $1::regclass::oid UNION
@@ -160,7 +162,7 @@ async function lockAll(
 ): Promise<Obstacle | null> {
   await runUnlimited(
     connection,
-    `DO $$ DECLARE
+    withCatalogPath(`DO $$ DECLARE
        deadlock_ms int := 1000 * extract(epoch FROM current_setting('deadlock_timeout')::interval);
        short_ms int := least(${SHORT_WAIT_MS}, greatest(1, deadlock_ms / 2));
        first_ms int := ${firstWaitMs ?? 'NULL'};
@@ -184,7 +186,7 @@ async function lockAll(
        PERFORM set_config('lock_timeout', short_ms::text, true), set_config('rainstorm.obstacle', 'null', true);
      EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
        PERFORM set_config('rainstorm.obstacle', json_build_object('oid', wanted::bigint, 'holders', holders)::text, true);
-     END $$`,
+     END $$`),
   );
   const [{ json }] = await connection.query("SELECT current_setting('rainstorm.obstacle') AS json");
   return JSON.parse(json);
@@ -196,7 +198,7 @@ async function remainingHolders(
   obstacle: Obstacle | null,
 ): Promise<string | null> {
   if (!obstacle?.holders) return null;
-  const found = await connection.query(
+  const found = await connection.queryCatalog(
     `SELECT DISTINCT pid FROM ${TABLE_LOCKS} AND relation = $1 AND virtualtransaction = ANY ($2) ORDER BY pid`,
     [obstacle.oid, obstacle.holders],
   );

@@ -2,7 +2,9 @@
  * Reads the "objects" of a table and its partitions from the catalog: the triggers, rules, policies and
  * publications that can change, keep or hide a row that a sink writes. `object-problems.ts` judges them.
  */
+
 import type { TableDefinition } from '../client/catalog.ts';
+import { withCatalogPath } from '../client/catalog-query.ts';
 import { type Connection, serverError } from '../client/connection.ts';
 
 export type Command = 'INSERT' | 'UPDATE' | 'DELETE';
@@ -145,7 +147,7 @@ export async function readObjects(
   connection: Connection,
   { oid }: Pick<TableDefinition, 'oid'>,
 ): Promise<TableObjects> {
-  const [{ json }] = await connection.query(OBJECTS, [oid]);
+  const [{ json }] = await connection.queryCatalog(OBJECTS, [oid]);
   return JSON.parse(json);
 }
 
@@ -162,9 +164,9 @@ export async function commitIfUnchanged(
   const version = tables.reduce((sum, table) => sum + table.version, 0);
   const isUnchanged = `${versionOf(`'{${members}}'::oid[]`)} = ${version}`;
   // An error skips the COMMIT, so the check needs no round trip of its own.
-  const check = `SELECT CASE WHEN ${isUnchanged} THEN '' ELSE current_setting('${CHANGED}') END; `;
+  const check = `SELECT CASE WHEN ${isUnchanged} THEN '' ELSE current_setting('${CHANGED}') END`;
   try {
-    await connection.query(`${members.length > 0 ? check : ''}COMMIT`);
+    await connection.query(members.length > 0 ? `${withCatalogPath(check)}; COMMIT` : 'COMMIT');
     return true;
   } catch (error) {
     if (serverError(error)?.message.includes(CHANGED)) return false;

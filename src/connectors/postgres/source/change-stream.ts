@@ -236,7 +236,7 @@ export class ChangeStream {
     const stop = this.#gate?.end(() => parseLsn(this.#decoder.position.lsn));
     if (stop) return stop;
     const [{ flushed, behind_ms }] = await this.#sessions.control.run((connection) =>
-      connection.query(END_OF_LOG),
+      connection.queryCatalog(END_OF_LOG),
     );
     const end = parseLsn(flushed);
     return {

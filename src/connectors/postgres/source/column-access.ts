@@ -37,7 +37,7 @@ export async function ungrantedColumns(
   oid: number,
   isFollowed: boolean,
 ): Promise<string[]> {
-  const found = await connection.query(
+  const found = await connection.queryCatalog(
     `SELECT attname FROM pg_attribute WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped
        AND NOT has_column_privilege(attrelid, attnum, 'SELECT') AND NOT ($2 AND attgenerated <> '') ORDER BY attnum`,
     [oid, isFollowed],

@@ -76,7 +76,7 @@ export async function columnMeanings(
   connection: Connection,
   table: number,
 ): Promise<ColumnMeanings> {
-  const rows = await connection.query(COLUMNS, [table]);
+  const rows = await connection.queryCatalog(COLUMNS, [table]);
   const meanings = new Map<string, ColumnMeaning>();
   for (const { json } of rows) {
     const column: CatalogColumn = JSON.parse(json);

@@ -43,10 +43,10 @@ function keyOf(source: SourceName): number {
 export async function readGate(source: SourceName, connection: Connection): Promise<Gate> {
   const key = keyOf(source);
   // Try the lock first, because reading pg_locks briefly blocks every session of the server.
-  const [{ free }] = await connection.query(
+  const [{ free }] = await connection.queryCatalog(
     `SELECT pg_try_advisory_xact_lock_shared(${key}, 0) AS free`,
   );
-  const locks = free === 't' ? [] : await connection.query(HELD_LOCKS, [key]);
+  const locks = free === 't' ? [] : await connection.queryCatalog(HELD_LOCKS, [key]);
   if (locks.length === 0) return { kind: 'open' };
   if (locks.length <= STOP_LOCKS) return { kind: 'closed' };
   const [, lsnHigh, lsnLow, timeHigh, timeLow] = locks.map(({ value }) => BigInt(value));

@@ -70,7 +70,7 @@ async function translated(
     return { kind: 'refused', problem, reason: 'it reads no table' };
   }
   const sqlTypes = await viewColumnTypes(connection, relation.oid);
-  const inner = await connection.query(INNER_MATERIALIZED_VIEWS, [views, relation.oid]);
+  const inner = await connection.queryCatalog(INNER_MATERIALIZED_VIEWS, [views, relation.oid]);
   const view = {
     schema: relation.schema,
     name: relation.table,

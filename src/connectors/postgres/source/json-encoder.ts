@@ -71,7 +71,11 @@ export class ValueEncoders {
   }
 
   async #lookUp(type: number, connection: Connection): Promise<ValueEncoder> {
-    const [found] = await connection.query<{ base: string; element: string; delimiter: string }>(
+    const [found] = await connection.queryCatalog<{
+      base: string;
+      element: string;
+      delimiter: string;
+    }>(
       `SELECT typbasetype AS base, typelem AS element, typdelim AS delimiter FROM pg_type
        WHERE oid = $1 AND (typtype = 'd' OR typinput = 'array_in'::regproc)`,
       [type],

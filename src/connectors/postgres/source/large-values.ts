@@ -128,7 +128,7 @@ export class LargeValues {
   async #tableAfter(connection: Connection, xid: number): Promise<CurrentTable> {
     const context = this.#context;
     for (let waitMs = 2; waitMs <= COMMIT_WAIT_MS_MAX; waitMs *= 2) {
-      const [found] = await connection.query(
+      const [found] = await connection.queryCatalog(
         `SELECT $1::oid::regclass AS name, to_json(ARRAY(
            SELECT attname FROM pg_attribute
            WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped ORDER BY attgenerated <> '', attnum)) AS columns,

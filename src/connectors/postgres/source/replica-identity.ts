@@ -23,7 +23,7 @@ export async function identityProblem(
   oid: number,
   version: number,
 ): Promise<IdentityProblem | null> {
-  const [found] = await connection.query<{ name: string; generated: string | null }>(
+  const [found] = await connection.queryCatalog<{ name: string; generated: string | null }>(
     `WITH RECURSIVE ${tableTree(oid)}, leaves AS (
        SELECT c.oid::regclass AS name, relreplident = 'f' OR i.indrelid IS NOT NULL AS has_identity,
          (SELECT min(attname::text) FROM pg_attribute

@@ -83,7 +83,7 @@ export async function unpublishOthers(
 ): Promise<void> {
   if (tables[0].options.publication !== undefined) return;
   const name = ownPublication(tables[0]);
-  const others = await connection.query(
+  const others = await connection.queryCatalog(
     `SELECT prrelid::regclass::text AS name FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid
      WHERE pubname = $1 AND prrelid <> ALL ($2::oid[])`,
     [name, `{${tables.map(({ checked }) => checked.oid)}}`],
@@ -105,7 +105,7 @@ export async function checkSlot(
   from: Lsn,
 ): Promise<Lsn> {
   const name = slotName(context);
-  const [slot] = await connection.query(
+  const [slot] = await connection.queryCatalog(
     `SELECT confirmed_flush_lsn AS confirmed, wal_status AS status, pg_current_wal_lsn() AS current
      FROM pg_replication_slots WHERE slot_name = $1`,
     [name],
@@ -174,7 +174,7 @@ export async function dropSlotAndPublication(
 
 async function dropSlot(context: SourceContext, connection: Connection): Promise<void> {
   const sql = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = '${slotName(context)}'`;
-  await whenSlotIsFree(context, () => connection.query(sql));
+  await whenSlotIsFree(context, () => connection.queryCatalog(sql));
 }
 
 /**

@@ -11,6 +11,7 @@
 
 import { quoteText } from '../client/address.ts';
 import { holds } from '../client/catalog.ts';
+import { CATALOG_PATH } from '../client/catalog-query.ts';
 import { Connection } from '../client/connection.ts';
 import { handoverOf, ownPublication, slotName } from './slot-names.ts';
 import type { SourceContext } from './source-options.ts';
@@ -20,7 +21,7 @@ export async function takeSavedSlot(context: SourceContext, connection: Connecti
   if (handoverOf(context) === undefined) return;
   const [slot, publication] = [slotName(context), ownPublication(context)];
   await connection.query(
-    `DO $$ DECLARE saved record; BEGIN
+    `${CATALOG_PATH}; DO $$ DECLARE saved record; BEGIN
        PERFORM pg_advisory_xact_lock(hashtextextended('${publication}', 0));
        SELECT * INTO saved FROM ${savedSlots(context)};
        IF NOT FOUND THEN RETURN; END IF;

@@ -41,7 +41,7 @@ export const SET_OUTPUT_FORMATS = `concat(${OUTPUT_FORMATS.map(
 
 /** The major version, such as 17. */
 export async function serverVersion(connection: Connection): Promise<number> {
-  const [{ version }] = await connection.query(
+  const [{ version }] = await connection.queryCatalog(
     "SELECT current_setting('server_version_num')::int / 10000 AS version",
   );
   return Number(version);

@@ -45,7 +45,7 @@ export async function declaredFields(
   connection: Connection,
   table: number,
 ): Promise<DeclaredFields> {
-  const columns = await connection.query(
+  const columns = await connection.queryCatalog(
     `SELECT attname, atttypid, atttypmod FROM pg_attribute
      WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped ORDER BY attnum`,
     [table],
@@ -79,7 +79,7 @@ async function typeOf(connection: Connection, oid: number, modifier: number): Pr
   if (oid === NUMERIC) return decimalType(modifier);
   const known = BUILT_IN.get(oid);
   if (known !== undefined) return known;
-  const [found] = await connection.query(
+  const [found] = await connection.queryCatalog(
     `SELECT typbasetype, typtypmod, typelem FROM pg_type
      WHERE oid = $1 AND (typtype = 'd' OR typinput = 'array_in'::regproc)`,
     [oid],

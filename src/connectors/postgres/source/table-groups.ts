@@ -34,7 +34,7 @@ export async function parentsOf(
   connection: Connection,
   oid: number,
 ): Promise<Pick<FoundTable, 'parents'>> {
-  const found = await connection.query(
+  const found = await connection.queryCatalog(
     'SELECT relid::oid AS oid FROM pg_partition_ancestors($1::oid) WHERE relid::oid <> $1::oid',
     [oid],
   );

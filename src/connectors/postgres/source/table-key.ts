@@ -5,7 +5,7 @@
  */
 import { quoteName } from '../../sql/statements.ts';
 import { OWN_TABLE_MARK } from '../../sql/table-settings.ts';
-import { holds } from '../client/catalog.ts';
+import { rowsSatisfy } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 
 /** A query for the OID of the key's index. The oldest unique constraint is the sink's. */
@@ -21,7 +21,7 @@ export function keyIndex(table: number): string {
  * table without a key, but not a null key.
  */
 export async function keyOfTable(connection: Connection, table: number): Promise<string[]> {
-  const columns = await connection.query(
+  const columns = await connection.queryCatalog(
     `SELECT indrelid::regclass AS table, attname AS name,
        NOT attnotnull AND has_column_privilege(attrelid, attnum, 'SELECT') AS may_be_null
      FROM pg_index, unnest(indkey) WITH ORDINALITY AS k (number, place), pg_attribute
@@ -30,7 +30,7 @@ export async function keyOfTable(connection: Connection, table: number): Promise
   );
   for (const { table: relation, name, may_be_null } of columns) {
     const hasNull = `EXISTS (SELECT FROM ${relation} WHERE ${quoteName(name)} IS NULL)`;
-    if (may_be_null === 't' && (await holds(connection, hasNull))) return [];
+    if (may_be_null === 't' && (await rowsSatisfy(connection, hasNull))) return [];
   }
   return columns.map(({ name }) => name);
 }

@@ -136,7 +136,7 @@ export async function readTableState(
   connection: Connection,
   { table, publication, version }: WatchedTable,
 ): Promise<TableState> {
-  const [{ json, has_citus }] = await connection.query(
+  const [{ json, has_citus }] = await connection.queryCatalog(
     `WITH RECURSIVE ${tableTree(table.oid)},
      ${tableLineage(table.oid)}
      SELECT json_build_object(
@@ -267,7 +267,7 @@ export async function unpublishedColumns(
   { table, publication }: WatchedTable,
 ): Promise<string[] | null> {
   // Row filters and column lists are read through JSON, because older servers lack their columns.
-  const [found] = await connection.query(
+  const [found] = await connection.queryCatalog(
     `SELECT to_json(ARRAY(
        SELECT attname FROM pg_attribute
        WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated = ''

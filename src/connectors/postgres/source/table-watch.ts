@@ -125,7 +125,7 @@ export class DatabaseWatch {
     // `xmin` is the transaction that last wrote a row of the catalog.
     const versions = (rows: string): string =>
       `(SELECT count(*) || '/' || coalesce(sum(xmin::text::bigint), 0) FROM ${rows})`;
-    const [{ version }] = await connection.query(
+    const [{ version }] = await connection.queryCatalog(
       `WITH RECURSIVE tree (id) AS (
          SELECT unnest($1::oid[]) UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id)
        SELECT concat_ws(' ', ${versions('pg_class WHERE oid = ANY (ARRAY(TABLE tree))')},

@@ -20,7 +20,7 @@ export async function* countedRows(
 ): AsyncGenerator<CountedRow> {
   const { columns } = view;
   const texts = (some: readonly Column[], text: (column: Column) => string): string =>
-    `to_json(ARRAY[${some.map(text)}]::text[])::text COLLATE "C"`;
+    `pg_catalog.to_json(ARRAY[${some.map(text)}]::text[])::text COLLATE "C"`;
   const exact = columns.filter((column) => toleranceOf(view, column) === null);
   // The hash is taken of UTF-8, because the two databases may have different encodings.
   await connection.query(

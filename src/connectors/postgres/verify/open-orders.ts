@@ -22,7 +22,7 @@ function sortedItems(value: string, type: string, separator: string): string {
   if (type.endsWith('[]')) {
     // Equal numbers may have different digits.
     const order = /^(?:numeric|real|double)/.test(type) ? 'ORDER BY item' : byText;
-    return over(`unnest(${value})`, `array_agg(item ${order})`);
+    return over(`pg_catalog.unnest(${value})`, `array_agg(item ${order})`);
   }
   if (type === 'jsonb') {
     const array = `CASE jsonb_typeof(${value}) WHEN 'array' THEN ${value} END`;

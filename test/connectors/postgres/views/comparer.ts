@@ -67,8 +67,11 @@ export async function stopRunner(): Promise<void> {
 
 export class Comparer {
   readonly #client: pg.Client;
-  /** The helpers of the source only call `query`. */
-  readonly #connection = { query: (sql, values) => this.query(sql, values) } as Connection;
+  /** The helpers of the source only send queries. */
+  readonly #connection = {
+    query: (sql, values) => this.query(sql, values),
+    queryCatalog: (sql, values) => this.query(sql, values),
+  } as Connection;
   readonly #encoders = new ValueEncoders({ options: {}, queriedColumns: {} } as CheckedSource);
 
   static async open(port: number, database: string): Promise<Comparer> {
