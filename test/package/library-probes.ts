@@ -16,10 +16,10 @@ const TOO_OLD = /connector needs Node\.js [\d.]+.* and this is/;
 
 /** By library, a sink that needs it. `port` hangs up on every connection. */
 const SINKS: Record<string, (port: number) => object> = {
+  aws: (port) => ({ url: 's3://probe/probe/', endpoint: `http://127.0.0.1:${port}` }),
   kafka: (port) => ({ url: `kafka://127.0.0.1:${port}/probe` }),
   parquet: () => ({ file: 'probe.parquet' }),
   postgres: (port) => ({ url: `postgres://probe@127.0.0.1:${port}/probe/probe` }),
-  s3: (port) => ({ url: 's3://probe/probe/', endpoint: `http://127.0.0.1:${port}` }),
   schemas: (port) => ({
     url: `kafka://127.0.0.1:${port}/probe?valueFormat=protobuf&registry.url=http://127.0.0.1:${port}`,
   }),

@@ -2,12 +2,12 @@
 import { createHash } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { fault } from '../../core/index.ts';
+import { CredentialCache } from '../aws/credentials.ts';
+import { awsLibrary, REGION } from '../aws/profile.ts';
 import { asRetryable, failed, temporary } from '../external/errors.ts';
 import { retrying } from '../external/outage.ts';
-import { awsLibrary, findServer, type S3Context, type Server } from './aws-settings.ts';
-import { CredentialCache } from './credentials.ts';
 import { HttpConnections, type HttpResponse } from './http-exchange.ts';
-import { keyProblem, parseS3Url, REGION } from './options.ts';
+import { keyProblem, parseS3Url } from './options.ts';
 import {
   errorCode,
   errorOf,
@@ -17,6 +17,7 @@ import {
   quoted,
   type S3Object,
 } from './responses.ts';
+import { findServer, type S3Context, type Server } from './server.ts';
 
 /** Far more than a listing of 1,000 keys or an error takes. */
 const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;

@@ -2,7 +2,7 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { temporary, timedOut, unavailable } from '../external/errors.ts';
 import { HttpTransport } from '../external/http-transport.ts';
-import type { S3Context } from './aws-settings.ts';
+import type { S3Context } from './server.ts';
 
 /** How long the server may be silent. */
 const SILENCE_MS = 30_000;

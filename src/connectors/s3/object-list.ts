@@ -18,12 +18,12 @@ import { readSkippedFolders, withSkipped } from '../sets/skipped-partitions.ts';
 import { storedCompactions } from '../sets/stored-compactions.ts';
 import type { SourceOptions } from '../source.ts';
 import type { SetFile } from '../text/text-source.ts';
-import type { Server } from './aws-settings.ts';
 import { Bucket } from './bucket.ts';
 import { ObjectTables, type Selection, selectedObjects } from './find-objects.ts';
 import { identityOf, ObjectInput } from './object-input.ts';
 import type { S3SourceOptions } from './options.ts';
 import type { S3Object } from './responses.ts';
+import type { Server } from './server.ts';
 
 export interface CheckedSource {
   readonly server: Server;

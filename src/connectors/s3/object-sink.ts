@@ -7,12 +7,12 @@ import { PART_PREFIX, type PartStore, type StoredFile } from '../parts/part-stor
 import { PartWriter } from '../parts/part-writer.ts';
 import { hasRowsOfOtherRun } from '../parts/stored-parts.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
-import type { Server } from './aws-settings.ts';
 import { Bucket } from './bucket.ts';
 import { keyMatcher, prefixOf, selectedObjects } from './find-objects.ts';
 import { ObjectInput } from './object-input.ts';
 import type { CheckedSource } from './object-list.ts';
 import { keyProblem, parseS3Url, type S3SinkOptions, sinkOptions } from './options.ts';
+import type { Server } from './server.ts';
 
 /** Room for the name of an object after its folder. */
 const NAME_BYTES = 80;

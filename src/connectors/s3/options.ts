@@ -1,12 +1,12 @@
 /** The URLs and options of S3 sources and sinks. */
 import * as z from 'zod';
+import { REGION } from '../aws/profile.ts';
 import { invalid } from '../external/errors.ts';
 import { secretSchema } from '../external/secrets.ts';
 import { duration, partOptions } from '../parts/part-options.ts';
 
 const S3_URL = /^s3:\/\/([A-Za-z0-9][\w.-]{1,254})(?:\/(.*))?$/s;
 const KEY_BYTES_MAX = 1024;
-export const REGION = /^[a-z0-9-]{1,64}$/;
 
 const connection = {
   endpoint: z

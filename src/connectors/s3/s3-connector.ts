@@ -1,6 +1,7 @@
 /** S3 and compatible object stores: `s3://BUCKET/KEY`, a folder or a pattern. */
 
 import { fault } from '../../core/index.ts';
+import { AWS_SECRET_VARIABLES } from '../aws/credentials.ts';
 import { withLoggedTypes } from '../commit-logs/logged-columns.ts';
 import { noteOnUncommitted } from '../commit-logs/table-formats.ts';
 import type { Connector, SourceConnector } from '../connector.ts';
@@ -135,7 +136,7 @@ async function firstObjects(bucket: Bucket, selection: Selection): Promise<S3Obj
 export const s3Connector: Connector = {
   kind: 's3',
   schemes: ['s3'],
-  secretVariables: ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_SESSION_TOKEN'],
+  secretVariables: AWS_SECRET_VARIABLES,
   source: s3Source,
   sink: s3Sink,
 };

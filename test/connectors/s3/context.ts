@@ -1,4 +1,4 @@
-import type { S3Context } from '../../../src/connectors/s3/aws-settings.ts';
+import type { S3Context } from '../../../src/connectors/s3/server.ts';
 import { silentLog, systemClock } from '../../../src/core/index.ts';
 
 export const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' };

@@ -38,7 +38,7 @@ export const layers: Readonly<Record<string, number>> = {
  */
 export const innerLayers: Readonly<Record<string, string>> = {
   'src/connectors': `* paths locations.ts hydfs open-input.ts open-sink.ts types pipes external parquet
-    schemas commit-logs text files sets results parts sql http kafka postgres python s3 sqlite registry.ts
+    schemas commit-logs text files sets results parts sql aws http kafka postgres python s3 sqlite registry.ts
     reread-source.ts endpoints lookup reread-logs.ts open-source.ts relocate.ts index.ts`,
   'src/connectors/kafka': '* client source sink kafka-connector.ts',
   'src/connectors/postgres': '* client source sink verify refresh postgres-connector.ts',

@@ -6,14 +6,8 @@
 import { isFault, orAborted, processEnvironment, reasonOf, truncate } from '../../core/index.ts';
 import { failed, invalid, temporary } from '../external/errors.ts';
 import { readSecret } from '../external/secrets.ts';
-import {
-  awsLibrary,
-  type Profile,
-  readProfile,
-  type S3Context,
-  type Section,
-} from './aws-settings.ts';
 import { runCredentialProcess } from './credential-process.ts';
+import { type AwsContext, awsLibrary, type Profile, readProfile, type Section } from './profile.ts';
 
 export interface Credentials {
   readonly accessKeyId: string;
@@ -44,17 +38,21 @@ const PROFILE_SOURCES = [
   'sso_start_url',
   'login_session',
 ];
-const NO_CREDENTIALS =
-  'there are no AWS credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, choose a profile, or add anonymous=true for a public bucket';
+/** The variables that operators do not get if a connector of their job signs in to AWS. */
+export const AWS_SECRET_VARIABLES = [
+  'AWS_ACCESS_KEY_ID',
+  'AWS_SECRET_ACCESS_KEY',
+  'AWS_SESSION_TOKEN',
+];
 
 /** Keeps credentials until they are about to expire. */
 export class CredentialCache {
-  readonly #context: S3Context;
+  readonly #context: AwsContext;
   #current: Credentials | null = null;
   #renewAt = Number.NEGATIVE_INFINITY;
   #renewal: Promise<void> | null = null;
 
-  constructor(context: S3Context) {
+  constructor(context: AwsContext) {
     this.#context = context;
   }
 
@@ -94,7 +92,7 @@ export class CredentialCache {
  * @throws CONNECTOR_INVALID, CONNECTOR_FAILED, CONNECTOR_UNAVAILABLE, SECRET_MISSING
  */
 export async function findCredentials(
-  context: S3Context,
+  context: AwsContext,
   region: string,
 ): Promise<Credentials | null> {
   if (context.options.anonymous) return null;
@@ -111,7 +109,7 @@ export async function findCredentials(
   return found;
 }
 
-async function fromOptions(context: S3Context): Promise<Credentials | null> {
+async function fromOptions(context: AwsContext): Promise<Credentials | null> {
   const { keyId, secret, token } = context.options;
   if (keyId === undefined && secret === undefined && token === undefined) return null;
   if (keyId === undefined || secret === undefined) {
@@ -125,7 +123,7 @@ async function fromOptions(context: S3Context): Promise<Credentials | null> {
 }
 
 /** As for the command line, and unlike in the SDK, these win over `AWS_PROFILE`. */
-function fromEnvironment({ options, env }: S3Context): Credentials | null {
+function fromEnvironment({ options, env }: AwsContext): Credentials | null {
   if (options.profile !== undefined) return null;
   return keys(env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY, env.AWS_SESSION_TOKEN);
 }
@@ -135,7 +133,7 @@ function keys(id?: string, secret?: string, token?: string): Credentials | null 
   return { accessKeyId: id, secretAccessKey: secret, ...(token && { sessionToken: token }) };
 }
 
-async function fromProviders(context: S3Context, region: string): Promise<Credentials> {
+async function fromProviders(context: AwsContext, region: string): Promise<Credentials> {
   const profile = await readProfile(context);
   const { settings } = profile;
   const own = keys(
@@ -146,7 +144,7 @@ async function fromProviders(context: S3Context, region: string): Promise<Creden
   if (own !== null && settings.role_arn === undefined) return own;
   const provider =
     profileProvider(context, profile, region) ?? platformProvider(context, profile, region);
-  if (provider === null) throw failed(context, NO_CREDENTIALS);
+  if (provider === null) throw noCredentials(context);
   const late = Promise.withResolvers<never>();
   const timer = context.clock.timer(PROVIDER_MS, () =>
     late.reject(
@@ -166,7 +164,7 @@ async function fromProviders(context: S3Context, region: string): Promise<Creden
   }
 }
 
-function profileProvider(context: S3Context, profile: Profile, region: string): Provider | null {
+function profileProvider(context: AwsContext, profile: Profile, region: string): Provider | null {
   const { settings, location } = profile;
   const name = `the AWS profile '${location.profile}'`;
   if (!PROFILE_SOURCES.some((setting) => setting in settings)) {
@@ -208,7 +206,7 @@ function sourceProfile({ settings, sections }: Profile): Section {
 }
 
 function platformProvider(
-  context: S3Context,
+  context: AwsContext,
   { location }: Profile,
   region: string,
 ): Provider | null {
@@ -237,13 +235,13 @@ function platformProvider(
 }
 
 /** The SDK takes the service's address from this process, so the process can forbid the request too. */
-function isMetadataDisabled(context: S3Context): boolean {
+function isMetadataDisabled(context: AwsContext): boolean {
   return [context.env, processEnvironment()].some(
     (env) => (env.AWS_EC2_METADATA_DISABLED || 'false').toLowerCase() !== 'false',
   );
 }
 
-function providerFailure(context: S3Context, { name, problem }: Provider, error: unknown): Error {
+function providerFailure(context: AwsContext, { name, problem }: Provider, error: unknown): Error {
   const { $metadata, statusCode, code = '', name: kind } = error as ProviderError;
   const reason = truncate(reasonOf(error).split('\n', 1)[0], 300);
   const status =
@@ -258,10 +256,19 @@ function providerFailure(context: S3Context, { name, problem }: Provider, error:
   );
   // Off AWS, nothing answers at that address. A job that has started had credentials, so it may wait.
   const isAbsent = name === INSTANCE && !isBusy && (context.waitsFor === undefined || status > 0);
-  if (isAbsent) return failed(context, NO_CREDENTIALS);
+  if (isAbsent) return noCredentials(context);
   const message = `cannot get credentials from ${name} (${reason})`;
   if (isBusy || isUnreachable || name === INSTANCE) return temporary(context, message);
   return failed(context, `${message}; check with \`aws sts get-caller-identity\``);
+}
+
+function noCredentials(context: AwsContext): Error {
+  const keys = 'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY';
+  const remedy =
+    context.options.anonymous === undefined
+      ? `${keys}, or choose a profile`
+      : `${keys}, choose a profile, or add anonymous=true for a public bucket`;
+  return failed(context, `there are no AWS credentials; ${remedy}`);
 }
 
 interface ProviderError extends NodeJS.ErrnoException {

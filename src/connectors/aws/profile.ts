@@ -1,4 +1,4 @@
-/** The profile, endpoint and region, in the order of the AWS command line: options, variables, then the shared files. */
+/** The profile and the region, in the order of the AWS command line: options, variables, then the shared files. */
 import { access, constants } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
@@ -6,20 +6,26 @@ import { reasonOf } from '../../core/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { failed, invalid } from '../external/errors.ts';
 import { loadLibrary } from '../external/library.ts';
-import { type ConnectionOptions, isEndpoint, REGION } from './options.ts';
+import type { Secret } from '../external/secrets.ts';
 import { literalSettings } from './profile-sections.ts';
 
-export type S3Context = Pick<
-  ConnectorContext<ConnectionOptions, unknown>,
+export const REGION = /^[a-z0-9-]{1,64}$/;
+
+/** The options by which a connector chooses its identity at AWS. */
+export interface AwsOptions {
+  readonly region?: string | undefined;
+  readonly profile?: string | undefined;
+  readonly keyId?: string | Secret | undefined;
+  readonly secret?: Secret | undefined;
+  readonly token?: Secret | undefined;
+  /** Absent for a service that has no anonymous access. */
+  readonly anonymous?: boolean;
+}
+
+export type AwsContext<Options extends AwsOptions = AwsOptions> = Pick<
+  ConnectorContext<Options, unknown>,
   'url' | 'options' | 'env' | 'baseDir' | 'clock' | 'signal' | 'log' | 'waitsFor'
 >;
-
-/** Stored with the job, so that a resumed job or another node cannot reach a different bucket. */
-export interface Server {
-  /** Null for AWS. */
-  readonly endpoint: string | null;
-  readonly region: string;
-}
 
 export type Section = Readonly<Record<string, string | undefined>>;
 
@@ -37,48 +43,20 @@ export interface Profile {
 }
 
 export function awsLibrary(): typeof import('./library.ts') {
-  return loadLibrary('s3');
+  return loadLibrary('aws');
 }
 
-/** @throws CONNECTOR_INVALID, CONNECTOR_FAILED */
-export async function findServer(context: S3Context): Promise<Server> {
+/** Null if none is configured. @throws CONNECTOR_INVALID */
+export function regionOf(context: AwsContext, { settings }: Profile): string | null {
   const { options, env } = context;
-  const profile = await readProfile(context);
-  const endpoint = options.endpoint || configuredEndpoint(context, profile);
-  const region =
-    options.region || env.AWS_REGION || env.AWS_DEFAULT_REGION || profile.settings.region;
-  if (endpoint && !isEndpoint(endpoint)) {
-    throw invalid(
-      context,
-      'the endpoint in the AWS settings is not an http or https URL; correct it',
-    );
-  }
-  if (region && !REGION.test(region)) {
-    throw invalid(context, `the region '${region}' in the AWS settings is not valid; correct it`);
-  }
-  return { endpoint: endpoint || null, region: region || 'us-east-1' };
-}
-
-function configuredEndpoint(
-  context: S3Context,
-  { settings, sections }: Profile,
-): string | undefined {
-  const { env } = context;
-  const ignore =
-    env.AWS_IGNORE_CONFIGURED_ENDPOINT_URLS || settings.ignore_configured_endpoint_urls;
-  if (ignore?.toLowerCase() === 'true') return undefined;
-  const variable = env.AWS_ENDPOINT_URL_S3 || env.AWS_ENDPOINT_URL;
-  if (variable || settings.services === undefined) return variable || settings.endpoint_url;
-  const services = sections[`services.${settings.services}`];
-  if (services === undefined) {
-    const problem = `the AWS profile refers to [services ${settings.services}], which is missing`;
-    throw invalid(context, `${problem}; add that section to ~/.aws/config`);
-  }
-  return services['s3.endpoint_url'] || settings.endpoint_url;
+  const region = options.region || env.AWS_REGION || env.AWS_DEFAULT_REGION || settings.region;
+  if (!region) return null;
+  if (REGION.test(region)) return region;
+  throw invalid(context, `the region '${region}' in the AWS settings is not valid; correct it`);
 }
 
 /** Reads the files again. @throws CONNECTOR_FAILED */
-export async function readProfile(context: S3Context): Promise<Profile> {
+export async function readProfile(context: AwsContext): Promise<Profile> {
   const { options, env } = context;
   const chosen = options.profile || env.AWS_PROFILE || env.AWS_DEFAULT_PROFILE;
   const pathOf = (given: string | undefined, name: string): string =>

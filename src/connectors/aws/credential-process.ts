@@ -4,7 +4,7 @@
  */
 import { execFile } from 'node:child_process';
 import * as z from 'zod';
-import type { S3Context } from './aws-settings.ts';
+import type { AwsContext } from './profile.ts';
 
 interface Printed {
   readonly accessKeyId: string;
@@ -15,7 +15,7 @@ interface Printed {
 
 /** @throws Error, which never quotes what the command printed, since that may be a secret */
 export async function runCredentialProcess(
-  { env, signal, clock }: S3Context,
+  { env, signal, clock }: AwsContext,
   command: string,
   timeout: number,
 ): Promise<Printed> {
