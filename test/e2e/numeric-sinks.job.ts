@@ -48,3 +48,17 @@ test.serial('a late "19.90" stays a number for a numeric column', async (t) => {
   const rows = database.prepare('SELECT * FROM items WHERE price > 3').all();
   t.deepEqual(rows.map(Object.values), [[19.9, 'DOUBLE']]);
 });
+
+test.serial('a text column keeps addresses that look like numbers with thousands', async (t) => {
+  const place = new Place(t);
+  const hosts = ['192.168.245.113', '192.168.100.200', '10.0.0.1'];
+  place.write('in.csv', `host;v\n${hosts.map((host) => `${host};2,50\n`).join('')}`);
+  const database = new DatabaseSync(place.path('shop.db'));
+  t.teardown(() => database.close());
+  database.exec('CREATE TABLE items (host TEXT, v REAL)');
+  await place.done(t, ['sql', "SELECT * FROM csv('in.csv', decimal := ',')", '--to', TABLE]);
+  t.deepEqual(
+    database.prepare('SELECT * FROM items').all().map(Object.values),
+    hosts.map((host) => [host, 2.5]),
+  );
+});

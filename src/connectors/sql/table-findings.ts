@@ -27,6 +27,8 @@ export interface TableFindings {
   readonly declared?: readonly (readonly [string, string])[];
   /** For a user's table, the types in which to read copied columns so that no value changes: `string`, `json` or `digits`. */
   readonly sinkTypes?: FieldTypes;
+  /** The results that are strings and go to text columns, unless `sinkTypes` has them. */
+  readonly texts?: readonly string[];
   /** The numeric columns of a user's table, if it has any. They parse the text that they get. */
   readonly numbers?: readonly string[];
   /** A message for each column that a view uses, and that the results would remove or give another type. */

@@ -87,6 +87,7 @@ export async function checkTable(context: Context, table: SqliteTable): Promise<
   return {
     ...(progress.length > 0 && (await findOwner(table, table))),
     ...(declaresTypes && neededTypes(spec, (name, type) => copiedType(find(columns, name), type))),
+    ...(declaresTypes && textResults(spec, columns)),
     ...(mayChange && { viewProblems: await viewProblems(table, shape) }),
     hasRows: await hasRows(),
     ...findings,
@@ -133,6 +134,17 @@ function copiedType(column: ColumnInfo | undefined, guessed: string): string | n
   if (column === undefined || !TEXT_COLUMN.test(column.type)) return null;
   if (NESTED_RESULT.test(guessed)) return 'json';
   return NUMBER_RESULT.test(guessed) ? 'string' : null;
+}
+
+function textResults(
+  { resultTypes = {}, format }: SinkSpec,
+  columns: readonly ColumnInfo[],
+): Pick<TableFindings, 'texts'> {
+  const texts = Object.keys(resultTypes).filter(
+    (name) =>
+      resultTypes[name] === 'string' && TEXT_COLUMN.test(find(columns, name)?.type ?? 'none'),
+  );
+  return format === 'value' && texts.length > 0 ? { texts } : {};
 }
 
 /** The INTEGER PRIMARY KEY, in which SQLite numbers the rows; null if there is none. */

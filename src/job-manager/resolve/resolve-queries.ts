@@ -194,7 +194,11 @@ export function isLoad(spec: JobSpec): boolean {
 /** The column types of the table that such a job loads. They are more reliable than those from samples. */
 function sinkTypesOf(spec: JobSpec): FieldTypes | undefined {
   if (!isLoad(spec)) return undefined;
-  return (sinkSpecs(spec)[0].connector?.checked as TableFindings | undefined)?.sinkTypes;
+  const { sinkTypes, texts } = (sinkSpecs(spec)[0].connector?.checked ?? {}) as TableFindings;
+  // A column that is a string anyway needs a declaration only to be exempt from decimal commas.
+  if (texts === undefined || !spec.sources.some(({ checksDecimals }) => checksDecimals))
+    return sinkTypes;
+  return { ...Object.fromEntries(texts.map((name) => [name, 'string'])), ...sinkTypes };
 }
 
 /** Removes the descriptions of results that only the checks of the sinks needed, so that they are not stored. */
