@@ -49,6 +49,8 @@ export interface Connector {
    * Conventional variables that hold its secrets, such as `PGPASSWORD`. Operators do not get them.
    */
   readonly secretVariables?: readonly string[];
+  /** Further such variables, which it reads only with certain options. */
+  optionalSecretVariables?(options: unknown): readonly string[];
   /** Loads a large client library ahead of `check`, while the job's Python files are starting. */
   readonly preload?: () => unknown;
   readonly source?: SourceConnector;

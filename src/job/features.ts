@@ -73,6 +73,17 @@ const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
     queries.some(({ isEdited, partitioning }) => isEdited && 'key' in partitioning),
   'later-duckdb': ({ queries = [] }) =>
     queries.some(({ plan }) => plan && plan.version !== SQL_VERSION),
+  'kafka-oauth-extensions-and-iam': (spec) =>
+    [...spec.sources, ...sinkSpecs(spec)].some(({ connector }) => {
+      const sasl = connector?.options.sasl as Record<string, unknown> | undefined;
+      return sasl?.extensions !== undefined || sasl?.mechanism === 'aws-msk-iam';
+    }),
+  'kafka-sink-without-transactions': (spec) =>
+    sinkSpecs(spec).some(({ connector }) => connector?.options.transactions !== undefined),
+  'kafka-sink-pattern': (spec) =>
+    sinkSpecs(spec).some(
+      ({ file, connector }) => connector?.kind === 'kafka' && /[*?{]/.test(file),
+    ),
   'kafka-time-field': ({ sources }) =>
     sources.some(({ connector }) => connector?.options.timeField !== undefined),
 };

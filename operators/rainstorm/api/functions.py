@@ -260,14 +260,17 @@ def timer(when: Any, *, name: str | None = None) -> TimerRequest:
     return TimerRequest(when, name)
 
 
-def Message(value: Any = None, *, key: Any = None, headers: Any = None, time: Any = None) -> dict[str, Any]:
-    """Return a result that a Kafka sink writes with its own key, headers and timestamp.
+def Message(
+    value: Any = None, *, key: Any = None, headers: Any = None, time: Any = None, topic: str | None = None
+) -> dict[str, Any]:
+    """Return a result that a Kafka sink writes with its own key, headers, timestamp and topic.
 
     Args:
         value: The message's value. None makes a tombstone.
         key: Its key.
         headers: A dictionary, or a list of name and value pairs.
         time: Its timestamp.
+        topic: Its topic, which must match the pattern in the sink's URL.
 
     Returns:
         The result to return or yield from the last step.
@@ -277,4 +280,7 @@ def Message(value: Any = None, *, key: Any = None, headers: Any = None, time: An
         >>> rainstorm.Message(key='a', value=None)['$message']['key']
         'a'
     """
-    return {'$message': {'key': key, 'value': value, 'headers': headers, 'time': time}}
+    message = {'key': key, 'value': value, 'headers': headers, 'time': time}
+    if topic is not None:
+        message['topic'] = topic
+    return {'$message': message}

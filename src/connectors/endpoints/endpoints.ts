@@ -182,8 +182,12 @@ export async function preloadConnectors(spec: Job['spec']): Promise<void> {
 export function secretVariables(spec: Job['spec']): string[] {
   return [...spec.sources, ...sinkSpecs(spec)].flatMap(({ connector }) => {
     if (connector === undefined) return [];
-    const usual = connectors.find(({ kind }) => kind === connector.kind)?.secretVariables ?? [];
-    return [...usual, ...references(connector.options, 'env')];
+    const known = connectors.find(({ kind }) => kind === connector.kind);
+    return [
+      ...(known?.secretVariables ?? []),
+      ...(known?.optionalSecretVariables?.(connector.options) ?? []),
+      ...references(connector.options, 'env'),
+    ];
   });
 }
 

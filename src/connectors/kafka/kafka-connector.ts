@@ -1,29 +1,25 @@
-/** Apache Kafka as a source and as a transactional sink: `kafka://HOST[:PORT][,HOST]/TOPIC`. */
-import type { SinkSpec } from '../../job/index.ts';
-import type { CheckContext, Connector, SinkConnector, SourceConnector } from '../connector.ts';
-import { type BatchLimits, DEFAULT_BATCH } from '../destination.ts';
+/** Apache Kafka as a source and as a sink: `kafka://HOST[:PORT][,HOST]/TOPIC`. */
+import { AWS_SECRET_VARIABLES } from '../aws/credentials.ts';
+import type { Connector, SinkConnector, SourceConnector } from '../connector.ts';
+import { type BatchLimits, DEFAULT_BATCH, type Destination } from '../destination.ts';
 import { invalid } from '../external/errors.ts';
-import { type Cluster, type KnownCluster, withCluster } from './client/cluster.ts';
+import { type KnownCluster, withCluster } from './client/cluster.ts';
 import { translating } from './client/failures.ts';
-import { checkRead } from './client/fetch.ts';
 import { kafka } from './client/load-kafka.ts';
-import { EARLIEST, LATEST, listOffsets } from './client/offsets.ts';
 import {
+  type CommonOptions,
   checkOptions,
-  formatsOf,
   type KafkaSinkOptions,
   type KafkaSourceOptions,
   parseUrl,
   sinkOptions,
   sourceOptions,
 } from './client/options.ts';
-import { Producer } from './client/producer.ts';
-import { checkProgressTopic, DEFAULT_PROGRESS_TOPIC } from './client/progress-topic.ts';
 import { SchemaRegistry } from './client/schema-registry.ts';
-import { isPattern } from './client/topic-pattern.ts';
-import { type CheckedSink, KafkaDestination, transactionalId } from './sink/kafka-destination.ts';
-import { warningWithoutRead } from './sink/markers.ts';
-import { checkSchemas, preloadSchemaLibraries, warningOfPlainKeys } from './sink/sink-schemas.ts';
+import { AtLeastOnceDestination } from './sink/at-least-once-destination.ts';
+import { checkSink, checkSinkSettings } from './sink/check-sink.ts';
+import { type CheckedSink, KafkaDestination } from './sink/kafka-destination.ts';
+import { preloadSchemaLibraries } from './sink/sink-schemas.ts';
 import { compareTopic, topicFingerprint } from './sink/topic-contents.ts';
 import { firstMessages } from './source/first-messages.ts';
 import { KafkaSource } from './source/kafka-source.ts';
@@ -90,7 +86,11 @@ export const kafkaSink: SinkConnector<KafkaSinkOptions, CheckedSink> = {
   hasRows: ({ hasKeys }) => hasKeys === true,
   contents: {
     fingerprint: (context) =>
-      translating(context, () => withCluster(context, context.checked.cluster, topicFingerprint)),
+      translating(context, () =>
+        withCluster(context, context.checked.cluster, (cluster) =>
+          topicFingerprint(context, cluster),
+        ),
+      ),
     compare: (context, saved) =>
       translating(context, () =>
         withCluster(context, context.checked.cluster, (cluster) =>
@@ -99,32 +99,8 @@ export const kafkaSink: SinkConnector<KafkaSinkOptions, CheckedSink> = {
       ),
   },
   guarantee(endpoint) {
-    checkOptions(endpoint);
-    const { url, options, spec } = endpoint;
-    if (isPattern(parseUrl(url).topic)) {
-      throw invalid(endpoint, 'a sink writes to one topic; name it without a pattern');
-    }
-    if (parseUrl(url).topic === (options.progressTopic ?? DEFAULT_PROGRESS_TOPIC)) {
-      throw invalid(
-        endpoint,
-        'this topic holds the progress of jobs; write results to another one',
-      );
-    }
-    if (spec.apply && options.envelope) {
-      throw invalid(endpoint, 'a mirror writes each row as a message; remove the option envelope');
-    }
-    if (spec.header !== undefined) {
-      throw invalid(
-        endpoint,
-        'messages cannot share a CSV header; write JSON, or return each row as text',
-      );
-    }
-    if (spec.keyBy.length > 0 && formatsOf(options, 'text').key !== 'text') {
-      throw invalid(
-        endpoint,
-        'keyBy makes text keys; for another keyFormat, write envelopes with a key',
-      );
-    }
+    checkSinkSettings(endpoint);
+    if (endpoint.options.transactions === false) return 'at-least-once';
     return 'exactly-once for read_committed consumers';
   },
   check: (context) =>
@@ -132,13 +108,20 @@ export const kafkaSink: SinkConnector<KafkaSinkOptions, CheckedSink> = {
       preloadSchemaLibraries(context.options);
       return withCluster(context, null, (cluster) => checkSink(context, cluster));
     }),
-  open: (context, writer) => translating(context, () => KafkaDestination.open(context, writer)),
+  open: (context, writer) =>
+    translating<Destination>(context, () =>
+      context.options.transactions === false
+        ? AtLeastOnceDestination.open(context)
+        : KafkaDestination.open(context, writer),
+    ),
 };
 
 export const kafkaConnector: Connector = {
   kind: 'kafka',
   schemes: ['kafka'],
   preload: kafka,
+  optionalSecretVariables: (options) =>
+    (options as CommonOptions).sasl?.mechanism === 'aws-msk-iam' ? AWS_SECRET_VARIABLES : [],
   source: kafkaSource,
   sink: kafkaSink,
 };
@@ -146,32 +129,4 @@ export const kafkaConnector: Connector = {
 function topicTarget(endpoint: { url: string; checked: { cluster: KnownCluster } }): string {
   const { brokers, topic } = parseUrl(endpoint.url);
   return JSON.stringify([endpoint.checked.cluster.id ?? brokers, topic]);
-}
-
-async function checkSink(
-  context: CheckContext<KafkaSinkOptions, SinkSpec>,
-  cluster: Cluster,
-): Promise<CheckedSink> {
-  const topic = await cluster.checkedTopic();
-  await checkProgressTopic(
-    cluster,
-    context.options.progressTopic ?? DEFAULT_PROGRESS_TOPIC,
-    topic.replicas,
-  );
-  const schemaIds = await checkSchemas(context, topic.name);
-  // Only a transaction shows whether the job may write. Its own id must not fence a running attempt.
-  const producer = await Producer.start(cluster, `${transactionalId(context)}-check`);
-  await producer.checkAccess(topic);
-  const warnings = [
-    await warningWithoutRead(cluster, topic),
-    await warningOfPlainKeys(context, topic.name),
-  ];
-  for (const warning of warnings) if (warning !== null) context.note(`warning: ${warning}`);
-  const checked = { cluster: cluster.known, schemaIds };
-  if (!(context.spec.apply || context.spec.isMaintained)) return checked;
-  // A truncation reads the topic. Reading all of it here could take too long, so any message counts as a key.
-  const starts = await listOffsets(cluster, topic, EARLIEST);
-  const ends = await listOffsets(cluster, topic, LATEST, 'uncommitted');
-  await checkRead(cluster, topic, starts[0]);
-  return { ...checked, hasKeys: ends.some((end, partition) => end > starts[partition]) };
 }

@@ -3,6 +3,8 @@ import './destination-cases.ts';
 import './pattern-cases.ts';
 import './marker-cases.ts';
 import './service-cases.ts';
+import './hosted-cases.ts';
+import './routing-cases.ts';
 import './source-cases.ts';
 import './security-cases.ts';
 import './avro-cases.ts';

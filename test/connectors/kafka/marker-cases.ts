@@ -103,7 +103,9 @@ kafkaTest(
     ]);
     await client.call('end', `rainstorm-${open.id}`, false);
     t.deepEqual(await client.finalValues('destroyed'), [LEFT]);
-    await t.throwsAsync(append(await open(2), 10, [LEFT]), { message: /only partitions 0 have/ });
+    await t.throwsAsync(append(await open(2), 10, [LEFT]), {
+      message: /only partitions 0 of destroyed have/,
+    });
     const successor = await open(3);
     t.is(successor.delivered, 0);
     await append(successor, 20, [LEFT, RIGHT]);
@@ -157,3 +159,27 @@ kafkaTest(
     }
   },
 );
+
+kafkaTest('dropped markers are repaired in each topic of a pattern', async (t, kafka) => {
+  const { client, url, markers } = kafka;
+  for (const topic of ['spread-a', 'spread-d']) await client.create(topic, 1, SMALL_TOPIC);
+  const lines = ['{"to":"spread-a"}', '{"to":"spread-d"}'];
+  const open = await submit(t, url('spread-*'), { topicField: 'to' });
+  const both = async () => [
+    await client.finalValues('spread-a'),
+    await client.finalValues('spread-d'),
+  ];
+  // The commit reaches one topic, and an abort then destroys the batch in the other.
+  await loseCommit(t, kafka, await open(1), { lines, places: ['spread-d/0'] });
+  await client.call('transact', `rainstorm-${open.id}`, 'spread-d', [{ value: '' }]);
+  await client.call('end', `rainstorm-${open.id}`, false);
+  const second = await open(2);
+  t.is(second.delivered, 0);
+  await append(second, 20, lines);
+  t.deepEqual(await both(), [[lines[0]], [lines[1]]]);
+  // A rejection leaves a transaction open in one topic, and its abort marker is dropped.
+  await append(second, 30, [lines[1], `{"to":"spread-a","text":"${TOO_LARGE}"}`]);
+  markers.toDrop.add('spread-d/0');
+  await append(await open(3, 20), 30, [lines[1]]);
+  t.deepEqual(await both(), [[lines[0]], [lines[1], lines[1]]]);
+});

@@ -23,7 +23,7 @@ function settingsOf({ dir, port }: Broker) {
       ...{ url: at(2, topic), tls: { ca } },
       sasl:
         mechanism === 'oauthbearer'
-          ? { mechanism, token: { file } }
+          ? { mechanism, token: { file }, extensions: { logicalCluster: 'lkc-1' } }
           : { mechanism, user: 'test', password: { file } },
     }),
   };

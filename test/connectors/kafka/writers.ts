@@ -21,6 +21,7 @@ export async function submit(
   options: KafkaSinkOptions = {},
   keyBy: string[] = [],
   settings: Partial<SinkSpec> = {},
+  env: Record<string, string> = { PASSWORD: 'test-secret' },
 ): Promise<Submitted> {
   const stop = new AbortController();
   t.teardown(() => stop.abort());
@@ -36,7 +37,7 @@ export async function submit(
   const id = `${randomBytes(16).toString('hex')}_k0`;
   const notes: string[] = [];
   const context = {
-    ...{ url, options, spec, id, jobName: 'test', baseDir: '/', env: { PASSWORD: 'test-secret' } },
+    ...{ url, options, spec, id, jobName: 'test', baseDir: '/', env },
     ...{ clock: systemClock, log: silentLog, signal: stop.signal },
     note: (text: string) => void notes.push(text),
   };

@@ -75,7 +75,11 @@ test('the pool encodes a block as each of its messages is encoded alone', async 
   const bytes = Buffer.from(bytesOfText(lines.join('')));
   const lineFeeds = Int32Array.from(bytes.keys()).filter((at) => bytes[at] === 10);
   const block = ResultBlock.of(bytes, lineFeeds, 'plain');
-  const context = { options: { valueFormat: 'avro' }, spec: { keyBy: [], columns: [] } } as never;
+  const context = {
+    url: 'kafka://broker/rows',
+    options: { valueFormat: 'avro' },
+    spec: { keyBy: [], columns: [] },
+  } as never;
   for (const [type] of USUAL) {
     const schema = new AvroSchema(JSON.stringify(record('R', { v: type })));
     const encoder = new MessageEncoder(context, { value: { id: 7, schema } });

@@ -128,6 +128,11 @@ export class Cluster {
     throw unavailable(this.context, `partition ${partition} of ${topic.name} has no leader`);
   }
 
+  /** The broker that has answered first. */
+  contact(): Promise<BrokerLink> {
+    return this.#link(this.#contact);
+  }
+
   controller(): Promise<BrokerLink> {
     return this.#link(this.#broker(this.#metadata.controllerId) ?? this.#contact);
   }
@@ -170,7 +175,7 @@ export class Cluster {
   async #coordinator(kind: 'group' | 'transaction', key: string): Promise<BrokerLink> {
     let broker = this.#coordinators.get(`${kind}:${key}`);
     if (broker === undefined) {
-      const contact = await this.#link(this.#contact);
+      const contact = await this.contact();
       const type = kind === 'group' ? 0 : 1;
       [broker] = (await contact.request('findCoordinator', type, [key])).coordinators;
       this.#coordinators.set(`${kind}:${key}`, broker);

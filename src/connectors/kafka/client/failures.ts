@@ -23,12 +23,12 @@ const REMEDIES: Readonly<Record<string, string>> = {
   UNSUPPORTED_SASL_MECHANISM: 'the broker does not offer this SASL mechanism; check sasl.mechanism',
   ILLEGAL_SASL_STATE: 'this port does not use SASL; remove the option sasl, or use another port',
   TOPIC_AUTHORIZATION_FAILED:
-    'access to a topic was denied; grant the ACLs listed in `rainstorm help kafka`',
+    'access to a topic was denied; grant the ACLs listed in `rainstorm help kafka-hosted`',
   GROUP_AUTHORIZATION_FAILED: 'access to the consumer group was denied; grant Read on it',
   TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
     'transactions were denied; grant Write on transactional ids with the prefix rainstorm-',
   CLUSTER_AUTHORIZATION_FAILED:
-    'the cluster denied the request; grant the ACLs listed in `rainstorm help kafka`',
+    'the cluster denied the request; grant the ACLs listed in `rainstorm help kafka-hosted`',
   INVALID_TRANSACTION_TIMEOUT:
     'transactions are too short; set transaction.max.timeout.ms to at least 60000 on the brokers',
   INVALID_TOPIC_EXCEPTION: 'the broker does not allow this topic to be used; choose another one',

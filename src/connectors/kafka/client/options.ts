@@ -1,5 +1,6 @@
 /** The URL and the options of a Kafka source or sink. */
 import * as z from 'zod';
+import { REGION } from '../../aws/profile.ts';
 import { invalid } from '../../external/errors.ts';
 import { secretSchema } from '../../external/secrets.ts';
 import { isPattern } from './topic-pattern.ts';
@@ -8,6 +9,9 @@ const DEFAULT_PORT = 9092;
 const URL_PARTS = /^kafka:\/\/([^/]+)\/([^/]+)$/i;
 const BROKER = /^(?:\[([0-9a-f:.]+)\]|([\w.-]+))(?::(\d{1,5}))?$/i;
 const TOPIC = /^(?!\.\.?$)[\w.-]{1,249}$/;
+/** RFC 7628, section 3.1. The key `auth` is that of the token. */
+const EXTENSION_NAME = /^(?!auth$)[A-Za-z]+$/;
+const EXTENSION_VALUE = /^[ -~\t\r\n]+$/;
 
 const text = z.string().min(1).max(4096);
 const topicName = z.string().regex(TOPIC, 'must be the name of a topic');
@@ -30,10 +34,13 @@ const common = {
     .describe('true, false, or a map with ca, cert, and the secrets key and passphrase'),
   sasl: z
     .strictObject({
-      mechanism: z.enum(['plain', 'scram-sha-256', 'scram-sha-512', 'oauthbearer']),
+      mechanism: z.enum(['plain', 'scram-sha-256', 'scram-sha-512', 'oauthbearer', 'aws-msk-iam']),
       user: text.optional(),
       password: secretSchema.optional(),
       token: secretSchema.optional(),
+      extensions: z.record(z.string(), text).optional(),
+      region: z.string().regex(REGION, 'must be a region such as eu-west-1').optional(),
+      profile: text.optional(),
     })
     .optional(),
   registry: z
@@ -64,6 +71,8 @@ export const sinkOptions = z.strictObject({
   ...common,
   compression: z.enum(['none', 'gzip', 'snappy', 'lz4', 'zstd']).optional(),
   progressTopic: topicName.optional(),
+  transactions: z.boolean().optional(),
+  topicField: text.optional(),
   keyMessage: text.optional(),
   valueMessage: text.optional(),
 });
@@ -71,6 +80,7 @@ export const sinkOptions = z.strictObject({
 export type KafkaSourceOptions = z.output<typeof sourceOptions>;
 export type KafkaSinkOptions = z.output<typeof sinkOptions>;
 export type CommonOptions = Pick<KafkaSourceOptions, keyof typeof common>;
+export type SaslOptions = NonNullable<CommonOptions['sasl']>;
 export type SchemaFormat = (typeof SCHEMA_FORMATS)[number];
 /** `schema` stands for every format of the registry. */
 export type DataFormat = (typeof PLAIN_FORMATS)[number] | 'schema';
@@ -85,6 +95,10 @@ export function formatsOf(
     key: isSchemaFormat(keyFormat) ? 'schema' : keyFormat,
     value: isSchemaFormat(value) ? 'schema' : value,
   };
+}
+
+export function isTopicName(name: string): boolean {
+  return TOPIC.test(name);
 }
 
 export function isSchemaFormat(format: string | undefined): format is SchemaFormat {
@@ -126,11 +140,8 @@ function problemOf({ tls, sasl, registry, keyFormat, valueFormat }: CommonOption
   if (typeof tls === 'object' && (tls.cert === undefined) !== (tls.key === undefined)) {
     return 'mutual TLS needs both tls.cert and tls.key';
   }
-  if (sasl?.mechanism === 'oauthbearer') {
-    if (sasl.token === undefined) return 'the mechanism oauthbearer needs sasl.token';
-  } else if (sasl !== undefined && (sasl.user === undefined || sasl.password === undefined)) {
-    return `the mechanism ${sasl.mechanism} needs sasl.user and sasl.password`;
-  }
+  const saslProblem = sasl === undefined ? null : problemOfSasl(sasl);
+  if (saslProblem !== null) return saslProblem;
   if (registry === undefined) {
     const format = [keyFormat, valueFormat].find(isSchemaFormat);
     return format === undefined ? null : `the format ${format} needs registry.url`;
@@ -141,4 +152,32 @@ function problemOf({ tls, sasl, registry, keyFormat, valueFormat }: CommonOption
   return (registry.user === undefined) === (registry.password === undefined)
     ? null
     : 'the schema registry needs both registry.user and registry.password';
+}
+
+function problemOfSasl(sasl: SaslOptions): string | null {
+  const { mechanism, user, password, token, extensions, region, profile } = sasl;
+  if (mechanism !== 'oauthbearer' && extensions !== undefined) {
+    return 'sasl.extensions is only for the mechanism oauthbearer; remove it';
+  }
+  if (mechanism === 'aws-msk-iam') {
+    if ((user ?? password ?? token) === undefined) return null;
+    return 'the mechanism aws-msk-iam signs in with AWS credentials; remove sasl.user, sasl.password and sasl.token';
+  }
+  if ((region ?? profile) !== undefined) {
+    return 'sasl.region and sasl.profile are only for the mechanism aws-msk-iam; remove them';
+  }
+  if (mechanism !== 'oauthbearer') {
+    if (user !== undefined && password !== undefined) return null;
+    return `the mechanism ${mechanism} needs sasl.user and sasl.password`;
+  }
+  if (token === undefined) return 'the mechanism oauthbearer needs sasl.token';
+  for (const [name, value] of Object.entries(extensions ?? {})) {
+    if (!EXTENSION_NAME.test(name)) {
+      return `sasl.extensions.${name} is not valid; use a name of letters, other than auth`;
+    }
+    if (!EXTENSION_VALUE.test(value)) {
+      return `sasl.extensions.${name} is not valid; use only printable ASCII characters in its value`;
+    }
+  }
+  return null;
 }

@@ -96,6 +96,6 @@ async function create(
   const problem = `cannot create the topic ${name} for the job's progress (${reason})`;
   throw failed(
     cluster.context,
-    `${problem}; create it with one partition and cleanup.policy=compact`,
+    `${problem}; create it with one partition and cleanup.policy=compact, or set transactions=false to write each result at least once`,
   );
 }

@@ -109,6 +109,9 @@ export interface ProducerIdentity {
   readonly producerEpoch: number;
 }
 
+/** What a batch outside of a transaction has in the place of its producer. */
+export const NO_PRODUCER = { producerId: -1n, producerEpoch: -1, sequence: -1 } as const;
+
 /** Stored data that no retry can make readable. */
 export class UnreadableBatch extends Error {}
 
@@ -255,7 +258,8 @@ export function sizeOf({ key, value, headers }: Message): number {
 }
 
 /**
- * Encodes at least one message as a transactional batch whose first sequence number is `sequence`.
+ * Encodes at least one message as a batch whose first sequence number is `sequence`. It is transactional unless the
+ * options are those of `NO_PRODUCER`.
  */
 export function encodeBatch(
   messages: readonly Message[] | PlainValues,
@@ -272,7 +276,8 @@ export function encodeBatch(
   batch.writeInt32BE(batch.length - AT.leaderEpoch, AT.length);
   batch.writeInt32BE(-1, AT.leaderEpoch);
   batch[AT.magic] = 2;
-  batch.writeInt16BE(TRANSACTIONAL | codec.bitmask, AT.attributes);
+  const isTransactional = options.producerId !== NO_PRODUCER.producerId;
+  batch.writeInt16BE((isTransactional ? TRANSACTIONAL : 0) | codec.bitmask, AT.attributes);
   batch.writeInt32BE(messages.length - 1, AT.lastOffsetDelta);
   batch.writeBigInt64BE(BigInt(firstTime), AT.firstTime);
   batch.writeBigInt64BE(BigInt(maxTime), AT.maxTime);

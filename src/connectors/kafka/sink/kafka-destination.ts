@@ -1,5 +1,5 @@
 /**
- * Writes batches of results to a Kafka topic. Each append is one transaction that holds the results
+ * Writes batches of results to Kafka. Each append is one transaction that holds the results
  * and a message in the *progress topic*, which says how far the job has delivered. So
  * `read_committed` consumers see each result once.
  *
@@ -29,19 +29,24 @@ import type {
 } from '../../destination.ts';
 import { asRetryable, failed, fenced, temporary, timedOut } from '../../external/errors.ts';
 import { changeRejected } from '../../external/mirror-errors.ts';
-import { BadData } from '../../schemas/bad-data.ts';
-import { Cluster, type KnownCluster, REQUEST_TIMEOUT_MS, type Topic } from '../client/cluster.ts';
+import { Cluster, type KnownCluster, REQUEST_TIMEOUT_MS } from '../client/cluster.ts';
 import { translating } from '../client/failures.ts';
-import { type KafkaSinkOptions, parseUrl } from '../client/options.ts';
-import { type Messages, type Outgoing, Producer } from '../client/producer.ts';
+import type { KafkaSinkOptions } from '../client/options.ts';
+import { Producer } from '../client/producer.ts';
 import { DEFAULT_PROGRESS_TOPIC, openProgressTopic } from '../client/progress-topic.ts';
-import { LiveKeys } from './live-keys.ts';
+import type { Outgoing } from '../client/sender.ts';
+import { BatchDivider } from './batch-divider.ts';
 import type { Spans } from './markers.ts';
-import { MessageEncoder } from './message-encoder.ts';
-import { partitionMessages, partitionOf, partitionValues } from './partitioner.ts';
+import { OutputTopics, replicasOf } from './output-topics.ts';
 import { batchMessage, claimMessage, type Manifest, ProgressReader } from './progress-reader.ts';
-import { type PartialBatch, recover, untilEnded, type Writer } from './recovery.ts';
-import { loadSchemas, type SchemaIds, type Schemas } from './sink-schemas.ts';
+import {
+  type PartialBatch,
+  recover,
+  type TopicSpans,
+  untilEnded,
+  type Writer,
+} from './recovery.ts';
+import { loadSchemas, type SchemaIds } from './sink-schemas.ts';
 
 export interface CheckedSink {
   readonly cluster: KnownCluster;
@@ -49,40 +54,25 @@ export interface CheckedSink {
   readonly hasKeys?: boolean;
 }
 
-type Context = CheckedContext<KafkaSinkOptions, SinkSpec, CheckedSink>;
-
-/** How old the number of partitions may be. */
-const METADATA_MS = 5000;
+export type Context = CheckedContext<KafkaSinkOptions, SinkSpec, CheckedSink>;
 
 export function transactionalId({ id }: { readonly id: string }): string {
   return `rainstorm-${id}`;
-}
-
-interface Opened extends Writer {
-  readonly schemas: Schemas;
 }
 
 /** A transaction that holds a batch's messages, except those that the broker has rejected. */
 interface Written {
   readonly to: number;
   readonly manifest: Manifest;
+  readonly results: readonly TopicSpans[];
   readonly rejections: readonly Rejection[];
 }
-
-interface Encoded {
-  readonly messages: readonly (Outgoing & { readonly partition?: number })[];
-  readonly unreadable: readonly Rejection[];
-}
-
-const NO_MESSAGES: Encoded = { messages: [], unreadable: [] };
 
 export class KafkaDestination implements Destination {
   delivered = 0;
   readonly #context: Context;
-  readonly #opened: Opened;
-  readonly #encoder: MessageEncoder;
-  #topic: Topic;
-  #describedAt: number;
+  readonly #opened: Writer;
+  readonly #divider: BatchDivider;
   /** When the current transaction was begun. */
   #begunAt = 0;
   /** The open transaction, if the broker rejected a part of it. */
@@ -94,24 +84,20 @@ export class KafkaDestination implements Destination {
     const schemas = await loadSchemas(context, context.checked.schemaIds);
     const cluster = await Cluster.connect(context, context.checked.cluster);
     try {
-      const topic = await cluster.topic(parseUrl(context.url).topic);
+      const topics = await OutputTopics.open(cluster);
       const name = context.options.progressTopic ?? DEFAULT_PROGRESS_TOPIC;
-      const progress = await openProgressTopic(cluster, name, topic.replicas);
+      const progress = await openProgressTopic(cluster, name, replicasOf(await topics.all()));
       const reader = new ProgressReader(cluster, progress, context.id);
       await reader.read();
       // Give up before starting a producer, which would fence the successor (1).
       if (reader.epoch > epoch) throw fenced(context, { epoch, newest: reader.epoch });
       // Starting the producer fences the previous one and ends its transaction (2).
       const producer = await Producer.start(cluster, transactionalId(context));
-      const destination = new KafkaDestination(context, {
-        cluster,
-        producer,
-        topic,
-        progress,
-        schemas,
-      });
+      const writer = { cluster, producer, topics, progress };
+      const divider = new BatchDivider(context, topics, schemas);
+      const destination = new KafkaDestination(context, writer, divider);
       // End the transactions that dropped markers have left open (3).
-      const { delivered, partial } = await recover(destination.#opened, reader, acknowledged);
+      const { delivered, partial } = await recover(writer, reader, acknowledged);
       // Everything that an earlier producer committed comes before this claim (4).
       await destination.#claim(epoch, reader);
       destination.delivered = delivered;
@@ -123,12 +109,10 @@ export class KafkaDestination implements Destination {
     }
   }
 
-  private constructor(context: Context, opened: Opened) {
+  private constructor(context: Context, opened: Writer, divider: BatchDivider) {
     this.#context = context;
     this.#opened = opened;
-    this.#encoder = new MessageEncoder(context, opened.schemas);
-    this.#topic = opened.topic;
-    this.#describedAt = context.clock.now();
+    this.#divider = divider;
   }
 
   async append(batch: DeliveryBatch): Promise<readonly Rejection[]> {
@@ -147,7 +131,7 @@ export class KafkaDestination implements Destination {
       throw changeRejected(this.#context, batch, rejected);
     }
     if (!hasTransaction) return written;
-    const { to, manifest, rejections } = written;
+    const { to, manifest, results, rejections } = written;
     if (pending !== null) {
       const isRest =
         to === batch.to && manifest.records - rejections.length === batch.records.length;
@@ -157,19 +141,16 @@ export class KafkaDestination implements Destination {
       this.#pending = written;
       return rejections;
     }
-    const { id, clock } = this.#context;
+    const { clock } = this.#context;
     const progressSpans = await this.#timed(async () => {
       const spans = await this.#setProgress(
-        batchMessage(id, to, manifest, Math.floor(clock.wall())),
+        batchMessage(this.#context, to, manifest, Math.floor(clock.wall())),
       );
       await this.#opened.producer.end('commit');
       return spans;
     });
     // The batch counts as delivered only once all of its markers have arrived.
-    const writer = { ...this.#opened, topic: this.#topic };
-    await translating(this.#context, () =>
-      untilEnded(writer, new Map(manifest.spans), progressSpans),
-    );
+    await translating(this.#context, () => untilEnded(this.#opened, results, progressSpans));
     this.delivered = to;
     this.#partial = null;
     return [];
@@ -193,7 +174,7 @@ export class KafkaDestination implements Destination {
     if (reader.epoch > epoch) throw fenced(this.#context, { epoch, newest: reader.epoch });
     if (reader.last !== recovered)
       throw temporary(this.#context, `a broker's copy of ${progress.name} was out of date`);
-    await untilEnded(this.#opened, new Map(), progressSpans);
+    await untilEnded(this.#opened, [], progressSpans);
   }
 
   /**
@@ -219,93 +200,51 @@ export class KafkaDestination implements Destination {
    * to `read_uncommitted` consumers.
    */
   async #write(batch: DeliveryBatch): Promise<Written | readonly Rejection[]> {
-    const { from, to, block } = batch;
-    const { clock, options } = this.#context;
-    const { cluster, producer, progress } = this.#opened;
-    const now = Math.floor(clock.wall());
-    // Plain results need no encoding: they become values as they are, without keys.
-    const isPlain = block?.hasOnlyPuts === true && this.#encoder.isPlain(block);
-    if (clock.now() - this.#describedAt > METADATA_MS) {
-      this.#topic = await cluster.topic(this.#topic.name);
-      this.#describedAt = clock.now();
-    }
-    const { partitions = this.#topic.partitions.length, kept = [] } = this.#partial ?? {};
-    const { messages, unreadable } = isPlain
-      ? NO_MESSAGES
-      : await this.#encode(batch, now, partitions);
-    if (unreadable.length > 0) return unreadable;
-    const records = isPlain ? block.count : batch.records.length;
-    const layout = { count: partitions, position: from };
-    const shares: Map<number, Messages> = isPlain
-      ? partitionValues(block, now, layout)
-      : partitionMessages(messages, layout);
+    const { from, to } = batch;
+    const { producer, progress } = this.#opened;
+    const divided = await this.#divider.divide(batch, this.#partial?.topics ?? []);
+    if (divided.kind === 'unreadable') return divided.rejections;
+    const { records, shares, hasAllKeys } = divided;
     // Leaving out rejected results moves messages without a key to other partitions.
-    const isDividedAsBefore =
-      records === this.#partial?.records || (!isPlain && messages.every(({ key }) => key !== null));
-    this.#checkPartial(to, isDividedAsBefore);
-    for (const partition of kept) shares.delete(partition);
+    this.#checkPartial(to, records === this.#partial?.records || hasAllKeys);
     await producer.begin([
       { name: progress.name, partitions: [0] },
-      { name: this.#topic.name, partitions: [...shares.keys()] },
+      ...shares.map(({ topic, messages }) => ({
+        name: topic.name,
+        partitions: [...messages.keys()],
+      })),
     ]);
-    const { rejections, spans } = await producer.send(
-      this.#topic,
-      shares,
-      options.compression ?? 'none',
+    const compression = this.#context.options.compression ?? 'none';
+    const results = await Promise.all(
+      shares.map(async ({ topic, division, messages }) => {
+        return { topic, division, ...(await producer.sender.send(topic, messages, compression)) };
+      }),
     );
-    return { to, rejections, manifest: { from, records, partitions, kept, spans: [...spans] } };
+    const topics = results.map(({ division, spans }) => ({ ...division, spans: [...spans] }));
+    const rejections = results.flatMap((result) => result.rejections);
+    return { to, results, rejections, manifest: { from, records, topics } };
   }
 
   /** A partial batch can be completed only if each message goes to the same partition as before. */
   #checkPartial(to: number, isDividedAsBefore: boolean): void {
     if (this.#partial === null || (this.#partial.to === to && isDividedAsBefore)) return;
-    const problem = `Kafka dropped a commit marker, so only partitions ${this.#partial.kept.join(', ')} have the job's last batch, and the rest cannot be identified`;
+    const complete = this.#partial.topics
+      .filter(({ kept }) => kept.length > 0)
+      .map(({ topic, kept }) => `${kept.join(', ')} of ${topic}`);
+    const problem = `Kafka dropped a commit marker, so only partitions ${complete.join(' and ')} have the job's last batch, and the rest cannot be identified`;
     throw failed(
       this.#context,
       `${problem}; remove the job's results and start over with --restart`,
     );
   }
 
-  /**
-   * A deletion becomes a tombstone. A truncation becomes a tombstone for each key in the topic or
-   * earlier in the batch.
-   */
-  async #encode(
-    { records, block }: DeliveryBatch,
-    now: number,
-    partitions: number,
-  ): Promise<Encoded> {
-    const messages: Encoded['messages'][number][] = [];
-    const unreadable: Rejection[] = [];
-    const truncates =
-      block?.hasOnlyPuts === false && records.some((_, i) => block.operationAt(i) === 'truncate');
-    const live = truncates ? await LiveKeys.of(this.#opened.cluster, this.#topic) : null;
-    const valueAt = block && (await this.#encoder.valuesOf(block, this.#context.kernels));
-    records.forEach((record, index) => {
-      const operation = block?.operationAt(index) ?? 'put';
-      if (operation === 'truncate') {
-        for (const { partition, key } of present(live, 'the topic was read').take())
-          messages.push({ key, value: null, headers: [], time: now, index, partition });
-        return;
-      }
-      try {
-        const { key, value, headers, time } =
-          operation === 'put'
-            ? this.#encoder.encode(record, now, block?.typesAt(index), valueAt?.(index))
-            : this.#encoder.tombstone(record, now);
-        messages.push({ key, value, headers, time, index });
-        if (key !== null) live?.apply(partitionOf(key, partitions), { key, value });
-      } catch (error) {
-        if (!(error instanceof BadData)) throw error;
-        unreadable.push({ index, reason: error.message });
-      }
-    });
-    return { messages, unreadable };
-  }
-
   async #setProgress(message: Outgoing): Promise<Spans> {
     const { producer, progress } = this.#opened;
-    const { rejections, spans } = await producer.send(progress, new Map([[0, [message]]]), 'none');
+    const { rejections, spans } = await producer.sender.send(
+      progress,
+      new Map([[0, [message]]]),
+      'none',
+    );
     if (rejections.length === 0) return spans;
     const problem = `cannot write to ${progress.name}: ${rejections[0].reason}`;
     throw failed(this.#context, `${problem}; check that topic's settings and this machine's clock`);

@@ -11,8 +11,8 @@ import type { Cluster, Topic } from '../client/cluster.ts';
 import { hasCode } from '../client/failures.ts';
 import { checkRead, fetchPartition } from '../client/fetch.ts';
 import { EARLIEST, LATEST, listOffsets } from '../client/offsets.ts';
-import type { Span } from '../client/producer.ts';
 import { markerOf, splitBatches } from '../client/record-batch.ts';
+import type { Span } from '../client/sender.ts';
 
 /** After so long, a marker may have been dropped. Giving up too early only costs a new producer. */
 const MARKER_MS = 10_000;

@@ -1,6 +1,6 @@
 /**
  * Turns results into messages. A result is the message's value, unless it is an envelope: an object with `value`
- * and optionally `key`, `headers` and `time`. Python's `Message` wraps one as `{"$message": ...}`; with the option
+ * and optionally `key`, `headers`, `time` and `topic`. Python's `Message` wraps one as `{"$message": ...}`; with the option
  * `envelope`, every result is one.
  */
 import { present } from '../../../core/index.ts';
@@ -19,8 +19,9 @@ import { BadData, fromBase64, within } from '../../schemas/bad-data.ts';
 import { isJson, memberOf } from '../../schemas/json-bytes.ts';
 import { parseTime } from '../../types/iso-time.ts';
 import { RowReader } from '../../types/row.ts';
-import { type DataFormat, formatsOf, type KafkaSinkOptions } from '../client/options.ts';
+import { type DataFormat, formatsOf, type KafkaSinkOptions, parseUrl } from '../client/options.ts';
 import type { Header, Message } from '../client/record-batch.ts';
+import { isPattern } from '../client/topic-pattern.ts';
 import { frame, type Part, schemaHeader } from '../client/wire-format.ts';
 import type { Schemas } from './sink-schemas.ts';
 
@@ -38,6 +39,8 @@ interface Place {
 export class MessageEncoder {
   readonly #spec: SinkSpec;
   readonly #isEnvelope: boolean;
+  readonly #hasPattern: boolean;
+  readonly #topicField: string | undefined;
   readonly #formats: Record<Part, DataFormat>;
   readonly #schemas: Schemas;
   readonly #keyFields: KeyFields | null;
@@ -45,9 +48,14 @@ export class MessageEncoder {
   readonly #staleHeaders: readonly string[];
   readonly #reader: RowReader;
 
-  constructor({ options, spec }: ConnectorContext<KafkaSinkOptions, SinkSpec>, schemas: Schemas) {
+  constructor(
+    { url, options, spec }: ConnectorContext<KafkaSinkOptions, SinkSpec>,
+    schemas: Schemas,
+  ) {
     this.#spec = spec;
     this.#isEnvelope = options.envelope === true;
+    this.#hasPattern = isPattern(parseUrl(url).topic);
+    this.#topicField = options.topicField;
     this.#formats = formatsOf(options, 'text');
     this.#schemas = schemas;
     this.#reader = new RowReader(spec);
@@ -57,6 +65,7 @@ export class MessageEncoder {
 
   /** True if `encode` would make each of these results the value of a message without a key. */
   isPlain({ text, starts, count }: ResultBlock): boolean {
+    if (this.#hasPattern) return false;
     if (this.#isEnvelope || this.#keyFields !== null || this.#formats.value !== 'text')
       return false;
     for (let i = 0; i < count; i++) if (text.bytes[starts[i] + 2] === DOLLAR) return false;
@@ -84,9 +93,7 @@ export class MessageEncoder {
    * @throws BadData
    */
   encode(result: Buffer, now: number, types = '', encoded: Buffer | null = null): Message {
-    const isWrapped =
-      result[2] === DOLLAR && result.toString('latin1', 0, WRAPPED.length) === WRAPPED;
-    if (isWrapped)
+    if (isWrapped(result))
       return this.#fromEnvelope(memberOf(result, '$message') ?? result, now, {
         types,
         path: ['$message'],
@@ -97,6 +104,24 @@ export class MessageEncoder {
       ? result
       : (encoded ?? within('value', () => this.#plainValue(result, types)));
     return { key: this.#keyOf(result), value, headers: NO_HEADERS, time: now };
+  }
+
+  /**
+   * The topic that a result names; null if it names none. With the option `envelope`, a result may have the topic that
+   * it was read from, so that counts only for a sink with a pattern.
+   * @throws BadData
+   */
+  topicOf(result: Buffer): string | null {
+    const envelope = isWrapped(result) ? memberOf(result, '$message') : undefined;
+    const isRouted = this.#isEnvelope && this.#hasPattern;
+    const holder = envelope ?? (isRouted ? result : undefined);
+    let topic = holder === undefined ? null : parsed(memberOf(holder, 'topic'));
+    if (this.#topicField !== undefined && (envelope === undefined || topic === null)) {
+      const value = holder === undefined ? result : memberOf(holder, 'value');
+      topic = value === undefined ? null : parsed(memberOf(value, this.#topicField));
+    }
+    if (topic === null || typeof topic === 'string') return topic;
+    throw new BadData('the topic of a result must be a string');
   }
 
   /** @param key a JSON object of the key fields @throws BadData */
@@ -152,6 +177,10 @@ export class MessageEncoder {
     if (lacking !== undefined) throw new BadData(`the result lacks the field ${lacking} of keyBy`);
     return Buffer.from(fields.from.bytes.subarray(fields.at, fields.end));
   }
+}
+
+function isWrapped(result: Buffer): boolean {
+  return result[2] === DOLLAR && result.toString('latin1', 0, WRAPPED.length) === WRAPPED;
 }
 
 function parsed(json: Buffer | undefined): unknown {

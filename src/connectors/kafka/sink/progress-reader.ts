@@ -1,7 +1,8 @@
 /**
  * The messages of the progress topic. A writer has two keys, whose values are decimal numbers:
  * - `ID/epoch` is the attempt that has claimed it. The header `recovered` says that the claim followed `recover`.
- * - `ID/delivered` is the end of its last batch. The header `batch` holds a `Manifest` as JSON.
+ * - `ID/delivered` is the end of its last batch. The header `batch` holds a `Manifest` as JSON. For a sink
+ *   with one topic, it has that topic's `partitions`, `kept` and `spans` in the place of `topics`.
  *
  * Earlier releases write no headers, and ignore them.
  */
@@ -9,7 +10,7 @@ import { temporary } from '../../external/errors.ts';
 import type { Cluster, Topic } from '../client/cluster.ts';
 import { fetchPartition } from '../client/fetch.ts';
 import { EARLIEST, LATEST, listOffsets } from '../client/offsets.ts';
-import type { Outgoing, Span } from '../client/producer.ts';
+import { parseUrl } from '../client/options.ts';
 import {
   type Batch,
   decodeBatch,
@@ -17,22 +18,31 @@ import {
   markerOf,
   splitBatches,
 } from '../client/record-batch.ts';
+import type { Outgoing, Span } from '../client/sender.ts';
+import { isPattern } from '../client/topic-pattern.ts';
 
 const FETCH_BYTES = 4 * 1024 * 1024;
 
-/** Enough to divide a batch among the partitions in the same way again. */
+/** Enough to divide a batch among the partitions of one topic in the same way again. */
 export interface Division {
-  /** How many results and partitions there were. */
-  readonly records: number;
+  readonly topic: string;
+  /** How many there were. */
   readonly partitions: number;
   /** The partitions in which an earlier transaction has committed their share. */
   readonly kept: readonly number[];
 }
 
-/** What a transaction holds. It is written last, so it also proves that the transaction is complete. */
-export interface Manifest extends Division {
-  readonly from: number;
+/** What a transaction has written to one topic. */
+export interface TopicManifest extends Division {
   readonly spans: readonly (readonly [partition: number, span: Span])[];
+}
+
+/** What a transaction holds. It is written last, so it also proves that the transaction is complete. */
+export interface Manifest {
+  readonly from: number;
+  /** How many results there were. */
+  readonly records: number;
+  readonly topics: readonly TopicManifest[];
 }
 
 /** A writer's newest `delivered` message, whether it was committed or not. */
@@ -52,8 +62,27 @@ export function claimMessage(id: string, epoch: number, time: number): Outgoing 
   return message(`${id}/epoch`, epoch, ['recovered', null], time);
 }
 
-export function batchMessage(id: string, to: number, manifest: Manifest, time: number): Outgoing {
-  return message(`${id}/delivered`, to, ['batch', Buffer.from(JSON.stringify(manifest))], time);
+export function batchMessage(
+  { id, url }: { readonly id: string; readonly url: string },
+  to: number,
+  manifest: Manifest,
+  time: number,
+): Outgoing {
+  const header = Buffer.from(JSON.stringify(storedManifest(manifest, url)));
+  return message(`${id}/delivered`, to, ['batch', header], time);
+}
+
+function storedManifest(manifest: Manifest, url: string): object {
+  if (isPattern(parseUrl(url).topic)) return manifest;
+  const { from, records } = manifest;
+  const [{ partitions, kept, spans }] = manifest.topics;
+  return { from, records, partitions, kept, spans };
+}
+
+function parseManifest(header: Buffer | null | undefined, url: string): Manifest | null {
+  if (!header) return null;
+  const { from, records, topics, ...only } = JSON.parse(header.toString());
+  return { from, records, topics: topics ?? [{ ...only, topic: parseUrl(url).topic }] };
 }
 
 function message(key: string, value: number, header: Header, time: number): Outgoing {
@@ -126,7 +155,7 @@ export class ProgressReader {
         if (this.last !== null && new Map(headers).has('recovered')) this.last.isRecovered = true;
       } else if (name === `${this.#id}/delivered`) {
         this.#pending.set(producerId, number);
-        const manifest = JSON.parse(new Map(headers).get('batch')?.toString() ?? 'null');
+        const manifest = parseManifest(new Map(headers).get('batch'), this.#cluster.context.url);
         this.last = {
           to: number,
           manifest,

@@ -16,18 +16,30 @@ import { failed } from '../../external/errors.ts';
 import type { Cluster, Topic } from '../client/cluster.ts';
 import type { Producer } from '../client/producer.ts';
 import { Markers, type Outcome, type Spans } from './markers.ts';
+import type { OutputTopics } from './output-topics.ts';
 import type { Division, LastBatch, Manifest, ProgressReader } from './progress-reader.ts';
+
+/** The outcomes that show neither a commit nor an abort. */
+const UNDECIDED: readonly Outcome[] = ['open', 'denied', 'deleted'];
 
 export interface Writer {
   readonly cluster: Cluster;
   readonly producer: Producer;
-  readonly topic: Topic;
+  readonly topics: OutputTopics;
   readonly progress: Topic;
 }
 
+/** A transaction's messages in one topic. */
+export interface TopicSpans {
+  readonly topic: Topic;
+  readonly spans: Spans;
+}
+
 /** A batch that only some partitions have committed (4). */
-export interface PartialBatch extends Division {
+export interface PartialBatch {
   readonly to: number;
+  readonly records: number;
+  readonly topics: readonly Division[];
 }
 
 export interface Recovered {
@@ -61,53 +73,87 @@ function outcomeInOldFormat(last: LastBatch, acknowledged: number): 'commit' | '
   return last.marker === 'commit' && last.newestMarker === 'commit' ? 'commit' : 'abort';
 }
 
+/** What has become of a transaction's messages in one topic. */
+interface Share extends TopicSpans {
+  readonly division: Division;
+  readonly outcomes: ReadonlyMap<number, Outcome>;
+}
+
 /** (2) and (4). */
 async function recoverBatch(
   writer: Writer,
   last: LastBatch,
   manifest: Manifest,
 ): Promise<Recovered & { readonly isCommitted: boolean }> {
-  const { cluster, producer, topic } = writer;
+  const { cluster, producer } = writer;
   const { to, marker, offset, producerId } = last;
-  const spans = new Map(manifest.spans);
-  const outcomes = await new Markers(cluster, topic, producerId).outcomes(spans);
-  const having = (...wanted: Outcome[]): Spans =>
-    new Map([...spans].filter(([index]) => wanted.includes(outcomes.get(index) ?? 'open')));
-  if (producerId !== producer.identity.producerId && having('open').size > 0) {
-    const problem = `a transaction of the job's former producer ${producerId} hangs in ${topic.name}`;
+  const shares = await sharesOf(writer, manifest, producerId);
+  const withOutcome = (outcome: Outcome): Share | undefined =>
+    shares.find((share) => having(share, [outcome]).size > 0);
+  const has = (outcome: Outcome): boolean =>
+    marker === outcome || withOutcome(outcome) !== undefined;
+  const hanging = producerId === producer.identity.producerId ? undefined : withOutcome('open');
+  if (hanging !== undefined) {
+    const problem = `a transaction of the job's former producer ${producerId} hangs in ${hanging.topic.name}`;
     throw failed(
       cluster.context,
       `${problem}; abort it with kafka-transactions.sh, and resume the job`,
     );
   }
-  const all = [marker, ...outcomes.values()];
-  if (all.includes('denied') && !all.includes('commit') && !all.includes('abort')) {
-    const problem = `Kafka dropped a transaction marker, and only the topic ${topic.name} shows whether the last batch was committed`;
+  const denied = withOutcome('denied');
+  if (denied !== undefined && !has('commit') && !has('abort')) {
+    const problem = `Kafka dropped a transaction marker, and only the topic ${denied.topic.name} shows whether the last batch was committed`;
     throw failed(cluster.context, `${problem}; grant Read on it, and resume the job`);
   }
-  const isCommitted = all.includes('commit') || !all.includes('abort');
+  const isCommitted = has('commit') || !has('abort');
   if (isCommitted) {
     const own: Spans = new Map(marker === 'open' ? [[0, [offset, offset + 1]]] : []);
-    const open = having('open', 'denied', 'deleted');
-    await endEmpty(writer, 'commit', [...open.keys()], own.size > 0);
+    const open = shares.map((share) => ({ topic: share.topic, spans: having(share, UNDECIDED) }));
+    const wanted = open.map(({ topic, spans }) => ({
+      name: topic.name,
+      partitions: [...spans.keys()],
+    }));
+    await endEmpty(writer, 'commit', wanted, own.size > 0);
     await untilEnded(writer, open, own);
-    if (!all.includes('abort')) return { delivered: to, partial: null, isCommitted };
+    if (!has('abort')) return { delivered: to, partial: null, isCommitted };
   }
-  const kept = [
-    ...manifest.kept,
-    ...(isCommitted ? having('commit', 'open', 'denied', 'deleted').keys() : []),
-  ];
-  const { from, records, partitions } = manifest;
-  const partial = kept.length === 0 ? null : { to, records, partitions, kept };
-  return { delivered: from, partial, isCommitted };
+  const topics = shares.map((share) => {
+    const committed = isCommitted ? having(share, ['commit', ...UNDECIDED]).keys() : [];
+    return { ...share.division, kept: [...share.division.kept, ...committed] };
+  });
+  const isPartial = topics.some(({ kept }) => kept.length > 0);
+  const partial = isPartial ? { to, records: manifest.records, topics } : null;
+  return { delivered: manifest.from, partial, isCommitted };
 }
 
-/** (1): waits for the markers after the messages in the sink's topic and in the progress topic. */
-export async function untilEnded(writer: Writer, results: Spans, own: Spans): Promise<void> {
-  const { cluster, producer, topic, progress } = writer;
+/** A topic that has been deleted since has nothing left to recover. */
+async function sharesOf(writer: Writer, manifest: Manifest, producerId: bigint): Promise<Share[]> {
+  const shares: Share[] = [];
+  for (const { spans: written, ...division } of manifest.topics) {
+    const topic = await writer.topics.find(division.topic);
+    if (topic === null) continue;
+    const spans = new Map(written);
+    const outcomes = await new Markers(writer.cluster, topic, producerId).outcomes(spans);
+    shares.push({ topic, spans, division, outcomes });
+  }
+  return shares;
+}
+
+function having({ spans, outcomes }: Share, wanted: readonly Outcome[]): Spans {
+  return new Map([...spans].filter(([index]) => wanted.includes(outcomes.get(index) ?? 'open')));
+}
+
+/** (1): waits for the markers after the messages in the sink's topics and in the progress topic. */
+export async function untilEnded(
+  { cluster, producer, progress }: Writer,
+  results: readonly TopicSpans[],
+  own: Spans,
+): Promise<void> {
   const { producerId } = producer.identity;
   await new Markers(cluster, progress, producerId).untilEnded(own);
-  await new Markers(cluster, topic, producerId).untilEnded(results);
+  await Promise.all(
+    results.map(({ topic, spans }) => new Markers(cluster, topic, producerId).untilEnded(spans)),
+  );
 }
 
 /** (3). A marker does nothing to the open transactions of other producers. */
@@ -116,31 +162,34 @@ async function endUnstable(
   outcome: 'commit' | 'abort',
   withProgress: boolean,
 ): Promise<void> {
-  const { cluster, producer, topic, progress } = writer;
+  const { cluster, producer, topics, progress } = writer;
   const { producerId } = producer.identity;
-  const results = new Markers(cluster, topic, producerId);
   const own = new Markers(
     cluster,
     { ...progress, partitions: progress.partitions.slice(0, 1) },
     producerId,
   );
-  const resultEnds = await results.unstable();
+  const results = await Promise.all(
+    (await topics.all()).map(async (topic) => {
+      const markers = new Markers(cluster, topic, producerId);
+      return { name: topic.name, markers, ends: await markers.unstable() };
+    }),
+  );
   const ownEnds = withProgress ? await own.unstable() : new Map<number, number>();
-  await endEmpty(writer, outcome, [...resultEnds.keys()], ownEnds.size > 0);
+  const wanted = results.map(({ name, ends }) => ({ name, partitions: [...ends.keys()] }));
+  await endEmpty(writer, outcome, wanted, ownEnds.size > 0);
   await own.untilMarked(ownEnds);
-  await results.untilMarked(resultEnds);
+  await Promise.all(results.map(({ markers, ends }) => markers.untilMarked(ends)));
 }
 
 async function endEmpty(
-  { producer, topic, progress }: Writer,
+  { producer, progress }: Writer,
   outcome: 'commit' | 'abort',
-  partitions: number[],
+  results: { name: string; partitions: number[] }[],
   withProgress: boolean,
 ): Promise<void> {
-  if (partitions.length === 0 && !withProgress) return;
-  await producer.begin([
-    { name: topic.name, partitions },
-    { name: progress.name, partitions: withProgress ? [0] : [] },
-  ]);
+  const wanted = [...results, { name: progress.name, partitions: withProgress ? [0] : [] }];
+  if (wanted.every(({ partitions }) => partitions.length === 0)) return;
+  await producer.begin(wanted);
   await producer.end(outcome);
 }

@@ -7,27 +7,40 @@ import type { ConnectorContext } from '../../connector.ts';
 import type { ContentsFound, SavedContents, SinkFingerprint } from '../../sink-contents.ts';
 import type { Cluster, Topic } from '../client/cluster.ts';
 import { EARLIEST, LATEST, listOffsets } from '../client/offsets.ts';
-import type { KafkaSinkOptions } from '../client/options.ts';
+import { type KafkaSinkOptions, parseUrl } from '../client/options.ts';
 import { DEFAULT_PROGRESS_TOPIC } from '../client/progress-topic.ts';
+import { isPattern } from '../client/topic-pattern.ts';
 import { committedFrom } from './live-keys.ts';
 import { warningWithoutRead } from './markers.ts';
 import { ProgressReader } from './progress-reader.ts';
 
-export async function topicFingerprint(cluster: Cluster): Promise<SinkFingerprint> {
+type Context = ConnectorContext<KafkaSinkOptions, SinkSpec>;
+
+/** A comparison needs one topic, and the progress topic to say whether the writer is known. */
+function isComparable({ url, options }: Context): boolean {
+  return options.transactions !== false && !isPattern(parseUrl(url).topic);
+}
+
+export async function topicFingerprint(
+  context: Context,
+  cluster: Cluster,
+): Promise<SinkFingerprint | null> {
+  if (!isComparable(context)) return null;
   const topic = await cluster.checkedTopic();
   const ends = await listOffsets(cluster, topic, LATEST, 'uncommitted');
   return { kind: 'topic', id: idOf(cluster, topic), ends, isEmpty: await isUnused(cluster, topic) };
 }
 
-/** Null if the sink may not read its topic. */
+/** Null if the sink is not comparable, or may not read its topic. */
 export async function compareTopic(
-  { options }: ConnectorContext<KafkaSinkOptions, SinkSpec>,
+  context: Context,
   cluster: Cluster,
   { fingerprint, takenAt, writer }: SavedContents,
 ): Promise<ContentsFound | null> {
+  if (!isComparable(context)) return null;
   const topic = await cluster.checkedTopic();
   if ((await warningWithoutRead(cluster, topic)) !== null) return null;
-  const progress = await cluster.topic(options.progressTopic ?? DEFAULT_PROGRESS_TOPIC);
+  const progress = await cluster.topic(context.options.progressTopic ?? DEFAULT_PROGRESS_TOPIC);
   const reader = new ProgressReader(cluster, progress, writer);
   await reader.read();
   const found = { isEmpty: await isUnused(cluster, topic), knowsWriter: reader.epoch > 0 };

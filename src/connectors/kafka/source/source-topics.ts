@@ -17,7 +17,7 @@ import { failed, temporary } from '../../external/errors.ts';
 import type { SourceOptions } from '../../source.ts';
 import type { Cluster, KnownCluster, Topic } from '../client/cluster.ts';
 import { type KafkaSourceOptions, parseUrl } from '../client/options.ts';
-import { isPattern, matcherOf } from '../client/topic-pattern.ts';
+import { isPattern, overlaps } from '../client/topic-pattern.ts';
 import type { Offsets } from './read-range.ts';
 import type { TopicOffsets } from './source-position.ts';
 import { type CheckedSource, matchingTopics, startsOf } from './start-offsets.ts';
@@ -103,7 +103,7 @@ export function refuseOwnSink(context: SourceContext, { plan }: SourceOptions): 
     if (connector?.kind !== 'kafka') continue;
     const { cluster } = (connector.checked ?? {}) as { cluster?: KnownCluster };
     const { topic } = parseUrl(file);
-    if (cluster?.id !== context.checked.cluster.id || !matcherOf(pattern).test(topic)) continue;
+    if (cluster?.id !== context.checked.cluster.id || !overlaps(pattern, topic)) continue;
     const problem = `the pattern matches ${topic}, so the job would read its own results`;
     throw failed(context, `${problem}; narrow the pattern, or write to another topic`);
   }
