@@ -1,15 +1,7 @@
-/** The executable works alone, with nothing of this project in its reach. */
-import {
-  existsSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+/** The executable works alone, with nothing of this project in its reach. `test/releases` runs it as a cluster. */
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
-import { command } from '../cli/helpers.ts';
+import test from 'ava';
 import { linesIn } from '../fixtures/old-release.ts';
 import { CONTAINER, noContainers } from '../helpers/container.ts';
 import { oneLine } from '../helpers/one-line.ts';
@@ -25,17 +17,6 @@ import { probeLibraries } from './library-probes.ts';
 const LINES = 100_000;
 /** The job is killed once it has stored this much. */
 const KILL_AT_BYTES = 200_000;
-
-/** A filter that travels with its job. */
-const OWN_FILTER = `import sys
-for line in sys.stdin:
-    if line.startswith('key: '):
-        key = line
-    elif sys.argv[1] in line:
-        sys.stdout.write('forward\\n' + key + line)
-    else:
-        print('filter')
-`;
 
 /** Each record leaves an orphan, which exits once PID 1 has adopted it. */
 const ORPHANER = `import os, sys, time
@@ -84,28 +65,6 @@ test.serial('the executable resumes a killed job with exact results', async (t) 
   const { stderr } = await installation.run(t, dir, RUN_DEMO);
   t.regex(stderr, /resum/i);
   await checkDemoResults(t, dir);
-});
-
-test.serial('the executable runs a job and stores files on a three-node cluster', async (t) => {
-  const { nodes, addresses } = await startCluster(t);
-  const dir = installation.folder('cluster');
-  const job = writeDemoJob(dir);
-  t.regex(job, /run: filter\.py/);
-  writeFileSync(join(dir, 'signs.yaml'), job.replace('run: filter.py', 'run: own_filter.py'));
-  writeFileSync(join(dir, 'own_filter.py'), OWN_FILTER);
-  // Without a local file of that name, the job reads the one in the cluster.
-  const input = installation.folder('cluster-input');
-  renameSync(join(dir, 'signs.csv'), join(input, 'signs.csv'));
-  const ask = (node: number, ...args: string[]) =>
-    installation.run(t, dir, [...args, '--cluster', addresses[node]]);
-  await ask(1, 'fs', 'create', 'signs.csv', join(input, 'signs.csv'));
-  t.regex((await ask(2, ...RUN_DEMO)).stderr, /^signs finished/m);
-  await ask(0, 'fs', 'get', 'counts.txt', join(input, 'counts.txt'));
-  await checkDemoResults(t, input);
-  t.regex((await ask(1, 'verify', 'signs')).stdout, /PROVED/);
-  const listing = await ask(0, 'fs', 'ls', 'counts.txt', '--json');
-  t.is(JSON.parse(listing.stdout).replicas.length, nodes.length);
-  for (const node of nodes) t.like(await node.kill('SIGTERM'), { code: 0 });
 });
 
 test.serial('the executable embeds the web UI', async (t) => {
@@ -186,33 +145,6 @@ testUnless(
     t.like(await container.ended, { code: 0 });
   },
 );
-
-/** Starts three nodes in empty folders, and waits until each lists all of them as alive. */
-async function startCluster(t: ExecutionContext) {
-  const nodes = [];
-  const addresses: string[] = [];
-  for (const name of ['node-0', 'node-1', 'node-2']) {
-    const seeds = addresses.length === 0 ? [] : ['--join', addresses[0]];
-    const args = ['node', '--port', '0', '--data', 'data', ...seeds];
-    const node = installation.start(t, installation.folder(name), args);
-    const [, address] = await until(() => /listening on ([\d.]+:\d+)\D/.exec(node.stderr()), {
-      what: `${name} to listen`,
-    });
-    nodes.push(node);
-    addresses.push(address);
-  }
-  for (const address of addresses) {
-    const seesAll = async () => {
-      const args = ['members', '--json', '--cluster', address];
-      const { code, stdout, stderr } = await command(installation.home, args);
-      t.is(code, 0, stderr);
-      const members: { status: string }[] = JSON.parse(stdout);
-      return members.filter(({ status }) => status === 'alive').length === nodes.length;
-    };
-    await until(seesAll, { what: `${address} to see all nodes` });
-  }
-  return { nodes, addresses };
-}
 
 function childrenOf(pid: number): number[] {
   const listed = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim();

@@ -31,12 +31,18 @@ const CREDENTIALS = {
   AWS_EC2_METADATA_DISABLED: 'true',
 };
 
-/** @param refused the libraries for which the version of Node.js is too old */
+interface Choice {
+  /** By default, all libraries are loaded. */
+  readonly only?: readonly string[];
+  /** The libraries for which the version of Node.js is too old. */
+  readonly refused?: readonly string[];
+}
+
 export async function probeLibraries(
   t: ExecutionContext,
   command: string,
   { cwd, env }: Surroundings,
-  refused: readonly string[] = [],
+  { only = Object.keys(SINKS), refused = [] }: Choice = {},
 ): Promise<void> {
   const unprobed = libraryNames().filter((name) => !(name in SINKS));
   t.deepEqual(unprobed, [], 'add a sink for each library to library-probes.ts');
@@ -50,9 +56,9 @@ export async function probeLibraries(
   const { port } = server.address() as AddressInfo;
   writeFileSync(join(cwd, 'in.jsonl'), '{"n":1}\n');
   const surroundings = { cwd, env: { ...env, ...CREDENTIALS } };
-  for (const [name, sinkAt] of Object.entries(SINKS)) {
+  for (const name of only) {
     const before = connections;
-    const file = writeCopyJob(cwd, name, { source: { file: 'in.jsonl' }, sink: sinkAt(port) });
+    const file = writeCopyJob(cwd, name, { source: { file: 'in.jsonl' }, sink: SINKS[name](port) });
     const { code, stderr } = await start(t, [command, 'run', file], surroundings).ended;
     const hasConnected = connections > before && /cannot reach/.test(stderr);
     if (refused.includes(name)) t.regex(oneLine(stderr), TOO_OLD, name);
