@@ -1,6 +1,6 @@
 """Jobs give the same rows on the engine and on real Spark, with two executor processes on loopback.
 
-    against_spark.py RAINSTORM          three Nexmark queries, a CSV job and three SQL files; two lose an executor
+    against_spark.py RAINSTORM          two Nexmark queries, a CSV job and three SQL files; one loses an executor
     against_spark.py RAINSTORM --all    all queries and cookbook recipes, more formats, and both ways to start a job
 
 Names after --all select single jobs.
@@ -396,8 +396,8 @@ def check_all(comparison, is_complete):
     for query in queries:
         comparison.check(query.stem, query)
     check_queries(comparison)
-    comparison.check('q4 with an executor killed', nexmark / 'q4.py', run=comparison.with_kill)
     if is_complete:
+        comparison.check('q4 with an executor killed', nexmark / 'q4.py', run=comparison.with_kill)
         check_more_queries(comparison)
         comparison.check('rainstorm run --spark', nexmark / 'q11.py', run=comparison.by_command)
         check_csv(comparison, name='spark-submit', failed=3, run=comparison.by_submit)
