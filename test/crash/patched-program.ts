@@ -32,6 +32,13 @@ export async function patchedProgram(name: string): Promise<Program> {
   throw new Error(`a patch of '${name}' no longer matches exactly once:\n${patches.join('\n')}`);
 }
 
+/** The same as a command that needs no variables, for a script or another host. */
+export async function patchedCommand(name: string): Promise<string[]> {
+  const { command, env } = await patchedProgram(name);
+  const variables = Object.entries(env).map(([variable, value]) => `${variable}=${value}`);
+  return ['env', ...variables, ...command];
+}
+
 function build(): Promise<Readonly<Record<string, Program>>> {
   const workshop = new Workshop();
   process.once('exit', () => workshop.close());

@@ -4,12 +4,10 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { PROGRAM_FLAGS } from '../../scripts/lib/node-flags.mjs';
-import { bundle } from '../../scripts/packaging/bundle.mjs';
-import { textsInside } from '../../scripts/packaging/test-program.mjs';
 import type { MemberRow } from '../../src/api/index.ts';
 import { releaseVersion } from '../../src/core/index.ts';
 import { command } from '../cli/helpers.ts';
+import { patchedCommand } from '../crash/patched-program.ts';
 import { linesOf, range } from '../e2e/helpers/place.ts';
 import { until } from '../helpers/poll.ts';
 import { testUnless } from '../helpers/skip.ts';
@@ -18,7 +16,6 @@ import { isRunning, LONG_MS, Provisioned } from './helpers/provisioned.ts';
 import { whyNoSshd } from './helpers/sshd.ts';
 
 const OLD_VERSION = '0.1.0';
-const NODE_MAJOR = 24;
 const KEYS = 5;
 /** Records per second. The input outlasts the test. */
 const RATE = 10;
@@ -27,14 +24,6 @@ const JOB = `sources: [{ file: in.csv, format: csv, rate: ${RATE} }]
 stages: [{ name: count, type: aggregate, run: count_by_key, keyBy: k, tasks: 2 }]
 sink: { file: counts.txt }
 `;
-
-async function oldProgram(folder: string): Promise<string> {
-  const main = join(folder, 'old.cjs');
-  const texts = { ...(await textsInside(NODE_MAJOR)), version: OLD_VERSION };
-  writeFileSync(main, await bundle('src/main.ts', texts, NODE_MAJOR));
-  const start = [process.execPath, ...PROGRAM_FLAGS, main];
-  return scriptProgram(join(folder, 'old'), OLD_VERSION, start);
-}
 
 testUnless(whyNoSshd(), 'a running job stays exact while three nodes are upgraded', async (t) => {
   t.timeout(LONG_MS);
@@ -67,7 +56,8 @@ testUnless(whyNoSshd(), 'a running job stays exact while three nodes are upgrade
     await until(allRun, { what: `three nodes of version ${wanted}` });
   };
 
-  await up(await oldProgram(place.home));
+  const old = await patchedCommand(`version ${OLD_VERSION}`);
+  await up(scriptProgram(join(place.home, 'old'), OLD_VERSION, old));
   await untilAllRun(OLD_VERSION);
   const rows = range(0, ROWS).map((id) => `k${id % KEYS},${id}\n`);
   writeFileSync(join(place.home, 'in.csv'), `k,id\n${rows.join('')}`);

@@ -1,6 +1,6 @@
 /** The replay reports each outcome that is neither recorded nor listed. */
 import test from 'ava';
-import { Workshop } from '../crash/program.ts';
+import { patchedCommand } from '../crash/patched-program.ts';
 import { replay } from './compare.ts';
 import { readProgram } from './corpus.ts';
 import { readDifferences } from './differences.ts';
@@ -28,15 +28,8 @@ test('a listed difference that is no longer needed fails', async (t) => {
 });
 
 test('a planted change of the default output format fails the corpus', async (t) => {
-  const workshop = new Workshop();
-  t.teardown(() => workshop.close());
-  const patch = {
-    file: 'job/endpoint-schemas.ts',
-    from: "z.enum(SINK_FORMATS).default('kv')",
-    to: "z.enum(SINK_FORMATS).default('tsv')",
-  };
-  const { command } = await workshop.build([patch]);
-  const options = { rainstorm: command, services: new Services() };
+  const rainstorm = await patchedCommand('writes TSV by default');
+  const options = { rainstorm, services: new Services() };
   const problems = await replay(readProgram('readme/errors-job'), readDifferences(), options);
   t.deepEqual(problems, [
     '$3 cat errors.txt\n| /cart\t1\n| /pay\t2\n  but d6f554d recorded:\n  | /cart: 1\n  | /pay: 2',

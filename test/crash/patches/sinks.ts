@@ -67,6 +67,13 @@ const SPLIT_COMMIT: Patch = {
 export const SINK_VARIANTS: Variants = {
   'lossy second sink': lossy,
   'split commit': [SPLIT_COMMIT],
+  'writes TSV by default': [
+    {
+      file: 'job/endpoint-schemas.ts',
+      from: "z.enum(SINK_FORMATS).default('kv')",
+      to: "z.enum(SINK_FORMATS).default('tsv')",
+    },
+  ],
   ...PART_PLANTS,
   ...APPEND_PLANTS,
 };
