@@ -25,7 +25,12 @@ const hasOtherSql = true;
 
 /** The next loop restores these too, with another number of tasks. */
 const rescaled = scaled<string[]>(
-  ['join-savepoint', 'timed-folder-savepoint', 'partitioned-timed-savepoint'],
+  [
+    'join-savepoint',
+    'timed-folder-savepoint',
+    'partitioned-savepoint',
+    'partitioned-timed-savepoint',
+  ],
   [],
 );
 

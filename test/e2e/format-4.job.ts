@@ -6,8 +6,11 @@ import { SMOKE_JOBS } from '../fixtures/smoke-jobs.ts';
 import { ignoreStoredRates } from '../fixtures/stored-rate.ts';
 import { scaled } from '../helpers/soak.ts';
 
-/** `format-4-plans.job.ts` restores the savepoints of queries, with the same checks. */
-const testedElsewhere = [...SMOKE_JOBS[4], ...scaled(QUERY_SAVEPOINTS, [])];
+/** `format-4-plans.job.ts` restores the savepoints of queries and resumes two jobs, with the same checks. */
+const testedElsewhere = [
+  ...SMOKE_JOBS[4],
+  ...scaled([...QUERY_SAVEPOINTS, 'followed', 'dead-letters'], []),
+];
 
 ignoreStoredRates();
 

@@ -28,6 +28,8 @@ export const REPEATS: Readonly<Record<string, Repeat>> = {
   'manual/output-files-30461201': { of: 'manual/output-files-a4f4198c' },
   'manual/python-6bd4f1f6': { of: 'manual/python-30461201' },
   'manual/python-io-67db2d49': { of: 'manual/python-30461201' },
+  // The commands 4 and 5 do not differ, but no other test has the executable write to S3 and read from it.
+  'manual/s3-30461201': { of: 'manual/s3-a4f4198c', except: [1, 2, 3, 4, 5, 6, 8] },
   'manual/sinks-67db2d49': { of: 'manual/files-6bd4f1f6' },
   'manual/sql-30461201': { of: 'manual/sql-a4f4198c' },
   'manual/sql-fcae8d84': { of: 'manual/sql-6bd4f1f6', except: [3, 4, 5] },
@@ -37,8 +39,8 @@ export const REPEATS: Readonly<Record<string, Repeat>> = {
   'manual/tutorial-67db2d49': { of: 'manual/tutorial-6bd4f1f6', except: [4, 10] },
 };
 
-/** These run in any case, so that the executable meets each kind of server. */
-const ALWAYS_REPLAYED = /^manual\/(?:sql-kafka|kafka-schemas|s3|http|materialized-views)-30461201$/;
+/** It runs in any case, because no other test has the executable use a schema registry. */
+const ALWAYS_REPLAYED = 'manual/kafka-schemas-30461201';
 
 /** What is left to replay of `programs`, if the tests of the manual run `pages`. */
 export function withoutRepeats(
@@ -48,7 +50,7 @@ export function withoutRepeats(
 ): Program[] {
   const whole = programs.filter(({ name }) => !(name in repeats));
   return programs.flatMap((program) => {
-    if (ALWAYS_REPLAYED.test(program.name) || !program.name.startsWith('manual/')) return program;
+    if (program.name === ALWAYS_REPLAYED || !program.name.startsWith('manual/')) return program;
     const later = whole.filter((other) => ageOf(other) < ageOf(program));
     if (isShownIn([...pages, ...later], program)) return [];
     const repeat = repeats[program.name];
