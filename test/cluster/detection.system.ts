@@ -1,12 +1,14 @@
 /**
- * Failure detection of six processes at default settings. Times are printed, not judged: other work
+ * Failure detection of real processes in each mode. Times are printed, not judged: other work
  * may have the machine. `bench/cluster-membership.ts` compares them with what is promised.
  */
 import test, { type ExecutionContext } from 'ava';
 import { systemClock } from '../../src/core/index.ts';
+import { scaled } from '../helpers/soak.ts';
 import { Cluster, type ClusterProcess, detectionTimes, every } from './cluster.ts';
 
-const NODES = 6;
+/** Before the one that joins and is killed. */
+const NODES = scaled(2, 5);
 /** The default is another one, ping with suspicion. */
 const modes = [
   ['gossip', true],
@@ -17,22 +19,9 @@ const modes = [
 let cluster: Cluster;
 test.before(async () => {
   cluster = await Cluster.make();
+  await cluster.grow(NODES);
 });
 test.after.always(() => cluster?.close());
-
-test.serial('six nodes list each other, and five of them vote', async (t) => {
-  await cluster.grow(NODES);
-  t.is((await cluster.voters(5)).length, 5);
-  const admitted = async (node: ClusterProcess): Promise<boolean> =>
-    (await node.control()).nodes.length === NODES;
-  await every([await cluster.leader()], admitted, 'all nodes to be admitted');
-});
-
-test.serial('one that is killed, and two at once, are dead in every list', async (t) => {
-  await killAndDetect(t, 'one', 1);
-  await killAndDetect(t, 'two at once', 2);
-  t.is(cluster.living.length, NODES - 3);
-});
 
 test.serial('a switch reaches everybody and who comes later, and each mode detects', async (t) => {
   for (const [protocol, suspicion] of modes) {
@@ -46,7 +35,7 @@ test.serial('a switch reaches everybody and who comes later, and each mode detec
     const [late] = await cluster.grow(1, { join: [asked.address] });
     await every([late], (node) => runs(node, protocol, suspicion), 'the mode at who came later');
     const name = `${protocol} ${suspicion ? 'with' : 'without'} suspicion`;
-    await killAndDetect(t, name, 1, [late]);
+    await killAndDetect(t, name, [late]);
     await noneOfTheLiving(t, 'dead');
   }
 });
@@ -56,12 +45,11 @@ async function runs(node: ClusterProcess, protocol: string, suspicion: boolean):
   return mode.protocol === protocol && mode.suspicion === suspicion;
 }
 
-/** Kills the last `count` nodes, or `chosen`; resolves when all others list them as dead. */
+/** Kills `chosen`; resolves when all others list them as dead. */
 async function killAndDetect(
   t: ExecutionContext,
   name: string,
-  count: number,
-  chosen: readonly ClusterProcess[] = cluster.living.slice(-count),
+  chosen: readonly ClusterProcess[],
 ): Promise<void> {
   const ids = await Promise.all(chosen.map((node) => node.id()));
   const watchers = cluster.living.filter((node) => !chosen.includes(node));

@@ -1,8 +1,8 @@
 /**
  * The queries of operators/examples/nexmark give the rows that DuckDB computes.
  *
- * All of them run under plain Python, and one in each mode of the engine. With RAINSTORM_SOAK_EVENTS, which
- * `npm run soak -- nexmark` sets, every query runs in every mode.
+ * All of them run under plain Python, and two locally in the engine. With RAINSTORM_SOAK_EVENTS, which
+ * `npm run soak -- nexmark` sets, every query runs in every mode, also on a cluster.
  */
 import { execFile } from 'node:child_process';
 import { copyFileSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -91,8 +91,8 @@ for (const query of queries) {
 }
 
 for (const [tasks, locally, onNodes] of [
-  [1, chosen('q5'), chosen('q3')],
-  [4, chosen('q9'), chosen('q4')],
+  [1, chosen('q5'), chosen()],
+  [4, chosen('q9'), chosen()],
 ] as const) {
   for (const query of locally) {
     test.serial(`${query} locally with --tasks ${tasks}`, async (t) => {

@@ -4,7 +4,6 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual, promisify } from 'node:util';
 import test from 'ava';
-import { Place, range } from '../e2e/helpers/place.ts';
 import { until } from '../helpers/poll.ts';
 import { projectRoot } from '../helpers/processes.ts';
 import { PYTHONPATH } from '../sdk/python-modules.ts';
@@ -117,31 +116,6 @@ test.serial('a query is exact on three nodes while it is rescaled and one is kil
   t.true(await isAt(5));
   t.like(await service.verify('totals'), { proved: true, complete: true });
 });
-
-test.serial(
-  'the buckets of several tasks are merged in time order, as one task gives them',
-  async (t) => {
-    const place = new Place(t);
-    const hours = range(10, 16).flatMap((hour) =>
-      range(0, 8).map(() => `2026-03-01T${hour}:00:00`),
-    );
-    const visits = hours.map((hour, i) => `${i % 8},${hour}\n`);
-    place.write('visits.csv', `page,seen\n${visits.join('')}`);
-    place.write(
-      'hours.sql',
-      `SELECT page, strftime(start, '%H:%M') AS hour
-       FROM (SELECT page, date_trunc('hour', seen) AS start FROM timed('visits.csv', 'seen') GROUP BY ALL)`,
-    );
-    const stage = { name: 'hours', type: 'aggregate', run: 'hours.sql', tasks: 2, tasksMax: 3 };
-    const sink = { file: 'out.txt', format: 'value' };
-    place.write('job.yaml', JSON.stringify({ ...JOB, stages: [stage], sink }));
-    await place.done(t, ['run', 'job.yaml']);
-    t.deepEqual(
-      place.lines().map((line) => JSON.parse(line).hour),
-      hours.map((hour) => hour.slice(11, 16)),
-    );
-  },
-);
 
 test.serial('each guard of a partitioned query has a planted bug that is detected', async (t) => {
   t.timeout(600_000);

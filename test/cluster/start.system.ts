@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { between, seededRandom, sleep, systemClock } from '../../src/core/index.ts';
 import { oneLine } from '../helpers/one-line.ts';
+import { scaled } from '../helpers/soak.ts';
 import { Cluster, type ClusterProcess, every } from './cluster.ts';
 
 let cluster: Cluster;
@@ -108,7 +109,7 @@ test.serial(
     const { living } = cluster;
     const random = seededRandom(7);
     const data = join(cluster.dir, 'interrupted');
-    const early = Array.from({ length: 4 }, () => between(random, 0, 600));
+    const early = Array.from({ length: scaled(1, 4) }, () => between(random, 0, 600));
     const moments: readonly ((node: ClusterProcess) => Promise<void>)[] = [
       (node) => node.says(/./),
       (node) => node.listening(),
