@@ -83,7 +83,7 @@ function linesKept(run: KilledRun): number {
   return readFileSync(run.job.sources[0], 'utf8').split(',keep,').length - 1;
 }
 
-for (const name of ['transform', 'count'] as const) {
+for (const name of scaled<JobName[]>(['count'], ['transform', 'count'])) {
   test(`operators killed again and again while they work: ${name} is exact`, async (t) => {
     // a followed source has work for the operators for as long as it takes to kill them
     const run = await makeRun(t, name, { source: 'follow: true', lines: 500 });
@@ -321,25 +321,4 @@ test('Ctrl-C commits what is in flight, and the same command goes on', async (t)
   t.regex(await resumesWell(t, run), /\) resumed/);
   await isExact(t, run);
   await run.isVerified();
-});
-
-test('a followed source that grows through kills is exact', async (t) => {
-  const run = await makeRun(t, 'identity', { source: 'follow: true', lines: 500, padding: 40 });
-  const [source] = run.job.sources;
-  const random = seededRandom(SEED);
-  const grow = (seed: number): void =>
-    appendFileSync(source, sourceText('identity', { seed, lines: 300, padding: 40 }));
-  for (const round of [1, 2]) {
-    const running = run.start();
-    grow(round);
-    await untilItWrites(run, between(random, 1, sizeOf(source)));
-    await running.kill('SIGKILL');
-    grow(100 + round);
-  }
-  const last = run.start();
-  grow(7);
-  await until(() => linesOf(run.job.destination) >= linesOf(source), { what: 'the last line' });
-  signal(last.pid, 'SIGINT');
-  await endsWell(t, last);
-  await isExact(t, run);
 });

@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
 import { between, seededRandom } from '../../src/core/index.ts';
+import { scaled } from '../helpers/soak.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { KilledRun } from './kills.ts';
 import { patchedProgram } from './patched-program.ts';
@@ -59,7 +60,10 @@ const jobs: Readonly<Record<string, FolderJob>> = {
   },
 };
 
-for (const [what, { stages, kills, expected }] of Object.entries(jobs)) {
+/** The first job checks the positions in the files, and `failpoints.system.ts` checks the recovery of counts. */
+const chosen = Object.entries(jobs).slice(0, scaled(1, Infinity));
+
+for (const [what, { stages, kills, expected }] of chosen) {
   test.serial(`a job over ${FILES} files ${what}, through ${kills.length} kills`, async (t) => {
     t.timeout(600_000);
     const dir = tmpDir(t);

@@ -1,7 +1,7 @@
 /**
  * A job with three sinks that is killed: each sink is exact by itself.
  *
- * RAINSTORM_SOAK_RUNS repeats the test with random kills, each time with another seed.
+ * A soak also kills it at random moments, with RAINSTORM_SOAK_RUNS seeds.
  */
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,12 +9,13 @@ import test, { type ExecutionContext } from 'ava';
 import { between, seededRandom, sleep, systemClock, unit } from '../../src/core/index.ts';
 import { graphFiles, graphJob, graphOracle, graphResults } from '../helpers/graph-job.ts';
 import { until } from '../helpers/poll.ts';
+import { scaled } from '../helpers/soak.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { KilledRun } from './kills.ts';
 import { patchedProgram } from './patched-program.ts';
 import { type Program, Workshop } from './program.ts';
 
-const RUNS = Number(process.env.RAINSTORM_SOAK_RUNS ?? 1);
+const RUNS = Number(process.env.RAINSTORM_SOAK_RUNS ?? scaled(0, 1));
 const LINES = 900;
 const KILLS = 2;
 

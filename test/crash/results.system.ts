@@ -97,7 +97,10 @@ function linesOf(random: Random, round: number): string[] {
   return Array.from({ length: LINES }, (_, i) => `${round}-${i},k${key()}`);
 }
 
-for (const [name, shape] of Object.entries(shapes)) {
+/** The tests of a second run below kill a log at a chosen moment. */
+const killedAtRandom = scaled<Record<string, Shape>>({ table: shapes.table }, shapes);
+
+for (const [name, shape] of Object.entries(killedAtRandom)) {
   test(`a ${name} has the results of each of ${ROUNDS} runs once, over ${KILLS} kills each (seed ${SEED})`, async (t) => {
     t.timeout(ROUNDS * KILLS * 120_000);
     await turns.take(t);

@@ -6,6 +6,7 @@
  * change the run (`npm run soak -- crash`).
  */
 import test from 'ava';
+import { scaled } from '../helpers/soak.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { phases } from './moments.ts';
 import { patchedProgram } from './patched-program.ts';
@@ -74,7 +75,8 @@ const plants: Readonly<Record<string, TablePlant>> = {
   },
 };
 
-for (const [guard, { name, variant, failpoint }] of Object.entries(plants)) {
+// `planted.system.ts` plants the same bugs in other jobs.
+for (const [guard, { name, variant, failpoint }] of scaled([], Object.entries(plants))) {
   test.serial(`noticed when it is gone: ${guard}`, async (t) => {
     const program = await patchedProgram(variant);
     const written = writeTableJob(tmpDir(t), name, SEED);
