@@ -2,7 +2,6 @@
 
 import { existsSync } from 'node:fs';
 import test from 'ava';
-import { seededRandom } from '../../../src/core/index.ts';
 import { Workshop } from '../../crash/program.ts';
 import { Place, range } from '../../e2e/helpers/place.ts';
 import { until } from '../../helpers/poll.ts';
@@ -11,7 +10,6 @@ import { scaled } from '../../helpers/soak.ts';
 import { tmpDir } from '../../helpers/tmp-dir.ts';
 import { runTrial } from './database-trial.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from './server.ts';
-import { resultsIn, Shop } from './shop.ts';
 
 const server = new PostgresServer();
 
@@ -41,36 +39,17 @@ function placeOf(t) {
 const slotsOf = (job: string) =>
   server.sql(`SELECT 1 FROM pg_replication_slots WHERE slot_name LIKE 'rainstorm_${job}_%'`);
 
-async function followShop(t, schema: string, run: (place: Place) => string[]) {
-  const { place, secret, start } = placeOf(t);
-  const shop = new Shop(server, schema, seededRandom(1));
-  await shop.create(300);
-  place.write(`${schema}.sql`, shop.query.replaceAll('?', `?${secret}&`));
-  const job = start(run(place));
-  const results = () => resultsIn(place.path('out.jsonl'));
-  for (const event of [() => shop.change(1), () => shop.change(30), () => shop.truncate()]) {
-    await event();
-    const last = (await shop.history()).at(-1);
-    await until(() => results().at(-1) === last, { what: `the result ${last}` });
-  }
-  await t.notThrowsAsync(shop.check(results()));
-  t.is((await slotsOf(schema)).length, 1);
-  await place.done(t, ['stop', schema]);
-  t.is((await job.ended).code, 0);
-  t.deepEqual(await slotsOf(schema), []);
-}
-
-testUnless(postgresMissing, 'each result over three tables was true at a commit', (t) =>
-  followShop(t, 'store', () => ['run', 'store.sql', '--follow', '--to', 'out.jsonl']),
+testUnless(
+  postgresMissing,
+  'each result over three tables was true at a commit, through kills and migrations',
+  async (t) => {
+    const workshop = new Workshop();
+    t.teardown(() => workshop.close());
+    const [program, folder] = [await workshop.build(), tmpDir(t)];
+    const trial = { server, schema: 'killed', program, folder, kills: 4, seed: 1, orders: 3000 };
+    t.true((await runTrial({ ...trial, changeMsMax: scaled(1000, 4000) })).results >= 4);
+  },
 );
-
-testUnless(postgresMissing, 'that holds through kills and migrations', async (t) => {
-  const workshop = new Workshop();
-  t.teardown(() => workshop.close());
-  const [program, folder] = [await workshop.build(), tmpDir(t)];
-  const trial = { server, schema: 'killed', program, folder, kills: 4, seed: 1, orders: 3000 };
-  t.true((await runTrial({ ...trial, changeMsMax: scaled(1000, 4000) })).results >= 4);
-});
 
 testUnless(postgresMissing, 'bounded tables are read at one commit', async (t) => {
   const { place, url } = placeOf(t);

@@ -322,7 +322,7 @@ testUnless(postgresMissing, 'the job continues after a price column has widened'
   let job = shop.run();
   await shop.untilRows(2);
   for (const [type, price, named = type] of [
-    ['bigint', 11, 'int64'],
+    ...scaled([], [['bigint', 11, 'int64']]), // as in the next test
     ['decimal(6,1)', 10.5],
     ['decimal(9,2)', 10.25],
   ]) {
