@@ -24,7 +24,7 @@ from runner.modules import is_job_module
 from sql_model.libraries import BUNDLED, patch_release, planted, processes_on, use
 from sql_model.queries import random_query
 from sql_model.tasks_trial import TasksTrial
-from sql_model.trial import MODES, Trial
+from sql_model.trial import MODES, STEPS, Trial
 
 SEEDS = range(*map(int, os.environ.get('SQL_SEEDS', '0:2').split(':')))
 PATCH = patch_release()
@@ -47,6 +47,8 @@ class UpgradedTrial(Trial):
 
 class RollingTrial(TasksTrial):
     """After the first steps, each process that starts gets any library, and some are killed after each step."""
+
+    transactions = STEPS
 
     def run(self):
         self.libraries = [BUNDLED]

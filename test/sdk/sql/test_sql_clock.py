@@ -197,7 +197,7 @@ class Rules(unittest.TestCase):
 
     def test_the_state_stays_level(self) -> None:
         view, sizes = self.view(UNPAID, slack=0), []
-        half = scaled(10, 15)
+        half = scaled(8, 15)
         for hour in range(2 * half):
             view.tick((START + 3600 * hour) * 10**6)
             rows = [{'id': 20 * hour + n, 'oid': 20 * hour + 2 * n, 'ts': iso(START + 3600 * hour)} for n in range(10)]

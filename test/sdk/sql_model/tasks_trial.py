@@ -16,6 +16,7 @@ from rainstorm.runtime.query.schema import Schema
 from rainstorm.sql.api import TableTypes, from_source
 from rainstorm.sql.parts import part_view
 from rainstorm.sql.run import view
+from soak import scaled
 from sql_model.job import MARKER, Job
 from sql_model.trial import COLUMNS, STEPS, Trial
 
@@ -27,6 +28,8 @@ rainstorm.sql({sql!r}, changes=changing, keys=dict.fromkeys(changing, 'id'), **t
 
 
 class TasksTrial(Trial):
+    transactions = scaled(4, STEPS)
+
     def __init__(self, sql, modes, seed):
         super().__init__(sql, modes, seed)
         self.events, self.lines, self.answers = Counter(), [], [Counter()]
@@ -61,7 +64,7 @@ class TasksTrial(Trial):
         return Job(self.script, self.members, tasks, self.rng, self.events, self.commit)
 
     def steps(self):
-        for step in range(STEPS):
+        for step in range(self.transactions):
             self.transaction(step)
             if self.rng.random() < 0.15 and self.ended != self.rows.keys():
                 job = self.new_job(self.rng.choice([1, 2, 3]))
