@@ -60,7 +60,7 @@ test.serial('a refusal lists the obstacles of all sinks', async (t) => {
   t.is(job.rows('u'), '20 35 5');
 });
 
-test.serial('update --dry-run and plan show the edit of a running job', async (t) => {
+test.serial('a dry run, plan and state show the edit of a running job', async (t) => {
   const job = new EditedQuery(t, REVENUE);
   const { place } = job;
   job.start();
@@ -85,8 +85,14 @@ test.serial('update --dry-run and plan show the edit of a running job', async (t
   t.deepEqual(await jobs(place), before);
   appendFileSync(place.path('in.csv'), 'DE,1,1\n');
   await job.shows('DE|26 FR|35');
-  t.regex(await job.update(COUNTS), /^0 .*new version/);
+
+  const state = await place.run(['state', 'q', 'sql']);
+  t.not(state.code, 0);
+  t.regex(state.stderr, /undo the change, or apply it with `rainstorm update q`/);
+  const underAnotherUrl = COUNTS.replace('shop.db', './shop.db');
+  t.regex(await job.update(underAnotherUrl), /^0 .*new version/, 'its own table needs no consent');
   t.is(job.rows(), 'DE|3 FR|1');
+  t.is((await place.run(['state', 'q', 'sql'])).code, 0);
 });
 
 test.serial('a dry run leaves a suspended job, its code and its savepoint alone', async (t) => {
@@ -116,21 +122,6 @@ test.serial('a dry run leaves a suspended job, its code and its savepoint alone'
   t.regex(resumed.stderr(), /resumed/);
 });
 
-test.serial('the advice to start over names the option that an appended table needs', async (t) => {
-  const job = new EditedQuery(t, copy('true', 't'));
-  const { place } = job;
-  job.start();
-  await job.shows('20 35 5');
-  await job.suspend();
-  const { stderr } = await place.run(['run', 'q.sql']);
-  t.regex(
-    oneLine(stderr),
-    /--restart.*also needs --replace-rows, which deletes the rows of sqlite:shop.db\/t/,
-  );
-  await place.done(t, ['run', 'q.sql', '--restart', '--replace-rows']);
-  t.is(job.rows(), '20 35 5');
-});
-
 test.serial('a dry run shows the deletion that an interrupted job has yet to make', async (t) => {
   const job = new EditedQuery(t, copy('true', 't'));
   const { place } = job;
@@ -147,18 +138,27 @@ test.serial('a dry run shows the deletion that an interrupted job has yet to mak
   t.is(job.rows(), '20 35 5');
 });
 
-test.serial('a dry run of --restart shows that the output file is replaced', async (t) => {
-  const job = new EditedQuery(t, `${copy('true', 't')}COPY (FROM 'in.csv') TO 'out.jsonl';`);
-  const { place } = job;
-  job.start();
-  const read = () => readFileSync(place.path('out.jsonl'), 'utf8');
-  await until(() => existsSync(place.path('out.jsonl')) && read() !== '', { what: 'results' });
-  await job.shows('20 35 5');
-  await job.suspend();
-  t.like(await dryRun(place, ...RUN, '--restart', '--replace-rows'), {
-    sinks: [{ action: 'replace' }, { kind: 'file', action: 'replace' }],
-  });
-});
+test.serial(
+  'the advice to start over replaces a table and a file, as its dry run says',
+  async (t) => {
+    const job = new EditedQuery(t, `${copy('true', 't')}COPY (FROM 'in.csv') TO 'out.jsonl';`);
+    const { place } = job;
+    job.start();
+    const read = () => readFileSync(place.path('out.jsonl'), 'utf8');
+    await until(() => existsSync(place.path('out.jsonl')) && read() !== '', { what: 'results' });
+    await job.shows('20 35 5');
+    await job.suspend();
+    t.regex(
+      oneLine((await place.run(['run', 'q.sql'])).stderr),
+      /--restart.*also needs --replace-rows, which deletes the rows of sqlite:shop.db\/t/,
+    );
+    t.like(await dryRun(place, ...RUN, '--restart', '--replace-rows'), {
+      sinks: [{ action: 'replace' }, { kind: 'file', action: 'replace' }],
+    });
+    await place.done(t, ['run', 'q.sql', '--restart', '--replace-rows']);
+    t.is(job.rows(), '20 35 5');
+  },
+);
 
 test.serial('an edited step rebuilds an appended table once the advice is followed', async (t) => {
   const job = new EditedQuery(t, '');
@@ -185,19 +185,6 @@ rainstorm.run()
   t.regex(notes.join(), /keeps the rows that the old steps made.*unless you pass --replace-rows/);
   await place.done(t, ['update', 'q', '--replace-rows']);
   t.is(job.rows(), '200 350 50');
-});
-
-test.serial('a job needs no consent for its own table under another URL', async (t) => {
-  const job = new EditedQuery(t, REVENUE);
-  job.start();
-  await job.shows('DE|25 FR|35');
-  job.place.write('q.sql', COUNTS);
-  const { code, stderr } = await job.place.run(['state', 'q', 'sql']);
-  t.not(code, 0);
-  t.regex(stderr, /undo the change, or apply it with `rainstorm update q`/);
-  t.regex(await job.update(COUNTS.replace('shop.db', './shop.db')), /^0 /);
-  await job.shows('DE|2 FR|1');
-  t.is((await job.place.run(['state', 'q', 'sql'])).code, 0);
 });
 
 test.serial('a dry run says that a job whose stop has failed would end', async (t) => {

@@ -39,14 +39,10 @@ rainstorm.sql('SELECT id FROM rows', rows=lines).run()
   return place.files().includes('out.txt') ? place.lines() : [];
 }
 
-test('slow planning does not count against the deadline of a record', async (t) => {
-  t.deepEqual(await resultsOf(t, SLOW_PLANNING), ['{"id":1}', '{"id":2}']);
-});
-
 test('without the pause, slow planning costs a record', async (t) => {
   t.false((await resultsOf(t, SLOW_PLANNING + NO_PAUSE)).includes('{"id":1}'));
 });
 
-test('a step that hangs after the query was planned still misses the deadline', async (t) => {
+test('slow planning does not count against the deadline, but a later hang does', async (t) => {
   t.deepEqual(await resultsOf(t, SLOW_PLANNING, 'hang'), ['{"id":1}']);
 });

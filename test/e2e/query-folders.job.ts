@@ -58,28 +58,26 @@ test.serial('a query can name a field that only late rows have', async (t) => {
   t.regex(stderr, /warning: logs\/a\.jsonl has no column m/);
 });
 
-test.serial('a Parquet folder has the columns and types of all its files', async (t) => {
+test.serial('a Parquet folder has the columns and exact values of all its files', async (t) => {
   const place = new Place(t);
   place.write('orders/_SUCCESS', '');
   const copies = `
     COPY (SELECT 1 AS id, {city: 'Ulm'} AS place, DATE '2026-01-01' AS seen WHERE false) TO 'orders/a.parquet';
-    COPY (SELECT 2.5 AS ID, {floor: 3} AS place, 'X' AS coupon) TO 'orders/b.parquet'`;
-  await place.done(t, ['sql', copies]);
-  const { stdout } = await place.run(['sql', "SELECT *, typeof(seen) AS kind FROM 'orders'"]);
-  t.is(
-    stdout,
-    '{"id":2.5,"place":{"city":null,"floor":3},"seen":null,"coupon":"X","kind":"DATE"}\n',
-  );
-});
-
-test.serial('a Parquet folder neither rounds an integer nor encodes a string', async (t) => {
-  const place = new Place(t);
-  place.write('ids/_SUCCESS', '');
-  const copies = `COPY (SELECT 9007199254740993 AS id, 'one' AS name) TO 'ids/a.parquet';
+    COPY (SELECT 2.5 AS ID, {floor: 3} AS place, 'X' AS coupon) TO 'orders/b.parquet';
+    COPY (SELECT 9007199254740993 AS id, 'one' AS name) TO 'ids/a.parquet';
     COPY (SELECT 0.5::DOUBLE AS id, 'two'::BLOB AS name) TO 'ids/b.parquet'`;
+  place.write('ids/_SUCCESS', '');
   await place.done(t, ['sql', copies]);
-  const { stdout } = await place.run(['sql', "SELECT id, decode(name) AS name FROM 'ids'"]);
-  t.is(stdout, '{"id":9007199254740993.000000000,"name":"one"}\n{"id":0.500000000,"name":"two"}\n');
+  const reads = `COPY (SELECT *, typeof(seen) AS kind FROM 'orders') TO 'orders.jsonl';
+    COPY (SELECT id, decode(name) AS name FROM 'ids') TO 'ids.jsonl'`;
+  await place.done(t, ['sql', reads]);
+  t.deepEqual(place.lines('orders.jsonl'), [
+    '{"id":2.5,"place":{"city":null,"floor":3},"seen":null,"coupon":"X","kind":"DATE"}',
+  ]);
+  t.deepEqual(place.lines('ids.jsonl'), [
+    '{"id":9007199254740993.000000000,"name":"one"}',
+    '{"id":0.500000000,"name":"two"}',
+  ]);
 });
 
 test.serial('a Delta table has the columns and partition types of its log', async (t) => {

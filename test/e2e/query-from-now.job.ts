@@ -7,7 +7,7 @@ import { ARCHIVES, JOBS, runArguments } from '../fixtures/format-4-fcae8d84/cont
 import { LATER } from '../fixtures/format-4-fcae8d84/oracle.ts';
 import { oneLine } from '../helpers/one-line.ts';
 import { until } from '../helpers/poll.ts';
-import { rainstorm, startRainstorm } from '../helpers/processes.ts';
+import { startRainstorm } from '../helpers/processes.ts';
 import { linesOf, Place, type Running, range } from './helpers/place.ts';
 import { addReadings, MINUTES, READINGS, rowsIn } from './helpers/readings.ts';
 
@@ -245,7 +245,7 @@ test('a kill before, during or after the switch neither loses nor repeats a resu
         minutes(`sum(temp + ${revision}) AS total`, 'minutes.jsonl'),
     );
   const run = () => startRainstorm(t, ['run', 'q.sql', '--follow'], options);
-  const update = () => rainstorm(t, ['update', 'q', '--from-now'], { cwd: place.dir });
+  const update = () => place.run(['update', 'q', '--from-now']);
   write(0);
   addReadings(place, 0, 9);
   let job = run();

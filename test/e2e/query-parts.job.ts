@@ -36,7 +36,7 @@ test.serial('final rows leave in parts, once and in order', async (t) => {
 
 /** The first process waits for each next batch, and notes whether the end shares its answer with input. */
 const PATIENT = `from rainstorm.hosts import combining, worker
-view.PART_BYTES = 500_000
+view.PART_BYTES = 100_000
 if not os.path.exists('unanswered'):
     combining.SECONDS_MAX = combining.BACKLOG_SECONDS = 120
     settle = worker.settle
@@ -55,8 +55,8 @@ for (const [when, dies] of Object.entries({ before: 'True', after: 'False' })) {
     `the last input and the end share a commit, and survive a crash ${when} it`,
     async (t) => {
       const place = new Place(t);
-      const ids = Array.from({ length: 120_000 }, (_, n) => n);
-      const rows = ids.map((n) => `${n},${'x'.repeat(40)}`);
+      const ids = Array.from({ length: 24_000 }, (_, n) => n);
+      const rows = ids.map((n) => `${n},${'x'.repeat(230)}`);
       place.write('in.csv', `n,unread\n${rows.join('\n')}\n`);
       const query = "SELECT n, count(*) AS c FROM 'in.csv' GROUP BY 1 ORDER BY 1";
       place.write('j.py', `${CRASHING}DIES = ${dies}\n${PATIENT}rainstorm.sql("${query}").run()`);

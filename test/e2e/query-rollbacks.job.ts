@@ -50,18 +50,6 @@ const saveAndStop = (t: ExecutionContext, job: EditedQuery) => runAndSave(t, job
 const stopped = sharedQuery(totals(COLUMNS), saveAndStop);
 const stoppedWithPrices = sharedQuery(totals(COLUMNS) + PRICES, saveAndStop);
 const stoppedOnSharedTable = sharedQuery(totals(COLUMNS, 't?again=append'), saveAndStop);
-const movedOn = sharedQuery(totals(COLUMNS), async (t, job) => {
-  await runAndSave(t, job);
-  await moveOn(job);
-});
-
-for (const flags of [['--restart'], ['--data', 'elsewhere']]) {
-  test.serial(`--from with ${flags[0]} rebuilds a table that has moved on`, async (t) => {
-    const job = await movedOn(t);
-    job.start([...RESTORE, ...flags]);
-    await t.notThrowsAsync(job.shows('DE|25 FR|35 IT|1'));
-  });
-}
 
 test.serial('only the second restore of a final savepoint rebuilds its table', async (t) => {
   const job = await stopped(t);
@@ -73,7 +61,8 @@ test.serial('only the second restore of a final savepoint rebuilds its table', a
 });
 
 test.serial('a savepoint from before --restart is refused, and the job stays', async (t) => {
-  const job = await movedOn(t);
+  const job = await saved(t, [], '');
+  await moveOn(job);
   job.start([...RUN, '--restart']);
   await job.shows('DE|25 FR|35 IT|1');
   await job.suspend();

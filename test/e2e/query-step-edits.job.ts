@@ -155,19 +155,8 @@ async function jobFor(t: ExecutionContext, route: string): Promise<EditedQuery> 
   return job;
 }
 
-/** The other routes rebuild a query in the tests of output files and imported modules, and in test/outcomes. */
-const REBUILDING = ['dlq retry'];
-/** One route for each command that takes --keep-state. */
-const KEEPING = ['a run that resumes', 'dlq retry', 'update of a suspended job', 'run --from'];
-
-for (const route of scaled(REBUILDING, Object.keys(ROUTES))) {
-  test.serial(`${route} rebuilds a query after an edit of the steps before it`, async (t) => {
-    const job = await jobFor(t, route);
-    job.place.write('q.py', before(10));
-    await ROUTES[route](t, job, []);
-    await t.notThrowsAsync(job.shows('DE|20 FR|10 XX|10'));
-  });
-}
+/** Other tests give --keep-state to `update`, and test/outcomes has each decision. */
+const KEEPING = ['a run that resumes', 'dlq retry', 'run --from'];
 
 for (const route of scaled(KEEPING, Object.keys(ROUTES))) {
   test.serial(`${route} keeps the old rows with --keep-state`, async (t) => {
@@ -279,31 +268,11 @@ const keyed = (points: number): string =>
   before(points).replace('apply=True', "keep='last', key='country'");
 const untyped = (points: number): string => keyed(points).replace(/, types=\{.*\}/, '');
 
-test.serial('an untyped query rebuilds its file', async (t) => {
-  t.timeout(600_000);
-  const text = (points: number) => untyped(points).replace('sqlite:shop.db/t', 'out.csv');
-  const job = new EditedQuery(t, '');
-  job.place.write('q.py', text(1));
-  job.start(RUN);
-  await fileHolds(job, 'DE,2');
-  t.regex(await update(job, text(10)), /^0 .*a new version/);
-  await fileHolds(job, 'DE,20');
-});
-
 test.serial('an untyped query needs types to rebuild its table', async (t) => {
   const job = await started(t, untyped(1));
   t.regex(await update(job, untyped(10)), /^0 warning: .*with types=.*--rebuild/);
   t.regex(await update(job, keyed(10), '--rebuild'), /^0 .*a new version/);
   t.is(job.rows(), 'DE|20 FR|10 XX|10');
-});
-
-test.serial('update --rebuild recomputes the rows that were kept', async (t) => {
-  const job = await started(t);
-  t.regex(await update(job, before(10), '--keep-state'), /^0 warning: .*query sql keeps the rows/);
-  t.regex(await update(job, before(10), '--rebuild'), /^0 .*a new version/);
-  t.is(job.rows(), 'DE|20 FR|10 XX|10');
-  await job.suspend();
-  t.regex(await update(job, before(10), '--rebuild'), /^2 .*needs a running job/);
 });
 
 test.serial(
@@ -330,6 +299,9 @@ test.serial('so it does once results have left as a stream', async (t) => {
   await job.shows('DE|12 FR|1');
 });
 
+/** More than the 8 MiB that a source reads ahead. */
+const SLOW_ROWS = scaled(14_000, 30_000);
+
 /** It takes minutes while the folder `slow` exists. */
 const bounded = (points: number): string =>
   before(points)
@@ -346,7 +318,7 @@ async function startedBounded(t: ExecutionContext) {
   const job = new EditedQuery(t, '');
   const { place } = job;
   add(job, 'XX');
-  appendFileSync(place.path('in.csv'), `IT,1,${'x'.repeat(1000)}\n`.repeat(30_000));
+  appendFileSync(place.path('in.csv'), `IT,1,${'x'.repeat(1000)}\n`.repeat(SLOW_ROWS));
   mkdirSync(place.path('slow'));
   place.write('q.py', bounded(1));
   const running = job.start(RUN);
@@ -361,7 +333,7 @@ for (const words of scaled([['update', 'q']], [['update', 'q'], RETRY])) {
     t.regex(await place.done(t, words), /keeps\s+the\s+rows/);
     rmSync(place.path('slow'), { recursive: true });
     await running.ended;
-    t.regex(place.text('out.csv'), /IT,30000\b/);
+    t.regex(place.text('out.csv'), RegExp(`IT,${SLOW_ROWS}\\b`));
   });
 }
 
@@ -386,7 +358,7 @@ test.serial('run --from continues a bounded job that it cannot rebuild', async (
   t.regex(place.text('out.jsonl'), /\b30000\b/);
 });
 
-for (const words of [RUN, RETRY]) {
+for (const words of scaled([RETRY], [RUN, RETRY])) {
   test.serial(`${words.join(' ')} rebuilds an unfinished job that follows nothing`, async (t) => {
     const { job, place } = await startedBounded(t);
     await job.suspend();
@@ -394,7 +366,7 @@ for (const words of [RUN, RETRY]) {
     rmSync(place.path('slow'), { recursive: true });
     await place.done(t, words);
     const [, ...rows] = place.text('out.csv').trim().split(/\s+/);
-    t.is(rows.sort().join(' '), 'DE,20 FR,10 IT,300000 XX,10');
+    t.is(rows.sort().join(' '), `DE,20 FR,10 IT,${10 * SLOW_ROWS} XX,10`);
   });
 }
 

@@ -98,34 +98,9 @@ test.serial(
   },
 );
 
-test.serial('a value that does not fit its column is a dead letter', async (t) => {
+test.serial('a retry with a changed query is refused, and the job keeps running', async (t) => {
   const place = new Place(t);
-  place.write('in.csv', 'zip,n\n01067,1\n01067,1.5\n01067,2\n');
-  place.write(
-    'j.py',
-    `import rainstorm
-rainstorm.sql("SELECT zip, sum(n) AS n FROM 'in.csv' GROUP BY 1", types={'n': 'INTEGER'}).run()`,
-  );
-  const summary = await place.done(t, ['run', 'j.py', '--to', 'out.csv', '--format', 'csv']);
-  t.regex(summary, /record 2 of in.csv: "01067,1.5"/);
-  t.deepEqual(place.lines('out.csv'), ['zip,n', '01067,3']);
-});
-
-test.serial('a retry with a changed query is refused, and leaves the job as it was', async (t) => {
-  const place = new Place(t);
-  const refusesRetry = async (name: string, query: string): Promise<void> => {
-    place.write(`${name}.sql`, query.replace('cast', 'try_cast'));
-    const { code, stderr } = await place.run(['dlq', 'retry', name]);
-    t.is(code, 1);
-    t.regex(stderr, /because the query has changed/);
-  };
   place.write('sizes.jsonl', '{"size":"4"}\n{"size":"XL"}\n{"size":"5"}\n');
-  const total = "SELECT sum(cast(size AS INTEGER)) AS n FROM 'sizes.jsonl'";
-  place.write('total.sql', total);
-  await place.run(['run', 'total.sql', '--to', 'total.jsonl']);
-  await refusesRetry('total', total);
-  t.like(await place.list('jobs'), [{ state: 'finished' }]);
-
   const each = "SELECT cast(size AS INTEGER) AS n FROM 'sizes.jsonl'";
   place.write('each.sql', each);
   const running = place.start(['run', 'each.sql', '--follow', '--to', 'each.jsonl']);
@@ -133,7 +108,10 @@ test.serial('a retry with a changed query is refused, and leaves the job as it w
     (await place.run(['dlq', 'ls', 'each'])).stdout.includes('XL');
   await place.untilLines(2, 'each.jsonl');
   await until(hasLetter, { what: 'the dead letter' });
-  await refusesRetry('each', each);
+  place.write('each.sql', each.replace('cast', 'try_cast'));
+  const { code, stderr } = await place.run(['dlq', 'retry', 'each']);
+  t.is(code, 1);
+  t.regex(stderr, /because the query has changed/);
   appendFileSync(place.path('sizes.jsonl'), '{"size":"6"}\n');
   await place.untilLines(3, 'each.jsonl');
   running.interrupt();

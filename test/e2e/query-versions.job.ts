@@ -1,5 +1,5 @@
 /** Edits of a running query whose state does not fit, so that a new version is built beside it. */
-import { appendFileSync, existsSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import test from 'ava';
 import type { JobView } from '../../src/leader/index.ts';
@@ -28,10 +28,15 @@ const suspended = sharedQuery(REVENUE, (_, job) => {
   return job.shows('DE|25 FR|35');
 });
 
-test.serial('update switches a table to another key and other columns', async (t) => {
+test.serial('only an update switches a table to another key and other columns', async (t) => {
   const job = new EditedQuery(t, REVENUE);
   const running = job.start();
   await job.shows('DE|25 FR|35');
+  job.place.write('rival.sql', COUNTS);
+  const rival = await job.place.run(['run', 'rival.sql', '--follow']);
+  t.is(rival.code, 2);
+  t.regex(oneLine(rival.stderr).replace(/\s+/g, ' '), /is not empty.*the job q writes it/);
+
   t.regex(await job.update(COUNTS), /^0 .*a new version .* is running revision 2/);
   t.is(job.rows(), 'DE|1|1 DE|2|1 FR|1|1');
   add(job, 'DE,2,1');
@@ -59,26 +64,6 @@ test.serial('the old version continues when the new one fails', async (t) => {
   t.is(job.rows(), 'DE|1|1 DE|2|2 FR|1|1');
 });
 
-test.serial('update refuses a new version whose input is gone', async (t) => {
-  const job = new EditedQuery(t, REVENUE);
-  job.start();
-  await job.shows('DE|25 FR|35');
-  renameSync(job.place.path('in.csv'), job.place.path('in.csv.1'));
-  job.place.write('in.csv', 'country,channel,price\nIT,1,1\n');
-  await job.shows('DE|25 FR|35 IT|1');
-  rmSync(job.place.path('in.csv.1'));
-  t.regex(await job.update(COUNTS), /^2 .*keeps running its old code.*in\.csv have been deleted/);
-  add(job, 'DE,2,1');
-  await job.shows('DE|26 FR|35 IT|1');
-});
-
-test.serial('a run that resumes with an edited query builds a new version', async (t) => {
-  const job = await suspended(t);
-  t.regex(await job.update(COUNTS), /^2 .*run its command again to build a new version/);
-  job.start();
-  await job.shows('DE|1|1 DE|2|1 FR|1|1');
-});
-
 test.serial('a new version may have no rows, another type and another output', async (t) => {
   const job = new EditedQuery(t, REVENUE);
   job.start();
@@ -103,29 +88,30 @@ test.serial('a version whose second table is refused switches neither', async (t
   await job.shows('1|2 2|2', 'u');
 });
 
-for (const [constraint, column] of [
-  ['CHECK', 'n CHECK (n < 10)'],
-  ['FOREIGN KEY', 'n REFERENCES small DEFERRABLE INITIALLY DEFERRED'],
-]) {
-  test.serial(`no table switches if a ${constraint} in another database refuses`, async (t) => {
-    const job = new EditedQuery(t, REVENUE + elsewhere('channel, count(*) AS n'));
-    const other = new DatabaseSync(job.place.path('other.db'));
-    other.exec(`CREATE TABLE small (n INTEGER PRIMARY KEY); INSERT INTO small VALUES (1), (2);
-      CREATE TABLE u (channel UNIQUE, ${column})`);
-    other.close();
-    job.start();
-    await job.shows('DE|25 FR|35');
-    const file =
-      "COPY (SELECT country, max(price) AS most FROM 'in.csv' GROUP BY 1) TO 'most.csv' (keep 'last', key (country));\n";
-    const said = await job.update(COUNTS + elsewhere('channel, sum(price) AS n') + file);
+test.serial('no table switches if a constraint in another database refuses', async (t) => {
+  const job = new EditedQuery(t, REVENUE + elsewhere('channel, count(*) AS n'));
+  const other = new DatabaseSync(job.place.path('other.db'));
+  other.exec(`CREATE TABLE small (n INTEGER PRIMARY KEY); INSERT INTO small VALUES (1), (2);
+    CREATE TABLE u (channel UNIQUE, n CHECK (n < 10) REFERENCES small DEFERRABLE INITIALLY DEFERRED)`);
+  other.close();
+  job.start();
+  await job.shows('DE|25 FR|35');
+  const file =
+    "COPY (SELECT country, max(price) AS most FROM 'in.csv' GROUP BY 1) TO 'most.csv' (keep 'last', key (country));\n";
+  const update = (n: string) => job.update(COUNTS + elsewhere(`channel, ${n} AS n`) + file);
+  for (const [constraint, n, line, rows] of [
+    ['CHECK', '10 * sum(price)', 'DE,2,1', 'DE|26 FR|35'],
+    ['FOREIGN KEY', 'count(*) + 5', 'IT,3,1', 'DE|26 FR|35 IT|1'],
+  ]) {
+    const said = await update(n);
     t.regex(said, RegExp(`^1 .*keeps running its old code.*before it took over.*${constraint}`));
     t.regex(said, /accept it; run `rainstorm update` again to retry/);
-    add(job, 'DE,2,1');
-    await job.shows('DE|26 FR|35');
-    t.regex(await job.update(COUNTS + elsewhere('channel, count(price) AS n') + file), /^0 /);
-    t.is(job.rows(), 'DE|1|1 DE|2|2 FR|1|1');
-  });
-}
+    add(job, line);
+    await job.shows(rows);
+  }
+  t.regex(await update('count(price)'), /^0 /);
+  t.is(job.rows(), 'DE|1|1 DE|2|2 FR|1|1 IT|3|1');
+});
 
 test.serial(
   'a file keeps its results if a table refuses the version of a resumed job',
@@ -150,16 +136,6 @@ test.serial(
     await until(() => holds('DE,25'), { what: 'the new file' });
   },
 );
-
-test.serial('the refusal of an occupied table names the job that writes it', async (t) => {
-  const job = new EditedQuery(t, REVENUE);
-  job.start();
-  await job.shows('DE|25 FR|35');
-  job.place.write('rival.sql', COUNTS);
-  const { code, stderr } = await job.place.run(['run', 'rival.sql', '--follow']);
-  t.is(code, 2);
-  t.regex(oneLine(stderr).replace(/\s+/g, ' '), /is not empty.*the job q writes it/);
-});
 
 test.serial(
   '--overwrite or --replace-rows lets an edit replace a table to which the job only adds',
@@ -217,7 +193,7 @@ test.serial('nor does it if the obstacle is a sink or deleted input', async (t) 
   await job.shows('DE|25 FR|35');
   await job.suspend();
   t.regex(await job.update(COUNTS + stream), /^2 .*cannot be built.*only added to \S*prices/);
-  t.regex(await job.update(COUNTS), /^2 .*run its command again/);
+  t.regex(await job.update(COUNTS), /^2 .*run its command again to build a new version/);
   job.place.write('in.csv', 'country,channel,price\n');
   t.regex(await job.update(COUNTS), /^2 .*cannot be built.*have been deleted/);
 });

@@ -2,7 +2,6 @@
 import test from 'ava';
 import { Place } from '../../e2e/helpers/place.ts';
 import { oneLine } from '../../helpers/one-line.ts';
-import { rainstorm } from '../../helpers/processes.ts';
 import { allCases, DEFAULT_SINK, type Outcome } from './case-file.ts';
 import { mismatchOf } from './mismatch.ts';
 import type { Run } from './runs.ts';
@@ -21,7 +20,7 @@ for (const { name, runs, expected } of allCases().filter(({ isReplayed }) => isR
   test.serial(name, async (t) => {
     const place = new Place(t);
     writeJob(place, runs[0]);
-    const { code, stderr } = await rainstorm(t, ['run', 'job.py'], { cwd: place.dir });
+    const { code, stderr } = await place.run(['run', 'job.py']);
     const message = oneLine(stderr).replaceAll(/\s+/g, ' ');
     const rejected = Number(/(\d+) records? failed/.exec(message)?.[1] ?? 0);
     const outcome: Outcome =
