@@ -1,9 +1,9 @@
 /** What `rainstorm clean` lists and removes, and what ended jobs still answer. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { tmpDir } from '../helpers/tmp-dir.ts';
-import { shell } from './helpers.ts';
+import { command } from './helpers.ts';
 
 interface Listed {
   readonly name: string;
@@ -19,29 +19,31 @@ test('logs of an ended job go when they are to, and the job still answers', asyn
     const job = `sources: [{ file: in.txt }]\nstages: [${stage}]\nsink: { file: ${name}.txt }\n`;
     writeFileSync(join(cwd, `${name}.yaml`), job + retention);
   }
-  const run = await shell(
-    t,
-    cwd,
-    `rainstorm run --quiet kept.yaml && rainstorm run --quiet brief.yaml
-     rainstorm verify brief; rainstorm clean --json && rainstorm verify kept && rainstorm jobs --json > before`,
-  );
-  t.regex(run.stderr, /the logs of job brief \(.*\) have been removed/);
-  t.regex(run.stderr, /--yes to remove .* from one job/);
-  t.regex(run.stdout, /PROVED/);
-  const removed = await shell(
-    t,
-    cwd,
-    `rainstorm clean kept --yes && rainstorm jobs --json > after; rainstorm verify kept`,
-  );
-  t.is(removed.code, 2);
-  t.regex(removed.stderr, /Removed .* from one job\n.*keeps its output.*the logs of job kept/s);
-  const [before, after] = ['before', 'after'].map((file) => {
-    const jobs = JSON.parse(readFileSync(join(cwd, file), 'utf8')) as Listed[];
+  const run = (line: string) => command(cwd, line.split(' '));
+  const sizes = async (): Promise<Record<string, number>> => {
+    const jobs: Listed[] = JSON.parse((await run('jobs --json')).stdout);
     return Object.fromEntries(jobs.map(({ name, bytes }) => [name, bytes]));
-  });
+  };
+  for (const name of ['kept', 'brief']) t.like(await run(`run --quiet ${name}.yaml`), { code: 0 });
+  t.regex((await run('verify brief')).stderr, /the logs of job brief \(.*\) have been removed/);
+  const listed = await run('clean --json');
+  t.is(listed.code, 0);
+  t.regex(listed.stderr, /--yes to remove .* from one job/);
+  t.regex((await run('verify kept')).stdout, /PROVED/);
+  const before = await sizes();
+
+  const removed = await run('clean kept --yes');
+  t.is(removed.code, 0);
+  t.regex(removed.stderr, /Removed .* from one job\n.*keeps its output/s);
+  const after = await sizes();
+  const verified = await run('verify kept');
+  t.is(verified.code, 2);
+  t.regex(verified.stderr, /the logs of job kept/);
   t.true(before.brief < before.kept / 2, 'the log of the job itself stays');
   t.true(after.kept < before.kept / 2);
   t.is(after.brief, before.brief);
-  const again = await shell(t, cwd, 'rainstorm run --quiet kept.yaml');
-  t.regex(again.stderr, /the output file .*kept\.txt already exists/);
+  t.regex(
+    (await run('run --quiet kept.yaml')).stderr,
+    /the output file .*kept\.txt already exists/,
+  );
 });

@@ -34,31 +34,22 @@ async function suspended(t: ExecutionContext, options: string): Promise<Place> {
   return place;
 }
 
-for (const [what, before, after, reason] of [
-  [
-    'key',
-    "key='country'",
-    "key=['country', 'city']",
-    'the key (country), and now has the key (country, city)',
-  ],
-  [
-    'window',
-    WINDOWS,
-    WINDOWS.replace('1h', '5min'),
-    'windows of 3600 s, and now has the key (country) and windows of 300 s',
-  ],
-]) {
-  test(`a changed ${what} is refused, and the job resumes once the change is undone`, async (t) => {
-    const place = await suspended(t, before);
-    place.write('s.py', script(after));
+test('a changed key or window is refused, and the job resumes once that is undone', async (t) => {
+  const place = await suspended(t, WINDOWS);
+  for (const [options, now] of [
+    [WINDOWS.replace("'country'", "['country', 'city']"), '(country, city) and windows of 3600 s'],
+    [WINDOWS.replace('1h', '5min'), '(country) and windows of 300 s'],
+  ]) {
+    place.write('s.py', script(options));
     const { code, stderr } = await place.run(['run', 'job.yaml', '--quiet']);
     t.is(code, 1);
     t.regex(oneLine(stderr), /cannot restore the state of orders in s\.py.*--restart/);
+    const reason = `the key (country) and windows of 3600 s, and now has the key ${now}`;
     t.true(oneLine(stderr).includes(reason), stderr);
     t.is(place.lines().length, 1);
+  }
 
-    place.write('s.py', script(`${before}, was='orders'`, 'renamed'));
-    await follow(place, 2);
-    t.like(JSON.parse(place.lines()[1]), { country: 'FR', renamed: 2 });
-  });
-}
+  place.write('s.py', script(`${WINDOWS}, was='orders'`, 'renamed'));
+  await follow(place, 2);
+  t.like(JSON.parse(place.lines()[1]), { country: 'FR', renamed: 2 });
+});

@@ -71,6 +71,7 @@ test.serial(
     const name = 'n'.repeat(2000);
     place.write('in.csv', table(400, 1000).replace('\n', `,${name},${name}\n`));
     t.like(await place.run(RUN), { code: 0, stdout: '{"n": 1}\n' });
+    t.is((await place.list<unknown[]>('jobs')).length, 1, 'the data directory is still readable');
   },
 );
 

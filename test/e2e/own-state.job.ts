@@ -222,9 +222,3 @@ test.serial('a key with fields named start and end is not taken for a window', a
     [1, 2],
   );
 });
-
-test.serial('a counter with a very long name leaves the data directory readable', async (t) => {
-  const place = placeWith(t, "s.filter(lambda line: not rainstorm.count('n' * 300))", [1, 2]);
-  await place.done(t, run);
-  t.is((await place.list<unknown[]>('jobs')).length, 1);
-});

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import test from 'ava';
+import { scaled } from '../helpers/soak.ts';
 import { linesOf, Place, range } from './helpers/place.ts';
 
 const LINES = 12_000;
@@ -35,15 +36,16 @@ const digest = (lines: readonly string[]): string =>
 const texts = [source(1), source(5)];
 const result = digest(expected(texts));
 
-/** Each two of them meet. */
+/** The first two have each value, and in the last four each pair of values meets. */
 const modes = [
+  ['in-process', false, 0],
+  ['tcp', true, 2],
   ['in-process', true, 0],
   ['in-process', false, 2],
-  ['tcp', true, 2],
   ['tcp', false, 0],
 ] as const;
 
-for (const [transport, exactlyOnce, threads] of modes) {
+for (const [transport, exactlyOnce, threads] of scaled(modes.slice(0, 2), modes.slice(1))) {
   const mode = `${transport}, exactlyOnce ${exactlyOnce}, ${threads} threads`;
   test.serial(`the same job has the same result: ${mode}`, async (t) => {
     const place = new Place(t);

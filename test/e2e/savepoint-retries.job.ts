@@ -5,6 +5,7 @@ import { type JobView, Leader } from '../../src/leader/index.ts';
 import { sqlite } from '../connectors/sqlite/python-client.ts';
 import { until } from '../helpers/poll.ts';
 import { rainstorm } from '../helpers/processes.ts';
+import { scaled } from '../helpers/soak.ts';
 import { patched } from '../sim/patched.ts';
 import type { Ended } from './helpers/place.ts';
 import { ordersScript, PLAIN, RetriedOrders } from './helpers/retried-orders.ts';
@@ -20,9 +21,16 @@ def numbered(order, count=0):
     yield order
     return count + 1`;
 
-const graphs: Record<string, readonly [steps: string, options?: string[]]> = {
+type Graphs = Record<string, readonly [steps: string, options?: string[]]>;
+
+/** The graphs with a merge begin with these. */
+const shorterGraphs: Graphs = {
   'before a keyed step': [`s.transform(priced)\n${keyed('order')}\ns.to('out.jsonl')`, TWO_TASKS],
   'in a keyed step': [KEYED, TWO_TASKS],
+};
+
+const graphs: Graphs = {
+  ...scaled({}, shorterGraphs),
   'in a keyed step before a merge': [
     `${keyed('priced(order)')}\n${MERGED}\ns.to('out.jsonl')`,
     TWO_TASKS,

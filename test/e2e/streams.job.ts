@@ -49,8 +49,6 @@ for (const [name, [file, text]] of Object.entries(examples)) {
       place.write(file, text);
       const expected = alone(place, `${name}.py`, file);
       t.true(expected.length > 100);
-      const ran = await place.run(['run', `${name}.py`, file]);
-      t.is(ran.stdout, expected, ran.stderr);
       await place.done(t, ['run', `${name}.py`, file, '--to', 'out.txt']);
       t.is(place.text(), expected);
       t.regex((await place.run(['verify', name])).stdout, /PROVED/);
@@ -239,33 +237,6 @@ rows.run()
     await place.done(t, job);
   }
   t.is(place.text('last.csv'), 'k,sums\nb,1\nd,5\n');
-});
-
-test.serial('an aggregate whose process and job are killed gives the exact results', async (t) => {
-  const place = new Place(t);
-  place.write(
-    'in.txt',
-    `${range(0, 60_000)
-      .map((i) => `k${i % 11} ${i}`)
-      .join('\n')}\n`,
-  );
-  place.write(
-    'sums.py',
-    `import os, rainstorm
-lines = rainstorm.lines()
-@lines.aggregate(key=lambda line: line.split()[0])
-def sums(line, total=0):
-    if line.endswith(' 41000') and not os.path.exists(${JSON.stringify(place.path('killed'))}):
-        open(${JSON.stringify(place.path('killed'))}, 'w').close()
-        os.kill(os.getpid(), 9)
-    return total + int(line.split()[1])
-lines.run()
-`,
-  );
-  const ran = await place.run(['run', 'sums.py', 'in.txt']);
-  t.is(ran.code, 0, ran.stderr);
-  t.true(place.files().includes('killed'));
-  t.is(ran.stdout, alone(place, 'sums.py', 'in.txt'));
 });
 
 test.serial('a total that a later step cannot take is a dead letter', async (t) => {

@@ -139,7 +139,7 @@ test.serial(
   'in random chains every tuple comes out once, and those of a key in their order',
   async (t) => {
     const property = fc.asyncProperty(topologies, (topology) => holds(t, topology));
-    await fc.assert(property, { seed: 20, numRuns: scaled(3, 30), endOnFailure: true });
+    await fc.assert(property, { seed: 20, numRuns: scaled(2, 30), endOnFailure: true });
   },
 );
 

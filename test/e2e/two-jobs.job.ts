@@ -197,41 +197,35 @@ test.serial('operators of a guest see its environment, and its failure is its ow
   t.is((await host.kill('SIGINT')).code, 0);
 });
 
-test.serial('a job that runs, and its destination, are left alone by other runs', async (t) => {
-  const place = new Place(t);
-  place.write('host.in', numbers(0, 100));
-  const words = place.job(following('host'));
-  const host = startRainstorm(t, words, { cwd: place.dir });
-  await hasLines(place, 'host.out', 100);
-  const rival = place.job(
-    { ...following('rival'), sources: ['host.in'], sink: 'host.out' },
-    'r.yaml',
-  );
-  for (const line of [words, [...words, '--restart'], [...rival, '--overwrite']]) {
-    const { code, stderr } = await rainstorm(t, line, { cwd: place.dir });
-    t.is(code, 3, stderr);
-    t.regex(
-      oneLine(stderr),
-      /^rainstorm: the job host \(\w{8}\) is running in another process; .*\n$/,
+test.serial(
+  'a job that runs, and its destination, are left alone by runs and retries',
+  async (t) => {
+    const place = new Place(t);
+    place.write('host.in', numbers(0, 100));
+    const words = place.job(following('host'));
+    const host = startRainstorm(t, words, { cwd: place.dir });
+    await hasLines(place, 'host.out', 100);
+    const rival = place.job(
+      { ...following('rival'), sources: ['host.in'], sink: 'host.out' },
+      'r.yaml',
     );
-  }
-  t.is((await host.kill('SIGINT')).code, 0);
-  t.is(place.lines('host.out').length, 100);
-});
-
-test.serial('dlq retry without dead letters leaves a running job alone', async (t) => {
-  const place = new Place(t);
-  place.write('host.in', numbers(0, 10));
-  const host = place.start(place.job(following('host')));
-  await hasLines(place, 'host.out', 10);
-  const retried = await place.run(['dlq', 'retry', 'host']);
-  t.regex(retried.stderr, /has no dead letters to retry/);
-  appendFileSync(place.path('host.in'), numbers(10, 20));
-  await Promise.race([hasLines(place, 'host.out', 20), host.ended]);
-  t.deepEqual(await statesOf(place), { host: 'running' });
-  host.interrupt();
-  t.is((await host.ended).code, 0);
-});
+    for (const line of [words, [...words, '--restart'], [...rival, '--overwrite']]) {
+      const { code, stderr } = await place.run(line);
+      t.is(code, 3, stderr);
+      t.regex(
+        oneLine(stderr),
+        /^rainstorm: the job host \(\w{8}\) is running in another process; .*\n$/,
+      );
+    }
+    const retried = await place.run(['dlq', 'retry', 'host']);
+    t.regex(retried.stderr, /has no dead letters to retry/);
+    appendFileSync(place.path('host.in'), numbers(100, 110));
+    await Promise.race([hasLines(place, 'host.out', 110), host.ended]);
+    t.deepEqual(await statesOf(place), { host: 'running' });
+    t.is((await host.kill('SIGINT')).code, 0);
+    t.is(place.lines('host.out').length, 110);
+  },
+);
 
 const total = `import rainstorm
 lines = rainstorm.lines('in.txt', follow=True)

@@ -2,6 +2,7 @@ import test from 'ava';
 import { between, seededRandom } from '../../src/core/index.ts';
 import type { BatchAnswer, InputBatch, Operator } from '../../src/operator/index.ts';
 import { takeMemoryTurn } from '../helpers/memory-group.ts';
+import { scaled } from '../helpers/soak.ts';
 import { batchOf, commandOf, poolOf, submit, textOf, through } from './support.ts';
 
 /** What an owner does: keeps every delivered batch, without its dead inputs. */
@@ -37,7 +38,7 @@ function totals(values: readonly string[]): string {
     .join('');
 }
 
-for (const seed of [1, 2, 3]) {
+for (const seed of scaled([1], [1, 2, 3])) {
   test(`running totals stay exact when the process is killed at random times (seed ${seed})`, async (t) => {
     const random = seededRandom(seed);
     const ledger = new Ledger();

@@ -224,22 +224,23 @@ const scattered = [
   { run: 'count.py', args: ['0'] },
 ];
 
-for (const [exactlyOnce, run, says] of [
-  [true, 'count_by_column.py', /count\[\d] and count\[\d] each got a part of "\w+"/],
-  [true, 'count.py', /no stage before count sets a key/],
-  [false, 'count_by_column.py', /no stage before count sets a key/],
-  [true, 'count_by_key.py', null],
-] as const) {
-  test(`${run} without keys is ${says === null ? 'proved' : 'refuted'} (exactlyOnce: ${exactlyOnce})`, async (t) => {
-    const yaml = countYaml
-      .replace(', rate: 6000, follow: true', '')
-      .replace('type: filter, run: filter.py, args: [i]', 'type: transform, run: same.py')
-      .replace('count_by_column.py', 'count.py');
-    const script = (name: string): string => readFileSync(join('operators', name), 'utf8');
-    const scripts = { 'same.py': script('identity.py'), 'count.py': script('count_by_column.py') };
-    const job = { dir: tmpDir(t), yaml, lines: lines.slice(0, 50), scripts };
-    await runJob(job);
-    const { record, fs, close } = await openJob(job);
+test('an aggregate without keys is refuted, unless it counts by key', async (t) => {
+  const yaml = countYaml
+    .replace(', rate: 6000, follow: true', '')
+    .replace('type: filter, run: filter.py, args: [i]', 'type: transform, run: same.py')
+    .replace('count_by_column.py', 'count.py');
+  const script = (name: string): string => readFileSync(join('operators', name), 'utf8');
+  const scripts = { 'same.py': script('identity.py'), 'count.py': script('count_by_column.py') };
+  const job = { dir: tmpDir(t), yaml, lines: lines.slice(0, 50), scripts };
+  await runJob(job);
+  const { record, fs, close } = await openJob(job);
+  t.teardown(close);
+  for (const [exactlyOnce, run, says] of [
+    [true, 'count_by_column.py', /count\[\d] and count\[\d] each got a part of "\w+"/],
+    [true, 'count.py', /no stage before count sets a key/],
+    [false, 'count_by_column.py', /no stage before count sets a key/],
+    [true, 'count_by_key.py', null],
+  ] as const) {
     const spec = structuredClone(record.spec) as { stages: object[] };
     const stages = spec.stages.map((stage, i) => ({ ...stage, ...scattered[i] }));
     stages[1].run = run;
@@ -247,11 +248,11 @@ for (const [exactlyOnce, run, says] of [
       record: { ...record, spec: { ...spec, exactlyOnce, stages } },
       fs,
     });
-    await close();
-    t.deepEqual(outcomes(verdict, 'refuted'), says === null ? [] : ['groups'], verdict.summary);
+    const message = `${run}, exactlyOnce ${exactlyOnce}: ${verdict.summary}`;
+    t.deepEqual(outcomes(verdict, 'refuted'), says === null ? [] : ['groups'], message);
     if (says !== null) t.regex(verdict.summary, says);
-  });
-}
+  }
+});
 
 test('a job whose stages have several consumers and producers is proved', async (t) => {
   const yaml = `
