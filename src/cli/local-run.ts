@@ -19,7 +19,15 @@ import {
   PipedInput,
   retainedBy,
 } from '../connectors/index.ts';
-import { fault, isFault, randomId, reasonOf, sleep, systemRandom } from '../core/index.ts';
+import {
+  fault,
+  isFault,
+  randomId,
+  reasonOf,
+  silentLog,
+  sleep,
+  systemRandom,
+} from '../core/index.ts';
 import {
   isPipe,
   type JobSpec,
@@ -30,7 +38,9 @@ import {
   type WiderTypes,
 } from '../job/index.ts';
 import {
+  acknowledgeJob,
   describeClient,
+  type FileDestination,
   openResults,
   type ResultWriter,
   typesToRebuildWith,
@@ -203,6 +213,8 @@ export class LocalRun {
     const wider = mayRebuild ? await typesToRebuildWith(service.fs, plan, view) : null;
     if (wider !== null) return { kind: 'rebuild', types: wider };
     await results.finish(view.state === 'finished' || view.state === 'stopped');
+    const { env, clock } = this.#io;
+    await acknowledgeJob({ fs: service.fs, plan, view }, { env, clock, log: silentLog });
     try {
       const last = await withObstacle(service.fs, plan, view, this.#obstacle);
       await following.conclude(last, first, results.unwritten());
@@ -353,7 +365,7 @@ export class LocalRun {
   async #openResults(service: RunService, job: string): Promise<ResultWriter> {
     const { fs, kernels } = service;
     const plan = planJob(job, this.#stored);
-    let printer: ResultWriter | null = null;
+    let printer: FileDestination | null = null;
     for (const output of sinksOf(plan)) {
       const { kind } = locateSink(output);
       if (kind === 'hydfs' || kind === 'url') continue;

@@ -16,7 +16,7 @@ import { crc32 } from 'node:zlib';
 import type { Chunks, EarlierResults, LogFiles, ResultEncoder } from '../connectors/index.ts';
 import { fault } from '../core/index.ts';
 import { canRebuild, isPipe, isQueryJob, isUpsert, type JobSink } from '../job/index.ts';
-import { FileDestination, type OutputFile, type ResultWriter } from '../job-manager/index.ts';
+import { FileDestination, type OutputFile } from '../job-manager/index.ts';
 import { ResultTable } from './format/index.ts';
 import { type Io, write } from './io.ts';
 import { isTableFormat } from './output-option.ts';
@@ -49,7 +49,7 @@ export class Printer {
   }
 
   /** The writer of an earlier connection must have been closed. */
-  open(fs: LogFiles, output: JobSink): ResultWriter {
+  open(fs: LogFiles, output: JobSink): FileDestination {
     const { stdout, clock } = this.#io;
     // `--print` shows the records that a Parquet or compressed file is made from.
     const isRows = output.sink.format === 'parquet' && !isUpsert(output.sink);

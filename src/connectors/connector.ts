@@ -282,6 +282,33 @@ export interface SourceHistory extends Pick<SourceOptions, 'plan' | 'index' | 'f
   readonly position: SourcePosition | null;
 }
 
+/** How a system learns the delivered position. While the job runs, `Source.delivered` gets it. */
+export interface Acknowledgements<Options, Checked> {
+  /** False spares the job the tracking. */
+  areWanted(source: NamedSource<Options>): boolean;
+  /** Whether a new job starts at the acknowledged position, so that a missing one repeats records. */
+  areStart(source: NamedSource<Options>): boolean;
+  /**
+   * Acknowledges `position` for a job that has ended or is suspended. It may be called more than once.
+   * @param position null for the start of the job
+   */
+  send(
+    context: CheckedContext<Options, SourceSpec, Checked>,
+    position: SourcePosition | null,
+  ): Promise<void>;
+  /**
+   * If `areStart`: what `check` has returned, corrected for a system that has forgotten the position.
+   * @param earlier a source of the previous run, which may read something else. Its position is null if it has acknowledged none.
+   */
+  continued(
+    source: NamedSource<Options> & { readonly checked: Checked },
+    earlier: NamedSource<Options> & {
+      readonly checked: Checked;
+      readonly position: SourcePosition | null;
+    },
+  ): Checked;
+}
+
 export interface SourceConnector<Options = unknown, Checked = unknown>
   extends Side<Options, SourceSpec, Checked> {
   /** The types and the key of its records, or null if it declares none. Called after `check`. */
@@ -318,6 +345,8 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
     context: ConnectorContext<Options, SourceSpec>,
     wanted: ViewToPin,
   ): Promise<PinnedView | string>;
+  /** For a system that keeps its own record of what a consumer has processed. */
+  readonly acknowledgements?: Acknowledgements<Options, Checked>;
   /** Whether its records are in order only within each of several partitions. */
   isPartitioned?(checked: Checked): boolean;
   /**

@@ -21,6 +21,12 @@ export {
   type Rejection,
 } from './destination.ts';
 export {
+  acknowledge,
+  acknowledgingSources,
+  continuedSource,
+  startsAtAcknowledged,
+} from './endpoints/acknowledgements.ts';
+export {
   checkConnectors,
   checkSource,
   checkUseOfSources,

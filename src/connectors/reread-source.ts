@@ -149,6 +149,10 @@ export class RereadSource implements Source {
     this.#source.committed?.(ownPosition(position));
   }
 
+  delivered(position: SourcePosition): void {
+    this.#source.delivered?.(ownPosition(position));
+  }
+
   async take(first: number, most: number): Promise<SourceStep> {
     if (this.#goal !== null) return this.#catchUp(this.#goal, first, most);
     if (!this.#owesWaiting) return this.#source.take(first, most);

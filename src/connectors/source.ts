@@ -209,6 +209,13 @@ export interface Source {
    */
   committed?(position: SourcePosition): void;
   /**
+   * For a connector with `acknowledgements`: the results of all records before `position` have
+   * reached every sink. A record that is a dead letter, or has only changed the job's durable state,
+   * counts as delivered. Called in order, a few times a second at most, with committed positions or
+   * that of `SourceOptions.from`. A job that follows no source never calls it, as it may start over.
+   */
+  delivered?(position: SourcePosition): void;
+  /**
    * The next records, at most `most`, numbered from `first`. Not called again before it has
    * answered.
    */

@@ -28,6 +28,8 @@ export { publishedName } from './results/hydfs-file.ts';
 export { openResults, publishedWarnings } from './results/open-results.ts';
 export { typesToRebuildWith, withObstacle } from './runs/narrow-types.ts';
 export { checkSavepoint, savepointHeader } from './savepoints/savepoint-file.ts';
+export { acknowledgeJob } from './stored/acknowledge.ts';
+export { Acknowledger } from './stored/acknowledger.ts';
 export { completeJobs } from './stored/complete-jobs.ts';
 export { type DeadLetterReader, firstDeadLetter } from './stored/first-dead-letter.ts';
 export { onEnded, onForgotten } from './stored/forgotten-jobs.ts';

@@ -27,7 +27,8 @@ import type {
   Updated,
   UpdateRequest,
 } from '../api/index.ts';
-import type { ControlLog, JobRecord } from '../control/index.ts';
+import { acknowledgingSources } from '../connectors/index.ts';
+import { type ControlLog, isLive, type JobRecord } from '../control/index.ts';
 import { type Clock, fault, type Logger, type Random, randomId } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
 import { decodeJobSpec, type JobSpec, planJob, specFingerprint } from '../job/index.ts';
@@ -58,6 +59,7 @@ import { withUploadedSavepoint } from './savepoints/restore.ts';
 import { showState } from './savepoints/show-state.ts';
 import { takeSavepoint } from './savepoints/take-savepoint.ts';
 import { verifySource } from './savepoints/verify-source.ts';
+import { acknowledgeJob, completeAcknowledgement } from './stored/acknowledge.ts';
 import { JobDisk, readablePlan } from './stored/job-disk.ts';
 import type { NodeTasks } from './stored/node-tasks.ts';
 import { isHalfSwitched, switchingVersion } from './versions/switch-progress.ts';
@@ -117,10 +119,26 @@ export class JobManager implements JobService {
    * @throws JOB_UNFINISHED, JOB_AT_WORK, JOB_NAME_AT_WORK, DESTINATION_TAKEN, DESTINATION_EXISTS, SOURCE_MISSING, OPERATOR_NOT_FOUND, ...
    */
   submit(request: SubmitRequest, around: Around = (submit) => submit()): Promise<Submitted> {
-    const submit = (): Promise<Submitted> => this.#commands.submit(request);
+    const submit = async (): Promise<Submitted> => {
+      await this.#acknowledgePrevious(request);
+      return this.#commands.submit(request);
+    };
     return this.#inTurn(() =>
       withUploadedSavepoint(this.#options.fs, request, () => around(submit)),
     );
+  }
+
+  /** The new run may start at the position that the previous one has yet to acknowledge. */
+  async #acknowledgePrevious({ id, spec, restart, overwrite }: SubmitRequest): Promise<void> {
+    const view = this.#known.named(spec.name).at(0);
+    if (view === undefined || isLive(view.state)) return;
+    const plan = readablePlan(this.#known.record(view.job));
+    if (plan === null || acknowledgingSources(plan).length === 0) return;
+    // This command will only complete that run, and acknowledges it at its end.
+    if (!restart && !overwrite && (await this.#known.endedButNotExported(spec)) === plan.id) return;
+    const job = { fs: this.#options.fs, plan, view };
+    const host = connectorHost(this.#options, id ?? plan.id); // the secrets of the new command
+    await (restart ? acknowledgeJob(job, host) : completeAcknowledgement(job, host));
   }
 
   explain(request: SubmitRequest): Promise<ExplainedJob> {
@@ -300,5 +318,7 @@ export class JobManager implements JobService {
     if (record?.state !== 'finished' && record?.state !== 'stopped') return;
     const plan = planJob(record.job, decodeJobSpec(record.spec));
     await completeResults({ fs, plan, clock });
+    const view = this.#known.find(plan.id);
+    await acknowledgeJob({ fs, plan, view }, connectorHost(this.#options, plan.id));
   }
 }

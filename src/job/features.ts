@@ -84,6 +84,8 @@ const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
     sinkSpecs(spec).some(
       ({ file, connector }) => connector?.kind === 'kafka' && /[*?{]/.test(file),
     ),
+  'kafka-start-at-own-group': ({ sources }) =>
+    sources.some(({ connector }) => connector?.options.start === 'group'),
   'kafka-time-field': ({ sources }) =>
     sources.some(({ connector }) => connector?.options.timeField !== undefined),
 };

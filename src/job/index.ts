@@ -146,6 +146,7 @@ export {
   withName,
 } from './job-file.ts';
 export {
+  acknowledgementFileName,
   cleanedFileName,
   deadLettersFileName,
   deliveryFileName,
@@ -164,6 +165,7 @@ export {
   movedStatesFileName,
   outputFileName,
   outputWarningsFileName,
+  passedFileName,
   pipedEndFileName,
   pipedInputFileName,
   replacedFileName,
@@ -179,6 +181,7 @@ export {
   walFileName,
   writerEndFileName,
   writtenFileName,
+  writtenOutputFileName,
 } from './job-file-names.ts';
 export {
   inputsOf,

@@ -43,6 +43,16 @@ export function movedStatesFileName(task: TaskRef): string {
   return `jobs/${task.job}/moved/${task.stage}-${task.index}`;
 }
 
+/** Notes on how much of its input a task has passed on. */
+export function passedFileName(task: TaskRef): string {
+  return `jobs/${task.job}/passed/${task.stage}-${task.index}`;
+}
+
+/** Notes on whether the systems of the job's sources know that it has delivered all results. */
+export function acknowledgementFileName(job: string): string {
+  return `jobs/${job}/acknowledgement`;
+}
+
 /** The records that have failed. */
 export function deadLettersFileName(job: string): string {
   return `jobs/${job}/dead-letters`;
@@ -70,6 +80,11 @@ export function outputFileName(sink: SinkRef): string {
 /** The log of how far the results of an external sink have been delivered. */
 export function deliveryFileName(sink: SinkRef): string {
   return `${sinkFolder(sink)}/delivery`;
+}
+
+/** Notes on how much of the output log has been written to a file or to stdout. */
+export function writtenOutputFileName(sink: SinkRef): string {
+  return `${sinkFolder(sink)}/output-written`;
 }
 
 /** A marker: the task has written its last result for an external sink. */

@@ -43,6 +43,7 @@ export const groups = {
     connectors: 'options, secrets, failures and proxies of all connectors',
     kafka: 'read and write topics; keys and headers',
     'kafka-hosted': 'TLS, SASL and ACLs; Confluent Cloud, Amazon MSK and Event Hubs',
+    'kafka-groups': 'load new messages on a schedule; consumer lag',
     'kafka-schemas': 'Avro, Protobuf and schema registries',
     postgres: 'connect to PostgreSQL, and read and write tables',
     'postgres-changes': "follow a table's changes; the replication slot",

@@ -1,7 +1,7 @@
 /** Answers what commands ask of a node that is alone. */
 
 import type { Service } from '../api/index.ts';
-import type { FileSystem, WritableFiles } from '../hydfs/index.ts';
+import type { FileSystem } from '../hydfs/index.ts';
 import type { JobSpec } from '../job/index.ts';
 import type { JobManager, NodeTasks } from '../job-manager/index.ts';
 import type { KernelPool } from '../kernels/index.ts';
@@ -20,7 +20,7 @@ export interface LocalServiceOptions extends NodeServiceOptions {
 
 /** What a run needs beside what any command may ask. */
 export interface RunService extends Service {
-  readonly fs: WritableFiles;
+  readonly fs: FileSystem;
   /** Those of the tasks in this process. */
   readonly continuations: Continuations;
   readonly kernels: KernelPool;
@@ -32,7 +32,6 @@ export interface RunService extends Service {
 
 /** The service of a node in this process. */
 export interface LocalService extends RunService {
-  readonly fs: FileSystem;
   /** As `JobManager.completeExport`. */
   completeExport(job: string): Promise<void>;
 }

@@ -96,6 +96,8 @@ export const failpointsAlone: readonly string[] = [
   // of a log that is followed, a local file: test/crash/rotation.system.ts
   'source.before-log',
   'source.logged-not-sent',
+  // of consumer groups: test/connectors/kafka/group-cases.ts
+  'acknowledge.before-send',
   // of external sinks: test/connectors/http/webhook.job.ts
   'delivery.before-append',
   'delivery.appended-not-logged',

@@ -141,6 +141,9 @@ export const placesOfDelivery: readonly string[] = [
   'delivery.rejected-not-written',
 ];
 
+/** Those that only a source with a consumer group passes: `test/connectors/kafka/group-cases.ts`. */
+export const placesOfGroups: readonly string[] = ['acknowledge.before-send'];
+
 /** One kill. */
 export interface Kill {
   readonly failpoint: string;

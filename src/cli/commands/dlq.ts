@@ -271,7 +271,7 @@ without it. N is a number from \`rainstorm dlq ls\`. To print the queue as JSON 
   'dlq dismiss': {
     usage: 'dlq dismiss JOB',
     summary: 'delete the failed records of earlier loads',
-    help: `A job with again=new-files warns in every run about the records that failed in earlier runs.
+    help: `A job with again=new-files or start=group warns in every run about records that failed earlier.
 Once you have loaded or given up those records, this command deletes them, which ends the warning.
 To keep a copy, first run \`rainstorm dlq show JOB --earlier --json\`. The records that failed in the
 latest run stay.`,

@@ -395,7 +395,7 @@ export async function handoverProblem(job: Job, host: ConnectorHost): Promise<st
   return null;
 }
 
-function named({ spec }: Job, { endpoint, id }: BoundSource): NamedSource<unknown> {
+export function named({ spec }: Job, { endpoint, id }: BoundSource): NamedSource<unknown> {
   return { ...endpoint, id, jobName: endpoint.spec.connector?.owner?.jobName ?? spec.name };
 }
 
@@ -415,7 +415,7 @@ export async function release(
 }
 
 /** Calls a connector with a time limit, and afterwards closes whatever the call has opened. */
-async function limited<Spec, T>(
+export async function limited<Spec, T>(
   bound: Bound<unknown, Spec>,
   host: ConnectorHost,
   call: (context: CheckedContext<unknown, Spec, unknown>) => Promise<T>,

@@ -82,6 +82,10 @@ export class ExternalSource implements Source {
   #reachableSince: number | null = null;
   /** Resolves when `position` is durable. */
   #durable = Promise.withResolvers<void>();
+  /** The newest delivered position, which each new connection gets too. */
+  #delivered: ExternalPosition | null = null;
+  /** The connector's position at the start of the job, if this attempt has opened it there. */
+  #start: SourcePosition | null = null;
 
   private constructor(bound: BoundSource, task: SourceOptions) {
     const { plan, fs, clock, log, epoch = 0, env = processEnvironment() } = task;
@@ -209,6 +213,11 @@ export class ExternalSource implements Source {
     if (position === this.position) this.#durable.resolve();
   }
 
+  delivered(position: SourcePosition): void {
+    this.#delivered = position as ExternalPosition;
+    this.#passDelivered();
+  }
+
   /** Releases the connector once the end of its stream is durable (X3). */
   async confirm(): Promise<void> {
     await this.#whenDurable();
@@ -273,6 +282,13 @@ export class ExternalSource implements Source {
     return routeLines(this.#task, first, []);
   }
 
+  /** A connector has no position before its first step, but then it is still at its start. */
+  #passDelivered(): void {
+    const source = this.#connection?.opened;
+    const at = this.#delivered && (this.#delivered.at ?? this.#start);
+    if (at) source?.delivered?.(at);
+  }
+
   #moveTo(position: ExternalPosition): void {
     this.position = position;
     this.#durable = Promise.withResolvers();
@@ -324,7 +340,8 @@ export class ExternalSource implements Source {
         await this.#outage.wait(error);
       }
     }
-    if (!this.#signal.aborted) return;
+    if (this.position.at === null) this.#start = this.#connection.opened.position;
+    if (!this.#signal.aborted) return this.#passDelivered();
     await this.#connection.close();
     this.#signal.throwIfAborted();
   }

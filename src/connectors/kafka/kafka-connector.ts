@@ -21,6 +21,7 @@ import { checkSink, checkSinkSettings } from './sink/check-sink.ts';
 import { type CheckedSink, KafkaDestination } from './sink/kafka-destination.ts';
 import { preloadSchemaLibraries } from './sink/sink-schemas.ts';
 import { compareTopic, topicFingerprint } from './sink/topic-contents.ts';
+import { groupAcknowledgements } from './source/consumer-group.ts';
 import { firstMessages } from './source/first-messages.ts';
 import { KafkaSource } from './source/kafka-source.ts';
 import { lostMessages } from './source/lost-messages.ts';
@@ -62,6 +63,7 @@ export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedSource> = {
       ),
     ),
   hasPresentEnd: true,
+  acknowledgements: groupAcknowledgements,
   lost: (context, history) =>
     translating(context, () =>
       withCluster(context, context.checked.cluster, (cluster) =>

@@ -20,6 +20,7 @@ import type { KnownJobs } from '../runs/known-jobs.ts';
 import { keepsRows } from '../runs/row-holders.ts';
 import { unsupported } from '../streams/connect-streams.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
+import { isAcknowledged, isScheduledLoad } from './continued-sources.ts';
 import { inheritLetters } from './earlier-letters.ts';
 import { countsAsRead, loadedBy, seenBy } from './seen-by.ts';
 
@@ -87,13 +88,15 @@ export async function inheritHistory(
   const loaded = await loadedBy(fs, known, previous);
   const files = await seenBy(fs, previous, loaded);
   if (isIncremental || files.length > 0) await storeSeen(fs, id, files);
-  const letters = await inheritLetters(fs, id, { previous, withOwn: countsAsRead(loaded) });
-  if (!isIncremental) return { seen: null, warnings: [] };
+  const isScheduled = isScheduledLoad({ id, spec });
+  const isRead = countsAsRead(loaded) || (isScheduled && (await isAcknowledged(fs, previous.id)));
+  const letters = await inheritLetters(fs, id, { previous, withOwn: isRead });
+  if (!isIncremental && !isScheduled) return { seen: null, warnings: [] };
 
   const warnings: string[] = [];
-  if (newest.state === 'failed' && countsAsRead(loaded))
+  if (newest.state === 'failed' && isRead)
     warnings.push(
-      'warning: the previous run failed after it had delivered its results, so its files count as read',
+      `warning: the previous run failed after it had delivered its results, so its ${isIncremental ? 'files' : 'records'} count as read`,
     );
   if (letters > 0) {
     const records = letters === 1 ? '1 record' : `${letters} records`;
@@ -101,6 +104,7 @@ export async function inheritHistory(
       `warning: ${records} failed in earlier runs and will not be read again; see \`rainstorm dlq ls ${spec.name} --earlier\`, and end this warning with \`rainstorm dlq dismiss ${spec.name}\``,
     );
   }
+  if (!isIncremental) return { seen: null, warnings };
   const certain = files.filter((file) => !file.isInDoubt);
   return { seen: new SeenFiles(certain, { samplesLines }), warnings };
 }

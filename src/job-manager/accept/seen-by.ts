@@ -2,19 +2,16 @@
 import { filesRead, readSeen, type SeenFile } from '../../connectors/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
-  isUpsert,
   type JobPlan,
   readsNewFiles,
   seenFileName,
-  sinksOf,
   tasksOf,
   walFileName,
 } from '../../job/index.ts';
-import { hadOnlyFailed, jobCause } from '../../leader/index.ts';
 import { readSourceLog } from '../../worker/index.ts';
-import { hasDelivered } from '../resolve/external-systems.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { lastState } from '../runs/resume-points.ts';
+import { hasAddedRows, keepsResultsOfFailure } from '../stored/acknowledge.ts';
 
 /** Whether the run adds its files to the history. Earlier releases ignored `again=new-files` in a sink that a script declares. */
 async function recordsFiles(fs: FileSystem, { id, spec }: JobPlan): Promise<boolean> {
@@ -44,20 +41,8 @@ export async function loadedBy(
   const view = known.find(plan.id);
   if (await known.isComplete(view, plan)) return view.state === 'stopped' ? 'until-stop' : 'all';
   if (!(await hasAddedRows(fs, plan))) return 'nothing';
-
-  // A strict job fails only after it has delivered all results. Its output files are discarded, however.
-  const hasFailedAtEnd = hadOnlyFailed(view) && jobCause(view)?.hasOnlyFailed !== true;
-  const keepsAllResults = sinksOf(plan).every(({ sink }) => sink.connector !== undefined);
-  if (!plan.spec.strict || !hasFailedAtEnd || !keepsAllResults) return 'unknown';
+  if (!(await keepsResultsOfFailure({ fs, plan, view }))) return 'unknown';
   return known.record(plan.id).draining ? 'until-stop' : 'all';
-}
-
-/** Whether the run has delivered results that reading its input again would duplicate. */
-async function hasAddedRows(fs: FileSystem, plan: JobPlan): Promise<boolean> {
-  for (const output of sinksOf(plan)) {
-    if (!isUpsert(output.sink) && (await hasDelivered(fs, output))) return true;
-  }
-  return false;
 }
 
 /** What a run and those before it have read, including the files that may be partly loaded. */

@@ -159,6 +159,8 @@ export interface PreviousRun {
   readonly sinks: readonly (JobSink | null)[];
   /** How much of its input stays in its outputs. Null unless it was an incremental load. */
   readonly loaded: Loaded | null;
+  /** The sources that the new job starts at their acknowledged position, and so without repeating a result. */
+  readonly continued?: readonly string[];
   /** A file that the new job would read again despite `again: new-files`, and send to a URL. */
   readonly reloaded: string | null;
   /** The files that have changed since they were loaded, and may still have some of the loaded rows. */

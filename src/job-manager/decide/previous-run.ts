@@ -159,7 +159,8 @@ function rereadSource(previous: PreviousRun, spec: JobSpec, restart: boolean): s
   }
   // After a finished run, `again: append` is the user's statement that the files have new content.
   const reread = plan.spec.sources.filter(
-    ({ follow }) => view.state !== 'finished' || restart || follow,
+    ({ file, follow }) =>
+      (view.state !== 'finished' || restart || follow) && !previous.continued?.includes(file),
   );
   const same = spec.sources.find(({ file }) => reread.some((source) => source.file === file));
   return same === undefined || isPipe(same.file) || isListener(same.file) ? null : same.file;

@@ -5,7 +5,7 @@
  */
 
 import { resolve } from 'node:path';
-import { repeatingFiles } from '../../connectors/index.ts';
+import { repeatingFiles, startsAtAcknowledged } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   isPipe,
@@ -16,6 +16,7 @@ import {
   sinksOf,
   urlScheme,
 } from '../../job/index.ts';
+import { isAcknowledged } from '../accept/continued-sources.ts';
 import { hasOpenLetters } from '../accept/earlier-letters.ts';
 import { loadedBy } from '../accept/seen-by.ts';
 import type { EarlierLoad, History, PreviousRun } from '../decide/facts.ts';
@@ -26,6 +27,7 @@ import { sinkWithFileOf } from '../runs/accept-destination.ts';
 import { consumedInput, isListener, positionOf } from '../runs/consumed-input.ts';
 import { goneInput } from '../runs/gone-input.ts';
 import { addsToTable, findingsOf, withoutOptions } from '../runs/row-holders.ts';
+import { hasAddedRows } from '../stored/acknowledge.ts';
 import type { InspectOptions } from './options.ts';
 import { reloadedFile } from './reloaded-file.ts';
 
@@ -63,6 +65,7 @@ async function previousRun({ fs, known }: InspectOptions, job: Job): Promise<Pre
   const hasUrls = sinksOf(job).some(({ sink }) => sink.connector !== undefined);
   const loaded = await loadedBy(fs, known, plan);
   const reloaded = hasUrls ? await reloadedFile(fs, job, { view, plan, sinks, loaded }) : null;
+  const continued = await continuedSources(fs, job, plan);
   const repeating = readsNewFiles(job.spec) ? await repeatingFiles(fs, job) : [];
   return {
     view,
@@ -71,9 +74,18 @@ async function previousRun({ fs, known }: InspectOptions, job: Job): Promise<Pre
     loaded,
     reloaded,
     repeating,
+    ...(continued.length > 0 && { continued }),
     hasFailedRecords: repeating.length > 0 && (await hasOpenLetters(fs, plan)),
     gone: startsOver ? await goneInput(fs, plan) : null,
   };
+}
+
+/** The sources of which `job` reads no record whose results `previous` has added to an external sink. */
+async function continuedSources(fs: FileSystem, job: Job, previous: JobPlan): Promise<string[]> {
+  const sources = job.spec.sources.filter((_, index) => startsAtAcknowledged(job, index));
+  if (sources.length === 0) return [];
+  const isClean = (await isAcknowledged(fs, previous.id)) || !(await hasAddedRows(fs, previous));
+  return isClean ? sources.map(({ file }) => file) : [];
 }
 
 /** The jobs that have read the same input as `job`, and added rows to a table to which it would add too. */

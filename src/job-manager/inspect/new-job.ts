@@ -19,6 +19,7 @@ import {
   viewsOf,
   withPythonApi,
 } from '../../job/index.ts';
+import { withContinuedSources } from '../accept/continued-sources.ts';
 import { checkLaterTitles } from '../accept/later-titles.ts';
 import { inheritHistory, warningsOfNewFiles } from '../accept/new-files.ts';
 import { checkPartialJoins } from '../accept/partial-joins.ts';
@@ -218,7 +219,8 @@ async function acceptFresh(
     written: facts.definition ?? spec,
     requireUnchanged: command.requireUnchanged === true,
   };
-  const { seen, warnings } = await inheritHistory(options, run, resetsHistory(command, role));
+  const isReset = resetsHistory(command, role);
+  const { seen, warnings } = await inheritHistory(options, run, isReset);
   const listed = await resolveInputLists(fs, id, spec, seen);
   if (seen !== null) await refusePartialTables({ id, spec: listed.spec }, job.streams, fs);
   const stdinBytes = client?.stdinBytes;
@@ -238,7 +240,9 @@ async function acceptFresh(
   // An incremental load remembers only the files that it has read.
   if (seen === null && resolved.skipped)
     notes.push(...(await skipFolders({ id, spec: resolved.spec }, resolved.skipped, fs)));
-  return { ...(await fitSinks(fs, { id, spec: resolved.spec }, destinations)), notes };
+  const checked = { id, spec: resolved.spec };
+  const continued = isReset ? resolved.spec : await withContinuedSources(options, checked);
+  return { ...(await fitSinks(fs, { id, spec: continued }, destinations)), notes };
 }
 
 /**

@@ -69,6 +69,8 @@ export interface OutputFile {
   write(content: Chunks, encoder: ResultEncoder): Promise<void>;
   /** Absent if the file takes only snapshots. */
   append?(rows: readonly Uint8Array[]): Promise<void>;
+  /** Makes what was written durable. Absent if each write is. */
+  sync?(): Promise<void>;
   /** Called after the last write of a run. */
   finish?(isComplete: boolean, warnings: readonly OutputWarning[]): Promise<void>;
   close?(): Promise<void>;
@@ -103,6 +105,8 @@ export class FileDestination implements LogDestination, ResultWriter {
     waitMs: 0,
   };
   delivered = 0;
+  /** The offset in the log up to which the file has the results. It stays behind while the file is stale. */
+  written = 0;
   /** Replaced when a lost connection is made again, between `close` and `start`. */
   fs: LogFiles;
   readonly #options: FileDestinationOptions;
@@ -121,6 +125,10 @@ export class FileDestination implements LogDestination, ResultWriter {
     this.#options = options;
     this.#sink = options.sink ?? options.output.sink;
     this.fs = options.fs;
+  }
+
+  get output(): JobSink {
+    return this.#options.output;
   }
 
   get refreshAt(): number | null {
@@ -175,6 +183,14 @@ export class FileDestination implements LogDestination, ResultWriter {
     if (rows === null) this.#staleSince ??= clock.now();
     else await file.append?.(rows);
     this.delivered = batch.to;
+    if (rows !== null) this.written = batch.to;
+  }
+
+  /** Returns `written`, once that much is durable. */
+  async sync(): Promise<number> {
+    const { written } = this;
+    await this.#options.file.sync?.();
+    return written;
   }
 
   async refresh(): Promise<void> {
@@ -186,6 +202,7 @@ export class FileDestination implements LogDestination, ResultWriter {
     const results = this.#table === null ? logged : tableResults(this.#table);
     this.#encoder = await this.#write(results);
     this.#staleSince = null;
+    this.written = this.delivered;
     if (isSnapshot(this.#sink)) this.#restMs = REST * (clock.now() - startedAt);
   }
 

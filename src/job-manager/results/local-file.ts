@@ -94,6 +94,13 @@ export class LocalFile implements OutputFile {
     }
   }
 
+  async sync(): Promise<void> {
+    await this.#syncing;
+    await this.#handle.datasync().catch((error: unknown) => {
+      throw writeFault(this.#options.path, error);
+    });
+  }
+
   async finish(isComplete: boolean): Promise<void> {
     await this.#syncing;
     await this.#handle.sync();
@@ -125,8 +132,9 @@ export class LocalFile implements OutputFile {
     const content = widenRows(rows, encoder.header(), encoder.width - this.#width, output.sink);
     const beforeRename = (): void => failpoint('export.before-widen');
     await replaceFile({ path, output, content, disk, beforeRename });
-    await this.#handle.close();
-    this.#handle = await open(path, 'r+');
+    const replaced = this.#handle;
+    this.#handle = await open(path, 'r+'); // first, because `sync` may be called at any time
+    await replaced.close();
     const { size } = await this.#handle.stat();
     this.earlier = { kind: 'append', length: size, endsLine: true, columns: encoder.columns };
   }

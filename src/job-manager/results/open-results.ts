@@ -5,12 +5,13 @@
  * files and stdout. When a file is complete it gets a *marker*, and is not opened again.
  */
 
-import { locateSink, type OutputWarning } from '../../connectors/index.ts';
+import { acknowledgingSources, locateSink, type OutputWarning } from '../../connectors/index.ts';
 import { type Clock, closingAfter } from '../../core/index.ts';
 import type { WritableFiles } from '../../hydfs/index.ts';
 import { allSinksOf, type JobPlan, type JobSink, sinksOf } from '../../job/index.ts';
 import type { KernelPool } from '../../kernels/index.ts';
 import { nodeDisk } from '../../storage/index.ts';
+import type { NoteFiles } from '../../worker/index.ts';
 import { afterSwitch } from './after-switch.ts';
 import {
   FileDestination,
@@ -24,9 +25,10 @@ import { isExported } from './markers.ts';
 import { readOutputWarnings } from './output-warnings.ts';
 import { openLocalSnapshot } from './replace-file.ts';
 import { untilDrained } from './until-drained.ts';
+import { withWrittenNotes } from './written-notes.ts';
 
 export interface ResultOptions {
-  readonly fs: WritableFiles;
+  readonly fs: WritableFiles & NoteFiles;
   readonly plan: JobPlan;
   readonly clock: Clock;
   /** Default: this thread encodes. */
@@ -36,7 +38,7 @@ export interface ResultOptions {
   /** The term of the cluster's leader. Default: 1. */
   readonly term?: number;
   /** Writes the sink on stdout, if there is one. */
-  readonly printer?: ResultWriter | null;
+  readonly printer?: FileDestination | null;
 }
 
 /**
@@ -46,8 +48,11 @@ export interface ResultOptions {
 export async function openResults(options: ResultOptions): Promise<ResultWriter> {
   const { fs, plan, clock, kernels, term = 1, printer = null } = options;
   const isLive = options.isLive === true && isFollowed(plan);
+  const isAcknowledged = acknowledgingSources(plan).length > 0;
+  const noting = (file: FileDestination): ResultWriter =>
+    isAcknowledged ? withWrittenNotes(file, { fs, output: file.output, clock }) : file;
   // The printer comes before any marker: a job whose files are all complete is not printed again.
-  const local = printer === null ? [] : [printer];
+  const local = printer === null ? [] : [noting(printer)];
   // These come last, because an append to a HyDFS file cannot be undone if another sink fails.
   const published: ResultWriter[] = [];
   const files: HydfsFile[] = [];
@@ -57,7 +62,7 @@ export async function openResults(options: ResultOptions): Promise<ResultWriter>
     for (const output of await incompleteSinks(fs, plan)) {
       const location = locateSink(output);
       const writerOf = (file: OutputFile): ResultWriter =>
-        untilDrained(new FileDestination({ fs, output, file, clock, kernels }), {
+        untilDrained(noting(new FileDestination({ fs, output, file, clock, kernels })), {
           fs,
           output,
           clock,

@@ -21,8 +21,9 @@ import {
 } from '../../job/index.ts';
 import { hadOnlyFailed, type JobView, type Leader, wasReplaced } from '../../leader/index.ts';
 import { hasResults, outputLength } from '../results/markers.ts';
-import { incompleteSinks } from '../results/open-results.ts';
+import { incompleteSinks, isMadeFromOutput } from '../results/open-results.ts';
 import { hasOnlyOwnOutput } from '../results/own-output.ts';
+import { isAcknowledgementDue } from '../stored/acknowledge.ts';
 import { sinkWithFileOf } from './accept-destination.ts';
 
 /** The shortest prefix by which a job id can be abbreviated. */
@@ -144,7 +145,7 @@ export class KnownJobs {
     return null;
   }
 
-  /** The id of the newest ended run of `spec`, if it has results that its output files still lack. */
+  /** The id of the newest ended run of `spec`, if its output files still lack results or their acknowledgement. */
   async endedButNotExported(spec: JobSpec): Promise<string | null> {
     const fingerprint = specFingerprint(spec);
     const ended = this.#options.leader
@@ -154,10 +155,14 @@ export class KnownJobs {
       .at(0);
     if (ended === undefined) return null;
     const { fs } = this.#options;
-    for (const output of await incompleteSinks(fs, this.planOf(ended.job))) {
+    const plan = this.planOf(ended.job);
+    for (const output of await incompleteSinks(fs, plan)) {
       if ((await outputLength(fs, output)) !== null) return ended.job;
     }
-    return null;
+    // Its command was killed before it reported success, so a new run must not replace the files yet.
+    const isLocalExport = plan.spec.names !== 'hydfs' && sinksOf(plan).some(isMadeFromOutput);
+    const isCutShort = isLocalExport && (await isAcknowledgementDue({ fs, plan, view: ended }));
+    return isCutShort ? ended.job : null;
   }
 
   /** Whether the job has ended, and all of its results have reached its outputs. */

@@ -19,6 +19,7 @@ import { type ControlLog, isLive, type JobRecord } from '../../control/index.ts'
 import { type Clock, fault, isFault } from '../../core/index.ts';
 import { type FileInfo, type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
+  acknowledgementFileName,
   cleanedFileName,
   deadLettersFileName,
   decodeJobSpec,
@@ -29,6 +30,7 @@ import {
   earlierTableFileName,
   exportedFileName,
   inputsFileName,
+  isPipe,
   isStateful,
   isUpsert,
   type JobPlan,
@@ -49,6 +51,7 @@ import {
   walFileName,
 } from '../../job/index.ts';
 import { AFTER_RUN } from '../../operator/index.ts';
+import { readAcknowledgement } from '../../worker/index.ts';
 import { removePackage } from '../package/job-package.ts';
 import { isMadeFromOutput } from '../results/open-results.ts';
 import { jobLogName } from './job-log.ts';
@@ -137,7 +140,7 @@ export class JobDisk {
 
   /** Cleans the jobs whose retention has expired, and that ended at least `ageMsMin` ago. */
   async expire(ageMsMin: number): Promise<void> {
-    const { control, clock } = this.#options;
+    const { control, fs, clock } = this.#options;
     const records = [...control.state.jobs.values()].filter(hasEnded);
     if (records.length === 0) return;
     const expiryStart = await this.#expiryStart();
@@ -149,6 +152,14 @@ export class JobDisk {
       const hasDefaultRetention = plan.spec.retentionMs === WRITTEN.job.retentionMs;
       if (hasDefaultRetention && (record.endedAt ?? 0) < expiryStart) continue;
       if (age < plan.spec.retentionMs || (await this.isCleaned(record.job))) continue;
+      // The next run acknowledges the positions in its logs.
+      const isOwed = (await readAcknowledgement(fs, record.job))?.kind === 'due';
+      if (
+        isOwed &&
+        record.state === 'finished' &&
+        !sinksOf(plan).some(({ sink }) => isPipe(sink.file))
+      )
+        continue;
       await this.clean(record.job).catch((error: unknown) => {
         if (!isFault(error, 'JOB_NOT_EXPORTED')) throw error; // the next run completes its results
       });
@@ -212,6 +223,7 @@ function neededFiles(plan: JobPlan): ReadonlySet<string> {
   const { id, spec } = plan;
   const names = [
     cleanedFileName(id),
+    acknowledgementFileName(id),
     deadLettersFileName(id),
     earlierLettersFileName(id),
     seenFileName(id),

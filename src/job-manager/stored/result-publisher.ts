@@ -19,11 +19,11 @@ import {
   reasonOf,
   sleep,
 } from '../../core/index.ts';
-import type { FileSystem, WritableFiles } from '../../hydfs/index.ts';
+import type { FileSystem } from '../../hydfs/index.ts';
 import { allSinksOf, graphRevision, type JobPlan } from '../../job/index.ts';
 import type { KernelPool } from '../../kernels/index.ts';
 import { publishedName } from '../results/hydfs-file.ts';
-import { isFollowed, openResults } from '../results/open-results.ts';
+import { isFollowed, openResults, type ResultOptions } from '../results/open-results.ts';
 import { readablePlan, removeFile } from './job-disk.ts';
 
 const RETRY_MS = 1000;
@@ -72,6 +72,11 @@ export class ResultPublisher {
    */
   pending(job: string): Promise<void> | null {
     return this.#workFor(job) === 'complete' ? (this.#running.get(job) ?? null) : null;
+  }
+
+  /** Resolves when the work on the files of a resting job has ended; null if there is none. */
+  whenIdle(job: string): Promise<void> | null {
+    return this.#running.get(job) ?? null;
   }
 
   /** Why the file of an ended job cannot be written; null if it can. */
@@ -206,8 +211,11 @@ export class ResultPublisher {
 }
 
 /** Wraps `fs` so that removals are not fenced, for a cluster with older nodes (2). */
-function withPlainRemoval(fs: FileSystem): WritableFiles {
+function withPlainRemoval(fs: FileSystem): ResultOptions['fs'] {
   return {
+    append: (...args) => fs.append(...args),
+    trim: (...args) => fs.trim(...args),
+    entries: (...args) => fs.entries(...args),
     create: (...args) => fs.create(...args),
     openWriter: (...args) => fs.openWriter(...args),
     stat: (name) => fs.stat(name),

@@ -22,6 +22,7 @@ import type { Clock, Logger, Random } from '../../core/index.ts';
 import { fault, isFault, reasonOf } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
+  Acknowledger,
   CLUSTER_SPEC_BYTES_MAX,
   completeJobs,
   firstDeadLetter,
@@ -85,6 +86,7 @@ export class JobParts {
   readonly #unsubscribe: readonly (() => void)[];
   readonly #jobsOf = new WeakMap<Leader, JobService>();
   #publisher: ResultPublisher | null = null;
+  #acknowledger: Acknowledger | null = null;
 
   constructor(options: JobPartsOptions) {
     const { dir, control, fs, transport, threads, clock, random, log } = options;
@@ -159,10 +161,12 @@ export class JobParts {
         this.#publisher = publisher;
         const jobs = (): readonly JobView[] => this.#leadership.leader?.jobs() ?? [];
         const history = new JobHistory({ jobs, fs, clock, log });
+        const acknowledger = this.#acknowledge(leader, publisher);
         return () => {
           void endManager();
           void history.close();
           publisher.close();
+          acknowledger.close();
           cleaner.close();
         };
       },
@@ -262,6 +266,17 @@ export class JobParts {
     return (leader && this.#jobsOf.get(leader)) ?? null;
   }
 
+  #acknowledge(leader: Leader, publisher: ResultPublisher): Acknowledger {
+    const { control, fs, clock, log } = this.#options;
+    const common = { control: control.log, fs, operators: this.#operators, clock, log };
+    this.#acknowledger = new Acknowledger({
+      ...common,
+      jobs: () => leader.jobs(),
+      whenWritten: (job) => publisher.whenIdle(job),
+    });
+    return this.#acknowledger;
+  }
+
   /** Returns the function that ends what the manager does by itself. */
   #manageJobs(leader: Leader): () => Promise<void> {
     const { control, fs, clock, random, log } = this.#options;
@@ -277,7 +292,8 @@ export class JobParts {
     });
     const jobs = completeJobs(
       all,
-      (job) => this.#publisher?.pending(job) ?? null,
+      // An acknowledgement waits for the files.
+      (job) => this.#acknowledger?.pending(job) ?? this.#publisher?.pending(job) ?? null,
       (job) => this.#publisher?.failure(job) ?? null,
     );
     this.#jobsOf.set(leader, jobs);

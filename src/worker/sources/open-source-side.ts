@@ -7,7 +7,7 @@
  *    records, so that positions are enough. For any other source, the records are logged too.
  * 4. Create a *port*, the sending end of a channel, for each consumer task.
  */
-import { openSource, type Source } from '../../connectors/index.ts';
+import { acknowledgingSources, openSource, type Source } from '../../connectors/index.ts';
 import { failpoint, spareBytes } from '../../core/index.ts';
 import type { FileWriter } from '../../hydfs/index.ts';
 import {
@@ -24,6 +24,9 @@ import type { WalOutput } from '../../kernels/index.ts';
 import { ChannelPort, type PortEvents } from '../channels/output-port.ts';
 import { OutputSlots } from '../channels/output-slots.ts';
 import { decodeLogMeta } from '../commits/log-meta.ts';
+import { readAcknowledgement, storeAcknowledgement } from '../delivered/acknowledgement.ts';
+import { DeliveredWatch } from '../delivered/delivered-watch.ts';
+import { tracksDelivery } from '../delivered/stage-notes.ts';
 import { rebuildingFrom } from '../state/rebuilding-from.ts';
 import { scriptStarter } from '../tasks/start-script.ts';
 import { storeWarnings } from '../tasks/store-warnings.ts';
@@ -133,6 +136,7 @@ export async function openSourceSide(
     transactions: new TransactionPace(queryPorts),
     resting,
     lag: isFollowed ? new SourceLag(services.clock, source, ports) : null,
+    delivered: await watchDelivery(context, { ...opened, ports }, start),
     outputs: recovered.outputs,
     broken: events.broken,
   });
@@ -227,6 +231,23 @@ function openPorts(
       events,
     });
   });
+}
+
+/** For a source that acknowledges. Returns null unless it learns its delivered position while the job runs. */
+async function watchDelivery(
+  context: TaskContext,
+  watched: OpenedSource & { readonly ports: readonly ChannelPort[] },
+  { state: { progress } }: Start,
+): Promise<DeliveredWatch | null> {
+  const { plan, attempt, services } = context;
+  if (!acknowledgingSources(plan).includes(attempt.index)) return null;
+  if ((await readAcknowledgement(services.fs, plan.id)) === null)
+    await storeAcknowledgement(services.fs, plan.id, { kind: 'due' });
+  if (!tracksDelivery(plan)) return null;
+  const watch = new DeliveredWatch(context, watched);
+  // A new version starts far behind the job that it replaces, which has delivered those records.
+  if (plan.spec.replaces === undefined || progress.line > 0) watch.committed(progress);
+  return watch;
 }
 
 /** The combined rate limit of the sources that the task reads, such as several tables of one database. */

@@ -14,6 +14,7 @@ import type { RoutedBlock, WalOutput } from '../../kernels/index.ts';
 import { type ClockNotice, isMarker } from '../../tuples/index.ts';
 import type { ChannelPort } from '../channels/output-port.ts';
 import type { OutputSlots, SlotChange } from '../channels/output-slots.ts';
+import type { DeliveredWatch } from '../delivered/delivered-watch.ts';
 import type { FreshnessWatch } from './freshness-watch.ts';
 import type { Pacer } from './pacer.ts';
 import type { RestGate } from './rest-gate.ts';
@@ -51,6 +52,7 @@ interface SourceSideParts {
   readonly transactions: TransactionPace;
   readonly resting: Resting | null;
   readonly lag: SourceLag | null;
+  readonly delivered: DeliveredWatch | null;
   readonly outputs: readonly WalOutput[];
   readonly broken: (error: unknown) => void;
 }
@@ -69,6 +71,8 @@ export class SourceSide {
   readonly resting: Resting | null;
   /** Null unless the source is followed. */
   readonly lag: SourceLag | null;
+  /** Null unless the source tracks its delivered position. */
+  readonly #delivered: DeliveredWatch | null;
   readonly #index: number;
   readonly #routes: SourceRoutes;
   /** Null unless the source is a lookup table that can be reloaded. */
@@ -94,6 +98,7 @@ export class SourceSide {
     this.transactions = parts.transactions;
     this.resting = parts.resting;
     this.lag = parts.lag;
+    this.#delivered = parts.delivered;
     this.#recoveredOutputs = outputs;
     this.#broken = broken;
   }
@@ -205,6 +210,7 @@ export class SourceSide {
     if (logged === null) return this.#deliver(outputs);
     this.sent = Promise.all([this.sent, logged]).then(() => {
       source.committed?.(progress.position);
+      this.#delivered?.committed(progress);
       this.#deliver(outputs);
     });
     this.sent.catch(this.#broken);

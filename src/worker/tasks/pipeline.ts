@@ -69,7 +69,12 @@ export interface PipelineOptions {
   /** the round of sampling, while the outputs of Python steps are sampled */
   readonly sampleRound?: () => number | undefined;
   /** these inputs are durable, and so are their outputs */
-  readonly committed: (inputs: readonly ConsumedInput[], outputs: readonly StagedOutput[]) => void;
+  readonly committed: (
+    inputs: readonly ConsumedInput[],
+    outputs: readonly StagedOutput[],
+    /** The operator owes no results for its input so far; null if it has not seen the batch. */
+    hasEmitted: boolean | null,
+  ) => void;
   /** there may be room for another batch */
   readonly answered: (feedback: InputFeedback | undefined) => void;
   readonly broken: (error: unknown) => void;
@@ -198,7 +203,7 @@ export class Pipeline {
     const { work, strategy, committed } = this.#options;
     const staged = await work.stageLast(last);
     await strategy.commit(staged);
-    committed(staged.inputs, staged.outputs);
+    committed(staged.inputs, staged.outputs, true);
   }
 
   /** A producer's end has no records, but is still committed in order. */
@@ -307,7 +312,9 @@ export class Pipeline {
       this.#bytes -= finished.bytes;
     }
     if (this.#broken) return;
-    this.#options.committed(inputs, outputs);
+    const last = placements.findLast(({ answer }) => answer !== null)?.answer ?? null;
+    const hasEmitted = last && !(last.feedback?.unflushed || last.feedback?.postponed);
+    this.#options.committed(inputs, outputs, hasEmitted);
     if (this.#givenNotDurable > 0) return;
     for (const resolve of this.#durableWaiters.splice(0)) resolve();
   }

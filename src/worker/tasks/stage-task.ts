@@ -36,6 +36,7 @@ import type { Inbox } from '../channels/inbox.ts';
 import type { SlotChange } from '../channels/output-slots.ts';
 import { windowScale } from '../channels/window-scale.ts';
 import { countsFrom, noCounts, type TaskCounts } from '../counts.ts';
+import { StageNotes } from '../delivered/stage-notes.ts';
 import type { TaskSink } from '../delivery/external-sink.ts';
 import { openTaskSink } from '../delivery/removed-sink.ts';
 import { openInputLog, operatorRecovery, processesOf } from '../state/operator-recovery.ts';
@@ -85,6 +86,8 @@ export class StageTask implements Task {
   readonly #catchUp: CatchUp;
   /** Null until the outputs are open, and if the job follows no source. */
   #lag: StageLag | null = null;
+  /** Null unless a source tracks its delivered position. */
+  #notes: StageNotes | null = null;
   readonly queries: QueryMeter;
   operator = '';
   isMovable = false;
@@ -161,6 +164,8 @@ export class StageTask implements Task {
       await outputs.ready();
       if (this.#life.over) return;
       this.#life.enter({ kind: 'running', live });
+      // A restored query may owe results, which its first marker shows (T9).
+      if (this.#markers === null) this.#notes?.committed([], [], true);
       this.#resume();
       await this.#retryDeadLetters(live);
     } catch (error) {
@@ -226,6 +231,12 @@ export class StageTask implements Task {
     this.#external = await openTaskSink(this.#context, events);
     this.#life.own(() => this.#external?.close());
     this.#lag = StageLag.of(this.#context, outputs.ports, this.#external);
+    this.#notes = StageNotes.of(
+      this.#context,
+      { ...outputs.recovered, ports: outputs.ports },
+      events,
+    );
+    this.#life.own(() => this.#notes?.close());
     this.#moves = outputs.moves;
     if (this.#share !== null) this.#moves?.announce(this.#share);
     return outputs;
@@ -284,8 +295,9 @@ export class StageTask implements Task {
         if (this.#markers) this.#markers.hasParts = feedback?.postponed === true;
         this.#resume();
       },
-      committed: (inputs, staged) => {
+      committed: (inputs, staged, hasEmitted) => {
         opened.committed(inputs);
+        this.#notes?.committed(inputs, staged, hasEmitted);
         this.#lag?.committed();
         this.#external?.committed();
         this.#backpressure.committed(outputs);
@@ -352,7 +364,7 @@ export class StageTask implements Task {
       if (!sentMarker) this.#end(live);
     } else if (this.#pause.hasBegun && isIdle && outputs.isFlushed) {
       const isDelivering = this.#external?.pause() === false;
-      if (!isDelivering) this.#life.drained();
+      if (!isDelivering && this.#notes?.flush() !== false) this.#life.drained();
     }
   }
 
@@ -375,7 +387,8 @@ export class StageTask implements Task {
   #finishIfDelivered({ outputs }: Live): void {
     if (!this.#endsGiven || !outputs.isFlushed) return;
     const isDelivering = this.#external?.end(this.counts) === false;
-    if (!isDelivering) this.#life.enter({ kind: 'finished', counts: this.counts });
+    if (isDelivering || this.#notes?.flush() === false) return;
+    this.#life.enter({ kind: 'finished', counts: this.counts });
   }
 
   /** State may move to another task only when the query, if any, has nothing postponed (T10). */

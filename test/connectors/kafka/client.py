@@ -60,6 +60,7 @@ class Client:
         self.config = {'bootstrap.servers': brokers, 'log_level': 0, 'reconnect.backoff.max.ms': 200}
         self.admin = admin.AdminClient(self.config)
         self.transactions = {}
+        self.members = {}
 
     def create(self, topic, partitions, config=None, replicas=1):
         results(self.admin.create_topics([admin.NewTopic(topic, partitions, replicas, config=config or {})]))
@@ -195,6 +196,24 @@ class Client:
         offsets = {each.partition: each.offset for each in found.topic_partitions if each.topic == topic}
         ends = self._ends(topic)
         return [ends[index] - offsets[index] if index in offsets else None for index in sorted(ends)]
+
+    def delete_group(self, group):
+        results(self.admin.delete_consumer_groups([group]))
+
+    def join(self, topic, group):
+        """Become a member of the group, without committing."""
+        member = Consumer({**self.config, 'group.id': group, 'enable.auto.commit': False})
+        self.members[group] = member
+        member.subscribe([topic])
+
+        def is_assigned():
+            member.poll(0)
+            return member.assignment()
+
+        wait_until(is_assigned, f'an assignment in {group}')
+
+    def leave(self, group):
+        self.members.pop(group).close()
 
     def encode_avro(self, schema, schema_id, source):
         data = io.BytesIO()

@@ -25,6 +25,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
   TOPIC_AUTHORIZATION_FAILED:
     'access to a topic was denied; grant the ACLs listed in `rainstorm help kafka-hosted`',
   GROUP_AUTHORIZATION_FAILED: 'access to the consumer group was denied; grant Read on it',
+  UNKNOWN_MEMBER_ID: 'the consumer group has active consumers; stop them, or set another group',
   TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
     'transactions were denied; grant Write on transactional ids with the prefix rainstorm-',
   CLUSTER_AUTHORIZATION_FAILED:

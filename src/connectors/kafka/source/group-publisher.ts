@@ -1,6 +1,6 @@
 /**
- * Commits a source's durable position to a consumer group, so that Kafka's tools can show its lag. The job never
- * reads these offsets, so a failure is only logged.
+ * Commits the delivered position of a running source to its consumer group, so that Kafka's tools can show its lag.
+ * The job resumes from its own log, so a failure is only logged.
  */
 import { reasonOf, sleep } from '../../../core/index.ts';
 import { Cluster, type KnownCluster } from '../client/cluster.ts';
@@ -11,49 +11,42 @@ import type { Context } from '../client/security.ts';
 const INTERVAL_MS = 1000;
 /** Brokers drop the offsets of a group without members after a week by default, so they are renewed. */
 const RENEW_MS = 60_000;
-/** How long closing waits for the last commit. */
-const CLOSE_MS = 3000;
 
 export class GroupPublisher {
   readonly #context: Context;
   readonly #known: KnownCluster;
   readonly #group: string;
-  readonly #closing = new AbortController();
   readonly #closed = new AbortController();
-  readonly #running: Promise<void>;
+  #running: Promise<void> | null = null;
   /** Its own connections: those of the source wait for new messages, and end with the attempt. */
   #cluster: Cluster | null = null;
-  #offsets: GroupOffsets;
+  #offsets: GroupOffsets = [];
   #published: { readonly offsets: GroupOffsets; readonly at: number } | null = null;
   #hasWarned = false;
 
-  constructor(context: Context, known: KnownCluster, group: string, offsets: GroupOffsets) {
+  constructor(context: Context, known: KnownCluster, group: string) {
     // The job does not wait for these commits, so their retries are brief and are not shown.
     this.#context = { ...context, signal: this.#closed.signal, waitsFor: undefined };
     this.#known = known;
     this.#group = group;
-    this.#offsets = offsets;
-    this.#running = this.#run();
   }
 
   set(offsets: GroupOffsets): void {
     this.#offsets = offsets;
+    this.#running ??= this.#run();
   }
 
+  /** Commits nothing more, because the job's own last commit (`consumer-group.ts`) may be under way. */
   async close(): Promise<void> {
-    this.#closing.abort();
-    const timer = this.#context.clock.timer(CLOSE_MS, () => this.#closed.abort());
-    await this.#running;
-    timer.cancel();
     this.#closed.abort();
+    await this.#running;
   }
 
   async #run(): Promise<void> {
-    while (!this.#closing.signal.aborted) {
+    while (!this.#closed.signal.aborted) {
       await this.#publish();
-      await sleep(this.#context.clock, INTERVAL_MS, this.#closing.signal);
+      await sleep(this.#context.clock, INTERVAL_MS, this.#closed.signal);
     }
-    await this.#publish();
   }
 
   async #publish(): Promise<void> {
@@ -70,7 +63,7 @@ export class GroupPublisher {
     } catch (error) {
       this.#cluster?.close();
       this.#cluster = null;
-      if (this.#hasWarned) return;
+      if (this.#hasWarned || this.#closed.signal.aborted) return;
       this.#hasWarned = true;
       const reason = reasonOf(translate(this.#context, error));
       log.warn('cannot commit offsets, so Kafka tools show too much lag', {

@@ -20,6 +20,7 @@ import type {
 import { joinRecords } from '../../source.ts';
 import { type Piece, Splits } from '../../splits.ts';
 import { Cluster } from '../client/cluster.ts';
+import { isSameTopic } from './consumer-group.ts';
 import { Gaps } from './gaps.ts';
 import { GroupPublisher } from './group-publisher.ts';
 import { type Decoded, MessageDecoder } from './message-decoder.ts';
@@ -32,6 +33,7 @@ import {
   type TopicOffsets,
 } from './source-position.ts';
 import { type SourceContext as Context, findTopics, refuseOwnSink } from './source-topics.ts';
+import { groupOf } from './start-offsets.ts';
 import { type TopicRange, TopicReader } from './topic-reader.ts';
 
 /** About the most that one step takes. */
@@ -96,7 +98,7 @@ export class KafkaSource implements Source {
 
   private constructor(context: Context, task: SourceOptions, opened: Opened) {
     const { from, ranges, absent } = opened;
-    const { checked, options, spec } = context;
+    const { checked, spec } = context;
     this.name = context.url;
     this.#context = context;
     this.#task = task;
@@ -123,11 +125,8 @@ export class KafkaSource implements Source {
       }
     }
     for (const queue of this.#reader.queues) this.splits?.open(splitOf(queue));
-    const group = options.group ?? `rainstorm-${context.jobName}`;
-    this.#publisher =
-      group === false || task.epoch === undefined
-        ? null
-        : new GroupPublisher(context, checked.cluster, group, this.#reader.offsets);
+    const group = groupOf(context);
+    this.#publisher = group === null ? null : new GroupPublisher(context, checked.cluster, group);
   }
 
   get isReachable(): boolean {
@@ -159,9 +158,10 @@ export class KafkaSource implements Source {
     return isReached && { at: wall, isReached };
   }
 
-  committed(position: SourcePosition): void {
+  delivered(position: SourcePosition): void {
     const { topics } = loadPosition(this.#context, position);
-    this.#publisher?.set(topics.filter(({ isGone }) => !isGone));
+    const read = new Map(this.#reader.offsets.map((topic) => [topic.name, topic]));
+    this.#publisher?.set(topics.filter((topic) => isSameTopic(topic, read.get(topic.name))));
   }
 
   async take(first: number, most: number): Promise<SourceStep> {

@@ -18,6 +18,8 @@ interface CheckedTopic {
   readonly ends: readonly number[] | null;
   /** The leader epochs at submission. Earlier releases stored none. */
   readonly epochs?: readonly number[];
+  /** The source was to start at a group, which has no offsets for this topic. */
+  readonly isNewToGroup?: true;
 }
 
 type NamedTopic = CheckedTopic & { readonly name: string };
@@ -33,20 +35,42 @@ type Context = CheckContext<KafkaSourceOptions, SourceSpec>;
 type Start =
   | { readonly kind: 'earliest' | 'latest' }
   | { readonly kind: 'time'; readonly time: number }
-  | { readonly kind: 'group'; readonly group: string };
+  /** Null stands for the source's own group, which need not have offsets yet. */
+  | { readonly kind: 'group'; readonly group: string | null };
 
 /** @throws CONNECTOR_INVALID */
 export function parseStart(endpoint: { url: string; options: KafkaSourceOptions }): Start {
   const { start = 'earliest' } = endpoint.options;
   if (start === 'earliest' || start === 'latest') return { kind: start };
+  if (start === 'group') {
+    if (endpoint.options.group !== false) return { kind: 'group', group: null };
+    throw invalid(endpoint, 'start: group needs a consumer group; set group to a name');
+  }
   const [, group] = /^group:(.+)$/.exec(start) ?? [];
   if (group !== undefined) return { kind: 'group', group };
   const time = parseTime(start);
   if (time !== null) return { kind: 'time', time: Math.max(0, time) };
   throw invalid(
     endpoint,
-    'set start to earliest, latest, group:NAME or a time such as 2026-01-31T12:00Z',
+    'set start to earliest, latest, group, group:NAME or a time such as 2026-01-31T12:00Z',
   );
+}
+
+interface Grouped {
+  readonly url: string;
+  readonly options: KafkaSourceOptions;
+  readonly jobName: string;
+}
+
+/** The group to which a source commits its offsets; null for none. */
+export function groupOf({ options, jobName }: Grouped): string | null {
+  return options.group === false ? null : (options.group ?? `rainstorm-${jobName}`);
+}
+
+/** The group at whose offsets a source starts; null for any other start. */
+export function startGroupOf(source: Grouped): string | null {
+  const start = parseStart(source);
+  return start.kind === 'group' ? (start.group ?? groupOf(source)) : null;
 }
 
 export function startsOf(source: { url: string; checked: CheckedSource }): readonly NamedTopic[] {
@@ -84,13 +108,13 @@ async function checkTopics(
   topics: readonly Topic[],
 ): Promise<CheckedTopic[]> {
   const start = parseStart(context);
+  const group = startGroupOf(context);
   const committed = await Promise.all(
-    topics.map((topic) =>
-      start.kind === 'group' ? groupOffsets(cluster, topic, start.group) : [],
-    ),
+    topics.map((topic) => (group === null ? [] : groupOffsets(cluster, topic, group))),
   );
-  if (start.kind === 'group' && committed.flat().every((offset) => offset < 0)) {
-    const problem = `the group ${start.group} has no offsets for this topic`;
+  const needsOffsets = start.kind === 'group' && start.group !== null;
+  if (needsOffsets && committed.flat().every((offset) => offset < 0)) {
+    const problem = `the group ${group} has no offsets for this topic`;
     throw failed(context, `${problem}; check its name, or set start to earliest`);
   }
   const check = async (topic: Topic, i: number): Promise<CheckedTopic> => {
@@ -104,6 +128,7 @@ async function checkTopics(
       topicId: topic.id,
       starts,
       epochs: leaderEpochs(topic),
+      ...(group !== null && committed[i].every((offset) => offset < 0) && { isNewToGroup: true }),
       ends: context.spec.follow ? null : latest.map((end, index) => Math.max(end, starts[index])),
     };
   };

@@ -1,0 +1,62 @@
+/** The calls to `SourceConnector.acknowledgements`, by which other systems learn what a job has delivered. */
+import { present } from '../../core/index.ts';
+import type { JobPlan, SourceSpec } from '../../job/index.ts';
+import type { SourcePosition } from '../source.ts';
+import { limited, named } from './check-connectors.ts';
+import { boundReader, type ConnectorHost } from './endpoints.ts';
+
+type Job = Pick<JobPlan, 'id' | 'spec'>;
+
+/** The numbers of the sources that want to know their delivered position. */
+export function acknowledgingSources(job: Job): number[] {
+  return [...job.spec.sources.keys()].filter((index) => {
+    const { isRemoved, isExhausted } = job.spec.sources[index];
+    const bound = isRemoved || isExhausted ? null : boundReader(job, index);
+    return bound?.side.acknowledgements?.areWanted(named(job, bound)) === true;
+  });
+}
+
+/** Whether a new job with this source starts at the position that the last one has acknowledged. */
+export function startsAtAcknowledged(job: Job, index: number): boolean {
+  const bound = boundReader(job, index);
+  return bound?.side.acknowledgements?.areStart(named(job, bound)) === true;
+}
+
+/** @param position the connector's own; null is the start of the job */
+export function acknowledge(
+  job: Job,
+  index: number,
+  { position, host }: { readonly position: SourcePosition | null; readonly host: ConnectorHost },
+): Promise<void> {
+  const bound = present(boundReader(job, index), 'only a connector acknowledges');
+  return limited(bound, host, async (context) =>
+    bound.side.acknowledgements?.send(context, position),
+  );
+}
+
+/** Source number `index` of a checked job, as it continues after the `earlier` run; see `Acknowledgements.continued`. */
+export function continuedSource(
+  job: Job,
+  index: number,
+  earlier: {
+    readonly job: Job;
+    readonly positions: Readonly<Record<number, SourcePosition | null>>;
+  },
+): SourceSpec {
+  const source = job.spec.sources[index];
+  const bound = boundReader(job, index);
+  const { connector } = source;
+  if (bound === null || connector === undefined || !startsAtAcknowledged(job, index)) return source;
+  let { checked } = connector;
+  for (const number of acknowledgingSources(earlier.job)) {
+    const before = present(boundReader(earlier.job, number), 'only a connector acknowledges');
+    if (before.side !== bound.side) continue;
+    const run = {
+      ...named(earlier.job, before),
+      checked: before.endpoint.spec.connector?.checked,
+      position: earlier.positions[number] ?? null,
+    };
+    checked = bound.side.acknowledgements?.continued({ ...named(job, bound), checked }, run);
+  }
+  return { ...source, connector: { ...connector, checked } };
+}

@@ -1,0 +1,187 @@
+/** A source's consumer group moves only to what has reached every sink. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import type { ExecutionContext } from 'ava';
+import { type Place, same } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
+import { until } from '../../helpers/poll.ts';
+import { rainstorm, startRainstorm } from '../../helpers/processes.ts';
+import { sqlite } from '../sqlite/python-client.ts';
+import { copyJob, follow, untilNoLag } from './jobs.ts';
+import { type Client, freePorts } from './servers.ts';
+import { kafkaTest } from './shared-broker.ts';
+
+/** Longer than a running job takes to commit a position. */
+const OUTAGE_MS = 2500;
+
+function produceIds(client: Client, topic: string, ...ids: number[]): Promise<void> {
+  return client.produce(
+    topic,
+    ids.map((id) => ({ value: JSON.stringify({ id }), partition: 0 })),
+  );
+}
+
+async function killAt(t: ExecutionContext, place: Place, job: string[], failpoint: string) {
+  const env = { RAINSTORM_FAILPOINT: `${failpoint}:1` };
+  const { signal, stderr } = await rainstorm(t, job, { cwd: place.dir, env });
+  t.is(signal, 'SIGKILL', stderr);
+}
+
+/** A receiver of webhooks that is down at first. */
+async function startReceiver(t: ExecutionContext) {
+  const receiver = { url: '', isUp: false, refusedAt: [] as number[], received: '' };
+  const server = createServer(async (request, response) => {
+    const body = Buffer.concat(await request.toArray()).toString();
+    if (receiver.isUp) receiver.received += body;
+    else if (body !== '') receiver.refusedAt.push(performance.now());
+    response.writeHead(receiver.isUp ? 200 : 503).end();
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.teardown(() => void server.close().closeAllConnections());
+  receiver.url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/hook`;
+  return receiver;
+}
+
+kafkaTest(
+  'a group shows lag while one sink is down, and none once the job is suspended',
+  async (t, { client, url, place }) => {
+    await client.create('outage', 1);
+    await produceIds(client, 'outage', 1, 2);
+    const receiver = await startReceiver(t);
+    place.write(
+      'outage.sql',
+      `COPY (SELECT id FROM '${url('outage')}') TO 'ids.jsonl';
+       COPY (SELECT id * 11 AS id FROM '${url('outage')}') TO '${receiver.url}';`,
+    );
+    const running = follow(t, place, ['run', 'outage.sql', '--follow']);
+    const lag = (): Promise<unknown[]> => client.call('lag', 'outage', 'rainstorm-outage');
+    await place.untilLines(2, 'ids.jsonl');
+    await until(async () => (await lag())[0] !== null, { what: 'the first commit' });
+    const { refusedAt } = receiver;
+    await until(() => (refusedAt.at(-1) ?? 0) - refusedAt[0] > OUTAGE_MS, { what: 'retries' });
+    t.deepEqual(await lag(), [2]);
+
+    receiver.isUp = true;
+    await untilNoLag(client, 'outage', 'rainstorm-outage');
+    t.regex(receiver.received, /22/);
+    await produceIds(client, 'outage', 3);
+    await until(() => receiver.received.includes('33'), { what: 'the third result' });
+    await running.suspend();
+    t.deepEqual(await lag(), [0]);
+  },
+);
+
+kafkaTest(
+  'an export moves its group only when its file is complete, also after kills',
+  async (t, { client, url, place }) => {
+    await client.create('export', 1);
+    await produceIds(client, 'export', 1, 2);
+    const source = { url: url('export'), group: 'export', start: 'group' };
+    const lag = (): Promise<unknown[]> => client.call('lag', 'export', 'export');
+    const job = (file: string, stage: Record<string, unknown> = same): string[] => {
+      const sink = { file, format: 'value', again: 'replace' };
+      return place.job({ name: 'export', sources: [source], stages: [stage], sink, strict: true });
+    };
+    place.write(
+      'picky.py',
+      "import rainstorm\nrows = rainstorm.jsonl()\nrows.transform(lambda row: 1 / (row['id'] - 2))\nrows.run()\n",
+    );
+    const failed = await place.run(job('1.txt', { ...same, run: 'picky.py' }));
+    t.regex(failed.stderr, /the job is strict/);
+    t.deepEqual(await lag(), [null]);
+
+    await killAt(t, place, job('1.txt'), 'export.before-marker');
+    await killAt(t, place, job('1.txt'), 'acknowledge.before-send');
+    t.deepEqual(await lag(), [null]);
+    t.regex(await place.done(t, job('1.txt')), /has already finished/);
+    t.deepEqual(await lag(), [0]);
+    t.deepEqual(place.lines('1.txt'), ['{"id":1}', '{"id":2}']);
+
+    // The next command names another file, so it first commits for the run that was killed.
+    await produceIds(client, 'export', 3);
+    await killAt(t, place, job('2.txt'), 'acknowledge.before-send');
+    await produceIds(client, 'export', 4);
+    await place.done(t, job('3.txt'));
+    t.deepEqual([place.lines('2.txt'), place.lines('3.txt')], [['{"id":3}'], ['{"id":4}']]);
+  },
+);
+
+kafkaTest(
+  'a scheduled load adds each message once, through kills, failures and a lost group',
+  async (t, { client, url, place }) => {
+    await client.create('load', 1);
+    const job = copyJob(
+      place,
+      'load',
+      { url: url('load'), group: 'load', start: 'group' },
+      { url: 'sqlite:shop.db/loaded', again: 'append' },
+    );
+    await produceIds(client, 'load', 1, 2);
+    await killAt(t, place, job, 'delivery.appended-not-logged');
+    await produceIds(client, 'load', 3);
+    t.regex(await place.done(t, job), /resumed/);
+    await killAt(t, place, job, 'acknowledge.before-send');
+
+    // A strict run fails after it has added its other rows.
+    await produceIds(client, 'load', 4);
+    await client.produce('load', [{ value: 'not a row' }]);
+    t.regex((await place.run([...job, '--strict'])).stderr, /the job is strict/);
+    await produceIds(client, 'load', 5);
+    t.regex(await place.done(t, job), /1 record failed in earlier runs/);
+
+    await client.call('delete_group', 'load');
+    await produceIds(client, 'load', 6);
+    await place.done(t, job);
+
+    // The broker refuses a commit while the group has a member.
+    await client.call('join', 'load', 'load');
+    await produceIds(client, 'load', 7);
+    t.regex(
+      oneLine(await place.done(t, job)),
+      /warning: .* was not committed: .* active consumers/,
+    );
+    const refused = await place.run(job);
+    t.not(refused.code, 0);
+    t.regex(refused.stderr, /the consumer group has active consumers/);
+    await client.call('leave', 'load');
+    await place.done(t, job);
+
+    const ids = await sqlite(place.path('shop.db'), 'SELECT id FROM loaded ORDER BY id');
+    t.deepEqual(ids.map(Number), [1, 2, 3, 4, 5, 6, 7]);
+    t.deepEqual(await client.call('lag', 'load', 'load'), [0]);
+  },
+);
+
+kafkaTest('a cluster moves the group before the command exits', async (t, kafka) => {
+  const { client, url, place } = kafka;
+  await client.create('clustered', 1);
+  await produceIds(client, 'clustered', 1, 2);
+  const [port] = await freePorts(1);
+  const node = startRainstorm(t, ['node', '--data', 'node', '--port', `${port}`], {
+    cwd: place.dir,
+  });
+  const cluster = ['--cluster', `127.0.0.1:${port}`];
+  try {
+    const isUp = async () => (await place.run(['members', ...cluster])).stdout.includes('alive');
+    await until(isUp, { what: 'the node' });
+    const source = { url: url('clustered'), start: 'group' };
+    const job = copyJob(place, 'clustered', source, { file: 'ids.txt', again: 'append' });
+    await place.done(t, [...job, ...cluster]);
+    t.deepEqual(await client.call('lag', 'clustered', 'rainstorm-clustered'), [0]);
+
+    await produceIds(client, 'clustered', 3);
+    const followed = copyJob(
+      place,
+      'clustered',
+      { ...source, follow: true },
+      { file: 'ids.txt', again: 'append' },
+    );
+    await place.done(t, [...followed, ...cluster, '--detach']);
+    await untilNoLag(client, 'clustered', 'rainstorm-clustered');
+    const { stdout } = await place.run(['fs', 'cat', 'ids.txt', ...cluster]);
+    t.is(stdout, '{"id":1}\n{"id":2}\n{"id":3}\n');
+  } finally {
+    await node.kill('SIGTERM');
+  }
+});
