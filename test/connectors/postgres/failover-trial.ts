@@ -25,7 +25,10 @@ interface Promotion {
   readonly isLagging: boolean;
 }
 
-async function startStandby(primary: PostgresServer, standby: PostgresServer): Promise<void> {
+export async function startStandby(
+  primary: PostgresServer,
+  standby: PostgresServer,
+): Promise<void> {
   standby.dir = mkdtempSync(join(tmpdir(), 'rainstorm-postgres-'));
   const data = join(standby.dir, 'data');
   const from = `host=127.0.0.1 port=${primary.port} user=test dbname=postgres password=${PASSWORD}`;
@@ -50,7 +53,7 @@ async function startStandby(primary: PostgresServer, standby: PostgresServer): P
 }
 
 /** Both servers would take these steps by themselves, but only every 15 to 30 seconds. */
-async function syncSlot(primary: PostgresServer, standby: PostgresServer): Promise<boolean> {
+export async function syncSlot(primary: PostgresServer, standby: PostgresServer): Promise<boolean> {
   await primary.sql('SELECT pg_log_standby_snapshot()');
   await standby.sql('SELECT pg_reload_conf()'); // wakes the worker that copies slots
   const synced = 'SELECT 1 FROM pg_replication_slots WHERE synced AND NOT temporary';

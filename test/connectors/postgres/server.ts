@@ -75,9 +75,12 @@ export class PostgresServer {
     await this.#pooling;
   }
 
-  /** Replaces PgBouncer with one on another port that has these settings, such as `default_pool_size=1`. */
+  /**
+   * Replaces PgBouncer with one that has these settings, such as `default_pool_size=1`. It gets another
+   * port if the earlier one is still running.
+   */
   async replacePooler(...settings: string[]): Promise<void> {
-    this.#poolPort = await freePort();
+    if (this.#poolPort === 0 || this.#pooling !== null) this.#poolPort = await freePort();
     this.#pooling = run(SCRIPT, ['pool', String(this.#poolPort), this.dir, ...settings]);
     await this.#pooling;
   }
