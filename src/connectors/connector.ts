@@ -109,6 +109,8 @@ export interface ConnectorContext<Options, Spec> extends Endpoint<Options, Spec>
    * (`external/patience.ts`).
    */
   readonly onAnswer?: (() => void) | undefined;
+  /** Calls with the same one may share connections until it aborts (`external/round.ts`). */
+  readonly round?: AbortSignal | undefined;
   /** Shows a warning to the user, once for each topic. Only a running sink has it. */
   readonly warn?: ((warning: JobWarning) => Promise<void>) | undefined;
   /** Only a running sink has it. */

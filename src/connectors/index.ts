@@ -77,6 +77,7 @@ export { tagConnectors } from './endpoints/tag-connectors.ts';
 export { asRetryable, failed } from './external/errors.ts';
 export { type Connection, connect, Outage } from './external/outage.ts';
 export { REASON_CHARS_MAX, RejectedRecords } from './external/rejected-records.ts';
+export { inRound } from './external/round.ts';
 export { afterTime, logFileAt } from './files/log-folder.ts';
 export { HydfsSink } from './hydfs/hydfs-sink.ts';
 export { openLocalInput } from './local-input.ts';

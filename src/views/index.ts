@@ -3,7 +3,7 @@
  * the server. See README.md.
  *
  *   const { sql, tables } = await translateView(session, oid, tableSql);   // for the engine
- *   const { kind, key } = await planRefresh(session, oid, publication);    // for the server
+ *   const { kind, key } = await planRefresh(session, oid, publication, ...); // for the server
  *   await new Refresher({ views, publication, connect, openFeed, ... }).run();
  */
 

@@ -47,6 +47,7 @@ export interface ConnectorHost {
   readonly waitsFor?: ((reason: Fault | null) => void) | undefined;
   /** Only outside of tasks. */
   readonly onAnswer?: (() => void) | undefined;
+  readonly round?: AbortSignal | undefined;
   /** Only in a running sink. */
   readonly warn?: (warning: JobWarning) => Promise<void>;
   /** Only in a running sink. */
@@ -248,6 +249,7 @@ function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceS
       isRebuild: host.isRebuild,
       waitsFor,
       onAnswer,
+      round: host.round,
       warn,
       kernels,
     };

@@ -29,7 +29,9 @@ export async function surveyViews<T>(
   const ended = new AbortController();
   const source = { url: spec.file, options, spec, id: NO_SOURCE, jobName: 'views' };
   try {
-    return await work(await ViewSurvey.open({ ...host, ...source, signal: ended.signal }));
+    return await work(
+      await ViewSurvey.open({ ...host, ...source, signal: ended.signal, round: ended.signal }),
+    );
   } catch (error) {
     if (!isFault(error) || error.parameters.url !== spec.file) throw error;
     // The user has named no table.

@@ -8,9 +8,9 @@ import type { Connector, SourceConnector } from '../connector.ts';
 import { failed, invalid } from '../external/errors.ts';
 import { parseAddress, quoteTable, tableTarget } from './client/address.ts';
 import { databaseIdentity, describeTable } from './client/catalog.ts';
-import { Connection } from './client/connection.ts';
 import { EDITABLE_OPTIONS } from './client/connection-options.ts';
 import { lastingLock } from './client/lasting-lock.ts';
+import { borrow, giveBack } from './client/shared-sessions.ts';
 import { findView } from './refresh/find-view.ts';
 import { serverViewConnector } from './refresh/server-view-connector.ts';
 import { mirrorFacts } from './sink/mirror-table.ts';
@@ -56,7 +56,7 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
   },
 
   async check(context) {
-    const connection = await Connection.open(context);
+    const connection = await borrow(context);
     try {
       const table = await describeTable(connection, parseAddress(context));
       if (table === null) {
@@ -81,7 +81,7 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
       const notNull = table.columns.filter(({ isNotNull }) => isNotNull).map(({ name }) => name);
       return { ...found, ...parents, ...mirror, ...omissions, meanings, notNull, database };
     } finally {
-      connection.close();
+      giveBack(context, connection);
     }
   },
 
@@ -98,8 +98,10 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
   notNull: ({ notNull }) => notNull,
 
   async declare(context) {
-    const connection = await Connection.open(context);
-    return declaredFields(connection, context.checked.oid).finally(() => connection.close());
+    const connection = await borrow(context);
+    return declaredFields(connection, context.checked.oid).finally(() =>
+      giveBack(context, connection),
+    );
   },
 
   groups: groupKeys,

@@ -1,5 +1,5 @@
 /** Has the connectors of a job check their external systems, and stores what they find with the job. */
-import { type ConnectorHost, checkConnectors } from '../../connectors/index.ts';
+import { type ConnectorHost, checkConnectors, inRound } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { type JobSpec, type SourceSpec, sinkSpecs, withSinks } from '../../job/index.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
@@ -25,11 +25,14 @@ export async function checkSystems(
   const withKeys = (sources: readonly SourceSpec[]): Promise<JobSpec> =>
     resolveSinks({ ...spec, sources }, streams);
   const hasMirror = only === undefined && sinks.some(({ apply }) => apply);
-  const { spec: checked, notes } = await checkConnectors(
-    { id, spec: only === 'sources' ? spec : await withKeys(spec.sources), fs, edited },
-    host,
-    hasMirror ? withKeys : undefined,
-    only,
+  const keyed = only === 'sources' ? spec : await withKeys(spec.sources);
+  const { spec: checked, notes } = await inRound((round) =>
+    checkConnectors(
+      { id, spec: keyed, fs, edited },
+      { ...host, round },
+      hasMirror ? withKeys : undefined,
+      only,
+    ),
   );
   const tagged = sinkSpecs(checked).map(({ connector }, i) => ({
     ...sinks[i],

@@ -8,6 +8,7 @@
 import {
   type ConnectorHost,
   findViews,
+  inRound,
   tagConnectors,
   type ViewMethods,
 } from '../../connectors/index.ts';
@@ -90,9 +91,12 @@ async function describeViews(
   }
   const declared = candidates.map((source, i) => declaredSource('', source, paths[i]));
   const spec = tagConnectors({ ...written, sources: declared });
-  const found = await findViews({ id: origin.id, spec }, paths, origin.host, origin.followed);
-  const views = found.map((methods) => withHistory(methods, origin));
-  return views.length === 0 ? null : describeNew(views, job, origin.host);
+  return inRound(async (round) => {
+    const host = { ...origin.host, round };
+    const found = await findViews({ id: origin.id, spec }, paths, host, origin.followed);
+    const views = found.map((methods) => withHistory(methods, origin));
+    return views.length === 0 ? null : describeNew(views, job, host);
+  });
 }
 
 /** A view that needs another method stays unexpanded. The job then has other sources, so the edit rebuilds it. */

@@ -3,7 +3,7 @@ import type { Catalog } from '../session.ts';
 import { isSmallEnough } from './polled-tables.ts';
 import { type PreparedView, prepareView } from './prepared-view.ts';
 import { needsPolling, readLeaves, serverObstacle, tableObstacle } from './publication.ts';
-import type { Publication, RefreshMethod, Tracking } from './types.ts';
+import type { Publication, RefreshMethod, RefreshOptions, Tracking } from './types.ts';
 
 /** @param trackings one for each of the view's tables */
 export function methodOf(
@@ -46,10 +46,11 @@ export async function planRefresh(
   catalog: Catalog,
   oid: number,
   publication: Publication,
+  replicationObstacle: RefreshOptions['replicationObstacle'],
 ): Promise<RefreshMethod & { readonly estimatedCost: number }> {
   const view = await prepareView(catalog, oid);
   const tables = view.analysis.tables.map((table) => table.oid);
-  const ofServer = await serverObstacle(catalog, publication);
+  const ofServer = (await serverObstacle(catalog, publication)) ?? (await replicationObstacle());
   const leaves = await readLeaves(catalog, tables, publication);
   const trackings: Tracking[] = [];
   for (const table of view.analysis.tables) {

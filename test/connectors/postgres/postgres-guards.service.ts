@@ -1,4 +1,6 @@
 /** What keeps a job from harming its server, and from following what the server does not report. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { OpenAgain } from '../../../src/connectors/external/errors.ts';
 import { Connection } from '../../../src/connectors/postgres/client/connection.ts';
@@ -17,6 +19,7 @@ import { Refreshing } from '../../views/refreshing.ts';
 import { serialTest } from './followed-run.ts';
 import { PostgresServer, poolerMissing, postgresMissing } from './server.ts';
 import { ids, insert, submitSource } from './source-reader.ts';
+import { ViewShop } from './view-shop.ts';
 
 const server = new PostgresServer();
 const SHOP = `CREATE TABLE sales (id int PRIMARY KEY, shop text); INSERT INTO sales VALUES (1, 'a');
@@ -157,6 +160,18 @@ serialTest('no position is sent while a commit before it waits for another stand
   await until(async () => (await shop.sql('TABLE sales')).length === 0, { what: 'the commit' });
   await confirmer.confirm(session, 30n);
   t.deepEqual(flushed, [[10n, 0n]]);
+});
+
+serialTest('the views of a job are checked in a few shared sessions', async (t) => {
+  const views = Array.from({ length: 16 }, (_, i) => `list${i}`);
+  const creating = views.map((view) => `CREATE VIEW ${view} AS SELECT json_agg(id) FROM orders`);
+  const shop = await ViewShop.create(t, server, 'many', creating.join(';'));
+  await server.sql('ALTER SYSTEM SET log_connections = on');
+  await server.sql('SELECT pg_reload_conf()');
+  const [, ...file] = shop.copying(views);
+  await shop.place.done(t, ['plan', ...file]);
+  const logins = readFileSync(join(server.dir, 'log'), 'utf8').match(/name=rainstorm /g) ?? [];
+  t.true(logins.length > 0 && logins.length < 3 * views.length, `${logins.length} sessions`);
 });
 
 testUnless(

@@ -71,7 +71,7 @@ export class Connection {
   /** Resolves when the connection is broken or closed. */
   readonly lost: Promise<Fault>;
   readonly serverError = serverError;
-  readonly #context: PostgresContext;
+  #context: PostgresContext;
   readonly #login: Login;
   readonly #client: Client;
   readonly #authentication: Authentication;
@@ -86,6 +86,8 @@ export class Connection {
   #hasAnswered = false;
   /** Pieces of `copyIn` that the socket has taken. */
   #piecesSent = 0;
+  /** The server has answered the last request, and no transaction is open. */
+  #isIdle = false;
   #queue: Promise<unknown> = Promise.resolve();
   readonly #onAbort = (): void => this.close();
 
@@ -133,11 +135,26 @@ export class Connection {
     });
     this.#client.on('error', (error) => this.close(this.#faultOf(error)));
     this.#authentication.watch(this.#wire);
+    this.#wire.on('readyForQuery', ({ status }: { status: string }) => {
+      this.#isIdle = status === 'I';
+    });
     for (const event of FIRST_ANSWERS) this.#wire.once(event, () => context.onAnswer?.());
   }
 
   get isLost(): boolean {
     return this.#loss !== null;
+  }
+
+  get isIdle(): boolean {
+    return this.#isIdle && !this.isLost;
+  }
+
+  /** From now on, it names the URL of `context` in its errors, and ends with its signal. */
+  handOver(context: PostgresContext): void {
+    this.#context.signal.removeEventListener('abort', this.#onAbort);
+    this.#context = context;
+    if (context.signal.aborted) this.close();
+    if (!this.isLost) context.signal.addEventListener('abort', this.#onAbort);
   }
 
   /**
@@ -273,6 +290,7 @@ export class Connection {
   }
 
   async #request<T>(run: () => Promise<T>, watch: SilenceWatch): Promise<T> {
+    this.#isIdle = false;
     try {
       return await run();
     } catch (error) {

@@ -12,9 +12,10 @@ import type { ChangedRow, ChangeFeed, Session } from '../../../views/index.ts';
 import { temporary } from '../../external/errors.ts';
 import { quoteName } from '../../sql/statements.ts';
 import { holds } from '../client/catalog.ts';
-import { Connection, serverError } from '../client/connection.ts';
+import { type Connection, serverError } from '../client/connection.ts';
 import type { PostgresContext } from '../client/connection-options.ts';
 import { poolerRefusal } from '../client/replication.ts';
+import { checkReplication } from '../client/shared-sessions.ts';
 import {
   formatLsn,
   type Lsn,
@@ -47,7 +48,7 @@ interface Stream {
 /** Why no replication connection can be had; null if one can. It changes nothing. */
 export async function replicationObstacle(context: PostgresContext): Promise<string | null> {
   try {
-    (await Connection.openReplication(context)).connection.close();
+    await checkReplication(context);
     return null;
   } catch (error) {
     return `the job gets no replication connection (${refusalOf(error)})`;

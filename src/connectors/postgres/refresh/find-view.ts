@@ -5,7 +5,8 @@ import type { FoundView, ViewMethods } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
 import { parseAddress } from '../client/address.ts';
 import { describeTable, holds, loginOf } from '../client/catalog.ts';
-import { Connection } from '../client/connection.ts';
+import type { Connection } from '../client/connection.ts';
+import { borrow, giveBack } from '../client/shared-sessions.ts';
 import { checkFollowing } from '../source/check-following.ts';
 import { readView } from '../source/followed-view.ts';
 import type { SourceContext } from '../source/source-options.ts';
@@ -28,7 +29,7 @@ export async function findView(
   const name = parseAddress(context);
   const state = await readView(context, name);
   if (state.kind === 'missing' && followed === undefined) return null;
-  const connection = await Connection.open(context);
+  const connection = await borrow(context);
   try {
     const relation = await describeTable(connection, name);
     const isTable = relation !== null && !['v', 'm'].includes(relation.kind);
@@ -47,7 +48,7 @@ export async function findView(
       state.kind === 'found' ? await ifFollowable(context, connection, state.view) : state;
     return { engine, placeholder: placeholderOf(context, relation, login.database), login };
   } finally {
-    connection.close();
+    giveBack(context, connection);
   }
 }
 

@@ -1,14 +1,16 @@
 /** The connector's hooks for a source that stands for a view which the server computes. */
-import { isFault } from '../../../core/index.ts';
+import { isFault, reasonOf } from '../../../core/index.ts';
 import type { PlannedRefresh } from '../../../job/index.ts';
 import { findDefinition, planRefresh } from '../../../views/index.ts';
 import type { SourceConnector } from '../../connector.ts';
 import { parseAddress, type TableName, tableTarget } from '../client/address.ts';
 import { databaseIdentity } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
+import { borrow, giveBack } from '../client/shared-sessions.ts';
 import { whenUnlocked } from '../client/when-unlocked.ts';
 import { ownPublication } from '../source/slot-names.ts';
 import { type PostgresSourceOptions, sourceOptions } from '../source/source-options.ts';
+import { replicationObstacle } from './change-feed.ts';
 import { pinView } from './pinned-view.ts';
 import { PLACEHOLDER_FIELDS } from './placeholder.ts';
 import { publicationOf, RefreshSource } from './refresh-source.ts';
@@ -37,7 +39,7 @@ export const serverViewConnector: SourceConnector<PostgresSourceOptions, Checked
   guarantee: () => 'exactly-once',
 
   async check(context) {
-    const connection = await Connection.open(context);
+    const connection = await borrow(context);
     try {
       const name = parseAddress(context);
       const view = await findDefinition(connection, name);
@@ -45,7 +47,9 @@ export const serverViewConnector: SourceConnector<PostgresSourceOptions, Checked
       const database = await databaseIdentity(connection);
       if (view === null) return { schema, table, database, refresh: WHILE_MISSING };
       const refresh = await whenUnlocked(context, () =>
-        planRefresh(connection, view.oid, publicationOf(context)),
+        planRefresh(connection, view.oid, publicationOf(context), () =>
+          replicationObstacle(context).catch(reasonOf),
+        ),
       ).catch((error: unknown) => {
         if (!context.isRebuild || !isFault(error, 'CONNECTOR_FAILED')) throw error;
         // The other views continue, and the running job reports this one as stale.
@@ -53,7 +57,7 @@ export const serverViewConnector: SourceConnector<PostgresSourceOptions, Checked
       });
       return { schema, table, database, refresh };
     } finally {
-      connection.close();
+      giveBack(context, connection);
     }
   },
 

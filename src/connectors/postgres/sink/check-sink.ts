@@ -33,9 +33,10 @@ import {
   rowsSatisfy,
   type TableDefinition,
 } from '../client/catalog.ts';
-import { Connection, serverError } from '../client/connection.ts';
+import { type Connection, serverError } from '../client/connection.ts';
 import type { ConnectionOptions } from '../client/connection-options.ts';
 import { lastingLock } from '../client/lasting-lock.ts';
+import { borrow, giveBack } from '../client/shared-sessions.ts';
 import { columnNameProblem } from './column-changes.ts';
 import { changedTypes, portableTypesOfView, typesOfView } from './column-types.ts';
 import { userOfColumn } from './column-users.ts';
@@ -74,7 +75,7 @@ export async function checkSink(context: Context): Promise<CheckedTarget> {
     const problem = columnNameProblem(name);
     if (problem !== null) throw failed(context, `${problem}; rename the column with AS`);
   }
-  const connection = await Connection.open(context);
+  const connection = await borrow(context);
   try {
     const target = await checkTarget(context, connection);
     const database = await databaseIdentity(connection);
@@ -87,7 +88,7 @@ export async function checkSink(context: Context): Promise<CheckedTarget> {
     const ofKey = hasNullableKey(context) && { hasNullableKey: true as const };
     return { ...target, ...declaredColumns(context.spec), ...ofView, ...ofKey, database };
   } finally {
-    connection.close();
+    giveBack(context, connection);
   }
 }
 

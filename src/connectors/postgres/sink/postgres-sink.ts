@@ -19,6 +19,7 @@ import {
   connectionOptions,
   EDITABLE_OPTIONS,
 } from '../client/connection-options.ts';
+import { borrow, giveBack } from '../client/shared-sessions.ts';
 import { Alterations } from './alterations.ts';
 import { CatalogCache } from './catalog-cache.ts';
 import { type CheckedTarget, checkSink } from './check-sink.ts';
@@ -49,8 +50,8 @@ export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
   check: checkSink,
 
   async login(context) {
-    const connection = await Connection.open(context);
-    return loginOf(connection).finally(() => connection.close());
+    const connection = await borrow(context);
+    return loginOf(connection).finally(() => giveBack(context, connection));
   },
 
   async open(context, writer) {

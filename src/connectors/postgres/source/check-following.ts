@@ -5,7 +5,8 @@
  */
 import { failed } from '../../external/errors.ts';
 import { holds, type TableDefinition } from '../client/catalog.ts';
-import { Connection } from '../client/connection.ts';
+import type { Connection } from '../client/connection.ts';
+import { checkReplication } from '../client/shared-sessions.ts';
 import { identityProblem, partitionedIdentity } from './replica-identity.ts';
 import { publicationName } from './slot-names.ts';
 import type { SourceContext } from './source-options.ts';
@@ -61,7 +62,7 @@ export async function checkFollowing(
       `the publication ${watched.publication} does not exist, or does not publish the whole table; create it without a row filter, and for a partitioned table with publish_via_partition_root`,
     );
   }
-  (await Connection.openReplication(context)).connection.close();
+  await checkReplication(context);
   return omissionsOf(unpublished, ownsPublication ? null : state.publication);
 }
 

@@ -17,7 +17,8 @@ import type { FoundView } from '../../connector.ts';
 import type { OpenOrders } from '../../pinned-rows.ts';
 import type { TableName } from '../client/address.ts';
 import { databaseIdentity } from '../client/catalog.ts';
-import { Connection } from '../client/connection.ts';
+import type { Connection } from '../client/connection.ts';
+import { borrow, giveBack } from '../client/shared-sessions.ts';
 import { columnMeanings } from './column-meanings.ts';
 import type { SourceContext } from './source-options.ts';
 import { viewColumnTypes } from './view-column-types.ts';
@@ -32,11 +33,11 @@ export type ViewState =
   | { readonly kind: 'missing' };
 
 /**
- * Translates the view in a new session, because only a new one has the present settings of the
+ * Translates the view in a new session or round, because only a new one has the present settings of the
  * database, such as its time zone.
  */
 export async function readView(context: SourceContext, name: TableName): Promise<ViewState> {
-  const connection = await Connection.open(context);
+  const connection = await borrow(context);
   try {
     return await readSteadily<ViewState>(connection, name, async () => {
       const relation = await findDefinition(connection, name);
@@ -49,7 +50,7 @@ export async function readView(context: SourceContext, name: TableName): Promise
     const causes = new Set(error.problems.map(({ what }) => what));
     return { kind: 'refused', problem: error.message, reason: [...causes].join('; ') };
   } finally {
-    connection.close();
+    giveBack(context, connection);
   }
 }
 

@@ -11,6 +11,7 @@
 import { type JobWarning, type StoredView, viewsOf } from '../../../job/index.ts';
 import { definitionOf, rowSecurityRows } from '../../../views/index.ts';
 import type { ColumnMeanings, FoundView } from '../../connector.ts';
+import { inRound } from '../../external/round.ts';
 import { quoteTable, quoteText } from '../client/address.ts';
 import { readView } from './followed-view.ts';
 import { needsRebuild } from './queried-columns.ts';
@@ -69,13 +70,22 @@ export class ViewWatch {
    */
   async check(version: string): Promise<void> {
     if (version === this.#version) return;
-    for (const watched of this.#watched) await checkView(watched, version);
+    await inRound(async (round) => {
+      for (const watched of this.#watched) await checkView(watched, version, round);
+    });
     this.#version = version;
   }
 }
 
-async function checkView({ view, table }: Watched, version: string): Promise<void> {
-  const state = await readView(table.context, { schema: view.schema, table: view.name });
+async function checkView(
+  { view, table }: Watched,
+  version: string,
+  round: AbortSignal,
+): Promise<void> {
+  const state = await readView(
+    { ...table.context, round },
+    { schema: view.schema, table: view.name },
+  );
   const [url] = view.path.split('?');
   if (state.kind === 'missing') return table.warn(missing(view), url);
   // The engine rebuilds only for a request that differs from the previous one, and a change may be
