@@ -4,7 +4,8 @@
  * 1. Exports a new snapshot, while the previous cycle's is still held.
  * 2. Takes the changes that this snapshot sees from the slot.
  * 3. Adds the keys that they affect to each view. After a migration or a new slot, that is all keys.
- * 4. Starts the refreshes that are due, at the new snapshot, and releases the old one.
+ * 4. Starts the refreshes that are due, and releases the old snapshot. Those of views with keys run
+ *    at the new one.
  *
  * Refreshes run in two *lanes* beside the cycles, so that quick views do not wait for slow ones.
  * While the slow lane is busy, a view of unknown or middling cost tries the quick one. A refresh
