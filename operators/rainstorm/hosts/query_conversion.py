@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ..runtime.query.pinned_packages import PREFIX as PACKAGE_PREFIX
 from ..runtime.query.sink_keys import TABLE_PREFIX
+from ..runtime.query.topic_state import TOPIC_PREFIX, TOPICS
 from ..sql.api import KEYED, MERGE, READ, RESULT, SLOTS
 from ..state.codec import Codec
 from ..state.store import IncompatibleStateError
@@ -28,6 +29,7 @@ _OF_INPUT = (
     'respelled',
     'highest outlier',
     'decimal tallies',
+    TOPICS,
 )
 _OF_RESULTS = 'has flushed', 'null keys'
 
@@ -36,7 +38,9 @@ def convert_query(state: ViewState, targets: Sequence[Target]) -> Answers:
     """`state` is that of one saved task, and `targets` are the parts that have the query."""
     binding = state.binding
     assert binding.plan is not None and binding.plan.partitioning is not None
-    filled = {name: table.data for name, table in state.tables.items() if table.data and name != 'task'}
+    of_topics = [name for name in state.tables if str(name).startswith(TOPIC_PREFIX)]
+    others = (named for named in state.tables.items() if named[0] not in ('task', *of_topics))
+    filled = {name: table.data for name, table in others if table.data}
     if not state.view.is_between_rounds or not all(str(name).startswith(TABLE_PREFIX) for name in filled):
         raise IncompatibleStateError(state.name, 'it was saved during a large flush; take another savepoint')
     if binding.generation and state.role is None:
@@ -52,6 +56,8 @@ def convert_query(state: ViewState, targets: Sequence[Target]) -> Answers:
             yield parts[role].answer(0, state.name, 'task', values)
     for name, keys in filled.items():
         yield parts[MERGE].answer(0, state.name, name, keys)
+    for name in of_topics:
+        yield from (parts[READ].answer(0, state.name, name, part) for part in state.parts(name))
     if state.role in (None, READ):
         yield from _answer(parts[READ], 0, state.name, {'positions': state.view.positions()})
     owners = parts[KEYED].table if len(targets) > 1 else [0] * SLOTS

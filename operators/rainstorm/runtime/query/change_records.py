@@ -5,16 +5,14 @@ A change is a dictionary with `op`, `before` and `after`. For a table with the k
     key "7", value {"name": "Ann"}  ->  {'op': 'update', 'before': None, 'after': {'id': '7', 'name': 'Ann'}}
     key "7", no value               ->  {'op': 'delete', 'before': {'id': '7'}, 'after': None}
 
-`Envelopes` removes Kafka Connect's wrapper of `schema` and `payload`.
+`Envelopes` removes Kafka Connect's wrapper of `schema` and `payload`. `topic_table.py` finds the row of a tombstone, and
+drops the messages that a newer one in another partition has replaced.
 """
 
 from __future__ import annotations
 
-import csv
-from contextlib import suppress
-
 from ...formats.connect import Envelopes, decode_exactly, is_placeholder
-from .python_values import BINARY
+from .message_keys import KeyReader
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -22,6 +20,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from ...graph.query import TableInput
+    from .topic_table import TopicTable
 
 
 def change_of(record: Any, envelopes: Envelopes) -> Any:
@@ -44,15 +43,21 @@ def change_of(record: Any, envelopes: Envelopes) -> Any:
     return line if keeps_line else change
 
 
-def message_change(message: Mapping[str, Any], table: TableInput, envelopes: Envelopes) -> dict[str, Any]:
+def message_change(
+    message: Mapping[str, Any], table: TableInput, envelopes: Envelopes, topic: TopicTable | None
+) -> dict[str, Any] | None:
+    """None if the message changes nothing. Without a `topic`, as in a sample, no earlier message is known."""
     value = _opened(message['value'], table, envelopes)
+    if value is None and topic is not None:
+        return topic.delete(message, is_rejected='isRejected' in message)
     if value is None:
-        return {'op': 'delete', 'before': _key_fields(message['key'], table), 'after': None}
+        return {'op': 'delete', 'before': KeyReader(table).fields(message['key']), 'after': None}
     if not isinstance(value, dict):
         raise ValueError('the value of a message must be a JSON object')
     if not value.keys() >= set(table.key):
-        value = {**_key_fields(message['key'], table), **value}
-    return _without_placeholders({'op': 'update', 'before': None, 'after': value})
+        value = {**KeyReader(table).fields(message['key']), **value}
+    change = _without_placeholders({'op': 'update', 'before': None, 'after': value})
+    return change if topic is None else topic.put(message, change)
 
 
 def _without_placeholders(change: dict[str, Any]) -> dict[str, Any]:
@@ -77,29 +82,3 @@ def _opened(value: Any, table: TableInput, envelopes: Envelopes) -> Any:
     if isinstance(row, dict) and name in row:
         raise ValueError(f'the row already has the field {name}; choose another name for timeField')
     return {**row, name: value.get(name)} if isinstance(row, dict) else row
-
-
-def _key_fields(fields: Any, table: TableInput) -> dict[str, Any]:
-    """A message's key is an object with the key's columns, their only value, or their values as a row of CSV."""
-    key = table.key
-    if isinstance(fields, str) and 'keyFormat=' not in (getattr(table.origin, 'path', None) or ''):
-        fields = _detected_key(fields, is_single=len(key) == 1)
-    fields = Envelopes().open(fields)
-    if fields is None:
-        raise ValueError(f'the message has no key, so its {", ".join(key)} is unknown')
-    if isinstance(fields, dict):
-        return fields
-    values = next(csv.reader([fields])) if len(key) > 1 and isinstance(fields, str) else [fields]
-    if len(values) != len(key):
-        raise ValueError(f"the message's key does not have a value for each of {', '.join(key)}")
-    return dict(zip(key, values))
-
-
-def _detected_key(text: str, is_single: bool) -> Any:
-    """Reads a key whose format the user has not named: as JSON if it looks like that, and otherwise as text."""
-    if BINARY.search(text):
-        raise ValueError("the message's key is not text; name its format in the URL, as in keyFormat=avro")
-    if text.startswith('{') or (is_single and text.startswith('"')):
-        with suppress(ValueError):  # it only begins like JSON
-            return decode_exactly(text)
-    return text

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from .state import ViewState
 
 # The entries of the task that are dictionaries by side, that have a side in their name, or that list sources.
-_BY_SIDE = ('empty columns', 'column history', 'arriving versions', 'complete versions', 'held versions')
+_BY_SIDE = ('empty columns', 'column history', 'arriving versions', 'complete versions', 'held versions', 'topics')
 _NAMED_BY_SIDE = lazy_pattern(r'(needs text|number length) (\d+)')
 _OF_SOURCES = ('open', 'snapshot')
 

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from ...state.table import ARRIVAL
 from ..chunk import ALONE
 from ..context import Failure
 
@@ -29,7 +28,7 @@ if TYPE_CHECKING:
     # Gives an `Original`, as a plain tuple, for each line of a batch.
     Describe = Callable[[], Sequence[tuple[Any, Any]]]
 
-_TABLE = 'originals'
+ORIGINALS = 'originals'  # the table that may spill (3)
 _ADMITTED = 'admitted'
 
 
@@ -72,8 +71,7 @@ def describing(chunk: Chunk, rows: Rows, detach: Callable[[int], Any]) -> Descri
 class Originals:
     def __init__(self, state: StepState) -> None:
         self._state = state
-        self._stored = state.table(_TABLE)
-        state.order_of = {_TABLE: ARRIVAL}.get  # (3)
+        self._stored = state.table(ORIGINALS)
         self._unstored: dict[int, tuple[DeferredBatch, Describe]] = {}  # by the number of the batch
 
     @property

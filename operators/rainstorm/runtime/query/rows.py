@@ -36,6 +36,7 @@ if TYPE_CHECKING:
 
     from ...formats.connect import Version
     from ...graph.query import TableInput
+    from .topic_table import TopicTable
 
 # Fewer records do not pay for importing orjson.
 BULK_RECORDS_MIN = 200
@@ -125,11 +126,12 @@ def rows_of(
     columns: tuple[str, ...] = (),
     convert: Callable[[Any], Any] | None = None,
     types: Mapping[str, str] | None = None,
+    topic: TopicTable | None = None,
 ) -> Rows:
     """Converts the records of a table. A string is a line of JSON, or the column `line` if it comes from `lines()`.
 
     `convert` is applied to each CSV row first, and may reject it with a ValueError. `types` has those of a CSV
-    table's columns that are decided.
+    table's columns that are decided. `topic` knows the earlier messages of a keyed topic.
     """
     rows = Rows()
     may_be_ordinary = form == ROWS and not table.has_lines and not is_csv
@@ -137,7 +139,7 @@ def rows_of(
         rows.data = data
         rows.picks = list(range(len(records)))
         return rows
-    objects = _objects_of(rows, records, table, form, is_csv, columns, convert)
+    objects = _objects_of(rows, records, table, form, is_csv, columns, convert, topic)
     if is_csv:
         rows.spaced = trim_fields([row for row in objects if type(row) is dict], types or {}, table.spelling)
     written = _write_lines(rows, objects, records)
@@ -154,6 +156,7 @@ def _objects_of(
     is_csv: bool,
     columns: tuple[str, ...],
     convert: Callable[[Any], Any] | None,
+    topic: TopicTable | None,
 ) -> list[Any]:
     """The object or line to write for each record. Notes in `rows` which records they are, and which have failed."""
     objects = []
@@ -178,10 +181,10 @@ def _objects_of(
                 if has_floats:
                     fields = _with_spelled_floats(fields)
             if fields is not None and form == MESSAGES:
-                fields = message_change(fields, table, envelopes)
+                fields = message_change(fields, table, envelopes, topic)
         except (ValueError, RecursionError) as error:
             rows.failed.append((index, error, record))
-            fields = _deletion_of(record, table) if form == MESSAGES else None
+            fields = _deletion_of(record, table, topic) if form == MESSAGES else None
         if fields is not None:
             objects.append(fields)
             rows.picks.append(index)
@@ -260,10 +263,11 @@ def _is_ascii_object(line: str) -> bool:
     return type(value) is dict and end == len(line)
 
 
-def _deletion_of(record: Any, table: TableInput) -> dict[str, Any] | None:
+def _deletion_of(record: Any, table: TableInput, topic: TopicTable | None) -> dict[str, Any] | None:
     """Deletes the row that a rejected message should have replaced. None if its key cannot be read either."""
     try:
-        return message_change({'key': _fields_of(record, False, ())['key'], 'value': None}, table, Envelopes())
+        tombstone = {**_fields_of(record, False, ()), 'value': None, 'isRejected': True}
+        return message_change(tombstone, table, Envelopes(), topic)
     except (ValueError, RecursionError):
         return None
 

@@ -34,11 +34,13 @@ from ...sql.api import (
     watchable_columns,
 )
 from ...state.store import IncompatibleJobError, IncompatibleStateError, StepState
+from ...state.table import ARRIVAL
 from ..query_state import ViewChange
 from .binding import Binding
-from .originals import Originals
+from .originals import ORIGINALS, Originals
 from .other_library import runnable_plan
 from .table_urls import with_present_urls
+from .topic_state import TOPIC_PREFIX
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -48,6 +50,7 @@ if TYPE_CHECKING:
     from ...graph.query import Query
     from ...sql.api import Plan, Probes
     from ...state.store import Changes, Store, TableChanges
+    from ...state.table import Order
     from .pinned_packages import PinnedPackages
 
     Reshaped = Mapping[str, Sequence['int | None']]
@@ -92,6 +95,7 @@ class ViewState(StepState):
         self._seconds = 0.0
         self._conversions: list[ViewChange] = []  # since the last changes
         self._snapshot_view: PartView | None = None  # while a snapshot reads it
+        self.order_of = _spill_order
         self.originals = Originals(self)
         self.table(VIEW)
 
@@ -352,6 +356,10 @@ class ViewState(StepState):
             self.view.adopt(*values['rows'])
         if 'positions' in values:
             self.view.resume(*values['positions'])
+
+
+def _spill_order(table: Any) -> Order | None:
+    return ARRIVAL if table == ORIGINALS or str(table).startswith(TOPIC_PREFIX) else None
 
 
 def _has_state(plan: Plan) -> bool:

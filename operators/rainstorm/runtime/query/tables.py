@@ -22,7 +22,7 @@ from ..._warnings import warn
 from ...formats.copy_text import json_lines
 from ...formats.empty_strings import mark_empty_strings
 from ...graph.nodes import Source
-from ...graph.query import ROWS, Query
+from ...graph.query import MESSAGES, ROWS, Query
 from ...graph.refusals import locating
 from ...sql.api import (
     GROUP_FILES,
@@ -54,6 +54,7 @@ from .retried_decimals import note_comma_columns, with_points
 from .rows import Rows, as_columns, is_plain_json, rows_of, values_of
 from .spaced_fields import warn_of_spaces
 from .state import ViewState
+from .topic_state import TopicState
 from .typed_tables import refusing
 from .view_feeder import ViewFeeder
 
@@ -320,6 +321,8 @@ class QueryTables(ViewFeeder):
         later_commas = note_comma_columns(self.state, table)
         if schema.has_values:
             rows = values_of(records)
+        elif schema.form == MESSAGES and not self.context.is_retried:
+            rows = self._changes_of_messages(side, records)
         else:
             convert = partial(with_points, columns=later_commas) if later_commas and self.context.is_retried else None
             types = decided_types(self.node, table, schema) if schema.is_csv else {}
@@ -329,6 +332,23 @@ class QueryTables(ViewFeeder):
             rows.data = b''
             rows.failed = [(index, RowError(reason), record) for index, record in enumerate(records)]
         return rows
+
+    def _changes_of_messages(self, side: int, messages: Sequence[Any]) -> Rows:
+        from .topic_table import TopicTable
+
+        table = self.node.tables[side]
+        state = TopicState(self.state, side, table.key, partial(self._has_taken_changes, side))
+        topic = TopicTable(table, state, self._types(side) if self.state.binding.plan else {})
+        rows = rows_of(messages, table, MESSAGES, is_csv=False, topic=topic)
+        topic.finish()
+        return rows
+
+    def _has_taken_changes(self, side: int) -> bool:
+        plan = self.state.binding.plan
+        if plan is None:
+            return bool(held_sizes(self._held.data.values(), side))
+        tables, _ = self.state.view.positions()
+        return bool(tables[plan.inputs.index(self._spec(side))]['position'])
 
     def _absorb_rows(self, side: int, rows: Rows, records: Sequence[Any], describe: Describe) -> None:
         """Adds the records that the view rejects to `rows.failed`."""

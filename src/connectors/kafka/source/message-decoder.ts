@@ -196,10 +196,12 @@ export class MessageDecoder {
   }
 
   /** An envelope that deletes the key of `message`; null if it has no key that can be read. */
-  #tombstone({ topic }: PartitionQueue, message: StoredMessage): Buffer | null {
+  #tombstone(queue: PartitionQueue, message: StoredMessage): Buffer | null {
     if (message.key === null) return null;
     try {
-      const line = Buffer.from(`{"key":${this.#json(topic, 'key', message)},"value":null}`);
+      const key = this.#json(queue.topic, 'key', message);
+      const position = this.#position(queue, message);
+      const line = Buffer.from(`{"key":${key},"value":null,"isRejected":true,${position}}`);
       return line.length <= LINE_BYTES_MAX ? line : null;
     } catch (error) {
       if (error instanceof BadData) return null;
@@ -257,9 +259,9 @@ export class MessageDecoder {
     throw new BadData('value: has several lines; set envelope: true to read such messages');
   }
 
-  #envelope({ topic, index: partition }: PartitionQueue, message: StoredMessage): Buffer {
-    const { headers, time, offset } = message;
-    const pairs = headers.map(([name, bytes]) => [
+  #envelope(queue: PartitionQueue, message: StoredMessage): Buffer {
+    const { topic } = queue;
+    const pairs = message.headers.map(([name, bytes]) => [
       name,
       bytes === null ? null : textOfBytes(bytes),
     ]);
@@ -267,11 +269,16 @@ export class MessageDecoder {
     const json = this.#json(topic, 'value', message);
     const isTimed = message.value !== null && this.#context.options.timeField !== undefined;
     const value = isTimed ? this.#timed(Buffer.from(json), message) : json;
-    const origin = this.#hasTopics ? `,"topic":${JSON.stringify(topic)}` : '';
+    const position = this.#position(queue, message);
     return Buffer.from(
-      `{"key":${key},"value":${value}` +
-        `,"headers":${JSON.stringify(pairs)},"time":${timeJson(time)}${origin},"partition":${partition},"offset":${offset}}`,
+      `{"key":${key},"value":${value},"headers":${JSON.stringify(pairs)},${position}}`,
     );
+  }
+
+  /** The last members of an envelope. */
+  #position({ topic, index }: PartitionQueue, { time, offset }: StoredMessage): string {
+    const origin = this.#hasTopics ? `,"topic":${JSON.stringify(topic)}` : '';
+    return `"time":${timeJson(time)}${origin},"partition":${index},"offset":${offset}`;
   }
 
   #json(topic: string, part: Part, message: StoredMessage): string {
