@@ -88,6 +88,12 @@ const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
     sources.some(({ connector }) => connector?.options.start === 'group'),
   'kafka-time-field': ({ sources }) =>
     sources.some(({ connector }) => connector?.options.timeField !== undefined),
+  'kafka-integer-formats': ({ sources }) =>
+    sources.some(({ connector }) =>
+      [connector?.options.keyFormat, connector?.options.valueFormat].some(
+        (format) => format === 'int' || format === 'long',
+      ),
+    ),
 };
 
 let supported: ReadonlySet<string> | null = null;

@@ -13,11 +13,15 @@ import { ByteSink } from '../../../src/kernels/index.ts';
 
 const options = { producerId: 7n, producerEpoch: 1, sequence: 3, compression: 'none' } as const;
 
-async function decode(format: string, texts: readonly (string | null)[]): Promise<object> {
+async function decode(
+  format: string,
+  texts: readonly (string | null)[],
+  source: object = {},
+): Promise<object> {
   const values = texts.map((text) => (text === null ? null : Buffer.from(text, 'latin1')));
   const messages = values.map((value) => ({ key: null, value, headers: [], time: 0 }));
   const [batch] = splitBatches(encodeBatch(messages, options));
-  const context = { url: 'kafka://localhost/orders', options: {}, spec: { format } };
+  const context = { url: 'kafka://localhost/orders', options: source, spec: { format } };
   const queue = { topic: 'orders', index: 0, take: () => decodeBatch(batch) };
   const decoded: Decoded = { text: new ByteSink(4), count: 0, rejected: [], runs: [] };
   await new MessageDecoder(context as never).decode(
@@ -40,4 +44,13 @@ test('each value becomes one line or a dead letter with its offset, and a tombst
     lines: '\na\n\xff\n',
     rejected: ['orders/0@2'],
   });
+});
+
+test("Java's longs and ints are read with all their digits, and other sizes are rejected", async (t) => {
+  const values = ['\x7f'.padEnd(8, '\xff'), '\xff'.repeat(8), '\0\0\x01\0'];
+  t.deepEqual(await decode('lines', values, { valueFormat: 'long' }), {
+    lines: '9223372036854775807\n-1\n',
+    rejected: ['orders/0@2'],
+  });
+  t.like(await decode('json', values, { valueFormat: 'int' }), { lines: '256\n' });
 });

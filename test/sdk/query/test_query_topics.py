@@ -199,5 +199,21 @@ class Queries(unittest.TestCase):
         self.assertEqual((task.table, task.failed), ({'2': 0}, 1))
 
 
+class EnvelopeTask(Task):
+    facts = TopicTask.facts
+
+    def script(self, types: dict[str, str]) -> str:
+        return f'import rainstorm\nrainstorm.sql({self.query!r}).to("out")'
+
+
+class Envelopes(unittest.TestCase):
+    def test_a_binary_key_or_header_is_text_that_casts_to_its_bytes(self) -> None:
+        sent = [{**message(0, 1, '\\\0\udcff', 7), 'headers': [['trace', 'é\udc80']]}]
+        topic = 'kafka://broker/stock?envelope=true'
+        task = EnvelopeTask(f"SELECT hex(key::BLOB) AS key, headers[1][2] AS trace, value.id FROM '{topic}'", sent)
+        [(row, _)] = task.send(sent).results
+        self.assertEqual(literal_eval(row), {'key': '5C00FF', 'trace': r'\xC3\xA9\x80', 'id': 7})
+
+
 if __name__ == '__main__':
     unittest.main()

@@ -24,6 +24,7 @@ from ...formats.values import Digits
 from ...graph.nodes import Source
 from ...graph.query import CHANGES, MESSAGES, ROWS
 from ...sql.api import NOT_GIVEN, contains, parse_line
+from .binary_envelopes import has_envelopes, may_have_binary, with_binary_as_text
 from .change_records import change_of, message_change
 from .csv_checks import check_row, is_fence
 from .python_values import given_type
@@ -134,6 +135,8 @@ def rows_of(
     table's columns that are decided. `topic` knows the earlier messages of a keyed topic.
     """
     rows = Rows()
+    if form == ROWS and has_envelopes(table):
+        records = list(map(with_binary_as_text, records))
     may_be_ordinary = form == ROWS and not table.has_lines and not is_csv
     if may_be_ordinary and (data := _ordinary_lines(records)):
         rows.data = data
@@ -276,7 +279,7 @@ def sample_of(records: Sequence[Any], table: TableInput, form: str, is_csv: bool
     """JSON Lines for the first records of a source, and the types that they declare. Lines may be malformed."""
     if set(map(type, records)) == {str} and rows_of(records[:1], table, form, is_csv).data:
         data = '\n'.join([*records, '']).encode(errors='surrogatepass')
-        if is_plain_json(data, form) and data.count(b'\n') == len(records):
+        if is_plain_json(data, form) and not may_have_binary(data, table) and data.count(b'\n') == len(records):
             return data, {}
     rows = rows_of(records, table, form, is_csv)
     return rows.data, rows.types

@@ -38,6 +38,7 @@ from ...sql.api import (
 )
 from ..chunk import ALONE, FOREVER, Chunk
 from ..context import Failure
+from .binary_envelopes import may_have_binary
 from .chosen_decimals import check_decimals, comma_dialect
 from .closed_tables import check_header
 from .csv_checks import may_have_stray_quote, retried_row
@@ -139,6 +140,8 @@ class QueryTables(ViewFeeder):
     def _take_json(self, side: int, data: bytes, count: int, read: Callable[[], Piece]) -> bool:
         schema = self.state.binding.schemas[side]
         if schema.is_csv or schema.has_values or not is_plain_json(data, schema.form):
+            return False
+        if may_have_binary(data, self.node.tables[side]):
             return False
 
         def open_records() -> Callable[[int], Any]:

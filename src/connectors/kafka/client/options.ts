@@ -17,7 +17,10 @@ const text = z.string().min(1).max(4096);
 const topicName = z.string().regex(TOPIC, 'must be the name of a topic');
 const PLAIN_FORMATS = ['text', 'json', 'base64'] as const;
 const SCHEMA_FORMATS = ['avro', 'protobuf', 'json-schema'] as const;
+/** The bytes that Java's `IntegerSerializer` and `LongSerializer` write. Only sources have these formats. */
+export const INTEGER_BYTES = { int: 4, long: 8 } as const;
 const dataFormat = z.enum([...PLAIN_FORMATS, ...SCHEMA_FORMATS]);
+const readFormat = z.enum([...dataFormat.options, 'int', 'long']);
 
 const common = {
   tls: z
@@ -58,6 +61,8 @@ const common = {
 
 export const sourceOptions = z.strictObject({
   ...common,
+  keyFormat: readFormat.optional(),
+  valueFormat: readFormat.optional(),
   start: text.optional(),
   timeField: text.optional(),
   onGap: z.enum(['fail', 'skip']).optional(),
@@ -83,7 +88,7 @@ export type CommonOptions = Pick<KafkaSourceOptions, keyof typeof common>;
 export type SaslOptions = NonNullable<CommonOptions['sasl']>;
 export type SchemaFormat = (typeof SCHEMA_FORMATS)[number];
 /** `schema` stands for every format of the registry. */
-export type DataFormat = (typeof PLAIN_FORMATS)[number] | 'schema';
+export type DataFormat = (typeof PLAIN_FORMATS)[number] | keyof typeof INTEGER_BYTES | 'schema';
 
 /** @param plain the format of values if there is neither a `valueFormat` nor a registry */
 export function formatsOf(

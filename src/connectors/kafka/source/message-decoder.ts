@@ -23,6 +23,7 @@ import type { RejectedRecord } from '../../source.ts';
 import {
   type DataFormat,
   formatsOf,
+  INTEGER_BYTES,
   isSchemaFormat,
   type KafkaSourceOptions,
   parseUrl,
@@ -250,7 +251,7 @@ export class MessageDecoder {
     const format = this.#formats.value;
     const isJsonWanted = this.#context.spec.format === 'json';
     if (format === 'json') return within('value', () => oneLineJson(value));
-    if (format === 'schema' || isJsonWanted)
+    if (format === 'schema' || format in INTEGER_BYTES || isJsonWanted)
       return Buffer.from(this.#json(topic, 'value', message));
     if (format === 'base64') return Buffer.from(value.toString('base64'));
     const newline = value.indexOf(LF);
@@ -287,6 +288,8 @@ export class MessageDecoder {
     if (bytes === null) return 'null';
     if (format === 'text') return JSON.stringify(textOfBytes(bytes));
     if (format === 'base64') return `"${bytes.toString('base64')}"`;
+    if (format === 'int' || format === 'long')
+      return within(part, () => integerJson(bytes, format));
     return within(
       part,
       () => this.#schemas[part]?.toJson(topic, message) ?? oneLineJson(bytes).toString(),
@@ -300,6 +303,14 @@ export class MessageDecoder {
     if (timeField !== undefined) fields.push([timeField, 'timestamptz']);
     return Object.fromEntries(fields);
   }
+}
+
+/** A signed integer in big-endian order. @throws BadData */
+function integerJson(bytes: Buffer, format: keyof typeof INTEGER_BYTES): string {
+  const size = INTEGER_BYTES[format];
+  if (bytes.length !== size)
+    throw new BadData(`has ${bytes.length} bytes, but the format ${format} has ${size}`);
+  return String(format === 'int' ? bytes.readInt32BE() : bytes.readBigInt64BE());
 }
 
 function sizeOf({ key, value }: StoredMessage): number {
