@@ -1,5 +1,7 @@
 import { sourceReaders } from './job-graph.ts';
+import { isUpsert, type JobSink, sinksOf } from './job-sinks.ts';
 import type { JobSpec } from './job-spec.ts';
+import { originOf } from './mirrors.ts';
 import { queriesOf } from './queries.ts';
 
 /** Whether only a query reads source number `source`, and each of its messages replaces the row of its key. */
@@ -9,4 +11,35 @@ export function isReadAsUpserts(spec: JobSpec, source: number): boolean {
   const [input, ...more] = part?.inputs.filter(({ numbers }) => numbers.includes(source)) ?? [];
   if (input === undefined || others.length + more.length > 0) return false;
   return queriesOf(spec, { part }).some(({ upserts }) => upserts?.includes(input.source));
+}
+
+/**
+ * Whether the records of source number `source` replace or delete rows in the order in which they are read: those of
+ * a query over changes, of a mirror, or of a sink that upserts them. A query over upserts keeps its rows right in any
+ * order, so it leaves the order to event time.
+ */
+export function needsKeyOrder(spec: JobSpec, source: number): boolean {
+  const isChanges = spec.stages.some(({ part }) => {
+    const topics = queriesOf(spec, { part }).flatMap(({ changeTopics = [] }) => changeTopics);
+    const inputs = part?.inputs.filter(({ numbers }) => numbers.includes(source)) ?? [];
+    return inputs.some((input) => topics.includes(input.source));
+  });
+  if (isChanges) return true;
+  if (spec.sources[source].splits !== undefined) return false;
+  const isCopied = sinksOf({ id: '', spec }).some((output) => copiesByKey(output, source));
+  return isCopied || isReadAsUpserts(spec, source);
+}
+
+/** The kinds of Python steps whose results stand for more than one record. */
+const COMBINING_KINDS = ['aggregate', 'process', 'join'];
+
+function copiesByKey(output: JobSink, source: number): boolean {
+  const { sink, spec } = output;
+  const { sources, steps } = originOf(output);
+  if (!sources.includes(source)) return false;
+  if (sink.ofQuery) return isUpsert(sink) && !sink.isMaintained;
+  const combines =
+    steps?.some((kind) => COMBINING_KINDS.includes(kind)) ??
+    spec.stages.some(({ type }) => type === 'aggregate');
+  return sink.apply === true || (isUpsert(sink) && !combines);
 }

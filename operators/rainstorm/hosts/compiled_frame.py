@@ -85,6 +85,7 @@ def _described(graph: Graph, node: Query, stored: Binding, digest: str, head: He
         'tableClocks': _table_clocks(graph, node, binding),
         'viewPaths': node.expansion and [view['path'] for view in node.expansion.views.values()],
         'upserts': _upserts(graph, node),
+        'changeTopics': _change_topics(graph, node, head),
         'hasClock': has_moving_clock(node, binding),
         'isEdited': bool(binding.revision),
         'isScript': node.is_script,
@@ -221,6 +222,13 @@ def _upserts(graph: Graph, node: Query) -> list[str]:
     topics = [table for table in node.tables if table.form == MESSAGES and isinstance(table.stream, Source)]
     unshared = [topic for topic in topics if graph.sole_consumer(topic.stream) in (node, topic.clock or node)]
     return [graph.names[topic.stream] for topic in unshared]
+
+
+def _change_topics(graph: Graph, node: Query, head: Head) -> list[str]:
+    """The topics behind its changing tables whose records lack the partition and time of their messages."""
+    tables = [table for table in node.tables if table.form != MESSAGES and (table.form == CHANGES or table.key)]
+    names = {graph.names[step] for table in tables for step in graph.upstream(table.node) if isinstance(step, Source)}
+    return sorted(name for name in names if head['sources'].get(name, {}).get('connector') == 'kafka')
 
 
 def _projections(graph: Graph, node: Query, binding: Binding) -> dict[str, list[str]]:

@@ -9,6 +9,8 @@ if TYPE_CHECKING:
     from typing import Any
 
 _OPERATIONS = {'r': 'snapshot', 'c': 'insert', 'u': 'update', 'd': 'delete'}
+# For a topic, `rainstorm.changes()` gives whole messages, whose values are the changes.
+_MESSAGE_FIELDS = frozenset(('value', 'partition', 'offset'))
 
 
 class DebeziumChanges:
@@ -20,7 +22,8 @@ class DebeziumChanges:
 
     def convert(self, record: Any) -> Any:
         """None for the tombstone after a deletion. A record that is not Debezium's is returned as it is."""
-        change = self._envelopes.open(record)
+        is_message = isinstance(record, dict) and record.keys() >= _MESSAGE_FIELDS and 'op' not in record
+        change = self._envelopes.open(record['value'] if is_message else record)
         self._envelopes.versions.clear()
         op = change.get('op') if isinstance(change, dict) else None
         if op == 't':

@@ -1,4 +1,4 @@
-/** A small run of `npm run soak -- mirror`. */
+/** Mirrors to and from a topic. The first test is a small run of `npm run soak -- mirror`. */
 import { rainstormCommand } from '../../helpers/processes.ts';
 import { MirrorTrial } from '../postgres/mirror-trial.ts';
 import { PostgresServer, postgresMissing } from '../postgres/server.ts';
@@ -17,4 +17,38 @@ kafkaTest(
     await t.notThrowsAsync(trial.run({ ...schedule, lastEvents: ['addColumn'] }));
   },
   postgresMissing,
+);
+
+kafkaTest(
+  'a mirror and a query apply the newest change of a key that has moved',
+  async (t, { client, url, place }) => {
+    const change = (id: number, op: string, partition: number, time: number) => {
+      const row = { id, op };
+      const value = JSON.stringify({ op, before: row, after: op === 'd' ? null : row });
+      return { key: `order-${id}`, value, partition, time };
+    };
+    await client.create('moved', 2);
+    // Each partition has old and new changes, so neither may be read before the other.
+    const ids = [0, 1, 2, 3];
+    await client.produce('moved', [
+      ...ids.map((id) => change(id, 'c', id % 2, 1000)),
+      ...ids.map((id) => change(id, id < 2 ? 'u' : 'd', (id + 1) % 2, 2000)),
+      { key: 'order-2', value: null, partition: 1, time: 2000 },
+    ]);
+    const script = `import rainstorm
+rainstorm.changes('${url('moved')}').to('mirror.jsonl', apply=True, key='id')
+query = "FROM '${url('moved')}?group=false' ORDER BY id"
+rainstorm.sql(query, keys={'moved': 'id'}, changes=['moved']).to('query.jsonl')
+rainstorm.run()
+`;
+    await place.done(t, ['run', place.write('moved.py', script)]);
+    for (const file of ['mirror.jsonl', 'query.jsonl']) {
+      const rows = place.lines(file).map((line) => JSON.parse(line));
+      t.deepEqual(
+        rows.toSorted((a, b) => a.id - b.id),
+        [0, 1].map((id) => ({ id, op: 'u' })),
+        file,
+      );
+    }
+  },
 );

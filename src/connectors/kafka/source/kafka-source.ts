@@ -3,9 +3,10 @@
  * differently on every read, so the source is not replayable, and the task logs its records before it sends them.
  *
  * For event time, each partition is a split, and `Splits` chooses the one to read. Otherwise each step takes a
- * share of every partition that has messages, the oldest first.
+ * share of every partition that has messages, the oldest first. If the messages change the rows of a table, `KeyOrder`
+ * limits both to those that no older message of their key can follow.
  */
-import { isReadAsUpserts, sourceTableOf } from '../../../job/index.ts';
+import { isReadAsUpserts, needsKeyOrder, sourceTableOf } from '../../../job/index.ts';
 import { ByteSink } from '../../../kernels/index.ts';
 import { type OffsetRun, runsOfBlock, withNotice } from '../../../tuples/index.ts';
 import { routeText } from '../../external/route-lines.ts';
@@ -23,6 +24,7 @@ import { Cluster } from '../client/cluster.ts';
 import { isSameTopic } from './consumer-group.ts';
 import { Gaps } from './gaps.ts';
 import { GroupPublisher } from './group-publisher.ts';
+import { KeyOrder } from './key-order.ts';
 import { type Decoded, MessageDecoder } from './message-decoder.ts';
 import type { PartitionQueue } from './partition-queue.ts';
 import { readRange } from './read-range.ts';
@@ -61,6 +63,7 @@ export class KafkaSource implements Source {
   readonly #absent: readonly TopicOffsets[];
   readonly #reader: TopicReader;
   readonly #decoder: MessageDecoder;
+  readonly #keyOrder: KeyOrder | null;
   readonly #publisher: GroupPublisher | null;
   readonly #text = new ByteSink(2 * STEP_BYTES);
   /** It changes together with `splits`. */
@@ -107,6 +110,7 @@ export class KafkaSource implements Source {
     this.position = storePosition(context, from);
     this.#offsets = new Map(ranges.map(({ topic, offsets }) => [topic.name, offsets]));
     this.#decoder = new MessageDecoder(context, sourceTableOf(task.plan.spec, task.index));
+    this.#keyOrder = needsKeyOrder(task.plan.spec, task.index) ? new KeyOrder(context.clock) : null;
     this.#reader = new TopicReader({
       ...opened,
       context,
@@ -197,12 +201,32 @@ export class KafkaSource implements Source {
 
   /** Null if no message can be taken now. */
   #read(first: number, most: number): Promise<SourceStep> | null {
+    const ready = this.#readyQueues();
     if (this.splits !== undefined) return this.#readSplit(this.splits, first, most);
-    const ready = this.#reader.queues.filter((queue) => !queue.isEmpty);
-    ready.sort((a, b) => a.nextTime - b.nextTime);
-    return ready.length === 0
-      ? null
-      : this.#readFrom(ready, STEP_BYTES / ready.length, first, most);
+    return ready.length === 0 ? null : this.#readShares(ready, first, most);
+  }
+
+  /** The queues from which messages can be taken now, the oldest first. */
+  #readyQueues(): PartitionQueue[] {
+    const { queues } = this.#reader;
+    if (this.#keyOrder !== null && queues.length > 1) {
+      this.#keyOrder.release(queues);
+      this.#reader.resume(); // looking ahead has made room
+    }
+    return queues.filter(({ isReady }) => isReady).sort((a, b) => a.nextTime - b.nextTime);
+  }
+
+  /** Takes a share of each of `ready`. The groups of `KeyOrder` may be small, so several fill a step. */
+  async #readShares(ready: PartitionQueue[], first: number, most: number): Promise<SourceRecords> {
+    const decoded = this.#nothingDecoded();
+    for (let queues = ready; queues.length > 0; ) {
+      const bytes = (STEP_BYTES - decoded.text.length) / queues.length;
+      for (const queue of queues) await this.#decoder.decode(queue, { most, bytes }, decoded);
+      const isFull = decoded.count >= most || decoded.text.length >= STEP_BYTES;
+      const isLast = this.#keyOrder === null || isFull || decoded.rejected.length > 0;
+      queues = isLast ? [] : this.#readyQueues();
+    }
+    return this.#step(first, decoded);
   }
 
   #nothingDecoded(): Decoded {
@@ -212,18 +236,16 @@ export class KafkaSource implements Source {
     return { text: this.#text, count: 0, rejected: [], runs: [], deletesRejected, ...offsets };
   }
 
-  /** Takes about `bytes` from each of `queues`. */
-  async #readFrom(
-    queues: PartitionQueue[],
+  /** Takes about `bytes` from one partition. */
+  async #readPiece(
+    queue: PartitionQueue,
     bytes: number,
     first: number,
     most: number,
   ): Promise<SourceRecords> {
     const decoded = this.#nothingDecoded();
-    for (const queue of queues) {
-      await this.#decoder.decode(queue, { most, bytes }, decoded);
-    }
-    return this.#step(first, decoded);
+    await this.#decoder.decode(queue, { most, bytes }, decoded);
+    return { ...(await this.#step(first, decoded)), split: splitOf(queue) };
   }
 
   #readSplit(splits: Splits, first: number, most: number): Promise<SourceStep> | null {
@@ -236,9 +258,11 @@ export class KafkaSource implements Source {
       const [topic, index] = split.split('/');
       const queue = this.#reader.queue(topic, Number(index));
       if (queue.isEmpty && this.#stateOf(queue) === 'open') return null;
-      this.#piece = null;
+      if (queue.isEmpty || queue.isReady) this.#piece = null;
       if (queue.isEmpty) continue;
-      return this.#readFrom([queue], bytes, first, most).then((step) => ({ ...step, split }));
+      // If its messages wait for older ones, those are read first.
+      const read = queue.isReady ? queue : this.#reader.queues.find(({ isReady }) => isReady);
+      return read === undefined ? null : this.#readPiece(read, bytes, first, most);
     }
   }
 

@@ -24,10 +24,14 @@ export class PartitionQueue {
   /** The end of the partition when it was last looked up without a fetch. Only `lag` uses it. */
   listedOffset = 0;
   bufferedBytes = 0;
+  /** How many messages `take` may return, if `KeyOrder` decides that. */
+  released: number | null = null;
   #batches: Batch[] = [];
+  /** The messages that `peek` has removed from the batches. */
+  #ahead: StoredMessage[] = [];
   /** The remaining messages of the first batch, if it was taken in part. */
   #rest: BatchReader | null = null;
-  /** Messages before this offset were taken. A fetched batch may begin before it. */
+  /** Messages before this offset have left the batches. A fetched batch may begin before it. */
   #takenTo: number;
 
   constructor(topic: string, index: number, { offset, end }: { offset: number; end: number }) {
@@ -42,6 +46,7 @@ export class PartitionQueue {
    * The next offset to read. It passes transaction markers, aborted messages and compacted ranges.
    */
   get position(): number {
+    if (this.#ahead.length > 0) return this.#ahead[0].offset;
     const next = this.isEmpty
       ? this.fetchOffset
       : Math.max(this.#takenTo, this.#batches[0].firstOffset);
@@ -49,7 +54,17 @@ export class PartitionQueue {
   }
 
   get isEmpty(): boolean {
-    return this.#batches.length === 0;
+    return !this.hasBatches && this.#ahead.length === 0;
+  }
+
+  /** It has fetched more than `peek` has returned. */
+  get hasBatches(): boolean {
+    return this.#batches.length > 0;
+  }
+
+  /** Something may be taken now. */
+  get isReady(): boolean {
+    return !this.isEmpty && this.released !== 0;
   }
 
   get hasEnded(): boolean {
@@ -72,14 +87,14 @@ export class PartitionQueue {
     return Math.max(0, end - this.position);
   }
 
-  /** The time of the first buffered batch. */
+  /** The time of the first buffered message or batch. */
   get nextTime(): number {
-    return this.#batches[0]?.time ?? Number.POSITIVE_INFINITY;
+    return this.#ahead[0]?.time ?? this.#batches[0]?.time ?? Number.POSITIVE_INFINITY;
   }
 
   /** Adds what a fetch from `fetchOffset` has returned. */
   add(batches: readonly Batch[], endOffset: number): void {
-    if (this.isEmpty) this.#takenTo = this.fetchOffset;
+    if (!this.hasBatches) this.#takenTo = this.fetchOffset;
     for (const batch of batches) {
       if (batch.endOffset <= this.fetchOffset || batch.firstOffset >= this.end) continue;
       this.#batches.push(batch);
@@ -90,6 +105,22 @@ export class PartitionQueue {
 
   /** Removes up to `most` messages, and stops after the one that reaches `bytes`. */
   take(most: number, bytes: number): StoredMessage[] {
+    if (this.released === null) return this.#decode(most, bytes);
+    const limit = Math.min(most, this.released);
+    let count = 0;
+    for (let size = 0; count < limit && size < bytes; count++) size += sizeOf(this.#ahead[count]);
+    this.released -= count;
+    return this.#ahead.splice(0, count);
+  }
+
+  /** The messages that `take` would return, once they are released. */
+  peek(most: number, bytes: number): readonly StoredMessage[] {
+    const size = this.#ahead.reduce((sum, message) => sum + sizeOf(message), 0);
+    this.#ahead = this.#ahead.concat(this.#decode(most - this.#ahead.length, bytes - size));
+    return this.#ahead;
+  }
+
+  #decode(most: number, bytes: number): StoredMessage[] {
     const messages: StoredMessage[] = [];
     let size = 0;
     let finishedBatches = 0;
@@ -99,7 +130,7 @@ export class PartitionQueue {
       const message = this.#rest.left > 0 ? this.#rest.next() : null;
       if (message !== null && message.offset >= this.#takenTo && message.offset < this.end) {
         messages.push(message);
-        size += 1 + (message.key?.length ?? 0) + (message.value?.length ?? 0);
+        size += sizeOf(message);
         this.#takenTo = message.offset + 1;
       }
       if (this.#rest.left > 0 && this.#takenTo < this.end) continue;
@@ -110,4 +141,8 @@ export class PartitionQueue {
     this.#batches.splice(0, finishedBatches);
     return messages;
   }
+}
+
+function sizeOf({ key, value }: StoredMessage): number {
+  return 1 + (key?.length ?? 0) + (value?.length ?? 0);
 }
