@@ -278,6 +278,8 @@ export interface ResumePoint {
   readonly file: string;
   /** lines before this one need not be read again */
   readonly line: number;
+  /** what `line` counts, if the source has no lines */
+  readonly unit?: 'record';
   readonly offset: number;
 }
 

@@ -272,7 +272,9 @@ export class LocalRun {
       return inform(this.#io, retriedText(submitted, name, this.#retry?.request.letters));
     }
     const nameOf = (file: string): string => (isPipe(file) ? 'stdin' : file);
-    const from = submitted.from.map(({ file, line }) => `${nameOf(file)} line ${line + 1}`);
+    const from = submitted.from.map(({ file, line, unit }) => {
+      return `${nameOf(file)} ${unit ?? 'line'} ${line + 1}`;
+    });
     const where = from.length === 0 ? '' : ` at ${from.join(', ')}`;
     await inform(this.#io, `job ${name} (${id}) resumed${where}`);
   }

@@ -201,8 +201,13 @@ export function isOfEnd({ id }: Pick<DeadLetterLine, 'id'>): boolean {
 /** The parts of a spec that are needed to describe an input. */
 export interface InputNaming {
   readonly sources: readonly (Pick<SourceSpec, 'file' | 'format'> &
-    Partial<Pick<SourceSpec, 'skip'>>)[];
+    Partial<Pick<SourceSpec, 'skip' | 'connector'>>)[];
   readonly stages: readonly Pick<StageSpec, 'name' | 'from' | 'protocol'>[];
+}
+
+/** Whether the records of a source may be called lines. A topic has none, whatever its format. */
+export function hasLines(source: Partial<Pick<SourceSpec, 'connector'>> | undefined): boolean {
+  return source?.connector?.kind !== 'kafka';
 }
 
 /** Names an input that cannot be traced to a source record, such as `a result of parse`. Null for any other. */
@@ -243,7 +248,7 @@ function originOfFailed(letter: DeadLetterLine, { sources, stages }: InputNaming
   const source = sources.length === 1 ? sources[0] : sources.find((named) => named.file === file);
   const { format = 'lines', skip = 0 } = source ?? {};
   const skipped = format === 'lines' && skip !== 'auto' ? skip : 0;
-  const unit = format === 'lines' ? 'line' : 'record';
+  const unit = format === 'lines' && hasLines(source) ? 'line' : 'record';
   const place = `${unit} ${Number(number) + 1 + skipped} of ${file}`;
   return derivation ? `a record derived from ${place}` : place;
 }

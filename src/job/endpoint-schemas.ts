@@ -155,7 +155,7 @@ export const sink = field(
           field(z.string().refine(isColumnType), 'A column type', COLUMN_TYPES_RULE),
         )
         .optional(),
-      'With `format: parquet`: the types of columns',
+      'For Parquet or a new PostgreSQL table: the types of columns',
       `a mapping from field names to ${COLUMN_TYPES_RULE} (default: inferred from the values)`,
     ),
     keep: field(

@@ -31,6 +31,7 @@ export {
   type DeadLetterLine,
   declaredLayout,
   hasGoneOn,
+  hasLines,
   hasReachedState,
   inputOf,
   isOfEnd,

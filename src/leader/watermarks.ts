@@ -32,7 +32,7 @@ export function lowestWatermark(all: readonly (WatermarkView | null | undefined)
 /** `watermark 2026-03-01T10:00:00Z (5 s behind), held back by clicks.jsonl` */
 export function describeWatermark({ at, lagMs, heldBy }: WatermarkView): string {
   if (at === null || lagMs === null || Math.abs(at) > DATE_MS_MAX)
-    return `no watermark yet, waiting for ${heldBy}`;
+    return `no watermark yet, waiting for ${heldBy} (if it stays silent, see skip_idle)`;
   const time = new Date(at).toISOString().replace(/\.\d+/, '');
   return `watermark ${time} (${roughDuration(lagMs)} behind), held back by ${heldBy}`;
 }

@@ -189,7 +189,11 @@ function progressText(live: readonly JobFacts[]): string {
     const trailing = trailingText(facts, backlogOf(facts));
     if (trailing !== null) return live.length === 1 ? trailing : `${facts.view.name}: ${trailing}`;
   }
-  return 'All input so far is processed';
+  const timed = live.find(({ view }) => view.watermark !== undefined)?.view;
+  if (timed?.watermark === undefined) return 'All input so far is processed';
+  // Windows, joins and timers keep their results until the watermark has passed them.
+  const results = live.length === 1 ? 'results' : `results of ${timed.name}`;
+  return `All input so far is read; ${results} may wait for the watermark, held back by ${timed.watermark.heldBy}`;
 }
 
 /** Reports the worst of: a failed job, dead letters, a crashing operator, and dropped late records. */

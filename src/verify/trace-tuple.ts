@@ -17,6 +17,7 @@ import type { FileEntry, FileSystem } from '../hydfs/index.ts';
 import {
   consumerTasks,
   decodeJobSpec,
+  hasLines,
   headlineOf,
   isLastStage,
   isPipe,
@@ -86,7 +87,8 @@ class Trace {
       return this.#steps;
     }
     const arrivals = await sourceArrivals(this.#plan, this.#fs, this.#wanted);
-    const unit = spec.sources[source].format === 'lines' ? 'line' : 'record';
+    const origin = spec.sources[source];
+    const unit = origin.format === 'lines' && hasLines(origin) ? 'line' : 'record';
     const what = `${unit} ${humanCount(line + 1)}`;
     if (arrivals?.length !== 0) this.#say(file, `${what} went to ${this.#namesOf(arrivals)}`);
     else {

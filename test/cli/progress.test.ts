@@ -126,7 +126,7 @@ test('the progress of a running job has its watermark and its late records', (t)
   const job = { ...view([read, { in: 100, out: 10 }]), watermark, late: 3 };
   t.regex(
     progressLine('j', progressOf(job, { total: null }, 1), null),
-    / \| no watermark yet, waiting for orders\/2 \| 3 records dropped as late \| /,
+    / \| no watermark yet, waiting for orders\/2 \(if it stays silent, see skip_idle\) \| 3 records dropped as late \| /,
   );
 });
 

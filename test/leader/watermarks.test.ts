@@ -27,5 +27,8 @@ test('the lowest watermark is shown, and a missing one is the lowest', (t) => {
     shown(view('a', 1), view('b', 5), view('c', -9)),
     'watermark 2026-03-01T11:59:55Z (5 s behind), held back by b',
   );
-  t.is(shown(view('a', 1), view('b', null)), 'no watermark yet, waiting for b');
+  t.is(
+    shown(view('a', 1), view('b', null)),
+    'no watermark yet, waiting for b (if it stays silent, see skip_idle)',
+  );
 });

@@ -108,6 +108,10 @@ test('the page does not call a job current while its results trail', (t) => {
     'Keeping up with the source.',
     'caught up',
   ]);
+  t.is(
+    textsOf({ lagMs: 0, watermark: { at: null, lagMs: null, heldBy: 'payments/2' } })[0],
+    'All input so far is read; results may wait for the watermark, held back by payments/2',
+  );
   t.is(textsOf({}, { copying: 5 })[0], 'Copying a snapshot');
   t.is(textsOf({ state: 'starting' })[0], 'The lag is not known yet');
   t.is(textsOf({ outages: ['db is unreachable'] })[1], '');

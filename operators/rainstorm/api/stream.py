@@ -235,7 +235,7 @@ class Stream(Results):
             columns: The fields to write as columns, in this order.
             keep: 'last' keeps only the newest result of each key, and lets steps return `rainstorm.Delete(key)`.
             key: The fields that identify a result for `keep='last'`. By default, those of the last aggregate.
-            types: For Parquet, the types of columns, as in `{'price': 'decimal(9,2)'}`.
+            types: For Parquet or a new PostgreSQL table, the types of columns, as in `{'price': 'decimal(9,2)'}`.
             spreadsheet: For CSV, write cells that a spreadsheet would run as formulas as text.
             again: 'append' lets a new run call the function although an earlier run has delivered results to it.
             apply: For the changes of a table or a query: apply them, so that the sink has the current rows.

@@ -8,8 +8,8 @@ const FORMAT_3_TYPE =
 /** @throws PARQUET_SINK_INVALID, USAGE */
 export function resolveParquetSinks(spec: JobSpec): JobSpec {
   const sinks = sinkSpecs(spec).map((sink): SinkSpec => {
-    if (sink.format !== 'parquet' && sink.types !== undefined) {
-      const problem = `column types apply only to Parquet; remove them from ${sink.file}, or write Parquet`;
+    if (sink.format !== 'parquet' && sink.types !== undefined && !createsColumns(spec, sink)) {
+      const problem = `column types apply only to Parquet, and to a PostgreSQL table without a query or apply; remove them from ${sink.file}`;
       throw about(sink.file, fault('USAGE', { problem }));
     }
     if (sink.format !== 'parquet') return sink;
@@ -23,6 +23,12 @@ export function resolveParquetSinks(spec: JobSpec): JobSpec {
     throw about(sink.file, fault('USAGE', { problem }));
   });
   return withSinks(spec, sinks);
+}
+
+/** Whether only the values of the results would decide the columns of a new PostgreSQL table. */
+function createsColumns(spec: JobSpec, { connector, apply }: SinkSpec): boolean {
+  const hasQuery = (spec.queries?.length ?? 0) > 0;
+  return connector?.kind === 'postgres' && !apply && !hasQuery && spec.dataFormat !== undefined;
 }
 
 function checkSink({ file, again, connector }: SinkSpec): void {

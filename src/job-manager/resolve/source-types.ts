@@ -50,6 +50,10 @@ export function withSourceTypes(
     const sources = originOf(output).sources.map((i) => spec.sources[i]);
     const types = commonTypes(sources);
     if (spec.dataFormat === undefined) return withDecimals(sink, types);
+    // A table treats the types that its sink declares like those of a source.
+    if (sink.format !== 'parquet') {
+      for (const [name, type] of commonTypes([sink])) types.set(name, type);
+    }
     if (types.size === 0) return sink;
     const hasOnlyRows = sources.every(
       (source) => source.types !== undefined && (sink.apply || !source.connector?.options.envelope),

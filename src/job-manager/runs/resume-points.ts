@@ -4,7 +4,7 @@ import { placeInList } from '../../connectors/index.ts';
 import { type JobRecord, taskKey } from '../../control/index.ts';
 import { isFault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { type JobPlan, SOURCE_STAGE, tasksOf, walFileName } from '../../job/index.ts';
+import { hasLines, type JobPlan, SOURCE_STAGE, tasksOf, walFileName } from '../../job/index.ts';
 import { decodeRecord } from '../../kernels/index.ts';
 import type { SourceState } from '../../worker/index.ts';
 
@@ -28,7 +28,8 @@ export async function resumePoints(
     const { position } = state;
     const { line, offset } = position;
     const place = await placeInList({ plan, index: task.index, fs }, position);
-    return [{ file, line, ...place, offset }];
+    const unit = hasLines(plan.spec.sources[task.index]) ? {} : { unit: 'record' as const };
+    return [{ file, line, ...unit, ...place, offset }];
   });
   return (await Promise.all(points)).flat();
 }

@@ -37,11 +37,11 @@ kafkaTest(
     ]);
     const script = `import rainstorm
 rainstorm.changes('${url('moved')}').to('mirror.jsonl', apply=True, key='id')
-query = "FROM '${url('moved')}?group=false' ORDER BY id"
-rainstorm.sql(query, keys={'moved': 'id'}, changes=['moved']).to('query.jsonl')
 rainstorm.run()
 `;
     await place.done(t, ['run', place.write('moved.py', script)]);
+    const options = ['--key', 'moved=id', '--changes', 'moved', '--to', 'query.jsonl'];
+    await place.done(t, ['sql', `FROM '${url('moved')}'`, ...options]);
     for (const file of ['mirror.jsonl', 'query.jsonl']) {
       const rows = place.lines(file).map((line) => JSON.parse(line));
       t.deepEqual(

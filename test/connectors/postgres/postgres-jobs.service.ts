@@ -164,6 +164,32 @@ testUnless(
   },
 );
 
+testUnless(
+  postgresMissing,
+  "a window's bounds get their declared type in a new table, and stay text in an existing one",
+  async (t) => {
+    const own = new PostgresServer();
+    t.teardown(() => own.remove());
+    await own.start();
+    await own.sql('CREATE TABLE old (start text, "end" text, n int)');
+    const place = new Place(t);
+    const secret = `password.file=${place.write('password', PASSWORD)}`;
+    const sinks = ['old', 'fresh'].map(
+      (table) => `visits.to('${own.directUrl(table)}?${secret}', types={'start': 'timestamptz'})`,
+    );
+    place.write(
+      'hourly.py',
+      HOURLY.replace('visits.run()', `${sinks.join('\n')}\nrainstorm.run()`),
+    );
+    await place.done(t, ['run', 'hourly.py', place.write('visits.jsonl', '{"t": 3601}\n')]);
+    t.deepEqual(await own.sql('SELECT start FROM old'), ['1970-01-01T01:00:00Z']);
+    t.deepEqual(
+      await own.sql(`SELECT start = 'epoch'::timestamptz + '1h', pg_typeof("end") FROM fresh`),
+      ['t|text'],
+    );
+  },
+);
+
 const REMEMBERING = `
 import rainstorm
 

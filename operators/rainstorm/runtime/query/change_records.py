@@ -5,8 +5,8 @@ A change is a dictionary with `op`, `before` and `after`. For a table with the k
     key "7", value {"name": "Ann"}  ->  {'op': 'update', 'before': None, 'after': {'id': '7', 'name': 'Ann'}}
     key "7", no value               ->  {'op': 'delete', 'before': {'id': '7'}, 'after': None}
 
-`Envelopes` removes Kafka Connect's wrapper of `schema` and `payload`. `topic_table.py` finds the row of a tombstone, and
-drops the messages that a newer one in another partition has replaced.
+`Envelopes` removes Kafka Connect's wrapper of `schema` and `payload`. `topic_table.py` finds the row of a tombstone,
+and drops the messages that a newer one in another partition has replaced.
 """
 
 from __future__ import annotations

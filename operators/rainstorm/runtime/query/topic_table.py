@@ -7,7 +7,7 @@
    A timestamp that goes backwards counts as that of its row's previous message there, so both orders agree.
 2. A row keeps its newest message. Rows are compared, and not keys, because one key may write many rows.
 3. A tombstone deletes the row that its key last wrote, unless another key has written that row since.
-4. If its key has written no row, it deletes the row that the key names (`message_keys.py`), unless another key wrote it.
+4. If its key has written no row, it deletes the one that it names (`message_keys.py`), unless another key wrote it.
 5. A rejected message is like a tombstone, unless some key has written several rows: it may then be about any of them.
 """
 
