@@ -22,10 +22,11 @@ kafkaTest(
 kafkaTest(
   'a mirror and a query apply the newest change of a key that has moved',
   async (t, { client, url, place }) => {
-    const change = (id: number, op: string, partition: number, time: number) => {
+    const start = Date.now();
+    const change = (id: number, op: string, partition: number, after: number) => {
       const row = { id, op };
       const value = JSON.stringify({ op, before: row, after: op === 'd' ? null : row });
-      return { key: `order-${id}`, value, partition, time };
+      return { key: `order-${id}`, value, partition, time: start + after };
     };
     await client.create('moved', 2);
     // Each partition has old and new changes, so neither may be read before the other.
@@ -33,7 +34,7 @@ kafkaTest(
     await client.produce('moved', [
       ...ids.map((id) => change(id, 'c', id % 2, 1000)),
       ...ids.map((id) => change(id, id < 2 ? 'u' : 'd', (id + 1) % 2, 2000)),
-      { key: 'order-2', value: null, partition: 1, time: 2000 },
+      { key: 'order-2', value: null, partition: 1, time: start + 2000 },
     ]);
     const script = `import rainstorm
 rainstorm.changes('${url('moved')}').to('mirror.jsonl', apply=True, key='id')
