@@ -42,7 +42,7 @@ import {
   visibleLines,
 } from './format/index.ts';
 import { type Io, write } from './io.ts';
-import { progressOf, type SourceSizes } from './progress.ts';
+import { progressOf, type SourceSizes, withoutServerViews } from './progress.ts';
 import { successorOf } from './rebuilding.ts';
 import { resultExcerpt } from './result-excerpt.ts';
 import { sourceSize } from './source-size.ts';
@@ -112,6 +112,7 @@ export class Following {
     const sizes = await this.#sourceSizes();
     const first = await service.job(job);
     const isEndless = this.#options.spec.sources.some(({ follow }) => follow);
+    const serverStages = this.#serverStages(job);
     let last = first;
     try {
       for await (const seen of service.watch(job, signal)) {
@@ -123,7 +124,7 @@ export class Following {
         }
         this.#reportOutages(seen);
         if (quiet) continue;
-        const progress = progressOf(seen, sizes, this.#elapsed(first));
+        const progress = progressOf(seen, sizes, this.#elapsed(first), serverStages);
         // The switch to a new version makes the next write of the old one fail.
         const givesWay = seen.state === 'failed' && (await successorOf(service, seen));
         this.#view.update(
@@ -264,7 +265,7 @@ export class Following {
       outcome: endedAtSavepoint(view) ? 'saved' : (outcomes[view.state] ?? 'stopped'),
       tuplesIn: sourceIn,
       filtered: filteredOut(view.stages),
-      tuplesOut: resultCount(view.stages) ?? 0,
+      tuplesOut: resultCount(withoutServerViews(view.stages, this.#serverStages(view.job))) ?? 0,
       duplicatesDropped: sum('duplicates'),
       resent: sum('resent'),
       restarts: sum('restarts'),
@@ -299,10 +300,15 @@ export class Following {
     }
     const output = sinksOf({ id: job, spec }).map((sink) => {
       const counts = stages.at(sink.stage)?.counts;
-      const records = counts?.delivered ?? counts?.out ?? 0;
+      const records = sink.sink.isServerView ? null : (counts?.delivered ?? counts?.out ?? 0);
       return { name: sink.name ?? '', file: this.#outputName(sink), records };
     });
     return { output, firstLines: [] };
+  }
+
+  #serverStages(job: string): number[] {
+    const sinks = sinksOf({ id: job, spec: this.#options.spec });
+    return sinks.filter(({ sink }) => sink.isServerView).map(({ stage }) => stage);
   }
 
   #outputName(output: JobSink): string {

@@ -39,11 +39,21 @@ export interface SourceSizes {
   readonly total: number | null;
 }
 
-export function progressOf(view: JobView, sizes: SourceSizes, elapsedMs: number): ProgressSnapshot {
+/** @param serverStages those whose sink has a view that the server refreshes */
+export function progressOf(
+  view: JobView,
+  sizes: SourceSizes,
+  elapsedMs: number,
+  serverStages: readonly number[] = [],
+): ProgressSnapshot {
   const { stages, state } = view;
   const resting = isResting(state);
   const bottleneck = resting ? null : limitOf(stages);
   const rows = rowsOf(stages);
+  const counted = withoutServerViews(stages, serverStages);
+  const isIdle = (stage: number): boolean =>
+    serverStages.includes(stage) && !inputStages(stages, stage).includes(0);
+  const shownRows = rows.filter((row) => !row.every(isIdle));
   const inputRates = entryStages(stages, rows[0] ?? []).map((stage) => stages[stage].rate);
   const copying = resting ? undefined : stages[0]?.counts.copying;
   return {
@@ -51,12 +61,22 @@ export function progressOf(view: JobView, sizes: SourceSizes, elapsedMs: number)
     begun: state !== 'submitted' && state !== 'starting',
     resting,
     source: { ...sourceProgress(view, sizes), rate: resting ? 0 : sum(inputRates) },
-    stages: rows.map((row) => rowProgress(stages, row, bottleneck)),
+    stages: shownRows.map((row) => rowProgress(counted, row, bottleneck)),
     phase: wasReplaced(view) ? 'replaced by a new version' : state,
     ...(copying !== undefined && { copying }),
     ...(view.watermark && { watermark: describeWatermark(view.watermark) }),
     ...(view.late !== undefined && { late: view.late }),
   };
+}
+
+/** No row of a view that the server refreshes passes through the job. Its sink gets only the record that takes the table over. */
+export function withoutServerViews(stages: Stages, serverStages: readonly number[]): Stages {
+  if (serverStages.length === 0) return stages;
+  const unsent = Object.fromEntries(serverStages.map((stage) => [`sent${stage}`, 0]));
+  return stages.map((stage) => {
+    const unwritten = serverStages.includes(stage.stage) && { out: 0, delivered: 0 };
+    return { ...stage, counts: { ...stage.counts, ...unsent, ...unwritten } };
+  });
 }
 
 /** How much of the input is done. The bytes are an estimate that assumes records of equal size. */

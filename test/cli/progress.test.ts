@@ -154,3 +154,22 @@ test('earlier clock ticks hide no queue, and neither a tick nor a blank row make
     ).stages[0].lag;
   t.deepEqual([queued(61, 540, 500), queued(1, 600, 500), queued(0, 100, 5)], [60, 0, 0]);
 });
+
+test('of many stages, the progress shows the first ones and those that need attention', (t) => {
+  const stages = Array.from({ length: 64 }, (_, stage) => ({
+    in: 1,
+    out: 1,
+    dead: +(stage === 50),
+  }));
+  const progress = progressOf(view(stages), { total: null }, 1);
+  const line = progressLine('j', progress, null);
+  t.regex(line, /\| s1 1 in.*\| s6 1 in, 1 out \| s50 1 in, 1 out, 1 failed \| 56 more stages \|/);
+  t.true(line.length < 300);
+  const lines = progressLines(
+    'j',
+    progress,
+    null,
+    terminalOf(new FakeScreen(true), { NO_COLOR: '1' }),
+  );
+  t.deepEqual([lines.length, lines.at(-1)], [17, '  48 more stages']);
+});

@@ -60,6 +60,9 @@ export interface StageProgress {
 }
 
 const BAR_WIDTH = 24;
+/** A job has a stage for each of its sinks, and may have hundreds. */
+const STAGES_IN_LINE_MAX = 8;
+const STAGE_LINES_MAX = 16;
 
 /** One line, for output that cannot be redrawn. */
 export function progressLine(
@@ -71,7 +74,8 @@ export function progressLine(
   const head = `${visible(title)}: ${visible(snapshot.phase)}`;
   const elapsed = `${humanDuration(elapsedMs)} elapsed`;
   if (!begun) return `${head}, ${elapsed}`;
-  const stageTexts = stages.map((stage) => {
+  const { shown, omitted } = selected(stages, STAGES_IN_LINE_MAX);
+  const stageTexts = shown.map((stage) => {
     const numbers = [`${humanCount(stage.in)} in`, `${humanCount(stage.out)} out`];
     const more = [...ifAny(stage, 'lag', 'dead', 'restarts'), ...limitTexts(stage)];
     return `${visible(stage.name)} ${[...numbers, ...more].join(', ')}`;
@@ -80,6 +84,7 @@ export function progressLine(
   return [
     facts.join(', '),
     ...stageTexts,
+    ...omitted,
     ...remarks(snapshot),
     [elapsed, ...etaTexts(etaMs)].join(', '),
   ].join(' | ');
@@ -102,16 +107,32 @@ export function progressLines(
     ...rateTexts(source),
     ...(etaMs === null ? [humanDuration(elapsedMs)] : etaTexts(etaMs)),
   ].join('  ');
+  const { shown, omitted } = selected(stages, STAGE_LINES_MAX);
   // Cutting a long remark would drop the partition that holds the watermark back.
   const notes = remarks(snapshot).flatMap((text) =>
     displayWidth(text) + 2 > room ? text.split(/(?<=,) /) : text,
   );
   return [
     barLine(head, facts, snapshot.source, terminal),
-    ...[...stageLines(stages), ...notes.map((text) => `  ${text}`)].map((line) =>
+    ...[...stageLines(shown), ...[...omitted, ...notes].map((text) => `  ${text}`)].map((line) =>
       terminal.style.dim(fitText(line, room)),
     ),
   ];
+}
+
+/** At most `most` stages, in their order, and a text for the rest. Those that need attention are shown first. */
+function selected(
+  stages: readonly StageProgress[],
+  most: number,
+): { readonly shown: readonly StageProgress[]; readonly omitted: readonly string[] } {
+  if (stages.length <= most) return { shown: stages, omitted: [] };
+  const urgency = ({ dead, restarts, limit, lag }: StageProgress): number =>
+    dead > 0 || restarts > 0 || limit !== undefined ? 2 : Math.min(lag, 1);
+  const [first, ...others] = stages;
+  const urgent = others.toSorted((left, right) => urgency(right) - urgency(left));
+  const chosen = new Set([first, ...urgent.slice(0, most - 2)]);
+  const omitted = [`${stages.length - chosen.size} more stages`];
+  return { shown: stages.filter((stage) => chosen.has(stage)), omitted };
 }
 
 /** `head`, a bar if the total is known and there is room, and `facts`. */

@@ -30,10 +30,10 @@ export interface JobSummary {
   readonly elapsedMs: number;
   /** Tuples a second over this run. */
   readonly rate: number;
-  /** The path or name of the output, or each of several sinks. */
+  /** The path or name of the output, or each of several sinks. The records of a view that the server refreshes are null. */
   readonly output:
     | string
-    | readonly { readonly name: string; readonly file: string; readonly records: number }[];
+    | readonly { readonly name: string; readonly file: string; readonly records: number | null }[];
   /** The paths or names of those that a failed job has left as they were. */
   readonly unwritten?: readonly string[];
   /** The first lines of the output; those beyond `FIRST_LINES_MAX` are left out. */
@@ -137,6 +137,7 @@ function outputFacts({ output, unwritten = [] }: JobSummary): [label: string, va
   if (typeof output === 'string')
     return [['output', unwritten.includes(output) ? `${output} (not written)` : output]];
   return output.map(({ name, file, records }) => {
+    if (records === null) return [`sink ${name}`, `${file} (refreshed by the server)`];
     const count = `${humanCount(records)} ${records === 1 ? 'record' : 'records'}`;
     return [`sink ${name}`, `${file} (${unwritten.includes(file) ? 'not written' : count})`];
   });
