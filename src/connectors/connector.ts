@@ -14,6 +14,7 @@
  * 3. Every command loads all connectors, so they load their client libraries only on demand
  *    (`external/library.ts`).
  */
+
 import type * as z from 'zod';
 import type { Clock, Fault, Logger } from '../core/index.ts';
 import type {
@@ -37,6 +38,7 @@ import type { PinnedCommit, PinnedTable, PinnedView, ViewToPin } from './pinned-
 import type { ContentsFound, SavedContents, SinkFingerprint } from './sink-contents.ts';
 import type { Source, SourceOptions, SourcePosition } from './source.ts';
 import type { SourceInput } from './source-input.ts';
+import type { Login, ViewMethods } from './view-methods.ts';
 
 export interface Connector {
   /** The tag in stored jobs; it never changes. */
@@ -244,33 +246,6 @@ export type ColumnMeanings = Readonly<Record<string, ColumnMeaning>>;
 export interface RegisteredFields {
   readonly schemaId: number;
   readonly types: FieldTypes;
-}
-
-/** A view and its base tables. Their URLs have no options, because they take those of the view. */
-export type FoundView = Omit<StoredView, 'path' | 'tables'> & {
-  readonly tables: readonly {
-    readonly name: string;
-    readonly table: string;
-    readonly url: string;
-  }[];
-};
-
-/** Whom a URL connects to, and as whom. */
-export interface Login {
-  /** Equal for all addresses of a database. */
-  readonly database: string;
-  readonly role: string;
-}
-
-/** The two ways to keep a view current. */
-export interface ViewMethods<View = FoundView> {
-  /** `problem` is a whole message, and `reason` its cause on one line. The server can wait for a `missing` view. */
-  readonly engine:
-    | { readonly kind: 'found'; readonly view: View }
-    | { readonly kind: 'refused' | 'missing'; readonly problem: string; readonly reason: string };
-  /** Stands for the view in a query while the server computes it. */
-  readonly placeholder: View;
-  readonly login: Login;
 }
 
 /** One of the sources that a single task reads together; see `groups`. */

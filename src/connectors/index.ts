@@ -10,7 +10,7 @@
  * wherever their bytes are stored; `results` writes to sinks and handles their existing content.
  */
 
-export type { MirrorFacts, ViewMethods } from './connector.ts';
+export type { MirrorFacts } from './connector.ts';
 export {
   type BatchLimits,
   DEFAULT_BATCH,
@@ -192,3 +192,4 @@ export { hasCrc, type TextPosition } from './text/text-identity.ts';
 export { hasUnclosedArray } from './text/unclosed-array.ts';
 export { mapLeaves, unambiguous } from './types/forms.ts';
 export { type Field, membersOf, type Row } from './types/row.ts';
+export type { ViewMethods } from './view-methods.ts';

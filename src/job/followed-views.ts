@@ -71,3 +71,8 @@ export function viewsOf(
   const views = queries.flatMap((query) => query.views ?? []);
   return [...new Map(views.map((view) => [view.path, view])).values()];
 }
+
+/** Those of the views that have the base table with this URL. */
+export function viewsOver(views: readonly StoredView[], url: string): StoredView[] {
+  return views.filter(({ tables }) => tables.some(({ path }) => path.split('?')[0] === url));
+}

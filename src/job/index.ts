@@ -126,6 +126,7 @@ export {
   type StoredView,
   toleranceOf,
   viewsOf,
+  viewsOver,
 } from './followed-views.ts';
 export {
   checkedFreshness,

@@ -53,11 +53,17 @@ class Expansion:
         """As `as_written`. The user cannot read a definition, so an error in one names its view."""
         if error.table is not None and error.table in self.views:
             return self._place_of(error.table)
-        if error.place and (view := self._view_at(place)):
+        if readers := self.readers_of(error.table):
+            error.refused_views = dict.fromkeys(readers, error.problem)
+        elif error.place and (view := self._view_at(place)):
             error.refused_views = {view: error.problem}
             error.problem = f'cannot follow the view {self.views[view]["name"]}: {error.problem}'
             error.notes = ''
         return self.as_written(place)
+
+    def readers_of(self, table: str | None) -> list[str]:
+        """The views that have this base table."""
+        return [name for name, view in self.views.items() if any(base['name'] == table for base in view['tables'])]
 
     def script_of(self, name: str) -> str:
         """A query for one of the views alone."""
@@ -143,6 +149,8 @@ def _expand(query: Query, views: Mapping[str, Definition]) -> None:
     try:
         outline = outline_of(text)
     except SqlError as error:
+        if error.place is None:
+            _blame_size(error, expansion)
         error.place = expansion.blame(error, place_of(error, text))
         raise
 
@@ -159,6 +167,20 @@ def _expand(query: Query, views: Mapping[str, Definition]) -> None:
     query.text = text
     query.reads_clock = outline.reads_clock
     query.expansion = expansion
+
+
+def _blame_size(error: SqlError, expansion: Expansion) -> None:
+    """Finds the views that take the script over a limit of its size. The largest go first."""
+    from .conflicting_views import blame, succeeds, surplus
+
+    views = expansion.views
+
+    def fits(kept: Sequence[str]) -> bool:
+        statements = [_statement(name, view if name in kept else {'sql': 'SELECT 1'}) for name, view in views.items()]
+        return succeeds(outline_of, ''.join(statements) + expansion.text)
+
+    in_engine = [name for name, view in views.items() if 'server' not in view]
+    blame(error, surplus(sorted(in_engine, key=lambda name: len(views[name]['sql'])), fits))
 
 
 def _refuse_options(table: TableInput, view: Definition) -> None:

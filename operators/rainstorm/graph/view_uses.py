@@ -28,6 +28,15 @@ def view_uses(graph: Graph) -> list[dict[str, Any]]:
     return uses
 
 
+def movable_views(graph: Graph, query: Query) -> list[str]:
+    """The names of the query's views that the engine computes, although their uses would let the server do so."""
+    if query.expansion is None:
+        return []
+    fixed = {use['path'] for use in view_uses(graph) if use['refresh'] == 'engine' or use['sinks'] is None}
+    views = query.expansion.views
+    return [name for name, view in views.items() if 'server' not in view and view['path'] not in fixed]
+
+
 def _uses_in(graph: Graph, query: Query) -> list[dict[str, Any]]:
     if query.expansion is None:
         return []

@@ -12,16 +12,20 @@ query's *digest*, which changes with any edit. When the job runs again, `head` a
 
 from __future__ import annotations
 
+from contextlib import nullcontext
+from functools import partial
+
 from .._dataclass import replace
 from ..graph.nodes import Map
 from ..graph.query import Query
 from ..graph.refusals import locating
+from ..graph.view_uses import movable_views
 from ..runtime.query.binding import Binding, Lineage
 from ..runtime.query.closed_tables import continued_schemas
 from ..runtime.query.declarations import types_of_unguessed
 from ..runtime.query.later_queries import LaterQueries
 from ..runtime.query.other_library import as_compiled_here, library_problem
-from ..runtime.query.planning import QueryQuestion, choose_types
+from ..runtime.query.planning import QueryQuestion, choose_types, tables_of
 from ..runtime.query.result_form import ResultReaders
 from ..runtime.query.schema import Schema
 from ..sql.api import (
@@ -30,6 +34,7 @@ from ..sql.api import (
     Plan,
     SqlError,
     can_convert,
+    compile_query,
     index_of,
     misreading_of_edit,
     stored_types,
@@ -53,6 +58,7 @@ from .timed_changes import add_order_facts
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
+    from contextlib import AbstractContextManager
     from typing import Any
 
     from ..graph.graph import Graph
@@ -68,7 +74,7 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
         if not isinstance(node, Query):
             continue
         try:
-            with locating(node):
+            with locating(node), _blaming_views(graph, node):
                 bindings[node], digests[node] = _bind(graph, node, head, samples, bindings)
                 if 'edit' in head:
                     check_new_readers(graph, node, bindings[node], head['edit'])
@@ -92,7 +98,28 @@ def compile_queries(graph: Graph, head: Head, samples: bytes) -> Head:
             query['tableDrafts'] = table_drafts(graph, node, binding, head['sources'], samples)
     if skipped := skipped_partitions(graph, bindings, head['sources'], samples):
         frame['skippedFolders'] = skipped
+    if not head['stored'] and (recomputed := _recomputed_views(graph, bindings)):
+        frame['recomputedViews'] = recomputed
     return frame
+
+
+def _blaming_views(graph: Graph, node: Query) -> AbstractContextManager[None]:
+    if node.expansion is None:
+        return nullcontext()
+    from ..graph.conflicting_views import blaming_conflicts
+
+    return blaming_conflicts(node, movable_views(graph, node))
+
+
+def _recomputed_views(graph: Graph, bindings: Mapping[Query, Binding]) -> dict[str, str]:
+    found = {}
+    for node, binding in bindings.items():
+        if node.expansion and binding.plan and binding.plan.is_whole and binding.plan.outputs:
+            from ..graph.conflicting_views import recomputed_views
+
+            attempt = partial(compile_query, tables=tables_of(node, binding.schemas), time_zone=node.time_zone)
+            found.update(recomputed_views(node, movable_views(graph, node), attempt))
+    return found
 
 
 def _bind(

@@ -24,13 +24,10 @@ import {
 } from '../../job/index.ts';
 import type {
   CheckedContext,
-  FoundView,
-  Login,
   NamedSource,
   RegisteredFields,
   SavepointTerms,
   SourceHistory,
-  ViewMethods,
 } from '../connector.ts';
 import { invalid } from '../external/errors.ts';
 import { retryLimitMs } from '../external/outage.ts';
@@ -38,6 +35,7 @@ import { withPatience } from '../external/patience.ts';
 import type { ContentsFound, SavedContents, SinkFingerprint } from '../sink-contents.ts';
 import type { SourcePosition } from '../source.ts';
 import type { SourceInput } from '../source-input.ts';
+import type { FoundView, Login, ViewMethods } from '../view-methods.ts';
 import {
   type Bound,
   type BoundSink,
@@ -224,9 +222,9 @@ export async function findViews(
       const tables = view.tables.map(({ url, ...table }) => ({ ...table, path: url + options }));
       return { ...view, path, tables };
     };
-    const { engine, placeholder, login } = methods;
+    const { engine, placeholder } = methods;
     const translated = engine.kind === 'found' ? { ...engine, view: stored(engine.view) } : engine;
-    return [{ engine: translated, placeholder: stored(placeholder), login }];
+    return [{ ...methods, engine: translated, placeholder: stored(placeholder) }];
   });
   return found.flat();
 }

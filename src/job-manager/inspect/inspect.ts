@@ -1,9 +1,13 @@
 /** Answers the questions of `decide`. */
 import { present } from '../../core/index.ts';
+import { type JobSpec, sinkSpecs } from '../../job/index.ts';
 import type { Context } from '../decide/command.ts';
 import type { Facts } from '../decide/facts.ts';
 import type { Question } from '../decide/plan.ts';
+import { fitTables } from '../decide/table-shapes.ts';
 import { withServerFallback } from '../resolve/server-fallback.ts';
+import type { DescribedJob } from '../streams/describe-job.ts';
+import { ViewDrawbacks } from '../streams/view-methods.ts';
 import { inspectEdit, inspectEditFromNow, inspectScripts, inspectState } from './edit.ts';
 import { findEmptiedLoad } from './emptied-load.ts';
 import { inspectInput } from './input.ts';
@@ -60,7 +64,25 @@ async function inspectAccepted(
   const { opened } = facts;
   // A savepoint and a rerun fix the sources.
   if (opened === undefined || start.kind !== 'fresh') return accept(facts);
-  return withServerFallback(command.id, opened.job, options, (job) =>
-    accept({ ...facts, opened: { ...opened, job } }),
-  );
+  const resolving = { ...options, isRebuild: role.rebuilt !== null };
+  return withServerFallback(command.id, opened.job, resolving, async (job) => {
+    const known = await accept({ ...facts, opened: { ...opened, job } });
+    if (facts.earlier?.needsTypes && known.accepted) checkTablesOfViews(known.accepted.spec, job);
+    return known;
+  });
+}
+
+/**
+ * A job that rebuilds itself must not end because the table of one view is blocked, as by a user's view over
+ * it. The server leaves only that table stale. @throws ViewDrawbacks
+ */
+function checkTablesOfViews(spec: JobSpec, { movableViews = [] }: DescribedJob): void {
+  const { obstacles } = fitTables(spec);
+  const drawbacks: Record<string, string> = {};
+  for (const { file, view } of sinkSpecs(spec)) {
+    const obstacle = obstacles.find(({ parameters }) => parameters.url === file);
+    if (obstacle !== undefined && view !== undefined && movableViews.includes(view))
+      drawbacks[view] = `in its table, ${obstacle.parameters.problem}`;
+  }
+  if (Object.keys(drawbacks).length > 0) throw new ViewDrawbacks(drawbacks);
 }

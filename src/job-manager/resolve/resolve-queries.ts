@@ -28,6 +28,7 @@ import { compileQueries } from '../../operator/index.ts';
 import { unsupported } from '../streams/connect-streams.ts';
 import type { DescribedJob, InspectedStream } from '../streams/describe-job.ts';
 import { hasQuery } from '../streams/limit-tasks.ts';
+import { ViewDrawbacks } from '../streams/view-methods.ts';
 import { type EditFacts, editFrame, withStoredDatabases, withStoredSources } from './edit-facts.ts';
 import { wantsTasks } from './partition-queries.ts';
 import { QueryFacts, type QueryInput } from './query-facts.ts';
@@ -52,7 +53,7 @@ export interface CompileOptions {
  */
 export async function withQueries(
   planned: JobSpec,
-  { written, spec: described, streams, commands }: DescribedJob,
+  { written, spec: described, streams, commands, movableViews = [] }: DescribedJob,
   { clock, stored = [], sampled, checked, edit, checksState }: CompileOptions,
 ): Promise<{ readonly spec: JobSpec; readonly skipped: SkippedFolders }> {
   const skipped = new Map<number, readonly string[]>();
@@ -106,6 +107,9 @@ export async function withQueries(
       const parameters = { name: spec.name, problem: answer.error, ...late };
       throw refusingViews(fault('GRAPH_UNSUPPORTED', parameters), answer.refusedViews);
     }
+    const { recomputedViews = {} } = answer;
+    if (movableViews.some((path) => path in recomputedViews))
+      throw new ViewDrawbacks(recomputedViews);
     for (const [name, folders] of Object.entries(answer.skippedFolders ?? {}))
       skipped.set(facts.sourceOf(name), folders);
     facts.nameFiles(answer.namedFiles);

@@ -38,6 +38,8 @@ export interface DescribedJob {
   readonly streams: readonly (InspectedStream | null)[];
   /** The job with all of its sources and sinks. Its stages are not planned yet. */
   readonly spec: JobSpec;
+  /** The paths of the engine's views that the caller would give to the server if they had a drawback. */
+  readonly movableViews?: readonly string[];
 }
 
 /** @throws OPERATOR_START_FAILED for a file that cannot say what it does, and what `expandStreams` throws */

@@ -36,6 +36,8 @@ export interface DatabaseOrigin {
   readonly host: ConnectorHost;
   /** The views that a check of the compiled job has refused. */
   readonly refused?: RefusedViews;
+  /** The drawbacks that earlier tries have found. */
+  readonly drawbacks?: RefusedViews;
   /** The requests of the jobs that this one rebuilds, in which views may have failed. */
   readonly requests?: readonly WiderTypes[];
   /** The views of a savepoint, or of an earlier try. Those of the server stay there. */
@@ -150,8 +152,9 @@ function withHistory(methods: ViewMethods<StoredView>, origin: DatabaseOrigin): 
     ({ failedViews }) => engine.kind === 'found' && failedViews?.[path] === engine.view.digest,
   );
   const failure = earlier?.server?.reason ?? request?.problem ?? null;
+  const drawback = origin.drawbacks?.[path] ?? methods.drawback;
   return refused(
-    { ...methods, placeholder: earlier ?? placeholder, failure },
+    { ...methods, placeholder: earlier ?? placeholder, failure, drawback },
     origin.refused?.[path],
   );
 }

@@ -2,15 +2,32 @@
  * Decides whether the engine or the server computes a followed view.
  *
  * The server writes the view straight into tables of its database, so no row reaches the job. Any
- * other use needs the engine. With `auto`, the engine keeps every view that it can maintain.
+ * other use needs the engine. With `auto`, the engine keeps every view that it can maintain,
+ * unless that has a *drawback* and the server would write only tables of RainStorm's own.
  */
 import { type ConnectorHost, sinkLogin, type ViewMethods } from '../../connectors/index.ts';
 import { fault } from '../../core/index.ts';
-import { isPipe, type JobSink, type RefreshMode, type StoredView } from '../../job/index.ts';
+import {
+  isPipe,
+  type JobSink,
+  type RefreshMode,
+  type RefusedViews,
+  type StoredView,
+} from '../../job/index.ts';
 
 export interface Candidate extends ViewMethods<StoredView> {
   /** How the engine has failed on this view before. It tries again only if the server is no choice. */
   readonly failure: string | null;
+}
+
+/** Ends a try at resolving a job, so that the next one knows these drawbacks of its views. */
+export class ViewDrawbacks extends Error {
+  readonly views: RefusedViews;
+
+  constructor(views: RefusedViews) {
+    super('the server would do better for some views');
+    this.views = views;
+  }
 }
 
 /** What one output of a query does with a view. */
@@ -22,16 +39,18 @@ export interface ViewUse {
 
 /** @throws CONNECTOR_FAILED, and what the check of a sink throws */
 export async function chooseMethod(
-  { engine, placeholder, login, failure }: Candidate,
+  { engine, placeholder, login, failure, drawback = null }: Candidate,
   uses: readonly ViewUse[],
   host: ConnectorHost,
 ): Promise<StoredView> {
   const mode = modeOf(placeholder, uses);
-  const isEngineWanted = mode === 'engine' || (mode === 'auto' && failure === null);
+  const isEngineWanted = mode === 'engine' || (mode === 'auto' && (failure ?? drawback) === null);
   if (engine.kind === 'found' && isEngineWanted) return engine.view;
-  const obstacle = obstacleInUses(uses) ?? (await obstacleInLogins(uses, login, host));
+  const isOptional = engine.kind === 'found' && mode === 'auto' && failure === null;
+  const obstacle =
+    obstacleInUses(uses) ?? (await obstacleInSinks(uses, { login, isOptional }, host));
   if (obstacle === null && mode !== 'engine') {
-    const reason = engine.kind === 'found' ? failure : engine.reason;
+    const reason = engine.kind === 'found' ? (failure ?? drawback) : engine.reason;
     return { ...placeholder, server: { reason: mode === 'server' ? null : reason } };
   }
   if (engine.kind === 'found' && mode === 'auto') return engine.view;
@@ -77,10 +96,16 @@ function obstacleInUses(uses: readonly ViewUse[]): string | null {
   return null;
 }
 
-/** One session reads the view and writes the table. */
-async function obstacleInLogins(
+/**
+ * One session reads the view and writes the table. The engine accepts more types in a user's table than
+ * the server does, so a move that `isOptional` is not worth that risk.
+ */
+async function obstacleInSinks(
   uses: readonly ViewUse[],
-  { database, role }: ViewMethods['login'],
+  {
+    login: { database, role },
+    isOptional,
+  }: Pick<ViewMethods, 'login'> & { readonly isOptional: boolean },
   host: ConnectorHost,
 ): Promise<string | null> {
   for (const output of uses.flatMap((use) => use.sinks() ?? [])) {
@@ -88,6 +113,7 @@ async function obstacleInLogins(
     if (login?.database !== database) return `${output.sink.file} is in another`;
     if (login.role !== role)
       return `only as ${role}, who reads the view, while ${login.role} writes ${output.sink.file}`;
+    if (isOptional && login.isUsersTable) return `${output.sink.file} is the user's own`;
   }
   return null;
 }

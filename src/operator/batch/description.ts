@@ -218,6 +218,8 @@ export const compiledMessage = z.object({
   /** With `error`, the column or field that no table has. */
   unknown: text.optional(),
   refusedViews,
+  /** The views that make the plan compute its other outputs whole too, each with that reason. */
+  recomputedViews: refusedViews,
   /** The sources whose records need the field `filename`. */
   namedFiles: z.array(text).default([]),
   /** By source, the partitions whose rows are all filtered out. */

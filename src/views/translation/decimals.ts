@@ -61,7 +61,7 @@ export function declaredDigits(modifier: number): { precision: number; scale: nu
 
 /** Gives a table's `numeric` column the form that its type modifier calls for. */
 export function storedNumeric(column: Value, modifier: number): Value {
-  if (modifier < 0) return { ...column, form: TEXT_FORM };
+  if (modifier < 0) return { ...column, form: { ...TEXT_FORM, hasLostScale: true } };
   const { precision, scale } = declaredDigits(modifier);
   const hasUsualScale = scale >= 0 && scale <= Math.min(precision, SCALE_MAX);
   if (precision > DIGITS_MAX || !hasUsualScale) {
@@ -111,7 +111,7 @@ function decimalText(sql: string, scale: number): string {
 }
 
 export function asDecimal(value: Value): Value {
-  return inForm(value, { ...formOf(value), isText: false });
+  return inForm(value, { ...formOf(value), isText: false, hasLostScale: false });
 }
 
 /** The form that holds all of these. */
@@ -123,6 +123,7 @@ export function commonForm(values: readonly Value[]): NumericForm {
     scale,
     hasFixedScale: forms.every((form) => form.hasFixedScale && form.scale === scale),
     isCut: forms.some((form) => form.isCut),
+    hasLostScale: forms.some((form) => form.hasLostScale),
   };
 }
 

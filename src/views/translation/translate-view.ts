@@ -53,6 +53,8 @@ export interface TranslatedView {
   readonly latitudes: readonly Latitude[];
   /** The columns that list items in any order. A string has the separator between them. */
   readonly openOrders: ReadonlyMap<string, { readonly separator: string }>;
+  /** The columns that copy a `numeric` without a declared scale, and give 1.50 as 1.500000000. */
+  readonly paddedColumns: readonly string[];
   /** A hash that changes whenever the result may. It does not depend on `tableSql`. */
   readonly digest: string;
 }
@@ -133,10 +135,11 @@ function translated(
   const view = relationOf(oid);
   const name = `${view.schema}.${view.table}`;
   const translation = new Translation(definitions, tableSql, translateQuery);
-  const { sql, values } = withNumberedVariables(() => {
+  const { sql, values, copied } = withNumberedVariables(() => {
     const rows = viewRows(view, { translation, expanding: [] });
     return {
       sql: rows.sql,
+      copied: rows.columns,
       values: rows.columns.map((column, place) => shown(heldIn(`__view.c${place + 1}`, column))),
     };
   });
@@ -152,6 +155,9 @@ function translated(
   }
   return {
     openOrders,
+    paddedColumns: view.columns
+      .filter((_, place) => copied[place].form?.hasLostScale)
+      .map(({ name }) => name),
     sql: `SELECT ${items.join(', ')} FROM (${sql}) AS __view`,
     columns: view.columns.map(({ name, type, modifier, sqlType }, place) => {
       const held = values[place];

@@ -16,6 +16,8 @@ export interface NumericForm {
   readonly hasFixedScale: boolean;
   /** Whether it comes from a quotient or a float, whose places beyond the 20th are dropped. */
   readonly isCut?: boolean;
+  /** Whether it comes from a column in which each value has a scale of its own, which the engine does not store. */
+  readonly hasLostScale?: boolean;
 }
 
 export interface Value {

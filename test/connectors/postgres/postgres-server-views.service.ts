@@ -58,7 +58,10 @@ serialTest(
     await shop.sql(`INSERT INTO notes VALUES ('a'); UPDATE notes SET body = 'b';
     INSERT INTO hits VALUES (4); DELETE FROM orders WHERE store = 1`);
     await shop.place.done(t, ['stop', 'mixed']);
-    t.is((await running.ended).code, 0);
+    const { code, stderr } = await running.ended;
+    t.is(code, 0);
+    t.regex(stderr, /sink live_lists +\S+ \(refreshed by the server\)/);
+    t.notRegex(stderr, /live_lists-sink/);
     t.deepEqual(await shop.sql('SELECT * FROM live_lists, live_keyless, live_doubled'), [
       '2|[2]|b|4|8',
     ]);
@@ -164,6 +167,29 @@ serialTest(
       await shop.untilEqual(running, `live_${view}`, 'SELECT id FROM orders');
   },
 );
+
+serialTest('a view that slows others down or loses its table affects only itself', async (t) => {
+  const more = `CREATE VIEW "UPPER" AS SELECT id FROM orders; CREATE VIEW upper AS SELECT city FROM stores;
+    CREATE VIEW chain AS WITH RECURSIVE up AS (SELECT id FROM stores UNION SELECT id + 1 FROM up WHERE id < 3) TABLE up;
+    CREATE TABLE fees (id int PRIMARY KEY, fee numeric); INSERT INTO fees VALUES (1, 1.50);
+    CREATE VIEW prices AS TABLE fees;
+    CREATE TABLE bins (id int PRIMARY KEY); CREATE VIEW stock AS TABLE bins`;
+  const shop = await ViewShop.create(t, server, 'apart', more);
+  const views = ['UPPER', 'upper', 'chain', 'prices', 'stock'];
+  const running = shop.start(shop.copying(views));
+  const untilEqual = async (): Promise<void> => {
+    for (const view of views) await shop.untilEqual(running, `"live_${view}"`, `TABLE "${view}"`);
+  };
+  await untilEqual();
+  t.deepEqual(announced(running.stderr()), ['chain', 'prices']);
+
+  await shop.sql('DROP TABLE bins CASCADE');
+  await shop.untilSaid(running, /live_stock is stale/);
+  await shop.sql(`CREATE TABLE bins AS SELECT 7 AS id; CREATE VIEW stock AS TABLE bins;
+    INSERT INTO stores VALUES (9, 'Lund'); DELETE FROM orders WHERE id = 1`);
+  await untilEqual();
+  t.deepEqual(announced(running.stderr()), ['chain', 'prices', 'stock']);
+});
 
 serialTest('an update moves a view to the engine and back, until the table is taken', async (t) => {
   const shop = await ViewShop.create(t, server, 'edited');

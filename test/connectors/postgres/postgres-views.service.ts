@@ -343,7 +343,7 @@ serialTest('a bag of rows is exact after kills, also during verify and a rebuild
 });
 
 serialTest(
-  'a table whose type would round the view is refused, also after a migration',
+  'a table whose type would round the view is refused, and after a migration stale',
   async (t) => {
     const more = `CREATE VIEW prices AS SELECT id, total FROM orders;
     CREATE TABLE live_prices (id bigint PRIMARY KEY, total numeric(9,1))`;
@@ -356,11 +356,10 @@ serialTest(
     await shop.untilEqual(first, 'live_prices', 'TABLE prices');
     await shop.sql(`CREATE VIEW dashboard AS TABLE live_prices; DROP VIEW prices;
     CREATE VIEW prices AS SELECT id, (total + 0.004)::numeric(10,3) AS total FROM orders`);
-    const { code, stderr } = await first.ended;
-    t.not(code, 0);
-    t.regex(stderr.replace(/\s+/g, ' '), /the view rounded.dashboard/);
+    await shop.untilSaid(first, /the view rounded.dashboard/);
+    await shop.untilSaid(first, /live_prices is stale/);
     await shop.sql('DROP VIEW dashboard');
-    await shop.untilEqual(shop.start(words), 'live_prices', 'TABLE prices');
+    await shop.untilEqual(first, 'live_prices', 'TABLE prices');
   },
 );
 

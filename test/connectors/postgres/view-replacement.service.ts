@@ -175,6 +175,6 @@ serialTest('readers keep their names and grants through a switch and a migration
   await shop.sql(
     `CREATE VIEW wrapper AS TABLE live_top; ALTER MATERIALIZED VIEW top RENAME n TO m`,
   );
-  const { stderr } = await running.ended;
-  t.regex(stderr.replace(/\s+/g, ' '), /no column 'n', but the view switched.wrapper uses it/);
+  await shop.untilSaid(running, /no column 'n', but the view switched.wrapper uses it/);
+  await shop.untilSaid(running, /live_top is stale/);
 });

@@ -1,4 +1,4 @@
-"""Fails a query when a row fails one of its PostgreSQL views, and says which views are at fault.
+"""Fails a query when one of its PostgreSQL views fails, and says which views are at fault.
 
 Their results must equal PostgreSQL's, so no row may be rejected. A resumed job would meet the same change again, so the
 error asks for a rebuild from a new snapshot. A later change, even in the same transaction, may have corrected the row.
@@ -11,7 +11,7 @@ from contextlib import closing
 from time import time_ns
 
 from ..._errors import NarrowTypesError
-from ...graph.view_uses import view_uses
+from ...graph.view_uses import movable_views
 from ...sql.api import DataError, View, compile_query, outline_of, outputs_of_statement
 from .planning import tables_of
 
@@ -38,11 +38,29 @@ def view_failure(graph: Graph, node: Query, names: Sequence[str], cause: str, ha
     if has_flushed:
         request['columns'] = [('row', str(time_ns()))]
     else:
-        needs_engine = {use['path'] for use in view_uses(graph) if use['refresh'] == 'engine' or use['sinks'] is None}
-        movable = {view['path']: view['digest'] for view in views if view['path'] not in needs_engine}
+        movable = _movable_digests(graph, node, names)
         request.update(columns=list(movable.items()), failedViews=movable)
     advice = 'correct the row or the view, and run the same command again to rebuild the results'
     return NarrowTypesError(f'{subject}: {problem}; {advice}', request)
+
+
+def engine_failure(graph: Graph, node: Query, names: Sequence[str], cause: str) -> NarrowTypesError | None:
+    """For a failure that no row is to blame for, such as a lack of memory. None if the server can take no view over."""
+    assert node.expansion is not None
+    movable = _movable_digests(graph, node, names)
+    if not movable:
+        return None
+    subject = ', '.join(view['name'] for view in node.expansion.views.values() if view['path'] in movable)
+    problem = f'the query failed: {cause.partition(". ")[0].rstrip(".")}'
+    request = {'problem': problem, 'table': subject, 'columns': list(movable.items()), 'failedViews': movable}
+    return NarrowTypesError(f'{subject}: {problem}; run the same command again to rebuild the results', request)
+
+
+def _movable_digests(graph: Graph, node: Query, names: Sequence[str]) -> dict[str, str]:
+    """By path, the digests of those of the views that the server could compute."""
+    assert node.expansion is not None
+    views = [node.expansion.views[name] for name in movable_views(graph, node) if name in names]
+    return {view['path']: view['digest'] for view in views}
 
 
 def views_of_statement(node: Query, binding: Binding, statement: int | None) -> list[str]:
@@ -60,7 +78,7 @@ def views_failing_batch(node: Query, binding: Binding, table: str, blocks: list[
     """A plan checks a table's rows for all of its readers at once, so this tries the batch on each view alone."""
     assert node.expansion is not None
     expansion = node.expansion
-    readers = [name for name, view in expansion.views.items() if any(base['name'] == table for base in view['tables'])]
+    readers = expansion.readers_of(table)
     if len(readers) == 1:
         return readers
     tables = tables_of(node, binding.schemas)

@@ -20,6 +20,7 @@ from ...sql.api import (
     RELAYED_CHANGES,
     DataError,
     Format,
+    RunError,
     Split,
     TypeCheck,
     as_column,
@@ -116,6 +117,14 @@ class ViewFeeder(TypedTables):
                 if not table.is_of_view:
                     raise
                 raise self._batch_failure(table.name, blocks, layout, error.cause) from None
+            except RunError as error:
+                if not table.is_of_view:
+                    raise
+                from .failed_views import engine_failure
+
+                assert self.node.expansion is not None
+                views = self.node.expansion.readers_of(table.name)
+                raise engine_failure(self.context.graph, self.node, views, error.cause) or error from None
             if spellings and not check.is_stopped:
                 spellings.check(blocks, check.with_nulls)
             return absorbed
@@ -176,15 +185,17 @@ class ViewFeeder(TypedTables):
 
     @contextmanager
     def _blaming_views(self) -> Iterator[None]:
-        """Turns a value that fails a flush into the failure of the followed views that need it, if there are any."""
+        """Turns a failed statement into the failure of the followed views that need it, if there are any."""
         try:
             yield
-        except DataError as error:
+        except RunError as error:
             if self.node.expansion is None:
                 raise
-            from .failed_views import view_failure, views_of_statement
+            from .failed_views import engine_failure, view_failure, views_of_statement
 
             views = views_of_statement(self.node, self.state.binding, error.statement)
+            if not isinstance(error, DataError):
+                raise engine_failure(self.context.graph, self.node, views, error.cause) or error from None
             has_flushed = 'has flushed' in self.state.task.data
             raise view_failure(self.context.graph, self.node, views, error.cause, has_flushed) from None
 

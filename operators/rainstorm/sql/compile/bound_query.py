@@ -82,7 +82,7 @@ class BoundQuery:
         self.query.node, self.warnings = with_mixed_values(Trees(database, self.syntax), self.index, self.tables)
         self.query.node = with_filenames(self.syntax, self.query, self.tables)
         spell_view_times(database, self.syntax, self.query)
-        views = {name: tables[name] for name in self.query.script.followed_views if name in tables}
+        views = {cte: tables[name] for cte, name in self.query.script.followed_views.items() if name in tables}
         has_meanings = any(table.meanings for table in (*self.tables.values(), *views.values()))
         self.translation = self._translate(views) if has_meanings else None
         column_types = chain.from_iterable(table.columns.values() for table in self.tables.values())

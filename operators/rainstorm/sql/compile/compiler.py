@@ -81,15 +81,16 @@ def compile_query(
     """
     plan_edition = like.edition if like else edition
 
-    def compile_typed(typed: Mapping[str, Table]) -> Plan:
-        return _compile_query(sql, typed, functions, time_zone, like, prefers_changes, plan_edition)
-
     def compile_script(script: str) -> Plan:
-        return compile_query(script, tables, functions, time_zone, like, prefers_changes, plan_edition)
+        def compile_typed(typed: Mapping[str, Table]) -> Plan:
+            return _compile_query(script, typed, functions, time_zone, like, prefers_changes, plan_edition)
+
+        with deep_recursion():
+            return compile_passing_time(script, tables, like, compile_typed)
 
     try:
         with repeatable(compile_script):
-            return compile_passing_time(sql, tables, like, compile_typed)
+            return compile_script(sql)
     except SqlError:
         check_each_view(sql, lambda script: _compile_query(script, tables, (), time_zone, None, False, edition))
         raise

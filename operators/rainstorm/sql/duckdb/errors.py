@@ -137,13 +137,17 @@ class BindError(SqlError):
         return found[1] if found else ''
 
 
-class DataError(SqlError):
-    """A value has failed a running query. `cause` is DuckDB's message, without a remedy."""
+class RunError(SqlError):
+    """DuckDB has failed a running query. `cause` is DuckDB's message, without a remedy."""
 
     def __init__(self, message: str, cause: str, statement: int | None = None) -> None:
         super().__init__(message)
         self.cause = cause
         self.statement = statement  # its position in the plan, if one of a flush has failed
+
+
+class DataError(RunError):
+    """A value is to blame, as opposed to a lack of memory or a bug."""
 
 
 class LibraryError(SqlError):

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 from ..._errors import SpillError
 from ..._patterns import lazy_pattern
-from ..duckdb.errors import DataError, DuckError, SqlError
+from ..duckdb.errors import DataError, DuckError, RunError
 
 _SUM_OVERFLOW = lazy_pattern('Overflow in (HUGEINT addition|SUM of DECIMAL)')
 _USE_TRY = (
@@ -32,4 +32,5 @@ def reported(statement: int | None = None) -> Iterator[None]:
         elif str(error).startswith('Out of Memory'):
             remedy = ' Allow the job more memory.'
         message = f'the query failed: {error.summary.rstrip(".")}.{remedy}'
-        raise DataError(message, error.summary, statement) if error.is_about_data else SqlError(message) from error
+        kind = DataError if error.is_about_data else RunError
+        raise kind(message, error.summary, statement) from error

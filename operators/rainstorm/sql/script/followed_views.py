@@ -11,41 +11,53 @@ A *followed view* is a view in PostgreSQL, which RainStorm keeps current by foll
 
 from __future__ import annotations
 
-from collections.abc import Collection
+import re
+from collections.abc import Collection, Mapping
 
 from ..duckdb.syntax import Tree, arguments, constant_of, function_name, replaced
 from ..duckdb.text import default_alias
 
 
-def with_followed_views(query: Tree, views: Collection[str]) -> Tree:
+def cte_name(view: str, sql: str, number: int) -> str:
+    """DuckDB ignores the case of a CTE's name. So a view gets a number if another URL differs from it only in case."""
+    spellings = set(re.findall(re.escape(view) + r'''(?=['"])''', sql, re.IGNORECASE))
+    return f'{view} {number}' if spellings - {view} else view
+
+
+def with_followed_views(query: Tree, views: Mapping[str, str]) -> Tree:
+    """`views` has the name of the CTE of each view."""
+
     def as_view(node: Tree) -> Tree | None:
-        if node.get('type') == 'BASE_TABLE' and node['table_name'] in views:
-            return {**node, 'alias': node['alias'] or default_alias(node['table_name'])}
+        if node.get('type') == 'BASE_TABLE' and (name := node['table_name']) in views:
+            return {**node, **_naming(views[name]), 'alias': node['alias'] or default_alias(name)}
         if node.get('type') != 'TABLE_FUNCTION':
             return None
         call = node['function']
         if function_name(call) == 'source' and (name := _view_in(call, views)):
-            return _as_table(node, name)
+            return _as_table(node, name, views[name])
         if function_name(call) == 'timed' and (name := _view_in(call, views)):
-            return _with_view_argument(node, name)
+            return _with_view_argument(node, name, views[name])
         return None
 
     rewritten: Tree = replaced(query, as_view) if views else query
     return rewritten
 
 
-def _as_table(node: Tree, name: str) -> Tree:
+def _naming(cte: str) -> Tree:
+    return {'table_name': cte, 'qualified_name': {'path': [cte]}}
+
+
+def _as_table(node: Tree, name: str, cte: str) -> Tree:
     """`source('name', ...)` becomes `"name"`."""
     kept = {member: node[member] for member in ('sample', 'column_name_alias', 'query_location')}
-    path = {'table_name': name, 'qualified_name': {'path': [name]}}
-    return {**kept, 'type': 'BASE_TABLE', 'alias': node['alias'] or default_alias(name), **path}
+    return {**kept, 'type': 'BASE_TABLE', 'alias': node['alias'] or default_alias(name), **_naming(cte)}
 
 
-def _with_view_argument(node: Tree, name: str) -> Tree:
+def _with_view_argument(node: Tree, name: str, cte: str) -> Tree:
     """`timed('name', ...)` becomes `timed("name", ...)`."""
     call = node['function']
     first, *others = call['arguments']
-    reference = {'class': 'COLUMN_REF', 'type': 'COLUMN_REF', 'alias': '', 'column_names': [name]}
+    reference = {'class': 'COLUMN_REF', 'type': 'COLUMN_REF', 'alias': '', 'column_names': [cte]}
     renamed = {**call, 'arguments': [{**first, 'expression': reference}, *others]}
     return {**node, 'function': renamed, 'alias': node['alias'] or default_alias(name)}
 
@@ -64,13 +76,16 @@ def _view_in(call: Tree, views: Collection[str]) -> str | None:
     return None
 
 
-def copied_view(query: Tree, views: Collection[str], ctes: Collection[Tree]) -> str | None:
-    """The followed view of which the query returns all rows and columns as they are, perhaps through other views."""
+def copied_view(query: Tree, views: Mapping[str, str], ctes: Collection[Tree]) -> str | None:
+    """The followed view of which the query returns all rows and columns as they are, perhaps through other views.
+
+    `views` has the name of each view by that of its CTE.
+    """
     if not _copies_table(query):
         return None
     name: str = query['from_table']['table_name']
     if name in views:
-        return name
+        return views[name]
     for cte in ctes:
         if cte['key'].lower() == name.lower():
             return copied_view(cte['value']['query_node'], views, [other for other in ctes if other is not cte])

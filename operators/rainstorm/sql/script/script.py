@@ -21,7 +21,7 @@ from ..duckdb.errors import SqlError, at_place
 from ..duckdb.syntax import Syntax, Tree, function_name, walk
 from ..duckdb.text import commas, identifier
 from .copies import Destination, read_copy
-from .followed_views import copied_view, with_followed_views
+from .followed_views import copied_view, cte_name, with_followed_views
 from .loads import Load, read_load
 from .lookups import mark_lookups
 from .macros import Macros
@@ -58,8 +58,8 @@ class Script:
     is_plain: bool
     # The statement of each view and output, by the name of its CTE.
     texts: Mapping[str, str]
-    # The names of the views that stand for views in PostgreSQL.
-    followed_views: Sequence[str] = ()
+    # The names of the views that stand for views in PostgreSQL, by those of their CTEs.
+    followed_views: Mapping[str, str]
     # For each output, the followed view that it only copies, if any.
     copied_views: Sequence[str | None] = ()
     # For each output, all followed views that it reads.
@@ -76,7 +76,7 @@ def read_script(syntax: Syntax, sql: str) -> Script:
             raise
     else:
         query = with_windows(syntax, sql, mark_lookups(syntax, sql, query), {})
-        return Script(query, [Destination()], is_plain=True, texts={output_name(0): sql.strip()})
+        return Script(query, [Destination()], is_plain=True, texts={output_name(0): sql.strip()}, followed_views={})
     reader = _Reader(syntax, sql)
     for statement in statements:
         refuse_table_arguments(statement)
@@ -104,7 +104,7 @@ class _Reader:
         self.outputs: list[Tree] = []
         self.destinations: list[Destination] = []
         self.texts: dict[str, str] = {}
-        self.followed_views: list[str] = []
+        self.followed_views: dict[str, str] = {}
         self.copied_views: list[str | None] = []
         self.loads: list[Load] = []
         self._text = ''  # of the statement that is being read
@@ -134,14 +134,15 @@ class _Reader:
             raise statement.error("only the last statement can be a SELECT. Write COPY (SELECT ...) TO 'url'.")
         self._output(query, Destination())
 
-    def _view(self, definition: Span) -> None:
+    def _view(self, definition: Span, cte: str | None = None) -> None:
         name, rest = definition.take(NAME)
         listed, rest = rest.take_group()
         keyword, query = rest.take(r'AS\b')
         columns = [item.take(NAME) for item in listed.items()] if listed else []
         if not (name and keyword) or any(other or not column for column, other in columns):
             raise definition.error('invalid view; write CREATE VIEW name AS SELECT ...')
-        if name.name.lower() in self._views:
+        cte = cte or name.name
+        if cte.lower() in self._views:
             raise name.error(f'the view {name.name} is defined twice')
         tree = self._expanded(query.query(self._syntax))
         if columns:  # They go on a subquery, where DuckDB refuses too many names. On a CTE it would ignore them.
@@ -149,12 +150,14 @@ class _Reader:
             inner = tree
             tree = self._syntax.parse(f'FROM (SELECT 1) AS {identifier(name.name)}({names})')
             tree['from_table']['subquery']['node'] = inner
-        self._views[name.name.lower()] = self._cte(name.name, tree)
-        self.texts[name.name] = self._text
+        self._views[cte.lower()] = self._cte(cte, tree)
+        self.texts[cte] = self._text
 
     def _followed_view(self, definition: Span) -> None:
-        self._view(definition)
-        self.followed_views.append(definition.take(NAME)[0].name)
+        name = definition.take(NAME)[0].name
+        cte = cte_name(name, self._sql, len(self.followed_views))
+        self._view(definition, cte)
+        self.followed_views[cte] = name
 
     def _output(self, query: Tree, destination: Destination) -> None:
         self.texts[output_name(len(self.outputs))] = self._text
@@ -173,7 +176,7 @@ class _Reader:
                 problem = f'source() takes a path or a URL, and {name} is a view. Move the call into it.'
                 raise at_place(problem, self._sql, source['query_location'])
         expanded = mark_lookups(self._syntax, self._sql, self._macros.expanded(query))
-        expanded = with_followed_views(expanded, self.followed_views)
+        expanded = with_followed_views(expanded, {name: cte for cte, name in self.followed_views.items()})
         return with_windows(self._syntax, self._sql, expanded, self._views)
 
     def _cte(self, name: str, query: Tree) -> Tree:
@@ -198,7 +201,7 @@ class _Reader:
     def followed_by(self, output: Tree) -> list[str]:
         """The followed views that an output reads, perhaps through other views."""
         used = self._used_views([output]) if self.followed_views else []
-        return [cte['key'] for cte in used if cte['key'] in self.followed_views]
+        return [self.followed_views[cte['key']] for cte in used if cte['key'] in self.followed_views]
 
     def _used_views(self, outputs: list[Tree]) -> list[Tree]:
         """The CTEs of the views that these outputs need.

@@ -1,7 +1,7 @@
 /** Reads the definition of a table from the system catalogs. */
 
 import { present } from '../../../core/index.ts';
-import type { Login } from '../../connector.ts';
+import type { Login } from '../../view-methods.ts';
 import { quoteTable, type TableName } from './address.ts';
 import type { Connection } from './connection.ts';
 

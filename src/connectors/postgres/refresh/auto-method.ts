@@ -12,8 +12,9 @@ import { serverViewConnector } from './server-view-connector.ts';
 export async function autoMethod(context: SourceContext): Promise<ExplainedView | null> {
   const methods = await findView(context);
   if (methods === null) return null;
-  const { engine, placeholder } = methods;
-  if (engine.kind === 'found') return explainEngineView(engine.view, []);
+  const { engine, placeholder, drawback = null } = methods;
+  const reason = engine.kind === 'found' ? drawback : engine.reason;
+  if (engine.kind === 'found' && reason === null) return explainEngineView(engine.view, []);
   const { refresh } = await serverViewConnector.check({ ...context, note: () => undefined });
-  return explainServerView({ ...placeholder, server: { reason: engine.reason } }, refresh);
+  return explainServerView({ ...placeholder, server: { reason } }, refresh);
 }

@@ -1,8 +1,8 @@
 /** Finds out, without changing anything, how a view can be kept current. */
 import { isFault } from '../../../core/index.ts';
 import type { StoredView } from '../../../job/index.ts';
-import type { FoundView, ViewMethods } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
+import type { FoundView, ViewMethods } from '../../view-methods.ts';
 import { parseAddress } from '../client/address.ts';
 import { describeTable, holds, loginOf } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
@@ -46,7 +46,13 @@ export async function findView(
     }
     const engine =
       state.kind === 'found' ? await ifFollowable(context, connection, state.view) : state;
-    return { engine, placeholder: placeholderOf(context, relation, login.database), login };
+    const drawback = state.kind === 'found' ? state.drawback : null;
+    return {
+      engine,
+      drawback,
+      placeholder: placeholderOf(context, relation, login.database),
+      login,
+    };
   } finally {
     giveBack(context, connection);
   }

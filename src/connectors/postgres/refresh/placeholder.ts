@@ -2,8 +2,9 @@
  * Stands in a query for a view that the server computes. It has no rows, so the query only gives each
  * table of the view an empty first result, with which the sink takes that table over.
  */
-import type { DeclaredFields, FoundView } from '../../connector.ts';
+import type { DeclaredFields } from '../../connector.ts';
 import { quoteName } from '../../sql/statements.ts';
+import type { FoundView } from '../../view-methods.ts';
 import type { TableName } from '../client/address.ts';
 import { baseTable } from '../source/followed-view.ts';
 import type { SourceContext } from '../source/source-options.ts';

@@ -31,7 +31,7 @@ export async function warnOfMovedViews(
   if (request === undefined) return;
   for (const { path, schema, name, server } of new Set(tables.map(({ stored }) => stored))) {
     const isRedefined = request.table === path.split('?')[0];
-    const hasFailed = request.failedViews?.[path] !== undefined;
+    const hasFailed = request.columns.some(([name]) => name === path);
     if (!server?.reason || !(isRedefined || hasFailed)) continue;
     const message = `the view ${schema}.${name} is now refreshed by the server, because the engine cannot maintain it: ${server.reason}`;
     await task.warn?.({ topic: message, message });

@@ -12,7 +12,7 @@ import { openTableGroup } from '../../sql/table-group.ts';
 import { checkTableSink, keyColumns, PROGRESS_TABLE } from '../../sql/table-settings.ts';
 import type { TableSink } from '../../sql/table-writer.ts';
 import { parseAddress, type TableName, tableTarget } from '../client/address.ts';
-import { loginOf } from '../client/catalog.ts';
+import { describeTable, loginOf } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
 import {
   type ConnectionOptions,
@@ -24,7 +24,7 @@ import { Alterations } from './alterations.ts';
 import { CatalogCache } from './catalog-cache.ts';
 import { type CheckedTarget, checkSink } from './check-sink.ts';
 import { CrashMarker } from './crash-marker.ts';
-import { createSharedTable } from './own-table.ts';
+import { createSharedTable, isOwnTable } from './own-table.ts';
 import { PostgresTable } from './postgres-table.ts';
 import { readingTable } from './readable-table.ts';
 import type { Session, Target } from './sink-session.ts';
@@ -51,7 +51,12 @@ export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
 
   async login(context) {
     const connection = await borrow(context);
-    return loginOf(connection).finally(() => giveBack(context, connection));
+    try {
+      const table = await describeTable(connection, parseAddress(context));
+      return { ...(await loginOf(connection)), isUsersTable: !isOwnTable(table) };
+    } finally {
+      giveBack(context, connection);
+    }
   },
 
   async open(context, writer) {

@@ -29,6 +29,7 @@ import {
 } from '../../source.ts';
 import { Connection } from '../client/connection.ts';
 import { ChangeStream } from './change-stream.ts';
+import { withRebuildRequest } from './lost-tables.ts';
 import { dueCopy, MigrationGap } from './migration-gap.ts';
 import { parseLsn } from './pgoutput.ts';
 import { checkSlot, enableFailover, unpublishOthers, whenSlotIsFree } from './replication-slot.ts';
@@ -82,6 +83,8 @@ export class DatabaseSource implements Source {
   /** The context and the task options of the first table, which stands for the whole source. */
   readonly #context: CheckedSource;
   readonly #task: SourceOptions;
+  /** As it was given. Its signal outlasts a failure of the source. */
+  readonly #first: Member;
   readonly #file: string;
   readonly #closed = new AbortController();
   #phase: Phase = { kind: 'preparing' };
@@ -91,7 +94,7 @@ export class DatabaseSource implements Source {
     const source = new DatabaseSource(members);
     await source.#start().catch(async (error: unknown) => {
       await source.close();
-      throw error;
+      throw await withRebuildRequest(error, members[0]);
     });
     return source;
   }
@@ -107,6 +110,7 @@ export class DatabaseSource implements Source {
     this.#tables = this.#members.filter((table) => table !== null);
     this.#context = this.#tables[0].context;
     this.#task = task;
+    this.#first = members[0];
     this.#file = `jobs/${task.plan.id}/snapshot-${task.index}`;
     this.name = context.url;
     this.position = (task.from as TablePosition | null) ?? { kind: 'start' };
@@ -161,7 +165,7 @@ export class DatabaseSource implements Source {
       // A failure in the background aborts the statements of this step. Report that cause instead.
       const phase = this.#phase;
       const hasCause = phase.kind === 'failed' && phase.error !== this.#closed.signal.reason;
-      throw hasCause ? phase.error : error;
+      throw await withRebuildRequest(hasCause ? phase.error : error, this.#first);
     }
   }
 

@@ -4,6 +4,7 @@
  * definition in DuckDB's SQL, the column types, and a source for each base table.
  */
 import { createHash } from 'node:crypto';
+import { reasonOf } from '../../../core/index.ts';
 import { canonicalJson } from '../../../job/index.ts';
 import {
   findDefinition,
@@ -13,8 +14,9 @@ import {
   translateView,
   ViewRefusal,
 } from '../../../views/index.ts';
-import type { FoundView } from '../../connector.ts';
+import { asRetryable } from '../../external/errors.ts';
 import type { OpenOrders } from '../../pinned-rows.ts';
+import type { FoundView } from '../../view-methods.ts';
 import type { TableName } from '../client/address.ts';
 import { databaseIdentity } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
@@ -27,7 +29,12 @@ const INNER_MATERIALIZED_VIEWS = `SELECT format('%s.%I', relnamespace::regnamesp
   FROM pg_class WHERE oid = ANY ($1::oid[]) AND oid <> $2 AND relkind = 'm' ORDER BY 1`;
 
 export type ViewState =
-  | { readonly kind: 'found'; readonly view: FoundView; readonly openOrders: OpenOrders }
+  | {
+      readonly kind: 'found';
+      readonly view: FoundView;
+      readonly openOrders: OpenOrders;
+      readonly drawback: string | null;
+    }
   | { readonly kind: 'refused'; readonly problem: string; readonly reason: string }
   /** The name does not exist, or belongs to a table. */
   | { readonly kind: 'missing' };
@@ -46,7 +53,15 @@ export async function readView(context: SourceContext, name: TableName): Promise
     });
   } catch (error) {
     if (error instanceof MissingDefinition) return { kind: 'missing' };
-    if (!(error instanceof ViewRefusal)) throw error;
+    if (asRetryable(error) !== null || connection.isLost) throw error;
+    if (!(error instanceof ViewRefusal)) {
+      const reason = `its definition cannot be translated (${reasonOf(error)})`;
+      return {
+        kind: 'refused',
+        problem: `cannot follow the view ${name.table}: ${reason}`,
+        reason,
+      };
+    }
     const causes = new Set(error.problems.map(({ what }) => what));
     return { kind: 'refused', problem: error.message, reason: [...causes].join('; ') };
   } finally {
@@ -61,11 +76,8 @@ async function translated(
 ): Promise<ViewState> {
   const inSql = (table: TableName): string =>
     `'${baseTable(context, table).name.replaceAll("'", "''")}'`;
-  const { sql, digest, tables, views, columns, latitudes, openOrders } = await translateView(
-    connection,
-    relation.oid,
-    inSql,
-  );
+  const { sql, digest, tables, views, columns, latitudes, openOrders, paddedColumns } =
+    await translateView(connection, relation.oid, inSql);
   if (tables.length === 0) {
     const problem = 'the view reads no table, so there are no changes to follow';
     return { kind: 'refused', problem, reason: 'it reads no table' };
@@ -85,7 +97,11 @@ async function translated(
     ...(inner.length > 0 && { innerMaterializedViews: inner.map(({ name }) => name) }),
     database: await databaseIdentity(connection),
   };
-  return { kind: 'found', view, openOrders };
+  const drawback =
+    paddedColumns.length === 0
+      ? null
+      : `it would change the trailing zeros of ${paddedColumns.join(', ')}, whose numeric has no declared scale`;
+  return { kind: 'found', view, openOrders, drawback };
 }
 
 /**

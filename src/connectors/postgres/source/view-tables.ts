@@ -3,7 +3,13 @@
  * followed views that the engine therefore cannot maintain.
  */
 import { isFault } from '../../../core/index.ts';
-import { type JobPlan, refusingViews, type StoredView, viewsOf } from '../../../job/index.ts';
+import {
+  type JobPlan,
+  refusingViews,
+  type StoredView,
+  viewsOf,
+  viewsOver,
+} from '../../../job/index.ts';
 import { failed } from '../../external/errors.ts';
 import { quoteName } from '../../sql/statements.ts';
 import { checkAccess } from './column-access.ts';
@@ -15,9 +21,7 @@ type Job = Pick<JobPlan, 'id' | 'spec'>;
 
 /** @throws CONNECTOR_FAILED */
 export function checkTableUse(source: Table, job: Job, index: number): void {
-  const views = viewsOf(job.spec.queries).filter(({ tables }) =>
-    tables.some(({ path }) => urlOf(path) === source.url),
-  );
+  const views = viewsOver(viewsOf(job.spec.queries), source.url);
   try {
     checkAccess(source, job, index);
   } catch (error) {
