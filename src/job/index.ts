@@ -348,7 +348,7 @@ export {
   sourceTableOf,
 } from './query-projection.ts';
 export { INLINE_QUERY, isQuery, isQueryJob } from './query-stage.ts';
-export { isReadAsUpserts, needsKeyOrder } from './query-upserts.ts';
+export { isReadAsUpserts, needsKeyOrder, replacesRowsByKey } from './query-upserts.ts';
 export { type ConsumedLog, type RebuiltJob, readRebuilt, rebuiltFileName } from './rebuilt-job.ts';
 export { recordsFiltered, recordsIn, recordsOut, surplusInputs } from './record-counts.ts';
 export { recordTypes } from './record-types.ts';

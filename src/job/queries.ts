@@ -129,8 +129,10 @@ export const compiledQuery = z.strictObject({
   plan: queryPlan.nullable(),
   /** The topics that only this query reads, and in which a message replaces the row of its key. */
   upserts: texts.optional(),
-  /** The topics that it reads as changes, or by key after other steps. Each key must be read in order. */
+  /** The topics that it reads as changes. Each key must be read in order. */
   changeTopics: texts.optional(),
+  /** The same for those whose values reach it through a stream, and replace the row of their key. */
+  keyedTopics: texts.optional(),
   /** The key by which several tasks can share it, or why they cannot. */
   partitioning: z.union([z.strictObject({ key: texts }), z.strictObject({ obstacle: z.string() })]),
   /** It has several statements, `source()` or variables, so only nodes that know this field can run it. */

@@ -19,15 +19,27 @@ export function isReadAsUpserts(spec: JobSpec, source: number): boolean {
  * order, so it leaves the order to event time.
  */
 export function needsKeyOrder(spec: JobSpec, source: number): boolean {
-  const isChanges = spec.stages.some(({ part }) => {
-    const topics = queriesOf(spec, { part }).flatMap(({ changeTopics = [] }) => changeTopics);
-    const inputs = part?.inputs.filter(({ numbers }) => numbers.includes(source)) ?? [];
-    return inputs.some((input) => topics.includes(input.source));
-  });
-  if (isChanges) return true;
+  if (isListed(spec, source, 'changeTopics') || isListed(spec, source, 'keyedTopics')) return true;
   if (spec.sources[source].splits !== undefined) return false;
   const isCopied = sinksOf({ id: '', spec }).some((output) => copiesByKey(output, source));
   return isCopied || isReadAsUpserts(spec, source);
+}
+
+/** Whether the records of source number `source` replace rows by key, and are no changes that could delete one. */
+export function replacesRowsByKey(spec: JobSpec, source: number): boolean {
+  if (isListed(spec, source, 'changeTopics')) return false;
+  const upserting = sinksOf({ id: '', spec }).filter(({ sink }) => !sink.apply);
+  return (
+    isListed(spec, source, 'keyedTopics') || upserting.some((output) => copiesByKey(output, source))
+  );
+}
+
+function isListed(spec: JobSpec, source: number, list: 'changeTopics' | 'keyedTopics'): boolean {
+  return spec.stages.some(({ part }) => {
+    const topics = queriesOf(spec, { part }).flatMap((query) => query[list] ?? []);
+    const inputs = part?.inputs.filter(({ numbers }) => numbers.includes(source)) ?? [];
+    return inputs.some((input) => topics.includes(input.source));
+  });
 }
 
 /** The kinds of Python steps whose results stand for more than one record. */

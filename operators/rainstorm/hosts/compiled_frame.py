@@ -85,7 +85,8 @@ def _described(graph: Graph, node: Query, stored: Binding, digest: str, head: He
         'tableClocks': _table_clocks(graph, node, binding),
         'viewPaths': node.expansion and [view['path'] for view in node.expansion.views.values()],
         'upserts': _upserts(graph, node),
-        'changeTopics': _change_topics(graph, node, head),
+        'changeTopics': _changing_topics(graph, node, head, CHANGES),
+        'keyedTopics': _changing_topics(graph, node, head, ROWS),
         'hasClock': has_moving_clock(node, binding),
         'isEdited': bool(binding.revision),
         'isScript': node.is_script,
@@ -224,9 +225,9 @@ def _upserts(graph: Graph, node: Query) -> list[str]:
     return [graph.names[topic.stream] for topic in unshared]
 
 
-def _change_topics(graph: Graph, node: Query, head: Head) -> list[str]:
-    """The topics behind its changing tables whose records lack the partition and time of their messages."""
-    tables = [table for table in node.tables if table.form != MESSAGES and (table.form == CHANGES or table.key)]
+def _changing_topics(graph: Graph, node: Query, head: Head, form: str) -> list[str]:
+    """The topics behind its changing tables of this form. Their records lack the partition and time of a message."""
+    tables = [table for table in node.tables if table.form == form and (form == CHANGES or table.key)]
     names = {graph.names[step] for table in tables for step in graph.upstream(table.node) if isinstance(step, Source)}
     return sorted(name for name in names if head['sources'].get(name, {}).get('connector') == 'kafka')
 

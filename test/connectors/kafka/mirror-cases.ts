@@ -53,3 +53,26 @@ rainstorm.run()
     }
   },
 );
+
+kafkaTest(
+  'a keyed table of values gets the newest of each key, and reports its skipped tombstones',
+  async (t, { client, url, place }) => {
+    const start = Date.now();
+    const price = (id: number, n: number, partition: number) => {
+      return { key: `item-${id}`, value: JSON.stringify({ id, n }), partition, time: start + n };
+    };
+    await client.create('valued', 2);
+    await client.produce('valued', [
+      ...[price(0, 1, 0), price(1, 1, 1), price(0, 2, 1), price(1, 2, 0)],
+      { key: 'item-2', value: null, partition: 0, time: start + 3 },
+    ]);
+    const script = `import rainstorm
+prices = rainstorm.jsonl('${url('valued')}')
+rainstorm.sql('SELECT sum(n) AS n FROM prices', keys={'prices': 'id'}, prices=prices).to('out.txt')
+rainstorm.run()
+`;
+    const stderr = await place.done(t, ['run', place.write('valued.py', script)]);
+    t.deepEqual(place.lines(), ['{"n":4}']);
+    t.regex(stderr, /valued has tombstones, which are skipped/);
+  },
+);

@@ -19,6 +19,7 @@ from rainstorm.runtime.query.tables import QueryTables
 from rainstorm.runtime.query.topic_state import DELETED_SECONDS, TopicState
 from rainstorm.runtime.query.topic_table import TopicTable
 from rainstorm.state.store import Store
+from rainstorm.state.table import ARRIVAL
 from soak import scaled
 
 Message = dict[str, Any]
@@ -125,6 +126,16 @@ class Rules(unittest.TestCase):
         with mock.patch('rainstorm.runtime.query.topic_state.time', return_value=time() + 3 * DELETED_SECONDS):
             topic.send()
         self.assertEqual(stored(), 2)
+
+    def test_keys_that_have_spilled_are_found_again(self) -> None:
+        partitions, expected = random_topic(Random(2))
+        topic = Topic()
+        topic.state.order_of = lambda name: None if name == 'task' else ARRIVAL
+        for batch in batches(Random(2), partitions):
+            topic.send(*batch)
+            topic.state.store.spiller().spill([topic.state])
+        self.assertTrue(topic.state.store.has_spilled())
+        self.assertEqual(topic.rows, expected)
 
     def test_random_moves_give_the_rows_of_the_order_of_writing(self) -> None:
         for seed in range(scaled(100, 5000)):

@@ -52,6 +52,9 @@ class KeyReader:
 
     def identities(self, key: Any) -> tuple[Hashable, Hashable]:
         """The identity of a message's key, and that of the row which it names, or None."""
+        is_plain = type(key) is str and key.isprintable() and not key.startswith(('{', '"'))
+        if is_plain and len(self.columns) == 1:  # this only saves time
+            return key, key
         try:
             fields = self.fields(key)
         except ValueError:
@@ -62,13 +65,13 @@ class KeyReader:
 
     def row_identity(self, row: Mapping[str, Any]) -> Hashable:
         """None if a column of the key is missing or null."""
-        values = [row.get(name) for name in self.columns]
+        values = list(map(row.get, self.columns))
         return None if None in values else identity_of(values)
 
     def stored_values(self, row: Mapping[str, Any]) -> tuple[Any, ...]:
         """The key of a row, for a later deletion. That may spell a number as text."""
-        values = (row[name] for name in self.columns)
-        return tuple(value.text if isinstance(value, Digits) else value for value in values)
+        values = map(row.__getitem__, self.columns)
+        return tuple([value.text if isinstance(value, Digits) else value for value in values])
 
     def _decoded(self, key: Any) -> Any:
         """A key whose format the user has not named is JSON if it looks like that, and otherwise text."""

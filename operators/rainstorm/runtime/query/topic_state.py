@@ -70,7 +70,8 @@ class TopicState:
         self._newly_deleted: list[tuple[Hashable, Hashable]] = []
 
     def writes_of(self, key: Hashable) -> list[Write]:
-        return list(map(Write._make, self.keys.get(key, ())))
+        stored = self.keys.get(key)
+        return list(map(Write._make, stored)) if stored else []
 
     def put_writes(self, key: Hashable, writes: Sequence[Write]) -> None:
         """Call `writes_of` first, which brings the key back into memory."""

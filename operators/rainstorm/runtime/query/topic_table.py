@@ -66,14 +66,16 @@ class TopicTable:
             time = max(time, version.time)  # (1)
         writes = [] if key is None else state.writes_of(key)
         is_live = True
-        if writes or writer is not None:
+        if not writes and writer is not None:  # a new key, without the cost of the general case
+            state.keys.put(key, ((partition, time, self._reader.stored_values(change['after']), NO_TIME),))
+        elif writes:
             own = _write_in(writes, partition)
             time = max(time, own.deleted_at)
             is_live = not self._has_newer_tombstone(writes, partition, time, is_named=writer is None)
             values = None if writer is None else self._reader.stored_values(change['after'])
             if own.row is not None and identity_of(own.row) != row:
                 state.findings.add(_SHARED)
-            state.put_writes(key, _with(writes, own._replace(time=max(time, own.time), row=values)))
+            state.put_writes(key, _with(writes, Write(partition, max(time, own.time), values, own.deleted_at)))
         if version is not None and not self._follows(partition, time, version.partition, version.time):  # (2)
             return None
         state.rows.put(row, (partition, time, writer, is_live))
@@ -128,7 +130,8 @@ class TopicTable:
             partition = message['topic'], partition
         time = _milliseconds(message.get('time'))
         times = self._state.times
-        times[partition] = max(time, times.get(partition, NO_TIME))
+        if time >= times.get(partition, NO_TIME):
+            times[partition] = time
         return partition, time
 
     def _follows(self, partition: Hashable, time: int, earlier_partition: Hashable, earlier_time: int) -> bool:

@@ -6,7 +6,12 @@
  * share of every partition that has messages, the oldest first. If the messages change the rows of a table, `KeyOrder`
  * limits both to those that no older message of their key can follow.
  */
-import { isReadAsUpserts, needsKeyOrder, sourceTableOf } from '../../../job/index.ts';
+import {
+  isReadAsUpserts,
+  needsKeyOrder,
+  replacesRowsByKey,
+  sourceTableOf,
+} from '../../../job/index.ts';
 import { ByteSink } from '../../../kernels/index.ts';
 import { type OffsetRun, runsOfBlock, withNotice } from '../../../tuples/index.ts';
 import { routeText } from '../../external/route-lines.ts';
@@ -75,6 +80,7 @@ export class KafkaSource implements Source {
   /** What `splits` has chosen, while it is being fetched. */
   #piece: Piece | null = null;
   #isWaiting = false;
+  #hasSeenTombstone = false;
   #steppedAt = Number.NEGATIVE_INFINITY;
 
   static async open(context: Context, task: SourceOptions): Promise<KafkaSource> {
@@ -269,6 +275,7 @@ export class KafkaSource implements Source {
   /** Everything that was taken from the queues is decoded, so the position moves to theirs. */
   async #step(first: number, decoded: Decoded): Promise<SourceRecords> {
     this.#reader.resume();
+    await this.#reportTombstones();
     const step = await this.#route(first, decoded);
     const { offsets } = this.#reader;
     this.#position = {
@@ -281,6 +288,17 @@ export class KafkaSource implements Source {
     this.#steppedAt = this.#context.clock.now();
     this.#updateSplits();
     return { ...withOffsets(step, first, decoded), rejected: decoded.rejected };
+  }
+
+  /** A record is only a value, so a table that is kept by key misses the deletions. */
+  async #reportTombstones(): Promise<void> {
+    if (this.#hasSeenTombstone || !this.#decoder.hasSkippedTombstones) return;
+    this.#hasSeenTombstone = true;
+    if (!replacesRowsByKey(this.#task.plan.spec, this.#task.index)) return;
+    const remedy =
+      'to apply them, name the topic in a query and declare its key, or read it with envelope=True';
+    const message = `${this.name} has tombstones, which are skipped, so their rows are not deleted; ${remedy}`;
+    await this.#task.warn?.({ topic: `tombstones of ${this.name}`, message });
   }
 
   /** The records of one block have the same types. */

@@ -151,6 +151,10 @@ export class MessageDecoder {
     return found && agree && fields.length > 0 ? { schemaId: found.id, types } : null;
   }
 
+  get hasSkippedTombstones(): boolean {
+    return this.#tombstones > 0;
+  }
+
   logSkipped(): void {
     if (this.#tombstones === 0) return;
     const { log, url } = this.#context;
