@@ -111,9 +111,7 @@ class TopicTable:
             return None
         if not state.is_complete and version is None:
             return self._delete_unknown(message['key'], named)
-        if not is_rejected:
-            self._note_unmatched(message['key'], named)
-        return None
+        return None if is_rejected else self._delete_unmatched(message['key'], named)
 
     def finish(self) -> None:
         """Call this after the batch."""
@@ -190,15 +188,19 @@ class TopicTable:
             self._warn('earlier release', f'{problem}; if the keys are spelled otherwise, {remedy}')
         return _delete_change(fields)
 
-    def _note_unmatched(self, key: Any, named: Hashable) -> None:
-        """Raises ValueError if all other keys name their rows, and this one cannot be read like them."""
+    def _delete_unmatched(self, key: Any, named: Hashable) -> Change | None:
+        """For a key that has written no row. Raises ValueError if all others name their rows, and this one cannot."""
         findings = self._state.findings
-        if named is None and findings & {_NAMING, _OTHER} == {_NAMING}:
+        keys_name_rows = findings & {_NAMING, _OTHER} == {_NAMING}
+        if named is None and keys_name_rows:
             self._reader.fields(key)  # it explains a key that is not even an object
             raise ValueError(f'the key {shown(key)} has written no row, and has no {", ".join(self._reader.columns)}')
         findings.add(_UNMATCHED)
-        if named is None or not self._fits(self._reader.fields(key)):
+        if named is None or not self._fits(fields := self._reader.fields(key)):
             self._warn_of_unmatched()
+            return None
+        # The key is then a value of its column, whose type decides whether +49 is the row 49.
+        return _delete_change(fields) if keys_name_rows else None
 
     def _fits(self, fields: Mapping[str, Any]) -> bool:
         texts = (fields[name] for name in self._integers if isinstance(fields[name], str))
