@@ -130,9 +130,9 @@ export class ChangeStream {
   ): Promise<ChangeStream> {
     const [{ context }] = tables;
     const replication = replicationOf(sessions);
+    const confirmer = new SlotConfirmer(context, replication);
     const timeline = await checkTimeline(context, replication, from);
     const checked = await checkSlotAndTables(context, sessions, from);
-    const confirmer = new SlotConfirmer(context, replication);
     if (isDurable) await confirmer.advanceBeforeStart(slotName(context), parseLsn(from.lsn));
     await sessions.data.query(ACCEPT_ANY_BYTES);
     const opened = { from: { ...from, timeline }, confirmer, ...checked };

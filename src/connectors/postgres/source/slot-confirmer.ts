@@ -21,9 +21,10 @@ import type { PostgresContext } from '../client/connection-options.ts';
 import { formatLsn, type Lsn, statusUpdate } from './pgoutput.ts';
 import { whenSlotIsFree } from './replication-slot.ts';
 
-/** How long a stream runs before a restart, at the least (3). */
-export const RESTART_MS_MIN = 15_000;
-/** A restart reads the retained log again, so the stream runs this many times as long as that took. */
+/** How long a stream runs before a restart (3). */
+const RESTART_MS_MIN = 15_000;
+const RESTART_MS_MAX = 600_000;
+/** A start reads the catalog and the retained log, so a stream runs this many times as long as that took. */
 const RESTART_COST_FACTOR = 20;
 
 /** `age` counts from the next transaction id, without using it up. */
@@ -40,6 +41,7 @@ export function mayNameStandby(setting: string, applicationName: string): boolea
 export class SlotConfirmer {
   readonly #context: PostgresContext;
   readonly #replication: Replication;
+  readonly #beganAt: number;
   #received: Lsn = 0n;
   #confirmed: Lsn = 0n;
   /** A position that may be sent once all transactions before `nextXid` have ended (2). */
@@ -47,9 +49,11 @@ export class SlotConfirmer {
   #restartMs = RESTART_MS_MIN;
   #restartAt: number | null = null;
 
+  /** Create it before the other work that a new stream needs, which counts toward its cost. */
   constructor(context: PostgresContext, replication: Replication) {
     this.#context = context;
     this.#replication = replication;
+    this.#beganAt = context.clock.now();
   }
 
   /** The slot advances only if the reader starts a new stream (3). */
@@ -62,14 +66,13 @@ export class SlotConfirmer {
     const { connection, applicationName } = this.#replication;
     const [{ names }] = await connection.query(STANDBY_FACTS);
     if (!mayNameStandby(names, applicationName)) return;
-    const { clock } = this.#context;
-    const beganAt = clock.now();
     const target = `'${formatLsn(lsn)}'`;
     const sql = `SELECT pg_replication_slot_advance(slot_name, ${target}) FROM pg_replication_slots
       WHERE slot_name = '${slot}' AND confirmed_flush_lsn < ${target}`;
     await whenSlotIsFree(this.#context, () => connection.query(sql));
     this.#confirmed = lsn;
-    this.#restartMs = Math.max(RESTART_MS_MIN, RESTART_COST_FACTOR * (clock.now() - beganAt));
+    const wantedMs = RESTART_COST_FACTOR * (this.#context.clock.now() - this.#beganAt);
+    this.#restartMs = Math.min(RESTART_MS_MAX, Math.max(RESTART_MS_MIN, wantedMs));
   }
 
   /** Keeps the stream alive, and confirms nothing (1). */
