@@ -1,7 +1,7 @@
 /**
  * The wider types that a query asks for when a value does not fit a guessed one, and it cannot convert its state.
  * A source asks too, when a migration has given another type to a column that a query reads.
- * So does the table of a followed view, when a label of its enum has been renamed.
+ * So does the table of a followed view, when a label of its enum has been renamed, or its domain rejects a value.
  * The task appends a request to a file of the job, and fails. A job that rebuilds it inherits that file.
  */
 import { isFault } from '../core/index.ts';

@@ -23,6 +23,7 @@ export {
   type MaterializedView,
 } from './readers/materialized-views.ts';
 export { releaseReaders } from './readers/reader-views.ts';
+export { type DatabaseCode, readCode, refreshWarnings } from './readers/refreshers.ts';
 export { markingSql, markPublication, PUBLISHING_LOCK } from './readers/release-marks.ts';
 export { releaseSql } from './readers/release-sql.ts';
 export { readSwitchFacts, type SwitchFacts } from './readers/switch-facts.ts';

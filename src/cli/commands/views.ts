@@ -7,6 +7,7 @@ import {
   liveTableOf,
   type MaterializedView,
   type RelationName,
+  refreshWarnings,
   releaseSql,
   type SwitchFacts,
   switchSql,
@@ -127,6 +128,7 @@ async function printSwitch(
   }
   const switched = survey.views.filter((view) => view.reader !== null || due.includes(view));
   await warn(io, switchWarnings(facts, new Set(switched.map(({ oid }) => oid))));
+  await warn(io, refreshWarnings(await survey.code(), due));
   const sql = switchSql(facts);
   const text = `${sql}\n\n${commentedOut(`To undo the switch:\n\n${undo}`)}`;
   await printResult(line, io, { text, json: { switch: sql, undo } });

@@ -21,6 +21,8 @@ export interface ViewAnalysis {
   readonly hiddenInputs: readonly string[];
   /** It depends on the current date, but not on the time of day. Its key holds within a day. */
   readonly readsDate: boolean;
+  /** The output columns that only hold the time at which it is computed. */
+  readonly stamps: readonly string[];
   /** The output columns by which it can be computed piece by piece; empty if none are proved. */
   readonly key: readonly KeyColumn[];
   /** Why it has no key, such as `it has a LIMIT`. */

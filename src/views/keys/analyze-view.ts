@@ -7,6 +7,7 @@ import type { ViewAnalysis } from './analysis.ts';
 import { type Facts, readFacts } from './facts.ts';
 import { inputsOf, nameOf } from './inputs.ts';
 import { planKeys } from './plan-keys.ts';
+import { stampsOf } from './stamps.ts';
 
 /** The connection must not be in a transaction. */
 export async function analyzeView(catalog: Catalog, oid: number): Promise<ViewAnalysis> {
@@ -25,6 +26,7 @@ export async function analyzeView(catalog: Catalog, oid: number): Promise<ViewAn
     restriction: restrictionOf([view, ...replaced], facts),
     hiddenInputs: inputs.hidden,
     readsDate: inputs.readsDate,
+    stamps: stampsOf(view, facts),
     ...planKeys(view, inputs, facts),
   };
 }

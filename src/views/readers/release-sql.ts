@@ -26,6 +26,10 @@ const IS_USER_TYPE = `t.oid >= ${FIRST_USER_OID}
           AND NOT EXISTS (SELECT FROM pg_depend WHERE (classid, objid, deptype) = (t.tableoid, t.oid, 'e'))`;
 const HAS_INNER_TYPE = "(typtype = 'd' OR typinput = 'array_in'::regproc)";
 
+/** No extension may capture a name of ours. The user's event triggers may need the user's path, however. */
+const CATALOG_PATH = 'SET LOCAL search_path = pg_catalog, pg_temp';
+const USERS_PATH = "PERFORM set_config('search_path', old_path, true)";
+
 function shapeOf(relation: string): string {
   return `ARRAY(SELECT attname FROM pg_attribute WHERE attrelid = ${relation}
       AND ${PLAIN_COLUMN} ORDER BY 1)`;
@@ -113,17 +117,17 @@ const CONVERT_TABLES = `-- Convert the columns. The rows stay, and so do the rea
   LOOP
     BEGIN
       statements := ARRAY(SELECT format('DROP VIEW %s', id::regclass) FROM unnest(result.readers) AS id);
-      PERFORM set_config('search_path', '', true);
       SELECT statements || array_agg(format('DROP INDEX %s', name)), json_agg(definition) INTO statements, indexes
       FROM (${TYPED_INDEXES}) AS typed;
-      PERFORM set_config('search_path', old_path, true);
       statements := statements || format('ALTER TABLE %s %s', result.id::regclass, result.actions)
         || ARRAY(SELECT format('COMMENT ON COLUMN %s.%I IS %L', attrelid::regclass, attname,
             concat_ws(chr(10), col_description(attrelid, attnum), '${DROPPED_INDEXES_MARK}' || indexes))
           FROM pg_attribute WHERE (attrelid, attname) = (result.id, result.first_column) AND indexes IS NOT NULL)
         || ARRAY(SELECT unnest(${READER_CREATION})
         FROM pg_class c WHERE c.oid = ANY (result.readers));
+      ${USERS_PATH};
       FOREACH command IN ARRAY statements LOOP EXECUTE command; END LOOP;
+      ${CATALOG_PATH};
       -- The table may be that of any view with these columns.
       views := views || ARRAY(SELECT c.oid FROM pg_class c WHERE relkind IN ('v', 'm')
         AND ${shapeOf('c.oid')} = ${shapeOf('result.id')});
@@ -150,7 +154,10 @@ const DROP_PUBLICATIONS = `-- Drop the publications of the jobs that compute vie
         OR id = prrelid OR id IN (SELECT inhrelid FROM pg_inherits WHERE inhparent = prrelid)))
   LOOP
     IF result.is_ours THEN
-      EXECUTE format('DROP PUBLICATION %I', result.pubname);
+      command := format('DROP PUBLICATION %I', result.pubname);
+      ${USERS_PATH};
+      EXECUTE command;
+      ${CATALOG_PATH};
     ELSE
       RAISE WARNING 'only a member of % can release the publication %', result.owner, result.pubname;
     END IF;
@@ -167,10 +174,12 @@ DECLARE
   shapes text[]; tables oid[]; locked oid[]; wanted oid; plan json; indexes json;
   result record; statements text[]; command text; error_detail text;
 BEGIN
-  PERFORM pg_advisory_xact_lock_shared(${PUBLISHING_LOCK}), set_config('jit', 'off', true);
+  ${CATALOG_PATH};
+  SET LOCAL jit = off;
+  PERFORM pg_advisory_xact_lock_shared(${PUBLISHING_LOCK});
 
   ${[FIND_TABLES, PLAN_COLUMNS, LOCK_TABLES, CONVERT_TABLES, DROP_PUBLICATIONS].join('\n\n  ')}
-  PERFORM set_config('jit', old_jit, true);
+  ${USERS_PATH}, set_config('jit', old_jit, true);
 END $rainstorm$;`;
 }
 

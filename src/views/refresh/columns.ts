@@ -7,6 +7,8 @@ export interface Column {
   readonly type: string;
   /** Such as ` COLLATE "C"`; empty for the default collation and for a type without one. */
   readonly collate: string;
+  readonly isDomain: boolean;
+  readonly isNotNull: boolean;
   /** It has a default or is generated. */
   readonly fillsItself: boolean;
   /** A B-tree takes no long value, so an index of ours holds its hash if the type has one. */
@@ -16,7 +18,7 @@ export interface Column {
 const COLUMNS = `SELECT json_build_object('name', attname, 'type', format_type(atttypid, atttypmod),
     'collate', coalesce((SELECT format(' COLLATE %s.%I', collnamespace::regnamespace, collname)
       FROM pg_collation WHERE oid = attcollation AND collprovider <> 'd'), ''),
-    'fillsItself', atthasdef OR attidentity <> '',
+    'isDomain', typtype = 'd', 'isNotNull', attnotnull, 'fillsItself', atthasdef OR attidentity <> '',
     'indexedBy', CASE WHEN typlen > 0 THEN 'value'
       WHEN typcategory IN ('S', 'N', 'I') OR typoutput IN ('byteaout'::regproc, 'jsonb_out'::regproc) THEN 'hash' END
   ) AS json

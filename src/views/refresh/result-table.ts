@@ -104,12 +104,18 @@ async function alterColumns(
   const isUsed = ({ name }: Column): boolean => view.columns.some((column) => column.name === name);
   const unused = stored.filter((column) => !isUsed(column) && !column.fillsItself);
   const { added, retyped } = mismatches(stored, view.columns);
-  // Deleting the rows would cascade along a foreign key, so such a table converts its values.
+  // Deleting the rows would cascade along a foreign key, so such a table keeps them and their keys.
   const isEmptied = retyped.length > 0 && !table.isReferenced;
   const actions = [
     ...unused.map(({ name }) => `DROP ${quoteName(name)}`),
-    ...added.map(addition),
-    ...retyped.map((column) => typeChange(column) + (isEmptied ? ' USING NULL' : '')),
+    ...added.map(
+      (column) => addition(column) + (column.isDomain ? ` DEFAULT ${nullOf(column)}` : ''),
+    ),
+    ...retyped.map((column) => {
+      const isKept = !isEmptied && needsValues(table, stored, column.name);
+      const value = isKept ? `${quoteName(column.name)}::${column.type}` : nullOf(column);
+      return `${typeChange(column)} USING ${value}`;
+    }),
   ];
   if (actions.length === 0) return;
   const name = quoteRelation(table);
@@ -117,6 +123,19 @@ async function alterColumns(
   await dropKeyIndexes(catalog, table);
   if (isEmptied) await catalog.query(`DELETE FROM ${name}`);
   await catalog.query(`ALTER TABLE ${name} ${actions.join(', ')}`);
+  for (const column of added.filter(({ isDomain }) => isDomain))
+    await catalog.query(`ALTER TABLE ${name} ALTER ${quoteName(column.name)} DROP DEFAULT`);
+}
+
+/** Unlike a cast, an element that is missing from an array gives a null that no domain rejects. */
+function nullOf({ type, isDomain }: Column): string {
+  return isDomain ? `('{}'::${type}[])[1]` : 'NULL';
+}
+
+/** Whether the stored column cannot be null until the refresh fills it. */
+function needsValues({ indexes }: ResultTable, stored: readonly Column[], name: string): boolean {
+  const isKey = indexes.some(({ isUnique, columns }) => isUnique && columns.includes(name));
+  return isKey || stored.some((column) => column.name === name && column.isNotNull);
 }
 
 /** Returns whether the table has the index that `KeyFilter` expects. */

@@ -56,6 +56,11 @@ serialTest(
     t.deepEqual(await violations(), [0, 0, 0]);
     await shop.sql('UPDATE live_lists SET sorted = ids');
     t.deepEqual(await violations(), [0, 0, 2]);
+
+    // Like an outer join, an empty subquery gives a null that the domain does not check.
+    await shop.sql(`ALTER DOMAIN price SET NOT NULL;
+      UPDATE members SET fee = (SELECT fee FROM members WHERE false)`);
+    await shop.untilEqual(running, 'live_people', 'TABLE members');
   },
 );
 
@@ -177,4 +182,72 @@ serialTest('readers keep their names and grants through a switch and a migration
   );
   await shop.untilSaid(running, /no column 'n', but the view switched.wrapper uses it/);
   await shop.untilSaid(running, /live_top is stale/);
+});
+
+const byStatus = (column: string): string => `SELECT status, ${column} AS n FROM orders GROUP BY 1`;
+const statusViews = (suffix: string): string => `
+  CREATE MATERIALIZED VIEW counts${suffix} AS ${byStatus('count(*)')};
+  CREATE MATERIALIZED VIEW masks${suffix} AS ${byStatus('bit_or(items)')}`;
+const DEFINITIONS = 'counts_definition, masks_definition';
+
+serialTest('behind a release, switched views survive a new enum and a new key', async (t) => {
+  const more = `${statusViews('')}; DROP MATERIALIZED VIEW baskets; DROP VIEW paid CASCADE;
+    CREATE ROLE clerk; GRANT SELECT (n) ON counts TO clerk; CREATE INDEX paid ON counts (n) WHERE status = 'paid';
+    CREATE FUNCTION recount() RETURNS void LANGUAGE sql AS 'REFRESH MATERIALIZED VIEW counts'`;
+  const shop = await ViewShop.create(t, server, 'released', more);
+  const command = ['views', shop.url('').replace('/released.', ''), 'counts', 'masks'];
+  const running = shop.start(shop.copying(['counts', 'masks']));
+  const untilEqual = async (prefix = ''): Promise<void> => {
+    await shop.untilEqual(running, `${prefix}counts`, byStatus('count(*)'));
+    await shop.untilEqual(running, `${prefix}masks`, byStatus('bit_or(items)'));
+  };
+  await untilEqual('live_');
+  const release = (await shop.place.run([...command, '--release'])).stdout;
+  const switched = await shop.place.run([...command, '--switch']);
+  t.regex(switched.stderr, /function released.recount\(\) refreshes counts/);
+  await server.sql(switched.stdout);
+
+  // The sink has a deletion to write, and waits for the migration with the old types in hand.
+  const commit = await server.begin(`SET LOCAL search_path = released; ${release}`);
+  await shop.sql("DELETE FROM orders WHERE status = 'open'");
+  const waits = "SELECT pid FROM pg_locks WHERE relation = 'live_counts'::regclass AND NOT granted";
+  await until(async () => (await shop.sql(waits)).length > 0, { what: 'the sink to wait' });
+  await commit();
+  await shop.sql("INSERT INTO orders VALUES (5, 1, 'cancelled', 1, 4)");
+  await untilEqual();
+
+  await shop.sql(`${release}; DROP MATERIALIZED VIEW ${DEFINITIONS};
+    ALTER TYPE status RENAME TO old; CREATE TYPE status AS ENUM ('paid', 'void');
+    ALTER TABLE orders DROP id, ADD uid uuid, ALTER status TYPE status USING replace(status::text, 'cancelled', 'void')::status;
+    UPDATE orders SET uid = gen_random_uuid(); ALTER TABLE orders ADD PRIMARY KEY (uid);
+    DROP TYPE old; ${statusViews('_definition')}`);
+  await untilEqual();
+  await shop.sql('DELETE FROM orders WHERE store = 2');
+  await untilEqual();
+  t.deepEqual(await shop.columnsOf('counts'), ['status status', 'n bigint']);
+  t.deepEqual(await shop.columnsOf('masks'), ['status status', 'n integer']);
+  const kept =
+    "SELECT has_column_privilege('clerk', 'counts', 'n', 'SELECT'), to_regclass('live_paid')";
+  t.deepEqual(await shop.sql(kept), ['t|live_paid']);
+});
+
+serialTest('a release spares the publication of a job that cannot be rebuilt', async (t) => {
+  const shop = await ViewShop.create(
+    t,
+    server,
+    'spared',
+    'CREATE MATERIALIZED VIEW empty AS SELECT',
+  );
+  const views = (...words: string[]) =>
+    shop.place.run(['views', shop.url('').replace('/spared.', ''), ...words]);
+  const running = shop.start(
+    shop.script("COPY (FROM @sales) TO @live_sales; COPY (FROM @baskets) TO 'changes.jsonl'"),
+  );
+  await shop.untilEqual(running, 'live_sales', 'TABLE sales');
+  await shop.sql((await views('spared.sales', '--release')).stdout);
+  const published = "SELECT count(*) FROM pg_publication WHERE pubname LIKE 'rainstorm_spared%'";
+  t.deepEqual(await shop.sql(published), ['1']);
+
+  t.like(await views('nothing', '--release'), { code: 2, stdout: '' });
+  t.like(await views('empty', '--script'), { code: 2, stdout: '' });
 });

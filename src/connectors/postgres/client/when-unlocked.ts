@@ -18,7 +18,7 @@ export async function whenUnlocked<T>(
     try {
       return await read();
     } catch (error) {
-      if (error instanceof ViewProblem) throw failed(context, error.message);
+      if (error instanceof ViewProblem) throw failed(context, error.message, error);
       if (serverError(error)?.code !== LOCK_NOT_AVAILABLE) throw error;
     }
   }

@@ -1,12 +1,15 @@
 /** Looks at the materialized views of a database for `rainstorm views`. It changes nothing. */
 
+import { isFault } from '../../../core/index.ts';
 import type { ExplainedView } from '../../../job/index.ts';
 import {
+  type DatabaseCode,
   findDefinition,
   listMaterializedViews,
   liveTableOf,
   type MaterializedView,
   type RelationName,
+  readCode,
   readSwitchFacts,
   type SwitchFacts,
   ViewProblem,
@@ -66,6 +69,10 @@ export class ViewSurvey {
     return findDefinition(this.#connection, name);
   }
 
+  code(): Promise<DatabaseCode> {
+    return readCode(this.#connection);
+  }
+
   switchFacts(view: MaterializedView): Promise<SwitchFacts> {
     return readSwitchFacts(this.#connection, view);
   }
@@ -76,7 +83,8 @@ export class ViewSurvey {
       const explained = await autoMethod({ ...this.#context, url: this.#urlOf(view) });
       return explained ?? { ...refused, reason: 'it or one of its inputs has been dropped' };
     } catch (error) {
-      if (error instanceof ViewProblem) return { ...refused, reason: error.message };
+      const cause = isFault(error) ? error.cause : error;
+      if (cause instanceof ViewProblem) return { ...refused, reason: cause.message };
       const refusal = serverError(error);
       if (refusal === null) throw error;
       return { ...refused, reason: refusal.message };

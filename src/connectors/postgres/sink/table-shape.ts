@@ -24,6 +24,7 @@ import { hasLongKey } from './long-keys.ts';
 import { createMirror } from './mirror-table.ts';
 import { allowNullKeys } from './null-keys.ts';
 import { publicationProblem } from './object-problems.ts';
+import { outdatedType } from './outdated-types.ts';
 import {
   type Altering,
   adaptTable,
@@ -32,7 +33,6 @@ import {
   mayAlterOwn,
   retypeMirror,
 } from './own-table.ts';
-import { renamedLabel } from './renamed-labels.ts';
 import { addMissingKey, allowLongKeys, dropOldShape } from './reshape-table.ts';
 import { type Session, type Target, throwRejection } from './sink-session.ts';
 import type { TableLocks } from './table-locks.ts';
@@ -162,10 +162,10 @@ export class TableShape {
     );
   }
 
-  /** Like `throwRejection`, but a renamed label of a view's enum asks for a rebuild. */
+  /** Like `throwRejection`, but a change of a view's enum or domain asks for a rebuild. */
   async rejectValues(error: unknown): Promise<never> {
     await this.#beginAgainIfRetyped(error);
-    const request = renamedLabel(error, this.definition, this.#target);
+    const request = outdatedType(error, this.definition, this.#target);
     if (request === null) throwRejection(error);
     await this.#connection.query('ROLLBACK');
     throw request;
