@@ -274,16 +274,19 @@ export interface Acknowledgements<Options, Checked> {
     position: SourcePosition | null,
   ): Promise<void>;
   /**
-   * If `areStart`: what `check` has returned, corrected for a system that has forgotten the position.
-   * @param earlier a source of the previous run, which may read something else. Its position is null if it has acknowledged none.
+   * If `areStart`: what `check` has returned, corrected for what the system has forgotten since the previous run.
+   * @param earlier a source of that run, which may read something else
    */
   continued(
-    source: NamedSource<Options> & { readonly checked: Checked },
-    earlier: NamedSource<Options> & {
-      readonly checked: Checked;
-      readonly position: SourcePosition | null;
-    },
-  ): Checked;
+    context: CheckContext<Options, SourceSpec> & { readonly checked: Checked },
+    earlier: EarlierSource<Options, Checked>,
+  ): Promise<Checked>;
+}
+
+export interface EarlierSource<Options, Checked> extends NamedSource<Options> {
+  readonly checked: Checked;
+  /** What it has acknowledged; null if nothing. */
+  readonly position: SourcePosition | null;
 }
 
 export interface SourceConnector<Options = unknown, Checked = unknown>

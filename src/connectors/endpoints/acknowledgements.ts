@@ -34,15 +34,19 @@ export function acknowledge(
   );
 }
 
+interface EarlierRun {
+  readonly job: Job;
+  /** By source, what it has acknowledged. */
+  readonly positions: Readonly<Record<number, SourcePosition | null>>;
+}
+
 /** Source number `index` of a checked job, as it continues after the `earlier` run; see `Acknowledgements.continued`. */
-export function continuedSource(
+export async function continuedSource(
   job: Job,
   index: number,
-  earlier: {
-    readonly job: Job;
-    readonly positions: Readonly<Record<number, SourcePosition | null>>;
-  },
-): SourceSpec {
+  earlier: EarlierRun,
+  host: ConnectorHost & { note(text: string): void },
+): Promise<SourceSpec> {
   const source = job.spec.sources[index];
   const bound = boundReader(job, index);
   const { connector } = source;
@@ -56,7 +60,9 @@ export function continuedSource(
       checked: before.endpoint.spec.connector?.checked,
       position: earlier.positions[number] ?? null,
     };
-    checked = bound.side.acknowledgements?.continued({ ...named(job, bound), checked }, run);
+    checked = await limited(bound, host, async (context) =>
+      bound.side.acknowledgements?.continued({ ...context, checked, note: host.note }, run),
+    );
   }
   return { ...source, connector: { ...connector, checked } };
 }

@@ -2,7 +2,11 @@
  * Prepares a scheduled load: a job whose sources start at the position that its last run has
  * acknowledged, as with Kafka's `start=group`.
  */
-import { continuedSource, startsAtAcknowledged } from '../../connectors/index.ts';
+import {
+  type ConnectorHost,
+  continuedSource,
+  startsAtAcknowledged,
+} from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { JobPlan, JobSpec } from '../../job/index.ts';
 import { readAcknowledgement } from '../../worker/index.ts';
@@ -24,13 +28,14 @@ export async function isAcknowledged(fs: FileSystem, job: string): Promise<boole
 export async function withContinuedSources(
   { fs, known }: { readonly fs: FileSystem; readonly known: KnownJobs },
   job: Job,
+  host: ConnectorHost & { note(text: string): void },
 ): Promise<JobSpec> {
   const previous = isScheduledLoad(job) ? known.newest(job.spec.name) : null;
   if (previous === null) return job.spec;
   const stored = await readAcknowledgement(fs, previous.id);
   const positions = stored === null || stored.kind === 'due' ? {} : stored.positions;
   const sources = job.spec.sources.map((_, index) =>
-    continuedSource(job, index, { job: previous, positions }),
+    continuedSource(job, index, { job: previous, positions }, host),
   );
-  return { ...job.spec, sources };
+  return { ...job.spec, sources: await Promise.all(sources) };
 }

@@ -241,7 +241,8 @@ async function acceptFresh(
   if (seen === null && resolved.skipped)
     notes.push(...(await skipFolders({ id, spec: resolved.spec }, resolved.skipped, fs)));
   const checked = { id, spec: resolved.spec };
-  const continued = isReset ? resolved.spec : await withContinuedSources(options, checked);
+  const host = { ...connectorHost(options, id), note: (text: string) => void notes.push(text) };
+  const continued = isReset ? resolved.spec : await withContinuedSources(options, checked, host);
   return { ...(await fitSinks(fs, { id, spec: continued }, destinations)), notes };
 }
 

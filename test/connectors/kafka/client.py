@@ -14,6 +14,7 @@ import time
 
 import fastavro
 from confluent_kafka import (
+    OFFSET_BEGINNING,
     Consumer,
     ConsumerGroupTopicPartitions,
     IsolationLevel,
@@ -167,7 +168,7 @@ class Client:
             'isolation.level': isolation,
         })
         unread = set(range(len(consumer.list_topics(topic, timeout=TIMEOUT).topics[topic].partitions)))
-        consumer.assign([TopicPartition(topic, index, 0) for index in unread])
+        consumer.assign([TopicPartition(topic, index, OFFSET_BEGINNING) for index in unread])
         messages = []
         while unread:
             message = consumer.poll(TIMEOUT)
@@ -189,13 +190,18 @@ class Client:
         consumer.close()
         return sorted(messages, key=lambda message: (message['partition'], message['offset']))
 
-    def lag(self, topic, group):
-        """Return the lag of each partition as `kafka-consumer-groups` computes it, or None without an offset."""
+    def offsets(self, topic, group):
+        """Return the group's offset in each partition, or None."""
         groups = [ConsumerGroupTopicPartitions(group)]
         [found] = wait_until(lambda: results(self.admin.list_consumer_group_offsets(groups)), 'the coordinator')
         offsets = {each.partition: each.offset for each in found.topic_partitions if each.topic == topic}
+        return [offsets.get(index) for index in range(len(self.leaders(topic)))]
+
+    def lag(self, topic, group):
+        """Return the lag of each partition as `kafka-consumer-groups` computes it, or None without an offset."""
+        offsets = self.offsets(topic, group)
         ends = self._ends(topic)
-        return [ends[index] - offsets[index] if index in offsets else None for index in sorted(ends)]
+        return [None if offset is None else ends[index] - offset for index, offset in enumerate(offsets)]
 
     def delete_group(self, group):
         results(self.admin.delete_consumer_groups([group]))

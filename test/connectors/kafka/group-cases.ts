@@ -111,12 +111,10 @@ kafkaTest(
   'a scheduled load adds each message once, through kills, failures and a lost group',
   async (t, { client, url, place }) => {
     await client.create('load', 1);
-    const job = copyJob(
-      place,
-      'load',
-      { url: url('load'), group: 'load', start: 'group' },
-      { url: 'sqlite:shop.db/loaded', again: 'append' },
-    );
+    const source = { url: url('load'), group: 'load', start: 'group' };
+    const sink = { url: 'sqlite:shop.db/loaded', again: 'append' };
+    const jobWith = (options = {}) => copyJob(place, 'load', { ...source, ...options }, sink);
+    const job = jobWith();
     await produceIds(client, 'load', 1, 2);
     await killAt(t, place, job, 'delivery.appended-not-logged');
     await produceIds(client, 'load', 3);
@@ -147,8 +145,14 @@ kafkaTest(
     await client.call('leave', 'load');
     await place.done(t, job);
 
+    await client.call('delete', 'load');
+    await client.create('load', 1);
+    await produceIds(client, 'load', 8);
+    t.regex((await place.run(job)).stderr, /the topic load was deleted after the last run/);
+    t.regex(await place.done(t, jobWith({ onGap: 'skip' })), /warning: the job has skipped a gap/);
+
     const ids = await sqlite(place.path('shop.db'), 'SELECT id FROM loaded ORDER BY id');
-    t.deepEqual(ids.map(Number), [1, 2, 3, 4, 5, 6, 7]);
+    t.deepEqual(ids.map(Number), [1, 2, 3, 4, 5, 6, 7, 8]);
     t.deepEqual(await client.call('lag', 'load', 'load'), [0]);
   },
 );

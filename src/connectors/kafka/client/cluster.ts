@@ -91,6 +91,12 @@ export class Cluster {
     return topicOf(metadata.topics[0]);
   }
 
+  /** Those of these topics that exist, in one request. */
+  async findNamedTopics(names: string[]): Promise<Topic[]> {
+    const { topics } = await this.#describe(this.#contact, names);
+    return topics.flatMap((topic) => topicOf(topic) ?? []);
+  }
+
   /** The topics whose names match, among those that the client may describe. */
   async findTopics(matches: (name: string) => boolean): Promise<Topic[]> {
     const metadata = await this.#describe(this.#contact, null);

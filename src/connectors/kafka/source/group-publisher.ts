@@ -5,8 +5,9 @@
 import { reasonOf, sleep } from '../../../core/index.ts';
 import { Cluster, type KnownCluster } from '../client/cluster.ts';
 import { translate } from '../client/failures.ts';
-import { commitOffsets, type GroupOffsets } from '../client/offsets.ts';
 import type { Context } from '../client/security.ts';
+import { commitPosition } from './consumer-group.ts';
+import type { TopicOffsets } from './source-position.ts';
 
 const INTERVAL_MS = 1000;
 /** Brokers drop the offsets of a group without members after a week by default, so they are renewed. */
@@ -20,8 +21,8 @@ export class GroupPublisher {
   #running: Promise<void> | null = null;
   /** Its own connections: those of the source wait for new messages, and end with the attempt. */
   #cluster: Cluster | null = null;
-  #offsets: GroupOffsets = [];
-  #published: { readonly offsets: GroupOffsets; readonly at: number } | null = null;
+  #offsets: readonly TopicOffsets[] = [];
+  #published: { readonly offsets: readonly TopicOffsets[]; readonly at: number } | null = null;
   #hasWarned = false;
 
   constructor(context: Context, known: KnownCluster, group: string) {
@@ -31,7 +32,7 @@ export class GroupPublisher {
     this.#group = group;
   }
 
-  set(offsets: GroupOffsets): void {
+  set(offsets: readonly TopicOffsets[]): void {
     this.#offsets = offsets;
     this.#running ??= this.#run();
   }
@@ -57,7 +58,7 @@ export class GroupPublisher {
     try {
       const cluster = this.#cluster ?? (await Cluster.connect(this.#context, this.#known));
       this.#cluster = cluster;
-      await commitOffsets(cluster, this.#group, offsets);
+      await commitPosition(cluster, this.#group, offsets);
       this.#published = { offsets, at };
       this.#hasWarned = false;
     } catch (error) {

@@ -26,7 +26,6 @@ import type {
 import { joinRecords } from '../../source.ts';
 import { type Piece, Splits } from '../../splits.ts';
 import { Cluster } from '../client/cluster.ts';
-import { isSameTopic } from './consumer-group.ts';
 import { Gaps } from './gaps.ts';
 import { GroupPublisher } from './group-publisher.ts';
 import { KeyOrder } from './key-order.ts';
@@ -169,9 +168,7 @@ export class KafkaSource implements Source {
   }
 
   delivered(position: SourcePosition): void {
-    const { topics } = loadPosition(this.#context, position);
-    const read = new Map(this.#reader.offsets.map((topic) => [topic.name, topic]));
-    this.#publisher?.set(topics.filter((topic) => isSameTopic(topic, read.get(topic.name))));
+    this.#publisher?.set(loadPosition(this.#context, position).topics);
   }
 
   async take(first: number, most: number): Promise<SourceStep> {

@@ -18,8 +18,8 @@ interface CheckedTopic {
   readonly ends: readonly number[] | null;
   /** The leader epochs at submission. Earlier releases stored none. */
   readonly epochs?: readonly number[];
-  /** The source was to start at a group, which has no offsets for this topic. */
-  readonly isNewToGroup?: true;
+  /** With `start=group`, the partitions for which the group has no offset. */
+  readonly uncommitted?: readonly number[];
 }
 
 type NamedTopic = CheckedTopic & { readonly name: string };
@@ -124,11 +124,12 @@ async function checkTopics(
       committed[i][index] >= 0 ? committed[i][index] : offset,
     );
     await checkRead(cluster, topic, latest[0]);
+    const uncommitted = [...starts.keys()].filter((index) => committed[i][index] < 0);
     return {
       topicId: topic.id,
       starts,
       epochs: leaderEpochs(topic),
-      ...(group !== null && committed[i].every((offset) => offset < 0) && { isNewToGroup: true }),
+      ...(context.options.start === 'group' && { uncommitted }),
       ends: context.spec.follow ? null : latest.map((end, index) => Math.max(end, starts[index])),
     };
   };
