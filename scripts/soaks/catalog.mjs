@@ -155,6 +155,12 @@ export const SOAKS = {
     needs: ['services'],
     steps: (args) => [node('test/connectors/kafka/pipeline-soak.ts', sized(args))],
   },
+  'kafka-admin': {
+    usage: '[ROUNDS [SEED]]',
+    about: 'Follows and loads topics through new addresses, deletions, retention and failed runs.',
+    needs: ['services'],
+    steps: (args) => [node('test/connectors/kafka/admin-soak.ts', sized(args))],
+  },
   'from-now': {
     usage: '[EDITS [SEED]]',
     about: 'Edits a query over Kafka with --from-now, with a kill during each edit.',
