@@ -1,6 +1,7 @@
 /** Sources whose topic is a pattern. */
 import test from 'ava';
 import { isPattern, matcherOf } from '../../../src/connectors/kafka/client/topic-pattern.ts';
+import { Gaps } from '../../../src/connectors/kafka/source/gaps.ts';
 import {
   loadPosition,
   storePosition,
@@ -26,6 +27,21 @@ test('the position that an earlier release stored for a topic keeps its form', (
   const source = { url: 'kafka://broker/rides', checked };
   const stored = { offsets: [4, 7], records: 11, bytes: 90 };
   t.like(storePosition(source, loadPosition(source, stored)), stored);
+});
+
+test('a deleted topic is no gap only if it has just been read to its end', async (t) => {
+  const pass = (offsets: number[], agoMs: number, isSameAttempt = true): Promise<void> => {
+    const context = { url: 'kafka://b/*', options: {}, env: {}, clock: { wall: () => agoMs } };
+    const gapsOf = (attempt: object) => new Gaps(context as never, { attempt });
+    const attempt = {};
+    gapsOf(attempt).noteEnd('id', { offsets: [3, 5], at: 0 });
+    return gapsOf(isSameAttempt ? attempt : {}).passTopic({ name: 'a', id: 'id', offsets });
+  };
+  const gap = { message: /may have had unread messages/ };
+  await t.notThrowsAsync(pass([3, 5], 1000));
+  await t.throwsAsync(pass([3, 4], 1000), gap);
+  await t.throwsAsync(pass([3, 5], 60_000), gap);
+  await t.throwsAsync(pass([3, 5], 1000, false), gap);
 });
 
 kafkaTest('a bounded pattern reads the topics that match', async (t, { client, url, place }) => {
@@ -60,7 +76,7 @@ kafkaTest('a bounded pattern reads the topics that match', async (t, { client, u
 });
 
 kafkaTest(
-  'a followed pattern finds new topics, resumes in each, and treats a deleted one as a gap',
+  'a followed pattern finds new topics, resumes in each, and treats a deleted one as a gap unless it has just been read',
   async (t, { client, url, place }) => {
     const add = (topic: string, value: string): Promise<void> => client.produce(topic, [{ value }]);
     const job = (onGap: string): string[] =>
@@ -80,16 +96,25 @@ kafkaTest(
     await add('tenant-b', 'b1');
     const resumed = follow(t, place, job('skip'));
     await place.untilLines(3, 'skip.txt');
+    await place.untilLines(3, 'fail.txt');
     await client.call('delete', 'tenant-a');
-    const isReported = (): boolean =>
-      /tenant-a was deleted .*ON_GAP=skip/.test(oneLine(strict.stderr()));
-    await until(isReported, { what: 'the gap' });
-    await strict.suspend();
+    await until(() => /tenant-a .* continues without it/.test(oneLine(strict.stderr())), {
+      what: 'the warning',
+    });
     await client.create('tenant-a', 1);
     await add('tenant-a', 'a3');
     await add('tenant-b', 'b2');
     await place.untilLines(5, 'skip.txt');
+    await place.untilLines(5, 'fail.txt');
     await resumed.suspend();
+    await strict.suspend();
+
+    await add('tenant-b', 'unread');
+    await client.call('delete', 'tenant-b');
+    const behind = follow(t, place, job('fail'));
+    await until(() => /tenant-b was deleted .*ON_GAP=skip/.test(oneLine(behind.stderr())), {
+      what: 'the gap',
+    });
     t.regex(oneLine(resumed.stderr()), /skipped a gap .* tenant-a was deleted/);
     t.deepEqual(place.lines('skip.txt').sort(), ['a1', 'a2', 'a3', 'b1', 'b2']);
   },

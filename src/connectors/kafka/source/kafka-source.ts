@@ -87,9 +87,8 @@ export class KafkaSource implements Source {
     const cluster = await Cluster.connect(context, context.checked.cluster);
     try {
       const from = loadPosition(context, task.from);
-      const { found, absent, lost } = await findTopics(context, cluster, from.topics);
       const gaps = new Gaps(context, task);
-      for (const name of lost) await gaps.passTopic(name);
+      const { found, absent } = await findTopics(context, cluster, from.topics, gaps);
       const ranges = await Promise.all(
         found.map(async ({ topic, ...stored }) => {
           const { offsets } = stored.from;

@@ -1,4 +1,4 @@
-/** Where a source is in each of its topics. A source of one named topic stores that topic's offsets at the top level. */
+/** Where a source is in each of its topics. A source of one named topic stores that topic's offsets at the top level, until the topic is created again. */
 import type { SourcePosition } from '../../source.ts';
 import type { Offsets } from './read-range.ts';
 import { type CheckedSource, startsOf } from './start-offsets.ts';
@@ -18,7 +18,10 @@ export interface Position {
   readonly bytes: number;
 }
 
-type Stored = (Position | (Omit<Position, 'topics'> & Offsets)) & {
+/** Earlier releases stored no `topicId`. */
+type OneTopic = Omit<Position, 'topics'> & Offsets & { readonly topicId?: string | null };
+
+type Stored = (Position | OneTopic) & {
   /** The id of the cluster that the epochs and topic ids belong to. */
   readonly cluster?: string | null;
 };
@@ -42,11 +45,20 @@ export function loadPosition(context: Checked, stored: SourcePosition | null): P
   const topics =
     'topics' in from
       ? from.topics
-      : [{ name: starts[0].name, id: null, offsets: from.offsets, epochs: from.epochs }];
+      : [
+          {
+            name: starts[0].name,
+            id: from.topicId ?? starts[0].topicId,
+            offsets: from.offsets,
+            epochs: from.epochs,
+          },
+        ];
   if (from.cluster === context.checked.cluster.id) return { topics, records, bytes };
   // A savepoint may be restored against a copy of the topics, which has the same offsets but epochs and ids of its own.
+  const idOf = ({ name, isGone }: TopicOffsets): string | null =>
+    isGone ? null : (starts.find((start) => start.name === name)?.topicId ?? null);
   return {
-    topics: topics.map((each) => ({ ...each, id: null, epochs: undefined })),
+    topics: topics.map((each) => ({ ...each, id: idOf(each), epochs: undefined })),
     records,
     bytes,
   };
@@ -54,7 +66,9 @@ export function loadPosition(context: Checked, stored: SourcePosition | null): P
 
 export function storePosition({ checked }: Checked, position: Position): Stored {
   const cluster = checked.cluster.id;
-  if ('topics' in checked) return { ...position, cluster };
+  if ('topics' in checked || position.topics.some(({ isGone }) => isGone))
+    return { ...position, cluster };
   const { topics, ...totals } = position;
-  return { offsets: topics[0].offsets, epochs: topics[0].epochs, cluster, ...totals };
+  const [{ id: topicId, offsets, epochs }] = topics;
+  return { topicId, offsets, epochs, cluster, ...totals };
 }

@@ -4,12 +4,13 @@
  * *followed* if it waits for new messages, and otherwise *bounded*. A *gap* is a loss of unread
  * messages.
  *
- * 1. A named topic must exist, and be the one that was there at submission.
+ * 1. A named topic must exist. If it has another id than before, it was created again, and that is a
+ *    gap. A followed source that skips it reads the new topic from offset 0.
  * 2. A bounded pattern reads the topics that matched at submission. A followed one also reads later
  *    ones from offset 0.
- * 3. A deleted topic of a pattern may have had unread messages, so it is a gap. If gaps are
- *    skipped, its offsets are kept: a broker's metadata can be out of date, and the topic's id then
- *    shows that it is back.
+ * 3. A deleted topic may have had unread messages (`gaps.ts`). If the source continues, the topic's
+ *    offsets are kept: a broker's metadata can be out of date, and the topic's id then shows that it
+ *    is back.
  */
 import { type SourceSpec, sinkSpecs } from '../../../job/index.ts';
 import type { CheckedContext } from '../../connector.ts';
@@ -18,6 +19,7 @@ import type { SourceOptions } from '../../source.ts';
 import type { Cluster, KnownCluster, Topic } from '../client/cluster.ts';
 import { type KafkaSourceOptions, parseUrl } from '../client/options.ts';
 import { isPattern, overlaps } from '../client/topic-pattern.ts';
+import type { Gaps } from './gaps.ts';
 import type { Offsets } from './read-range.ts';
 import type { TopicOffsets } from './source-position.ts';
 import { type CheckedSource, matchingTopics, startsOf } from './start-offsets.ts';
@@ -35,8 +37,6 @@ export interface FoundTopics {
   readonly found: FoundTopic[];
   /** The topics in the position that no longer exist. */
   readonly absent: TopicOffsets[];
-  /** The names of those that may have had unread messages, and so are new gaps (3). */
-  readonly lost: string[];
 }
 
 /** The source's topics as they are now. */
@@ -44,11 +44,7 @@ export async function currentTopics(context: SourceContext, cluster: Cluster): P
   const { checked, url } = context;
   const { topic: name } = parseUrl(url);
   if ('topics' in checked) return matchingTopics(cluster, name); // the name is a pattern
-  const topic = await cluster.topic(name);
-  if (isSameId(checked.topicId, topic.id)) return [topic];
-  const problem = `the topic ${name} was deleted and created again after the job was submitted`;
-  // A named topic must be the one that existed at submission (1).
-  throw failed(context, `${problem}; start over with --restart`);
+  return [await cluster.topic(name)];
 }
 
 /** An unknown topic id matches any other. */
@@ -61,16 +57,19 @@ export function checkPartitions(context: SourceContext, topic: Topic, known: num
   throw temporary(context, `the topic ${topic.name} has fewer partitions than before`);
 }
 
+/** @throws what `gaps` throws for a topic that is gone */
 export async function findTopics(
   context: SourceContext,
   cluster: Cluster,
   stored: readonly TopicOffsets[],
+  gaps: Gaps,
 ): Promise<FoundTopics> {
   const submitted = new Map(startsOf(context).map((start) => [start.name, start]));
   const byName = Map.groupBy(stored, ({ name }) => name);
   const unmatched = new Set(stored);
   const found: FoundTopic[] = [];
-  for (const topic of await currentTopics(context, cluster)) {
+  const current = await currentTopics(context, cluster);
+  for (const topic of current) {
     const position = byName.get(topic.name)?.find((offsets) => belongsTo(offsets, topic));
     const { ends = null, epochs, topicId = null } = submitted.get(topic.name) ?? {};
     const isWanted = context.spec.follow || (ends !== null && isSameId(topicId, topic.id));
@@ -80,14 +79,19 @@ export async function findTopics(
     checkPartitions(context, topic, from.offsets.length);
     found.push({ topic, from, to: ends === null ? null : { offsets: ends, epochs } });
   }
-  const lost: string[] = [];
-  const absent = [...unmatched].map((topic) => {
+  for (const topic of unmatched) {
     const ends = submitted.get(topic.name)?.ends;
     const isRead = ends?.every((end, index) => topic.offsets[index] >= end) ?? false;
-    if (!topic.isGone && !isRead) lost.push(topic.name);
-    return { ...topic, isGone: true };
-  });
-  return { found, absent, lost };
+    if (topic.isGone || isRead) continue;
+    if ('topics' in context.checked) await gaps.passTopic(topic);
+    else await gaps.pass(recreation(current[0]));
+  }
+  return { found, absent: [...unmatched].map((topic) => ({ ...topic, isGone: true })) };
+}
+
+/** The gap of a named topic that has another id (1). */
+function recreation({ name, id }: Topic): string {
+  return `the topic ${name} was deleted and created again with the id ${id}, and the old one may have had unread messages`;
 }
 
 /** Whether stored offsets are those of this topic, and not of a deleted one with the same name. */
