@@ -28,6 +28,7 @@ import type {
 } from '../job/index.ts';
 import type { KernelPool } from '../kernels/index.ts';
 import type { FunctionProcess } from '../operator/index.ts';
+import type { ColumnMeanings } from './column-meaning.ts';
 import type {
   BatchLimits,
   Destination,
@@ -39,6 +40,8 @@ import type { ContentsFound, SavedContents, SinkFingerprint } from './sink-conte
 import type { Source, SourceOptions, SourcePosition } from './source.ts';
 import type { SourceInput } from './source-input.ts';
 import type { Login, ViewMethods } from './view-methods.ts';
+
+export type { ColumnMeaning, ColumnMeanings } from './column-meaning.ts';
 
 export interface Connector {
   /** The tag in stored jobs; it never changes. */
@@ -55,11 +58,26 @@ export interface Connector {
   optionalSecretVariables?(options: unknown): readonly string[];
   /** Loads a large client library ahead of `check`, while the job's Python files are starting. */
   readonly preload?: () => unknown;
+  /** For a system that can say what it is, so that a job can be given another address for it. */
+  readonly identity?: Identity;
   readonly source?: SourceConnector;
   /** Takes the place of `source` for a view that the server computes. */
   readonly serverView?: SourceConnector;
   readonly sink?: SinkConnector;
 }
+
+/** Which parts of a URL only say how to reach a source or sink. Each side then needs `recognize`. */
+export interface Identity {
+  /** Cuts a URL without options in two. The subject, such as a topic, cannot be edited. */
+  split(url: string): { readonly address: string; readonly subject: string };
+  /** The options that belong to the address. */
+  readonly addressOptions?: readonly string[];
+}
+
+/** What a server says about an edited address. `checked` takes the place of the stored one, and `reason` is a clause. */
+export type Recognition<Checked> =
+  | { readonly kind: 'same'; readonly checked: Checked }
+  | { readonly kind: 'other'; readonly reason: string };
 
 /** A source or sink as the user wrote it. */
 export interface Endpoint<Options, Spec> {
@@ -137,7 +155,7 @@ interface Side<Options, Spec, Checked> {
   readonly options: z.ZodType<Options> & { readonly shape: object };
   /**
    * The options that an edit may change: each attempt reads them again, and no stored position, result of `check` or
-   * repeated batch depends on them. An edit of any other is refused.
+   * repeated batch depends on them. An edit of any other is refused. `a.b` is a member of an option.
    */
   readonly editableOptions?: readonly string[];
   /**
@@ -152,6 +170,14 @@ interface Side<Options, Spec, Checked> {
    * and end offsets. It should leave nothing behind, since the job may still be refused.
    */
   check(context: CheckContext<Options, Spec>): Promise<Checked>;
+  /**
+   * Whether an edited address leads to what `check` has found, so that the job's positions hold there.
+   * @param before the same at its old address, which may be out of service
+   */
+  recognize?(
+    context: CheckedContext<Options, Spec, Checked>,
+    before: CheckedContext<Options, Spec, Checked>,
+  ): Promise<Recognition<Checked>>;
   /** A key that is equal for all URLs of one table, in sources and sinks. Default: the URL. */
   target?(endpoint: { url: string; options: Options; checked: Checked }): string;
   /**
@@ -207,40 +233,6 @@ export interface DeclaredFields {
   /** The columns of the primary key. */
   readonly key?: readonly string[];
 }
-
-/**
- * What the values of a column mean in their database, beyond their type (`sql/meaning.py` in the
- * Python package).
- */
-export interface ColumnMeaning {
-  readonly kind:
-    | 'decimal'
-    | 'money'
-    | 'enum'
-    | 'citext'
-    | 'char'
-    | 'text'
-    | 'json'
-    | 'interval'
-    | 'plain'
-    | 'other';
-  /** The database's name for the type. */
-  readonly type: string;
-  /** The number of lists around the values. */
-  readonly depth?: number;
-  /** The labels of an enum, in their order. */
-  readonly labels?: readonly string[];
-  /** The length of a `char`, or the decimal places of `money`. */
-  readonly size?: number;
-  /** Its collation, unless that sorts by code point. */
-  readonly collation?: string;
-  /** For a type without a collation, the one that it gets when it is cast to text. */
-  readonly textCollation?: string;
-  /** Values with different text may be equal. */
-  readonly isInexact?: boolean;
-}
-
-export type ColumnMeanings = Readonly<Record<string, ColumnMeaning>>;
 
 /** The columns that a schema in a registry gives a query. */
 export interface RegisteredFields {

@@ -10,7 +10,7 @@
  * wherever their bytes are stored; `results` writes to sinks and handles their existing content.
  */
 
-export type { MirrorFacts } from './connector.ts';
+export type { MirrorFacts, Recognition } from './connector.ts';
 export {
   type BatchLimits,
   DEFAULT_BATCH,
@@ -20,6 +20,17 @@ export {
   type GroupDestination,
   type Rejection,
 } from './destination.ts';
+export {
+  addressOf,
+  atAddressOf,
+  type EndpointRole,
+  hasMovableEndpoints,
+  splitOptions,
+  subjectOf,
+  subjectOfUrl,
+  withAccessOf,
+  withoutAccess,
+} from './endpoints/access.ts';
 export {
   acknowledge,
   acknowledgingSources,
@@ -40,6 +51,7 @@ export {
   ownPartIn,
   partitionFoldersOf,
   peekAt,
+  recognizeEndpoint,
   registeredFields,
   release,
   retainedBy,

@@ -136,13 +136,10 @@ export class Commands {
    * obstacle.
    */
   async #decide(command: Command, initial: Facts): Promise<Decided> {
-    const options = {
-      ...this.#optionsFor(initial),
-      isDryRun: command.dryRun === true,
-      describedCommands: new Map(),
-    };
+    const shared = { isDryRun: command.dryRun === true, describedCommands: new Map() };
     let facts = initial;
     for (;;) {
+      const options = { ...this.#optionsFor(facts), ...shared };
       const decision = decide(facts, command);
       try {
         if (decision.kind === 'start') checkSpec(decision.spec, options.specBytesMax);
@@ -179,18 +176,23 @@ export class Commands {
       const described = await describing.finally(() => removeUnused(options, id));
       return { kind: 'planned', job: facts.earlier?.view.job ?? id, dryRun: described };
     }
-    if (decision.kind !== 'refuse') return execute(options, decision, { command, facts });
-    return cleanUpAndThrow(options, id, combinedFault(decision.obstacles));
+    if (decision.kind === 'refuse')
+      return cleanUpAndThrow(options, id, combinedFault(decision.obstacles));
+    // The job that continues gets its new addresses with its code, and must then be read as it is stored.
+    const { moves: _, ...unmoved } = facts;
+    const executing = decision.kind === 'continue' ? this.#optionsFor(unmoved) : options;
+    return execute(executing, decision, { command, facts });
   }
 
   /**
    * Declaring other types changes the generated name of a `rainstorm sql` job. The returned options treat
-   * the earlier job as a run of the new name.
+   * the earlier job as a run of the new name, and show it with the addresses of the command.
    */
-  #optionsFor({ earlier }: Facts): Options {
-    if (earlier?.needsTypes !== true) return this.#options;
-    const known = new KnownJobs({ ...this.#options, rebuilt: earlier.view.job });
-    return { ...this.#options, known };
+  #optionsFor({ earlier, moves }: Facts): Options {
+    const rebuilt = earlier?.needsTypes ? earlier.view.job : undefined;
+    const moved = moves?.spec ? earlier?.plan : undefined;
+    if (rebuilt === undefined && moved === undefined) return this.#options;
+    return { ...this.#options, known: new KnownJobs({ ...this.#options, rebuilt, moved }) };
   }
 
   /** Completes what earlier commands have begun, and notices a moved folder. That changes no result. */

@@ -80,6 +80,13 @@ export interface ConnectorSpec {
   /** What the connector found at submission. */
   readonly checked?: unknown;
   readonly owner?: SlotOwner | undefined;
+  /** Its URLs before edits gave it another address. The ids of earlier records and dead letters have them. */
+  readonly formerUrls?: readonly string[] | undefined;
+}
+
+/** Whether `url` is the path or URL of this source or sink, or has been. */
+export function hasHadUrl({ file, connector }: SourceSpec | SinkSpec, url: string): boolean {
+  return file === url || connector?.formerUrls?.includes(url) === true;
 }
 
 /** One source: a file, a folder, a glob pattern or an external system. */

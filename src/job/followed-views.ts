@@ -76,3 +76,10 @@ export function viewsOf(
 export function viewsOver(views: readonly StoredView[], url: string): StoredView[] {
   return views.filter(({ tables }) => tables.some(({ path }) => path.split('?')[0] === url));
 }
+
+/** Whether views read the table at this URL with different options, and so from different sources. */
+export function isReadInTwoWays(views: readonly StoredView[], url: string): boolean {
+  const tables = views.flatMap((view) => view.tables);
+  const named = tables.filter(({ path }) => path.split('?')[0] === url);
+  return named.some(({ name }) => name !== named[0].name);
+}

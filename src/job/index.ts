@@ -74,6 +74,7 @@ export {
   decimalPlace,
   type FieldRef,
   type FoundSetting,
+  hasHadUrl,
   isTextColumn,
   type MirroredColumns,
   type NamedSink,
@@ -121,6 +122,7 @@ export {
   withPythonApi,
 } from './features.ts';
 export {
+  isReadInTwoWays,
   REFRESH_MODES,
   type RefreshMode,
   type StoredView,

@@ -23,7 +23,9 @@
  *   R6  A result that a sink rejected goes to no operator. The leader appends it to the sink's output log
  *       before the entry takes effect, and the tasks of that stage start again to deliver it.
  */
+
 import { type DeadLetterLine, jsonLines } from './dead-letter.ts';
+import { hasHadUrl } from './endpoint-specs.ts';
 import { type Attempt, consumersOf, type JobPlan, type TaskRef } from './job-plan.ts';
 import { type JobSink, sinksOf } from './job-sinks.ts';
 
@@ -105,7 +107,8 @@ export function rejectingSink(
   { stage, id }: Pick<DeadLetterLine, 'stage' | 'id'>,
 ): JobSink | undefined {
   if (stage !== 'sink') return undefined;
-  const found = sinksOf(plan).filter(({ sink }) => sink.file === id.slice(0, id.lastIndexOf(':')));
+  const url = id.slice(0, id.lastIndexOf(':'));
+  const found = sinksOf(plan).filter(({ sink }) => hasHadUrl(sink, url));
   return found.length === 1 ? found[0] : undefined;
 }
 

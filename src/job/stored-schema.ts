@@ -60,6 +60,7 @@ const connector = z
     options: z.record(z.string(), z.unknown()),
     checked: z.unknown().optional(),
     owner: sourceName.extend({ takesOver: handover.optional() }).optional(),
+    formerUrls: z.array(z.string()).readonly().optional(),
   })
   .optional();
 

@@ -10,6 +10,7 @@
  */
 
 import {
+  hasHadUrl,
   type JobSpec,
   type SinkFormat,
   type StageGroups,
@@ -98,7 +99,7 @@ export class Groups {
 
   #isSourceKey(key: string): boolean {
     const file = /^(.*):\d+$/s.exec(decoded(key))?.[1];
-    return this.#spec.sources.some((source) => source.file === file);
+    return file !== undefined && this.#spec.sources.some((source) => hasHadUrl(source, file));
   }
 
   #refute(): void {

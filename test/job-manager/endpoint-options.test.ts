@@ -80,7 +80,8 @@ function checkOptions<Spec extends SourceSpec | SinkSpec>(
     if (side === undefined) continue;
     const { options: schema, editableOptions = [] } = side;
     const stored = { ...rules.blank, connector: { kind, options: {}, checked: 'kept' } };
-    for (const name of editableOptions) t.true(name in schema.shape, `${kind} ${name}`);
+    for (const name of editableOptions)
+      t.true(name.split('.')[0] in schema.shape, `${kind} ${name}`);
     for (const [name, edits] of editsOf(z.strictObject(schema.shape))) {
       t.not(edits.length, 0, `add a value for ${name} of ${kind}`);
       for (const options of edits) {

@@ -260,13 +260,22 @@ class Query(Node):
 
     def digest_with(self, clocks: Mapping[int, bool], types: dict[str, str] | None = None) -> str:
         """The digest that the query would have with these types. `clocks` says by side whether a clock is in use."""
+        return _digest_of(*self._declaration(clocks, types))
+
+    def unaddressed_digest(self, clocks: Mapping[int, bool]) -> str:
+        """Equal for two declarations that differ only in the addresses and options of their URLs."""
+        from .urls import without_addresses
+
+        return _digest_of(without_addresses(ascii(self._declaration(clocks, None))))
+
+    def _declaration(self, clocks: Mapping[int, bool], types: dict[str, str] | None) -> tuple[object, ...]:
         tables = []
         for side, table in enumerate(self.tables):
             time = table.time
             if table.clock is not None and side in clocks:
                 time = table.clock.time if clocks[side] else None
             tables.append((table.name, table.types, table.key, table.form, time))
-        return _digest_of(self._code, self.types if types is None else types, tables)
+        return self._code, self.types if types is None else types, tables
 
 
 def _digest_of(*values: object) -> str:

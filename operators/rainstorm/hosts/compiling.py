@@ -131,7 +131,7 @@ def _bind(
     because its state fits only the statements that made it, and this release may generate others.
     """
     name = graph.names[node]
-    stored = Binding.decode(head['stored'][name], node.table_names) if name in head['stored'] else None
+    stored = _stored_binding(graph, node, head)
     sinks = head.get('sinks', {})
     keeps_rows = stored is not None and stored.keeps_rows
     node.result_readers = ResultReaders(graph, node, sinks, keeps_rows)
@@ -157,10 +157,14 @@ def _bind(
     may_stay = stored is not None and lineage == stored.lineage and not dropped
     if stored and 'edit' in head and library_problem(node, stored):
         may_stay = False
-    if stored and may_stay and stored_digest == node.digest and stored.has_schemas(schemas) and not stored.converted:
+    is_unchanged = stored is not None and (stored_digest == node.digest or stored.is_of_moved(node, {}))
+    if stored and may_stay and is_unchanged and stored.has_schemas(schemas) and not stored.converted:
         if repair and stored.revision:  # the task may not have switched to it yet
             stored.repair = repair
-        return stored, node.digest
+        if stored.plan is None:
+            stored.untyped = node.untyped_digest
+            stored.unaddressed = node.unaddressed_digest({})  # which earlier releases did not store
+        return stored, stored_digest
 
     lateness = {table.name: table.clock.late for table in node.tables if table.clock and table.has_own_clock}
     later = LaterQueries(graph, node, lambda reader: _schemas(graph, reader, None, head, samples)[0])
@@ -170,6 +174,8 @@ def _bind(
     if stored and 'edit' in head and binding.plan:
         if error := misreading_of_edit(QueryQuestion(node, schemas, later), binding.plan):
             raise error
+    if binding.plan is None:
+        binding.unaddressed = node.unaddressed_digest({})
     if binding.plan is None and not keeps_rows:
         binding.sinks = sinks
     check_clock(graph, node, binding, head['sources'])
@@ -184,6 +190,15 @@ def _bind(
         binding.repair = stored.repair if is_same_edit(stored, binding) and not repair else repair
         binding.correctable = correctable_revisions(stored, binding, dropped)
     return binding, node.digest
+
+
+def _stored_binding(graph: Graph, node: Query, head: Head) -> Binding | None:
+    """A table with a new source continues no stored one, however alike their URLs are."""
+    text = head['stored'].get(graph.names[node])
+    if text is None:
+        return None
+    new_sources = head.get('edit', {}).get('sources', ())
+    return Binding.decode(text, [table.name for table in node.tables if graph.names[table.origin] not in new_sources])
 
 
 def _widen(schema: Schema, step: str, table: str, head: Head) -> None:

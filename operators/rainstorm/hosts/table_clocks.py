@@ -51,10 +51,11 @@ def _stored_clocks(query: Query, stored: Mapping[str, Any]) -> dict[int, bool]:
     from ..runtime.query.binding import Binding
 
     sides = [side for side, table in enumerate(query.tables) if table.clock]
+    binding = Binding.decode(stored['binding'], query.table_names)
     for choice in product((False, True), repeat=len(sides)):
         clocks = dict(zip(sides, choice))
-        if query.digest_with(clocks) == stored['digest']:
+        if query.digest_with(clocks) == stored['digest'] or binding.is_of_moved(query, clocks):
             return clocks
-    plan = Binding.decode(stored['binding'], query.table_names).plan
+    plan = binding.plan
     had_clock = {one.name: one.late is None for one in (plan.inputs if plan else ()) if one.is_timed}
     return {side: had_clock[name] for side in sides if (name := query.tables[side].name) in had_clock}

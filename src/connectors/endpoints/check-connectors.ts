@@ -25,6 +25,7 @@ import {
 import type {
   CheckedContext,
   NamedSource,
+  Recognition,
   RegisteredFields,
   SavepointTerms,
   SourceHistory,
@@ -36,6 +37,7 @@ import type { ContentsFound, SavedContents, SinkFingerprint } from '../sink-cont
 import type { SourcePosition } from '../source.ts';
 import type { SourceInput } from '../source-input.ts';
 import type { FoundView, Login, ViewMethods } from '../view-methods.ts';
+import type { EndpointRole } from './access.ts';
 import {
   type Bound,
   type BoundSink,
@@ -240,6 +242,32 @@ export async function sinkLogin(output: JobSink, host: ConnectorHost): Promise<L
 export async function checkSource(job: Job, index: number, host: ConnectorHost): Promise<void> {
   const bound = present(boundSource(job, index), 'an external source has a connector');
   await limited(bound, host, (context) => bound.side.check({ ...context, note: () => undefined }));
+}
+
+/**
+ * Asks the server at the address of `moved` whether it has the job's source or sink number `index`.
+ * @throws what `checkConnectors` throws
+ */
+export async function recognizeEndpoint(
+  job: Job,
+  { role, index, moved }: { role: EndpointRole; index: number; moved: SourceSpec | SinkSpec },
+  host: ConnectorHost,
+): Promise<Recognition<unknown>> {
+  const bind = ({ file, connector }: SourceSpec | SinkSpec): BoundSource => {
+    if (role === 'sink') {
+      const output = sinksOf(job)[index];
+      const bound = boundSink({ ...output, sink: { ...output.sink, file, connector } });
+      return present<unknown>(bound, 'only a URL can move') as BoundSource;
+    }
+    const sources = job.spec.sources.with(index, { ...job.spec.sources[index], file, connector });
+    const bound = boundSource({ id: job.id, spec: { ...job.spec, sources } }, index);
+    return present(bound, 'only a URL can move');
+  };
+  const before = bind((role === 'sink' ? sinkSpecs(job.spec) : job.spec.sources)[index]);
+  const now = bind(moved);
+  now.side.guarantee(now.endpoint); // refuses a bad URL before anything connects
+  const recognize = present(now.side.recognize, 'a connector with an identity recognizes it');
+  return limited(now, host, (context) => recognize(context, before.context(host, context.signal)));
 }
 
 function withChecked<Spec extends Pick<SourceSpec, 'connector'>>(spec: Spec, value: unknown): Spec {

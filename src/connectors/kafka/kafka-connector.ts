@@ -5,8 +5,10 @@ import { type BatchLimits, DEFAULT_BATCH, type Destination } from '../destinatio
 import { invalid } from '../external/errors.ts';
 import { type KnownCluster, withCluster } from './client/cluster.ts';
 import { translating } from './client/failures.ts';
+import { kafkaIdentity, recognizeCluster } from './client/identity.ts';
 import { kafka } from './client/load-kafka.ts';
 import {
+  CONNECTION_OPTIONS,
   type CommonOptions,
   checkOptions,
   type KafkaSinkOptions,
@@ -36,7 +38,8 @@ const DESCRIBED_BYTES = 256 * 1024;
 
 export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedSource> = {
   options: sourceOptions,
-  editableOptions: ['tls', 'sasl', 'onGap', 'group'],
+  editableOptions: [...CONNECTION_OPTIONS, 'onGap', 'group'],
+  recognize: recognizeCluster,
   target: topicTarget,
   guarantee(endpoint) {
     checkOptions(endpoint);
@@ -82,7 +85,8 @@ export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedSource> = {
 
 export const kafkaSink: SinkConnector<KafkaSinkOptions, CheckedSink> = {
   options: sinkOptions,
-  editableOptions: ['compression', 'tls', 'sasl'],
+  editableOptions: [...CONNECTION_OPTIONS, 'compression'],
+  recognize: recognizeCluster,
   target: topicTarget,
   batch: () => BATCH,
   hasRows: ({ hasKeys }) => hasKeys === true,
@@ -124,6 +128,7 @@ export const kafkaConnector: Connector = {
   preload: kafka,
   optionalSecretVariables: (options) =>
     (options as CommonOptions).sasl?.mechanism === 'aws-msk-iam' ? AWS_SECRET_VARIABLES : [],
+  identity: kafkaIdentity,
   source: kafkaSource,
   sink: kafkaSink,
 };

@@ -9,6 +9,7 @@ import { failed, invalid } from '../external/errors.ts';
 import { parseAddress, quoteTable, tableTarget } from './client/address.ts';
 import { databaseIdentity, describeTable } from './client/catalog.ts';
 import { EDITABLE_OPTIONS } from './client/connection-options.ts';
+import { postgresIdentity, recognizeDatabase, systemIdentity } from './client/identity.ts';
 import { lastingLock } from './client/lasting-lock.ts';
 import { borrow, giveBack } from './client/shared-sessions.ts';
 import { findView } from './refresh/find-view.ts';
@@ -20,7 +21,7 @@ import { ungrantedColumns } from './source/column-access.ts';
 import { columnMeanings } from './source/column-meanings.ts';
 import { DatabaseSource } from './source/database-source.ts';
 import { needOfHistory, needsOnlyCurrentRows } from './source/need-of-history.ts';
-import { handedOverSlot, releaseSlot, slotNote } from './source/replication-slot.ts';
+import { handedOverSlot, hasSlot, releaseSlot, slotNote } from './source/replication-slot.ts';
 import { handoverProblem } from './source/slot-handover.ts';
 import {
   needsSnapshotFile,
@@ -79,11 +80,15 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
       const meanings = await columnMeanings(connection, table.oid);
       const database = await databaseIdentity(connection);
       const notNull = table.columns.filter(({ isNotNull }) => isNotNull).map(({ name }) => name);
-      return { ...found, ...parents, ...mirror, ...omissions, meanings, notNull, database };
+      const identity = { database, system: await systemIdentity(connection) };
+      return { ...found, ...parents, ...mirror, ...omissions, meanings, notNull, ...identity };
     } finally {
       giveBack(context, connection);
     }
   },
+
+  recognize: (context, before) =>
+    recognizeDatabase(context, before, { hasProof: (session) => hasSlot(context, session) }),
 
   view: findView,
 
@@ -134,6 +139,7 @@ export const postgresConnector: Connector = {
   kind: 'postgres',
   schemes: ['postgres', 'postgresql'],
   secretVariables: ['PGPASSWORD'],
+  identity: postgresIdentity,
   source,
   serverView: serverViewConnector,
   sink: { ...postgresSink, pinTable },

@@ -7,9 +7,10 @@
  * `inspect` asks the caller to gather one more fact and call again.
  */
 import { Fault, fault } from '../../core/index.ts';
-import type { EditObstacle } from '../../job/index.ts';
+import type { EditObstacle, JobPlan, JobSpec } from '../../job/index.ts';
 import { isResting } from '../../leader/index.ts';
 import { isFollowed } from '../results/open-results.ts';
+import { graphChanges } from '../update/graph-changes.ts';
 import type { Permissions } from './command.ts';
 import type { EarlierJob, Facts, ScriptFacts } from './facts.ts';
 import { queryWithEditedFunctions } from './old-rows.ts';
@@ -56,9 +57,19 @@ export function withAdviceFromNow(
   if (!isVersionImpossible || !supportsFromNow || dropState.length > 0) return refused;
   if (obstaclesInScripts(scripts, { verb }, earlier).length > 0) return refused;
   if (fromNow === undefined) return { kind: 'inspect', topic: 'fromNow' };
-  if (fromNow.code === null) return refused;
+  if (fromNow.code === null || replacesSource(plan, fromNow.code.spec)) return refused;
   const orFromNow = `apply it to new input only with \`rainstorm update ${view.name} --from-now\`; otherwise `;
   return refuse(new Fault(first.code, { ...first.parameters, orFromNow }, first.cause), ...others);
+}
+
+/**
+ * Whether a new source takes the place of one of its kind. It is read from its start, and may have the same
+ * records, as a mirrored topic or a wider pattern does. They would then count twice.
+ */
+function replacesSource({ id, spec: stored }: JobPlan, spec: JobSpec): boolean {
+  const { addedSources, removedSources } = graphChanges(stored, { id, spec });
+  const removedKinds = removedSources.flatMap(({ connector }) => connector?.kind ?? []);
+  return addedSources.some(({ connector }) => connector && removedKinds.includes(connector.kind));
 }
 
 /**

@@ -3,6 +3,7 @@
  *
  *   run, no unfinished job        start a job                                     decide-start.ts
  *   run, the same settings        continue the job, or rebuild it after an edit   decide-edit.ts
+ *   run, only other addresses     the same, if the servers are the same           decide-edit.ts
  *   run, only other types         rebuild the job, or convert its state           here
  *   run, other settings           refuse, unless the job may be discarded         here
  *   update, retry                 as a run with the same settings                 decide-edit.ts
@@ -29,6 +30,8 @@ import { belongsToItsProcess, restartNeeds } from './remedies.ts';
 export function decide(facts: Facts, permissions: Permissions): Decision {
   const lostLogs = obstacleInLostLogs(facts.earlier, permissions);
   if (lostLogs !== null) return refuse(lostLogs);
+  if (facts.earlier?.mayMove && facts.moves === undefined)
+    return { kind: 'inspect', topic: 'moves' };
   const decision = decideVerb(facts, permissions);
   return decision.kind === 'refuse' ? withAdviceFromNow(decision, facts, permissions) : decision;
 }
@@ -66,9 +69,11 @@ function decideRun(facts: Facts, permissions: Permissions): Decision {
   }
   if (earlier === null || restart) return decideStart(facts, permissions, newRun);
 
-  if (!earlier.isSame && !earlier.needsTypes) {
+  const stranger = earlier.hasOtherAccess ? facts.moves?.strangers.at(0) : undefined;
+  const hasMoved = earlier.hasOtherAccess && facts.moves !== undefined && stranger === undefined;
+  if (!earlier.isSame && !earlier.needsTypes && !hasMoved) {
     if (overwrite || earlier.leftNothing) return decideStart(facts, permissions, newRun);
-    if (!earlier.hasOtherSchema) return refuse(unfinishedJob(earlier));
+    if (!earlier.hasOtherSchema) return refuse(unfinishedJob(earlier, stranger));
   }
   if (savepoint !== undefined && savepoint !== earlier.savepoint) {
     const problem = `the unfinished job ${earlier.view.job.slice(0, 8)} did not start from it; resume that job without --from, or discard it with --restart`;
@@ -79,9 +84,10 @@ function decideRun(facts: Facts, permissions: Permissions): Decision {
     : decideEdit(facts, permissions, earlier);
 }
 
-function unfinishedJob(earlier: EarlierJob): Fault {
+function unfinishedJob(earlier: EarlierJob, stranger: string | undefined): Fault {
   const { name, job } = earlier.view;
-  const difference = earlier.difference === null ? '' : ` (${earlier.difference})`;
+  const setting = stranger ?? earlier.difference;
+  const difference = setting === null ? '' : ` (${setting})`;
   const needs = restartNeeds(earlier);
   return fault('JOB_UNFINISHED', { name, job: job.slice(0, 8), difference, needs });
 }

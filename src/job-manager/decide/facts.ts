@@ -21,6 +21,7 @@ import type { SavepointFacts } from '../savepoints/open-savepoint.ts';
 import type { RestoreFacts } from '../savepoints/restore.ts';
 import type { CheckedCode, PlannedCode } from '../update/code-update.ts';
 import type { FromNowEdit } from '../update/from-now.ts';
+import type { Moves } from '../update/moved-endpoints.ts';
 import type { NewestRun, OutputFacts } from './output-facts.ts';
 
 export interface Facts {
@@ -38,6 +39,8 @@ export interface Facts {
   readonly sparesWorking: boolean;
   /** The version that `earlier` was building has been discarded. */
   readonly isSuperseded?: true;
+  /** The sources and sinks that the command reaches differently. From then on, `earlier.plan` does so too. */
+  readonly moves?: Moves;
   readonly scripts?: ScriptFacts;
   /** Whether the new code fits the stored stages. */
   readonly edit?: Fit<PlannedCode | null>;
@@ -67,6 +70,10 @@ export interface EarlierJob {
   readonly needsTypes: boolean;
   /** The command differs from it only by a new or edited schema file, which counts as an edit of its scripts. */
   readonly hasOtherSchema?: true;
+  /** The command differs from it only in addresses, credentials and other options that an edit may change. */
+  readonly hasOtherAccess?: true;
+  /** The command may give its sources and sinks other addresses. */
+  readonly mayMove?: true;
   /** The new version that it is building. */
   readonly building: JobView | null;
   /** That version has the settings and scripts of the command. */

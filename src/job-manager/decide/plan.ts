@@ -73,7 +73,7 @@ export type Question = {
   /** The obstacles that are already known. They are reported too if the inspection fails. */
   readonly obstacles?: readonly Fault[];
 } & (
-  | { readonly topic: 'scripts' | 'edit' | 'state' | 'fromNow' | 'savepoint' }
+  | { readonly topic: 'moves' | 'scripts' | 'edit' | 'state' | 'fromNow' | 'savepoint' }
   | { readonly topic: 'input'; readonly of: JobPlan }
   | { readonly topic: 'opened'; readonly role: Role }
   | ({ readonly topic: 'outputs'; readonly sink: number } & OutputProbe)

@@ -62,7 +62,12 @@ export async function continueJob(
   }
   const outputs = (plan.parts ?? []).filter(({ kind }) => kind === 'output');
   const outputNotes = outputs.map(({ name, detail }) => `${name}: ${detail}`);
-  const notes = [...outputNotes, ...(plan.code?.notes ?? []), ...plan.notes];
+  const notes = [
+    ...(facts.moves?.notes ?? []),
+    ...outputNotes,
+    ...(plan.code?.notes ?? []),
+    ...plan.notes,
+  ];
 
   if (verb === 'run') {
     const note = isAtRest ? await noteOnScripts(fs, stored, scripts) : null;

@@ -120,7 +120,7 @@ async function effectsOfContinuing(
     ],
     views: continuedViews(plan, stored.spec, command.dropState),
     sinks,
-    notes: [...(plan.code?.notes ?? []), ...plan.notes],
+    notes: [...(facts.moves?.notes ?? []), ...(plan.code?.notes ?? []), ...plan.notes],
   };
 }
 

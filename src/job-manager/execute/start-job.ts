@@ -52,6 +52,7 @@ export async function startJob(
   const freshnessMs =
     command.freshnessMs ?? (continued === undefined ? null : await readFreshness(fs, continued));
   const warnings = await unlessRefused(options, id, async () => {
+    await storeMoves(options, facts);
     const roomWarnings = old === null ? await makeRoom(options, plan, facts.earlier) : [];
     await confirmLeadership(options);
     if (old !== null) checkUnchanged(options, old.view);
@@ -158,4 +159,12 @@ async function keepCopy(output: JobSink): Promise<string | null> {
     throw fault('DESTINATION_UNWRITABLE', { destination, reason: reasonOf(error) }, error);
   }
   return output.sink.file + suffix;
+}
+
+/** A replaced job must still reach its servers, to release what it keeps there. A running one does so already. */
+async function storeMoves({ leader }: ExecuteOptions, { earlier, moves }: Facts): Promise<void> {
+  if (earlier === null || !moves?.spec) return;
+  const { job, state, fingerprint } = earlier.view;
+  if (state === 'suspended' || state === 'failed')
+    await leader.update(job, moves.spec, fingerprint);
 }

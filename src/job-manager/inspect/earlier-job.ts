@@ -5,13 +5,20 @@
  * Usually that is the unfinished job of the same name. There are two complications:
  * - An edited job may be building a *version*: a second job of the same name that will take its place.
  * - A `rainstorm sql` job is named after its command line. If it fails because a column needs a wider
- *   type, and the user declares that type, the command gets another name but still means the same job.
+ *   type, and the user declares that type, the command gets another name but still means the same job. So
+ *   does a command with another address for the same server.
  */
-import { startsWithSnapshot } from '../../connectors/index.ts';
+import {
+  hasMovableEndpoints,
+  startsAtAcknowledged,
+  startsWithSnapshot,
+} from '../../connectors/index.ts';
 import { isLive } from '../../control/index.ts';
 import { lengthOf } from '../../hydfs/index.ts';
 import {
+  canonicalJson,
   INLINE_QUERY,
+  type JobPlan,
   type JobSpec,
   specFingerprint,
   widerTypesFileName,
@@ -33,11 +40,12 @@ import {
 import { editedScripts } from '../runs/script-versions.ts';
 import { obstacle as savepointObstacle } from '../savepoints/saved-frames.ts';
 import { differenceOfJobs, readWritten } from '../update/written-job.ts';
+import { differInAccess, inspectMoves } from './moves.ts';
 import type { InspectOptions } from './options.ts';
 
 type Options = Pick<InspectOptions, 'fs' | 'known' | 'leader' | 'sparesWorking'>;
 
-export async function firstFacts(options: Options, command: Command): Promise<Facts> {
+export async function firstFacts(options: InspectOptions, command: Command): Promise<Facts> {
   const { fs, known, sparesWorking = false } = options;
   if (command.verb === 'run' && command.spec !== undefined) {
     const { spec } = command;
@@ -45,7 +53,7 @@ export async function firstFacts(options: Options, command: Command): Promise<Fa
     return {
       definition: spec,
       earlier,
-      otherName: otherNameOf(options, spec),
+      otherName: otherNameOf(options, spec) ?? (await nameAtOtherAddress(options, command, spec)),
       unexported: earlier === null ? await known.endedButNotExported(spec) : null,
       rivals: known.rivals(spec).filter(({ job }) => job !== earlier?.view.job),
       sparesWorking,
@@ -95,9 +103,16 @@ async function describe(
     return (await editedScripts(fs, job, brought)).length === 0;
   };
   const mayBeSame = building !== null && building.state !== 'cancelling' && definition !== null;
+  const hasOtherAccess =
+    written !== null && definition !== null && differInAccess(written.spec, definition);
+  const resumes = command.verb === 'run' && isResting(view.state) && (isSame || hasOtherAccess);
+  const updates = command.verb === 'update' && plan.spec.code?.id !== command.id;
+  const isEditable = definition !== null && !command.restart && hasMovableEndpoints(plan.spec);
   return {
     view,
     plan,
+    ...(hasOtherAccess && { hasOtherAccess }),
+    ...(isEditable && (resumes || updates) && { mayMove: true }),
     isSame,
     difference:
       written &&
@@ -127,15 +142,18 @@ function differsInSchema(before: JobSpec, now: JobSpec): boolean {
 }
 
 /**
- * The stage of a `rainstorm sql` job is named after the command line too. If only the types have changed,
+ * The stage of a `rainstorm sql` job is named after the command line too. If only types or addresses have changed,
  * this gives the stage the name that it has in the unfinished job.
  */
 export async function withStoredStageName({ fs, known }: Options, spec: JobSpec): Promise<JobSpec> {
   const before = spec.stages[0]?.run === INLINE_QUERY ? known.unfinished(spec) : null;
   const written = before && (await readWritten(fs, before));
-  if (written === null || !differInTypes(written.spec, spec)) return spec;
+  if (written === null || written.spec.stages.length !== spec.stages.length) return spec;
   const stages = spec.stages.map((stage, i) => ({ ...stage, name: written.spec.stages[i].name }));
-  return { ...spec, stages };
+  const renamed = { ...spec, stages };
+  return differInTypes(written.spec, spec) || differInAccess(written.spec, renamed)
+    ? renamed
+    : spec;
 }
 
 /** Finds a job that has failed for lack of wider types, and that differs from `spec` at most in its types. */
@@ -180,10 +198,45 @@ function otherNameOf({ known, leader }: Options, spec: JobSpec): string | null {
   if (!isNamedByCommand(spec) || known.unfinished(spec) !== null) return null;
   for (const { name, state } of leader.jobs()) {
     if (state === 'finished') continue;
-    const stages = spec.stages.map((stage) => ({ ...stage, name }));
-    const renamed = { ...spec, name, stages };
+    const renamed = asNamed(spec, name);
     const view = isNamedByCommand(renamed) ? known.unfinished(renamed) : null;
     if (view !== null && isSameJob(view, renamed)) return name;
   }
   return null;
+}
+
+/** The name of a resting job of this `rainstorm sql` command, which reaches the same servers at other addresses. */
+async function nameAtOtherAddress(
+  options: InspectOptions,
+  command: Command,
+  spec: JobSpec,
+): Promise<string | null> {
+  const { fs, known, leader } = options;
+  if (!isNamedByCommand(spec) || command.restart || known.unfinished(spec) !== null) return null;
+  for (const name of new Set(leader.jobs().map((view) => view.name))) {
+    const renamed = asNamed(spec, name);
+    const view = isNamedByCommand(renamed) ? known.unfinished(renamed) : null;
+    if (view === null || !isResting(view.state)) continue;
+    const written = await readWritten(fs, view);
+    if (written === null || !differInAccess(written.spec, renamed)) continue;
+    const job = { plan: known.planOf(view.job), written: renamed };
+    const { strangers, spec: moved } = await inspectMoves(options, command, job);
+    if (strangers.length === 0 && !mayBeOtherConsumer(job.plan, moved)) return name;
+  }
+  return null;
+}
+
+/** The options of a source that starts where its server says may name another consumer, with positions of its own. */
+function mayBeOtherConsumer(plan: JobPlan, moved: JobSpec | null): boolean {
+  const optionsOf = ({ sources }: JobSpec, index: number): string =>
+    canonicalJson(sources[index].connector?.options ?? null);
+  return [...plan.spec.sources.keys()].some(
+    (index) =>
+      startsAtAcknowledged(plan, index) &&
+      optionsOf(moved ?? plan.spec, index) !== optionsOf(plan.spec, index),
+  );
+}
+
+function asNamed(spec: JobSpec, name: string): JobSpec {
+  return { ...spec, name, stages: spec.stages.map((stage) => ({ ...stage, name })) };
 }

@@ -9,19 +9,12 @@
  * instead.
  */
 import { fault, isFault, present } from '../../core/index.ts';
-import {
-  canonicalJson,
-  type JobPlan,
-  type JobSpec,
-  nextCode,
-  type SourceSpec,
-} from '../../job/index.ts';
+import type { JobPlan, JobSpec, SourceSpec } from '../../job/index.ts';
 import { isResting } from '../../leader/index.ts';
 import type { Command } from '../decide/command.ts';
 import type { EarlierJob, Facts, Fit, ScriptFacts } from '../decide/facts.ts';
 import { checkMended, checkOperators } from '../package/check-operators.ts';
 import { checkClient } from '../package/client-versions.ts';
-import { adoptPackage, copyPackage, readManifest } from '../package/job-package.ts';
 import { changedSetting, mayChange } from '../resolve/changed-settings.ts';
 import { checkSources } from '../resolve/checks.ts';
 import { refuseDeletedOutput } from '../resume/deleted-output.ts';
@@ -43,7 +36,9 @@ import {
 import { type FromNowEdit, inspectFromNow } from '../update/from-now.ts';
 import { readWritten } from '../update/written-job.ts';
 import { isHalfSwitched, switchProgress } from '../versions/switch-progress.ts';
+import { withStrangers } from './moves.ts';
 import type { InspectOptions } from './options.ts';
+import { stageUploadedFiles } from './staged-files.ts';
 
 /** The errors which mean that the code does not fit this job, although a new job might run it. */
 const MISFITS = [
@@ -78,7 +73,7 @@ export async function inspectScripts(
 }
 
 /** Loads the code, and plans it against the stored stages. */
-export function inspectEdit(
+export async function inspectEdit(
   options: InspectOptions,
   command: Command,
   facts: Facts,
@@ -86,10 +81,15 @@ export function inspectEdit(
   const { plan } = present(facts.earlier, 'an edit has a job');
   const { edited } = present(facts.scripts, 'scripts are compared before they are loaded');
   if (command.verb === 'retry') return codeOfRetry(options, command, { plan, edited });
-  if (command.verb === 'run') return fitOf(codeOfRun(options, command, facts));
   // A request that is repeated, because its answer was lost, changes nothing.
-  if (plan.spec.code?.id === command.id) return Promise.resolve({ kind: 'fits', code: null });
-  return fitOf(planUpdate(options, options.known.record(plan.id), changeOf(command)));
+  if (command.verb !== 'run' && plan.spec.code?.id === command.id)
+    return { kind: 'fits', code: null };
+  const fit = await fitOf(
+    command.verb === 'run'
+      ? codeOfRun(options, command, facts)
+      : planUpdate(options, options.known.record(plan.id), changeOf(command)),
+  );
+  return fit.kind === 'fits' ? fit : { ...fit, misfit: withStrangers(fit.misfit, facts.moves) };
 }
 
 /** Loads the stored state into the new code. */
@@ -163,11 +163,12 @@ async function codeOfRun(
   // Nodes of an earlier release may still run the jobs that they started, so those keep their spec.
   const isEdited = facts.scripts?.edited.length !== 0 && (await readWritten(fs, view)) !== null;
   const hasPlannedStages = plan.spec.stages.some(({ part }) => part !== undefined);
-  const needsNewPlan = (isEdited && hasPlannedStages) || !isSame || command.dropState !== undefined;
+  const hasOtherSettings = !isSame || Boolean(facts.moves?.spec) || command.dropState !== undefined;
+  const needsNewPlan = (isEdited && hasPlannedStages) || hasOtherSettings;
   if (!needsNewPlan) return null;
   return planUpdate(options, known.record(plan.id), {
     ...changeOf(command),
-    spec: isSame ? undefined : written, // only its types or its schema can differ
+    spec: isSame ? undefined : written, // only its types, its schema or its access can differ
     hasSameParsing: !plan.spec.sources.some(mayChange),
   });
 }
@@ -201,21 +202,4 @@ async function codeOfRetry(
   if (fit.kind === 'misfit' && fit.misfit.code !== 'UPDATE_UNSUPPORTED') return fit;
   const { spec } = fit.kind === 'fits' ? fit.code : plan; // a retry ignores other sources and sinks
   return { kind: 'fits', code: { spec, written: null, hasOtherSettings: false, notes: [] } };
-}
-
-/** Stores the uploaded files under a code id that no task uses yet, and returns `job` pointing to them. */
-async function stageUploadedFiles(
-  { fs, known }: InspectOptions,
-  { id, manifest }: Command,
-  job: Pick<JobPlan, 'id' | 'spec'>,
-): Promise<Pick<JobPlan, 'id' | 'spec'>> {
-  if (manifest === undefined) return job;
-  const { code } = known.planOf(job.id).spec;
-  // The list of a job's manifests has a limited size, so unchanged files add no entry to it.
-  if (canonicalJson(await readManifest(fs, job.id, code?.id)) === canonicalJson(manifest)) {
-    await copyPackage(fs, job.id, { from: id, manifest }); // this repairs damaged files
-    return { id: job.id, spec: { ...job.spec, ...(code && { code }) } };
-  }
-  await adoptPackage(fs, job.id, { from: id, manifest, code: id });
-  return { id: job.id, spec: { ...job.spec, code: nextCode(job.spec.code, id) } };
 }

@@ -1,6 +1,6 @@
 /** Answers the questions of `decide`. */
 import { present } from '../../core/index.ts';
-import { type JobSpec, sinkSpecs } from '../../job/index.ts';
+import { type JobSpec, planJob, sinkSpecs } from '../../job/index.ts';
 import type { Context } from '../decide/command.ts';
 import type { Facts } from '../decide/facts.ts';
 import type { Question } from '../decide/plan.ts';
@@ -11,6 +11,7 @@ import { ViewDrawbacks } from '../streams/view-methods.ts';
 import { inspectEdit, inspectEditFromNow, inspectScripts, inspectState } from './edit.ts';
 import { findEmptiedLoad } from './emptied-load.ts';
 import { inspectInput } from './input.ts';
+import { inspectMoves } from './moves.ts';
 import { acceptNewJob, inspectSavepoint, openNewJob } from './new-job.ts';
 import type { InspectOptions } from './options.ts';
 import { inspectOutput } from './outputs.ts';
@@ -26,6 +27,8 @@ export async function inspect(
       const earlier = present(facts.earlier, 'scripts are compared with those of a job');
       return { ...facts, scripts: await inspectScripts(options, command, earlier) };
     }
+    case 'moves':
+      return withMoves(options, { command, facts });
     case 'edit':
       return { ...facts, edit: await inspectEdit(options, command, facts) };
     case 'state':
@@ -49,6 +52,15 @@ export async function inspect(
     case 'accepted':
       return inspectAccepted(options, question, { command, facts });
   }
+}
+
+/** The earlier job gets the new addresses of its sources and sinks. */
+async function withMoves(options: InspectOptions, { command, facts }: Context): Promise<Facts> {
+  const earlier = present(facts.earlier, 'only the sources and sinks of a job can move');
+  const written = present(facts.definition, 'a job that may move has a definition');
+  const moves = await inspectMoves(options, command, { plan: earlier.plan, written });
+  const plan = moves.spec === null ? earlier.plan : planJob(earlier.plan.id, moves.spec);
+  return { ...facts, moves, earlier: { ...earlier, plan } };
 }
 
 /** The opened job gets other sources if one of its views turns out to need the server. */

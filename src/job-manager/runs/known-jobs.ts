@@ -18,6 +18,7 @@ import {
   planJob,
   sinksOf,
   specFingerprint,
+  storedSpec,
 } from '../../job/index.ts';
 import { hadOnlyFailed, type JobView, type Leader, wasReplaced } from '../../leader/index.ts';
 import { hasResults, outputLength } from '../results/markers.ts';
@@ -34,7 +35,9 @@ export interface KnownJobsOptions {
   readonly control: ControlLog;
   readonly fs: FileSystem;
   /** A job that counts as a run of any name, because the one that is being submitted rebuilds it. */
-  readonly rebuilt?: string;
+  readonly rebuilt?: string | undefined;
+  /** A job with the addresses that the command gives it, before these are stored. */
+  readonly moved?: Pick<JobPlan, 'id' | 'spec'> | undefined;
 }
 
 /** A job that writes to `destination`, a file that another job wants. */
@@ -107,7 +110,8 @@ export class KnownJobs {
   record(job: string): JobRecord {
     const record = this.#options.control.state.jobs.get(this.find(job).job);
     if (record === undefined) throw fault('JOB_UNKNOWN', { job });
-    return record;
+    const { moved } = this.#options;
+    return moved?.id === record.job ? { ...record, spec: storedSpec(moved.spec) } : record;
   }
 
   /** Unfinished jobs of other names that write where `spec` is to write. */

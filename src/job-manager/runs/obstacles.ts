@@ -11,6 +11,7 @@ import {
   knowsLosses,
   needOfHistory,
   startsWithSnapshot,
+  subjectOf,
 } from '../../connectors/index.ts';
 import {
   isFolderSink,
@@ -125,7 +126,9 @@ export function obstaclesInInput(
   const piped = [...old.spec.sources, ...sources].find(({ file }) => isPipe(file));
   if (piped !== undefined) obstacles.unshift(cannotReadAgain(piped));
   for (const [index, source] of old.spec.sources.entries()) {
-    if (!sources.some(({ file }) => file === source.file) || canRebuildFrom(old, index)) continue;
+    // A topic of that name in another cluster is likely a copy, which lacks what this one has lost.
+    const isReadAgain = sources.some((next) => subjectOf(next) === subjectOf(source));
+    if (!isReadAgain || canRebuildFrom(old, index)) continue;
     if (startsWithSnapshot(source)) continue; // only the new plan shows whether that suffices
     const loss = lost.get(source.file);
     if (!knowsLosses(source)) obstacles.push(cannotReadAgain(source));

@@ -6,9 +6,11 @@
  * so it resumes while the database is down, and its source finds out whether they still hold.
  */
 import {
+  atAddressOf,
   type ConnectorHost,
   findViews,
   inRound,
+  subjectOfUrl,
   tagConnectors,
   type ViewMethods,
 } from '../../connectors/index.ts';
@@ -47,7 +49,14 @@ export interface DatabaseOrigin {
 }
 
 /** Where the definitions of views come from. */
-export type ViewOrigin = DatabaseOrigin | { readonly kind: 'job'; readonly spec: JobSpec };
+export type ViewOrigin = DatabaseOrigin | JobOrigin;
+
+interface JobOrigin {
+  readonly kind: 'job';
+  readonly spec: JobSpec;
+  /** If given, a stored view may have another address now. It is then added here, by its stored path. */
+  readonly movedViews?: Map<string, StoredView>;
+}
 
 interface Describing {
   readonly written: JobSpec;
@@ -88,7 +97,7 @@ async function describeViews(
   const paths = candidates.flatMap(({ path }) => path ?? []);
   if (paths.length === 0) return null;
   if (origin.kind === 'job') {
-    const stored = viewsOf(origin.spec.queries).filter(({ path }) => paths.includes(path));
+    const stored = storedViews(origin, paths);
     return stored.length === 0 ? null : describeStored(stored, job);
   }
   const declared = candidates.map((source, i) => declaredSource('', source, paths[i]));
@@ -98,6 +107,22 @@ async function describeViews(
     const found = await findViews({ id: origin.id, spec }, paths, host, origin.followed);
     const views = found.map((methods) => withHistory(methods, origin));
     return views.length === 0 ? null : describeNew(views, job, host);
+  });
+}
+
+/** The job's views that have these paths. The caller that asks for moved ones checks their base tables. */
+function storedViews({ spec, movedViews }: JobOrigin, paths: readonly string[]): StoredView[] {
+  const views = viewsOf(spec.queries);
+  const newPaths = new Set(paths.filter((path) => !views.some((view) => view.path === path)));
+  return views.flatMap((view) => {
+    if (paths.includes(view.path)) return view;
+    const path = [...newPaths].find((each) => subjectOfUrl(each) === subjectOfUrl(view.path));
+    if (movedViews === undefined || path === undefined) return [];
+    newPaths.delete(path);
+    const tables = view.tables.map((table) => ({ ...table, path: atAddressOf(table.path, path) }));
+    const moved = { ...view, path, tables };
+    movedViews.set(view.path, moved);
+    return moved;
   });
 }
 

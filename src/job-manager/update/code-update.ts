@@ -13,6 +13,7 @@
  */
 
 import type { UpdateRequest } from '../../api/index.ts';
+import { withoutAccess } from '../../connectors/index.ts';
 import { type ControlLog, type JobRecord, taskKey } from '../../control/index.ts';
 import { failpoint, fault, type Random, silentLog } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
@@ -244,8 +245,10 @@ export async function planCode(
 }
 
 function hasOtherSettings(before: WrittenJob | null, now: WrittenJob | null): boolean {
-  const settingsOf = (written: WrittenJob | null): string =>
-    canonicalJson(written?.spec.stages.map(({ run, args, env }) => [run, args, env]) ?? null);
+  const settingsOf = (written: WrittenJob | null): string => {
+    const stages = written && withoutAccess(written.spec).stages;
+    return canonicalJson(stages?.map(({ run, args, env }) => [run, args, env]) ?? null);
+  };
   return settingsOf(before) !== settingsOf(now);
 }
 
@@ -262,7 +265,7 @@ export function nextWritten(
   }
   const given = withSettings(spec ?? before.spec, settings ?? null);
   if (specFingerprint(given) === specFingerprint(before.spec)) return before;
-  const setting = differingSetting(withoutCode(before.spec), withoutCode(given));
+  const setting = differingSetting(fixedSettings(before.spec), fixedSettings(given));
   if (setting !== null) throw unsupportedChange(stored, setting);
   return { ...before, spec: given };
 }
@@ -271,8 +274,8 @@ export function nextWritten(
  * The settings that an update must not change. The folder counts only for a local job, because a cluster
  * runs uploaded files, which may come from another folder each time.
  */
-function withoutCode(job: JobSpec): unknown {
-  const { files, requirements, envFrom, retentionMs, baseDir, ...spec } = job;
+function fixedSettings(job: JobSpec): unknown {
+  const { files, requirements, envFrom, retentionMs, baseDir, ...spec } = withoutAccess(job);
   const stages = spec.stages.map((stage) =>
     Object.fromEntries(Object.entries(stage).filter(([key]) => !(key in codeOf(stage)))),
   );

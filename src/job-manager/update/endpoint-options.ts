@@ -1,5 +1,5 @@
 /** Decides for each edited setting of a source or a sink whether it takes effect or is refused. None is ignored. */
-import { connectorOf } from '../../connectors/index.ts';
+import { addressOf, connectorOf, splitOptions } from '../../connectors/index.ts';
 import {
   describeFormat,
   type JobSpec,
@@ -47,7 +47,7 @@ export function withEditedOptions<Spec extends Endpoint>(
   return { ...stored, connector: { ...stored.connector, options: connector.options } };
 }
 
-/** Tables that are read or committed together use the connection of the first, so their options must stay equal. */
+/** Tables that are read or committed together use the connection of the first, so their addresses and options must stay equal. */
 export function changedConnection(spec: JobSpec): string | null {
   const sources = spec.sources.filter(
     ({ readBy, isRemoved }) => readBy !== undefined && !isRemoved,
@@ -70,8 +70,8 @@ function unequalOptions(
   groups: ReadonlyMap<unknown, readonly Endpoint[]>,
 ): string | null {
   for (const [first, ...others] of groups.values()) {
-    const shared = optionsOf(role, first).editable;
-    const other = others.find((table) => differingSetting(shared, optionsOf(role, table).editable));
+    const accessOf = (table: Endpoint) => [addressOf(table), optionsOf(role, table).editable];
+    const other = others.find((table) => differingSetting(accessOf(first), accessOf(table)));
     if (other !== undefined)
       return `${first.file} and ${other.file} share a connection, and would get different options for it`;
   }
@@ -104,9 +104,7 @@ function fixedOption(role: Role, stored: Endpoint, planned: Endpoint): string | 
 /** With their defaults. */
 function optionsOf(role: Role, endpoint: Endpoint): Record<'editable' | 'fixed', object> {
   const side = connectorOf(endpoint)?.[role];
-  const options = Object.entries(side?.options.parse(endpoint.connector?.options) ?? {});
-  const { editable = [], fixed = [] } = Object.groupBy(options, ([name]) =>
-    side?.editableOptions?.includes(name) ? 'editable' : 'fixed',
-  );
-  return { editable: Object.fromEntries(editable), fixed: Object.fromEntries(fixed) };
+  const options = { ...(side?.options.parse(endpoint.connector?.options) ?? {}) };
+  const { chosen, others } = splitOptions(options, side?.editableOptions);
+  return { editable: chosen, fixed: others };
 }

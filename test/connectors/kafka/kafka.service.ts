@@ -8,6 +8,7 @@ import './routing-cases.ts';
 import './source-cases.ts';
 import './group-cases.ts';
 import './security-cases.ts';
+import './address-cases.ts';
 import './avro-cases.ts';
 import './registry-cases.ts';
 import './job-cases.ts';

@@ -5,6 +5,7 @@ import { present } from '../../../src/core/index.ts';
 import type { ExplainedPlan } from '../../../src/job/index.ts';
 import { READER_MARK } from '../../../src/views/definition/reader-mark.ts';
 import { Cluster } from '../../cluster/cluster.ts';
+import type { Running } from '../../e2e/helpers/place.ts';
 import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { installExtensions } from './extensions.ts';
@@ -253,4 +254,34 @@ serialTest('a cluster moves a view to the server, and survives the loss of its n
   ).kill();
   await shop.sql('DELETE FROM orders WHERE id = 1');
   await shop.untilEqual(null, 'live_paid', 'TABLE paid');
+});
+
+serialTest('both methods continue at another address, but not in another database', async (t) => {
+  const shop = await ViewShop.create(t, server, 'moving', LISTS);
+  const words = shop.copying(['lists', 'paid']);
+  const written = shop.place.text('moving.sql');
+  const untilEqual = async (running: Running): Promise<void> => {
+    for (const view of ['lists', 'paid'])
+      await shop.untilEqual(running, `live_${view}`, `TABLE ${view}`);
+  };
+  const first = shop.start(words);
+  await untilEqual(first);
+  first.interrupt();
+  await first.ended;
+  const slots = async () => (await shop.slots()).filter((name) => !name.includes('_views_'));
+  const before = await slots();
+
+  await server.sql('CREATE DATABASE elsewhere');
+  shop.place.write('moving.sql', written.replaceAll('/postgres/', '/elsewhere/'));
+  const refused = await shop.place.run(['update', 'moving', '--keep-state']);
+  t.regex(oneLine(refused.stderr), /is not the job's source .*: it is in another database/);
+
+  await shop.sql("UPDATE orders SET status = 'paid', store = 2");
+  const moved = written.replaceAll('127.0.0.1', 'localhost').replaceAll('?', '?sslmode=disable&');
+  shop.place.write('moving.sql', moved);
+  const second = shop.start(words);
+  await untilEqual(second);
+  t.regex(second.stderr(), /job moving \(\w+\) resumed/);
+  t.deepEqual(await slots(), before);
+  await shop.place.done(t, ['stop', 'moving']);
 });

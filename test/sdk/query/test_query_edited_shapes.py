@@ -302,17 +302,29 @@ class Sources(unittest.TestCase):
         self.assertEqual(table(job.end()['once']), [['x', 8], ['y', 8]])
         self.assertEqual(table(job.results['all']), [['x', 17], ['y', 17]])
 
-    def test_a_table_keeps_its_state_when_its_url_gets_other_options(self):
-        def version(options):
-            events = EVENTS.replace("'in'", f"'kafka://broker/in{options}'")
+    def test_a_table_keeps_its_state_when_its_url_gets_other_options_or_hosts(self):
+        def version(url):
+            events = EVENTS.replace("'in'", f"'kafka://{url}'")
             return script(events, total=TOTAL.format('events'), late='SELECT v FROM late(events)')
 
-        job = EditedJob(version(''), splits=('a',))
-        for first, options, from_now in ((0, '?group=a', False), (4, '?onGap=skip', True), (8, '', False)):
+        job = EditedJob(version('a/in'), splits=('a',))
+        for first, url, from_now in ((0, 'a,b/in?group=a', False), (4, 'c/in?onGap=skip', True), (8, 'c/in', False)):
             job.send(rows(first, first + 4), 'a')
-            job.edit(version(options), from_now=from_now)
+            job.edit(version(url), from_now=from_now)
         job.send(rows(12, 14), 'a')
         self.assertEqual(table(job.end()['total']), [['x', 7], ['y', 7]])
+
+    def test_a_query_that_began_without_a_plan_keeps_its_state_at_another_host(self):
+        def version(url):
+            return script(EVENTS.replace("'in'", f"'kafka://{url}'"), total=TOTAL.format('events'))
+
+        job = EditedJob(version('a/in'), splits=('a',), sample=b'\n')
+        self.assertIsNone(job.binding.plan)
+        for first, url in ((0, 'b/in?onGap=skip'), (4, 'c/in')):
+            job.send(rows(first, first + 4), 'a')
+            job.edit(version(url), from_now=False)
+        job.send(rows(8, 10), 'a')
+        self.assertEqual(table(job.end()['total']), [['x', 5], ['y', 5]])
 
     def test_a_lookup_table_comes_and_goes(self):
         plain = script('', out="SELECT v FROM 'in'", total=TOTAL.format("'in'"))

@@ -33,6 +33,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from typing import Any
 
+    from ...graph.query import Query
+
 
 # These are stored in `guesses`.
 _LATER_MEMBERS = (
@@ -111,6 +113,7 @@ class Binding:
 
     Attributes:
         untyped: A digest of the query without its declared types.
+        unaddressed: Without a plan, a digest of the query without the addresses in its URLs.
         generation: How often its state has been converted to wider types or another plan.
         sinks: What the engine has said about the sinks, for a plan that is compiled later (`result_form.py`).
         revision: How often the query has been edited while it ran. The job's binding then has an `origin`.
@@ -139,6 +142,7 @@ class Binding:
     corrected_by: int = 0
     converted: str = ''
     lineage: Lineage = field(default_factory=Lineage)
+    unaddressed: str = ''
 
     @property
     def table_names(self) -> list[str]:
@@ -157,6 +161,14 @@ class Binding:
     def keeps_rows(self) -> bool:
         """Whether its job gives plain rows where it could give changes. One release always did, and stored no sinks."""
         return self.sinks is None if self.plan is None else has_final_rows(self.plan)
+
+    def is_of_moved(self, node: Query, clocks: Mapping[int, bool]) -> bool:
+        """For a binding without a plan to compare: whether the query differs from its own at most in addresses."""
+        return self.plan is None and self.unaddressed != '' and self.unaddressed == node.unaddressed_digest(clocks)
+
+    def with_removed_tables(self, names: Sequence[str]) -> list[str]:
+        """`names` and the tables that edits have removed, so that no such table is taken for one that has moved."""
+        return [*names, *(name for name in self.lineage.tables if name not in names)]
 
     def signature(self, digest: str) -> str:
         """The text that identifies this query's state in the log. Without a plan, the query's `digest` stands in."""
@@ -238,7 +250,7 @@ class Binding:
             data['duckdb'] = self.plan.version
             _set_version(data, FIRST_VERSION)
         # These are stored only if set.
-        for name in (*_EDIT_MEMBERS, 'origin', 'handover', 'edition', 'lineage'):
+        for name in (*_EDIT_MEMBERS, 'origin', 'handover', 'edition', 'lineage', 'unaddressed'):
             if not data[name]:
                 del data[name]
         data.update((name, values) for name, values in separate.items() if any(values))
@@ -253,7 +265,7 @@ class Binding:
         if 'duckdb' in data:
             _set_version(data, data['duckdb'])
         schemas = _decode_schemas(data)
-        optional = ('untyped', 'generation', 'sinks', *_EDIT_MEMBERS)
+        optional = ('untyped', 'unaddressed', 'generation', 'sinks', *_EDIT_MEMBERS)
         others = {name: data[name] for name in optional if name in data}
         if 'guesses' not in data and not data['plan']:
             others['sinks'] = {}  # the release without `guesses` gave changes; see `keeps_rows`

@@ -182,7 +182,7 @@ class Receiver(QueryPart):
 
     def _switch(self, described: Mapping[str, Any]) -> None:
         """The task may already have an announced plan (7)."""
-        switch = PlanSwitch.from_json(described, self.node.table_names)
+        switch = PlanSwitch.from_json(described, self.state.table_names)
         if switch.binding.generation <= self.state.binding.generation:
             return
         with refusing(), self.context.unhurried:

@@ -72,9 +72,11 @@ class TypedTables(StatefulOperator):
         signature = binding.signature(stored.get('digest', node.digest))
         self._stored_binding = binding
         # After `update --from-now`, the log still begins with the query's first plan.
-        first = binding if binding.origin is None else Binding.decode(binding.origin.binding, node.table_names)
+        names = binding.with_removed_tables(node.table_names)
+        first = binding if binding.origin is None else Binding.decode(binding.origin.binding, names)
         self.state = ViewState(context.store, self.state.name, signature, node, first, stored.get('threads', 1))
         self.state.role = self.role
+        self.state.table_names = names
         context.store.steps[self.state.name] = self.state
         self.state.newest_revision = binding.revision
         self.state.writes_lines = context.logs_rows_as_lines
@@ -89,7 +91,7 @@ class TypedTables(StatefulOperator):
             binding = Binding(self._open_schemas(), sinks={})
         node.result_readers = ResultReaders(self.context.graph, node, binding.sinks or {}, binding.keeps_rows)
         node.stored_edition = binding.stored_edition if stored else None
-        is_edited = not stored or stored['digest'] != node.digest
+        is_edited = not stored or (stored['digest'] != node.digest and not binding.is_of_moved(node, {}))
         # If only the declared types differ, the state is converted before the next batch.
         self._has_new_types = is_edited and binding.untyped == node.untyped_digest
         if is_edited and not self._has_new_types:

@@ -22,7 +22,8 @@ export const INTEGER_BYTES = { int: 4, long: 8 } as const;
 const dataFormat = z.enum([...PLAIN_FORMATS, ...SCHEMA_FORMATS]);
 const readFormat = z.enum([...dataFormat.options, 'int', 'long']);
 
-const common = {
+/** How to connect to the brokers. An edit may change any of these. */
+const connection = {
   tls: z
     .union([
       z.boolean(),
@@ -46,6 +47,17 @@ const common = {
       profile: text.optional(),
     })
     .optional(),
+};
+
+export const CONNECTION_OPTIONS = [
+  ...Object.keys(connection),
+  'registry.user',
+  'registry.password',
+  'registry.ca',
+];
+
+const common = {
+  ...connection,
   registry: z
     .strictObject({
       url: text,

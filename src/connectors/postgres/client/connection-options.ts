@@ -85,11 +85,13 @@ export const connectionOptions = z.strictObject({
   uselibpqcompat: ignored,
 });
 
-/** These decide which table a URL names, or who owns what the job creates. */
-const ADDRESS_OPTIONS = ['host', 'hostaddr', 'port', 'user', 'dbname', 'schema', 'options'];
+/** These choose the database and the role, so the server must confirm an edit (`identity.ts`). */
+export const ADDRESS_OPTIONS = ['host', 'hostaddr', 'port', 'user', 'dbname'];
+/** These decide which table a URL names, and how its values are spelled. */
+const SESSION_OPTIONS = ['schema', 'options'];
 
 export const EDITABLE_OPTIONS = Object.keys(connectionOptions.shape).filter(
-  (name) => !ADDRESS_OPTIONS.includes(name),
+  (name) => !ADDRESS_OPTIONS.includes(name) && !SESSION_OPTIONS.includes(name),
 );
 
 export type ConnectionOptions = z.output<typeof connectionOptions>;

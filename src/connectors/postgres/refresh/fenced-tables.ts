@@ -7,7 +7,14 @@
  *    neither an earlier attempt nor an earlier job commits after its successor has begun.
  */
 import { present } from '../../../core/index.ts';
-import { type JobSink, type StoredView, sinkId, sinksOf, viewsOf } from '../../../job/index.ts';
+import {
+  isReadInTwoWays,
+  type JobSink,
+  type StoredView,
+  sinkId,
+  sinksOf,
+  viewsOf,
+} from '../../../job/index.ts';
 import type { RelationName, ServerView, Session } from '../../../views/index.ts';
 import type { GroupMember } from '../../connector.ts';
 import { failed, fenced } from '../../external/errors.ts';
@@ -34,7 +41,13 @@ export interface FencedTable extends ServerView {
 export function fencedTables(members: readonly Member[]): FencedTable[] {
   const { plan } = members[0].task;
   const names = members.map(({ context }) => baseTable(context, context.checked).name);
-  const views = viewsOf(plan.spec.queries).filter(({ tables }) => names.includes(tables[0].name));
+  const urls = members.map(({ context }) => context.url);
+  const all = viewsOf(plan.spec.queries);
+  // A name has the address and options of submission, so it only tells apart views with one URL.
+  const views = all.filter(({ tables: [{ name, path }] }) => {
+    const [url] = path.split('?');
+    return urls.includes(url) && (names.includes(name) || !isReadInTwoWays(all, url));
+  });
   return sinksOf(plan).flatMap((output) => {
     const stored = views.find(({ path }) => path === output.sink.view);
     return stored === undefined ? [] : fencedTable(members[0], stored, output);

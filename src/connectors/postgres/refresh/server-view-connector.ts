@@ -6,6 +6,7 @@ import type { SourceConnector } from '../../connector.ts';
 import { parseAddress, type TableName, tableTarget } from '../client/address.ts';
 import { databaseIdentity } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
+import { type KnownDatabase, recognizeDatabase, systemIdentity } from '../client/identity.ts';
 import { borrow, giveBack } from '../client/shared-sessions.ts';
 import { whenUnlocked } from '../client/when-unlocked.ts';
 import { ownPublication } from '../source/slot-names.ts';
@@ -15,9 +16,7 @@ import { pinView } from './pinned-view.ts';
 import { PLACEHOLDER_FIELDS } from './placeholder.ts';
 import { publicationOf, RefreshSource } from './refresh-source.ts';
 
-interface CheckedView extends TableName {
-  /** Its `databaseIdentity`. */
-  readonly database: string;
+interface CheckedView extends TableName, KnownDatabase {
   /** The method at submission. A running job plans it again. */
   readonly refresh: PlannedRefresh;
 }
@@ -45,7 +44,8 @@ export const serverViewConnector: SourceConnector<PostgresSourceOptions, Checked
       const view = await findDefinition(connection, name);
       const { schema, table } = view ?? name;
       const database = await databaseIdentity(connection);
-      if (view === null) return { schema, table, database, refresh: WHILE_MISSING };
+      const found = { schema, table, database, system: await systemIdentity(connection) };
+      if (view === null) return { ...found, refresh: WHILE_MISSING };
       const refresh = await whenUnlocked(context, () =>
         planRefresh(connection, view.oid, publicationOf(context), () =>
           replicationObstacle(context).catch(reasonOf),
@@ -55,11 +55,13 @@ export const serverViewConnector: SourceConnector<PostgresSourceOptions, Checked
         // The other views continue, and the running job reports this one as stale.
         return { ...WHILE_MISSING, reason: String(error.parameters.problem) };
       });
-      return { schema, table, database, refresh };
+      return { ...found, refresh };
     } finally {
       giveBack(context, connection);
     }
   },
+
+  recognize: recognizeDatabase,
 
   declare: async () => PLACEHOLDER_FIELDS,
 

@@ -35,6 +35,7 @@ import {
 } from '../client/catalog.ts';
 import { type Connection, serverError } from '../client/connection.ts';
 import type { ConnectionOptions } from '../client/connection-options.ts';
+import { type KnownDatabase, systemIdentity } from '../client/identity.ts';
 import { lastingLock } from '../client/lasting-lock.ts';
 import { borrow, giveBack } from '../client/shared-sessions.ts';
 import { columnNameProblem } from './column-changes.ts';
@@ -52,10 +53,7 @@ import { viewTypeProblems } from './view-types.ts';
 
 type Context = CheckContext<ConnectionOptions, SinkSpec>;
 
-export interface CheckedTarget extends TableFindings {
-  readonly schema: string;
-  /** The `databaseIdentity` at submission. Earlier releases stored none. */
-  readonly database?: string;
+export interface CheckedTarget extends TableFindings, KnownDatabase {
   /** The types that columns get when the table is reshaped. */
   readonly newTypes?: FieldTypes;
   /** If the table holds a followed view, the SQL type of each column. */
@@ -79,14 +77,15 @@ export async function checkSink(context: Context): Promise<CheckedTarget> {
   try {
     const target = await checkTarget(context, connection);
     const database = await databaseIdentity(connection);
-    if (context.spec.isServerView) return { ...target, database };
+    const system = await systemIdentity(connection);
+    if (context.spec.isServerView) return { ...target, database, system };
     const { resultView } = context.spec;
     const ofView = resultView && {
       viewTypes: typesOfView(resultView, database),
       portableViewTypes: portableTypesOfView(resultView),
     };
     const ofKey = hasNullableKey(context) && { hasNullableKey: true as const };
-    return { ...target, ...declaredColumns(context.spec), ...ofView, ...ofKey, database };
+    return { ...target, ...declaredColumns(context.spec), ...ofView, ...ofKey, database, system };
   } finally {
     giveBack(context, connection);
   }

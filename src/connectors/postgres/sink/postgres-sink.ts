@@ -11,14 +11,21 @@ import {
 import { openTableGroup } from '../../sql/table-group.ts';
 import { checkTableSink, keyColumns, PROGRESS_TABLE } from '../../sql/table-settings.ts';
 import type { TableSink } from '../../sql/table-writer.ts';
-import { parseAddress, type TableName, tableTarget } from '../client/address.ts';
-import { describeTable, loginOf } from '../client/catalog.ts';
+import {
+  parseAddress,
+  quoteTable,
+  quoteText,
+  type TableName,
+  tableTarget,
+} from '../client/address.ts';
+import { describeTable, holds, loginOf } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
 import {
   type ConnectionOptions,
   connectionOptions,
   EDITABLE_OPTIONS,
 } from '../client/connection-options.ts';
+import { recognizeDatabase } from '../client/identity.ts';
 import { borrow, giveBack } from '../client/shared-sessions.ts';
 import { Alterations } from './alterations.ts';
 import { CatalogCache } from './catalog-cache.ts';
@@ -49,6 +56,9 @@ export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
 
   check: checkSink,
 
+  recognize: (context, before) =>
+    recognizeDatabase(context, before, { hasSign: (session) => hasProgress(context, session) }),
+
   async login(context) {
     const connection = await borrow(context);
     try {
@@ -72,6 +82,13 @@ export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
     open: async (sinks) => openTableGroup(await connectTables(sinks)),
   },
 };
+
+async function hasProgress(context: Sink['context'], connection: Connection): Promise<boolean> {
+  const progress = quoteTable({ schema: context.checked.schema, table: PROGRESS_TABLE });
+  if (await holds(connection, `to_regclass(${quoteText(progress)}) IS NULL`)) return false;
+  const rows = await connection.query(`SELECT FROM ${progress} WHERE writer = $1`, [context.id]);
+  return rows.length > 0;
+}
 
 /** Opens tables that commit together, and so share one connection. */
 async function connectTables(sinks: readonly Sink[]): Promise<TableSink[]> {

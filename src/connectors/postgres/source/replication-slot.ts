@@ -119,6 +119,14 @@ export async function checkSlot(
   return parseLsn(slot.current);
 }
 
+/** A dump has no slots, so only the source's own database or a standby of it has this one. */
+export function hasSlot(context: SlotUser, connection: Connection): Promise<boolean> {
+  return holds(
+    connection,
+    `EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = '${slotName(context)}' AND database = current_database())`,
+  );
+}
+
 /** Removes everything that the source has created on the server (2). */
 export async function releaseSlot(context: SourceContext): Promise<void> {
   try {

@@ -8,6 +8,7 @@ import { distributedTables, HAS_CITUS } from '../../../views/index.ts';
 import type { ColumnMeanings, MirrorFacts } from '../../connector.ts';
 import { quoteTable, quoteText, type TableName } from '../client/address.ts';
 import type { Connection } from '../client/connection.ts';
+import type { KnownDatabase } from '../client/identity.ts';
 import { keyIndex } from './table-key.ts';
 
 const ACTIONS = ['insert', 'update', 'delete', 'truncate'];
@@ -15,10 +16,8 @@ const ACTIONS = ['insert', 'update', 'delete', 'truncate'];
 const FIRST_USER_OID = 16384;
 
 /** The table that submission found. Changes are matched by its OID, so it may be renamed later. */
-export interface FoundTable extends TableName {
+export interface FoundTable extends TableName, KnownDatabase {
   readonly oid: number;
-  /** Its `databaseIdentity` at submission. Earlier releases stored none. */
-  readonly database?: string;
   /** The OIDs of the tables of which it is a partition. Only if it is followed and has any. */
   readonly parents?: readonly number[];
   /** What a sink needs to create a copy of the table. Set only if its changes are read. */

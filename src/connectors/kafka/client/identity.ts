@@ -1,0 +1,52 @@
+/** A cluster is known by its id, whichever brokers a URL lists. */
+import type { CheckedContext, Identity, Recognition } from '../../connector.ts';
+import { failed } from '../../external/errors.ts';
+import { type KnownCluster, withCluster } from './cluster.ts';
+import { translating } from './failures.ts';
+import type { CommonOptions } from './options.ts';
+
+type Checked = { readonly cluster: KnownCluster };
+type Context = CheckedContext<CommonOptions, unknown, Checked>;
+
+export const kafkaIdentity: Identity = { split };
+
+function split(url: string): { readonly address: string; readonly subject: string } {
+  const at = url.lastIndexOf('/') + 1;
+  return { address: url.slice(0, at), subject: url.slice(at) };
+}
+
+/**
+ * A running source compares the ids of its topics itself (`source/source-topics.ts`).
+ * @throws CONNECTOR_FAILED if the answer is ambiguous
+ */
+export async function recognizeCluster<Own extends Checked>(
+  context: Context & { readonly checked: Own },
+): Promise<Recognition<Own>> {
+  const clusters = await clustersOfBrokers(context);
+  const [cluster] = clusters;
+  const ids = new Set(clusters.map(({ id }) => id));
+  if (ids.size > 1) {
+    const problem = `its brokers belong to several clusters (${[...ids].join(', ')})`;
+    throw failed(context, `${problem}; list only those of one`);
+  }
+  const known = context.checked.cluster.id;
+  if (known === null && cluster.id === null) {
+    const problem = 'the brokers report no cluster id, so they may belong to another cluster';
+    throw failed(context, `${problem}; keep the address, or start over with --restart`);
+  }
+  if (cluster.id === known) return { kind: 'same', checked: { ...context.checked, cluster } };
+  return { kind: 'other', reason: `it is in the cluster ${cluster.id}, not in ${known}` };
+}
+
+/** What each broker in the URL says, if it answers. At least one must. */
+async function clustersOfBrokers(context: Context): Promise<KnownCluster[]> {
+  const { address, subject } = split(context.url);
+  const brokers = address.slice('kafka://'.length, -1).split(',');
+  const asking = brokers.map((broker) => {
+    const alone = { ...context, url: `kafka://${broker}/${subject}` };
+    return translating(context, () => withCluster(alone, null, async ({ known }) => known));
+  });
+  await Promise.any(asking).catch(({ errors }: AggregateError) => Promise.reject(errors[0]));
+  const answers = await Promise.allSettled(asking);
+  return answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []));
+}

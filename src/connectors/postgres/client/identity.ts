@@ -1,0 +1,104 @@
+/**
+ * Finds out whether another address leads to the database of a source or sink. A database is known
+ * by the system identifier of its cluster and its own OID, which its standbys share.
+ *
+ * Earlier releases did not store that, and `pg_upgrade` changes it. So it also counts if the server
+ * has not been restarted since submission, if the database has the job's replication slot, or if the
+ * old address leads to it too.
+ */
+import { isFault } from '../../../core/index.ts';
+import type { CheckedContext, Identity, Recognition } from '../../connector.ts';
+import { parseAddress } from './address.ts';
+import { databaseIdentity, holds } from './catalog.ts';
+import { Connection } from './connection.ts';
+import { ADDRESS_OPTIONS, type ConnectionOptions } from './connection-options.ts';
+
+export interface KnownDatabase {
+  readonly schema: string;
+  /** Its `databaseIdentity` at submission. Earlier releases stored none. */
+  readonly database?: string;
+  /** Its `systemIdentity`. Earlier releases stored none, and a server may not reveal it. */
+  readonly system?: string | undefined;
+}
+
+type Context<Checked = KnownDatabase> = CheckedContext<ConnectionOptions, unknown, Checked>;
+
+export const postgresIdentity: Identity = {
+  addressOptions: ADDRESS_OPTIONS,
+  /** The name of the database is part of the address, because a pooler may give it another. */
+  split(url) {
+    const at = url.lastIndexOf('/') + 1;
+    return { address: url.slice(0, at), subject: url.slice(at) };
+  },
+};
+
+/** Undefined if the user may not ask for it. */
+export async function systemIdentity(connection: Connection): Promise<string | undefined> {
+  const mayAsk = "has_function_privilege('pg_catalog.pg_control_system()', 'EXECUTE')";
+  if (!(await holds(connection, mayAsk))) return undefined;
+  const [{ system, database }] = await connection.query(
+    `SELECT system_identifier AS system, d.oid AS database
+     FROM pg_catalog.pg_control_system(), pg_catalog.pg_database d WHERE datname = current_database()`,
+  );
+  return `${system}/${database}`;
+}
+
+/** Tests for what the job has left in its database, under its random id. */
+export interface Traces {
+  /** No dump has it. */
+  readonly hasProof?: (connection: Connection) => Promise<boolean>;
+  /** A restored dump has it too, so it decides only if nothing else can. */
+  readonly hasSign?: (connection: Connection) => Promise<boolean>;
+}
+
+/** @param before the same source or sink at its old address */
+export async function recognizeDatabase<Checked extends KnownDatabase>(
+  context: Context<Checked>,
+  before: Context,
+  { hasProof, hasSign }: Traces = {},
+): Promise<Recognition<Checked>> {
+  const { checked } = context;
+  const connection = await Connection.open(context);
+  try {
+    const system = await systemIdentity(connection);
+    const isSame =
+      (system !== undefined && system === checked.system) ||
+      (await databaseIdentity(connection)) === checked.database ||
+      (await hasProof?.(connection)) ||
+      (checked.system === undefined &&
+        ((await isAlsoAt(before, connection)) ?? (await hasSign?.(connection))));
+    if (!isSame) return { kind: 'other', reason: 'it is in another database' };
+    const schema = await schemaOfTable(connection, context);
+    if (schema !== null && schema !== checked.schema)
+      return { kind: 'other', reason: `it is in the schema ${schema}, not in ${checked.schema}` };
+    return { kind: 'same', checked: { ...checked, ...(system !== undefined && { system }) } };
+  } finally {
+    connection.close();
+  }
+}
+
+/** Whether the old address leads to the database of `connection`. Null if it leads nowhere. */
+async function isAlsoAt(before: Context, connection: Connection): Promise<boolean | null> {
+  const identityOf = async (session: Connection): Promise<string> =>
+    (await systemIdentity(session)) ?? databaseIdentity(session);
+  const identity = await identityOf(connection);
+  try {
+    const old = await Connection.open(before);
+    return identity === (await identityOf(old).finally(() => old.close()));
+  } catch (error) {
+    if (!isFault(error) || error.domain === 'internal') throw error;
+    return null;
+  }
+}
+
+/** Another user may have another search path. Null if the table has been renamed, or is yet to be created. */
+async function schemaOfTable(connection: Connection, context: Context): Promise<string | null> {
+  const { schema, table } = parseAddress(context);
+  if (schema !== '') return schema;
+  const [found] = await connection.query(
+    `SELECT nspname FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
+     WHERE c.oid = to_regclass(quote_ident($1))`,
+    [table],
+  );
+  return found?.nspname ?? null;
+}

@@ -1,0 +1,51 @@
+/** Finds out which sources and sinks a command reaches differently than its job does (`update/moved-endpoints.ts`). */
+import { recognizeEndpoint, withoutAccess } from '../../connectors/index.ts';
+import { Fault, isFault } from '../../core/index.ts';
+import { type JobPlan, type JobSpec, type StoredView, specFingerprint } from '../../job/index.ts';
+import type { Command } from '../decide/command.ts';
+import { copyPackage } from '../package/job-package.ts';
+import { connectorHost } from '../resolve/external-systems.ts';
+import { openJob } from '../resolve/resolve-job.ts';
+import { findMoves, type Moves, NO_MOVES } from '../update/moved-endpoints.ts';
+import type { InspectOptions } from './options.ts';
+import { stageUploadedFiles } from './staged-files.ts';
+
+/** Whether two written jobs differ at most in how they reach their sources and sinks. */
+export function differInAccess(spec: JobSpec, other: JobSpec): boolean {
+  return specFingerprint(withoutAccess(spec)) === specFingerprint(withoutAccess(other));
+}
+
+/** Loads the code, because a script may compute its URLs. @throws what a connector's check throws */
+export async function inspectMoves(
+  options: InspectOptions,
+  command: Command,
+  { plan, written }: { readonly plan: JobPlan; readonly written: JobSpec },
+): Promise<Moves> {
+  const { id, spec: stored } = plan;
+  const { dataFormat, uploads } = stored;
+  const staged = await stageUploadedFiles(options, command, { id, spec: written });
+  // Staging takes the uploaded files away from the command, which may yet start a job of its own.
+  const { manifest } = command;
+  if (manifest !== undefined) await copyPackage(options.fs, command.id, { from: id, manifest });
+  const spec = { ...staged.spec, ...(dataFormat && { dataFormat }), ...(uploads && { uploads }) };
+  const views = new Map<string, StoredView>();
+  const origin = { kind: 'job', spec: stored, movedViews: views } as const;
+  const opened = await openJob(id, spec, options, origin).catch((error: unknown) => {
+    if (!isFault(error, 'GRAPH_UNSUPPORTED')) throw error;
+    return null; // the edit does not fit this job, which `edit.ts` reports
+  });
+  if (opened === null) return NO_MOVES;
+  const host = connectorHost(options, id);
+  return findMoves(stored, { spec: opened.spec, views }, (role, index, moved) =>
+    recognizeEndpoint(plan, { role, index, moved }, host),
+  );
+}
+
+/** Says why a URL that looks like the job's own is not. A savepoint is no remedy, since its positions are not those of a stranger. */
+export function withStrangers(misfit: Fault, { strangers }: Moves = NO_MOVES): Fault {
+  const [stranger] = strangers;
+  if (stranger === undefined || misfit.code === 'GRAPH_UNSUPPORTED') return misfit;
+  const { now } = misfit.parameters;
+  const reworded = { change: stranger, now: `${now} (${stranger})`, orMove: '' };
+  return new Fault(misfit.code, { ...misfit.parameters, ...reworded }, misfit.cause);
+}

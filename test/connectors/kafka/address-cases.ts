@@ -1,0 +1,98 @@
+/** Jobs whose brokers get other addresses. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { present } from '../../../src/core/index.ts';
+import { oneLine } from '../../helpers/one-line.ts';
+import { until } from '../../helpers/poll.ts';
+import { copyJob, follow, untilRead } from './jobs.ts';
+import { type KafkaProxy, startProxy } from './proxy.ts';
+import type { Broker } from './servers.ts';
+import { kafkaTest } from './shared-broker.ts';
+
+/** The broker under another cluster id. It has the same topics and offsets, so only that id tells it apart. */
+function inOtherCluster({ dir, port }: Broker): Promise<KafkaProxy> {
+  const properties = readFileSync(join(dir, 'data', 'meta.properties'), 'utf8');
+  const [, id] = present(/^cluster\.id=(.+)$/m.exec(properties), 'a broker stores its cluster id');
+  return startProxy(port, async (_, forward) => {
+    const response = await forward();
+    if (response.includes(id)) response.write('other', response.indexOf(id));
+    return response;
+  });
+}
+
+kafkaTest(
+  'a job file keeps its offsets with other addresses and options, but not in another cluster',
+  async (t, { broker, client, place }) => {
+    await client.create('moved', 1);
+    await client.create('moved-copy', 1);
+    const add = (value: string): Promise<void> => client.produce('moved', [{ value }]);
+    const copied = (count: number) => untilRead(() => client.values('moved-copy'), count);
+    const jobAt = (brokers: string, access = {}, options = {}): string[] =>
+      copyJob(
+        place,
+        'moved',
+        { url: `kafka://${brokers}/moved`, follow: true, ...access, ...options },
+        { url: `kafka://${brokers}/moved-copy`, ...access },
+      );
+    await add('a');
+    const first = follow(t, place, jobAt(broker.address));
+    await copied(1);
+    await first.suspend();
+
+    const stranger = await inOtherCluster(broker);
+    t.teardown(() => stranger.close());
+    const refusal = async (brokers: string) => oneLine((await place.run(jobAt(brokers))).stderr);
+    const elsewhere = `127.0.0.1:${stranger.port}`;
+    t.regex(await refusal(elsewhere), /is not the job's source .*: it is in the cluster/);
+    t.regex(await refusal(`${broker.address},${elsewhere}`), /belong to several clusters/);
+
+    await add('lost');
+    await add('b');
+    await client.call('truncate', 'moved', 0, 2);
+    const both = `${broker.address},localhost:${broker.port}`;
+    const second = follow(t, place, jobAt(both, {}, { onGap: 'skip' }));
+    t.deepEqual(await copied(2), ['a', 'b']);
+    await until(() => /skipped a gap/.test(second.stderr()), { what: 'the warning' });
+
+    const sasl = { mechanism: 'plain', user: 'test', password: { file: 'password' } };
+    place.write('password', 'test-secret');
+    jobAt(`127.0.0.1:${broker.port + 2}`, { tls: { ca: join(broker.dir, 'ca.pem') }, sasl });
+    await place.done(t, ['update', 'moved.yaml']);
+    await add('c');
+    t.deepEqual(await copied(3), ['a', 'b', 'c']);
+  },
+);
+
+kafkaTest(
+  'a query keeps its totals at another address, and through a topic that is created again',
+  async (t, { broker, client, place }) => {
+    await client.create('sold', 1);
+    const sell = (units: number) => client.produce('sold', [{ value: `{"units":${units}}` }]);
+    const start = (url: string) => {
+      const query = `SELECT sum(units) AS units FROM '${url}'`;
+      return follow(t, place, ['sql', query, '--follow', '-o', 'sold.jsonl']);
+    };
+    const total = async (count: number): Promise<number> => {
+      await place.untilLines(count, 'sold.jsonl');
+      return JSON.parse(place.lines('sold.jsonl')[count - 1]).after.units;
+    };
+    const recreate = async (): Promise<void> => {
+      await client.call('delete', 'sold');
+      await client.create('sold', 2);
+    };
+    await sell(1);
+    const first = start(`kafka://${broker.address}/sold`);
+    t.is(await total(1), 1);
+    await first.suspend();
+
+    await recreate();
+    await sell(10);
+    const second = start(`kafka://localhost:${broker.port}/sold?onGap=skip`);
+    t.is(await total(2), 11);
+    await recreate();
+    await sell(100);
+    t.is(await total(3), 111);
+    await second.suspend();
+    t.is(oneLine(second.stderr()).match(/sold was deleted and created again/g)?.length, 2);
+  },
+);

@@ -1,0 +1,87 @@
+/** Which edits of a URL keep a source or a sink. A table of hosts stands in for the servers. */
+import test from 'ava';
+import { tagConnectors, withoutAccess } from '../../src/connectors/index.ts';
+import { type JobSpec, parseJobFile, specFingerprint } from '../../src/job/index.ts';
+import { findMoves, type Moves } from '../../src/job-manager/update/moved-endpoints.ts';
+
+function jobOf(sources: readonly string[], sink = 'kafka://a/out'): JobSpec {
+  const job = {
+    sources: sources.map((url) => ({ url })),
+    stages: [{ name: 'copy', type: 'transform', run: 'cat' }],
+    sink: { url: sink },
+  };
+  return tagConnectors(parseJobFile(JSON.stringify(job), '/jobs/job.yaml'));
+}
+
+/** Hosts with the same first letter belong to one cluster. */
+async function moved(stored: JobSpec, spec: JobSpec): Promise<Moves & { asked: string[] }> {
+  const asked: string[] = [];
+  const clusterOf = (url = ''): string => url.split('://')[1][0];
+  const moves = await findMoves(
+    stored,
+    { spec, views: new Map() },
+    async (role, index, { file }) => {
+      asked.push(file);
+      const before = role === 'sink' ? stored.sink : stored.sources[index];
+      if (clusterOf(file) === clusterOf(before?.file))
+        return { kind: 'same', checked: 'confirmed' };
+      return { kind: 'other', reason: 'it is elsewhere' };
+    },
+  );
+  return { ...moves, asked };
+}
+
+test('written jobs are alike if only their addresses and editable options differ', (t) => {
+  const isAlike = (url: string, other: string): boolean =>
+    specFingerprint(withoutAccess(jobOf([url]))) === specFingerprint(withoutAccess(jobOf([other])));
+  const registry = 'registry.url=http://r&registry.password.env=P&registry.user';
+  t.true(isAlike('kafka://a/t', 'kafka://a2:9093,[::1]/t?onGap=skip&tls=true&group=g'));
+  t.true(isAlike(`kafka://a/t?${registry}=x`, `kafka://a/t?${registry}=y`));
+  t.true(isAlike('postgres://u@a/db/t', 'postgresql://v@b:6432/pool/t?sslmode=require&port=1'));
+  t.false(isAlike('kafka://a/t', 'kafka://a/t*'));
+  t.false(isAlike('kafka://a/t', 'kafka://a/t?start=latest'));
+  t.false(isAlike('kafka://a/t?registry.url=http://r', 'kafka://a/t?registry.url=http://s'));
+  t.false(isAlike('postgres://a/db/t', 'postgres://a/db/s.t'));
+  t.false(isAlike('postgres://a/db/t', 'postgres://a/db/t?schema=s'));
+  t.false(isAlike('s3://a/t', 's3://b/t'));
+});
+
+test('a source and a sink move once their server has confirmed it', async (t) => {
+  const stored = jobOf(['kafka://a/t?start=latest']);
+  const { spec } = await moved(stored, jobOf(['kafka://a2/t?onGap=skip'], 'kafka://a2/out'));
+  t.like(spec?.sources[0], { file: 'kafka://a2/t' });
+  // Other options stay as they are stored, so that the edit of `start` is found and refused.
+  t.deepEqual(spec?.sources[0].connector, {
+    kind: 'kafka',
+    options: { start: 'latest', onGap: 'skip' },
+    checked: 'confirmed',
+    formerUrls: ['kafka://a/t'],
+  });
+  t.like(spec?.sink, { file: 'kafka://a2/out', connector: { formerUrls: ['kafka://a/out'] } });
+});
+
+test('an address of another cluster moves nothing', async (t) => {
+  t.like(await moved(jobOf(['kafka://a/t']), jobOf(['kafka://b/t'])), {
+    spec: null,
+    strangers: ["kafka://b/t is not the job's source kafka://a/t: it is elsewhere"],
+  });
+});
+
+test('topics of one name in two clusters each keep their number', async (t) => {
+  const stored = jobOf(['kafka://a/t', 'kafka://b/t']);
+  const { spec, strangers } = await moved(stored, jobOf(['kafka://b2/t', 'kafka://a2/t']));
+  t.like(spec?.sources, [{ file: 'kafka://a2/t' }, { file: 'kafka://b2/t' }]);
+  t.deepEqual(strangers, []);
+});
+
+test('the server is asked only about what chooses a server or a role', async (t) => {
+  const askedFor = async (options: string): Promise<number> => {
+    const url = 'postgres://a/db/t';
+    const { asked, spec } = await moved(jobOf([url]), jobOf([`${url}?${options}`]));
+    t.not(spec, null);
+    return asked.length;
+  };
+  t.is(await askedFor('sslmode=require&password.env=P'), 0);
+  for (const options of ['host=b', 'port=1', 'dbname=other', 'user=v'])
+    t.is(await askedFor(options), 1);
+});
