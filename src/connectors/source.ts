@@ -250,6 +250,8 @@ export interface SourceOptions {
   readonly until: SourcePosition | null;
   /** The epoch of the attempt. A caller that only inspects the source leaves it out. */
   readonly epoch?: number;
+  /** This attempt has had the source open before, so the job has been running all along. */
+  readonly isReopened?: boolean;
   /** The source calls this after `waiting`, when there may be more. */
   readonly arrived: () => void;
 

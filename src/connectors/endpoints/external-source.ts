@@ -348,7 +348,8 @@ export class ExternalSource implements Source {
 
   #open(signal: AbortSignal): Promise<Source> {
     const { side, context } = this.#bound;
-    const task = { ...this.#task, from: this.position.at, until: null };
+    const isReopened = this.#reopening !== null;
+    const task = { ...this.#task, from: this.position.at, until: null, isReopened };
     const open = (options: SourceOptions): Promise<Source> =>
       side.open(context(this.#host, signal), options, othersOf(options, this.#host, signal));
     if (!this.#catchesUpInTransaction) return open(task);

@@ -80,10 +80,15 @@ export async function submitSource(
   t.teardown(release);
   const warnings: string[] = [];
   let newest = 0;
-  const open = async (from: SourcePosition | null = null, epoch = ++newest): Promise<Reader> => {
+  const open = async (
+    from: SourcePosition | null = null,
+    epoch = ++newest,
+    isReopened = false,
+  ): Promise<Reader> => {
     let arrivals = 0;
     const opening = connector.open?.(context, {
       ...{ plan, index: 0, fs, clock: systemClock, log: silentLog, from, until: null, epoch },
+      isReopened,
       kernels: new KernelPool({ threads: 0, log: silentLog }),
       routes: { consumers: 1, slots: new Uint16Array(1024), keyBy: [] },
       arrived: () => void arrivals++,

@@ -376,7 +376,7 @@ export class DatabaseSource implements Source {
     const replication = follow ? await openForReading(context, epoch) : null;
     const data = replication?.connection ?? (await Connection.open(context, { epoch }));
     const writer = await fence();
-    const isResuming = this.#task.from !== null;
+    const isResuming = this.#task.from !== null && this.#task.isReopened !== true;
     const watch = new DatabaseWatch(this.#tables, { version, isResuming });
     return { sessions: { control, data, replication, version, watch }, writer };
   }
