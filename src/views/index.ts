@@ -17,6 +17,7 @@ export {
 export { rowSecurityRows } from './definition/row-security.ts';
 export { readSteadily } from './definition/steady-read.ts';
 export { OWN_TABLE_MARK } from './definition/table-mark.ts';
+export { publishingLocksSql } from './readers/lock-loop.ts';
 export {
   listMaterializedViews,
   liveTableOf,

@@ -13,6 +13,7 @@
 import { definitionNameOf, definitionOf } from '../definition/reader-mark.ts';
 import { OWN_TABLE_MARK } from '../definition/table-mark.ts';
 import { quoteRelation, quoteText, type RelationName } from '../session.ts';
+import { lockLoop } from './lock-loop.ts';
 import { DROPPED_INDEXES_MARK, PUBLISHING_LOCK, RELEASABLE_MARK } from './release-marks.ts';
 import { GRANTEE, VIEW_OPTIONS } from './view-properties.ts';
 
@@ -75,19 +76,6 @@ const PLAN_COLUMNS = `-- Choose a built-in type for each of their columns that h
     WHERE target <> format_type(atttypid, atttypmod) GROUP BY attrelid)
   SELECT json_agg(changes), ARRAY(SELECT unnest(readers || id) FROM changes) INTO plan, locked FROM changes;`;
 
-const LOCK_TABLES = `-- Wait only for the first lock. If another is taken, begin again with that one.
-  LOOP
-    BEGIN
-      FOREACH wanted IN ARRAY locked LOOP
-        EXECUTE format('LOCK TABLE %s %s', wanted::regclass, CASE WHEN wanted <> locked[1] THEN 'NOWAIT' END);
-      END LOOP;
-      EXIT;
-    EXCEPTION WHEN lock_not_available THEN
-      IF wanted = locked[1] THEN RAISE; END IF;
-      locked := wanted || array_remove(locked, wanted);
-    END;
-  END LOOP;`;
-
 /** The statements that create the reader view `c` again, as `creation` in `view-properties.ts` does. */
 const READER_CREATION = `ARRAY[
           format('CREATE VIEW %s%s AS %s', c.oid::regclass, ${VIEW_OPTIONS}, pg_get_viewdef(c.oid)),
@@ -128,6 +116,9 @@ const CONVERT_TABLES = `-- Convert the columns. The rows stay, and so do the rea
       ${USERS_PATH};
       FOREACH command IN ARRAY statements LOOP EXECUTE command; END LOOP;
       ${CATALOG_PATH};
+      RAISE NOTICE 'the table % has built-in types until its job has computed it again', result.id::regclass
+        USING DETAIL = 'Dropped indexes: ' || coalesce(indexes::text, 'none'),
+          HINT = 'If the types do not return, start the job, or run rainstorm update --rebuild.';
       -- The table may be that of any view with these columns.
       views := views || ARRAY(SELECT c.oid FROM pg_class c WHERE relkind IN ('v', 'm')
         AND ${shapeOf('c.oid')} = ${shapeOf('result.id')});
@@ -165,7 +156,7 @@ const DROP_PUBLICATIONS = `-- Drop the publications of the jobs that compute vie
 
 /** Without names, it releases all views that the database has when it runs. */
 export function releaseSql(views: readonly RelationName[]): string {
-  return `-- Releases views from RainStorm until this transaction commits. It does nothing where no job follows them.
+  return `-- Releases views from RainStorm until this transaction commits. It does nothing where no job has a table or a publication.
 DO $rainstorm$
 DECLARE
   views oid[] := ${views.length === 0 ? ALL_VIEWS : namedViews(views)};
@@ -178,7 +169,7 @@ BEGIN
   SET LOCAL jit = off;
   PERFORM pg_advisory_xact_lock_shared(${PUBLISHING_LOCK});
 
-  ${[FIND_TABLES, PLAN_COLUMNS, LOCK_TABLES, CONVERT_TABLES, DROP_PUBLICATIONS].join('\n\n  ')}
+  ${[FIND_TABLES, PLAN_COLUMNS, lockLoop('LOCK TABLE %s'), CONVERT_TABLES, DROP_PUBLICATIONS].join('\n\n  ')}
   ${USERS_PATH}, set_config('jit', old_jit, true);
 END $rainstorm$;`;
 }

@@ -1,5 +1,7 @@
 /** The PostgreSQL source while its table, its publication and the server's settings change. */
 import test, { type ExecutionContext } from 'ava';
+import { Connection } from '../../../src/connectors/postgres/client/connection.ts';
+import { prepareSlot } from '../../../src/connectors/postgres/source/replication-slot.ts';
 import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { PASSWORD, PostgresServer, poolerMissing, postgresMissing } from './server.ts';
@@ -229,6 +231,31 @@ testSource('a job that can be repaired keeps its slot', async (t) => {
   await t.throwsAsync(job.resume(), { message: /no usable replica identity.*run the job again/ });
   await sql('ALTER TABLE repaired ADD PRIMARY KEY (id)');
   t.deepEqual(await (await job.resume()).read(1), ids(1, 1));
+});
+
+testSource('a key that is lost while a running job reconnects is unpublished', async (t) => {
+  await sql('CREATE TABLE unkeyed (id int PRIMARY KEY)');
+  const job = await suspended(t, 'unkeyed', 0);
+  await sql('ALTER TABLE unkeyed DROP CONSTRAINT unkeyed_pkey');
+  const reader = await job.open(job.position, undefined, true);
+  await t.throwsAsync(reader.read(1), { message: /stopped following/ });
+  await t.notThrowsAsync(sql('UPDATE unkeyed SET id = 3'));
+});
+
+testSource('publishing several tables does not deadlock with a migration', async (t) => {
+  await sql('CREATE TABLE lefts (id int PRIMARY KEY); CREATE TABLE rights (id int PRIMARY KEY)');
+  const tables = [(await submit(t, 'lefts')).context, (await submit(t, 'rights')).context];
+  const [migration, job] = [await Connection.open(tables[0]), await Connection.open(tables[0])];
+  await migration.query("BEGIN; SET LOCAL lock_timeout = '500ms'; CREATE INDEX ON rights (id)");
+  const options = { version, isReleasable: false };
+  const publishing = prepareSlot(tables as never, job, options);
+  await untilBlocked('rights');
+  await t.notThrowsAsync(migration.query('CREATE INDEX ON lefts (id); COMMIT'));
+  await publishing;
+  t.deepEqual(
+    await sql("SELECT count(*) FROM pg_publication_tables WHERE tablename IN ('lefts', 'rights')"),
+    ['2'],
+  );
 });
 
 testSource('a new partition without the full identity yields no false nulls', async (t) => {

@@ -8,7 +8,7 @@
  *    and is dropped only when the job can no longer resume.
  */
 import { isFault, reasonOf } from '../../../core/index.ts';
-import { markingSql, PUBLISHING_LOCK } from '../../../views/index.ts';
+import { markingSql, PUBLISHING_LOCK, publishingLocksSql } from '../../../views/index.ts';
 import { failed } from '../../external/errors.ts';
 import { type RetryContext, retrying } from '../../external/outage.ts';
 import { quoteName } from '../../sql/statements.ts';
@@ -67,9 +67,10 @@ export async function prepareSlot(
   }
   const names = [...new Set(tables.map(({ checked }) => quoteTable(checked)))];
   const create = `CREATE PUBLICATION ${name} FOR TABLE ${names.join(', ')} WITH (publish_via_partition_root)`;
+  const publish = [publishingLocksSql(tables.map(({ checked }) => checked.oid)), create];
   const statements = isReleasable
-    ? [`SELECT pg_advisory_xact_lock(${PUBLISHING_LOCK})`, create, markingSql(name)]
-    : [create];
+    ? [`SELECT pg_advisory_xact_lock(${PUBLISHING_LOCK})`, ...publish, markingSql(name)]
+    : publish;
   await connection.query(`SET LOCAL lock_timeout = '5s'; ${statements.join('; ')}`);
 }
 

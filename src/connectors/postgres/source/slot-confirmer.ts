@@ -14,7 +14,7 @@
  * 3. While the setting matches, no position is sent at all. The reader restarts its stream from
  *    time to time instead, and the slot is advanced with SQL in between.
  *
- * (2) costs the server no further log, since a slot keeps that of running transactions anyway.
+ * Because of (2), a long transaction in any database of the server makes it keep its log.
  */
 import type { Connection, Replication } from '../client/connection.ts';
 import type { PostgresContext } from '../client/connection-options.ts';
