@@ -13,8 +13,8 @@ const server = new PostgresServer();
 test.before(() => (postgresMissing === null ? server.start() : undefined));
 test.after.always(() => server.remove());
 
-/** The first bytes of the messages Query and Parse. The client waits for the answer to each. */
-const [QUERY, PARSE] = [0x51, 0x50];
+/** The first bytes of the messages Query, Parse and Sync. The client waits for an answer after a Query or a Sync. */
+const [QUERY, PARSE, SYNC] = [0x51, 0x50, 0x53];
 
 /** Opens the tables of changing queries as one group. Its `commit` returns the SQL of each round trip. */
 async function openGroup(t: ExecutionContext, tables: readonly string[]) {
@@ -51,10 +51,12 @@ async function openGroup(t: ExecutionContext, tables: readonly string[]) {
 
 function requestsIn(bytes: Buffer): string[] {
   const requests: string[] = [];
+  const parsed: string[] = [];
+  const textAt = (start: number) => bytes.toString('utf8', start, bytes.indexOf(0, start));
   for (let at = 0; at < bytes.length; at += 1 + bytes.readInt32BE(at + 1)) {
-    if (bytes[at] !== QUERY && bytes[at] !== PARSE) continue;
-    const start = bytes[at] === PARSE ? bytes.indexOf(0, at + 5) + 1 : at + 5;
-    requests.push(bytes.toString('utf8', start, bytes.indexOf(0, start)));
+    if (bytes[at] === QUERY) requests.push(textAt(at + 5));
+    if (bytes[at] === PARSE) parsed.push(textAt(bytes.indexOf(0, at + 5) + 1));
+    if (bytes[at] === SYNC) requests.push(parsed.splice(0).join(';'));
   }
   return requests;
 }
@@ -73,8 +75,8 @@ testUnless(
     const commitAll = (n: number) => commit(...tables.map(() => ({ id: 1, n })));
     await commitAll(1); // creates the tables
     await commitAll(2); // reads their definitions
-    t.deepEqual(costOf(await commitAll(3)), { roundTrips: 4 + 8, statements: 6 + 8 });
-    t.deepEqual(costOf(await commit({ id: 1, n: 4 })), { roundTrips: 4 + 1, statements: 6 + 1 });
+    t.deepEqual(costOf(await commitAll(3)), { roundTrips: 4 + 8, statements: 7 + 8 });
+    t.deepEqual(costOf(await commit({ id: 1, n: 4 })), { roundTrips: 4 + 1, statements: 7 + 1 });
     t.deepEqual(await server.sql('SELECT a.n, h.n FROM counted_a a, counted_h h'), ['4|3']);
   },
 );
