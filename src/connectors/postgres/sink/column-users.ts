@@ -8,6 +8,7 @@
 import { definitionNameOf } from '../../../views/index.ts';
 import { TableObstacle } from '../../sql/sql-table.ts';
 import { quoteName } from '../../sql/statements.ts';
+import { holds, rowsSatisfy } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
 
 /** False if another client has filled the column, or a view or an index uses it. Lock the table first. */
@@ -17,14 +18,14 @@ export async function canChangeType(
   name: string,
 ): Promise<boolean> {
   await connection.query('SET LOCAL statement_timeout = 0');
-  const [{ used }] = await connection.queryCatalog(
-    `SELECT EXISTS (SELECT FROM ${table} WHERE ${quoteName(name)} IS NOT NULL)
-       OR EXISTS (SELECT FROM pg_depend JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid
-                  WHERE refobjid = $1::regclass AND attname = $2) AS used`,
-    [table, name],
-  );
+  const hasValues = `EXISTS (SELECT FROM ${table} WHERE ${quoteName(name)} IS NOT NULL)`;
+  const hasUsers = `EXISTS (SELECT FROM pg_depend JOIN pg_attribute ON attrelid = refobjid AND attnum = refobjsubid
+    WHERE refobjid = $1::regclass AND attname = $2)`;
+  const isUsed =
+    (await rowsSatisfy(connection, hasValues)) ||
+    (await holds(connection, hasUsers, [table, name]));
   await connection.query('SET LOCAL statement_timeout TO DEFAULT');
-  return used === 'f';
+  return !isUsed;
 }
 
 /** Whether a view or a similar object uses the column. */
