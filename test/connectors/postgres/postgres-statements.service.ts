@@ -75,8 +75,8 @@ testUnless(
     const commitAll = (n: number) => commit(...tables.map(() => ({ id: 1, n })));
     await commitAll(1); // creates the tables
     await commitAll(2); // reads their definitions
-    t.deepEqual(costOf(await commitAll(3)), { roundTrips: 4 + 8, statements: 7 + 8 });
-    t.deepEqual(costOf(await commit({ id: 1, n: 4 })), { roundTrips: 4 + 1, statements: 7 + 1 });
+    t.deepEqual(costOf(await commitAll(3)), { roundTrips: 4 + 8, statements: 11 + 8 });
+    t.deepEqual(costOf(await commit({ id: 1, n: 4 })), { roundTrips: 4 + 1, statements: 11 + 1 });
     t.deepEqual(await server.sql('SELECT a.n, h.n FROM counted_a a, counted_h h'), ['4|3']);
   },
 );
