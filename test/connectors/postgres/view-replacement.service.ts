@@ -191,36 +191,42 @@ const statusViews = (suffix: string): string => `
 const DEFINITIONS = 'counts_definition, masks_definition';
 
 serialTest('behind a release, switched views survive a new enum and a new key', async (t) => {
-  const more = `${statusViews('')}; DROP MATERIALIZED VIEW baskets; DROP VIEW paid CASCADE;
-    CREATE ROLE clerk; GRANT SELECT (n) ON counts TO clerk; CREATE INDEX paid ON counts (n) WHERE status = 'paid';
+  const more = `${statusViews('')}; DROP VIEW paid CASCADE;
+    CREATE ROLE clerk; GRANT SELECT (n) ON counts TO clerk;
     CREATE FUNCTION recount() RETURNS void LANGUAGE sql AS 'REFRESH MATERIALIZED VIEW counts'`;
   const shop = await ViewShop.create(t, server, 'released', more);
   const command = ['views', shop.url('').replace('/released.', ''), 'counts', 'masks'];
-  const running = shop.start(shop.copying(['counts', 'masks']));
+  const running = shop.start(shop.copying(['counts', 'masks', 'baskets']));
   const untilEqual = async (prefix = ''): Promise<void> => {
     await shop.untilEqual(running, `${prefix}counts`, byStatus('count(*)'));
     await shop.untilEqual(running, `${prefix}masks`, byStatus('bit_or(items)'));
   };
   await untilEqual('live_');
-  const release = (await shop.place.run([...command, '--release'])).stdout;
+  const release = (await shop.place.run([...command, 'released.baskets', '--release'])).stdout;
   const switched = await shop.place.run([...command, '--switch']);
   t.regex(switched.stderr, /function released.recount\(\) refreshes counts/);
   await server.sql(switched.stdout);
 
-  // The sink has a deletion to write, and waits for the migration with the old types in hand.
-  const commit = await server.begin(`SET LOCAL search_path = released; ${release}`);
+  // The sink waits for this migration, and then deletes a row without a key by its old type's name.
+  const commit = await server.begin(
+    `SET LOCAL search_path = released; ${release}; ALTER TYPE status RENAME TO old`,
+  );
   await shop.sql("DELETE FROM orders WHERE status = 'open'");
-  const waits = "SELECT pid FROM pg_locks WHERE relation = 'live_counts'::regclass AND NOT granted";
+  const waits =
+    "SELECT pid FROM pg_locks WHERE relation::regclass::text ~ '^live_(counts|baskets)' AND NOT granted";
   await until(async () => (await shop.sql(waits)).length > 0, { what: 'the sink to wait' });
   await commit();
+  await shop.untilSaid(running, /rebuilding/);
   await shop.sql("INSERT INTO orders VALUES (5, 1, 'cancelled', 1, 4)");
   await untilEqual();
 
-  await shop.sql(`${release}; DROP MATERIALIZED VIEW ${DEFINITIONS};
+  await shop.sql(`ALTER TYPE old RENAME TO status; CREATE INDEX live_paid ON live_counts (n) WHERE status = 'paid';
+    ${release}; DROP MATERIALIZED VIEW ${DEFINITIONS}, baskets;
     ALTER TYPE status RENAME TO old; CREATE TYPE status AS ENUM ('paid', 'void');
     ALTER TABLE orders DROP id, ADD uid uuid, ALTER status TYPE status USING replace(status::text, 'cancelled', 'void')::status;
     UPDATE orders SET uid = gen_random_uuid(); ALTER TABLE orders ADD PRIMARY KEY (uid);
-    DROP TYPE old; ${statusViews('_definition')}`);
+    DROP TYPE old; ${statusViews('_definition')};
+    CREATE VIEW baskets AS SELECT status FROM orders`);
   await untilEqual();
   await shop.sql('DELETE FROM orders WHERE store = 2');
   await untilEqual();
