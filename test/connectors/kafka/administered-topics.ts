@@ -250,7 +250,7 @@ export class AdministeredTopics {
     const lines = [`${this.#sent.length} messages`];
     for (const name of ['followed', 'load'] as const) {
       const earlier = name === 'load' ? ['--earlier'] : [];
-      const listed = await this.#start(name, ['dlq', 'ls', name, '--json', ...earlier]).ended;
+      const listed = await this.#start(name, ['dlq', 'show', name, '--json', ...earlier]).ended;
       const letters = (JSON.parse(listed.output) as { value: string }[]).map((l) => idOf(l.value));
       const gaps = Array.from(this.#printed[name], (text = '') =>
         text.split('\n').filter((line) => /^warning: .* deleted/.test(line)),
