@@ -47,6 +47,7 @@ import {
   notesOnDatabases,
   notesOnGraph,
   obstaclesInGraph,
+  obstaclesInWrittenUrls,
   withAbandonedSinks,
 } from './graph-changes.ts';
 import { checkTables, withNextGeneration } from './reload-tables.ts';
@@ -106,6 +107,8 @@ export async function inspectFromNow(
   const dropped = dropState.filter((name) => !steps.includes(name));
   const before = await readWritten(fs, record);
   const written = nextWritten(stored, before, change);
+  const replaced = written === before ? [] : obstaclesInWrittenUrls(stored, written?.spec);
+  if (replaced.length > 0) return { parts: [], obstacles: replaced, code: null };
   if (manifest !== undefined) await adoptPackage(fs, job, { from: id, manifest, code: id });
   const host = connectorHost(options, job);
   const repair = change.keepState && (await repairMode(fs, record));

@@ -15,6 +15,7 @@ import {
   queryBefore,
   type SinkSpec,
   type SourceSpec,
+  sinkSpecs,
   sourcesOfStage,
   sourcesReaching,
 } from '../../job/index.ts';
@@ -96,6 +97,23 @@ export async function obstaclesInGraph(
     }
   }
   return obstacles;
+}
+
+/**
+ * Only a script can add a source or a sink. A URL in a job file or a command may get another address, but the
+ * `stored` job has that by now if it leads to the same server.
+ */
+export function obstaclesInWrittenUrls(stored: JobSpec, written: JobSpec = stored): EditObstacle[] {
+  const known = [
+    ...stored.sources,
+    ...allSinksOf({ id: '', spec: stored }).map(({ sink }) => sink),
+  ];
+  return [...written.sources, ...sinkSpecs(written)]
+    .filter(({ file, connector }) => connector && !known.some((each) => each.file === file))
+    .map(({ file }) => ({
+      problem: `${file} is on another server than the job has used`,
+      remedy: 'restore the address, or run it as a job of its own',
+    }));
 }
 
 /** A stage that has ended never runs again, so a new consumer or source would wait for it forever. */

@@ -54,6 +54,13 @@ kafkaTest(
     t.deepEqual(await copied(2), ['a', 'b']);
     await until(() => /skipped a gap/.test(second.stderr()), { what: 'the warning' });
 
+    jobAt(elsewhere);
+    const refused = oneLine((await place.run(['update', 'moved.yaml'])).stderr);
+    t.regex(refused, /is not the job's source/);
+    t.notRegex(refused, /--from-now|savepoint/);
+    const fromNow = await place.run(['update', 'moved.yaml', '--from-now']);
+    t.regex(oneLine(fromNow.stderr), /moved is on another server/);
+
     const sasl = { mechanism: 'plain', user: 'test', password: { file: 'password' } };
     place.write('password', 'test-secret');
     jobAt(`127.0.0.1:${broker.port + 2}`, { tls: { ca: join(broker.dir, 'ca.pem') }, sasl });
@@ -96,3 +103,21 @@ kafkaTest(
     t.is(oneLine(second.stderr()).match(/sold was deleted and created again/g)?.length, 2);
   },
 );
+
+kafkaTest('a wider pattern gets no advice that would read a topic twice', async (t, kafka) => {
+  const { client, place, url } = kafka;
+  await client.create('twice', 1);
+  await client.produce('twice', [{ value: '{"n":1}' }]);
+  const write = (topic: string): string =>
+    place.write(
+      'twice.py',
+      `import rainstorm\nrainstorm.jsonl('${url(topic)}', follow=True).to('twice.jsonl')\nrainstorm.run()\n`,
+    );
+  write('twice');
+  follow(t, place, ['run', 'twice.py']);
+  await place.untilLines(1, 'twice.jsonl');
+  write('twice*');
+  const { stderr } = await place.run(['update', 'twice']);
+  t.regex(stderr, /UPDATE_UNSUPPORTED/);
+  t.notRegex(stderr, /--from-now/);
+});
