@@ -66,8 +66,13 @@ function trouble(error: NodeJS.ErrnoException): Fault | undefined {
 
 /** Writes `text` and waits until the stream has taken it; `Io.closed` reports failures. */
 export async function write(stream: NodeJS.WriteStream, text: string | Uint8Array): Promise<void> {
-  await new Promise<void>((resolve) => {
-    stream.write(text, () => resolve());
+  await tryWrite(stream, text);
+}
+
+/** Like `write`, but false if the write has failed. */
+export function tryWrite(stream: NodeJS.WriteStream, text: string | Uint8Array): Promise<boolean> {
+  return new Promise((resolve) => {
+    stream.write(text, (error) => resolve(!error));
   });
 }
 

@@ -18,7 +18,7 @@ import { fault } from '../core/index.ts';
 import { canRebuild, isPipe, isQueryJob, isUpsert, type JobSink } from '../job/index.ts';
 import { FileDestination, type OutputFile } from '../job-manager/index.ts';
 import { ResultTable } from './format/index.ts';
-import { type Io, write } from './io.ts';
+import { type Io, tryWrite } from './io.ts';
 import { isTableFormat } from './output-option.ts';
 
 /** How long the results of an unbounded input are collected before the first is printed (P4, P6). */
@@ -70,6 +70,7 @@ export class Printer {
 class TableStdout implements OutputFile {
   readonly earlier: EarlierResults = { kind: 'none' };
   readonly delay: OutputFile['delay'];
+  hasLostWrites = false;
   readonly #stream: Io['stdout'];
   readonly #table: ResultTable;
   #bytes = 0;
@@ -97,7 +98,8 @@ class TableStdout implements OutputFile {
       const whole = lines.slice(0, -1);
       lines = lines.slice(-1);
       this.#bytes += whole.reduce((sum, line) => sum + Buffer.byteLength(line) + 1, 0);
-      await write(this.#stream, this.#table.render(whole));
+      const isWritten = await tryWrite(this.#stream, this.#table.render(whole));
+      this.hasLostWrites ||= !isWritten;
     };
     for await (const piece of pieces) {
       const text = lines.pop() + decoder.decode(piece, { stream: true });
@@ -159,6 +161,7 @@ function isRegularFile(stream: Io['stdout']): boolean {
 class Stdout implements OutputFile {
   readonly earlier: EarlierResults = { kind: 'none' };
   delay: OutputFile['delay'] = 0;
+  hasLostWrites = false;
   readonly #stream: Io['stdout'];
   readonly #printed: PrintedBytes | null;
   #bytes = 0;
@@ -190,7 +193,8 @@ class Stdout implements OutputFile {
 
   async append(rows: readonly Uint8Array[]): Promise<void> {
     for (const piece of rows) {
-      await write(this.#stream, this.#printed?.add(piece) ?? piece);
+      const isWritten = await tryWrite(this.#stream, this.#printed?.add(piece) ?? piece);
+      this.hasLostWrites ||= !isWritten;
       this.#bytes += piece.length;
     }
   }

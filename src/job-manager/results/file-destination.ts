@@ -65,6 +65,8 @@ export interface OutputFile {
   readonly earlier: EarlierResults;
   /** How long the file stays stale while the job runs, or the event that it waits for. */
   readonly delay: number | 'end-of-run' | 'end-of-job';
+  /** For a file that reports a failed write elsewhere instead of throwing, as stdout does. */
+  readonly hasLostWrites?: boolean;
   /** Makes `content` the job's part of the file. It begins with what was written before, unless (3) applies. */
   write(content: Chunks, encoder: ResultEncoder): Promise<void>;
   /** Absent if the file takes only snapshots. */
@@ -183,7 +185,7 @@ export class FileDestination implements LogDestination, ResultWriter {
     if (rows === null) this.#staleSince ??= clock.now();
     else await file.append?.(rows);
     this.delivered = batch.to;
-    if (rows !== null) this.written = batch.to;
+    if (rows !== null) this.#noteWritten();
   }
 
   /** Returns `written`, once that much is durable. */
@@ -202,8 +204,12 @@ export class FileDestination implements LogDestination, ResultWriter {
     const results = this.#table === null ? logged : tableResults(this.#table);
     this.#encoder = await this.#write(results);
     this.#staleSince = null;
-    this.written = this.delivered;
+    this.#noteWritten();
     if (isSnapshot(this.#sink)) this.#restMs = REST * (clock.now() - startedAt);
+  }
+
+  #noteWritten(): void {
+    if (!this.#options.file.hasLostWrites) this.written = this.delivered;
   }
 
   async #write(results: Results): Promise<ResultEncoder> {
