@@ -203,6 +203,10 @@ class Client:
         ends = self._ends(topic)
         return [None if offset is None else ends[index] - offset for index, offset in enumerate(offsets)]
 
+    def commit(self, topic, group, offsets):
+        partitions = [TopicPartition(topic, index, offset) for index, offset in enumerate(offsets)]
+        results(self.admin.alter_consumer_group_offsets([ConsumerGroupTopicPartitions(group, partitions)]))
+
     def delete_group(self, group):
         results(self.admin.delete_consumer_groups([group]))
 

@@ -6,7 +6,12 @@ import type { ExecutionContext } from 'ava';
 import { type Place, same } from '../../e2e/helpers/place.ts';
 import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
-import { rainstorm, startRainstorm } from '../../helpers/processes.ts';
+import {
+  rainstorm,
+  rainstormCommand,
+  startProcess,
+  startRainstorm,
+} from '../../helpers/processes.ts';
 import { sqlite } from '../sqlite/python-client.ts';
 import { copyJob, follow, untilNoLag } from './jobs.ts';
 import { type Client, freePorts } from './servers.ts';
@@ -156,6 +161,33 @@ kafkaTest(
     t.deepEqual(await client.call('lag', 'load', 'load'), [0]);
   },
 );
+
+kafkaTest('results that stdout has not taken leave the group alone', async (t, kafka) => {
+  const { client, url, place } = kafka;
+  await client.create('printed', 1);
+  await produceIds(client, 'printed', 1, 2);
+  const job = copyJob(place, 'printed', { url: url('printed'), start: 'group' }, { file: '-' });
+  const toFullDisk = ['sh', '-c', '"$@" > /dev/full', 'sh', ...rainstormCommand(), ...job];
+  const { code } = await startProcess(t, toFullDisk, { cwd: place.dir }).ended;
+  t.not(code, 0);
+  t.is((await place.run(job)).stdout, '{"id":1}\n{"id":2}\n');
+  t.deepEqual(await client.call('lag', 'printed', 'rainstorm-printed'), [0]);
+});
+
+kafkaTest("a group's offset beyond the end of its partition is a gap", async (t, kafka) => {
+  const { client, url, place } = kafka;
+  await client.create('restored', 1);
+  await produceIds(client, 'restored', 1);
+  await client.call('commit', 'restored', 'restored', [3]);
+  const source = { url: url('restored'), start: 'group', group: 'restored' };
+  const load = (options = {}) =>
+    copyJob(place, 'restored', { ...source, ...options }, { file: 'ids.txt', again: 'append' });
+  t.regex(oneLine((await place.run(load())).stderr), /offset 3 of partition 0 .* ends at 1/);
+  t.regex(await place.done(t, load({ onGap: 'skip' })), /skipped a gap/);
+  await produceIds(client, 'restored', 2);
+  await place.done(t, load());
+  t.deepEqual(place.lines('ids.txt'), ['{"id":2}']);
+});
 
 kafkaTest('a cluster moves the group before the command exits', async (t, kafka) => {
   const { client, url, place } = kafka;

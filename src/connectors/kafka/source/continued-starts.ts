@@ -10,7 +10,7 @@ import type { CheckContext, EarlierSource } from '../../connector.ts';
 import { type KafkaSourceOptions, parseUrl } from '../client/options.ts';
 import { Gaps } from './gaps.ts';
 import { loadPosition } from './source-position.ts';
-import { type CheckedSource, groupOf, startsOf } from './start-offsets.ts';
+import { type CheckedSource, groupOf, startsOf, withinEnds } from './start-offsets.ts';
 
 /** @throws CONNECTOR_FAILED for a gap that is not to be skipped */
 export async function continuedStarts(
@@ -41,11 +41,13 @@ export async function continuedStarts(
       );
   }
 
-  const topics = now.map((topic) => {
+  const topics = [];
+  for (const topic of now) {
+    const { name, ends } = topic;
     const starts = [...topic.starts];
-    for (const index of topic.uncommitted ?? [])
-      starts[index] = reached.get(topic.name)?.[index] ?? 0;
-    return { ...topic, starts };
-  });
+    for (const index of topic.uncommitted ?? []) starts[index] = reached.get(name)?.[index] ?? 0;
+    const kept = ends === null ? starts : await withinEnds(context, { name, starts, ends });
+    topics.push({ ...topic, starts: kept });
+  }
   return 'topics' in checked ? { ...checked, topics } : { ...checked, starts: topics[0].starts };
 }

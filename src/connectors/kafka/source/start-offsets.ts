@@ -9,6 +9,7 @@ import { EARLIEST, groupOffsets, LATEST, listOffsets } from '../client/offsets.t
 import { type KafkaSourceOptions, parseUrl } from '../client/options.ts';
 import { DEFAULT_PROGRESS_TOPIC } from '../client/progress-topic.ts';
 import { isPattern, matcherOf } from '../client/topic-pattern.ts';
+import { Gaps } from './gaps.ts';
 import { leaderEpochs } from './truncation.ts';
 
 interface CheckedTopic {
@@ -120,8 +121,13 @@ async function checkTopics(
   const check = async (topic: Topic, i: number): Promise<CheckedTopic> => {
     // Committed messages may follow an open transaction, so the end is not the last stable offset.
     const latest = await listOffsets(cluster, topic, LATEST, 'uncommitted');
+    const ofGroup = await withinEnds(context, {
+      name: topic.name,
+      starts: committed[i],
+      ends: latest,
+    });
     const starts = (await startOffsets(cluster, topic, start, latest)).map((offset, index) =>
-      committed[i][index] >= 0 ? committed[i][index] : offset,
+      ofGroup[index] >= 0 ? ofGroup[index] : offset,
     );
     await checkRead(cluster, topic, latest[0]);
     const uncommitted = [...starts.keys()].filter((index) => committed[i][index] < 0);
@@ -134,6 +140,25 @@ async function checkTopics(
     };
   };
   return Promise.all(topics.map(check));
+}
+
+/**
+ * A group's offset beyond the end of its partition is a gap, as after a restore of the brokers. Starting there
+ * would skip the next messages.
+ * @throws CONNECTOR_FAILED unless the gap is to be skipped
+ */
+export async function withinEnds(
+  context: Context,
+  { name, starts, ends }: { name: string; starts: readonly number[]; ends: readonly number[] },
+): Promise<number[]> {
+  const warn = async ({ message }: { message: string }) => context.note(`warning: ${message}`);
+  for (const [index, start] of starts.entries()) {
+    if (start <= ends[index]) continue;
+    await new Gaps(context, { warn }).pass(
+      `the job was to start at offset ${start} of partition ${index} of ${name}, which ends at ${ends[index]}`,
+    );
+  }
+  return starts.map((start, index) => Math.min(start, ends[index]));
 }
 
 /** Where partitions start for which no group has an offset. */
