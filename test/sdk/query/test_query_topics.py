@@ -37,13 +37,14 @@ class Topic:
 
     def __init__(self, *messages: Message) -> None:
         self.state = Store().step('sql', '')
+        self.origin: Any = None
         self.rows: dict[str, int] = {}
         self.problems: list[str] = []
         self.warnings: set[str] = set()
         self.send(*messages)
 
     def send(self, *messages: Message) -> None:
-        table: Any = SimpleNamespace(name='t', key=('id',), origin=None, has_lines=False)
+        table: Any = SimpleNamespace(name='t', key=('id',), origin=self.origin, has_lines=False)
         topic = TopicTable(table, TopicState(self.state, 0, table.key, lambda: False), {'id': 'int64'})
         with mock.patch('rainstorm.runtime.query.topic_table.warn', lambda name, _: self.warnings.add(name)):
             rows = rows_of(messages, table, 'messages', is_csv=False, topic=topic)
@@ -97,6 +98,17 @@ class Rules(unittest.TestCase):
         self.assertEqual((len(topic.rows), len(topic.problems), topic.warnings), (3, 1, set()))
         topic.send(message(1, 5, 'ann'))
         self.assertEqual((topic.rows, topic.warnings), ({'1': 0, '2': 0}, {'t shared keys'}))
+
+    def test_a_key_that_named_its_first_row_is_shared_too(self) -> None:
+        topic = Topic(message(0, 1, '1', 1), message(0, 2, '1', 2), message(0, 3, '1'))
+        self.assertEqual((topic.rows, topic.warnings), ({'1': 0}, {'t shared keys'}))
+
+    def test_a_tombstone_of_a_row_before_the_start_is_reported(self) -> None:
+        for start, warnings in (('earliest', set()), ('group', {'t unmatched before start'})):
+            topic = Topic()
+            topic.origin = SimpleNamespace(path=f'kafka://broker/t?start={start}')
+            topic.send(message(0, 1, '2', 2), message(0, 2, '1'))
+            self.assertEqual(topic.warnings, warnings)
 
     def test_a_rejected_message_deletes_the_row_of_its_key(self) -> None:
         for rejected in ({'value': 'no row'}, {'isRejected': True}):

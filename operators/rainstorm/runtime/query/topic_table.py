@@ -38,6 +38,7 @@ _OTHER = 'other keys'  # a key does not, or is null
 _SHARED = 'shared keys'  # a key has written several rows
 _UNMATCHED = 'unmatched tombstones'
 
+_LATE_START = lazy_pattern(r'[?&]start=(?!earliest\b)')
 _INTEGER_TYPE = lazy_pattern(r'(u?int\d+|integer)$')
 _NUMBER = lazy_pattern(r'\s*[-+]?[\d.]+\s*$')
 
@@ -49,6 +50,7 @@ class TopicTable:
         self._name = table.name
         self._reader = KeyReader(table)
         self._state = state
+        self._starts_late = bool(_LATE_START.search(getattr(table.origin, 'path', None) or ''))
         self._integers = [name for name in table.key if _INTEGER_TYPE.match(types.get(name, ''))]
 
     def put(self, message: Mapping[str, Any], change: Change) -> Change | None:
@@ -67,6 +69,8 @@ class TopicTable:
         writes = [] if key is None else state.writes_of(key)
         is_live = True
         if not writes and writer is not None:  # a new key, without the cost of the general case
+            if self._has_written_named_row(named):
+                state.findings.add(_SHARED)
             state.keys.put(key, ((partition, time, self._reader.stored_values(change['after']), NO_TIME),))
         elif writes:
             own = _write_in(writes, partition)
@@ -116,7 +120,13 @@ class TopicTable:
     def finish(self) -> None:
         """Call this after the batch."""
         self._state.save()
-        if {_OTHER, _UNMATCHED} <= self._state.findings:
+        if self._starts_late and _UNMATCHED in self._state.findings:
+            self._warn(
+                'unmatched before start',
+                'a tombstone had nothing to delete, because the table has only the messages after its start; '
+                'rows that earlier runs have loaded stay, so follow the topic to keep a table current',
+            )
+        elif {_OTHER, _UNMATCHED} <= self._state.findings:
             self._warn_of_unmatched()
 
     def _position(self, message: Mapping[str, Any]) -> tuple[Hashable, int]:
@@ -144,6 +154,11 @@ class TopicTable:
             )
             return True
         return time > earlier_time
+
+    def _has_written_named_row(self, named: Hashable) -> bool:
+        """Such a write has no entry under its key."""
+        version = None if named is None else self._state.version_of(named)
+        return version is not None and version.is_live and version.writer is None
 
     def _has_newer_tombstone(self, writes: Sequence[Write], partition: Hashable, time: int, is_named: bool) -> bool:
         for write in writes:
