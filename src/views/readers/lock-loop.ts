@@ -27,7 +27,7 @@ export function lockLoop(command: string): string {
 export function publishingLocksSql(oids: readonly number[]): string {
   // LOCK needs a privilege that an owner may have given up, although publishing does not.
   const block = `DECLARE
-    locked oid[] := ARRAY(SELECT id FROM unnest('{${oids.join()}}'::oid[]) AS id
+    locked oid[] := ARRAY(SELECT id FROM pg_catalog.unnest('{${oids.join()}}'::oid[]) AS id
       WHERE has_table_privilege(id, 'UPDATE, DELETE, TRUNCATE'));
     wanted oid;
   BEGIN
