@@ -42,7 +42,7 @@ export const groups = {
     archives: 'folders that grow by finished files; Hive partitions',
     connectors: 'options, secrets, failures and proxies of all connectors',
     kafka: 'read and write topics; keys and headers',
-    'kafka-hosted': 'TLS, SASL and ACLs; Confluent Cloud, Amazon MSK and Event Hubs',
+    'kafka-hosted': 'TLS, SASL and ACLs; Confluent, MSK and Event Hubs',
     'kafka-groups': 'load new messages on a schedule; consumer lag',
     'kafka-schemas': 'Avro, Protobuf and schema registries',
     postgres: 'connect to PostgreSQL, and read and write tables',

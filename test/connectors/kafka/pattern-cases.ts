@@ -68,7 +68,10 @@ kafkaTest('a bounded pattern reads the topics that match', async (t, { client, u
   const refusal = async (name: string, source: object, sink?: object): Promise<string> =>
     oneLine((await place.run(copyJob(place, name, { ...source }, sink && { ...sink }))).stderr);
   t.regex(await refusal('none', { url: url('asia.*') }), /no topic matches asia\.\*/);
-  t.regex(await refusal('fan', rest, { url: url('eu.*') }), /a sink writes to one topic/);
+  t.regex(
+    await refusal('fan', { url: url('*.sales'), follow: true }, { url: url('eu.*') }),
+    /so the job would read its own results/,
+  );
   t.regex(
     await refusal('loop', { url: url('us.*'), follow: true }, { url: url('us.stock') }),
     /matches us\.stock, so the job would read its own results/,

@@ -34,10 +34,10 @@ kafkaTest(
     }
     t.deepEqual(await client.values('versions'), written);
 
-    newest.set(KEY.initProducerId, -1);
+    newest.set(KEY.coordinator, -1);
     await t.throwsAsync(submit(t, `${service}/versions`), {
       code: 'CONNECTOR_FAILED',
-      message: /of InitProducerId requests, but this program needs one of 0 to 4/,
+      message: /of FindCoordinator requests, but this program needs one of 1 to 3/,
     });
   },
 );
