@@ -155,25 +155,20 @@ serialTest('a table takes the values that break the constraints of their domains
   );
 });
 
-serialTest('the time of the refresh is written only when other columns change', async (t) => {
+serialTest('the time of the refresh advances, and its cost is named', async (t) => {
   const shop = await schemaFor(
     t,
     'stamped',
-    `${LABELS}; CREATE VIEW clock AS SELECT 1 AS id, now();
-     CREATE VIEW due AS SELECT id, now() + '1 day' AS at FROM labels;
+    `${LABELS}; CREATE VIEW recent AS SELECT id FROM labels WHERE now() > '2020-01-01';
      CREATE VIEW dated AS SELECT id, now(), localtimestamp(3), now() AT TIME ZONE 'UTC' AS utc FROM labels`,
   );
-  const views = ['dated', 'clock', 'due'];
-  await shop.start(views);
-  const written = () => views.map((view) => shop.status(view).writtenRows);
-  const before = written();
+  await shop.start(['dated', 'recent']);
+  const before = await shop.sql('SELECT DISTINCT now FROM live_dated');
   await shop.catchUp();
-  t.deepEqual(
-    written().map((rows, i) => rows > before[i]),
-    [false, true, true],
-  );
-  await shop.change("INSERT INTO labels VALUES (4, 'red')");
-  t.deepEqual(await shop.sql('SELECT count(*), count(DISTINCT now) FROM live_dated'), ['4|1']);
+  t.notDeepEqual(await shop.sql('SELECT DISTINCT now FROM live_dated'), before);
+  const reasonOf = (view: string) => shop.status(view).method?.reason ?? '';
+  t.regex(reasonOf('dated'), /rewrites all rows unless you remove now, localtimestamp, utc$/);
+  t.notRegex(reasonOf('recent'), /rewrites/);
 });
 
 // The table has the columns that pg_cron documents.

@@ -21,8 +21,6 @@ export interface Comparison {
   readonly columns: readonly Column[];
   /** The columns of a unique key of the table; empty if no row is to be updated in place. */
   readonly rowKey: readonly Column[];
-  /** If the rows differ only in these columns, none is written. */
-  readonly stamps?: readonly Column[];
   /** A SELECT of the view's rows. */
   readonly viewRows: string;
   /** Restricts a SELECT from the table, whose alias is `r`, to the same keys. */
@@ -30,21 +28,16 @@ export interface Comparison {
 }
 
 /** Its one row has the number of rows that were `due` to be written, and of those `written`. */
-export function differencesSql(comparison: Comparison): string {
-  const { table, columns, rowKey, stamps = [], viewRows, restrict } = comparison;
+export function differencesSql({ table, columns, rowKey, viewRows, restrict }: Comparison): string {
   const aliases = columns.map((_, i) => `c${i}`);
   // Of a stored row, only its key is needed again. A field of a null row has the column's type.
   const storedValues = columns.map((column) => {
     const row = rowKey.includes(column) ? 'r' : `(NULL::${table})`;
     return `${row}.${quoteName(column.name)}`;
   });
-  const hasStamps = stamps.length > 0;
-  const images = `${imageOf(columns, [])}, ${hasStamps ? imageOf(columns, stamps) : 'NULL'}`;
-  const ifChanged = hasStamps
-    ? 'WHERE EXISTS (SELECT FROM compared GROUP BY unstamped HAVING sum(weight) <> 0)'
-    : '';
+  const image = imageOf(columns);
   const stored = restrict(
-    `SELECT -1, r.tableoid, r.ctid, ${images}, ${storedValues.join(', ')} FROM ${table} AS r`,
+    `SELECT -1, r.tableoid, r.ctid, ${image}, ${storedValues.join(', ')} FROM ${table} AS r`,
   );
   const keyAliases = rowKey.map((column) => aliases[columns.indexOf(column)]);
   const pairing =
@@ -56,11 +49,11 @@ export function differencesSql(comparison: Comparison): string {
   const assignments = columns.map(({ name }, i) => `${quoteName(name)} = c.${aliases[i]}`);
 
   // Counting the rows of one step makes the next wait for it, as unique indexes require.
-  return `WITH compared (weight, part, place, image, unstamped, ${aliases.join(', ')}) AS (
-      SELECT 1, NULL::oid, NULL::tid, ${images}, r.* FROM (${viewRows} OFFSET 0) AS r
+  return `WITH compared (weight, part, place, image, ${aliases.join(', ')}) AS (
+      SELECT 1, NULL::oid, NULL::tid, ${image}, r.* FROM (${viewRows} OFFSET 0) AS r
       UNION ALL ${stored}
     ), summed AS (
-      SELECT *, weight * sum(weight) OVER (PARTITION BY image) AS surplus FROM compared ${ifChanged}
+      SELECT *, weight * sum(weight) OVER (PARTITION BY image) AS surplus FROM compared
     ), numbered AS (
       SELECT *, row_number() OVER (PARTITION BY image) AS number FROM summed WHERE surplus > 0
     ), differing AS (
@@ -84,11 +77,9 @@ export function differencesSql(comparison: Comparison): string {
 }
 
 /** The text of a float lacks its last digits if `extra_float_digits` is 0, so its bytes are used. */
-function imageOf(columns: readonly Column[], stamps: readonly Column[]): string {
-  const values = columns.map((column) => {
-    const { name, type } = column;
+function imageOf(columns: readonly Column[]): string {
+  const values = columns.map(({ name, type }) => {
     const value = `r.${quoteName(name)}`;
-    if (stamps.includes(column)) return `${value} IS NULL`; // as in a column that has just been added
     return type === 'real' || type === 'double precision' ? `float8send(${value})` : value;
   });
   return `ROW(${values.join(', ')})::text COLLATE "C"`;

@@ -17,6 +17,8 @@ export function methodOf(
     some.flatMap(({ obstacle }) => obstacle ?? []);
   const unnoticed = new Set(obstaclesOf(trackings.filter(({ isPolled }) => !isPolled)));
   if (hiddenInputs.length > 0) unnoticed.add(`it depends on ${hiddenInputs.join(', ')}`);
+  if (unnoticed.size > 0 && analysis.stamps.length > 0)
+    unnoticed.add(`each refresh rewrites all rows unless you remove ${analysis.stamps.join(', ')}`);
   if (unnoticed.size > 0) return { ...whole, kind: 'timer', reason: [...unnoticed].join('; ') };
   if (key.length === 0) return { ...whole, kind: 'whole', reason: keyObstacle };
 

@@ -49,8 +49,6 @@ export class ViewWriter {
   tableVersion: string | null = null;
   readonly #pool: SessionPool;
   #layout: TableLayout | null = null;
-  /** The definition with which a refresh has last committed. */
-  #committed: PreparedView | null = null;
   #pin: { readonly request: string; readonly session: Session } | null = null;
 
   constructor(target: ServerView, pool: SessionPool) {
@@ -104,7 +102,6 @@ export class ViewWriter {
       await session.query(timeoutSql(limitMs) + definition.view.searchPath);
       const rows = await this.#write(session, definition.view, keys);
       await this.#commit(session, pinRequest);
-      this.#committed = definition.view;
       this.#pool.give(session);
       return { kind: 'written', rows };
     } catch (error) {
@@ -126,9 +123,7 @@ export class ViewWriter {
 
   async #write(session: Session, view: PreparedView, keys: Keys): Promise<number> {
     if (keys === 'all') {
-      const { written, layout } = await writeAllKeys(session, view, this.target.table, {
-        isRepeated: view === this.#committed,
-      });
+      const { written, layout } = await writeAllKeys(session, view, this.target.table);
       const [{ table }] = await readViewVersions(session, [this.dependencies]);
       this.#layout = layout;
       this.tableVersion = table;

@@ -26,15 +26,11 @@ const REWRITTEN = `SELECT relation::regclass AS name FROM pg_locks
   WHERE pid = pg_backend_pid() AND relation >= 16384 AND pg_relation_filenode(relation)
     <> coalesce((SELECT relfilenode FROM pg_class WHERE oid = relation), 0)`;
 
-/**
- * @param isRepeated the table's rows come from this definition of the view
- * @throws ViewProblem, Conflict
- */
+/** @throws ViewProblem, Conflict */
 export async function writeAllKeys(
   catalog: Catalog,
   view: PreparedView,
   name: RelationName,
-  { isRepeated }: { readonly isRepeated: boolean },
 ): Promise<{ readonly written: number; readonly layout: TableLayout }> {
   const table = quoteRelation(name);
   const before = await findTable(catalog, name);
@@ -47,7 +43,6 @@ export async function writeAllKeys(
     table,
     columns: view.columns,
     rowKey,
-    stamps: isRepeated ? ignoredStamps(view) : [],
     viewRows,
     restrict: (select: string) => select,
   };
@@ -58,12 +53,6 @@ export async function writeAllKeys(
   if (rewritten !== undefined)
     throw new Conflict(`${rewritten.name} was rewritten during the refresh`);
   return { written, layout: { table, rowKey, hasKeyIndex, forms: new FilterForms() } };
-}
-
-/** A view that has no data besides its stamps is there to tell the time. */
-function ignoredStamps({ columns, analysis }: PreparedView): Column[] {
-  const stamps = columns.filter(({ name }) => analysis.stamps.includes(name));
-  return analysis.tables.length > 0 && stamps.length < columns.length ? stamps : [];
 }
 
 /** Returns the number of written rows. @throws ViewProblem */
