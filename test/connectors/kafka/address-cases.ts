@@ -23,16 +23,16 @@ function inOtherCluster({ dir, port }: Broker): Promise<KafkaProxy> {
 kafkaTest(
   'a job file keeps its offsets with other addresses and options, but not in another cluster',
   async (t, { broker, client, place }) => {
-    await client.create('moved', 1);
-    await client.create('moved-copy', 1);
-    const add = (value: string): Promise<void> => client.produce('moved', [{ value }]);
-    const copied = (count: number) => untilRead(() => client.values('moved-copy'), count);
+    await client.create('relocated', 1);
+    await client.create('relocated-copy', 1);
+    const add = (value: string): Promise<void> => client.produce('relocated', [{ value }]);
+    const copied = (count: number) => untilRead(() => client.values('relocated-copy'), count);
     const jobAt = (brokers: string, access = {}, options = {}): string[] =>
       copyJob(
         place,
-        'moved',
-        { url: `kafka://${brokers}/moved`, follow: true, ...access, ...options },
-        { url: `kafka://${brokers}/moved-copy`, ...access },
+        'relocated',
+        { url: `kafka://${brokers}/relocated`, follow: true, ...access, ...options },
+        { url: `kafka://${brokers}/relocated-copy`, ...access },
       );
     await add('a');
     const first = follow(t, place, jobAt(broker.address));
@@ -48,23 +48,23 @@ kafkaTest(
 
     await add('lost');
     await add('b');
-    await client.call('truncate', 'moved', 0, 2);
+    await client.call('truncate', 'relocated', 0, 2);
     const both = `${broker.address},localhost:${broker.port}`;
     const second = follow(t, place, jobAt(both, {}, { onGap: 'skip' }));
     t.deepEqual(await copied(2), ['a', 'b']);
     await until(() => /skipped a gap/.test(second.stderr()), { what: 'the warning' });
 
     jobAt(elsewhere);
-    const refused = oneLine((await place.run(['update', 'moved.yaml'])).stderr);
+    const refused = oneLine((await place.run(['update', 'relocated.yaml'])).stderr);
     t.regex(refused, /is not the job's source/);
     t.notRegex(refused, /--from-now|savepoint/);
-    const fromNow = await place.run(['update', 'moved.yaml', '--from-now']);
-    t.regex(oneLine(fromNow.stderr), /moved is on another server/);
+    const fromNow = await place.run(['update', 'relocated.yaml', '--from-now']);
+    t.regex(oneLine(fromNow.stderr), /relocated is on another server/);
 
     const sasl = { mechanism: 'plain', user: 'test', password: { file: 'password' } };
     place.write('password', 'test-secret');
     jobAt(`127.0.0.1:${broker.port + 2}`, { tls: { ca: join(broker.dir, 'ca.pem') }, sasl });
-    await place.done(t, ['update', 'moved.yaml']);
+    await place.done(t, ['update', 'relocated.yaml']);
     await add('c');
     t.deepEqual(await copied(3), ['a', 'b', 'c']);
   },

@@ -28,21 +28,21 @@ kafkaTest(
       const value = JSON.stringify({ op, before: row, after: op === 'd' ? null : row });
       return { key: `order-${id}`, value, partition, time: start + after };
     };
-    await client.create('moved', 2);
+    await client.create('rekeyed', 2);
     // Each partition has old and new changes, so neither may be read before the other.
     const ids = [0, 1, 2, 3];
-    await client.produce('moved', [
+    await client.produce('rekeyed', [
       ...ids.map((id) => change(id, 'c', id % 2, 1000)),
       ...ids.map((id) => change(id, id < 2 ? 'u' : 'd', (id + 1) % 2, 2000)),
       { key: 'order-2', value: null, partition: 1, time: start + 2000 },
     ]);
     const script = `import rainstorm
-rainstorm.changes('${url('moved')}').to('mirror.jsonl', apply=True, key='id')
+rainstorm.changes('${url('rekeyed')}').to('mirror.jsonl', apply=True, key='id')
 rainstorm.run()
 `;
     await place.done(t, ['run', place.write('moved.py', script)]);
-    const options = ['--key', 'moved=id', '--changes', 'moved', '--to', 'query.jsonl'];
-    await place.done(t, ['sql', `FROM '${url('moved')}'`, ...options]);
+    const options = ['--key', 'rekeyed=id', '--changes', 'rekeyed', '--to', 'query.jsonl'];
+    await place.done(t, ['sql', `FROM '${url('rekeyed')}'`, ...options]);
     for (const file of ['mirror.jsonl', 'query.jsonl']) {
       const rows = place.lines(file).map((line) => JSON.parse(line));
       t.deepEqual(
