@@ -174,7 +174,7 @@ SERVERS = [
     Route(
         'kafka-values',
         'json_to_kafka',
-        'connectors/kafka/sink/kafka-destination.ts',
+        'connectors/kafka/sink/batch-divider.ts',
         'this.#encoder.isPlain(block)',
         'false',
     ),
