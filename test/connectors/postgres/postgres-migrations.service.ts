@@ -239,7 +239,11 @@ testSource('a key that is lost while a running job reconnects is unpublished', a
   await sql('ALTER TABLE unkeyed DROP CONSTRAINT unkeyed_pkey');
   const reader = await job.open(job.position, undefined, true);
   await t.throwsAsync(reader.read(1), { message: /stopped following/ });
-  await t.notThrowsAsync(sql('UPDATE unkeyed SET id = 3'));
+  // An UPDATE could fail all the same, because a test beside this one publishes all tables.
+  t.deepEqual(
+    await sql("SELECT oid FROM pg_publication_rel WHERE prrelid = 'unkeyed'::regclass"),
+    [],
+  );
 });
 
 testSource('publishing several tables does not deadlock with a migration', async (t) => {
