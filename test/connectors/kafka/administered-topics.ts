@@ -125,8 +125,18 @@ export class AdministeredTopics {
         return `${name} was deleted`;
       }
       case 'group':
-        await client.call('delete_group', 'load');
-        return 'the group of the load was deleted';
+        return this.#deleteGroup();
+    }
+  }
+
+  async #deleteGroup(): Promise<string> {
+    try {
+      await this.#options.brokers.client.call('delete_group', 'load');
+      return 'the group of the load was deleted';
+    } catch (error) {
+      // No run has committed since the last deletion.
+      if (!String(error).includes('GROUP_ID_NOT_FOUND')) throw error;
+      return 'the group of the load stayed deleted';
     }
   }
 
