@@ -7,18 +7,19 @@ import {
 } from '../../src/job-manager/resolve/sink-numbers.ts';
 
 /** As release 1.0.0 stored it: the check of the table says nothing about numbers. */
-function storedLoad(textColumns: string[]): JobSpec {
+function storedLoad(textColumns: string[], texts: string[] = []): JobSpec {
   const job = queryJob({ query: { text: 'SELECT 1' }, data: [], flags: {}, cwd: '/shop' });
   const connector = { kind: 'sqlite', options: {}, checked: { hasRows: false } };
   return {
     ...job,
-    sources: [{ ...job.sources[0], decimal: ['Price'], textColumns }],
+    sources: [{ ...job.sources[0], decimal: ['Price'], textColumns, checksDecimals: { texts } }],
     sink: { ...job.sink, file: 'sqlite:shop.db/items', connector },
-  } as JobSpec;
+  } as unknown as JobSpec;
 }
 
 test('only a job of 1.0.0 warns that a table may parse its unconverted text', (t) => {
   t.regex(warningsOfUnknownNumbers(storedLoad(['price'])).join(), /in Price; .* 1\.200 becomes/);
+  t.regex(warningsOfUnknownNumbers(storedLoad([], ['Fee'])).join(), /in Fee; /);
   t.deepEqual(warningsOfUnknownNumbers(storedLoad(['name'])), []);
   t.deepEqual(warningsOfUnknownNumbers(withSinkNumbers(storedLoad(['price']))), []);
 });

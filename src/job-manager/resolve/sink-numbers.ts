@@ -84,7 +84,9 @@ function hasUnknownNumbers({ file, connector }: SinkSpec): boolean {
   return namesTable(file) && numbers === undefined && !isNew;
 }
 
+/** Those that are declared as text, and those that had mostly words. */
 function unconvertedColumns(source: SourceSpec): string[] {
   const listed = typeof source.decimal === 'string' ? [] : source.decimal.map(String);
-  return listed.filter((name) => isTextColumn(source, name));
+  const declared = listed.filter((name) => isTextColumn(source, name));
+  return [...declared, ...(source.checksDecimals?.texts ?? [])];
 }
