@@ -21,11 +21,18 @@ def process_tree(pid: int) -> list[int]:
 
 def cpu_seconds_of(pids: Iterable[int]) -> float:
     """User and system time, including that of children that have ended."""
-    ticks = 0
-    for pid in pids:
-        fields = _read(Path(f'/proc/{pid}/stat')).rpartition(')')[2].split()
-        ticks += sum(int(field) for field in fields[11:15])
-    return ticks / TICKS_PER_SECOND
+    return sum(sum(_ticks_of(pid)) for pid in pids) / TICKS_PER_SECOND
+
+
+def own_cpu_seconds_of(pid: int) -> float:
+    """User and system time, without that of any child."""
+    return sum(_ticks_of(pid)[:2]) / TICKS_PER_SECOND
+
+
+def written_bytes_of(pids: Iterable[int]) -> int:
+    """Bytes on their way to a disk, including those of children that have ended."""
+    lines = [line for pid in pids for line in _read(Path(f'/proc/{pid}/io')).splitlines()]
+    return sum(int(line.split()[1]) for line in lines if line.startswith('write_bytes:'))
 
 
 def resident_bytes_of(pids: Iterable[int]) -> int:
@@ -34,6 +41,12 @@ def resident_bytes_of(pids: Iterable[int]) -> int:
         fields = _read(Path(f'/proc/{pid}/statm')).split()
         pages += int(fields[1]) if fields else 0
     return pages * PAGE_BYTES
+
+
+def _ticks_of(pid: int) -> list[int]:
+    """The user and system time of a process, and then those of its ended children."""
+    fields = _read(Path(f'/proc/{pid}/stat')).rpartition(')')[2].split()
+    return [int(field) for field in fields[11:15]]
 
 
 def _read(path: Path) -> str:
