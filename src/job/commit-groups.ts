@@ -21,9 +21,10 @@ export function sinkNumber({ spec, name }: Pick<JobSink, 'spec' | 'name'>): numb
   return spec.sinks?.findIndex((sink) => sink.name === name) ?? 0;
 }
 
-/** Names the sink in its external system. */
+/** Names the sink, or one of its writers, in its external system. */
 export function sinkId(output: JobSink): string {
-  return `${output.id}_k${sinkNumber(output)}`;
+  const writer = output.writer === undefined ? '' : `_w${output.writer}`;
+  return `${output.id}_k${sinkNumber(output)}${writer}`;
 }
 
 /** The sinks that commit together with `output`, beginning with the lead. None if it commits by itself. */

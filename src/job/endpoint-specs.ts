@@ -223,6 +223,8 @@ export interface SinkSpec extends QuerySink, TextOptions {
   readonly previousWriters?: readonly string[] | undefined;
   /** The number of the first of the sinks that commit together with it (`commit-groups.ts`). */
   readonly committedBy?: number | undefined;
+  /** How many tasks deliver it, or why only one does (`sink-writers.ts`). Absent: one. */
+  readonly writers?: { readonly count: number; readonly reason?: string | undefined } | undefined;
   /** With `csv`: cells that a spreadsheet would run as formulas are written as text. */
   readonly spreadsheet?: boolean | undefined;
   /** For a folder: the fields whose values name its Hive partitions. */

@@ -33,6 +33,9 @@ export const UPDATE_FEATURE = 'job-update';
 /** Tasks and clients must read binary blocks, and results with an operation and types. */
 export const FORMAT_4_FEATURE = 'dataFormat=4';
 
+/** A new job gives a sink several writers only if its client and every node know that layout of logs. */
+export const WRITERS_FEATURE = 'sink.writers';
+
 /** Features that may be used only when every node of the cluster supports them (F3). */
 const CLUSTER_FEATURES = [
   CONTROL_LOG_FEATURE,

@@ -119,6 +119,7 @@ export {
   TASK_LOG_FEATURE,
   UPDATE_FEATURE,
   usedFeatures,
+  WRITERS_FEATURE,
   withPythonApi,
 } from './features.ts';
 export {
@@ -396,6 +397,17 @@ export {
   sinksOfOutput,
   takesControlLines,
 } from './sink-feeds.ts';
+export {
+  hasOwnLogs,
+  type ResultKeys,
+  type SinkWriters,
+  sinkWriters,
+  whyKeysMayMeet,
+  whyOneWriter,
+  writersOf,
+  writingTasks,
+  writtenBy,
+} from './sink-writers.ts';
 export type { SlotOwner, SourceName } from './slot-owner.ts';
 export { specFingerprint, storedSpec, WRITTEN } from './spec-defaults.ts';
 export {

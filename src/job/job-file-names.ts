@@ -72,14 +72,18 @@ function sinkFolder({ id, name, wasOnly }: SinkRef): string {
   return name === null || wasOnly ? `jobs/${id}` : `jobs/${id}/sinks/${name}`;
 }
 
+function writerSuffix({ writer }: SinkRef): string {
+  return writer === undefined ? '' : `-of-${writer}`;
+}
+
 /** The log of a sink's results, from which its file is written or its external system is fed. */
 export function outputFileName(sink: SinkRef): string {
-  return `${sinkFolder(sink)}/output`;
+  return `${sinkFolder(sink)}/output${writerSuffix(sink)}`;
 }
 
 /** The log of how far the results of an external sink have been delivered. */
 export function deliveryFileName(sink: SinkRef): string {
-  return `${sinkFolder(sink)}/delivery`;
+  return `${sinkFolder(sink)}/delivery${writerSuffix(sink)}`;
 }
 
 /** Notes on how much of the output log has been written to a file or to stdout. */

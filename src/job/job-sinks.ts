@@ -10,6 +10,8 @@ export interface SinkRef {
   /** Null for the only sink of a job. */
   readonly name: string | null;
   readonly wasOnly?: true;
+  /** For the logs of any writer but the first: its number (`sink-writers.ts`). */
+  readonly writer?: number;
 }
 
 /** One sink of a job. */

@@ -82,6 +82,7 @@ const storedSink = sink.extend({
   previousOwners: z.array(z.string()).min(1).optional(),
   previousWriters: z.array(z.string()).min(1).optional(),
   committedBy: z.int().nonnegative().optional(),
+  writers: z.strictObject({ count: z.int().min(1), reason: z.string().optional() }).optional(),
   keepsRecords: z.boolean().optional(),
   createdBy: z.string().optional(),
   hasTextKeys: z.boolean().optional(),
