@@ -321,6 +321,8 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
   readonly acknowledgements?: Acknowledgements<Options, Checked>;
   /** Whether its records are in order only within each of several partitions. */
   isPartitioned?(checked: Checked): boolean;
+  /** True if several tasks can share its records, because it has no transactions or snapshots. */
+  readonly isDivisible?: boolean;
   /**
    * True if opening it without a position reads its present content, so that a lookup join can
    * reload it.

@@ -70,6 +70,7 @@ export {
   canRebuildFrom,
   canReread,
   connectorOf,
+  isDivisible,
   isExternal,
   knowsLosses,
   needOfHistory,

@@ -36,6 +36,9 @@ export const FORMAT_4_FEATURE = 'dataFormat=4';
 /** A new job gives a sink several writers only if its client and every node know that layout of logs. */
 export const WRITERS_FEATURE = 'sink.writers';
 
+/** Several tasks run the steps before a key. A new job uses this only if every node supports it. */
+export const BUNDLES_FEATURE = 'stages.part.bundled';
+
 /** Features that may be used only when every node of the cluster supports them (F3). */
 const CLUSTER_FEATURES = [
   CONTROL_LOG_FEATURE,

@@ -6,6 +6,7 @@
  *   for (const stage of topologicalOrder(plan)) start(tasksOf(plan, stage));   // sources first
  */
 
+export { bundledStageOf, isBundled, relaysSlots } from './bundled-stages.ts';
 export { canonicalJson } from './canonical-json.ts';
 export { clusterName, clusterSpec } from './cluster-spec.ts';
 export {
@@ -109,6 +110,7 @@ export {
   type PlannedRefresh,
 } from './explain-views.ts';
 export {
+  BUNDLES_FEATURE,
   type ClusterFeature,
   CONTROL_LOG_FEATURE,
   FORMAT_4_FEATURE,

@@ -6,7 +6,7 @@ import * as z from 'zod';
 
 /**
  * - `stateless`: any number of tasks and processes; only as the sole part.
- * - `ordered`: stateless steps in one task, whose processes answer in order.
+ * - `ordered`: stateless steps whose results keep the order of their input. It has one task, unless it is `bundled`.
  * - `serial`: one task with one process.
  * - `replicated`: one task, whose processes take turns with a copy of its state each; only as the sole part.
  * - `keyed`: several tasks with one process each; state moves with the key slots.
@@ -68,11 +68,13 @@ export interface StagePart {
   /** Its place in the plan of its file, once an edit may have put the stages in another order. */
   readonly place?: number | undefined;
   readonly mode: PartMode;
+  /** Several tasks share the input of this `ordered` part (`bundled-stages.ts`). */
+  readonly bundled?: true | undefined;
   readonly plan: PlanRequest;
   /** For display only. */
   readonly steps: readonly string[];
   readonly details?: readonly PartStep[] | undefined;
-  /** Why the graph is cut before this part. */
+  /** Why the graph is cut before this part, or why an `ordered` one is not `bundled`. */
   readonly reason?: string | undefined;
   readonly inputs: readonly PartInput[];
   /** In the order of the plan. */
@@ -86,6 +88,7 @@ export const stagePartSchema = z.strictObject({
   name: z.string(),
   place: z.int().min(0).optional(),
   mode: z.enum(PART_MODES),
+  bundled: z.literal(true).optional(),
   plan: z.strictObject({
     parallel: z.boolean(),
     splitSources: names,

@@ -50,7 +50,7 @@ export function limitOf(stages: readonly StageView[]): Limit | null {
 /** Why a stage runs as one task, however many the job asks for; null if it need not. */
 export function reasonForOneTask(spec: JobSpec, { part, protocol }: StageSpec): string | null {
   if (protocol === 'none') return 'it writes a sink';
-  if (part === undefined) return null;
+  if (part === undefined || part.bundled) return null;
   for (const { partitioning } of queriesOf(spec, { part })) {
     if ('obstacle' in partitioning) return partitioning.obstacle;
   }

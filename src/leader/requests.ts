@@ -185,10 +185,12 @@ export function checkUpdatable({ name, state }: JobRecord): void {
   throw fault('JOB_STATE_REFUSED', { job: name, state, wish: 'updated' });
 }
 
-/** The name of a written Python stage stands for all of its keyed parts. */
+/** The name of a written Python stage stands for all of its parts that have several tasks. */
 function stagesToScale(plan: JobPlan, name: string, tasks: number): number[] {
-  const keyed = plan.spec.stages.filter(({ part }) => part?.of === name && part.mode === 'keyed');
-  const names = keyed.length > 0 ? keyed.map((stage) => stage.name) : [name];
+  const parallel = plan.spec.stages.filter(
+    ({ part }) => part?.of === name && (part.mode === 'keyed' || part.bundled),
+  );
+  const names = parallel.length > 0 ? parallel.map((stage) => stage.name) : [name];
   return names.map((each) => elasticStage(plan, each, tasks));
 }
 
@@ -211,10 +213,11 @@ function elasticStage(plan: JobPlan, name: string, tasks: number): number {
   const hasKeyed = plan.spec.stages.some(
     (each) => each.part?.mode === 'keyed' && each.part.of === part?.of,
   );
-  if (part !== undefined && part.mode !== 'keyed' && hasKeyed) {
+  if (part !== undefined && part.mode !== 'keyed' && !part.bundled && hasKeyed) {
     throw fault('STAGE_HAS_TIMES', { stage: name, behind: part.of });
   }
-  if (part?.mode === 'ordered') throw fault('STAGE_KEEPS_STATE', { stage: part.of });
+  if (part?.mode === 'ordered' && !part.bundled)
+    throw fault('STAGE_KEEPS_STATE', { stage: part.of });
   const mayScale = tasksMax > 0 || plan.spec.autoscale !== false;
   if (stage.kind === 'aggregate' && !(mayScale && canMoveState(plan, stage.index))) {
     throw fault('STAGE_KEEPS_STATE', { stage: name });

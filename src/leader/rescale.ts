@@ -5,9 +5,9 @@
  * 2. The next table is decided when every producer is through with the last: nothing waits for that any more
  *    (E1 of `worker/channels/output-slots.ts`). A producer that is done is through with every table.
  * 3. One that has changed is told to the nodes of all producers, and to those of the stage itself, whose new
- *    tasks start their operators meanwhile.
+ *    tasks start their operators meanwhile. Producers that are readers get it through their source.
  */
-import { isElastic, producersOf, stageOf, tasksOf } from '../job/index.ts';
+import { isElastic, producersOf, relaysSlots, stageOf, tasksOf } from '../job/index.ts';
 import { decodeSlots, encodeSlots, evenSlots, movedSlots } from '../tuples/index.ts';
 import type { TaskSlots } from '../wire/index.ts';
 import type { JobTurn } from './job-turn.ts';
@@ -107,7 +107,9 @@ function isInForce(turn: JobTurn, stage: number, version: number): boolean {
 
 function concerned(turn: JobTurn, stage: number): AttemptRecord[] {
   const stages = [...producersOf(turn.plan, stage), stageOf(turn.plan, stage).index];
-  return [...turn.run.attempts.values()].filter((attempt) => stages.includes(attempt.stage));
+  return [...turn.run.attempts.values()].filter(
+    (attempt) => stages.includes(attempt.stage) || relaysSlots(turn.plan, attempt, stage),
+  );
 }
 
 export function inTasks(count: number): string {

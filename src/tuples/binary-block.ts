@@ -6,6 +6,7 @@
 import { bytesIn, fault, unsetBytes } from '../core/index.ts';
 import { BlockReader } from './block-reader.ts';
 import { Messages } from './messages.ts';
+import { withoutNotice } from './notice.ts';
 
 const VERSION = 4;
 const FIELDS = 3;
@@ -14,9 +15,9 @@ const HEAD = 0x80 | FIELDS;
 const [UINT_32, BSTR_32] = [26, (2 << 5) | 26];
 const MESSAGES_AT = 12;
 
-/** Looks at one byte. */
+/** It may have a notice. */
 export function isBinaryBlock(bytes: Uint8Array): boolean {
-  return bytes[0] === HEAD;
+  return withoutNotice(bytes)[0] === HEAD;
 }
 
 /**
@@ -44,7 +45,7 @@ export function encodeBinaryBlock(
 
 /** The messages in `bytes`, as views of them. @throws fault BLOCK_INVALID */
 export function decodeBinaryBlock(bytes: Uint8Array): Messages {
-  const reader = new BlockReader(bytes);
+  const reader = new BlockReader(withoutNotice(bytes));
   reader.array(FIELDS);
   if (reader.uint() !== VERSION) throw fault('BLOCK_INVALID', { problem: 'its version is not 4' });
   const count = reader.uint();

@@ -40,6 +40,8 @@ export { withDoubledRows } from './escaped-rows.ts';
 export { lastBlock, positionBlock } from './last-block.ts';
 export { encodeMessage, Message, MessageKind, Messages } from './messages.ts';
 export {
+  type Bundle,
+  type BundleShare,
   type ClockNotice,
   hasNotice,
   isMarker,

@@ -32,6 +32,28 @@ export type ClockNotice =
   /** All that the source had at this time has been sent. With `isFinal`, it has ended by itself. */
   | { readonly readUntil: number; readonly isFinal?: true };
 
+/** Consecutive records and markers of a source that go to one of several readers (`worker/sources/bundles.ts`). */
+export interface Bundle {
+  readonly number: number;
+  /** How many records and markers the other readers have got before it. */
+  readonly shift: number;
+  /** The sequence number at which it ends in its channel. */
+  readonly lastSeq: number;
+  /** How many stages the job had for the previous bundle, and has for this one. An edit may add consumers. */
+  readonly stages: readonly [before: number, now: number];
+}
+
+/** The bundle that a reader's output results from; `final` for what the reader emits at the end of its input. */
+export type BundleShare =
+  | 'final'
+  | {
+      readonly number: number;
+      /** The consumer gets no earlier bundle. */
+      readonly isStart?: true;
+      /** It gets no further block of this bundle. */
+      readonly isLast?: true;
+    };
+
 export interface SplitNotice {
   /** The number of the source that the block belongs to, if another source's task has read it. */
   readonly source?: number;
@@ -68,6 +90,16 @@ export interface SplitNotice {
   readonly layout?: RecordLayout;
   /** Where the records are in their topic. */
   readonly offsets?: readonly OffsetRun[];
+  /** On the way from a source to one of its readers. */
+  readonly bundle?: Bundle;
+  /** On the way from a reader to its consumers. */
+  readonly ofBundle?: BundleShare;
+  /** Only on markers, outside any bundle: the reader is to route its results by this slot table. */
+  readonly slots?: {
+    readonly stage: number;
+    readonly version: number;
+    readonly table: readonly number[];
+  };
 }
 
 const VERSION = 3;

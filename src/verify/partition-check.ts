@@ -20,6 +20,7 @@ import {
   decodeBlock,
   decodeSlots,
   isBinaryBlock,
+  isMarker,
   slotOf,
 } from '../tuples/index.ts';
 import { firstSlots, recordState } from '../worker/index.ts';
@@ -54,7 +55,7 @@ export class PartitionCheck {
   take(record: WalRecord): void {
     for (const { consumer, block } of record.outputs) {
       const receiver = this.#receivers.at(consumer);
-      if (receiver !== undefined) this.#look(receiver, block);
+      if (receiver !== undefined && !isMarker(block)) this.#look(receiver, block);
     }
     for (const { stage, version, table } of recordState(record).full?.slots ?? []) {
       const before = this.#tables.get(stage)?.version ?? 0;

@@ -8,7 +8,7 @@ import {
 } from '../connectors/index.ts';
 import { isFault, reasonOf, silentLog, systemClock } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
-import { consumerTasks, type JobPlan } from '../job/index.ts';
+import { bundledStageOf, consumerTasks, type JobPlan } from '../job/index.ts';
 import { KernelPool } from '../kernels/index.ts';
 import { SourceRoutes, type SourceState } from '../worker/index.ts';
 
@@ -48,14 +48,19 @@ export async function sourceLines(options: SourceLinesOptions): Promise<SourceAg
   const kernels = new KernelPool({ threads: 0, log: silentLog });
   try {
     const counter = new RecordCounter(options, kernels);
+    // Only the log says which reader got a bundle.
+    const isBundled = bundledStageOf(plan, sourceIndex) !== null;
     if (isMerged) {
       await counter.count(beginning, null);
-      return { lines: counter.lines, placed: withMarkers(counter.placed) };
+      return {
+        lines: counter.lines,
+        placed: isBundled ? position.placed : withMarkers(counter.placed),
+      };
     }
     const read = await counter.count(beginning, logged);
     if (counter.lines !== position.line) return 'its records have changed';
     if (hasCrc(position) && read.crc !== position.crc) return 'the part that was read has changed';
-    counter.placed = slots.length > 0 ? position.placed : withMarkers(counter.placed);
+    counter.placed = slots.length > 0 || isBundled ? position.placed : withMarkers(counter.placed);
     await counter.count(logged, stopAt === null ? null : { ...stopAt, identity });
     return { lines: counter.lines, placed: counter.placed };
   } catch (error) {

@@ -2,7 +2,13 @@
 import { InputNames, isFollowedLog, reopenSource } from '../connectors/index.ts';
 import { isFault, silentLog, systemClock } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
-import { consumerTasks, type JobPlan, type TaskRef, walFileName } from '../job/index.ts';
+import {
+  bundledStageOf,
+  consumerTasks,
+  type JobPlan,
+  type TaskRef,
+  walFileName,
+} from '../job/index.ts';
 import { decodeRecord, KernelPool, type WalOutput } from '../kernels/index.ts';
 import { type Block, decodeBlock, idHiOf, idHiOfFile, isMarker } from '../tuples/index.ts';
 import { SourceRoutes, type SourceState } from '../worker/index.ts';
@@ -91,7 +97,8 @@ export async function sourceArrivals(
   if (logged.length > 0) return logged;
   const { splits, isReread } = plan.spec.sources[wanted.source];
   const isLogged = splits !== undefined || isReread || isFollowedLog(plan, wanted.source); // then it was trimmed, or was not read yet
-  if (state === null || isLogged || (state.slots ?? []).length > 0) return null;
+  const isBundled = bundledStageOf(plan, wanted.source) !== null; // a second read would choose other readers
+  if (state === null || isLogged || isBundled || (state.slots ?? []).length > 0) return null;
   return readAgain({ plan, fs, wanted, state });
 }
 

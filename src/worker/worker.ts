@@ -31,6 +31,7 @@ import {
   decodeJobSpec,
   type JobPlan,
   planJob,
+  relaysSlots,
   sourcesReadBy,
   taskName,
 } from '../job/index.ts';
@@ -378,7 +379,7 @@ export class Worker {
     const table = decodeSlots(bytes);
     for (const { attempt, plan, task } of this.#running.values()) {
       if (attempt.job !== job) continue;
-      if (consumersOf(plan, attempt.stage).includes(stage))
+      if (consumersOf(plan, attempt.stage).includes(stage) || relaysSlots(plan, attempt, stage))
         task.repartition({ stage, version, table });
       if (attempt.stage === stage && task instanceof StageTask) {
         task.share({ stage, version, table });

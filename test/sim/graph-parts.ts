@@ -83,7 +83,7 @@ function isWatermark(line: string): boolean {
 }
 
 /** The results of one answer. */
-class Sections {
+export class Sections {
   /** In data format 3, each payload becomes one line. */
   readonly #messageEvents: number;
   readonly #outputs: PartOpening['part']['outputs'];

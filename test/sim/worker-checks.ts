@@ -12,6 +12,7 @@
 import type { JobRecord } from '../../src/control/index.ts';
 import { graphResults } from './graph-jobs.ts';
 import { Broken } from './raft-checks.ts';
+import { checkCopies, readerResults } from './reader-jobs.ts';
 import { type Expected, expected, type SimJob } from './worker-jobs.ts';
 
 export interface Ending {
@@ -27,6 +28,10 @@ export function judge(job: SimJob, ending: Ending): void {
   if (!job.follow) {
     const whole = job.sources.map(({ length }) => length);
     if (String(read) !== String(whole)) throw new Broken(`read ${read} lines of ${whole}`);
+  }
+  if (job.graph === 'readers') {
+    compare('outputs', readerResults(job.sources[0].slice(0, read[0])), lines, true);
+    return checkCopies(lines);
   }
   if (job.graph !== undefined) {
     const events = job.sources.map((all, i) => all.slice(0, read[i]));

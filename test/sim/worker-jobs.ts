@@ -10,6 +10,7 @@ import { parseJobFile, planJob } from '../../src/job/index.ts';
 import { evenSlots, slotOf } from '../../src/tuples/index.ts';
 import { type GraphShape, graphJob } from './graph-jobs.ts';
 import { countPart, joinPart, sourcePart } from './graph-parts.ts';
+import { readerJob, readPart, tallyPart } from './reader-jobs.ts';
 import type { OpenProgram, Program, Tuple } from './worker-operators.ts';
 import { Counts, OpenWindows } from './worker-states.ts';
 
@@ -41,7 +42,7 @@ export interface SimJob {
   /** The script of `fussy` is mended on the way, and what it died of is taken in again. */
   readonly isMended: boolean;
   /** It runs the parts of a graph instead of `stages`. */
-  readonly graph?: GraphShape;
+  readonly graph?: GraphShape | 'readers';
 }
 
 function isStateful(run: Run): boolean {
@@ -147,7 +148,14 @@ function totals(counts: Counts): readonly Tuple[] {
   return counts.entries().map(([key, count]) => ({ key, value: `total:${count}` }));
 }
 
-const partPrograms = { left: sourcePart, right: sourcePart, join: joinPart, windows: countPart };
+const partPrograms = {
+  left: sourcePart,
+  right: sourcePart,
+  join: joinPart,
+  windows: countPart,
+  read: readPart,
+  tally: tallyPart,
+};
 
 export function programOf(name: string, isMended = false): OpenProgram {
   if (name in partPrograms)
@@ -200,7 +208,7 @@ export interface Wish {
   /** How likely a process of an operator dies after a batch, before anything else is wrong. */
   readonly deaths?: number;
   readonly isMended?: boolean;
-  readonly graph?: GraphShape;
+  readonly graph?: GraphShape | 'readers';
   /** The parts of the graph exchange lines, as in a job that an earlier release started. */
   readonly isFormat3?: boolean;
 }
@@ -251,6 +259,12 @@ export const parts: readonly Wish[] = [
   { graph: 'join', deaths: 0.03, isFormat3: true },
 ];
 
+/** Several tasks read one source: a fixed number, or one that changes again and again like that of their consumers. */
+export const readers: readonly Wish[] = [
+  { graph: 'readers', deaths: 0.03 },
+  { graph: 'readers', tasksMax: 4, isRestless: true, deaths: 0.03 },
+];
+
 /**
  * The kind of job that `npm run soak -- worker` makes of a seed: stages of some grow and shrink or have several
  * consumers and producers, others tell their state, which may go with its keys, or take
@@ -270,13 +284,11 @@ export function jobOf(random: Random, wish: Wish = {}): SimJob {
   const { tasksMax = 0, isRestless = false, isMended = false, graph: shapeOfGraph } = wish;
   if (shapeOfGraph !== undefined) {
     const about = { follow: wish.follow ?? unit(random) < 0.25, tasksMax };
-    const made = graphJob(random, {
-      ...about,
-      id: JOB,
-      destination: DESTINATION,
-      shape: shapeOfGraph,
-      isFormat3: wish.isFormat3 ?? false,
-    });
+    const options = { ...about, id: JOB, destination: DESTINATION };
+    const made =
+      shapeOfGraph === 'readers'
+        ? readerJob(random, options)
+        : graphJob(random, { ...options, shape: shapeOfGraph, isFormat3: wish.isFormat3 ?? false });
     return {
       ...made,
       ...about,

@@ -2,6 +2,7 @@
 import test from 'ava';
 import { graphBugs } from './graph-bugs.ts';
 import { moveBugs } from './move-bugs.ts';
+import { readerBugs } from './reader-bugs.ts';
 import { retryBugs } from './retry-bugs.ts';
 import { slotBugs } from './slot-bugs.ts';
 import { stateBugs } from './state-bugs.ts';
@@ -19,7 +20,15 @@ async function problemOf(seed: number, options: ChaosOptions): Promise<string | 
   );
 }
 
-const planted = { ...bugs, ...slotBugs, ...stateBugs, ...moveBugs, ...retryBugs, ...graphBugs };
+const planted = {
+  ...bugs,
+  ...slotBugs,
+  ...stateBugs,
+  ...moveBugs,
+  ...retryBugs,
+  ...graphBugs,
+  ...readerBugs,
+};
 for (const [name, bug] of Object.entries<Bug>(planted)) {
   test.serial(`the simulator of jobs notices when ${name}`, async (t) => {
     t.timeout(TEST_MS);

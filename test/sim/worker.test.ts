@@ -3,12 +3,14 @@
  * power cuts, deaths, pauses and lost frames; `npm run soak -- worker` lives through more of them.
  */
 import test from 'ava';
+import { scaled } from '../helpers/soak.ts';
 import { chaos, type Outcome } from './worker-chaos.ts';
 import {
   elastic,
   graphs,
   moving,
   parts,
+  readers,
   windows,
   withChangelog,
   withRetries,
@@ -23,6 +25,7 @@ const STATE_SEEDS = 2;
 const MOVING_SEEDS = 3;
 const WINDOW_SEEDS = 2;
 const PART_SEEDS = 5;
+const READER_SEEDS = scaled(4, 400);
 const MENDED_SEEDS = 6;
 /** Of wall time; a busy machine takes its time. */
 const TEST_MS = 600_000;
@@ -115,6 +118,23 @@ test.serial(
       tables += counted.tables;
     }
     t.true(tables >= Math.floor(PART_SEEDS / 2), `keys have moved ${tables} times`);
+  },
+);
+
+test.serial(
+  'several readers keep the order of one while they and their consumers are rescaled',
+  async (t) => {
+    t.timeout(TEST_MS);
+    let tables = 0;
+    for (let seed = 1; seed <= READER_SEEDS; seed++) {
+      const { counted } = await chaos(seed, { wish: readers[seed % readers.length] }).catch(
+        (error) => {
+          throw new Error(`seed ${seed}: ${error}`, { cause: error });
+        },
+      );
+      tables += counted.tables;
+    }
+    t.true(tables >= READER_SEEDS / 2, `keys have moved ${tables} times`);
   },
 );
 

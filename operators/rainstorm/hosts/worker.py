@@ -248,6 +248,7 @@ class Worker(Answering):
             self._sample(head.get('sample'))
         self.done = self.runner.done
         self._locate(head)
+        self.context.is_out_of_order = head.get('position', 0) < 0
         self.context.generation = head.get('generation', 0)
         if 'receivedAt' in head:
             self.context.received_at = head['receivedAt'] * 1000
@@ -319,6 +320,7 @@ class Worker(Answering):
         self._blanks = ()
         self.context.commits_parts = False
         self.context.position = LAST_POSITION
+        self.context.is_out_of_order = False
         self.context.store.has_ended = True
         self.done = EndProgress(self.runner.done)
         self._unsent.on_full = self._send_results

@@ -138,6 +138,7 @@ class Context:
         self.now: int | None = None  # the logged wall clock in microseconds
         self.received_at: int | None = None  # when the task received them; unlike `now`, every source has it
         self.position = NEVER
+        self.is_out_of_order = False  # several tasks read the source, and these records have no place in its order
         self.may_hold = False  # more chunks of the same piece follow, and `Clock.park` is called after them
         self.holders: dict[object, Callable[[], None]] = {}  # to call after those chunks, for joins that hold records
         self.parse_json: Callable[[str], Any] | None = None  # a faster parser that suits the current lines

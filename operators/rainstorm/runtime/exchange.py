@@ -213,7 +213,7 @@ class Outlet(Operator):
 
     def flush(self) -> None:
         """Add the newest watermark after the records, once per commit."""
-        if self.progress == 'none':
+        if self.progress == 'none' or self.context.is_out_of_order:
             return
         port = self.port
         finite = self._finite if self.has_times else self.context.position + 1

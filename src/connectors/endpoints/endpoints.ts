@@ -121,6 +121,11 @@ export function isExternal(source: SourceSpec): boolean {
   return side !== undefined && !side.isDownload?.(side.options.parse(source.connector?.options));
 }
 
+/** Whether several tasks can share the records of `source`. */
+export function isDivisible(source: SourceSpec): boolean {
+  return !isExternal(source) || connectorOf(source)?.source?.isDivisible === true;
+}
+
 /**
  * Whether a job that rebuilds `job` can get from source number `index` all that its results depend
  * on.

@@ -73,6 +73,7 @@ export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedSource> = {
         lostMessages(context, cluster, history),
       ),
     ),
+  isDivisible: true,
   isPartitioned: (checked) => 'topics' in checked || checked.starts.length > 1,
   peek: (context, bytes) =>
     translating(context, () =>

@@ -31,6 +31,7 @@ const SIZED_PAGES_MAX = 10;
 
 const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
   options: sourceOptions,
+  isDivisible: true,
   editableOptions: ['poll', 'keyId', 'secret', 'token'],
   hasPresentEnd: true,
   lost: lostObjects,

@@ -49,6 +49,7 @@ import type { ViewOrigin } from '../streams/followed-views.ts';
 import { refusePartialTables } from '../streams/lookup-tables.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
+import { chooseReaders } from '../streams/several-readers.ts';
 import { checkQueries } from '../update/check-state.ts';
 import { describedVersion } from '../update/loaded-code.ts';
 import { storeWritten, writtenOf } from '../update/written-job.ts';
@@ -90,7 +91,7 @@ export async function openNewJob(options: InspectOptions, next: NewJob): Promise
   }
   if (codeDeclaresSources) await withFilePositions(opened, () => checkSources(spec, fs));
   return {
-    job: { ...opened, spec },
+    job: { ...opened, spec, readers: chooseReaders(spec, leader.nodes()) },
     rivals: known.rivals(spec),
     newest: await inspectNewestRun(options, { id, spec }),
     delivered: isRestore(command, role) ? [] : await deliveredUrls(fs, known.newest(spec.name)),

@@ -35,6 +35,8 @@ export interface OpenedJob extends DescribedJob {
   readonly ahead: readonly (Promise<string | null> | null)[];
   /** What was decided for the job that this one continues. */
   readonly inherited?: Omit<InputFacts, 'sources'>;
+  /** What the nodes allow a new job, even one that starts from a savepoint. */
+  readonly readers?: InputFacts['readers'];
   /** The size of stdin, if that is a regular file. */
   readonly stdinBytes?: number | undefined;
   /** The sinks of a query are not opened. */
@@ -94,5 +96,6 @@ export async function resolveJob(
   const decided = job.inherited ?? (await measureInput(measured, measuring));
   const continuesJob = job.inherited !== undefined;
   const input = { id, fs, host, ahead, isPreview: job.isPreview === true, continuesJob };
-  return runPasses({ job, facts: { ...decided, sources: listed }, clock, input });
+  const facts = { ...decided, ...(job.readers && { readers: job.readers }), sources: listed };
+  return runPasses({ job, facts, clock, input });
 }

@@ -3,7 +3,7 @@ import { isFault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import { decodeJobSpec, planJob, senderTasks, walFileName } from '../../job/index.ts';
 import { decodeRecord } from '../../kernels/index.ts';
-import { isBinaryBlock } from '../../tuples/index.ts';
+import { isBinaryBlock, isMarker } from '../../tuples/index.ts';
 import { firstValue } from '../resolve/first-value.ts';
 import { SourceSample } from '../resolve/source-sample.ts';
 
@@ -41,7 +41,7 @@ async function firstOutput(fs: FileSystem, log: string): Promise<string | null> 
     const { trimmedTo } = await fs.stat(log);
     for await (const { kind, data } of fs.entries(log, { fromOffset: trimmedTo })) {
       const [output] = kind === 'append' ? decodeRecord(data).outputs : [];
-      if (output === undefined) continue;
+      if (output === undefined || isMarker(output.block)) continue;
       return isBinaryBlock(output.block) ? null : firstValue(output.block);
     }
   } catch (error) {

@@ -13,6 +13,7 @@ import {
   type JobSpec,
   type PartInput,
   type SourceSpec,
+  type StageSpec,
   sourcesReaching,
 } from '../../job/index.ts';
 import { type DescribedSource, planStream } from '../../operator/index.ts';
@@ -26,6 +27,7 @@ import {
   statelessUpserting,
 } from './limit-tasks.ts';
 import { hasFixedTasks, isParallel } from './part-settings.ts';
+import { bundledSources, type ReaderChoice, withSeveralReaders } from './several-readers.ts';
 import {
   checkStageInputs,
   queriedAs,
@@ -53,6 +55,8 @@ export interface InputFacts {
   readonly perFile?: boolean;
   /** The written stages that are `replicated`, or 'preferred' for those whose files prefer it; see `replicationOf`. */
   readonly replicated?: readonly string[] | 'preferred';
+  /** Absent if no source may have several readers. */
+  readonly readers?: ReaderChoice;
   /** False for an update of a job that may have been stored with several tasks before an upsert sink. */
   readonly ordersUpserts?: boolean;
   /** For a job that is only described: the data format that it has, or will get. */
@@ -64,11 +68,13 @@ export interface InputFacts {
 }
 
 /** What was decided when `stored` was accepted, and cannot change within the life of its state. */
-export function storedFacts({ stages, queries }: JobSpec): Omit<InputFacts, 'sources'> {
+export function storedFacts(stored: JobSpec): Omit<InputFacts, 'sources'> {
+  const { stages, queries } = stored;
   return {
     anyOrder: stages.some(({ anyOrder }) => anyOrder),
     perFile: stages.some(({ part }) => part?.plan.perFile === true),
     replicated: stages.flatMap(({ part }) => (part?.mode === 'replicated' ? part.of : [])),
+    readers: bundledSources(stored),
     ...(queries && { queries }),
   };
 }
@@ -86,10 +92,15 @@ export async function planStreams(
   const plans = await Promise.all(
     job.streams.map((_, i) => planOf({ ...job, written: limited }, i, facts, clock)),
   );
-  notes.push(...notesOnParallelism(limited, plans));
-
   const expanded = expandStreams(limited, plans);
-  const stages = expanded.stages.map((stage) => {
+  const scaled = withSeveralReaders(
+    { ...expanded, sources: facts.sources },
+    { ...job, written: limited },
+    facts.readers ?? [],
+  );
+  notes.push(...notesOnParallelism(limited, plans, scaled));
+
+  const stages = scaled.map((stage) => {
     const isStateful = expanded.stages.some(
       ({ part, type }) => part?.of === stage.part?.of && type === 'aggregate',
     );
@@ -113,7 +124,11 @@ export async function planStreams(
 }
 
 /** Explains why a file for which the user has asked for several tasks cannot use them everywhere. */
-function notesOnParallelism(written: JobSpec, plans: readonly (StreamPlan | null)[]): string[] {
+function notesOnParallelism(
+  written: JobSpec,
+  plans: readonly (StreamPlan | null)[],
+  stages: readonly StageSpec[],
+): string[] {
   const notes: string[] = [];
   for (const [i, plan] of plans.entries()) {
     const { name, tasks, tasksMax } = written.stages[i];
@@ -124,7 +139,8 @@ function notesOnParallelism(written: JobSpec, plans: readonly (StreamPlan | null
         `${name} runs ${pinned.join(', ')} in one process, so that each file keeps its watermark; to use several tasks, call timed() before that`,
       );
     } else if (plan.parts.every(({ mode }) => mode === 'serial' || mode === 'ordered')) {
-      notes.push(noteOnOneTask(name, plan));
+      const hasReaders = stages.some(({ part }) => part?.of === name && part.bundled);
+      notes.push(noteOnOneTask(name, plan, hasReaders ? 'tasks' : 'processes'));
     }
   }
   return notes;
@@ -233,12 +249,12 @@ function keyedBeforeClock({ stream, request, parts }: StreamPlan): string[] {
     .filter((name) => reading.some(({ steps }) => steps.includes(name)));
 }
 
-function noteOnOneTask(stage: string, { parts }: StreamPlan): string {
+function noteOnOneTask(stage: string, { parts }: StreamPlan, units: 'tasks' | 'processes'): string {
   const shared = parts.filter(({ mode }) => mode === 'ordered').flatMap(({ steps }) => steps);
   const why = 'because none of its stateful steps can be partitioned by key';
   return shared.length === 0
     ? `${stage} runs in one process, ${why}`
-    : `${stage} runs as one task, ${why}; only ${shared.join(', ')} can use several processes`;
+    : `${stage} runs as one task, ${why}; only ${shared.join(', ')} can use several ${units}`;
 }
 
 /** Whether the stream tracks a watermark for each split of this source. */

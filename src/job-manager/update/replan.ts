@@ -27,6 +27,7 @@ import { ambiguousColumns, keepsRecords } from '../resolve/source-types.ts';
 import { bundledOf, type DescribedJob } from '../streams/describe-job.ts';
 import { oneTask } from '../streams/part-settings.ts';
 import { storedFacts } from '../streams/plan-streams.ts';
+import { bundledSources } from '../streams/several-readers.ts';
 import { openEditedInput } from './added-endpoints.ts';
 import { codeOf, whyGraphIsFixed, withEditedGraph } from './edit-graph.ts';
 import { editedDecimals, editedTextColumns } from './edited-decimals.ts';
@@ -162,7 +163,10 @@ async function planEdited(
 ): Promise<JobSpec> {
   const { dataFormat, uploads } = stored;
   const written = keepingOneTask(job.written, stored);
-  const facts = { ...storedFacts(stored), ordersUpserts: dataFormat !== undefined, dataFormat };
+  const bundled = bundledSources(stored);
+  const readers = [...origins.sources.keys()].filter((i) => bundled.includes(origins.sources[i]));
+  const ordersUpserts = dataFormat !== undefined;
+  const facts = { ...storedFacts(stored), readers, ordersUpserts, dataFormat };
   const given = {
     clock,
     checksState: true,
@@ -336,7 +340,8 @@ function withSteps(stored: StageSpec, planned: StageSpec): StageSpec {
   const outputs = stored.part.outputs.map((output, i) =>
     output.kind === 'part' ? output : { ...part.outputs[i], stages: output.stages },
   );
-  return { ...stage, part: { ...part, name, mode, inputs, outputs } };
+  const reason = part.reason || stored.part.reason;
+  return { ...stage, part: { ...part, name, mode, reason, inputs, outputs } };
 }
 
 function sameJson(value: unknown, other: unknown): boolean {

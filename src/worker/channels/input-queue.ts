@@ -15,17 +15,21 @@
  *       waits for another one, and while backpressure on it cannot reach a producer that is
  *       awaited.
  *   Q5  Retried dead letters precede all other input, which could move the watermark past them.
+ *   Q6  The readers of a source count as one producer, whose blocks leave in the order of their
+ *       bundles (`bundle-order.ts`). A reader's own batch is from one bundle.
  */
 import type { SequencedBlock } from '../../kernels/index.ts';
 import {
   BLOCK_BYTES,
   BLOCK_TUPLES_MAX,
+  type BundleShare,
   isMarker,
   isRowBlock,
   noticeOf,
   type RecordLayout,
 } from '../../tuples/index.ts';
 import type { ConsumedInput } from '../commits/staged-batch.ts';
+import { BundleOrder, type NextBundles, type Readers } from './bundle-order.ts';
 
 /** Queued blocks are processed and logged together, up to this size. */
 const BATCH_BYTES = BLOCK_BYTES;
@@ -46,6 +50,8 @@ export interface InboxBatch {
   readonly bytes: number;
   /** The batch is only the end of a producer, and the operator is to be notified of it. */
   readonly isEndMarker?: boolean;
+  /** The batch is only a marker by which a reader ends a bundle. It is not for the operator. */
+  readonly isFiller?: boolean;
   /** Set only in `CLOSING`: all producers have ended. */
   readonly isClosing?: true;
   /** Set only in `CAUGHT_UP`: all producers have caught up. */
@@ -106,6 +112,9 @@ export interface InputRules {
   readonly components?: readonly number[];
   /** For each producer that reads several sources, the inputs of the operator that it feeds. */
   readonly shared?: ReadonlyMap<number, readonly number[]>;
+  /** The producers that are tasks of bundled stages, and the bundles that are due first (Q6). */
+  readonly readers?: readonly Readers[];
+  readonly nextBundles?: NextBundles | undefined;
 }
 
 /** The producers that send nothing but the operator's `inputs`. */
@@ -120,8 +129,15 @@ export function producersOfInputs(
   return [...single, ...whole.map(([producer]) => producer)];
 }
 
+interface LaneEntry {
+  readonly item: QueuedItem;
+  readonly arrival: number;
+  /** Only for a block from a reader. */
+  readonly share: BundleShare | undefined;
+}
+
 interface Lane {
-  readonly items: { readonly item: QueuedItem; readonly arrival: number }[];
+  readonly items: LaneEntry[];
   bytes: number;
   /** Its end has been taken, now or in an earlier attempt. */
   hasEnded: boolean;
@@ -130,6 +146,7 @@ interface Lane {
 export class InputQueue {
   readonly #rules: InputRules;
   readonly #lanes: readonly Lane[];
+  readonly #order: BundleOrder;
   #arrivals = 0;
   #paused: readonly number[] = [];
   /** The lanes that may be taken. */
@@ -137,13 +154,14 @@ export class InputQueue {
 
   constructor(ended: readonly boolean[], rules: InputRules = {}) {
     this.#rules = rules;
+    this.#order = new BundleOrder(rules.readers, rules.nextBundles);
     this.#lanes = ended.map((hasEnded) => ({ items: [], bytes: 0, hasEnded }));
     this.#open = this.#openLanes();
   }
 
   /** Nothing can be taken now. */
   get empty(): boolean {
-    return this.#open.every(({ items }) => items.length === 0);
+    return !this.#open.some((lane) => this.#isDue(lane));
   }
 
   /** The end of every producer has been taken. */
@@ -161,14 +179,17 @@ export class InputQueue {
 
   add(item: QueuedItem): void {
     const lane = this.#lanes[item.producer];
-    lane.items.push({ item, arrival: this.#arrivals++ });
+    const isOfReader = item.kind === 'block' && this.#order.peersOf(item.producer).length > 1;
+    const share = isOfReader ? noticeOf(item.bytes)?.ofBundle : undefined;
+    lane.items.push({ item, arrival: this.#arrivals++, share });
     if (item.kind === 'block') lane.bytes += item.bytes.length;
   }
 
   /** The operator wants nothing from these producers until the next call (Q4). */
   pause(producers: readonly number[]): void {
     if (producers.length === 0 && this.#paused.length === 0) return;
-    this.#paused = producersOfInputs(producers, this.#rules);
+    const paused = producersOfInputs(producers, this.#rules);
+    this.#paused = paused.flatMap((producer) => this.#order.peersOf(producer));
     this.#open = this.#openLanes();
   }
 
@@ -186,20 +207,24 @@ export class InputQueue {
     let lane = this.#oldest();
     if (lane === undefined) return null;
     const batch = new GrowingBatch(tuplesMax);
-    while (lane !== undefined && lane.items.length > 0 && this.#moveHead(lane, batch)) {
-      if (this.#rules.separatesProducers !== true) lane = this.#oldest();
-    }
+    const peers = this.#order.peersOf(lane.items[0].item.producer);
+    const own = this.#rules.separatesProducers ? peers.map((peer) => this.#lanes[peer]) : null;
+    while (lane !== undefined && this.#moveHead(lane, batch))
+      lane = this.#oldest(own ?? this.#open);
     return batch;
   }
 
   /** Moves what fits of the lane's first item into `batch`; true if more may follow. */
   #moveHead(lane: Lane, batch: GrowingBatch): boolean {
-    const [{ item }] = lane.items;
-    const alone = item.kind === 'block' ? isAlone(item) : this.#needsMarker(item.producer);
+    const [{ item, share }] = lane.items;
+    const alone = this.#isAlone(lane.items[0]);
     if (alone && batch.inputs.length > 0) return false;
     if (item.kind === 'block') {
       if (!batch.add(item)) return false;
       lane.bytes -= item.bytes.length;
+      batch.isFiller = share !== undefined && isMarker(item.bytes);
+      const nextBundles = this.#order.taken(item.producer, share);
+      if (nextBundles !== undefined) batch.completeBundle(nextBundles);
     } else {
       batch.end(item, alone);
       lane.hasEnded = true;
@@ -209,17 +234,32 @@ export class InputQueue {
     return !alone;
   }
 
+  /** What a reader makes of retried letters has no place among its bundles, so it is not joined with them. */
+  #isAlone({ item, share }: LaneEntry): boolean {
+    if (item.kind === 'end') return this.#needsMarker(item.producer);
+    const isRetriedByReader = share === undefined && this.#order.peersOf(item.producer).length > 1;
+    return isRetriedByReader || isAlone(item);
+  }
+
   #needsMarker(producer: number): boolean {
     const { marked = [] } = this.#rules;
     const isOtherOpen = (other: number): boolean =>
       other !== producer && !this.#lanes[other].hasEnded;
+    if (this.#order.peersOf(producer).some(isOtherOpen)) return false;
     return marked.includes(producer) && marked.some(isOtherOpen);
   }
 
-  #oldest(): Lane | undefined {
+  /** Whether the lane has an item that need not wait for another reader (Q6). */
+  #isDue({ items }: Lane): boolean {
+    if (items.length === 0) return false;
+    const [{ item, share }] = items;
+    return this.#order.isDue(item.producer, share, (peer) => isPastBundles(this.#lanes[peer]));
+  }
+
+  #oldest(lanes = this.#open): Lane | undefined {
     let oldest: Lane | undefined;
-    for (const lane of this.#open) {
-      if (lane.items.length === 0) continue;
+    for (const lane of lanes) {
+      if (!this.#isDue(lane)) continue;
       if (oldest === undefined || lane.items[0].arrival < oldest.items[0].arrival) oldest = lane;
     }
     return oldest;
@@ -245,16 +285,22 @@ function isComplete({ hasEnded, items }: Lane): boolean {
   return items.length === 0 ? hasEnded : items.at(-1)?.item.kind === 'end';
 }
 
-/** Whether a block must be a batch of its own (Q3). A layout and offsets do not count as a notice. */
+function isPastBundles({ hasEnded, items }: Lane): boolean {
+  return hasEnded || items.at(0)?.share === 'final';
+}
+
+/** Whether a block must be a batch of its own (Q3). A layout, offsets and bundles do not count as a notice. */
 function isAlone({ bytes, retried }: QueuedBlock): boolean {
-  const { layout: _, offsets: __, ...notice } = noticeOf(bytes) ?? {};
+  const { layout, offsets, bundle, ofBundle, ...notice } = noticeOf(bytes) ?? {};
   const hasNotice = Object.keys(notice).length > 0;
   return retried !== undefined || isRowBlock(bytes) || isMarker(bytes) || hasNotice;
 }
 
-/** A batch has one layout. */
-function haveSameLayout(a: Uint8Array, b: Uint8Array): boolean {
-  return JSON.stringify(noticeOf(a)?.layout) === JSON.stringify(noticeOf(b)?.layout);
+/** A batch has one layout, and is from one bundle of its source. */
+function canShareBatch(a: Uint8Array, b: Uint8Array): boolean {
+  const [first, second] = [noticeOf(a), noticeOf(b)];
+  if (first?.bundle?.number !== second?.bundle?.number) return false;
+  return JSON.stringify(first?.layout) === JSON.stringify(second?.layout);
 }
 
 /**
@@ -274,6 +320,7 @@ class GrowingBatch implements InboxBatch {
   tuples = 0;
   bytes = 0;
   isEndMarker = false;
+  isFiller = false;
   retried: RetriedFrom | undefined;
   readonly #wanted: number;
   /** The most records that can be merged into one block. */
@@ -288,7 +335,7 @@ class GrowingBatch implements InboxBatch {
   add(item: QueuedBlock): boolean {
     const full = this.bytes > 0 && this.bytes + item.bytes.length > BATCH_BYTES;
     const { bytes, firstSeq, takenSeq, lastSeq } = item;
-    if (this.blocks.length > 0 && !haveSameLayout(this.blocks[0].bytes, bytes)) return false;
+    if (this.blocks.length > 0 && !canShareBatch(this.blocks[0].bytes, bytes)) return false;
     const left = lastSeq - takenSeq;
     const room = this.tuples === 0 ? evenPart(left, this.#wanted) : this.#tuplesMax - this.tuples;
     const taken = full ? 0 : Math.min(left, room);
@@ -301,6 +348,12 @@ class GrowingBatch implements InboxBatch {
     this.bytes += Math.ceil((bytes.length * taken) / (untilSeq + 1 - firstSeq));
     item.takenSeq = untilSeq;
     return untilSeq === lastSeq;
+  }
+
+  /** The block that was added last is the last of its bundle. */
+  completeBundle(nextBundles: NextBundles): void {
+    const last = this.inputs.length - 1;
+    this.inputs[last] = { ...this.inputs[last], nextBundles };
   }
 
   end(item: QueuedEnd, isMarker: boolean): void {

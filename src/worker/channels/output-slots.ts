@@ -17,7 +17,7 @@
  *     tasks that lose slots is also held: a watermark would fire timers and close windows that must
  *     move first.
  *     The tasks of a query that gain slots must report as well, so that both ends of a move have
- *     processed the same rounds.
+ *     processed the same rounds. Nothing is held for a bundled stage, whose consumers restore the order.
  * E4  Consumers are notified of a change once it is in the log, and again whenever a channel opens.
  *     One notified earlier would consider the old table drained while a successor could still route
  *     records by it.
@@ -26,6 +26,7 @@ import { present } from '../../core/index.ts';
 import {
   canMoveState,
   consumersOf,
+  isBundled,
   isElastic,
   type JobPlan,
   queriesOf,
@@ -197,13 +198,19 @@ export class OutputSlots {
     });
     const isLosingHeld = this.holdsLosing(assigned.stage);
     const waiting = ports.filter((port, task) => {
-      return hasMore(table, before, task) || (isLosingHeld && losing.includes(port));
+      const isGaining = this.holdsGaining(assigned.stage) && hasMore(table, before, task);
+      return isGaining || (isLosingHeld && losing.includes(port));
     });
     this.#routings.set(assigned.stage, { ports, assigned, losing, waiting });
     ports.forEach((port, task) => {
       if (waiting.includes(port))
         port.sender.hold(assigned.after[task], this.#movesState(assigned.stage));
     });
+  }
+
+  /** Whether records are held for the tasks of `stage` that gain slots (E3). */
+  holdsGaining(stage: number): boolean {
+    return !isBundled(this.#plan, stage);
   }
 
   /** Whether records are also held for the tasks of `stage` that lose slots (E3). */

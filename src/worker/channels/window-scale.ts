@@ -1,4 +1,4 @@
-import { type JobPlan, queriesOf, stageSpecOf } from '../../job/index.ts';
+import { isBundled, type JobPlan, queriesOf, stageOf, stageSpecOf } from '../../job/index.ts';
 
 /** A query absorbs up to 28 MiB at once (`hosts/combining.py`), and the next 28 must be waiting by then. */
 const QUERY_SCALE = 9;
@@ -8,6 +8,11 @@ export function windowScale(plan: JobPlan, stage: number): number {
   const spec = stageSpecOf(plan, stage);
   if (spec.part?.mode === 'replicated') return spec.processes; // each works on one batch, and needs the next
   return queriesOf(plan.spec, spec).length > 0 ? QUERY_SCALE : 1;
+}
+
+/** The same for all that a source has on its way to `stage`. Each task of a bundled stage needs work of its own. */
+export function sourceScale(plan: JobPlan, stage: number): number {
+  return isBundled(plan, stage) ? stageOf(plan, stage).tasks / 2 : windowScale(plan, stage);
 }
 
 /**

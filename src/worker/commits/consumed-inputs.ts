@@ -22,7 +22,9 @@ export class ConsumedInputs {
       left -= count;
       this.#taken += count;
       const behind = input.tuples - this.#taken;
-      consumed.push({ ...input, tuples: count, lastSeq: input.lastSeq - behind });
+      const { nextBundles: _, ...unfinished } = input;
+      const part = behind > 0 ? unfinished : input;
+      consumed.push({ ...part, tuples: count, lastSeq: input.lastSeq - behind });
       if (behind > 0) break;
       this.#taken = 0;
     }

@@ -31,12 +31,20 @@ async function beginLog({ attempt, services }: TaskContext, { held }: Sink): Pro
   const name = walFileName(attempt);
   const writer = await services.fs.openWriter(name, 'task', attempt.epoch, { create: true });
   if (writer.position.seq > 0) return;
-  const { committedSeqs, ended, counts, deaths, retry = 0 } = decodeSinkMeta(held.progress);
+  const {
+    committedSeqs,
+    ended,
+    counts,
+    deaths,
+    retry = 0,
+    nextBundles,
+  } = decodeSinkMeta(held.progress);
   const state = storedRecordState({
     acked: [],
     deadAcked: counts.dead - deaths.length,
     counts,
     ended: [],
+    ...(nextBundles && { nextBundles }),
     full: { committedSeqs, ended, placed: [], retry },
   });
   const record = {

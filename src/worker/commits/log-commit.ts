@@ -20,6 +20,7 @@
 import { failpoint } from '../../core/index.ts';
 import type { FileSystem, FileWriter } from '../../hydfs/index.ts';
 import { frameRecord, type KernelPool, recordBytes, type WalRecord } from '../../kernels/index.ts';
+import type { NextBundles } from '../channels/bundle-order.ts';
 import type { OutputPort } from '../channels/output-port.ts';
 import type { OutputSlots } from '../channels/output-slots.ts';
 import type { DurableCounts } from '../counts.ts';
@@ -94,6 +95,7 @@ export class LogCommit implements CommitStrategy {
   /** The state moves so far, which every checkpoint repeats (C7). */
   #moved: MovedStates;
   #owed: number;
+  #nextBundles: NextBundles | undefined;
   #trimmedTo = 0;
   /** Trims run in sequence, because each depends on the result of the previous one. */
   #lastTrim: Promise<void> = Promise.resolve();
@@ -112,6 +114,7 @@ export class LogCommit implements CommitStrategy {
     this.#snapshot = this.#durableSnapshot = options.recovered.snapshot;
     this.#moved = options.recovered.moved;
     this.#owed = options.recovered.owed;
+    this.#nextBundles = options.recovered.nextBundles;
     this.#bytesSince = options.length - options.recovered.checkpointAt;
     this.#recordsSince = options.recovered.recordsSince;
   }
@@ -157,9 +160,10 @@ export class LogCommit implements CommitStrategy {
     const firstSeqs = batch.outputs.map(({ port, count }) =>
       this.#options.ports[port].place(count),
     );
-    for (const { producer, lastSeq, ended } of batch.inputs) {
+    for (const { producer, lastSeq, ended, nextBundles } of batch.inputs) {
       this.#committedSeqs[producer] = lastSeq;
       if (ended) this.#ended[producer] = true;
+      if (nextBundles) this.#nextBundles = { ...this.#nextBundles, ...nextBundles };
     }
     const bytes = stagedBytes(batch);
     this.#pendingBytes += bytes;
@@ -289,6 +293,7 @@ export class LogCommit implements CommitStrategy {
       full,
       ...(this.#options.layout && { layout: this.#options.layout }),
       ...(this.#owed === 1 ? {} : { owed: this.#owed }),
+      ...(this.#nextBundles && { nextBundles: this.#nextBundles }),
     });
   }
 

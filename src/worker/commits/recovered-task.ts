@@ -15,6 +15,7 @@
  */
 import { assert } from '../../core/index.ts';
 import type { DeadLetter, WalRecord } from '../../kernels/index.ts';
+import type { NextBundles } from '../channels/bundle-order.ts';
 import type { SlotAssignment } from '../channels/tuple-routes.ts';
 import { type DurableCounts, noCounts } from '../counts.ts';
 import { type MovedStates, nothingMoved } from '../state/moved-states.ts';
@@ -58,6 +59,8 @@ export interface RecordState {
   readonly last?: boolean;
   /** where state moves with the keys, the stage's newest slot table that a producer was using */
   readonly owed?: number;
+  /** only after a bundled stage */
+  readonly nextBundles?: NextBundles;
   /** only once an edit has changed the job's sources or sinks */
   readonly layout?: LogLayout;
   /** in checkpoints: per producer the committed sequence number, per port the last number placed */
@@ -90,6 +93,7 @@ export class RecoveredTask {
   moved: MovedStates = nothingMoved;
   /** See `RecordState.owed`. */
   owed = 1;
+  nextBundles: NextBundles | undefined;
   /** What the operator answered after the end of its input is in the log. */
   hasLast = false;
   /** The newest retry in the log; 0 if none. */
@@ -133,6 +137,7 @@ export class RecoveredTask {
     });
     if (state.last === true) this.hasLast = true;
     if (state.owed !== undefined) this.owed = state.owed;
+    this.nextBundles = state.nextBundles ?? this.nextBundles;
     if (state.full !== null) this.#checkpoint(state.full);
     this.#acknowledged(state);
     this.counts = state.counts;

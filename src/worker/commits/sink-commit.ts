@@ -13,6 +13,7 @@
 import type { Sink } from '../../connectors/index.ts';
 import { failpoint } from '../../core/index.ts';
 import { decodeCbor, encodeCbor } from '../../wire/index.ts';
+import type { NextBundles } from '../channels/bundle-order.ts';
 import { type DurableCounts, noCounts } from '../counts.ts';
 import { type CommitStrategy, countsAfter, stagedBytes } from './commit-strategy.ts';
 import type { DeadLetterPort } from './dead-letters.ts';
@@ -28,6 +29,8 @@ export interface SinkMeta {
   readonly last?: boolean;
   /** The newest dead-letter retry that reopened the task (`job/retries.ts`). */
   readonly retry?: number;
+  /** Only after a bundled stage. */
+  readonly nextBundles?: NextBundles;
 }
 
 /** The stored form keeps the key of format 1 for the committed sequence numbers. */
@@ -67,6 +70,7 @@ export class SinkCommit implements CommitStrategy {
   readonly #committedSeqs: number[];
   readonly #ended: boolean[];
   readonly #retry: number | undefined;
+  #nextBundles: NextBundles | undefined;
   #counts: DurableCounts;
   #seq: number;
   #pendingBytes = 0;
@@ -80,6 +84,7 @@ export class SinkCommit implements CommitStrategy {
     this.#committedSeqs = [...options.meta.committedSeqs];
     this.#ended = [...options.meta.ended];
     this.#retry = options.meta.retry;
+    this.#nextBundles = options.meta.nextBundles;
     this.#counts = options.meta.counts;
     this.#lettersDue = options.meta.counts.dead;
     this.#seq = options.sink.held.seq;
@@ -119,9 +124,10 @@ export class SinkCommit implements CommitStrategy {
 
   async #place(batch: StagedBatch): Promise<void> {
     this.#counts = countsAfter(this.#counts, batch);
-    for (const { producer, lastSeq, ended } of batch.inputs) {
+    for (const { producer, lastSeq, ended, nextBundles } of batch.inputs) {
       this.#committedSeqs[producer] = lastSeq;
       if (ended) this.#ended[producer] = true;
+      if (nextBundles) this.#nextBundles = { ...this.#nextBundles, ...nextBundles };
     }
     failpoint('sink.before-append');
     if (batch.deaths.length > 0) this.#lettersDue = this.#counts.dead;
@@ -139,6 +145,7 @@ export class SinkCommit implements CommitStrategy {
       deaths: batch.deaths,
       ...(batch.isLast === true ? { last: true } : {}),
       ...(this.#retry === undefined ? {} : { retry: this.#retry }),
+      ...(this.#nextBundles && { nextBundles: this.#nextBundles }),
     };
     this.#seq += 1;
     return this.#sink.append({

@@ -2,6 +2,7 @@
 import { assert } from '../../core/index.ts';
 import type { Resend } from '../../job/index.ts';
 import type { NamedCount } from '../../operator/index.ts';
+import type { NextBundles } from '../channels/bundle-order.ts';
 
 /** The part of a batch that came from one producer. */
 export interface ConsumedInput {
@@ -14,6 +15,8 @@ export interface ConsumedInput {
   readonly tuples: number;
   /** the producer ended here */
   readonly ended: boolean;
+  /** a bundle is complete with `lastSeq` (`channels/bundle-order.ts`) */
+  readonly nextBundles?: NextBundles | undefined;
 }
 
 /** Output records for one consumer, as the bytes of one block (or of sink lines). */

@@ -11,6 +11,7 @@ import { acknowledgingSources, openSource, type Source } from '../../connectors/
 import { failpoint, spareBytes } from '../../core/index.ts';
 import type { FileWriter } from '../../hydfs/index.ts';
 import {
+  bundledStageOf,
   consumerTasks,
   type JobWarning,
   queriesOf,
@@ -31,6 +32,7 @@ import { rebuildingFrom } from '../state/rebuilding-from.ts';
 import { scriptStarter } from '../tasks/start-script.ts';
 import { storeWarnings } from '../tasks/store-warnings.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
+import { Bundles } from './bundles.ts';
 import { FreshnessWatch } from './freshness-watch.ts';
 import { OutputLog } from './output-log.ts';
 import { Pacer, sourceRates } from './pacer.ts';
@@ -100,9 +102,11 @@ export async function openSourceSide(
   // These two kinds of source also send notices that depend on timing, which no second read reproduces.
   const hasEventTime = spec.sources[index].splits !== undefined;
   const sendsClock = clockReaders(spec, attempt).length > 0;
+  // Which reader gets a bundle depends on timing too.
+  const hasBundles = bundledStageOf(plan, index) !== null;
   const start: Start = {
     state: recovered.state ?? initialState(context, source),
-    isReplayable: source.isReplayable && !hasEventTime && !sendsClock,
+    isReplayable: source.isReplayable && !hasEventTime && !sendsClock && !hasBundles,
   };
   const log = await continueLog(context, recovered, start);
   if (recovered.state === null) await log.begin();
@@ -132,6 +136,14 @@ export async function openSourceSide(
     ports,
     slots,
     routes,
+    bundles: Bundles.of({
+      plan,
+      source: index,
+      ports,
+      count: start.state.progress.bundles,
+      assigned: slots.assigned,
+      now: () => services.clock.now(),
+    }),
     pacer,
     transactions: new TransactionPace(queryPorts),
     resting,

@@ -4,8 +4,9 @@
  * An attempt that re-reads records routes them as its predecessor did: by the previous slot table
  * up to the record where the newest one came into force, and by the newest from there on.
  */
-import { type JobPlan, sourceReaders } from '../../job/index.ts';
+import { bundledStageOf, consumersOf, type JobPlan, sourceReaders } from '../../job/index.ts';
 import type { TupleRoutes } from '../../kernels/index.ts';
+import { evenSlots } from '../../tuples/index.ts';
 import {
   type SlotAssignment,
   type SlotTables,
@@ -37,10 +38,7 @@ export class SourceRoutes {
   /** The same for any source that the task reads. */
   of(source: number): TupleRoutes {
     const current = (): TupleRoutes => {
-      const plan = this.#plan;
-      const known =
-        this.#current.get(source) ??
-        tupleRoutes(plan, 0, this.#tables, sourceReaders(plan.spec.stages, source));
+      const known = this.#current.get(source) ?? this.#routesOf(source);
       this.#current.set(source, known);
       return known;
     };
@@ -55,6 +53,22 @@ export class SourceRoutes {
     };
     if (current().also === undefined) return routes;
     return Object.defineProperty(routes, 'also', { enumerable: true, get: () => current().also });
+  }
+
+  /** Everything for a bundled stage goes to its first task, and `bundles.ts` distributes it. */
+  #routesOf(source: number): TupleRoutes {
+    const plan = this.#plan;
+    const routes = tupleRoutes(plan, 0, this.#tables, sourceReaders(plan.spec.stages, source));
+    const bundled = bundledStageOf(plan, source);
+    if (bundled === null) return routes;
+    const { also = [], ...first } = routes;
+    const stages = [first, ...also];
+    const place = consumersOf(plan, 0).indexOf(bundled);
+    const slots = evenSlots(1, 1).tasks;
+    const firstTask = { consumers: 1, slots };
+    const otherTasks = { consumers: stages[place].consumers - 1, slots, isSkipped: true };
+    const [head, ...tail] = stages.toSpliced(place, 1, firstTask, otherTasks);
+    return { ...head, also: tail };
   }
 
   /** A new table comes into force at a record that has not been read yet. */

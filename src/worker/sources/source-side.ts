@@ -15,6 +15,7 @@ import { type ClockNotice, isMarker } from '../../tuples/index.ts';
 import type { ChannelPort } from '../channels/output-port.ts';
 import type { OutputSlots, SlotChange } from '../channels/output-slots.ts';
 import type { DeliveredWatch } from '../delivered/delivered-watch.ts';
+import type { Bundles } from './bundles.ts';
 import type { FreshnessWatch } from './freshness-watch.ts';
 import type { Pacer } from './pacer.ts';
 import type { RestGate } from './rest-gate.ts';
@@ -48,6 +49,7 @@ interface SourceSideParts {
   readonly ports: readonly ChannelPort[];
   readonly slots: OutputSlots;
   readonly routes: SourceRoutes;
+  readonly bundles: Bundles | null;
   readonly pacer: Pacer;
   readonly transactions: TransactionPace;
   readonly resting: Resting | null;
@@ -65,6 +67,8 @@ export class SourceSide {
   readonly log: SourceLog;
   readonly ports: readonly ChannelPort[];
   readonly slots: OutputSlots;
+  /** Null unless a bundled stage reads the source. */
+  readonly bundles: Bundles | null;
   readonly pacer: Pacer;
   readonly transactions: TransactionPace;
   /** Null unless the source is followed and feeds a query. */
@@ -94,6 +98,7 @@ export class SourceSide {
     this.ports = ports;
     this.slots = slots;
     this.#routes = routes;
+    this.bundles = parts.bundles;
     this.pacer = pacer;
     this.transactions = parts.transactions;
     this.resting = parts.resting;
@@ -131,6 +136,7 @@ export class SourceSide {
       slots.turn(change, line);
       slots.sendTurns();
       this.#routes.repartition(slots.assigned);
+      this.bundles?.repartition(slots.assigned);
     });
   }
 
@@ -138,7 +144,8 @@ export class SourceSide {
   send(step: SourceRecords): void {
     const { line } = this.log.current;
     if (this.#table !== null) return this.#send(withVersion(step, this.#table, line), step);
-    this.#send(this.marks.blocksOf(step, line), step);
+    const blocks = this.marks.blocksOf(step, line);
+    this.#send(this.bundles?.address(blocks, step.count) ?? blocks, step);
     this.transactions.sent(step);
   }
 
@@ -159,7 +166,16 @@ export class SourceSide {
 
   /** While the source waits, sends its split notices. */
   sendMarkers(): void {
-    this.#sendMarkers((line) => this.marks.whileWaiting(line));
+    this.#sendMarkers((line) => {
+      const markers = this.marks.whileWaiting(line);
+      return this.bundles?.address(markers, 0) ?? markers;
+    });
+  }
+
+  /** Passes on to the readers a new slot table of their consumers. A read may be pending, as for `sendFailure`. */
+  relaySlots(change: SlotChange): void {
+    const { position } = this.log.current;
+    this.#sendMarkers((line) => this.bundles?.slotMarkers(change, line) ?? [], position);
   }
 
   sendClock(notice: ClockNotice | null | undefined): void {
@@ -204,6 +220,7 @@ export class SourceSide {
       placed: ports.map((port) => port.placedSeq),
       missing: missing.map((count, i) => (before.missing?.[i] ?? 0) + count),
       ...(hasMarkers && { markers: this.#markerCountsAfter(blocks) }),
+      ...(this.bundles && { bundles: this.bundles.count }),
       ...this.#tableCountsAfter(step.tables ?? []),
     };
     const logged = log.record({ outputs, progress, bytes });

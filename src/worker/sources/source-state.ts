@@ -4,6 +4,7 @@ import type { FileSystem } from '../../hydfs/index.ts';
 import { type TaskRef, walFileName } from '../../job/index.ts';
 import { decodeRecord, type WalOutput } from '../../kernels/index.ts';
 import type { SlotAssignment } from '../channels/tuple-routes.ts';
+import type { BundleCount } from './bundles.ts';
 
 /** A point in the stream: the source's position, and what the channels had been given by then. */
 export interface SourceProgress {
@@ -18,6 +19,8 @@ export interface SourceProgress {
   readonly markers?: readonly number[];
   /** by source number, how many of the records belong to the other tables that the task reads */
   readonly tables?: Readonly<Record<number, number>>;
+  /** only if a bundled stage reads the source */
+  readonly bundles?: BundleCount;
 }
 
 /** What the task knows of a position (`SourcePosition`). */
@@ -75,11 +78,12 @@ export function encodeSourceState(state: SourceLogState): SourceState {
 function decodeSourceState(state: SourceState): SourceLogState {
   const { identity, position, stopAt, reach = 0, slots = [], over: isOver = false } = state;
   const place = (at: StoredPlace): SourceProgress => {
-    const { line, placed, missing, markers, tables, ...rest } = at;
+    const { line, placed, missing, markers, tables, bundles, ...rest } = at;
     const known = {
       ...(missing && { missing }),
       ...(markers && { markers }),
       ...(tables && { tables }),
+      ...(bundles && { bundles }),
     };
     return { position: { identity, ...rest }, line, placed, ...known };
   };
@@ -89,11 +93,12 @@ function decodeSourceState(state: SourceState): SourceLogState {
 
 function stored({ position, ...progress }: SourceProgress): StoredPlace {
   const { identity: _, offset, crc, ...more } = position as TextPosition;
-  const { line, placed, missing, markers, tables } = progress;
+  const { line, placed, missing, markers, tables, bundles } = progress;
   const known = {
     ...(missing && { missing }),
     ...(markers && { markers }),
     ...(tables && { tables }),
+    ...(bundles && { bundles }),
   };
   return { offset, line, placed, crc, ...known, ...more };
 }

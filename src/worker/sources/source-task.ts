@@ -38,11 +38,11 @@
  *     sends what has waited.
  */
 import { type Fault, failpoint } from '../../core/index.ts';
-import { isHeldBehindStage, isPipe, sourceReaders } from '../../job/index.ts';
+import { isHeldBehindStage, isPipe, relaysSlots, sourceReaders } from '../../job/index.ts';
 import type { TaskLag, ViewRefresh } from '../../wire/index.ts';
 import { feedsElastic, type SlotChange } from '../channels/output-slots.ts';
 import { QueuePace, sentTo } from '../channels/queue-pace.ts';
-import { windowScale } from '../channels/window-scale.ts';
+import { sourceScale } from '../channels/window-scale.ts';
 import type { Doing, SlotVersions, TaskCounts } from '../counts.ts';
 import type { HotKey } from '../tasks/hot-keys.ts';
 import type { Task, TaskContext, TaskState } from '../tasks/task-context.ts';
@@ -75,6 +75,8 @@ export class SourceTask implements Task {
   #asked: 'nothing' | 'pause' | 'drain' = 'nothing';
   /** By stage, the newest slot table that the leader has announced. */
   readonly #announced = new Map<number, SlotChange>();
+  /** The tables of its readers' consumers that it has yet to pass on (B4 of `bundles.ts`). */
+  readonly #unrelayed: SlotChange[] = [];
   #isSwitchingTable = false;
   #isStopPrepared = false;
   /** Null if no downstream stage can scale out. */
@@ -96,7 +98,7 @@ export class SourceTask implements Task {
     });
     const { plan, attempt } = context;
     const readers = sourceReaders(plan.spec.stages, attempt.index);
-    const scale = Math.max(1, ...readers.map((stage) => windowScale(plan, stage)));
+    const scale = Math.max(1, ...readers.map((stage) => sourceScale(plan, stage)));
     this.#queueBytesMax = scale * SOURCE_QUEUE_BYTES;
     const { follow, file } = plan.spec.sources[attempt.index];
     this.#owesCatchUpReport = (follow || isPipe(file)) && isHeldBehindStage(plan.spec);
@@ -192,7 +194,9 @@ export class SourceTask implements Task {
   }
 
   repartition(change: SlotChange): void {
-    this.#announced.set(change.stage, change);
+    const { plan, attempt } = this.#context;
+    if (relaysSlots(plan, attempt, change.stage)) this.#unrelayed.push(change);
+    else this.#announced.set(change.stage, change);
     this.#resume();
   }
 
@@ -234,6 +238,7 @@ export class SourceTask implements Task {
     gate?.progressed(this.#isHurried(live));
     if (this.#owesCatchUpReport && !this.#isReading) this.#reportIfCaughtUp(live);
     if (this.#isSwitchingTable || this.#switchSlotTable(live)) return;
+    for (const change of this.#unrelayed.splice(0)) live.relaySlots(change);
     if (log.isStopping) return; // nothing is read beyond a stop that is being logged (F3)
     // Once no consumer needs more records, the source ends as it does for a stop (F10).
     if (this.#asked === 'nothing' && isSatisfied(ports)) this.#asked = 'drain';
@@ -270,7 +275,8 @@ export class SourceTask implements Task {
     // Small transactions wait in the source while a query is behind (F12).
     if (isQueryBehind && !live.marks.isInTransaction) return;
     if (live.marks.notices.some(({ isBlocked }) => isBlocked)) return;
-    const room = this.#pace?.room(sentTo(live.ports), now) ?? Number.MAX_SAFE_INTEGER;
+    const queueRoom = this.#pace?.room(sentTo(live.ports), now) ?? Number.MAX_SAFE_INTEGER;
+    const room = live.bundles?.room() ?? queueRoom;
     if (room === 0) return; // enough work is queued downstream (F7)
     this.#isReading = true;
     this.#resumeAfter(
@@ -370,7 +376,10 @@ export class SourceTask implements Task {
     const pending = [live.source.confirm(), live.sent];
     // No slot table (F6) and no marker (F8) may follow the end, even in a later attempt.
     const mustLogEnd =
-      feedsElastic(this.#context) || live.marks.notices.length > 0 || live.clock !== null;
+      feedsElastic(this.#context) ||
+      live.marks.notices.length > 0 ||
+      live.clock !== null ||
+      live.bundles !== null;
     if (mustLogEnd) pending.push(live.log.finish());
     this.#resumeAfter(
       Promise.all(pending).then(() => {

@@ -12,12 +12,20 @@ import type { TupleRoutes } from '../../kernels/index.ts';
 import { formerMarks } from '../../old-formats/index.ts';
 import type { BatchTags } from '../../operator/index.ts';
 import { decodeBlock, isMarker, isRowBlock, noticeOf, sortedRuns } from '../../tuples/index.ts';
+import type { Readers } from '../channels/bundle-order.ts';
 import type { InboxBatch } from '../channels/input-queue.ts';
 import type { PartOutputs } from './part-outputs.ts';
 import { firstRecordNumber, recordNumbers } from './record-numbers.ts';
 
+/** Outside a bundle, each reader numbers its input in a range of this size. The ranges of all fit 64-bit times. */
+const UNBUNDLED_POSITIONS = 2 ** 38;
+
 export interface BatchTaggerOptions {
   readonly stage: StageSpec;
+  /** The task's index in its stage. */
+  readonly index: number;
+  /** See `InputRules.readers`. */
+  readonly readers: readonly Readers[];
   readonly clock: Clock;
   /** Null unless the stage runs a part of a Python file. */
   readonly outputs: PartOutputs | null;
@@ -52,8 +60,8 @@ export class BatchTagger {
     const { retried, inputs, blocks, isEndMarker } = batch;
     const offsets = sortedRuns(blocks.flatMap(({ bytes }) => noticeOf(bytes)?.offsets ?? []));
     const tags = {
-      input: retried?.input ?? inputs[0].producer,
-      position,
+      input: retried?.input ?? this.#inputOf(inputs[0].producer),
+      position: stage.part?.bundled ? this.#positionInSource(batch, position) : position,
       ...this.end(routes),
       ...(generation !== undefined && { generation }),
       ...(offsets.length > 0 && { offsets }),
@@ -68,7 +76,15 @@ export class BatchTagger {
       return { ...tags, [isPayload ? 'retry' : 'retried']: true, ...(layout && { layout }) };
     }
     const [{ bytes }] = blocks;
-    const { layout, source, offsets: _, ...notice } = noticeOf(bytes) ?? {};
+    const {
+      layout,
+      source,
+      offsets: _,
+      bundle,
+      ofBundle,
+      slots,
+      ...notice
+    } = noticeOf(bytes) ?? {};
     return {
       ...tags,
       ...(source !== undefined && { input: source }),
@@ -78,6 +94,23 @@ export class BatchTagger {
       ...(layout && { layout }),
       ...(isRowBlock(bytes) && { columnar: true }),
     };
+  }
+
+  /** The first reader of a source stands for all. */
+  #inputOf(producer: number): number {
+    const readers = this.#options.readers.find(({ producers }) => producers.includes(producer));
+    return readers?.producers[0] ?? producer;
+  }
+
+  /**
+   * The position that the batch would have if its source had a single reader. A batch outside any bundle, such as
+   * retried letters, has a negative one that no other reader uses.
+   */
+  #positionInSource({ blocks }: InboxBatch, ownPosition: number): number {
+    const first = blocks.at(0);
+    const bundle = first && noticeOf(first.bytes)?.bundle;
+    if (first && bundle) return bundle.shift + first.takenSeq;
+    return ownPosition - (this.#options.index + 1) * UNBUNDLED_POSITIONS;
   }
 
   /** `tags` with the numbers of the records of `block`, if they are consecutive or retried records of a source. */

@@ -15,6 +15,7 @@ import { fault, spareBytes } from '../../core/index.ts';
 import {
   foundOutliersFileName,
   hasGoneOn,
+  isBundled,
   producersOf,
   stageSpecOf,
   taskName,
@@ -27,7 +28,13 @@ import type {
   LastWords,
   NamedCount,
 } from '../../operator/index.ts';
-import { decodeBlock, lastBlock, type TextForm } from '../../tuples/index.ts';
+import {
+  type Bundle,
+  decodeBlock,
+  lastBlock,
+  noticeOf,
+  type TextForm,
+} from '../../tuples/index.ts';
 import type { InboxBatch } from '../channels/input-queue.ts';
 import type {
   ConsumedInput,
@@ -38,12 +45,13 @@ import type {
 import { appendLines } from './append-lines.ts';
 import { BatchLetters } from './batch-letters.ts';
 import { BatchTagger } from './batch-tagger.ts';
+import { asFinal, BundleOutputs } from './bundle-outputs.ts';
 import { type BuiltOutputs, OutputBuilder } from './output-builder.ts';
 import type { OutputShape } from './output-shape.ts';
 import { PartBlocks } from './part-blocks.ts';
 import { partOpening } from './part-inputs.ts';
 import { PartOutputs } from './part-outputs.ts';
-import { sharedProducers } from './producers.ts';
+import { readersBefore, sharedProducers } from './producers.ts';
 import { storeWarnings } from './store-warnings.ts';
 import type { TaskContext } from './task-context.ts';
 import type { TaskOutputs } from './task-outputs.ts';
@@ -62,6 +70,8 @@ export interface PreparedBatch {
   readonly tags?: BatchTags | undefined;
   /** where its outputs go, even if the consumers are rescaled meanwhile */
   readonly shape: OutputShape;
+  /** in a bundled stage, the bundle that it is from */
+  readonly bundle?: Bundle | undefined;
 }
 
 export class BatchWork {
@@ -71,6 +81,8 @@ export class BatchWork {
   readonly #form: TextForm;
   /** keep the inputs in the log, to rebuild the operator's state */
   readonly #keepsInputs: boolean;
+  /** null unless the stage is bundled */
+  readonly #bundles: BundleOutputs | null;
   readonly #names: InputNames;
   readonly #partBlocks: PartBlocks;
   readonly #builder: OutputBuilder;
@@ -92,6 +104,7 @@ export class BatchWork {
     this.#outputs = outputs;
     this.#form = form;
     this.#keepsInputs = outputs.rebuildsFrom === 'log';
+    this.#bundles = isBundled(plan, attempt.stage) ? new BundleOutputs(plan, attempt.stage) : null;
     this.#position = outputs.strategy.counts.in;
     this.#names = new InputNames(plan, services.fs);
     this.#partBlocks = new PartBlocks(plan.spec);
@@ -103,6 +116,8 @@ export class BatchWork {
     });
     this.#tagger = new BatchTagger({
       stage,
+      index: attempt.index,
+      readers: readersBefore(plan, attempt.stage),
       outputs: partOutputs,
       sources,
       shared: sharedProducers(plan, attempt.stage),
@@ -151,7 +166,16 @@ export class BatchWork {
       shape,
       position,
       tags: this.#tagger.withLine(tags, block),
+      bundle: this.#bundles ? noticeOf(batch.blocks[0].bytes)?.bundle : undefined,
     };
+  }
+
+  /** Takes the place of `prepare` and `stage` for a batch that has nothing for the operator. */
+  stageUnseen({ inputs, tuples }: InboxBatch): StagedBatch {
+    this.#position += tuples;
+    const counts = { tuplesIn: tuples, tuplesOut: 0, filtered: tuples };
+    const marks = tuples > 0 && { counted: [['marks', tuples] as const] };
+    return { inputs, outputs: [], deaths: [], keep: null, ...counts, ...marks };
   }
 
   /** Merges and encodes the blocks. An end marker has none, and becomes one control message. */
@@ -192,7 +216,7 @@ export class BatchWork {
     const seeminglyFiltered = dead.length - unanswered.length;
     // A marker has no sequence number, so it does not count as input.
     const isMarker = tags?.ended === true || tags?.restored === true;
-    return {
+    const staged: StagedBatch = {
       inputs,
       outputs: built.outputs,
       deaths: await this.#deadLetters(prepared, answer, from),
@@ -205,6 +229,7 @@ export class BatchWork {
       filtered: isMarker ? 0 : built.filtered - seeminglyFiltered,
       missing: built.missing,
     };
+    return (prepared.bundle && this.#bundles?.labelled(staged, prepared.bundle)) ?? staged;
   }
 
   /** The answered inputs for the log, and the indexes of the failed ones that a replay must skip. */
@@ -245,7 +270,7 @@ export class BatchWork {
     for (const chunk of finalAnswer.outputs) {
       const built = await (this.#formatted.get(chunk) ?? this.#buildLast(chunk, emitted));
       counted.push(...(built.counted ?? []));
-      outputs.push(...built.outputs);
+      outputs.push(...(this.#bundles ? built.outputs.map(asFinal) : built.outputs));
       missing = built.missing.map((count, field) => count + (missing[field] ?? 0));
       emitted += this.#builder.hasSections ? built.out : chunk.count;
       results += built.out;

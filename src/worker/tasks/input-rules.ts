@@ -2,6 +2,7 @@
 import {
   isElastic,
   isPipe,
+  isRemovedStage,
   type JobPlan,
   producersOf,
   type SourceSpec,
@@ -13,12 +14,14 @@ import {
   upstreamOf,
 } from '../../job/index.ts';
 import type { InputRules } from '../channels/input-queue.ts';
-import { producerTasks, sharedProducers, unreadProducers } from './producers.ts';
+import { producerTasks, readersBefore, sharedProducers, unreadProducers } from './producers.ts';
 
 export function inputRules(plan: JobPlan, stage: number): InputRules {
   const { part } = stageSpecOf(plan, stage);
   const sequences = sourceSequences(plan, stage, part);
-  if (part === undefined) return { sequences };
+  // A stage that an edit has removed may never get the rest of a bundle.
+  const readers = isRemovedStage(plan.spec, stage) ? [] : readersBefore(plan, stage);
+  if (part === undefined) return { sequences, readers };
   const unread = unreadProducers(plan, stage);
   const read = [...producerTasks(plan, stage).keys()].filter((each) => !unread.includes(each));
   return {
@@ -27,6 +30,7 @@ export function inputRules(plan: JobPlan, stage: number): InputRules {
     marked: part.mode === 'stateless' ? [] : read,
     components: producerComponents(plan, stage),
     shared: sharedProducers(plan, stage),
+    readers,
   };
 }
 

@@ -12,6 +12,7 @@ import {
   ALL_ROWS,
   canRebuild,
   isAwaitedTable,
+  isBundled,
   isHeldBehindStage,
   isPipe,
   type JobPlan,
@@ -44,7 +45,9 @@ export function partOpening(plan: JobPlan, stage: number): PartOpening | undefin
   const read = sourcesOfStage(plan.spec, stage);
   const inputs = producerTasks(plan, stage).map((from) => {
     const isUnreadSource = from.stage === 0 && !read.includes(from.index);
-    return isUnreadSource ? null : openedInput(plan, { stage, part }, from);
+    // The first reader stands for all (`channels/bundle-order.ts`).
+    const isFurtherReader = isBundled(plan, from.stage) && from.index > 0;
+    return isUnreadSource || isFurtherReader ? null : openedInput(plan, { stage, part }, from);
   });
   const { code, pythonApi, dataFormat } = plan.spec;
   const names = partStages(plan.spec, part.of).flatMap(

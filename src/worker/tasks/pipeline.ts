@@ -85,7 +85,7 @@ interface Placement {
   readonly staged: StagedBatch;
   /** the batch, if this is its last part */
   readonly finished: InboxBatch | null;
-  /** null for a producer's end that the operator has not seen */
+  /** null for a batch that the operator has not seen */
   readonly answer: BatchAnswer | null;
 }
 
@@ -175,11 +175,12 @@ export class Pipeline {
   run(batch: InboxBatch, ready: Promise<void> | null = null): void {
     this.#running += 1;
     this.#bytes += batch.bytes;
-    const records = batch.isEndMarker === true ? 1 : batch.tuples;
+    const given = batch.isFiller === true ? 0 : batch.tuples;
+    const records = batch.isEndMarker === true ? 1 : given;
     this.#pace.given(records);
     const before = this.#lastPlaced;
     this.#lastPlaced =
-      records === 0 ? this.#end(batch, before) : this.#operate(batch, before, ready);
+      records === 0 ? this.#bypass(batch, before, ready) : this.#operate(batch, before, ready);
     this.#lastPlaced.catch((error: unknown) => this.#fail(error));
   }
 
@@ -206,12 +207,18 @@ export class Pipeline {
     committed(staged.inputs, staged.outputs, true);
   }
 
-  /** A producer's end has no records, but is still committed in order. */
-  async #end(batch: InboxBatch, before: Promise<void>): Promise<void> {
-    const { inputs } = batch;
-    const counts = { tuplesIn: 0, tuplesOut: 0, filtered: 0 };
+  /** A producer's end and a filler have nothing for the operator, but are still committed in order. */
+  async #bypass(
+    batch: InboxBatch,
+    before: Promise<void>,
+    ready: Promise<void> | null,
+  ): Promise<void> {
+    const staged = this.#options.work.stageUnseen(batch);
+    if (ready !== null) {
+      this.#lastSubmit = Promise.all([this.#lastSubmit, ready]);
+      await this.#lastSubmit;
+    }
     await before;
-    const staged = { inputs, outputs: [], deaths: [], keep: null, ...counts };
     this.#commit({ staged, finished: batch, answer: null });
   }
 

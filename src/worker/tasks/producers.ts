@@ -1,4 +1,5 @@
 import {
+  isBundled,
   type JobPlan,
   producersOf,
   readerOfSource,
@@ -8,6 +9,7 @@ import {
   type TaskRef,
   tasksOf,
 } from '../../job/index.ts';
+import type { Readers } from '../channels/bundle-order.ts';
 import type { TaskContext } from './task-context.ts';
 
 type Whose = Pick<TaskContext, 'plan' | 'attempt'>;
@@ -33,6 +35,15 @@ export function producerCount({ plan, attempt }: Whose): number {
 /** The producers of a task of `stage`, by their index. Sources come first, so a source's index is its number. */
 export function producerTasks(plan: JobPlan, stage: number): TaskRef[] {
   return producersOf(plan, stage).flatMap((from) => tasksOf(plan, from));
+}
+
+/** The producers of a task of `stage` that belong to bundled stages. */
+export function readersBefore(plan: JobPlan, stage: number): Readers[] {
+  const tasks = producerTasks(plan, stage);
+  const bundled = producersOf(plan, stage).filter((from) => isBundled(plan, from));
+  return bundled.map((from) => {
+    return { stage: from, producers: [...tasks.keys()].filter((i) => tasks[i].stage === from) };
+  });
 }
 
 /** The indexes of the producers that are sources which send the stage nothing. */

@@ -5,9 +5,11 @@
  * Where state moves with the keys, it notifies them after the handover (`state-moves.ts`).
  *
  * The table changes between two batches. Once the task's input has ended, no new table is accepted,
- * and the remaining output is routed by the current one.
+ * and the remaining output is routed by the current one. In a bundled stage, it changes at a marker
+ * from the source instead of when the leader announces it (B4 of `sources/bundles.ts`).
  */
 
+import { noticeOf } from '../../tuples/index.ts';
 import type { Inbox } from '../channels/inbox.ts';
 import type { InboxBatch } from '../channels/input-queue.ts';
 import type { OutputPort } from '../channels/output-port.ts';
@@ -21,6 +23,7 @@ import type { Pipeline } from './pipeline.ts';
 export interface StageSlotsOptions {
   /** The newest table of each consumer stage that the leader has announced. */
   readonly announced: ReadonlyMap<number, SlotChange>;
+  readonly isBundled: boolean;
   /** null: a last stage, which has no consumers */
   readonly slots: OutputSlots | null;
   readonly strategy: CommitStrategy;
@@ -54,21 +57,32 @@ export class StageSlots {
 
   /** Routes subsequent outputs by the newest tables. */
   takeNewest(pipeline: Pipeline): void {
-    const { announced, slots, strategy, changed, broken } = this.#options;
+    const { announced, isBundled } = this.#options;
+    if (isBundled) return;
+    for (const change of announced.values()) this.#take(change, pipeline);
+  }
+
+  /** Call this before `batch` runs, so that a table in it is logged before the batch is. */
+  takeMarked({ blocks }: InboxBatch, pipeline: Pipeline): void {
+    if (!this.#options.isBundled || blocks.length === 0) return;
+    const marked = noticeOf(blocks[0].bytes)?.slots;
+    if (marked) this.#take({ ...marked, table: Uint16Array.from(marked.table) }, pipeline);
+  }
+
+  #take(change: SlotChange, pipeline: Pipeline): void {
+    const { slots, strategy, changed, broken } = this.#options;
+    const { stage, version } = change;
     if (slots === null) return;
-    for (const change of announced.values()) {
-      const { stage, version } = change;
-      if (version <= Math.max(this.#taken.get(stage) ?? 1, slots.version(stage))) continue;
-      this.#taken.set(stage, version);
-      slots.take(change);
-      pipeline.between(() => {
-        slots.turn(change);
-        strategy.turned().then(() => {
-          slots.sendTurns();
-          changed();
-        }, broken);
-      });
-    }
+    if (version <= Math.max(this.#taken.get(stage) ?? 1, slots.version(stage))) return;
+    this.#taken.set(stage, version);
+    slots.take(change);
+    pipeline.between(() => {
+      slots.turn(change);
+      strategy.turned().then(() => {
+        slots.sendTurns();
+        changed();
+      }, broken);
+    });
   }
 
   /**

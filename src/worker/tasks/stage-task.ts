@@ -379,6 +379,7 @@ export class StageTask implements Task {
       if (batch === null) break;
       failpoint('task.first-block');
       this.#meter.look(batch, this.#life.live?.operator);
+      slots.takeMarked(batch, pipeline);
       pipeline.run(batch, slots.arrival(batch));
     }
   }

@@ -1,6 +1,6 @@
 /** Opens the receiving side of a stage task, at the sequence numbers that its log has recovered. */
 
-import type { TaskRetries } from '../../job/index.ts';
+import { isBundled, type TaskRetries } from '../../job/index.ts';
 import { Inbox } from '../channels/inbox.ts';
 import type { SlotChange } from '../channels/output-slots.ts';
 import { SlotDrain } from '../channels/slot-drain.ts';
@@ -35,6 +35,7 @@ export function openInputs(
     ended: outputs.recovered.ended,
     rules: {
       ...inputRules(context.plan, context.attempt.stage),
+      nextBundles: outputs.recovered.nextBundles,
       ...(retries && feedsLetters(context, retries) && { retryFeed: producerCount(context) }),
     },
     windowScale: inboxScale(context.plan, context.attempt.stage),
@@ -56,6 +57,7 @@ export function openInputs(
     inbox,
     slots: new StageSlots({
       announced,
+      isBundled: isBundled(context.plan, context.attempt.stage),
       slots,
       strategy,
       ports,

@@ -25,6 +25,7 @@ import {
   walFileName,
 } from '../../job/index.ts';
 import { decodeRecord } from '../../kernels/index.ts';
+import type { NextBundles } from '../channels/bundle-order.ts';
 import {
   ChannelPort,
   type OutputPort,
@@ -62,6 +63,7 @@ export interface RecoveredInputs {
   readonly isOver: boolean;
   /** no earlier attempt has consumed any input */
   readonly isFresh: boolean;
+  readonly nextBundles?: NextBundles | undefined;
 }
 
 export interface TaskOutputs {
@@ -193,6 +195,7 @@ async function openLog(
       ended: recovered.ended,
       isOver: recovered.hasLast,
       isFresh: recovered.counts.in === 0,
+      nextBundles: recovered.nextBundles,
     },
     rebuildsFrom,
     states,
@@ -249,6 +252,7 @@ async function openSinkCommit(
       ended,
       isOver: meta.last === true,
       isFresh: meta.counts.in === 0,
+      nextBundles: meta.nextBundles,
     },
     rebuildsFrom: null,
     redeliver: () =>

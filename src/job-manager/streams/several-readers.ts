@@ -1,0 +1,90 @@
+/**
+ * Decides which `ordered` parts are *bundled*: on a cluster, the steps before a key then run in several tasks
+ * (`job/bundled-stages.ts`). Every other such part keeps one task with several processes, and its `reason` says why.
+ */
+import { isDivisible } from '../../connectors/index.ts';
+import { present } from '../../core/index.ts';
+import {
+  BUNDLES_FEATURE,
+  type JobSpec,
+  type StagePart,
+  type StageSpec,
+  sourceReaders,
+  supportsAll,
+  type VersionedNode,
+} from '../../job/index.ts';
+import type { DescribedJob } from './describe-job.ts';
+
+/** For a new job, whether its cluster allows several readers. For a stored one, the sources that have them. */
+export type ReaderChoice = 'allowed' | 'older-nodes' | readonly number[];
+
+type Written = Pick<DescribedJob, 'written' | 'streams'>;
+
+/** The choice for a new job. The processes of one task use a single machine as well as several tasks would. */
+export function chooseReaders({ names }: JobSpec, nodes: readonly VersionedNode[]): ReaderChoice {
+  if (names !== 'hydfs') return [];
+  return nodes.every((node) => supportsAll(node, [BUNDLES_FEATURE])) ? 'allowed' : 'older-nodes';
+}
+
+export function bundledSources({ stages }: JobSpec): number[] {
+  return stages.flatMap(({ part }) => (part?.bundled ? sourcesOf(part) : []));
+}
+
+/** The stages of `spec`, which `expandStreams` has made of `job`. */
+export function withSeveralReaders(spec: JobSpec, job: Written, choice: ReaderChoice): StageSpec[] {
+  return spec.stages.map((stage) => {
+    const { part } = stage;
+    if (part?.mode !== 'ordered') return stage;
+    const hadOneReader = typeof choice === 'object' && !choice.includes(sourcesOf(part)[0]);
+    if (hadOneReader) return stage;
+    const obstacle =
+      choice === 'older-nodes'
+        ? 'some nodes run an earlier release'
+        : (obstacleInFile(job, part) ?? obstacleInInput(spec, part) ?? obstacleAfter(spec, part));
+    if (obstacle !== null)
+      return { ...stage, part: { ...part, reason: `one task reads, because ${obstacle}` } };
+    const { tasks, tasksMax } = job.written.stages[placeOfFile(job, part)];
+    const processes = Math.ceil(stage.processes / tasks);
+    return { ...stage, tasks, tasksMax, processes, part: { ...part, bundled: true } };
+  });
+}
+
+function obstacleInFile(job: Written, part: StagePart): string | null {
+  const place = placeOfFile(job, part);
+  // With one process, a step may turn out to keep state in its own variables.
+  if (job.written.stages[place].tasks === 1) return 'the stage starts with one task';
+  const { sources } = present(job.streams[place], 'a part belongs to a Python file');
+  const own = sources.filter(({ name }) => part.inputs.some(({ source }) => source === name));
+  return own.some(({ lookup }) => lookup !== undefined) ? 'its source is a lookup table' : null;
+}
+
+function obstacleInInput({ sources, stages }: JobSpec, part: StagePart): string | null {
+  if (part.inputs.some((input) => input.stages.length > 0)) return 'its input is another stage';
+  const [source, ...others] = sourcesOf(part);
+  if (others.length > 0) return 'it has several inputs; name their folder or a quoted pattern';
+  if (!isDivisible(sources[source])) return 'its source is not a file, folder, bucket or topic';
+  if (sourceReaders(stages, source).length > 1) return 'another stage reads the same source';
+  const ofFile = stages.flatMap((other) =>
+    other.part?.of === part.of ? sourcesOf(other.part) : [],
+  );
+  const reloads = ofFile.some((each) => sources[each].reload !== undefined);
+  return reloads ? 'a lookup table can be reloaded at any record' : null;
+}
+
+/** The results of readers are put in order by other parts, or by the pass-through stage of a sink. */
+function obstacleAfter({ stages, exactlyOnce }: JobSpec, { outputs }: StagePart): string | null {
+  if (!exactlyOnce && !stages.some(({ type }) => type === 'aggregate'))
+    return 'the job runs at-least-once';
+  if (outputs.some((output) => output.stages.length === 0)) return 'it writes a sink in order';
+  const names = outputs.flatMap((output) => (output.kind === 'sink' ? output.stages : []));
+  const other = stages.find(({ name, protocol }) => names.includes(name) && protocol !== 'none');
+  return other === undefined ? null : `${other.name} takes its results in order`;
+}
+
+function placeOfFile({ written }: Written, { of }: StagePart): number {
+  return written.stages.findIndex(({ name }) => name === of);
+}
+
+function sourcesOf({ inputs }: StagePart): number[] {
+  return inputs.flatMap(({ numbers }) => numbers);
+}

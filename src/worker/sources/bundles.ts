@@ -1,0 +1,164 @@
+/**
+ * Distributes the records of a source among the tasks of a bundled stage, its *readers*.
+ *
+ * Connectors address everything to the first reader. Whatever the source sends at once, with its notices and markers,
+ * becomes one numbered *bundle* and goes to one reader. The consumers of the readers restore the order from those
+ * numbers (`channels/bundle-order.ts`).
+ *
+ * Invariants
+ * B1  Bundles are numbered without gaps. The source logs each one before it is sent, because the choice of its
+ *     reader depends on timing.
+ * B2  A bundle goes to the reader with the fewest that are unacknowledged, so a slow reader gets fewer.
+ * B3  Bundles start with one record, and grow while they are acknowledged quickly. Even a short input for a slow
+ *     step therefore reaches all readers.
+ * B4  A new slot table of their consumers reaches all readers between the same two bundles. Otherwise a task that
+ *     loses keys could wait for a bundle that is held back until it has handed them over.
+ * B5  A consumer that an edit adds starts with the first bundle that is made after the edit. Some readers may already
+ *     have processed a later one than others.
+ */
+import { bundledStageOf, type JobPlan } from '../../job/index.ts';
+import type { RoutedBlock } from '../../kernels/index.ts';
+import { decodeSlots, markerBlock, withNotice } from '../../tuples/index.ts';
+import type { ChannelPort } from '../channels/output-port.ts';
+import type { SlotChange } from '../channels/output-slots.ts';
+import { firstSlots, type SlotAssignment } from '../channels/tuple-routes.ts';
+
+/** For each reader: one bundle that is being committed, one that is being processed, and the next. */
+const UNACKED_MAX = 3;
+/** A reader must be able to keep the results of a few bundles while the consumers take those of others. */
+const RECORDS_MAX = 16_384;
+const GROWTH = 4;
+/** Bundles grow if one is acknowledged within this time, or within `GROWTH` times that of the quickest. */
+const QUICK_MS = 2000;
+/** They shrink if one takes so many times longer than that. */
+const SLOW_FACTOR = 5;
+
+type ReaderPort = Pick<ChannelPort, 'toStage' | 'toIndex' | 'placedSeq' | 'ackedSeq'>;
+
+interface SentBundle {
+  readonly lastSeq: number;
+  readonly records: number;
+  readonly sentAt: number;
+}
+
+interface Reader {
+  /** The index of its port among all those of the source. */
+  readonly consumer: number;
+  readonly port: ReaderPort;
+  /** Oldest first. */
+  readonly unacked: SentBundle[];
+}
+
+/** What the source logs about its bundles. */
+export interface BundleCount {
+  /** How many have been made, which is the number of the next. */
+  readonly made: number;
+  /** How many stages the job had for the last one (B5). */
+  readonly stages: number;
+}
+
+export interface BundlesOptions {
+  readonly plan: JobPlan;
+  /** The index of the source in the job. */
+  readonly source: number;
+  readonly ports: readonly ReaderPort[];
+  /** As earlier attempts have logged it. */
+  readonly count: BundleCount | undefined;
+  readonly assigned: readonly SlotAssignment[];
+  readonly now: () => number;
+}
+
+export class Bundles {
+  count: BundleCount;
+  readonly #options: BundlesOptions;
+  readonly #stage: number;
+  readonly #readers: readonly Reader[];
+  /** The readers that have slots, beginning with the one that has waited longest for a bundle. */
+  #active: Reader[] = [];
+  #recordsMax = 1;
+  #quickestMs = Number.POSITIVE_INFINITY;
+
+  /** Null unless a bundled stage reads the source. */
+  static of(options: BundlesOptions): Bundles | null {
+    const stage = bundledStageOf(options.plan, options.source);
+    return stage === null ? null : new Bundles(options, stage);
+  }
+
+  private constructor(options: BundlesOptions, stage: number) {
+    this.#options = options;
+    this.#stage = stage;
+    this.count = options.count ?? { made: 0, stages: 0 };
+    this.#readers = options.ports.flatMap((port, consumer) =>
+      port.toStage === stage ? { consumer, port, unacked: [] } : [],
+    );
+    this.repartition(options.assigned);
+  }
+
+  /** The slot table of the readers says only which of them are in use. */
+  repartition(assigned: readonly SlotAssignment[]): void {
+    const newest = assigned.find(({ stage }) => stage === this.#stage);
+    const table = newest ? decodeSlots(newest.table) : firstSlots(this.#options.plan, this.#stage);
+    this.#active = this.#readers.filter(({ port }) => table.includes(port.toIndex));
+  }
+
+  /** How many records the next bundle may have; 0 while all readers have enough. */
+  room(): number {
+    return this.#leastBusy().unacked.length < UNACKED_MAX ? this.#recordsMax : 0;
+  }
+
+  /**
+   * Makes a bundle of the blocks for the first reader. The copies of markers for the other readers are dropped. The
+   * caller must place the result next.
+   */
+  address(blocks: readonly RoutedBlock[], records: number): RoutedBlock[] {
+    const bundled = blocks.filter(({ consumer }) => consumer === this.#readers[0].consumer);
+    if (bundled.length === 0) return [];
+    const reader = this.#leastBusy();
+    this.#active = [...this.#active.filter((other) => other !== reader), reader];
+
+    const placedInAll = this.#readers.reduce((sum, { port }) => sum + port.placedSeq, 0);
+    const { placedSeq } = reader.port;
+    const lastSeq = bundled.reduce((seq, { count }) => seq + count, placedSeq);
+    const { made: number, stages: before } = this.count;
+    const stages = [before, this.#options.plan.spec.stages.length] as const;
+    const bundle = { number, shift: placedInAll - placedSeq, lastSeq, stages };
+    this.count = { made: number + 1, stages: stages[1] };
+    reader.unacked.push({ lastSeq, records, sentAt: this.#options.now() });
+    return bundled.map(({ count, bytes }) => {
+      return { consumer: reader.consumer, count, bytes: withNotice(bytes, { bundle }) };
+    });
+  }
+
+  /** The markers that make every reader route its results by a new slot table (B4). */
+  slotMarkers({ stage, version, table }: SlotChange, line: number): RoutedBlock[] {
+    const slots = { stage, version, table: [...table] };
+    return this.#readers.map(({ consumer }) => {
+      const bytes = markerBlock({ slots }, { source: this.#options.source, line });
+      return { consumer, count: 1, bytes };
+    });
+  }
+
+  #leastBusy(): Reader {
+    for (const { port, unacked } of this.#readers) {
+      const waiting = unacked.findIndex(({ lastSeq }) => lastSeq > port.ackedSeq);
+      const acked = unacked.splice(0, waiting < 0 ? unacked.length : waiting);
+      for (const bundle of acked) this.#resize(bundle);
+    }
+    return this.#active.reduce((best, reader) =>
+      reader.unacked.length < best.unacked.length ? reader : best,
+    );
+  }
+
+  /** Adapts the size of bundles to the time that an acknowledged one has taken (B3). */
+  #resize({ records, sentAt }: SentBundle): void {
+    if (records === 0) return;
+    const tookMs = this.#options.now() - sentAt;
+    this.#quickestMs = Math.min(this.#quickestMs, tookMs);
+    const quickMs = Math.max(QUICK_MS, GROWTH * this.#quickestMs);
+    if (tookMs <= quickMs) {
+      this.#recordsMax = Math.max(this.#recordsMax, Math.min(RECORDS_MAX, GROWTH * records));
+    } else if (tookMs > SLOW_FACTOR * quickMs) {
+      this.#recordsMax = Math.min(this.#recordsMax, Math.ceil(records / 2));
+    }
+  }
+}
