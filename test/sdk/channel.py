@@ -5,6 +5,7 @@ from itertools import groupby
 from typing import NamedTuple
 
 HEADER = struct.Struct('<BBBxHHHHI')
+SIGNALS = {7: 'relayed notice', 8: 'times for a shared clock'}
 
 
 class Item(NamedTuple):
@@ -39,6 +40,11 @@ def items_in(data, data_format=4):
         else:
             items += [Item(message, place) for place in range(start, stop)]
     return items
+
+
+def signals_in(items):
+    """The names of those items that feed a clock."""
+    return [SIGNALS[item.message[0]] for item in items if isinstance(item, Item) and item.message[0] in SIGNALS]
 
 
 def data_of(items):

@@ -9,7 +9,7 @@ from collections import Counter, deque
 from itertools import count, takewhile
 from typing import NamedTuple, Optional
 
-from channel import data_of, items_in, sections_in
+from channel import data_of, items_in, sections_in, signals_in
 from fake_replicas import LocalReplicas
 from fake_sources import describe_input, in_versions, lines_of
 from local_process import LocalProcess, small_limits
@@ -190,6 +190,7 @@ class Task:
             if is_sink:
                 self.engine.sinks[self.engine.paths[outputs[output]['name']]] += map(json.loads, results)
             else:
+                self.engine.events.update(signals_in(results))
                 self.consumers[outputs[output]['name']][task].extend((line, None) for line in results)
 
     def log_changes(self, answer, data):
@@ -259,6 +260,8 @@ class FakeEngine:
                  if source['splits'] in merged and ('*' in source['path'] or source['ticks'])]
         self.plan = {'parallel': tasks > 1, 'splitSources': split if tasks > 1 else [], 'perFile': True}
         self.plan.update({'replicated': True} if replicated else {})
+        if tasks > 2 and data_format == 4:  # two tasks get the plan of a local run
+            self.plan['relayedSources'] = list(sources)
         parts = process.ask({'kind': 'plan', **self.plan})[0][0]['parts'] if tasks > 1 else process.stream['plan']
         self.tables = {part['name']: self.table(tasks) for part in parts if part['mode'] == 'keyed'}
         self.parts, self.part_names = {}, [part['name'] for part in parts]

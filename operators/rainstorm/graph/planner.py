@@ -9,7 +9,8 @@ Without parallelism the whole graph is one part. A query is cut into three (`run
 2. Each keyed step starts a part whose tasks share its keys.
 3. A step that needs all records in order runs in a part with one task, together with its input if possible.
 4. A stateless step stays in the part of its input.
-5. A `timed` step that has a watermark for several splits runs in one process with everything before it.
+5. A `timed` step that has a watermark for several splits runs in one process with everything before it, unless the
+   readers of its source feed it (`fed_clocks.py`). A shared clock starts the part of its aggregate.
 6. A sink in `ordered_sinks` gets the results of a keyed part through a part with one task, which merges them in order.
 
 Passing a record to another process costs about as much as a cheap step. If `prefers_replicas`, the engine may therefore
@@ -26,7 +27,9 @@ from .time import Timed
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Collection, Mapping
+
+    from .fed_clocks import FedClock
 
 
 class Part:
@@ -39,6 +42,7 @@ class Part:
         self.nodes: list[Node] = []
         self.outputs: list[Part | Sink] = []
         self.inputs: list[Part] = []
+        self.fed_clock: FedClock | None = None  # its first node, if that is one
 
 
 def plan(
@@ -47,8 +51,12 @@ def plan(
     split_sources: Collection[str] = (),
     ordered_sinks: Collection[str] = (),
     replicated: bool = False,
+    relayed_sources: Collection[str] = (),
 ) -> list[Part]:
-    """The parts, with producers before their consumers. `split_sources` have several splits, or clock ticks."""
+    """The parts, with producers before their consumers. `split_sources` have several splits, or clock ticks.
+
+    The readers of `relayed_sources` may feed their clocks.
+    """
     is_stateful = any(node.is_stateful or node.is_limited for node in graph.nodes)
     if parallel and (query := next((node for node in graph.nodes if node.kind == 'sql'), None)):
         return _cut_query(graph, query)
@@ -56,7 +64,14 @@ def plan(
         reason = 'the steps with state are cheap, so the processes take turns with them instead of exchanging records'
         placed = dict.fromkeys(graph.nodes, Part('main', 'replicated', reason))
     elif parallel and is_stateful:
-        placed = place_steps(graph, _place_sources(graph, split_sources))
+        from .fed_clocks import fed_clocks
+
+        fed = fed_clocks(graph, relayed_sources, split_sources)
+        placed = _place_sources(graph, split_sources, fed)
+        for clock in fed.values():
+            if placed[clock.source].mode == 'ordered':
+                placed.update(_place_fed_clock(graph, clock))
+        placed = place_steps(graph, placed)
         for sink in graph.sinks:
             if graph.names[sink] in ordered_sinks and placed[sink].mode == 'keyed':
                 reason = 'the sink has a key of its own, and needs the results of each key in order'
@@ -150,13 +165,12 @@ def place_steps(graph: Graph, placed: dict[Node, Part]) -> dict[Node, Part]:
         first = placed[node.inputs[0]]
         name = graph.state_names.get(node, node.label)
         if node.is_keyed:
-            placed[node] = Part(name, 'keyed', f'the tasks of {node.label} share its records by key')
+            placed[node] = _keyed_part(graph, node)
         elif len(inputs) > 1:
             placed[node] = Part(name, 'serial', f'{node.label} merges streams from different stages')
         elif node.is_stateful and first.mode != 'serial':
             if isinstance(node, Timed):
-                reason = f'the watermark of {node.step} depends on all records'
-                placed[node] = Part(f'{node.step}-time' if node.is_hidden else name, 'serial', reason)
+                placed[node] = _clock_part(graph, node)
             else:
                 placed[node] = Part(name, 'serial', f'{node.label} needs all records in order')
         elif node.is_limited and first.mode != 'serial':
@@ -168,10 +182,26 @@ def place_steps(graph: Graph, placed: dict[Node, Part]) -> dict[Node, Part]:
     return placed
 
 
-def _place_sources(graph: Graph, split_sources: Collection[str]) -> dict[Node, Part]:
+def _keyed_part(graph: Graph, node: Node) -> Part:
+    name = graph.state_names.get(node, node.label)
+    return Part(name, 'keyed', f'the tasks of {node.label} share its records by key')
+
+
+def _clock_part(graph: Graph, node: Timed) -> Part:
+    name = f'{node.step}-time' if node.is_hidden else graph.state_names[node]
+    return Part(name, 'serial', f'the watermark of {node.step} depends on all records')
+
+
+def _place_fed_clock(graph: Graph, clock: FedClock) -> dict[Node, Part]:
+    part = _clock_part(graph, clock.node) if clock.aggregate is None else _keyed_part(graph, clock.aggregate)
+    part.fed_clock = clock
+    return dict.fromkeys(filter(None, (clock.node, clock.aggregate)), part)
+
+
+def _place_sources(graph: Graph, split_sources: Collection[str], fed: Mapping[Node, FedClock]) -> dict[Node, Part]:
     """A step that tracks the splits of some sources runs in their process, and so does everything before it."""
     groups = {source: [source] for source in graph.sources}  # the sources that must share a part
-    clocks = [node for node in graph.nodes if isinstance(node, Timed)]
+    clocks = [node for node in graph.nodes if isinstance(node, Timed) and node not in fed]
     tracking: dict[Node, Source] = {}  # each with a source in whose part it runs
     for clock in clocks:
         has_splits = any(graph.names[source] in split_sources for source in graph.split_sources(clock))
@@ -184,17 +214,17 @@ def _place_sources(graph: Graph, split_sources: Collection[str]) -> dict[Node, P
     placed: dict[Node, Part] = {}
     for source in graph.sources:
         first = groups[source][0]
-        is_serial = source in tracking or _has_nothing_to_share(graph, source)
+        is_serial = source in tracking or _has_nothing_to_share(graph, source, fed)
         name = 'read' if first.path is None else f'read-{graph.names[first]}'
         placed[source] = placed.get(first) or Part(name, 'serial' if is_serial else 'ordered')
     return {**placed, **{node: placed[source] for node, source in tracking.items()}}
 
 
-def _has_nothing_to_share(graph: Graph, node: Node) -> bool:
+def _has_nothing_to_share(graph: Graph, node: Node, fed: Collection[Node]) -> bool:
     """Whether a step with one task follows before any step of the user's, so that a cut would only cost time."""
-    consumers = [consumer for consumer, _ in graph.consumers[node]]
+    consumers = [consumer for consumer, _ in graph.consumers[node] if consumer not in fed]
     if any(isinstance(consumer, Map) and consumer.is_hidden for consumer in consumers):
-        return _has_nothing_to_share(graph, consumers[0])
+        return _has_nothing_to_share(graph, consumers[0], fed)
     for consumer in consumers:
         needs_one_task = (consumer.is_stateful or consumer.is_limited) and not consumer.is_keyed
         if needs_one_task and len(consumer.inputs) == 1:

@@ -15,15 +15,15 @@ from ..graph.time import Timed
 from ..runtime.aggregation import OPENED, Aggregation
 from ..runtime.chunk import NEVER
 from ..runtime.clock import Clock
-from ..runtime.context import NO_FILE
 from ..runtime.exchange import have_keys, inlet_name
 from ..runtime.latest_join import LatestJoin
 from ..runtime.operator import StatefulOperator
 from ..runtime.pending import PENDING
 from ..runtime.portable import Portable
-from ..runtime.split_tracker import WHOLE_STREAM
+from ..runtime.shared_clock import SharedClock
 from ..state.store import IncompatibleStateError
 from ..state.table import TASK
+from .clock_conversion import ClockConversion
 from .conversion_target import Target
 
 TYPE_CHECKING = False
@@ -43,6 +43,7 @@ TIME, SIDE, RANK, KEY, RECORD, STEP, EVENT = range(7)
 class Conversion:
     def __init__(self, graph: Graph, head: Head, open_worker: Callable[[Head], OpenTask]) -> None:
         self._graph = graph
+        self._head = head
         self._generation = head['generation']
         self._renamed = dict(head['renamed'])
         self._origins: list[int] = head['origins']  # for each input, its number in the saved job
@@ -103,37 +104,23 @@ class Conversion:
         step = operator.state.name
         portable = self._portable(operator.node)
         shared = self._shared.setdefault(step, {})
+        target = self._target_of[operator.node]
+        clock = ClockConversion(operator, self._head, self._input) if isinstance(operator, Clock) else None
         if table == TASK:
-            if isinstance(operator, Clock):
-                for name in {'started', 'ended'}.intersection(values):
-                    values[name] = frozenset(map(self._input, values[name]))
-            portable.merge(shared, values)
+            portable.merge(shared, clock.task_values(values) if clock else values)
             return
-        if isinstance(operator, Clock) and table == 'splits':
-            values = self._splits(operator, values)
+        if clock and table == 'splits':
+            splits = clock.splits(values)
+            yield from (target.answer(task, step, table, splits) for task in range(target.tasks) if splits)
+            return
+        if clock and table == 'waiting':
+            values = clock.waiting(values, portable, shared)
         if isinstance(operator, LatestJoin) and table == 'newest':
-            yield from self._target_of[operator.node].route(step, 'latest', operator.take_regrouped(values).items())
+            yield from target.route(step, 'latest', operator.take_regrouped(values).items())
         if table == 'waiting':
             values = {key: self._moved(entry) for key, entry in values.items()}
         entries = (portable.entry(table, key, value) for key, value in values.items())
-        yield from self._target_of[operator.node].route(step, table, entries)
-
-    def _splits(self, clock: Clock, splits: dict[Any, Any]) -> dict[Any, Any]:
-        """The saved splits that the clock still tracks, under their new ids.
-
-        A sole split has another id if only one of the two plans reads its source in the clock's part. It is dropped,
-        because the clock's watermark suffices.
-        """
-        kept = {}
-        for (index, name, *route), split in splits.items():
-            new_index = self._input(index)
-            if clock.tracked:
-                is_kept = new_index in (*clock.tracked, NO_FILE)
-            else:
-                is_kept = (index, name) == WHOLE_STREAM
-            if is_kept:
-                kept[(new_index, self._renamed.get(name, name), *route)] = split
-        return kept
+        yield from target.route(step, table, entries)
 
     def _moved(self, entry: tuple[Any, ...]) -> tuple[Any, ...]:
         """A waiting record with the new names of its input and split, if it has any."""
@@ -160,6 +147,9 @@ class Conversion:
         if node is None:
             return
         name = self._graph.state_names.get(node, self._graph.names[node])
+        if isinstance(self._operators.get(name), SharedClock):
+            reason = 'records are waiting for its clock, which now runs in several tasks; restore with --tasks 1'
+            raise IncompatibleStateError(self._graph.state_names[self._graph.consumers[node][0][0]], reason)
         stamp = self._portable(node).stamp
         if node.is_keyed and (name in self._dropped or node.was in self._dropped):  # its key may have changed
             entries = list(entries)

@@ -19,7 +19,7 @@ from ..state.store import IncompatibleJobError
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
     from typing import Any
 
     from ..graph.graph import Graph
@@ -75,9 +75,14 @@ def _predates_input_checks(head: dict[str, Any]) -> bool:
 
 def _planned_again(graph: Graph, wanted: dict[str, Any], sources: dict[str, Source]) -> list[Part]:
     options = wanted['plan']
-    split_sources = [graph.names[sources[name]] for name in options['splitSources'] if name in sources]
+
+    def present_names(stored: Iterable[str]) -> list[str]:
+        return [graph.names[sources[name]] for name in stored if name in sources]
+
+    split_sources = present_names(options['splitSources'])
+    relayed = present_names(options.get('relayedSources', ()))
     ordered_sinks = options.get('orderedSinks', ())
-    parts = plan(graph, options['parallel'], split_sources, ordered_sinks, options.get('replicated', False))
+    parts = plan(graph, options['parallel'], split_sources, ordered_sinks, options.get('replicated', False), relayed)
     # A renamed step must not rename its part, which logged records refer to.
     stored_names = wanted.get('names', ())
     if len(stored_names) == len(parts):
@@ -156,7 +161,8 @@ def _sources_by_name(graph: Graph, head: dict[str, Any]) -> dict[str, Source]:
     sources = {graph.names[source]: source for source in graph.sources}
     stored = {described['source'] for described in head['inputs'] if described and 'source' in described}
     if len(sources) == 1:
-        stored.update(head['part']['plan']['splitSources'], head.get('unbounded', ()))
+        options = head['part']['plan']
+        stored.update(options['splitSources'], options.get('relayedSources', ()), head.get('unbounded', ()))
     unknown = stored - sources.keys()
     unused = sources.keys() - stored
     if len(unknown) == len(unused) == 1:

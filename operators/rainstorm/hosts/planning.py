@@ -82,7 +82,9 @@ class Planning:
         self._use_listed_steps(head)
         self.graph.is_per_file = head.get('perFile', False)
         is_replicated = head.get('replicated') or (head.get('mayReplicate', False) and prefers_replicas(self.graph))
-        parts = plan(self.graph, head['parallel'], head['splitSources'], head.get('orderedSinks', ()), is_replicated)
+        ordered_sinks = head.get('orderedSinks', ())
+        relayed = head.get('relayedSources', ())
+        parts = plan(self.graph, head['parallel'], head['splitSources'], ordered_sinks, is_replicated, relayed)
         self.connection.write('planned', parts=describe_parts(self.graph, parts))
 
     def on_compile(self, head: Head, data: bytes) -> None:

@@ -91,7 +91,7 @@ class StoredState:
             from .conversion import Conversion
 
             self._opening['inputs'] = _as_saved(head['inputs'], head['target']['origins'])
-            target = {**head['target'], 'dropped': head['dropped']}
+            target = {**head['target'], 'dropped': head['dropped'], 'inputs': head['inputs']}
             self._conversion: Conversion = Conversion(graph, target, self._open_worker)
 
     def _begin_task(self, head: Head) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ..runtime.chunk import FOREVER, NEVER
+from ..runtime.context import RELAYED
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -15,12 +16,12 @@ if TYPE_CHECKING:
 def take_newest(built: Builder) -> dict[int, dict[str, int]]:
     """By input and split, the newest event times that have not been reported."""
     newest: dict[int, dict[str, int]] = {}
-    for clock in built.clocks:
-        for (index, split, *_), time in clock.changed.items():
-            if split is not None:
+    for changed in [*(clock.changed for clock in built.clocks), *(feed.changed for feed in built.feeds)]:
+        for (index, split, *_), time in changed.items():
+            if split is not None and index != RELAYED:
                 known = newest.setdefault(index, {})
                 known[split] = min(time, known.get(split, time))
-        clock.changed.clear()
+        changed.clear()
     return newest
 
 
@@ -39,7 +40,8 @@ def _of_clocks(built: Builder) -> Iterator[tuple[int, str]]:
         clock = min(running, key=lambda each: each.watermark)
         is_known = clock.held_by is not None and clock.held_by[0] in clock.tracked
         index, split, *_ = is_known and clock.held_by or (min(clock.slowest() or clock.all_inputs()), None)
-        yield clock.watermark, split or built.context.inputs[index].name or built.graph.origin(clock.node)
+        file = None if index == RELAYED else built.context.inputs[index].name
+        yield clock.watermark, split or file or built.graph.origin(clock.node)
 
 
 def _of_queries(built: Builder) -> Iterator[tuple[int, str]]:

@@ -31,6 +31,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from ..graph.fed_clocks import FedClock
     from .aggregation import Aggregation
     from .chunk import Chunk
     from .clock import Clock
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
     from .merge import Merge
     from .mirror import Transactions
     from .query.step import QueryOperator
+    from .relayed_clock import RelayedClock
     from .reloaded_join import ReloadedJoin, TableVersions
     from .waypoints import Waypoint
 
@@ -55,6 +57,7 @@ class Builder(PartEdges):
         self.frame_readers: dict[Node | None, FrameBatches] = {}  # by the source whose text they parse
         self.clocks: list[Clock] = []
         self.histories: list[HistoryClock] = []  # some of the clocks
+        self.relayed_clock: RelayedClock | None = None  # one of the clocks
         self.tables: list[TableVersions] = []
         self.transactions: list[Transactions] = []
         self.queries: list[QueryOperator] = []
@@ -76,7 +79,8 @@ class Builder(PartEdges):
                 self._follow(self._add(self.entries[node]), node)
             for side, upstream in enumerate(node.inputs):
                 if self._part_of[upstream] is not self.part:
-                    self._attach(self._add(self.inlet(upstream, node, side)), upstream, [], node, side, node.is_keyed)
+                    is_prepared = node.is_keyed or self._fed_clock(node) is not None
+                    self._attach(self._add(self.inlet(upstream, node, side)), upstream, [], node, side, is_prepared)
         self._connect_waypoints()
         for join in self.generations.values():
             join.inlet = self.inlets[self._edge(join.node, MAIN)]
@@ -118,7 +122,7 @@ class Builder(PartEdges):
         if len(consumers) > 1:
             operator = self._gated(operator, node)
         for consumer, side in consumers:
-            self._attach(operator, node, [], consumer, side)
+            self._attach(operator, node, [], consumer, side, self._receiver(node) is consumer)
 
     def _gated(self, operator: Operator, node: Node) -> Operator:
         """Appends a gate, where records can wait, if one belongs after `node`. Returns the last operator."""
@@ -134,7 +138,7 @@ class Builder(PartEdges):
     ) -> None:
         """`operator` emits the output of `start`, which is to pass through `run` and then enter `node`.
 
-        `is_prepared` means that another part has already computed the keys.
+        `is_prepared` means that another part has already computed the keys, or the event times.
         """
         is_local = self._part_of[node] is self.part
         if is_local and isinstance(node, Map) and isinstance(node.step, (Filter, Transform, Spread)):
@@ -159,7 +163,9 @@ class Builder(PartEdges):
 
             self.tables.append(TableVersions(self.context, node.inputs[side], node))
             operator = self._add(self.tables[-1], operator)
-        if not is_local:
+        if not is_local and (clock := self._fed_clock(node)):
+            self._feed_clock(operator, clock)
+        elif not is_local:
             self._send_to_other_part(operator, node, side)
         elif node in self._made:
             self._add(self._made[node], operator, side)
@@ -176,7 +182,8 @@ class Builder(PartEdges):
         """Adds the loop for `run`, which also computes the keys or event times of `node`, unless it has no work."""
         is_local = self._part_of[node] is self.part
         needs_keys = bool(node.keys) and not is_prepared and (is_local or node.is_keyed)
-        needs_events = is_local and isinstance(node, Timed) and not isinstance(node, TableClock)
+        reads_times = not is_prepared if is_local else self._fed_clock(node) is not None
+        needs_events = reads_times and isinstance(node, Timed) and not isinstance(node, TableClock)
         if not (run or needs_keys or needs_events or isinstance(operator, Entry)):
             return operator
         mapping = self._mapping(operator, start, run)
@@ -200,6 +207,15 @@ class Builder(PartEdges):
 
             sender = GenerationSender(self.context, self.outlets[-1], self._generation_edge(node))
             operator = self._add(sender, operator)
+        self._add(outlet, operator)
+
+    def _feed_clock(self, operator: Operator, clock: FedClock) -> None:
+        """The keys come after the feed, because the time of a record counts even if its key fails."""
+        feed, outlet = self.feed(clock)
+        operator = self._add(feed, operator)
+        if clock.aggregate is not None:
+            operator = self._end_loop(operator, clock.node, [], clock.aggregate, 0, False)
+            operator.keeps_times = True
         self._add(outlet, operator)
 
     def _mapping(self, operator: Operator, start: Node, run: list[Map]) -> Mapping:
@@ -306,7 +322,9 @@ class Builder(PartEdges):
         """The ways from a source to this clock along which it tracks a watermark for each file or partition."""
         sources = self.graph.split_sources(node)
         is_short = self.context.is_short and any(self.graph.splits_mode(source) != 'always' for source in sources)
-        if is_short or self.context.keeps_arrival_order or any(source not in self.part.nodes for source in sources):
+        fed = self._fed_clock(node)
+        gets_notices = fed.tracks_splits if fed else all(source in self.part.nodes for source in sources)
+        if is_short or self.context.keeps_arrival_order or not gets_notices:
             return []
         return self.graph.routes(node)
 
@@ -319,6 +337,8 @@ class Builder(PartEdges):
         if node.history:
             clock = _history_clock_type(node)(self.context, node, self._routes(node))
             self.histories.append(clock)
+        elif fed := self._fed_clock(node):
+            clock = self.relayed_clock = _relayed_clock(self.context, fed, self._routes(node))
         else:
             clock = _clock_type(node)(self.context, node, self._routes(node))
         self.clocks.append(clock)
@@ -415,6 +435,15 @@ def _clock_type(node: Timed) -> type[Clock]:
     from .clock import Clock
 
     return Clock
+
+
+def _relayed_clock(context: Context, fed: FedClock, routes: list[Route]) -> RelayedClock:
+    from .relayed_clock import RelayedClock
+    from .shared_clock import SharedClock
+
+    if fed.aggregate is None:
+        return RelayedClock(context, fed.node, routes)
+    return SharedClock(context, fed.node, routes, fed.aggregate.keys[0])
 
 
 def _history_clock_type(node: Timed) -> type[HistoryClock]:

@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 
 # The input of results that belong to no file. That of a retried record is -1.
 NO_FILE = -2
+# The input of the splits that a clock knows from the readers of their source (`relayed_clock.py`).
+RELAYED = -3
 
 
 class RetryUnsafeError(BaseException):

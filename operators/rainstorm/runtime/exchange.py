@@ -56,13 +56,19 @@ def inlet_name(edge: str) -> str:
     return f'input of {edge}'
 
 
-def have_keys(present: Key, keys: Iterable[Any], records: Iterable[Any]) -> list[bool]:
-    """Whether the present code gives each record the key that it came with."""
+def keys_of(present: Key, records: Iterable[Any]) -> list[Any]:
+    """The key of each record, or the exception that computing it has raised."""
     loop = Loop()
     found: list[Any] = []
     present.write(loop, False)
     loop.add(f'put({loop.bind(canonical)}(k))')
     loop.function('put')(iter(records), lambda error, record: found.append(error), found.append)
+    return found
+
+
+def have_keys(present: Key, keys: Iterable[Any], records: Iterable[Any]) -> list[bool]:
+    """Whether the present code gives each record the key that it came with."""
+    found = keys_of(present, records)
     same = [(key,) == (now,) for key, now in zip(keys, found)]  # a tuple also finds NaN by identity
     if not all(same):
         step = present.step

@@ -16,7 +16,7 @@ from struct import error as StructError
 from .._batch import Batch
 from .._pieces import Piece
 from . import pickled_columns
-from .received import Decoded
+from .received import Decoded, Signal
 from .source_positions import decode_positions
 
 TYPE_CHECKING = False
@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 # Kind, codec, flags, size, the start and the end of the range, and the bytes of the edge and of the payload.
 HEADER = Struct('<BBBxHHHHI')
 RECORDS, WATERMARK, GENERATION = range(3)
+# For a clock (`clock_feed.py`).
+SIGNALS = NOTICE, TIMES, TIMES_END = range(7, 10)
 HAS_TIMES, HAS_SLOTS, EVENTS_ARE_TIMES, HAS_SOURCES = 1, 2, 4, 8
 SOURCES_LENGTH = Struct('<I')
 PICKLED_COLUMNS = 1
@@ -158,7 +160,7 @@ class MessagePiece(Piece):
             self._positions += found.source_positions(start)
         return None if index < 0 else self._positions[index]
 
-    def read(self, limit: int) -> Iterator[tuple[str, Decoded | int]]:
+    def read(self, limit: int) -> Iterator[tuple[str, Decoded | Signal | int]]:
         """The next `limit` of them, with their edges."""
         index = self.size - length_hint(self.cursor)
         deque(islice(self.cursor, limit), 0)
@@ -170,6 +172,9 @@ class MessagePiece(Piece):
             found = self._message
             start, stop = found.start, min(found.stop, found.start + last - index)
             found.start, index = stop, index + stop - start
+            if found.kind in SIGNALS:
+                yield found.edge, Signal(found.kind, bytes(found.payload))
+                continue
             if found.kind != RECORDS:
                 yield found.edge, found.value()
                 continue

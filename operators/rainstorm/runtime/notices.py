@@ -43,6 +43,8 @@ class Notices:
         for table in self._built.tables:
             table.notify(index, notice, is_after)
         is_about_splits = notice.get('transaction', 'open') == 'open' and 'complete' not in notice
+        for feed in self._built.feeds if is_about_splits else ():
+            feed.notify(index, notice, is_after)
         for clock in self._built.clocks:
             if is_about_splits and index in clock.tracked:
                 notify_clock = clock.after_records if is_after else clock.before_records

@@ -22,10 +22,12 @@ if TYPE_CHECKING:
 
     from .._batch import Batch as InputBatch
     from .._pieces import Piece
+    from ..graph.fed_clocks import FedClock
     from ..state.store import Changes
+    from .clock_feed import ClockFeed
     from .context import Context
     from .exchange import Inlet, Outlet, Port
-    from .received import Decoded
+    from .received import Decoded, Signal
 
 
 class PartEdges:
@@ -40,6 +42,17 @@ class PartEdges:
         self.inlets: dict[str, Inlet] = {}
         self.outlets: list[Outlet] = []
         self.ports: dict[str, Port] = {}
+        self.feeds: list[ClockFeed] = []
+
+    def _fed_clock(self, node: Node) -> FedClock | None:
+        """How the readers feed `node`, if it is such a clock."""
+        clock = self._part_of[node].fed_clock
+        return clock if clock is not None and clock.node is node else None
+
+    def _receiver(self, node: Node) -> Node:
+        """The step whose key routes the records for `node`. For a shared clock, that is its aggregate."""
+        clock = self._fed_clock(node)
+        return clock.aggregate if clock is not None and clock.aggregate is not None else node
 
     def _is_reloaded(self, node: Node, side: int) -> bool:
         """Whether input `side` of `node` is a lookup table that comes in versions."""
@@ -55,7 +68,7 @@ class PartEdges:
 
     def _is_ranked(self, node: Node) -> bool:
         """Whether the results of `node` need ranks, because a later part merges them with those of other tasks."""
-        return self.part.mode == 'keyed' and self._leaves(node)
+        return self.part.mode == 'keyed' and (self._leaves(node) or self._fed_clock(node) is not None)
 
     def _needs_ranks(self, node: Node) -> bool:
         """Whether the first step of this part needs to know the order of its input across all tasks."""
@@ -97,7 +110,7 @@ class PartEdges:
 
         return MessageBatch(data, records, read)
 
-    def read_messages(self, piece: Piece, limit: int) -> Iterator[tuple[str, Decoded | int]]:
+    def read_messages(self, piece: Piece, limit: int) -> Iterator[tuple[str, Decoded | Signal | int]]:
         """The next `limit` records and control messages of such a batch, with their edges."""
         from .messages import MessagePiece
 
@@ -106,7 +119,7 @@ class PartEdges:
 
     def routed(self, key: Any) -> Any:
         """The value whose slot decides which task of this part has the state of `key`."""
-        first = self.part.nodes[0]
+        first = self._receiver(self.part.nodes[0])
         return first.keys[0].routed((key,))[0] if first.keys else key
 
     def release(self, shares: Sequence[Sequence[int]], slot_of: Callable[[Any], int]) -> Iterator[tuple[int, Changes]]:
@@ -141,6 +154,17 @@ class PartEdges:
         self.outlets.append(outlet)
         return outlet
 
+    def feed(self, clock: FedClock) -> tuple[ClockFeed, Outlet]:
+        """The first and the last operator on the way to a fed clock."""
+        from .clock_feed import ClockFeed
+
+        self.outlet(clock.node.inputs[0], self._receiver(clock.node), 0)
+        outlet = self.outlets[-1]
+        outlet.progress = 'none'
+        outlet.has_times = clock.aggregate is not None
+        self.feeds.append(ClockFeed(self.context, clock, outlet))
+        return self.feeds[-1], outlet
+
     def _watermark_at(self, node: Node) -> int:
         """The watermark that the last step with state, up to `node`, has passed on."""
         nodes = self.graph.upstream(node)
@@ -151,6 +175,7 @@ class PartEdges:
     def inlet(self, upstream: Node, node: Node, side: int) -> Operator:
         from .exchange import Inlet
 
+        node = self._receiver(node)
         name = self._part_of[upstream].name
         edge = self._edge(node, side)
         producers = [index for index, given in enumerate(self.context.inputs) if given.part == name]

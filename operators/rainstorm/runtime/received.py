@@ -12,7 +12,15 @@ if TYPE_CHECKING:
 
     # Times, causes, keys, events and values, as in `Chunk`; a cause is the rank of the record's cause.
     Columns = Sequence[Optional[Sequence[Any]]]
-    Received = tuple[str, Union['Records', int]]  # an edge, with records or the value of a control message
+    Received = tuple[str, Union['Records', 'Signal', int]]  # an edge, with records or a control message
+
+
+class Signal:
+    """A control message for a clock (`clock_feed.py`)."""
+
+    def __init__(self, kind: int, payload: bytes) -> None:
+        self.kind = kind
+        self.payload = payload
 
 
 class Decoded:
@@ -75,15 +83,15 @@ def _joined(columns: Iterable[Iterable[Any]]) -> list[Any]:
     return joined
 
 
-def in_runs(messages: Iterable[tuple[str, Decoded | int]], most: int | None) -> Iterator[Received]:
+def in_runs(messages: Iterable[tuple[str, Decoded | Signal | int]], most: int | None) -> Iterator[Received]:
     """Join consecutive record messages of one edge, until they have `most` records."""
     run: list[Decoded] = []
     run_edge, size = '', 0
     for edge, message in messages:
-        if run and (isinstance(message, int) or edge != run_edge or not message.continues(run[-1])):
+        if run and (not isinstance(message, Decoded) or edge != run_edge or not message.continues(run[-1])):
             yield run_edge, Records(run)
             run, size = [], 0
-        if isinstance(message, int):
+        if not isinstance(message, Decoded):
             yield edge, message
             continue
         run.append(message)

@@ -236,7 +236,7 @@ class Runner:
             return self.built.queries[0].receive(piece, limit)  # type: ignore[attr-defined, no-any-return]
         from .exchange import RETRIED
         from .messages import MessagePiece
-        from .received import Records, in_runs
+        from .received import Records, Signal, in_runs
 
         if isinstance(piece, MessagePiece):
             self.context.detach = piece.source_position
@@ -254,6 +254,10 @@ class Runner:
             edge = edge.removesuffix(RETRIED)
             if isinstance(found, int) and edge in self.built.generations:
                 self.built.generations[edge].begin_generation(index, found)
+                continue
+            if isinstance(found, Signal):
+                assert self.built.relayed_clock is not None
+                self.built.relayed_clock.receive(found)
                 continue
             revision = ''  # the update in which the sender's key last changed
             if edge not in self.built.inlets:

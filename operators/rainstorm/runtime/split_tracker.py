@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from typing import Any
 
+    from ..graph.nodes import Source
     from ..graph.routes import Route
     from ..graph.time import Timed
     from .context import Context
@@ -54,14 +55,16 @@ class SplitTracker(StatefulOperator):
             if not route.source:
                 self._add_route(NO_FILE, route)
                 continue
-            for index, given in enumerate(context.inputs):
-                if given.source is route.source:
-                    rank = self._add_route(index, route)
-                    self.tracked.setdefault(index, rank)
+            for index in self._inputs_of(route.source):
+                rank = self._add_route(index, route)
+                self.tracked.setdefault(index, rank)
         self.is_strict = not node.is_hidden
         self.late = END if context.is_short and node.waits_if_short else node.late
         self.splits = self.state.table('splits')
         self.held_by: SplitId | None = None
+
+    def _inputs_of(self, source: Source) -> list[int]:
+        return [index for index, given in enumerate(self.context.inputs) if given.source is source]
 
     def _add_route(self, index: int, route: Route) -> int:
         """Registers a route of an input, and returns its rank among all routes."""

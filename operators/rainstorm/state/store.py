@@ -54,6 +54,8 @@ class StepState:
     on_load   Is given each key and value that returns to memory.
     on_spill  Is called when all keys have left it.
     passed_on Returns the entries of `task` that the new owners of its slots need too.
+    unkeyed_tables
+              Names the tables that every task has a copy of, so that they never move.
     shared_in For the name of a table, some of its values, and the other arguments of `SharedObjects.among`: the
               objects in them that a pickle would not preserve.
     """
@@ -68,6 +70,7 @@ class StepState:
         self.on_load: Callable[[Any, Any], None] | None = None
         self.on_spill: Callable[[], None] | None = None
         self.passed_on: Callable[[], dict[str, Any]] = dict
+        self.unkeyed_tables: tuple[str, ...] = ()
         self.shared_in: Callable[[Any, list[Any], int, bool], dict[int, Any]] = lambda *_: {}
         self._relieved_at: Any = None
         self.tables: dict[Any, Table] = {}
@@ -262,7 +265,7 @@ class Store:
             if entries := step.passed_on():
                 changes: Changes = {step.name: (step.signature, {TASK: (entries, [])})}
                 yield from ((share, changes) for share, slots in enumerate(shares) if slots)
-            for name, table in [named for named in step.tables.items() if named[0] != TASK]:
+            for name, table in [named for named in step.tables.items() if named[0] not in (TASK, *step.unkeyed_tables)]:
                 leaving: dict[int, list[Any]] = {}
                 for key, value in table.items():
                     share = share_of.get(slot_of(value[ENTRY_KEY] if name in ENTRY_TABLES else key))
