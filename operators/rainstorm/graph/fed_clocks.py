@@ -14,7 +14,6 @@ from __future__ import annotations
 
 from .nodes import Map
 
-
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Collection

@@ -69,7 +69,7 @@ class ClockConversion:
         return kept
 
     def waiting(self, saved: dict[Any, Any], portable: Portable, task_values: dict[str, Any]) -> dict[Any, Any]:
-        """The waiting records. A shared clock needs their keys by the new code, and their last time in `task_values`."""
+        """The waiting records. A shared clock needs their present keys, and their last time in `task_values`."""
         clock = self._clock
         entries = list(saved.values())
         keys: list[Any] = [None] * len(entries)

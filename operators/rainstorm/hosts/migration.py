@@ -112,8 +112,8 @@ class Migration:
         for inlet in self._runner.built.inlets.values():
             if self._oldest < inlet.dropped_in:
                 inlet.discard_waiting()
-                if clock := self._runner.built.relayed_clock:
-                    clock.discard_waiting()
+                if relayed := self._runner.built.relayed_clock:
+                    relayed.discard_waiting()
         for clock in self._runner.built.clocks if self._started or self._ended else ():
             if clock.state.name not in self._restored:
                 self._restored.add(clock.state.name)
