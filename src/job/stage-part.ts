@@ -19,6 +19,8 @@ export interface PlanRequest {
   readonly parallel: boolean;
   /** The Python sources that have several splits, or clock ticks. */
   readonly splitSources: readonly string[];
+  /** The Python sources whose readers may feed a clock in a later part (`graph/fed_clocks.py`). */
+  readonly relayedSources?: readonly string[] | undefined;
   /** Files keep their watermarks through stateful steps. Jobs that were stored without this keep their plan. */
   readonly perFile?: boolean | undefined;
   /** The sinks that must get the results of a keyed part in the order of a single process. */
@@ -92,6 +94,7 @@ export const stagePartSchema = z.strictObject({
   plan: z.strictObject({
     parallel: z.boolean(),
     splitSources: names,
+    relayedSources: names.optional(),
     perFile: z.boolean().optional(),
     orderedSinks: names.optional(),
     replicated: z.boolean().optional(),

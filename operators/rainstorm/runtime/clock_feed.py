@@ -61,7 +61,7 @@ class ClockFeed(Operator):
 
     def notify(self, index: int, notice: dict[str, Any], is_after: bool) -> None:
         is_own = index >= 0 and self.context.inputs[index].source is self.clock.source
-        if is_own and notice and self.clock.tracks_splits:
+        if is_own and notice and self.clock.tracks_splits and not self.context.is_out_of_order:
             self._broadcast(NOTICE, json.dumps([notice, is_after]).encode())
 
     def push(self, side: int, chunk: Chunk) -> None:

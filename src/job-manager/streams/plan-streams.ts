@@ -6,7 +6,7 @@
  * stage. The file's own process proposes those parts. A *split* is a file or partition of a source that
  * has its own event-time watermark.
  */
-import { isExternal } from '../../connectors/index.ts';
+import { isDivisible, isExternal } from '../../connectors/index.ts';
 import type { Clock } from '../../core/index.ts';
 import {
   isPipe,
@@ -16,7 +16,7 @@ import {
   type StageSpec,
   sourcesReaching,
 } from '../../job/index.ts';
-import { type DescribedSource, planStream } from '../../operator/index.ts';
+import { type DescribedSource, planStream, type StreamDescription } from '../../operator/index.ts';
 import type { DescribedJob } from './describe-job.ts';
 import { expandStreams, type StreamPlan, singlePartPlan } from './expand-streams.ts';
 import {
@@ -57,6 +57,8 @@ export interface InputFacts {
   readonly replicated?: readonly string[] | 'preferred';
   /** Absent if no source may have several readers. */
   readonly readers?: ReaderChoice;
+  /** The written stages of the stored job whose plans have `relayedSources`. */
+  readonly relaying?: readonly string[];
   /** False for an update of a job that may have been stored with several tasks before an upsert sink. */
   readonly ordersUpserts?: boolean;
   /** For a job that is only described: the data format that it has, or will get. */
@@ -75,6 +77,7 @@ export function storedFacts(stored: JobSpec): Omit<InputFacts, 'sources'> {
     perFile: stages.some(({ part }) => part?.plan.perFile === true),
     replicated: stages.flatMap(({ part }) => (part?.mode === 'replicated' ? part.of : [])),
     readers: bundledSources(stored),
+    relaying: stages.flatMap(({ part }) => (part?.plan.relayedSources ? part.of : [])),
     ...(queries && { queries }),
   };
 }
@@ -224,7 +227,9 @@ async function planOf(
   const dataFormat = spec.dataFormat ?? facts.dataFormat;
   const orderedSinks = dataFormat ? sinksOfOtherKeys({ ...spec, dataFormat }, stage, stream) : [];
   const order = orderedSinks.length > 0 ? { orderedSinks } : {};
-  const request = { parallel: true, splitSources, ...perFile, ...order };
+  const relayedSources = mayRelay(stage, stream, facts) ? timedInputs(stream, inputs, facts) : [];
+  const relays = relayedSources.length > 0 ? { relayedSources } : {};
+  const request = { parallel: true, splitSources, ...relays, ...perFile, ...order };
   const mayReplicate = replicated === 'preferred' && hasFixedTasks(stage, written);
   const parts = await planStream(commands[i], clock, {
     ...request,
@@ -236,6 +241,28 @@ async function planOf(
   });
   const isReplicated = parts.some(({ mode }) => mode === 'replicated');
   return { stream, request: { ...request, ...(isReplicated && { replicated: true }) }, parts };
+}
+
+/** Whether the readers of a stage may feed its clocks. A stored job keeps its plan. */
+function mayRelay(stage: StageSpec, { steps }: StreamDescription, facts: InputFacts): boolean {
+  if (facts.readers === 'older-nodes' || steps.some(({ kind }) => kind === 'sql')) return false;
+  if (facts.readers === 'allowed') return stage.tasks > 1;
+  return facts.relaying?.includes(stage.name) === true;
+}
+
+/** The Python sources that are read for event time, each by one source task whose records readers can share. */
+function timedInputs(
+  { sources }: StreamDescription,
+  inputs: readonly PartInput[],
+  facts: InputFacts,
+): string[] {
+  const timed = sources.filter((source) => isReadForTime(source, facts)).map(({ name }) => name);
+  return inputs
+    .filter(({ numbers, stages }) => numbers.length === 1 && stages.length === 0)
+    .filter(
+      ({ source, numbers }) => timed.includes(source) && isDivisible(facts.sources[numbers[0]]),
+    )
+    .map(({ source }) => source);
 }
 
 /** The steps with a key that run in the part that reads their source, because a clock after them tracks its files. */

@@ -24,7 +24,7 @@
  *       has missed. An earlier tick would advance the watermark and make those records late.
  */
 import { type Source, type SourceRecords, Splits } from '../../connectors/index.ts';
-import { type JobPlan, sourceReaders, stageSpecOf } from '../../job/index.ts';
+import { isBundled, type JobPlan, sourceReaders, stageSpecOf } from '../../job/index.ts';
 import type { RoutedBlock } from '../../kernels/index.ts';
 import { markerBlock, type SplitNotice, withNotice } from '../../tuples/index.ts';
 import type { ChannelPort } from '../channels/output-port.ts';
@@ -56,6 +56,8 @@ export class SourceNotices {
   readonly #ports: readonly ChannelPort[];
   /** The consumers that get notices (N3), each with the sequence number of the last record sent to it. */
   readonly #lastSeqs = new Map<number, number>();
+  /** Those of them that are readers, any of which may get the records that are addressed to the first. */
+  readonly #readers = new Set<number>();
   /** The wall clock when the source was last polled. */
   #polledAt = 0;
   /** The value of `#polledAt` in the last notice. */
@@ -75,6 +77,7 @@ export class SourceNotices {
       const getsNotices = mode !== 'stateless' && readers.includes(port.toStage);
       if (!getsNotices) continue;
       this.#lastSeqs.set(consumer, 0);
+      if (isBundled(plan, port.toStage)) this.#readers.add(consumer);
       port.hinted = (eventTimes) => {
         for (const [split, time] of eventTimes) this.#splits.hint(split, time);
       };
@@ -84,9 +87,10 @@ export class SourceNotices {
   /** The source has records, but needs the consumers' hints to choose among them. */
   get isBlocked(): boolean {
     // Once every record is acknowledged, there are no more hints to wait for.
-    const isAllAcked = [...this.#lastSeqs].every(
-      ([consumer, seq]) => this.#ports[consumer].ackedSeq >= seq,
-    );
+    const isAllAcked = [...this.#lastSeqs].every(([consumer, seq]) => {
+      const { ackedSeq, placedSeq } = this.#ports[consumer];
+      return ackedSeq >= (this.#readers.has(consumer) ? placedSeq : seq);
+    });
     if (isAllAcked) this.#splits.acknowledged();
     return this.#splits.isBlocked;
   }
