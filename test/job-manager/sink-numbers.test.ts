@@ -10,11 +10,12 @@ import {
 function storedLoad(textColumns: string[], texts: string[] = []): JobSpec {
   const job = queryJob({ query: { text: 'SELECT 1' }, data: [], flags: {}, cwd: '/shop' });
   const connector = { kind: 'sqlite', options: {}, checked: { hasRows: false } };
+  const checksDecimals = { texts, delimiter: ';', hasCommas: true, thousands: [] };
   return {
     ...job,
-    sources: [{ ...job.sources[0], decimal: ['Price'], textColumns, checksDecimals: { texts } }],
+    sources: [{ ...job.sources[0], decimal: ['Price'], textColumns, checksDecimals }],
     sink: { ...job.sink, file: 'sqlite:shop.db/items', connector },
-  } as unknown as JobSpec;
+  } as JobSpec;
 }
 
 test('only a job of 1.0.0 warns that a table may parse its unconverted text', (t) => {
