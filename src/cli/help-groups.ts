@@ -45,6 +45,7 @@ const OPTION_GROUPS: Readonly<Record<string, readonly FlagName[]>> = {
   'Replicate and repair': [
     'voters',
     'copies',
+    'deadAfter',
     'replaceAfter',
     'repairRate',
     'keepPlacement',

@@ -182,6 +182,10 @@ export const options = {
     '--copies N',
     "replicas per file, 1 to 8 (default: the cluster's current setting, initially 3)",
   ),
+  deadAfter: text(
+    '--dead-after TIME',
+    'declare a node dead only after this long a silence, up to 60s (default: about 2s)',
+  ),
   replaceAfter: textOr(
     '60s',
     '--replace-after TIME',

@@ -18,6 +18,7 @@ import {
   type UpResult,
 } from '../provision/index.ts';
 import type { CommandLine } from './command-line.ts';
+import { deadAfterOf } from './dead-after.ts';
 import { HostsView, renderError } from './format/index.ts';
 import { type Io, write } from './io.ts';
 import type { FlagName, Flags } from './options.ts';
@@ -59,6 +60,7 @@ export async function provisionUp(
   if (voters !== 1 && voters !== 3 && voters !== 5) {
     throw fault('USAGE', { problem: `--voters must be 1, 3 or 5, not ${voters}` });
   }
+  const deadAfterMs = deadAfterOf(flags.deadAfter);
   const environment = await readEnvironment(flags.envFile, io);
   const deployed = await (program === undefined
     ? Program.usual()
@@ -72,6 +74,7 @@ export async function provisionUp(
       restart,
       onlyMissing,
       voters,
+      deadAfterMs,
       service: flags.service,
       environment,
       session,

@@ -11,11 +11,14 @@
  *   L5  Who is gone stays in the table for `tombstoneMs`, so that older news of its life is refused.
  *   L6  A node that two others suspect is not waited for as somebody who could confirm: of six nodes
  *       three may die at once, and only two of the living can confirm what the third found.
+ *   L7  A suspicion lasts at least `deadAfterMs`: this node's or the suspect's, whichever is longer. The
+ *       first node to give up decides for all, so the suspect's own value must count everywhere.
  */
 import type { Claim, Status } from './claim.ts';
 import type { CoreContext } from './core-context.ts';
 import type { DeathCause } from './effects.ts';
 import { MEMBERS_MAX } from './limits.ts';
+import { unpackLoad } from './load.ts';
 import { Member } from './member.ts';
 import { suspicionSpan } from './rules.ts';
 
@@ -211,7 +214,10 @@ export class ClaimProcessor {
   }
 
   #suspicionMs(member: Member, accusers: number): number {
-    return this.#context.rules.suspicionMs(this.#span(member), accusers - 1);
+    const { rules, config } = this.#context;
+    const asked = member.load === null ? 0 : unpackLoad(member.load.figures).deadAfterMs;
+    const patienceMs = rules.patienceMs(config.deadAfterMs, asked); // L7
+    return Math.max(patienceMs, rules.suspicionMs(this.#span(member), accusers - 1));
   }
 }
 

@@ -32,6 +32,8 @@ export interface MembershipConfig {
   readonly suspicionPeriods: number;
   /** longest suspicion, in shortest ones (beta) */
   readonly suspicionMaxFactor: number;
+  /** no suspicion by this node, or of it, is shorter than this (`--dead-after`) */
+  readonly deadAfterMs: number;
   /** independent confirmations that make it shortest (K) */
   readonly confirmations: number;
   /** score at which local health ends: intervals grow by at most this + 1 */
@@ -53,6 +55,9 @@ export interface MembershipConfig {
   readonly stallMs: number;
 }
 
+/** After a longer stall, a node's operators have missed their deadlines and its servers have hung up. */
+export const DEAD_AFTER_MS_MAX = 60_000;
+
 export const defaultConfig: MembershipConfig = {
   probeIntervalMs: 125,
   probeTimeoutMs: 150,
@@ -61,6 +66,7 @@ export const defaultConfig: MembershipConfig = {
   probeOrder: 'shuffled',
   suspicionPeriods: 7.5,
   suspicionMaxFactor: 6,
+  deadAfterMs: 0,
   confirmations: 3,
   healthMax: 8,
   lifeguard: { health: true, suspicion: true, buddy: true },
@@ -80,5 +86,6 @@ export function checkConfig(config: MembershipConfig): void {
   assert(config.probeIntervalMs > 0 && config.beatIntervalMs > 0, 'periods have a length');
   assert(config.suspicionMaxFactor >= 1, 'the longest suspicion is not below the shortest');
   assert(config.beatSuspectPeriods <= config.beatFailPeriods, 'suspicion comes before death');
+  assert(config.deadAfterMs <= DEAD_AFTER_MS_MAX, 'a dead node is waited for only so long');
   assert(config.beatFanout >= 1 && config.retransmitFactor > 0, 'news is passed on');
 }

@@ -21,7 +21,13 @@ import { ClaimProcessor } from './claim-processor.ts';
 import { checkConfig, defaultConfig, type MembershipConfig } from './config.ts';
 import { CoreContext } from './core-context.ts';
 import type { Effect } from './effects.ts';
-import { type LoadClaim, type LoadFigures, packLoad, unpackLoad } from './load.ts';
+import {
+  type LoadClaim,
+  type LoadFigures,
+  type MeasuredLoad,
+  packLoad,
+  unpackLoad,
+} from './load.ts';
 import type { Member } from './member.ts';
 import { defaultMode, isHigher, type Mode, type Protocol } from './mode.ts';
 import type { Packet } from './packet.ts';
@@ -189,8 +195,9 @@ export class MembershipCore {
   }
 
   /** Gives this node's own figures to travel with what it sends. */
-  setLoad(figures: LoadFigures): void {
+  setLoad(measured: MeasuredLoad): void {
     const context = this.#context;
+    const figures = { ...measured, deadAfterMs: context.config.deadAfterMs };
     const version = ((context.load?.version ?? 0) + 1) >>> 0;
     context.load = { key: context.key, version, figures: packLoad(figures) };
   }

@@ -24,7 +24,7 @@ import { MembershipCore, type MemberView } from './core.ts';
 import type { Datagrams } from './datagrams.ts';
 import type { Effect, MemberEvent } from './effects.ts';
 import { SEEDS_MAX } from './limits.ts';
-import type { LoadFigures } from './load.ts';
+import type { MeasuredLoad } from './load.ts';
 import type { Mode, Protocol } from './mode.ts';
 import type { Packet } from './packet.ts';
 import { ReplayGuard } from './replay-guard.ts';
@@ -188,7 +188,7 @@ export class MembershipDriver {
   }
 
   /** The figures of this node, to be shown wherever members are listed. */
-  setLoad(figures: LoadFigures): void {
+  setLoad(figures: MeasuredLoad): void {
     this.#core.setLoad(figures);
   }
 

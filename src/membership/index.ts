@@ -17,6 +17,7 @@
 export { type Claim, keyOf, nodeIdOf, type Status, supersedes } from './claim.ts';
 export { decodePacket, encodePacket, packetBytes } from './codec.ts';
 export {
+  DEAD_AFTER_MS_MAX,
   defaultConfig,
   type Lifeguard,
   type MembershipConfig,
@@ -40,7 +41,7 @@ export type { DeathCause, Effect, MemberEvent, NodeRef } from './effects.ts';
 export { HostNames } from './host-names.ts';
 export { bindIp, mappedIp, peerIp } from './ip-addresses.ts';
 export { DATAGRAM_BYTES_MAX, PACKET_BYTES_MAX, SEAL_BYTES } from './limits.ts';
-export { type LoadFigures, loadFields } from './load.ts';
+export { type LoadFigures, loadFields, type MeasuredLoad } from './load.ts';
 export type { Member } from './member.ts';
 export { defaultMode, type Mode, type Protocol } from './mode.ts';
 export type { Body, Packet, Sender } from './packet.ts';

@@ -12,9 +12,13 @@ export const loadFields = [
   'memoryMiB',
   'tasks',
   'diskFreeMiB',
+  'deadAfterMs',
 ] as const;
 
 export type LoadFigures = Readonly<Record<(typeof loadFields)[number], number>>;
+
+/** What a node measures. `deadAfterMs` is its setting, which says how long others should wait for it. */
+export type MeasuredLoad = Omit<LoadFigures, 'deadAfterMs'>;
 
 /** The figures of one member as they travel. */
 export interface LoadClaim {
@@ -37,7 +41,7 @@ export function packLoad(load: LoadFigures): readonly number[] {
 /** What `packLoad` made, here or by a newer release with more fields. */
 export function unpackLoad(figures: readonly number[]): LoadFigures {
   const [tuplesInPerSecond = 0, tuplesOutPerSecond = 0, busyPermille = 0, ...rest] = figures;
-  const [loopDelayMs = 0, memoryMiB = 0, tasks = 0, diskFreeMiB = 0] = rest;
+  const [loopDelayMs = 0, memoryMiB = 0, tasks = 0, diskFreeMiB = 0, deadAfterMs = 0] = rest;
   const process = { busyPermille, loopDelayMs, memoryMiB };
-  return { tuplesInPerSecond, tuplesOutPerSecond, ...process, tasks, diskFreeMiB };
+  return { tuplesInPerSecond, tuplesOutPerSecond, ...process, tasks, diskFreeMiB, deadAfterMs };
 }

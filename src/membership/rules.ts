@@ -3,7 +3,7 @@
  * test can take one away and see that it is missed.
  */
 import { supersedes } from './claim.ts';
-import type { MembershipConfig } from './config.ts';
+import { DEAD_AFTER_MS_MAX, type MembershipConfig } from './config.ts';
 import { type ProbeOrder, RandomOrder, ShuffledOrder } from './probe-order.ts';
 
 export interface Rules {
@@ -14,6 +14,8 @@ export interface Rules {
   /** how often a claim is passed on among `members`: lambda log n of SWIM section 4.1 */
   readonly retransmissions: (members: number, factor: number) => number;
   readonly suspicionMs: typeof suspicionMs;
+  /** the shortest suspicion, from this node's `deadAfterMs` and the one that the suspect asked for */
+  readonly patienceMs: (own: number, asked: number) => number;
   readonly probeOrder: (order: MembershipConfig['probeOrder']) => ProbeOrder;
 }
 
@@ -22,6 +24,7 @@ export const standardRules: Rules = {
   refutation: (own, accused) => Math.max(own, accused) + 1,
   retransmissions: (members, factor) => Math.ceil(factor * Math.log2(members + 1)),
   suspicionMs,
+  patienceMs: (own, asked) => Math.max(own, Math.min(asked, DEAD_AFTER_MS_MAX)),
   probeOrder: (order) => (order === 'random' ? new RandomOrder() : new ShuffledOrder()),
 };
 

@@ -15,6 +15,7 @@
  *   cluster.key                    mode 0600
  *   node.sh                        starts the node (`launcher.ts`), which joins the hosts in node.seeds
  *   node.env                       the variables of --env-file, mode 0600
+ *   node.dead-after                the value of --dead-after, which later commands keep
  *   node.pid                       process id, its start time and its version; node.log beside it
  *   data/                          the data directory of the node
  *

@@ -1,5 +1,6 @@
 /** What a host reports about its running node, and what follows from that. Pure. */
 import { fault } from '../core/index.ts';
+import { parseDuration } from '../job/index.ts';
 import type { RemoteFacts } from './remote-script.ts';
 
 export interface NodeProcess {
@@ -8,6 +9,8 @@ export interface NodeProcess {
   /** Something other than `up` or its service has started it. */
   readonly isForeign: boolean;
   readonly staysMember: boolean;
+  /** Its `--dead-after`; 0 without one. */
+  readonly deadAfterMs: number;
   /** It has not read the host's current `node.env`. */
   readonly hasOldEnvironment: boolean;
   /** The systemd unit that runs it. */
@@ -30,6 +33,7 @@ export function readNodeProcess(facts: RemoteFacts): NodeProcess | null {
     version: facts.get('hash') ?? '',
     isForeign: facts.get('foreign') === 'yes',
     staysMember: facts.get('stays') === 'yes',
+    deadAfterMs: parseDuration(facts.get('dead_after') ?? '') ?? 0,
     hasOldEnvironment: facts.get('environment') === 'old',
     supervisor: unit === '' ? null : { unit, isUserUnit, isOurs: unit === facts.get('unit') },
   };
@@ -46,10 +50,17 @@ export function stopSignalOf(staysMember: boolean): 'TERM' | 'KILL' {
 /** How the node differs from the one that `up` would start, to follow "left running"; or null. */
 export function difference(
   node: NodeProcess,
-  wanted: { readonly version: string; readonly isService: boolean },
+  wanted: {
+    readonly version: string;
+    readonly isService: boolean;
+    /** null if no `up` has set it */
+    readonly deadAfterMs: number | null;
+  },
 ): string | null {
   if (node.version !== wanted.version) return 'another version';
   if (node.hasOldEnvironment) return 'with the old environment';
+  const { deadAfterMs } = wanted;
+  if (deadAfterMs !== null && deadAfterMs !== node.deadAfterMs) return 'with the old --dead-after';
   if (wanted.isService && node.supervisor?.isOurs !== true) return 'outside its service';
   return null;
 }

@@ -1,4 +1,5 @@
 /** Writes what starts a host's node: its launcher and, for a service, its systemd unit. */
+import { formatDuration } from '../job/index.ts';
 import { launcherScript } from './launcher.ts';
 import { stopSignalOf } from './node-process.ts';
 import type { RemoteHost } from './remote-host.ts';
@@ -12,22 +13,26 @@ export interface NodeSetup {
   readonly version: string;
   readonly bind: string;
   readonly voters: number;
+  /** 0 for the default. A version without the option does not get it. */
+  readonly deadAfterMs: number;
   readonly hasKey: boolean;
   readonly isService: boolean;
 }
 
 /** @throws HOST_UNFIT */
 export async function setUpNode(far: RemoteHost, setup: NodeSetup): Promise<void> {
-  const { dir, version, bind, voters, hasKey, isService } = setup;
+  const { dir, version, bind, voters, deadAfterMs, hasKey, isService } = setup;
   const { name, nodePort, advertise } = far.host;
   const facts = await far.task('inspect', [version, ...UNIT_VARIABLES], SETUP_MS);
   const staysMember = facts.get('can_stay') === 'yes';
+  const isPatient = deadAfterMs > 0 && facts.get('can_wait') === 'yes';
   const args = [
     ...['node', '--bind', bind, '--port', String(nodePort)],
     ...['--data', `${dir}/data`, '--voters', String(voters)],
     ...(advertise === null ? [] : ['--advertise', advertise]),
     ...(hasKey ? ['--key-file', `${dir}/cluster.key`] : []),
     ...(staysMember ? ['--stay-member'] : []),
+    ...(isPatient ? ['--dead-after', formatDuration(deadAfterMs)] : []),
   ];
   await far.task('place', ['node.sh', launcherScript({ dir, version, args })]);
   if (!isService) return;

@@ -55,7 +55,9 @@ is_alive() {
 }
 
 # A node sets its process title, which joins the arguments with spaces.
-has_argument() { tr '\0 ' '\n\n' 2>/dev/null <"/proc/$pid/cmdline" | tail -n +2 | grep -qxF -e "$1"; }
+node_arguments() { tr '\0 ' '\n\n' 2>/dev/null <"/proc/$pid/cmdline" | tail -n +2; }
+has_argument() { node_arguments | grep -qxF -e "$1"; }
+argument_after() { node_arguments | tr = '\n' | sed -n "/^$1\$/{n;p;}" | tail -n 1; }
 
 # A number or an id in the lock file $lock (storage/lock-file.ts).
 lock_field() { grep -o "\"$1\":[^,}]*" "$lock" 2>/dev/null | head -n 1 | cut -d : -f 2 | tr -d '"'; }
@@ -85,6 +87,7 @@ say_node() {
   say hash "$hash"
   say foreign "$foreign"
   if has_argument --stay-member; then say stays yes; fi
+  say dead_after "$(argument_after --dead-after)"
   [ ! -f "$dir/node.env" ] || holds "$dir/node.env.reader" "$pid $start" || say environment old
   find_supervisor
   say supervisor "$supervisor"
@@ -197,6 +200,7 @@ probe() {
   chmod 700 "$dir" && mkdir -p "$dir/incoming" "$dir/versions" || fail "cannot write to $dir"
   say key "$([ -f "$dir/cluster.key" ] && hash_of "$dir/cluster.key")"
   if [ -f "$dir/node.env" ]; then say variables yes; fi
+  say kept_dead_after "$([ -f "$dir/node.dead-after" ] && cat "$dir/node.dead-after")"
   say seeds "$([ -f "$dir/node.seeds" ] && cat "$dir/node.seeds")"
   if [ -n "$(ls -A "$dir/data/control" 2>/dev/null)" ]; then say data yes; else say data no; fi
   program="$dir/versions/$1/rainstorm"
@@ -277,9 +281,10 @@ place_env() {
   say_node
 }
 
-# inspect <hash> <variable ...>: whether that version has --stay-member, and these variables of the login.
+# inspect <hash> <variable ...>: whether that version has --stay-member and --dead-after, and these variables of the login.
 inspect() {
   if "$dir/versions/$1/rainstorm" node --stay-member --help >/dev/null 2>&1 </dev/null; then say can_stay yes; fi
+  if "$dir/versions/$1/rainstorm" node --help 2>/dev/null </dev/null | grep -qF -e --dead-after; then say can_wait yes; fi
   shift
   for variable in "$@"; do
     if value=$(printenv "$variable"); then say "$variable" "$value"; fi
@@ -367,7 +372,7 @@ clean() {
   remove_data || fail "cannot remove all files in $dir/data"
   rm -rf -- versions incoming current cluster.key node.pid node.pid.new node.log node.log.1 start.lock \
     node.sh node.sh.new node.seeds node.seeds.new node.first node.env node.env.new node.env.reader \
-    .rainstorm-host .rainstorm-host.* || fail "cannot remove all files in $dir"
+    node.dead-after node.dead-after.new .rainstorm-host .rainstorm-host.* || fail "cannot remove all files in $dir"
   left=$(entries_of . | grep -vx -e '\.rainstorm-node' -e hosts -e data | head -n 3 | tr '\n' ' ')
   say left "$left"
   [ -n "$left" ] && return

@@ -1,5 +1,6 @@
 /** The steps of `up` on one host: look, copy, start. */
 import { fault, isFault, present, sleep } from '../core/index.ts';
+import { formatDuration, parseDuration } from '../job/index.ts';
 import { formatAddress, isLoopback, parseAddress } from '../transport/index.ts';
 import { readView, type View } from './health.ts';
 import type { ClusterKeyFile } from './key-choice.ts';
@@ -43,6 +44,8 @@ interface Found {
   readonly seeds: readonly string[];
   readonly hasUnit: boolean;
   readonly hasVariables: boolean;
+  /** the `--dead-after` of an earlier `up` */
+  readonly deadAfterMs: number | null;
 }
 
 export interface UpContext {
@@ -50,6 +53,7 @@ export interface UpContext {
   readonly restart: boolean;
   readonly onlyMissing: boolean;
   readonly voters: number;
+  readonly deadAfterMs?: number | undefined;
   readonly service?: boolean;
   readonly environment?: string | undefined;
   readonly onProgress: (progress: Progress) => void;
@@ -109,7 +113,11 @@ export class UpWork {
   /** How the running node differs from the one that would be started; null if it does not. */
   get difference(): string | null {
     if (this.#node === null) return null;
-    return difference(this.#node, { version: this.#program.sha256, isService: this.#isService });
+    return difference(this.#node, {
+      version: this.#program.sha256,
+      isService: this.#isService,
+      deadAfterMs: this.#deadAfterMs,
+    });
   }
 
   get wantsRestart(): boolean {
@@ -128,6 +136,10 @@ export class UpWork {
   /** A node stays a service until `down --clean`. */
   get #isService(): boolean {
     return this.#context.service === true || this.#looked.hasUnit;
+  }
+
+  get #deadAfterMs(): number | null {
+    return this.#context.deadAfterMs ?? this.#looked.deadAfterMs;
   }
 
   get #looked(): Found {
@@ -160,6 +172,7 @@ export class UpWork {
       seeds: facts.get('seeds')?.match(/[^,]+/g) ?? [],
       hasUnit: Boolean(facts.get('unit')),
       hasVariables: facts.get('variables') === 'yes',
+      deadAfterMs: parseDuration(facts.get('kept_dead_after') ?? ''),
     };
     this.#node = readNodeProcess(facts);
     if (this.#isService && !facts.get('manager')) {
@@ -199,6 +212,21 @@ export class UpWork {
     else await this.#copy();
     this.#version =
       (await this.far.task('adopt', [this.#program.sha256], ADOPT_MS)).get('version') ?? '';
+    await this.#placeDeadAfter();
+  }
+
+  /** Keeps the value for later commands. @throws HOST_UNFIT if the program would ignore it */
+  async #placeDeadAfter(): Promise<void> {
+    const ms = this.#deadAfterMs;
+    if (ms === null) return;
+    if (ms > 0) {
+      const facts = await this.far.task('inspect', [this.#program.sha256], ADOPT_MS);
+      if (facts.get('can_wait') !== 'yes') {
+        const reason = `${this.#program.path} does not support --dead-after; deploy a later release, or pass --dead-after 0`;
+        throw fault('HOST_UNFIT', { host: this.name, reason });
+      }
+    }
+    await this.far.task('place', ['node.dead-after', formatDuration(ms)]);
   }
 
   async #placeKey({ path, bytes }: ClusterKeyFile): Promise<void> {
@@ -324,6 +352,7 @@ export class UpWork {
       version,
       bind,
       voters,
+      deadAfterMs: this.#deadAfterMs ?? 0,
       hasKey: this.#hasKey,
       isService: this.#isService,
     });

@@ -38,6 +38,8 @@ export interface UpRequest {
   /** bring the program only to hosts where no node runs */
   readonly onlyMissing: boolean;
   readonly voters: number;
+  /** the nodes' `--dead-after`; without it, hosts keep the value that they have */
+  readonly deadAfterMs?: number | undefined;
   /** install the nodes as systemd services */
   readonly service?: boolean;
   /** the nodes' variables, from `environmentScript`; without it, hosts keep those that they have */

@@ -49,6 +49,11 @@ test.serial('mistakes at the start are told in one sentence each', async (t) => 
       /other nodes cannot reach this node at 0\.0\.0\.0:\d+; pass --advertise/,
     ],
     ['copies', ['--copies', '9', ...elsewhere], /--copies must be between 1 and 8/],
+    [
+      'patience',
+      ['--dead-after', '2m', ...elsewhere],
+      /--dead-after must be a duration of up to 60s/,
+    ],
     ['duration', ['--replace-after', 'soon', ...elsewhere], /--replace-after must be a duration/],
     [
       'rate',

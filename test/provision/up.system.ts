@@ -111,7 +111,7 @@ testUnless(
     place.removeHost('gone');
     place.removeHost('away');
     await writeBlankLog(join(place.dir(1), 'data', 'control'));
-    const first = await place.run('up', '--json', '--bin', old);
+    const first = await place.run('up', '--json', '--bin', old, '--dead-after', '9s');
     t.is(first.code, 3, first.stderr);
     t.regex(first.stderr, /lost: cannot connect to lost by SSH/);
     t.regex(first.stderr, /1 of 3 hosts failed \(lost\)/);
@@ -136,8 +136,16 @@ testUnless(
     for (const { action } of rowsOf(reported)) t.regex(action, /left running another version/);
     t.deepEqual(place.pids(), pids);
 
+    const shorter = await place.run('up', '--json', '--bin', old, '--dead-after', '3s');
+    for (const { action } of rowsOf(shorter)) t.regex(action, /with the old --dead-after/);
+
     const broken = join(dir, 'broken');
     writeFileSync(broken, '#!/bin/sh\n[ "$1" = version ]\n');
+    const unable = await place.run('up', '--bin', broken, '--restart');
+    t.regex(oneLine(unable.stderr), /does not support --dead-after/);
+    t.deepEqual(place.pids(), pids);
+
+    writeFileSync(broken, '#!/bin/sh\necho --dead-after\n[ "$1" = version ]\n');
     const stopped = await place.run('up', '--bin', broken, '--restart');
     t.is(stopped.code, 3, stopped.stderr);
     t.regex(stopped.stderr, /the upgrade stopped after 0 of 2 nodes because the host vm2 failed/);
@@ -154,6 +162,9 @@ testUnless(
       t.regex(version ?? '', /^0\.0\.2 /);
     }
     t.false(pids.some(isRunning));
+    for (const pid of place.pids()) {
+      t.regex(readFileSync(`/proc/${pid}/cmdline`, 'utf8'), /--dead-after[ \0]3s/);
+    }
 
     const members = await place.run('members', '--data', join(place.dir(0), 'data'));
     t.regex(members.stdout, /BOOT ID +VERSION\n/);

@@ -13,6 +13,7 @@
 import { type Random, randomId, seededRandom } from '../../src/core/index.ts';
 import {
   decodePacket,
+  defaultConfig,
   type Effect,
   encodePacket,
   type MemberEvent,
@@ -31,6 +32,8 @@ export interface WorldOptions {
   readonly seed: number;
   readonly nodes: number;
   readonly config?: MembershipConfig;
+  /** the `deadAfterMs` of each node, in place of the one in `config` */
+  readonly deadAfterMs?: readonly number[];
   readonly mode?: Mode;
   readonly rules?: Rules;
   readonly network?: NetworkConditions;
@@ -152,7 +155,7 @@ export class World {
   /** Starts a crashed node again, at its address, as a new node. `incarnation` is its clock. */
   restart(index: number, seeds: readonly number[], incarnation = this.#clock()): void {
     const node = this.nodes[index];
-    node.core = this.#core(node.address, incarnation, this.#options.mode);
+    node.core = this.#core(index, node.address, incarnation, this.#options.mode);
     node.up = true;
     node.pause = null;
     node.inbox.length = 0;
@@ -202,14 +205,14 @@ export class World {
   #add(mode?: Mode): SimNode {
     const index = this.nodes.length;
     const address = `10.0.${index >> 8}.${index & 255}:7000`;
-    const node = new SimNode(index, this.#core(address, this.#clock(), mode));
+    const node = new SimNode(index, this.#core(index, address, this.#clock(), mode));
     this.nodes.push(node);
     this.#byAddress.set(address, node);
     return node;
   }
 
-  #core(address: string, incarnation: number, mode?: Mode): MembershipCore {
-    const { config, rules } = this.#options;
+  #core(index: number, address: string, incarnation: number, mode?: Mode): MembershipCore {
+    const { config = defaultConfig, rules, deadAfterMs } = this.#options;
     return new MembershipCore({
       address,
       boot: randomId(this.random),
@@ -217,7 +220,7 @@ export class World {
       random: seededRandom(this.random.u32()),
       now: this.now,
       ...(mode === undefined ? {} : { mode }),
-      ...(config === undefined ? {} : { config }),
+      config: { ...config, deadAfterMs: deadAfterMs?.[index] ?? config.deadAfterMs },
       ...(rules === undefined ? {} : { rules }),
     });
   }

@@ -7,6 +7,7 @@ import { parseDuration } from '../../job/index.ts';
 import { type ClusterNodeOptions, NodeSupervisor } from '../../node/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
+import { deadAfterOf } from '../dead-after.ts';
 import type { Io } from '../io.ts';
 import type { Flags } from '../options.ts';
 import { PAGE_FLAGS, serveNode, wantsPage } from '../serve-page.ts';
@@ -66,6 +67,7 @@ function optionsOf(flags: Flags, io: Io): ClusterNodeOptions {
     keyFile: keyFile === undefined ? null : resolve(io.cwd, keyFile),
     voters,
     copies,
+    deadAfterMs: deadAfterOf(flags.deadAfter),
     replaceAfterMs: replaceAfterOf(flags.replaceAfter),
     repairBytesPerSecond: repairRateOf(flags.repairRate),
     dropRate: dropRateOf(flags.dropRate),
@@ -129,6 +131,7 @@ leaves the cluster. With --stay-member, it keeps its vote instead, as a node tha
     'keepPlacement',
     'voters',
     'copies',
+    'deadAfter',
     'replaceAfter',
     'repairRate',
     'dropRate',

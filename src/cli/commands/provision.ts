@@ -92,8 +92,8 @@ need a cluster key, which is created if it does not exist.
 replicas and jobs have recovered, and it stops at the first node or job that does not.
 
 --service installs a systemd unit on each host, so that its node starts at boot and after a crash.
---env-file gives the nodes variables, such as passwords. Hosts keep both for later commands. A running
-node gets them at its next start; add --restart to apply them now.`,
+--env-file gives the nodes variables, such as passwords. Hosts keep both, and --dead-after, for later
+commands. A running node gets them at its next start; add --restart to apply them now.`,
   flags: [
     ...reaching,
     'bin',
@@ -102,11 +102,12 @@ node gets them at its next start; add --restart to apply them now.`,
     'service',
     'restart',
     'voters',
+    'deadAfter',
   ] satisfies readonly FlagName[],
   optionTexts: {
     restart: {
       form: '--restart',
-      says: 'apply a new version, --env-file or --service to running nodes, one at a time',
+      says: 'apply a new version or new settings to running nodes, one at a time',
     },
   },
   words: [0, 0],

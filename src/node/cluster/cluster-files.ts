@@ -13,6 +13,7 @@ import type { Clock, Logger, Random, RequestLog } from '../../core/index.ts';
 import {
   ClusterFiles,
   ControlPlacement,
+  defaultClientLimits,
   fileMethods,
   LocalFileSystem,
   openStoreId,
@@ -75,6 +76,8 @@ export interface ClusterFilePartsOptions {
   readonly log: Logger;
   /** What this node sends to make copies anew, at most; the usual unless given. */
   readonly repairBytesPerSecond?: number | undefined;
+  /** A dead replica holds up its files this much longer than usual, so requests wait longer too. */
+  readonly deadAfterMs: number;
 }
 
 export class ClusterFileParts {
@@ -110,7 +113,8 @@ export class ClusterFileParts {
       known,
       ...(repairBytesPerSecond === undefined ? {} : { repairBytesPerSecond }),
     });
-    this.fs = new ClusterFiles({ ...shared, local: this.#replicas.files() });
+    const limits = { patienceMs: defaultClientLimits.patienceMs + options.deadAfterMs };
+    this.fs = new ClusterFiles({ ...shared, local: this.#replicas.files(), limits });
     this.#driver = new PointDriver({ control: control.log, clock, log });
   }
 

@@ -29,7 +29,7 @@ import {
 import { ringOrder, ringPointOf } from '../../control/index.ts';
 import { type Closer, closeAll, isFault, reasonOf } from '../../core/index.ts';
 import { forAnyRelease } from '../../job-manager/index.ts';
-import { MembershipDriver } from '../../membership/index.ts';
+import { defaultConfig, MembershipDriver } from '../../membership/index.ts';
 import { diskFailureOf } from '../../storage/index.ts';
 import {
   type ClusterKeys,
@@ -299,7 +299,7 @@ export class ClusterNode implements ClusterService {
 
 async function openNode(base: BaseParts): Promise<ClusterNode> {
   const { options, closers, dir, clock, random, log, boot, keys } = base;
-  const { sync = 'group', repairBytesPerSecond, threads } = options;
+  const { sync = 'group', repairBytesPerSecond, threads, deadAfterMs = 0 } = options;
   const keyed = keys !== null;
   const store = await openNodeStore({ ...base, root: dir.hydfs, sync });
   closers.push(() => store.files.close());
@@ -341,6 +341,7 @@ async function openNode(base: BaseParts): Promise<ClusterNode> {
     log,
     keys,
     boot,
+    config: { ...defaultConfig, deadAfterMs },
     dropRate: options.dropRate,
   });
   closers.push(() => membership.close());
@@ -373,6 +374,7 @@ async function openNode(base: BaseParts): Promise<ClusterNode> {
     store,
     nodeId: membership.self.id,
     repairBytesPerSecond,
+    deadAfterMs,
   });
   closers.push(() => files.close());
   const { fs } = files;

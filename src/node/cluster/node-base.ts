@@ -38,6 +38,8 @@ export interface ClusterNodeOptions {
   readonly copies?: number | undefined;
   /** A voter that has been dead this long is replaced. Default: one minute. */
   readonly replaceAfterMs?: number | undefined;
+  /** The shortest silence after which a node is declared dead. Default: about two seconds. */
+  readonly deadAfterMs?: number | undefined;
   /** Limits what this node sends for re-replication. */
   readonly repairBytesPerSecond?: number | undefined;
   /** For experiments: the share of membership datagrams to drop. */
