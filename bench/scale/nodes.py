@@ -19,7 +19,7 @@ REPLICAS = 3
 
 
 class Cluster:
-    """Failovers would add work, so there is one voter, a patient failure detector, and a session for each node."""
+    """Restarts would add work, so tasks keep their nodes, the failure detector is patient, and there is one voter."""
 
     def __init__(self, executable: str, folder: Path, size: int, first_port: int) -> None:
         self.executable = executable
@@ -34,7 +34,7 @@ class Cluster:
         patience = ['--dead-after', '30s'] if '--dead-after' in usage else []
         try:
             for address in self.addresses:
-                self._start(address, patience)
+                self._start(address, ['--keep-placement', *patience])
             self._wait_until_settled()
         except BaseException:
             self.__exit__()

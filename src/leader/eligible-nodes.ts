@@ -31,15 +31,6 @@ export function expectedNodes({ control, links }: LeaderState): string[] {
   return isCluster ? ids.filter((node) => !links.has(node)) : [];
 }
 
-/** Tasks per node, over all jobs: attempts, and assignments under way. */
-export function loadOf(state: LeaderState): Map<string, number> {
-  const load = new Map<string, number>();
-  const add = (node: string): Map<string, number> => load.set(node, (load.get(node) ?? 0) + 1);
-  for (const run of state.runs.values()) for (const { node } of run.attempts.values()) add(node);
-  for (const command of state.pending.values()) if (command.kind === 'assign') add(command.node);
-  return load;
-}
-
 /** The rejections that apply to `task`. The tasks of a stage have the same needs, unless they are sources. */
 export function rejectionsOf(job: JobTurn, task: TaskPlace): Rejection[] {
   return job.run.rejections.filter((rejection) => needsOf(rejection) === needsOf(task));

@@ -42,7 +42,6 @@ export { Leader } from './leader.ts';
 export { backlogsOf, costOf, describeLimit, type Limit, limitOf, tuplesOfOne } from './limit.ts';
 export type { StopMode, SubmitOptions } from './requests.ts';
 export { checkUpdatable } from './requests.ts';
-export { TaskPlacement } from './scheduler.ts';
 export { describeStaleViews } from './server-views.ts';
 export { inputStages, queuedFor, resultCount, sentTo, writingStages } from './stage-graph.ts';
 export {

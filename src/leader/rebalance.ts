@@ -1,22 +1,22 @@
 /**
- * Spreads the tasks of a cluster over its nodes again, after restarts and when a node joins.
+ * Moves running tasks to where they are less crowded: after restarts, when a node joins, and when loads have changed.
  *
  * A move is an ordinary assignment. The new attempt fences the old one and continues its log, as
  * after a failure, so results stay exactly-once.
  *
- * 1. A task moves from a to b only if tasks(b) / cores(b) < (tasks(a) - 1) / cores(a). Each move
- *    lowers the sum of tasks * (tasks - 1) / cores, so moves come to an end. Nodes with equal cores
- *    then differ by one task at most.
- * 2. Moves begin once such a move has been possible for `STABLE_MS`, with the same nodes.
+ * 1. `scheduler.ts` chooses the move, among the tasks that `movable-tasks.ts` and `load-history.ts` allow.
+ * 2. Moves begin once some move has been possible for `STABLE_MS`, with the same nodes.
  * 3. The next task moves when the last one is running, or after `MOVE_MS_MAX`.
  * 4. Only jobs whose tasks all run, and whose keys are not moving, give up tasks.
- * 5. The task that recovers fastest goes first. `movable-tasks.ts` says which tasks stay.
  */
-import { isStateful, stageSpecOf } from '../job/index.ts';
-import { targetsFor } from './eligible-nodes.ts';
+import { taskKey } from '../control/index.ts';
+import { avoidedFor, coresOf } from './eligible-nodes.ts';
 import { type JobTurn, jobTurn, jobTurns } from './job-turn.ts';
+import { isResting, type Position, STEPS_PER_CORE, withMove } from './load-history.ts';
 import { movesFreely } from './movable-tasks.ts';
+import { chooseMove, type MovableTask, type Move } from './scheduler.ts';
 import type { AttemptRecord, Balance } from './state.ts';
+import { crowdingOf, historyOf, loadOf, measureLoads, recoveryBytesOf } from './task-loads.ts';
 import { allAtWork, moveTask } from './tasks.ts';
 import type { Turn } from './turn.ts';
 
@@ -27,20 +27,19 @@ export const STABLE_MS = 5000;
 /** One task with a long recovery must not keep other jobs from spreading out for ever. */
 const MOVE_MS_MAX = 300_000;
 
-interface Move {
+interface RunningTask extends MovableTask {
   readonly job: JobTurn;
   readonly attempt: AttemptRecord;
-  readonly to: string;
-  /** The difference of the two sides in (1). */
-  readonly gain: number;
 }
 
-/** Starts the next move, if one is due. */
+/** Measures the tasks, and starts the next move if one is due. */
 export function rebalance(turn: Turn): void {
-  const { balance, links } = turn.state;
+  for (const job of jobTurns(turn)) measureLoads(job);
   if (isMoving(turn)) return;
-  const move = bestMove(turn);
-  const nodes = [...links.keys()].sort().join();
+  const { balance, links, withdrawn } = turn.state;
+  const available = [...links.keys()].filter((node) => !withdrawn.has(node));
+  const nodes = available.sort().join();
+  const move = bestMove(turn, nodes);
   const enter = (next: Balance): void => {
     turn.state = { ...turn.state, balance: next };
   };
@@ -49,8 +48,9 @@ export function rebalance(turn: Turn): void {
     return enter({ kind: 'uneven', nodes, since: turn.at });
   }
   if (balance.kind === 'uneven' && turn.at - balance.since < STABLE_MS) return;
-  const { job, attempt, to } = move;
-  moveTask(job, attempt, to, 'to even out the load');
+  const { job, attempt } = move.task;
+  recordMove(job, attempt, { at: turn.at, node: move.to, nodes });
+  moveTask(job, attempt, move.to, 'to even out the load');
   enter({ kind: 'moving', nodes, since: turn.at, job: job.id });
 }
 
@@ -63,36 +63,50 @@ function isMoving(turn: Turn): boolean {
   return job?.record.state === 'running' && !allAtWork(job);
 }
 
-function bestMove(turn: Turn): Move | null {
-  const { links, withdrawn } = turn.state;
-  const load = steadyLoad(turn);
-  const fullness = (node: string, without = 0): number =>
-    ((load.get(node) ?? 0) - without) / Math.max(1, links.get(node)?.cores ?? 1);
-  const available = [...links.keys()].filter((node) => !withdrawn.has(node));
-  const lowest = Math.min(...available.map((node) => fullness(node)));
-  let best: Move | null = null;
-  for (const job of jobTurns(turn).filter(isSteady)) {
-    for (const attempt of job.run.attempts.values()) {
-      const remaining = fullness(attempt.node, 1);
-      if (remaining <= lowest || !movesFreely(job.plan, attempt)) continue;
-      for (const to of targetsFor(job, attempt)) {
-        const move = { job, attempt, to, gain: remaining - fullness(to) };
-        if (move.gain > 0 && (best === null || isBetter(move, best))) best = move;
-      }
-    }
-  }
-  return best;
+function bestMove(turn: Turn, nodes: string): Move<RunningTask> | null {
+  const cores = new Map([...turn.state.links].map(([node, facts]) => [node, facts.cores]));
+  // Tasks that are trying one node after another do not count, or they would push others around.
+  const crowding = crowdingOf(turn, cores, (_, { gauge }) => gauge.unreachableSince === null);
+  const saturated = saturatedNodes(turn);
+  const steady = jobTurns(turn).filter(isSteady);
+  const movable = steady.flatMap((job) => movableTasks(job, nodes, saturated));
+  return chooseMove(crowding, movable);
 }
 
-/** Tasks per node. Those that are trying one node after another do not count, or they would push others around. */
-function steadyLoad({ state }: Turn): Map<string, number> {
-  const load = new Map<string, number>();
-  for (const run of state.runs.values()) {
-    for (const { node, gauge } of run.attempts.values()) {
-      if (gauge.unreachableSince === null) load.set(node, (load.get(node) ?? 0) + 1);
+function movableTasks(job: JobTurn, nodes: string, saturated: ReadonlySet<string>): RunningTask[] {
+  const capable = [...coresOf(job).keys()];
+  const tasks: RunningTask[] = [];
+  for (const attempt of job.run.attempts.values()) {
+    const history = historyOf(job, attempt);
+    const position = { at: job.turn.at, node: attempt.node, nodes };
+    if (history !== undefined && isResting(history, position)) continue;
+    if (!movesFreely(job.plan, attempt)) continue;
+    const avoided = avoidedFor(job, attempt);
+    tasks.push({
+      job,
+      attempt,
+      load: loadOf(job, attempt),
+      node: attempt.node,
+      targets: avoided.length === 0 ? capable : capable.filter((node) => !avoided.includes(node)),
+      recoveryBytes: recoveryBytesOf(job.plan, attempt),
+      isStarved: (history?.busy ?? 0) > 0 && saturated.has(attempt.node),
+    });
+  }
+  return tasks;
+}
+
+/** The nodes whose tasks are busy enough for all their cores. */
+function saturatedNodes(turn: Turn): Set<string> {
+  const busy = new Map<string, number>();
+  for (const { attempts, loads } of turn.state.runs.values()) {
+    for (const [key, { node }] of attempts) {
+      busy.set(node, (busy.get(node) ?? 0) + (loads.get(key)?.busy ?? 0));
     }
   }
-  return load;
+  const full = [...turn.state.links.values()].filter(
+    ({ node, cores }) => (busy.get(node) ?? 0) >= cores * STEPS_PER_CORE,
+  );
+  return new Set(full.map(({ node }) => node));
 }
 
 /** Whether a job may give up a task (4). */
@@ -102,14 +116,10 @@ function isSteady(job: JobTurn): boolean {
   return allAtWork(job) && [...job.run.attempts.values()].every(({ node }) => links.has(node));
 }
 
-function isBetter(move: Move, other: Move): boolean {
-  if (move.gain !== other.gain) return move.gain > other.gain;
-  return recoveryCost(move) < recoveryCost(other);
-}
-
-/** In rising order: no state, a snapshot to load, a source to reopen, and all input to replay (5). */
-function recoveryCost({ job: { plan }, attempt: { stage } }: Move): number {
-  if (stage === 0) return 2;
-  if (!isStateful(plan, stage)) return 0;
-  return stageSpecOf(plan, stage).protocol === 'batch' ? 1 : 3;
+function recordMove(job: JobTurn, attempt: AttemptRecord, to: Position): void {
+  const history = historyOf(job, attempt);
+  if (history === undefined) return;
+  const moved = withMove(history, to);
+  const loads = new Map(job.run.loads).set(taskKey(attempt.stage, attempt.index), moved);
+  job.turn.setRun({ ...job.run, loads });
 }

@@ -94,6 +94,7 @@ function openRun(turn: Turn, record: JobRecord, hold: boolean): void {
     past: new Map(),
     rejections: [],
     searches: new Map(),
+    loads: new Map(),
     fault: null,
     firstLetter: null,
     sample: null,

@@ -1,52 +1,127 @@
 /**
- * Where tasks go.
+ * Where tasks go, and which running task should move. Pure. `crowding.ts` defines what a task costs on a node.
  *
- * 1. Nodes stand in ring order, by the hash of their ids; each job begins at a place of its own.
- * 2. A task goes to the node with the fewest tasks for each of its cores, the next in ring order among
- *    equals: round-robin on an idle cluster, spread before stacked, and stacked where there is room.
- * 3. A node that could not reach what a task needs does not get it again while there is another.
+ * Placing
+ *   P1  Each task goes where it costs least, serial tasks first. Among equals it takes the next node in ring order,
+ *       and each job begins at a place of its own.
+ *   P2  The new tasks then trade places until none has a cheaper one, so rebalancing has nothing to correct.
+ *   P3  A node that could not run a task does not get it again while there is another.
+ *
+ * Moving
+ *   M1  A move must lower the task's cost. Measurements are rough, so a move that only evens out the load must also
+ *       save `MARGIN` of the cost that they account for.
+ *   M2  Moves that spread a stage come first. Of either kind, the task that recovers fastest goes first.
+ *   M3  A task with more than `HEAVY_BYTES` to recover goes last, and only if it is short of processor time.
  */
 import { ringOrder, ringPointOf } from '../control/index.ts';
+import { present } from '../core/index.ts';
+import { type Crowding, isLower, type TaskLoad } from './crowding.ts';
 
-/** Hands out nodes for the tasks of one job, counting what it has handed out. */
-export class TaskPlacement {
-  readonly #ring: readonly string[];
-  readonly #cores: ReadonlyMap<string, number>;
-  readonly #load: Map<string, number>;
+const MIB = 1024 * 1024;
+/** About two seconds of recovery. */
+export const HEAVY_BYTES = 64 * MIB;
+/** Recoveries that differ by less than this count as equally fast. */
+export const RECOVERY_STEP_BYTES = 8 * MIB;
+const MARGIN = 1 / 3;
 
-  /**
-   * @param cores of each node that may have tasks
-   * @param load tasks per node already, of every job
-   */
-  constructor(job: string, cores: ReadonlyMap<string, number>, load: ReadonlyMap<string, number>) {
-    const ring = ringOrder(cores.keys());
-    const first = ring.length === 0 ? 0 : ringPointOf(job) % ring.length;
-    this.#ring = [...ring.slice(first), ...ring.slice(0, first)];
-    this.#cores = cores;
-    this.#load = new Map(load);
-  }
+export interface NewTask {
+  readonly load: TaskLoad;
+  /** Each list, in order, rules out its nodes unless none would remain (P3). */
+  readonly avoided: readonly (readonly string[])[];
+}
 
-  /** The node for the next task, or null. Each list, in order, rules out its nodes unless none would remain. */
-  next(...avoided: readonly (readonly string[])[]): string | null {
-    let candidates = this.#ring;
-    for (const list of avoided) {
-      const others = candidates.filter((node) => !list.includes(node));
-      if (others.length > 0) candidates = others;
+/** The node for each of the tasks of `job`, which are added to `crowding`. Empty if there is no node. */
+export function placeTasks(job: string, crowding: Crowding, tasks: readonly NewTask[]): string[] {
+  const ring = ringFrom(job, crowding.nodes);
+  if (ring.length === 0) return [];
+  const candidates = tasks.map(({ avoided }) => avoided.reduce(withoutAvoided, ring));
+  const isSerial = (i: number): number => Number(tasks[i].load.role === 'serial');
+  const order = [...tasks.keys()].sort((a, b) => isSerial(b) - isSerial(a));
+  const nodes: (string | null)[] = tasks.map(() => null);
+  for (let hasChanged = true; hasChanged; ) {
+    hasChanged = false;
+    for (const i of order) {
+      const node = settle(crowding, tasks[i].load, nodes[i], candidates[i]);
+      hasChanged ||= node !== nodes[i];
+      nodes[i] = node;
     }
-    let best: string | null = null;
-    for (const node of candidates) {
-      if (best === null || this.#fullness(node) < this.#fullness(best)) best = node;
-    }
-    if (best !== null) this.#load.set(best, this.#loadOf(best) + 1);
-    return best;
   }
+  return nodes.map((node) => present(node, 'every task has been placed'));
+}
 
-  /** Tasks for each core. */
-  #fullness(node: string): number {
-    return this.#loadOf(node) / Math.max(1, this.#cores.get(node) ?? 1);
-  }
+/** Puts a task on its cheapest candidate, unless the node that it has is as cheap (P2). */
+function settle(
+  crowding: Crowding,
+  task: TaskLoad,
+  current: string | null,
+  candidates: readonly string[],
+): string {
+  if (current !== null) crowding.remove(task, current);
+  const best = present(crowding.cheapest(task, candidates), 'a task has a candidate');
+  const stays = current !== null && !isLower(best.cost, crowding.costOf(task, current));
+  const node = stays ? current : best.node;
+  crowding.add(task, node);
+  return node;
+}
 
-  #loadOf(node: string): number {
-    return this.#load.get(node) ?? 0;
+function ringFrom(job: string, nodes: readonly string[]): readonly string[] {
+  const ring = ringOrder(nodes);
+  const first = ring.length === 0 ? 0 : ringPointOf(job) % ring.length;
+  return [...ring.slice(first), ...ring.slice(0, first)];
+}
+
+function withoutAvoided(nodes: readonly string[], avoided: readonly string[]): readonly string[] {
+  if (avoided.length === 0) return nodes;
+  const others = nodes.filter((node) => !avoided.includes(node));
+  return others.length > 0 ? others : nodes;
+}
+
+/** A running task that may move. */
+export interface MovableTask {
+  readonly load: TaskLoad;
+  readonly node: string;
+  readonly targets: readonly string[];
+  /** What its next attempt would have to read, or the equivalent in time. */
+  readonly recoveryBytes: number;
+  /** It is busy, and its node has no core to spare. */
+  readonly isStarved: boolean;
+}
+
+export interface Move<Task> {
+  readonly task: Task;
+  readonly to: string;
+}
+
+/** The next move, or null if none is worth its pause. `crowding` has all tasks, including these. */
+export function chooseMove<Task extends MovableTask>(
+  crowding: Crowding,
+  tasks: readonly Task[],
+): Move<Task> | null {
+  let best: { task: Task; to: string; rank: readonly number[] } | null = null;
+  for (const task of tasks) {
+    const move = rankedMove(crowding, task);
+    if (move !== null && (best === null || isLower(move.rank, best.rank))) best = { task, ...move };
   }
+  return best && { task: best.task, to: best.to };
+}
+
+/** The best move of one task. A lower rank goes first. */
+function rankedMove(
+  crowding: Crowding,
+  { load, node, targets, recoveryBytes, isStarved }: MovableTask,
+): { to: string; rank: readonly number[] } | null {
+  const isHeavy = recoveryBytes > HEAVY_BYTES;
+  if (isHeavy && !isStarved) return null; // M3
+  crowding.remove(load, node);
+  const cost = crowding.costOf(load, node);
+  const margin = MARGIN * crowding.measuredCostOf(load, node);
+  const target = crowding.cheapest(load, targets);
+  crowding.add(load, node);
+  if (target === null || !isLower(target.cost, cost)) return null;
+  const change = target.cost.map((figure, i) => figure - cost[i]);
+  const [rivals, siblings, loadChange] = change;
+  const isForLoad = rivals === 0 && siblings === 0;
+  if (isForLoad && -loadChange <= margin) return null; // M1
+  const recoverySteps = Math.ceil(recoveryBytes / RECOVERY_STEP_BYTES);
+  return { to: target.node, rank: [Number(isHeavy), Number(isForLoad), recoverySteps, ...change] };
 }

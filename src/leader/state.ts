@@ -12,6 +12,7 @@ import type { Attempt, DeadLetterLine, JobPlan, NodeVersion } from '../job/index
 import type { TaskReport, TaskRoutes, TaskSlots, TaskStart, TaskStop } from '../wire/index.ts';
 import type { Ending } from './causes.ts';
 import { type Gauge, newGauge } from './gauge.ts';
+import type { LoadHistory } from './load-history.ts';
 import type { StageWatch } from './stage-history.ts';
 
 /** The state that a node reports for an attempt. `assigned` and `ordered` precede its first report. */
@@ -98,7 +99,7 @@ export interface RouteSearch {
   readonly at: number;
 }
 
-/** The progress of `rebalance.ts`. `nodes` identifies the set of connected nodes. */
+/** The progress of `rebalance.ts`. `nodes` identifies the set of nodes that may have tasks. */
 export type Balance =
   | { readonly kind: 'even' }
   | { readonly kind: 'uneven'; readonly nodes: string; readonly since: number }
@@ -123,6 +124,8 @@ export interface JobRun {
   readonly rejections: readonly Rejection[];
   /** By `taskKey`. */
   readonly searches: ReadonlyMap<string, RouteSearch>;
+  /** By `taskKey`; empty unless this leader rebalances. */
+  readonly loads: ReadonlyMap<string, LoadHistory>;
   /** The first fault of a task, which will fail the job. */
   readonly fault: Ending | null;
   /** For the error of a job in which every record failed: the first dead letter. */

@@ -47,7 +47,6 @@ import {
   avoidedFor,
   coresOf,
   expectedNodes,
-  loadOf,
   nodesWithoutDatabase,
   rejectionsOf,
   targetsFor,
@@ -55,8 +54,9 @@ import {
 import type { JobTurn, TaskPlace } from './job-turn.ts';
 import { usesLocalDatabase } from './movable-tasks.ts';
 import { decideSlots, sendSlots } from './rescale.ts';
-import { TaskPlacement } from './scheduler.ts';
+import { placeTasks } from './scheduler.ts';
 import type { AttemptPhase, AttemptRecord } from './state.ts';
+import { crowdingOf, loadOf } from './task-loads.ts';
 
 /**
  * Assignments of one job that may be on their way into the control log. Entries that commit
@@ -116,15 +116,28 @@ function assignTasks(job: JobTurn): void {
   if (pending > ASSIGNMENTS_MAX / 2) return;
   const missing = consumersFirst(job).filter((task) => needsAttempt(job, task));
   if (missing.length === 0) return;
-  const placement = new TaskPlacement(job.id, coresOf(job), loadOf(state));
-  for (const task of missing.slice(0, ASSIGNMENTS_MAX - pending)) {
-    const rejecting = rejectionsOf(job, task).map(({ node }) => node);
-    const node = placement.next(job.unfitFor(task), rejecting, [...state.withdrawn]);
-    if (node === null) return;
-    const hasJustRejected = rejecting.includes(node) && job.unfitFor(task).includes(node);
+  const rejecting = (task: TaskPlace): string[] => rejectionsOf(job, task).map(({ node }) => node);
+  const withdrawn = [...state.withdrawn];
+  const nodes = nodesFor(job, missing, (task) => [job.unfitFor(task), rejecting(task), withdrawn]);
+  for (const [i, node] of nodes.slice(0, ASSIGNMENTS_MAX - pending).entries()) {
+    const task = missing[i];
+    const hasJustRejected = rejecting(task).includes(node) && job.unfitFor(task).includes(node);
     if (hasJustRejected && expectedNodes(state).length > 0) continue;
     assign(job, task, node);
   }
+}
+
+/** Places `tasks` together, even if only some can be assigned now. Empty if no node may run the job. */
+function nodesFor(
+  job: JobTurn,
+  tasks: readonly TaskPlace[],
+  avoidedBy: (task: TaskPlace) => readonly (readonly string[])[],
+): string[] {
+  const stays = (owner: JobTurn, attempt: AttemptRecord): boolean =>
+    !owner.isBeingAssigned(attempt);
+  const crowding = crowdingOf(job.turn, coresOf(job), stays);
+  const wanted = tasks.map((task) => ({ load: loadOf(job, task), avoided: avoidedBy(task) }));
+  return placeTasks(job.id, crowding, wanted);
 }
 
 function pendingAssignments(job: JobTurn): number {
@@ -168,11 +181,11 @@ function evictTasks(job: JobTurn): void {
     return !job.isBeingAssigned(attempt) && targetsFor(job, attempt).length > 0;
   });
   if (evicted.length === 0) return;
-  const placement = new TaskPlacement(job.id, coresOf(job), loadOf(state));
-  const room = Math.max(0, ASSIGNMENTS_MAX - pendingAssignments(job));
-  for (const attempt of evicted.slice(0, room)) {
-    const node = present(placement.next(avoidedFor(job, attempt)), 'an evicted task has a target');
-    moveTask(job, attempt, node, 'because its node is draining or stopping');
+  const room = ASSIGNMENTS_MAX - pendingAssignments(job);
+  if (room <= 0) return;
+  const nodes = nodesFor(job, evicted, (task) => [avoidedFor(job, task)]);
+  for (const [i, node] of nodes.slice(0, room).entries()) {
+    moveTask(job, evicted[i], node, 'because its node is draining or stopping');
   }
 }
 

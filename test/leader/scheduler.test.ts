@@ -1,58 +1,168 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { ringOrder } from '../../src/control/index.ts';
-import { TaskPlacement } from '../../src/leader/index.ts';
+import { Crowding, type TaskLoad } from '../../src/leader/crowding.ts';
+import { chooseMove, HEAVY_BYTES, placeTasks } from '../../src/leader/scheduler.ts';
+import { scaled } from '../helpers/soak.ts';
 
-const nodes = fc.uniqueArray(fc.string({ minLength: 1, maxLength: 12 }), {
+const numRuns = scaled(100, 5000);
+
+const names = fc.uniqueArray(fc.string({ minLength: 1, maxLength: 12 }), {
   minLength: 1,
   maxLength: 9,
 });
+const anyCores = fc
+  .array(fc.integer({ min: 1, max: 16 }), { minLength: 1, maxLength: 8 })
+  .map((cores) => new Map(cores.map((count, i) => [`n${i}`, count])));
+const anyLoad: fc.Arbitrary<TaskLoad> = fc.record({
+  group: fc.constantFrom('a', 'b', 'c', 'd'),
+  role: fc.constantFrom('serial', 'parallel', 'spare'),
+  measured: fc.nat(8),
+});
 
-function alike(all: readonly string[]): Map<string, number> {
-  return new Map(all.map((node) => [node, 2]));
+function alike(all: readonly string[]): Crowding {
+  return new Crowding(new Map(all.map((node) => [node, 2])));
+}
+
+function stage(group: string, tasks: number, role: TaskLoad['role'] = 'parallel'): TaskLoad[] {
+  return Array.from({ length: tasks }, () => ({ group, role, measured: 0 }));
+}
+
+function place(crowding: Crowding, loads: readonly TaskLoad[]): string[] {
+  const tasks = loads.map((load) => ({ load, avoided: [] }));
+  return placeTasks('job', crowding, tasks);
+}
+
+function movable(crowding: Crowding, load: TaskLoad, node: string, recoveryBytes = 0) {
+  return { load, node, targets: crowding.nodes, recoveryBytes, isStarved: false };
+}
+
+/** The difference between the nodes that have the most and the fewest of `placed`. */
+function unevenness(all: readonly string[], placed: readonly string[]): number {
+  const counts = all.map((node) => placed.filter((each) => each === node).length);
+  return Math.max(...counts) - Math.min(...counts);
 }
 
 test('the ring has the same order whoever lists the nodes', (t) => {
   fc.assert(
-    fc.property(nodes, (all) => {
+    fc.property(names, (all) => {
       t.deepEqual(ringOrder([...all].reverse()), ringOrder(all));
     }),
-    { seed: 3 },
+    { seed: 3, numRuns },
   );
 });
 
-test('tasks on idle nodes differ by at most one, and go round the ring', (t) => {
+test('the tasks of a stage go round the ring, and without nodes they have no place', (t) => {
   fc.assert(
-    fc.property(nodes, fc.nat(40), (all, tasks) => {
-      const placement = new TaskPlacement('job', alike(all), new Map());
-      const placed = Array.from({ length: tasks }, () => placement.next() ?? '');
-      const counts = all.map((node) => placed.filter((each) => each === node).length);
-      t.true(Math.max(...counts) - Math.min(...counts) <= 1);
+    fc.property(names, fc.nat(40), (all, tasks) => {
+      const placed = place(alike(all), stage('s', tasks));
       for (let i = all.length; i < tasks; i++) t.is(placed[i], placed[i - all.length]);
     }),
-    { seed: 3 },
+    { seed: 3, numRuns },
   );
+  t.deepEqual(place(alike([]), stage('s', 1)), []);
 });
 
-test('the least loaded node is next, and without nodes there is none', (t) => {
-  const load = new Map([
-    ['a', 3],
-    ['b', 1],
-  ]);
-  const placement = new TaskPlacement('job', alike(['a', 'b']), load);
-  t.deepEqual([placement.next(), placement.next()], ['b', 'b']);
-  t.deepEqual([placement.next(), placement.next()].sort(), ['a', 'b']);
-  t.is(new TaskPlacement('job', alike([]), new Map()).next(), null);
+test('each stage, and its tasks with keys, are spread evenly whatever else the nodes run', (t) => {
+  const others = fc.array(fc.tuple(anyLoad, fc.nat()), { maxLength: 20 });
+  const sizes = fc.array(fc.tuple(fc.integer({ min: 2, max: 12 }), fc.nat(8)), { maxLength: 4 });
+  const property = fc.property(names, others, sizes, (all, running, stages) => {
+    const crowding = alike(all);
+    for (const [load, at] of running) crowding.add(load, all[at % all.length]);
+    const loads = stages.flatMap(([keyed, spare], i) => [
+      ...stage(`s${i}`, keyed),
+      ...stage(`s${i}`, spare, 'spare'),
+    ]);
+    const placed = place(crowding, loads);
+    for (const i of stages.keys()) {
+      const isOwn = (task: number): boolean => loads[task].group === `s${i}`;
+      const own = placed.filter((_, task) => isOwn(task));
+      const keyed = placed.filter((_, task) => isOwn(task) && loads[task].role !== 'spare');
+      t.true(unevenness(all, own) <= 1 && unevenness(all, keyed) <= 1);
+    }
+  });
+  fc.assert(property, { seed: 3, numRuns });
+});
+
+test('the serial tasks of a job avoid each other', (t) => {
+  const sizes = fc.array(fc.integer({ min: 2, max: 12 }), { maxLength: 4 });
+  const property = fc.property(names, sizes, fc.nat(5), (all, stages, singles) => {
+    const parallel = stages.flatMap((tasks, i) => stage(`s${i}`, tasks));
+    const [first, ...rest] = parallel;
+    const writer = first === undefined ? [] : [{ ...first, role: 'serial' as const }];
+    const alone = Array.from({ length: singles }, (_, i) => stage(`one${i}`, 1, 'serial'));
+    const loads = [...writer, ...rest, ...alone.flat(), ...stage('source', 1, 'serial')];
+    const serial = place(alike(all), loads).filter((_, task) => loads[task].role === 'serial');
+    t.is(new Set(serial).size, Math.min(all.length, serial.length));
+  });
+  fc.assert(property, { seed: 3, numRuns });
+});
+
+test('a serial task avoids the busiest node, although that has the fewest tasks', (t) => {
+  const crowding = alike(['busy', 'idle']);
+  crowding.add({ group: 'other', role: 'parallel', measured: 4 }, 'busy');
+  for (const load of stage('another', 3)) crowding.add(load, 'idle');
+  t.deepEqual(place(crowding, stage('source', 1, 'serial')), ['idle']);
 });
 
 test('each node has a task before any has two, and then those with more cores have more', (t) => {
-  const cores = new Map([
-    ['large', 8],
-    ['middle', 4],
-    ['small', 1],
-  ]);
-  const placement = new TaskPlacement('job', cores, new Map());
-  const placed = Array.from({ length: 13 }, () => placement.next());
+  const cores = new Map(Object.entries({ large: 8, middle: 4, small: 1 }));
+  const placed = place(new Crowding(cores), stage('s', 13));
   t.is(new Set(placed.slice(0, 3)).size, 3);
   for (const [node, count] of cores) t.is(placed.filter((each) => each === node).length, count);
+});
+
+test('a list of nodes is avoided unless no other node would remain', (t) => {
+  const [load] = stage('s', 1);
+  const avoided = [['a'], ['b', 'c'], ['b']];
+  t.deepEqual(placeTasks('job', alike(['a', 'b', 'c']), [{ load, avoided }]), ['c']);
+});
+
+test('tasks that were placed together have no reason to move', (t) => {
+  const property = fc.property(
+    anyCores,
+    fc.array(anyLoad, { maxLength: 30, size: 'max' }),
+    (cores, loads) => {
+      const crowding = new Crowding(cores);
+      const tasks = place(crowding, loads).map((node, i) => movable(crowding, loads[i], node));
+      t.is(chooseMove(crowding, tasks), null);
+    },
+  );
+  fc.assert(property, { seed: 3, numRuns });
+});
+
+test('from any placement, moves end without repeating one, and leave heavy tasks alone', (t) => {
+  const bytes = fc.constantFrom(0, 1000, HEAVY_BYTES, HEAVY_BYTES + 1);
+  const running = fc.array(fc.tuple(anyLoad, fc.nat(), bytes), { maxLength: 30, size: 'max' });
+  const property = fc.property(anyCores, running, (cores, all) => {
+    const crowding = new Crowding(cores);
+    const tasks = all.map(([load, at, size]) =>
+      movable(crowding, load, `n${at % cores.size}`, size),
+    );
+    for (const { load, node } of tasks) crowding.add(load, node);
+    const seen = new Set<string>();
+    for (let move = chooseMove(crowding, tasks); move; move = chooseMove(crowding, tasks)) {
+      const { task, to } = move;
+      const placement = tasks.map(({ node }) => node).join();
+      if (seen.has(placement) || task.recoveryBytes > HEAVY_BYTES) return false;
+      seen.add(placement);
+      crowding.remove(task.load, task.node);
+      crowding.add(task.load, to);
+      task.node = to;
+    }
+    return seen.size <= 3 * tasks.length;
+  });
+  t.notThrows(() => fc.assert(property, { seed: 3, numRuns }));
+});
+
+test('a small difference in measured load moves no task, and a large one does', (t) => {
+  const moveFrom = (measured: number): string | undefined => {
+    const crowding = alike(['a', 'b']);
+    const [source] = stage('source', 1, 'serial');
+    crowding.add(source, 'a');
+    crowding.add({ group: 's', role: 'parallel', measured }, 'a');
+    crowding.add({ group: 's', role: 'parallel', measured: 3 }, 'b');
+    return chooseMove(crowding, [movable(crowding, source, 'a')])?.to;
+  };
+  t.deepEqual([moveFrom(4), moveFrom(8)], [undefined, 'b']);
 });

@@ -4,9 +4,29 @@ import { type Effect, initialState, step, viewJob } from '../../../src/leader/in
 import { BALANCE_MS } from '../../../src/leader/rebalance.ts';
 import { type TaskReport, type TaskStart, withMovable } from '../../../src/wire/index.ts';
 
+/** Much longer than in a real cluster, to keep long simulations cheap. */
+const REPORT_MS = 10_000;
+
+const USUAL = {
+  state: 'running',
+  fault: null,
+  counts: withMovable({}, true),
+  pids: [],
+  operator: '',
+  logFile: '',
+};
+
+interface Place {
+  readonly node: string;
+  readonly stage: number;
+  readonly index: number;
+}
+
 export class Fleet {
   /** What a node reports in answer to a start order. */
   answer = (_node: string, _task: TaskStart): Partial<TaskReport> => ({});
+  /** The share of the time in which a task works, and the size of its state. While null, tasks report only once. */
+  usage: ((task: Place, at: number) => { busy?: number; stateBytes?: number }) | null = null;
   /** The assignments so far. */
   assigned = 0;
   #now = 0;
@@ -26,7 +46,14 @@ export class Fleet {
   }
 
   get sourceNode() {
-    return this.#state.runs.get('job').attempts.get('0/0').node;
+    return this.nodesOf(0)[0];
+  }
+
+  /** The node of each task of a stage. */
+  nodesOf(stage: number, job = 'job'): string[] {
+    const attempts = [...this.#state.runs.get(job).attempts.values()];
+    const own = attempts.filter((attempt) => attempt.stage === stage);
+    return own.sort((a, b) => a.index - b.index).map(({ node }) => node);
   }
 
   join(node: string, cores = 2) {
@@ -41,8 +68,47 @@ export class Fleet {
   pass(ms: number) {
     for (let passed = 0; passed < ms; passed += BALANCE_MS) {
       this.#now += BALANCE_MS;
+      if (this.#now % REPORT_MS === 0) this.#reportUsage();
       this.feed({ kind: 'balance' });
     }
+  }
+
+  /** Another leader takes over, and hears from the same nodes what they run. */
+  replaceLeader() {
+    const { control, links, runs, term } = this.#state;
+    const attempts = [...runs].flatMap(([job, run]) =>
+      [...run.attempts.values()].map((attempt) => ({ ...attempt, job })),
+    );
+    this.#state = initialState(term, control);
+    this.feed({ kind: 'began', hold: false });
+    for (const facts of links.values()) {
+      const running = attempts.filter(({ node }) => node === facts.node);
+      this.feed({ kind: 'node-connected', facts, running });
+    }
+    const resume = (ms: number) => {
+      this.#now += ms;
+      for (const attempt of attempts) this.#report(attempt.job, attempt, attempt.gauge, ms);
+    };
+    resume(0);
+    resume(1000);
+  }
+
+  #reportUsage() {
+    if (this.usage === null) return;
+    for (const [job, run] of this.#state.runs) {
+      for (const attempt of run.attempts.values()) {
+        this.#report(job, attempt, attempt.gauge, REPORT_MS);
+      }
+    }
+  }
+
+  #report(job: string, attempt: Place & { epoch: number }, { counts }, ms: number) {
+    const { node, stage, index, epoch } = attempt;
+    const { busy = 0, stateBytes = 0 } = this.usage(attempt, this.#now);
+    const working = (counts.working ?? 0) + busy * ms;
+    const figures = withMovable({ working, stateBytes }, true);
+    const report = { ...USUAL, job, stage, index, epoch, counts: figures };
+    this.feed({ kind: 'report', node, report });
   }
 
   feed(input) {
@@ -60,18 +126,10 @@ export class Fleet {
     }
     if (effect.kind !== 'order' || effect.message.kind !== 'task-start') return;
     const { node, message } = effect;
-    const usual = {
-      state: 'running',
-      fault: null,
-      counts: withMovable({}, true),
-      pids: [],
-      operator: '',
-      logFile: '',
-    };
     this.feed({
       kind: 'report',
       node,
-      report: { ...message, ...usual, ...this.answer(node, message) },
+      report: { ...message, ...USUAL, ...this.answer(node, message) },
     });
   }
 }
