@@ -27,6 +27,7 @@ export const JOB_MODULES = {
     'graph/test_graph_property.py',
     'graph/test_join_keys.py',
     'runtime/test_batch_times.py',
+    'runtime/test_fed_clocks.py',
     'runtime/test_reloading.py',
     'runtime/test_retry.py',
     'state/test_spill.py',

@@ -30,6 +30,7 @@ WINDOWS = (
     "every='5s', last='15s', late='8s'",
     "gap='4s', late='3s'",
     "every='10s', late='3s', emit='each'",
+    "every='10s', late='1h', emit='4s'",
 )
 SHARED = [f"events.aggregate({JOINED}, key='k', time='t', {window})" for window in WINDOWS]
 # The second aggregate depends on the order in which the tasks of the first have emitted their results.
@@ -107,7 +108,7 @@ class FedClocks(unittest.TestCase):
 
     def test_crashes_and_rescaling_change_no_result(self):
         events = Counter()
-        for seed, script, files, chance, expected in self.cases(scaled(16, 120)):
+        for seed, script, files, chance, expected in self.cases(scaled(18, 400)):
             with self.subTest(seed=seed), small_limits(chance):
                 engine = FakeEngine(script, files, 3, chance, (None, 1))
                 engine.run()
@@ -116,7 +117,7 @@ class FedClocks(unittest.TestCase):
         self.assertLessEqual({'crash', 'moved state', 'relayed notice', 'times for a shared clock'}, set(events))
 
     def test_a_savepoint_of_any_plan_continues_in_any_other(self):
-        for seed, script, files, chance, expected in self.cases(scaled(16, 120)):
+        for seed, script, files, chance, expected in self.cases(scaled(18, 400)):
             with self.subTest(seed=seed), small_limits(chance):
                 engine = SavepointEngine(script, files, chance.choice((1, 2, 3)), chance)
                 for generation, tasks in enumerate((3, chance.choice((1, 2, 4))), 1):
