@@ -26,11 +26,11 @@ events.run()
 JOINED = "lambda event, seen='': seen + ' ' + event['v']"
 WINDOWS = (
     "every='10s', late='3s'",
+    "every='10s', late='1h', emit='4s'",
     "every='10s', late='0s'",
     "every='5s', last='15s', late='8s'",
     "gap='4s', late='3s'",
     "every='10s', late='3s', emit='each'",
-    "every='10s', late='1h', emit='4s'",
 )
 SHARED = [f"events.aggregate({JOINED}, key='k', time='t', {window})" for window in WINDOWS]
 # The second aggregate depends on the order in which the tasks of the first have emitted their results.
