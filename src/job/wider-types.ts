@@ -26,6 +26,8 @@ export interface WiderTypes {
   readonly declaration?: string;
   /** The followed views that have failed on a new snapshot, by path, each with the digest of its definition. */
   readonly failedViews?: Readonly<Record<string, string>>;
+  /** If a source has lost a view's table: when, and how often it has since the job last recovered. */
+  readonly loss?: { readonly wall: number; readonly inRow: number };
 }
 
 type Files = { read(name: string): AsyncIterable<Uint8Array> };

@@ -89,12 +89,14 @@ export class DatabaseSource implements Source {
   readonly #closed = new AbortController();
   #phase: Phase = { kind: 'preparing' };
   #trimmedTo = 0;
+  /** Whether this attempt or an earlier one has got past the snapshot. */
+  #hasStreamed: boolean;
 
   static async open(members: readonly Member[]): Promise<DatabaseSource> {
     const source = new DatabaseSource(members);
     await source.#start().catch(async (error: unknown) => {
       await source.close();
-      throw await withRebuildRequest(error, members[0]);
+      throw await source.#withRebuildRequest(error);
     });
     return source;
   }
@@ -114,6 +116,7 @@ export class DatabaseSource implements Source {
     this.#file = `jobs/${task.plan.id}/snapshot-${task.index}`;
     this.name = context.url;
     this.position = (task.from as TablePosition | null) ?? { kind: 'start' };
+    this.#hasStreamed = this.position.kind === 'changes';
   }
 
   /** The source is not idle while it copies a snapshot, or while the server decodes a backlog. */
@@ -165,8 +168,12 @@ export class DatabaseSource implements Source {
       // A failure in the background aborts the statements of this step. Report that cause instead.
       const phase = this.#phase;
       const hasCause = phase.kind === 'failed' && phase.error !== this.#closed.signal.reason;
-      throw await withRebuildRequest(hasCause ? phase.error : error, this.#first);
+      throw await this.#withRebuildRequest(hasCause ? phase.error : error);
     }
+  }
+
+  #withRebuildRequest(error: unknown): Promise<unknown> {
+    return withRebuildRequest(error, this.#first, { hasStreamed: this.#hasStreamed });
   }
 
   async #takeStep(first: number, most: number): Promise<SourceStep> {
@@ -384,6 +391,7 @@ export class DatabaseSource implements Source {
   #enter(phase: Phase): void {
     if (this.#closed.signal.aborted) return;
     this.#phase = phase;
+    this.#hasStreamed ||= phase.kind === 'changes';
     this.#task.arrived();
   }
 
