@@ -9,6 +9,8 @@ import {
   replicationObstacle,
 } from '../../../src/connectors/postgres/refresh/change-feed.ts';
 import {
+  advanceWarning,
+  isWorthRestart,
   mayNameStandby,
   SlotConfirmer,
 } from '../../../src/connectors/postgres/source/slot-confirmer.ts';
@@ -87,6 +89,23 @@ test('a setting matches by a star or by the name, in any case', (t) => {
   for (const setting of ['', 'a, b', 'ANY 1 ("my app")']) t.false(matches(setting), setting);
 });
 
+test('a server that advances slots unsafely is named, with the release that fixes it', (t) => {
+  for (const version of [130_021, 140_018, 150_013, 160_009, 170_005, 180_000])
+    t.is(advanceWarning(version), null);
+  for (const version of [130_020, 140_017, 150_012, 170_004]) t.not(advanceWarning(version), null);
+  t.regex(String(advanceWarning(160_008)?.message), /in PostgreSQL 16\.8, .* to 16\.9 or later/);
+});
+
+test('a transaction that keeps the log anyway causes only a few restarts', (t) => {
+  const mebibyte = 1024n * 1024n;
+  const restarts: bigint[] = [];
+  for (let end = 0n; end < 10_000n; end++) {
+    const confirmed = restarts.at(-1) ?? 0n;
+    if (isWorthRestart((end - confirmed) * mebibyte, confirmed * mebibyte)) restarts.push(end);
+  }
+  t.deepEqual(restarts, [16n, 48n, 144n, 432n]);
+});
+
 serialTest('a followed table confirms no commit, and its slot still advances', async (t) => {
   await server.sql('CREATE TABLE paid (id int PRIMARY KEY)');
   const job = await submitSource(t, server, 'paid', {}, { clock: hurriedClock() });
@@ -138,6 +157,44 @@ serialTest('a refreshed view confirms no commit, and its slot still advances', a
   t.is(shop.status('totals').method?.kind, 'key');
 });
 
+serialTest('a long transaction does not hold a slot back beside named standbys', async (t) => {
+  const shop = await shopFor(t, 'held');
+  const context = { ...shop.context(), clock: hurriedClock() };
+  await shop.start(['totals'], {
+    openFeed: (onChange) => openChangeFeed(context, { epoch: 0, publication: 'held', onChange }),
+  });
+  await commitWaiting(t, 'absent', "INSERT INTO held.sales VALUES (2, 'b')");
+  t.teardown(await server.begin('SELECT txid_current()'));
+  const [lsn] = await server.sql(
+    "SELECT pg_logical_emit_message(true, 'bulk', repeat('x', 17 << 20))",
+  );
+  const hasPassed = async (): Promise<boolean> => {
+    await shop.catchUp();
+    return holds(
+      `(SELECT bool_and(confirmed_flush_lsn >= '${lsn}') FROM pg_replication_slots WHERE slot_name ~ 'held')`,
+    );
+  };
+  await until(hasPassed, { what: 'the slot to advance' });
+  t.deepEqual(await shop.sql('TABLE sales'), ['1|a']);
+  await server.sql(`SELECT pg_cancel_backend(pid) ${WAITING}`);
+  await until(async () => (await shop.sql('TABLE sales')).length === 2, { what: 'the commit' });
+  await shop.change("INSERT INTO sales VALUES (3, 'c')");
+  t.deepEqual(await shop.differences('totals'), []);
+});
+
+serialTest('an old server gets a warning where the slot must advance with SQL', async (t) => {
+  const context = (await shopFor(t, 'old')).context();
+  const warnings: string[] = [];
+  const confirmer = new SlotConfirmer(context, await Connection.openReplication(context), {
+    slot: 'absent',
+    warn: async ({ message }) => void warnings.push(message),
+  });
+  const facts = { names: '*', version: '150012', oldest: '1', next: '1' };
+  const session = { query: async () => [facts] } as never;
+  for (const lsn of [10n, 20n]) await confirmer.confirm(session, lsn);
+  t.deepEqual(warnings, [advanceWarning(150_012)?.message]);
+});
+
 serialTest('no position is sent while a commit before it waits for another standby', async (t) => {
   const shop = await shopFor(t, 'racing');
   const session = await Connection.open(shop.context());
@@ -148,7 +205,10 @@ serialTest('no position is sent while a commit before it waits for another stand
   const flushed: bigint[][] = [];
   replication.connection.sendFrames = (frames) =>
     void flushed.push(frames.map((frame) => frame.readBigUInt64BE(9)));
-  const confirmer = new SlotConfirmer(shop.context(), replication);
+  const confirmer = new SlotConfirmer(shop.context(), replication, {
+    slot: 'absent',
+    warn: async () => t.fail(),
+  });
   await commitWaiting(t, 'absent', 'DELETE FROM racing.sales');
   await confirmer.confirm(session, 10n);
   await confirmer.confirm(session, 20n);

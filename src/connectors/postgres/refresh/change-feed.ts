@@ -8,6 +8,7 @@
  * with a copy of it. The changes of an unfinished transaction are then reported twice.
  */
 import { present, sleep, type Timer } from '../../../core/index.ts';
+import type { JobWarning } from '../../../job/index.ts';
 import type { ChangedRow, ChangeFeed, Session } from '../../../views/index.ts';
 import { temporary } from '../../external/errors.ts';
 import { quoteName } from '../../sql/statements.ts';
@@ -36,6 +37,7 @@ export interface FeedOptions {
   readonly epoch: number;
   readonly publication: string;
   onChange(row: ChangedRow): void;
+  readonly warn?: ((warning: JobWarning) => Promise<void>) | undefined;
 }
 
 /** A connection and its temporary slot. */
@@ -61,7 +63,7 @@ export async function openChangeFeed(
   options: FeedOptions,
 ): Promise<ChangeFeed | string> {
   try {
-    const stream = await openStream(context, options.epoch, async ({ connection, slot }) => {
+    const stream = await openStream(context, options, async ({ connection, slot }) => {
       await connection.query(
         `CREATE_REPLICATION_SLOT ${slot} TEMPORARY LOGICAL pgoutput NOEXPORT_SNAPSHOT`,
       );
@@ -82,7 +84,7 @@ function refusalOf(error: unknown): string {
 
 async function openStream(
   context: PostgresContext,
-  epoch: number,
+  { epoch, warn = async () => {} }: FeedOptions,
   createSlot: (stream: Stream) => Promise<void>,
 ): Promise<Stream> {
   const replication = await openForReading(context, epoch);
@@ -91,7 +93,11 @@ async function openStream(
     // The previous slot may outlive its connection for a moment.
     const [{ pid }] = await connection.query('SELECT pg_backend_pid() AS pid');
     const slot = slotName({ jobName: context.jobName, id: `views_${pid}` });
-    const stream = { connection, slot, confirmer: new SlotConfirmer(context, replication) };
+    const stream = {
+      connection,
+      slot,
+      confirmer: new SlotConfirmer(context, replication, { slot, warn }),
+    };
     await createSlot(stream);
     return stream;
   } catch (error) {
@@ -176,12 +182,12 @@ class SlotReader implements ChangeFeed {
   async #restart(): Promise<void> {
     this.#isRestarting = true;
     const old = this.#stream;
-    const next = await openStream(this.#context, this.#options.epoch, async (stream) => {
+    const next = await openStream(this.#context, this.#options, async (stream) => {
       const { connection, slot, confirmer } = stream;
       await connection.query(
         `SELECT pg_copy_logical_replication_slot('${old.slot}', '${slot}', true)`,
       );
-      await confirmer.advanceBeforeStart(slot, this.#position);
+      await confirmer.advanceBeforeStart(this.#position);
     });
     if (this.#isClosed) return next.connection.close();
     this.#endStream();

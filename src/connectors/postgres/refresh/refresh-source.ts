@@ -74,7 +74,12 @@ export class RefreshSource implements Source {
       connect: () => Connection.open(context, { epoch }),
       replicationObstacle: () => replicationObstacle(context),
       openFeed: (onChange) =>
-        openChangeFeed(context, { epoch, publication: publication.name, onChange }),
+        openChangeFeed(context, {
+          epoch,
+          publication: publication.name,
+          onChange,
+          warn: task.warn,
+        }),
       onStatus: staleWarner(task),
     });
   }

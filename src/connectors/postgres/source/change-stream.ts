@@ -130,10 +130,13 @@ export class ChangeStream {
   ): Promise<ChangeStream> {
     const [{ context }] = tables;
     const replication = replicationOf(sessions);
-    const confirmer = new SlotConfirmer(context, replication);
+    const confirmer = new SlotConfirmer(context, replication, {
+      slot: slotName(context),
+      warn: (warning) => tables[0].warn(warning),
+    });
     const timeline = await checkTimeline(context, replication, from);
     const checked = await checkSlotAndTables(context, sessions, from);
-    if (isDurable) await confirmer.advanceBeforeStart(slotName(context), parseLsn(from.lsn));
+    if (isDurable) await confirmer.advanceBeforeStart(parseLsn(from.lsn));
     await sessions.data.query(ACCEPT_ANY_BYTES);
     const opened = { from: { ...from, timeline }, confirmer, ...checked };
     return new ChangeStream(tables, sessions, opened, events);
