@@ -97,6 +97,8 @@ export interface ConnectorContext<Options, Spec> extends Endpoint<Options, Spec>
    */
   readonly id: string;
   readonly jobName: string;
+  /** The whole job, for what depends on its other sources and sinks. */
+  readonly job?: Pick<JobPlan, 'id' | 'spec'>;
   /** True for a job on a cluster, whose tasks may run on any node. */
   readonly isOnCluster?: boolean;
   /** True in a dry run, which waits for no lock. */

@@ -16,7 +16,7 @@ export {
 } from './definition/reader-mark.ts';
 export { rowSecurityRows } from './definition/row-security.ts';
 export { readSteadily } from './definition/steady-read.ts';
-export { OWN_TABLE_MARK } from './definition/table-mark.ts';
+export { OWN_TABLE_MARK, PROGRESS_TABLE } from './definition/table-mark.ts';
 export { publishingLocksSql } from './readers/lock-loop.ts';
 export {
   listMaterializedViews,
@@ -25,7 +25,14 @@ export {
 } from './readers/materialized-views.ts';
 export { releaseReaders } from './readers/reader-views.ts';
 export { type DatabaseCode, readCode, refreshWarnings } from './readers/refreshers.ts';
-export { markingSql, markPublication, PUBLISHING_LOCK } from './readers/release-marks.ts';
+export {
+  type Claim,
+  claimingSql,
+  claimPublication,
+  claimTable,
+  hasReleasedTable,
+  PUBLISHING_LOCK,
+} from './readers/release-marks.ts';
 export { releaseSql } from './readers/release-sql.ts';
 export { readSwitchFacts, type SwitchFacts } from './readers/switch-facts.ts';
 export {

@@ -1,10 +1,18 @@
 /** The tables of the server's views through releases and changes of types. */
+import { spawnSync } from 'node:child_process';
 import test, { type ExecutionContext } from 'ava';
 import { Connection } from '../../src/connectors/postgres/client/connection.ts';
 import { viewColumnTypes } from '../../src/connectors/postgres/source/view-column-types.ts';
-import { findView, readCode, refreshWarnings, releaseSql } from '../../src/views/index.ts';
+import { PROGRESS_COLUMNS } from '../../src/connectors/sql/table-destination.ts';
+import {
+  claimTable,
+  findView,
+  readCode,
+  refreshWarnings,
+  releaseSql,
+} from '../../src/views/index.ts';
 import { serialTest } from '../connectors/postgres/followed-run.ts';
-import { PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
+import { PASSWORD, PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
 import { until } from '../helpers/poll.ts';
 import { Refreshing } from './refreshing.ts';
 
@@ -21,6 +29,17 @@ async function schemaFor(t: ExecutionContext, schema: string, sql: string): Prom
 
 function release({ schema }: Refreshing, ...views: string[]): string {
   return releaseSql(views.map((table) => ({ schema, table })));
+}
+
+/** Like a job, it first claims the tables. */
+async function follow(database: Refreshing, views: readonly string[]): Promise<void> {
+  await database.sql(`CREATE TABLE IF NOT EXISTS rainstorm_progress ${PROGRESS_COLUMNS}`);
+  const connection = await Connection.open(database.context());
+  for (const view of views) {
+    const table = { schema: database.schema, table: `live_${view}` };
+    await claimTable(connection, table, 'job_k0', { jobId: 'job' });
+  }
+  await database.start(views);
 }
 
 function typesOf(database: Refreshing, table: string): Promise<string[]> {
@@ -42,7 +61,7 @@ serialTest('a release frees every kind of type, and the job restores the table',
     `CREATE TABLE tickets (id int PRIMARY KEY, stage text); INSERT INTO tickets VALUES (1, 'open'), (2, 'parked');
      ${TYPES}; ${BOARD}`,
   );
-  await desk.start(['$rainstorm$']);
+  await follow(desk, ['$rainstorm$']);
   await desk.change(`CREATE INDEX kept ON ${table} (id) WHERE stage = 'open';
     CREATE INDEX lost ON ${table} (id) WHERE stage = 'parked'; CREATE INDEX spans ON ${table} USING gist (span);
     ALTER TABLE ${table} ADD UNIQUE (id); CREATE TABLE notes (ticket int REFERENCES ${table} (id));
@@ -83,7 +102,7 @@ serialTest('a release lets a key be replaced, and touches nothing else', async (
   t.deepEqual(await typesOf(shop, 'own'), ['colour', 'bigint']);
   await shop.sql('DROP PUBLICATION rekeyed_stream');
 
-  await shop.start(['colours']);
+  await follow(shop, ['colours']);
   await shop.sql(release(shop, 'apart'));
   await server.sql(`BEGIN; ${sql}; ROLLBACK`);
   await shop.sql(
@@ -103,9 +122,46 @@ serialTest('a release lets a key be replaced, and touches nothing else', async (
   t.deepEqual(await publications(), ['rekeyed']);
 });
 
+/** Runs a client program in a database, and returns its output and its messages. */
+function client(program: string, database: string, words: readonly string[], input = '') {
+  const url = `postgres://test:${PASSWORD}@127.0.0.1:${server.port}/${database}`;
+  const { status, stdout, stderr } = spawnSync(program, [...words, url], {
+    input,
+    encoding: 'utf8',
+  });
+  if (status !== 0) throw new Error(`${program} has failed: ${stderr}`);
+  return { stdout, stderr };
+}
+
+serialTest('a release does nothing in a restored dump, unless it is told to', async (t) => {
+  const shop = await schemaFor(t, 'dumped', LABELS);
+  await follow(shop, ['colours']);
+  shop.stop();
+  await server.sql('CREATE DATABASE staging');
+  const staging = (sql: string) =>
+    client('psql', 'staging', ['-XAtq1', '-vON_ERROR_STOP=1', '-f-'], sql);
+  staging(client('pg_dump', 'postgres', []).stdout);
+  const sql = release(shop, 'colours');
+  const state = `SELECT pg_typeof(colour), (SELECT count(*) FROM pg_publication WHERE pubname = 'dumped')
+    FROM dumped.live_colours LIMIT 1`;
+
+  const spared = staging(`${sql} ${state}`);
+  t.is(spared.stdout, 'dumped.colour|1\n');
+  t.is(
+    spared.stderr.match(/NOTICE: .* dumped.*\nHINT: .* SET rainstorm.release_copies = on/g)?.length,
+    2,
+  );
+  t.is(staging(`SET rainstorm.release_copies = on; ${sql} ${state}`).stdout, 'text|0\n');
+
+  // A database of another server may have the same OID.
+  const claim = `UPDATE rainstorm_progress SET job = jsonb_set(job::jsonb, '{system}', '"1"')`;
+  await shop.sql(`${claim}; ${sql}`);
+  t.deepEqual(await shop.sql(state), ['colour|0']);
+});
+
 serialTest('a release does not deadlock with a writer of several tables', async (t) => {
   const shop = await schemaFor(t, 'locked', `${LABELS}; CREATE VIEW items AS TABLE labels`);
-  await shop.start(['colours', 'items']);
+  await follow(shop, ['colours', 'items']);
   shop.stop();
   const writer = await Connection.open(shop.context());
   const tables = ['locked.live_colours', 'locked.live_items'];

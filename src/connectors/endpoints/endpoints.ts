@@ -227,7 +227,7 @@ interface Binding<Side, Spec> {
 }
 
 function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceSpec | SinkSpec>(
-  { spec: job }: Job,
+  { id: jobId, spec: job }: Job,
   { side, spec, stage, id, followsQuery }: Binding<Side, Spec>,
 ): Bound<Side, Spec> {
   const { options, checked, owner } = present(spec.connector, 'a URL is tagged with its connector');
@@ -240,7 +240,14 @@ function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceS
   const endpoint = { url: spec.file, options: side.options.parse(options), spec };
   const isOnCluster = names === 'hydfs';
   const restoredFrom = job.queries && job.savepoint?.id;
-  const ofJob = { jobName, isOnCluster, ...ofQuery, restoredFrom, baseDir };
+  const ofJob = {
+    job: { id: jobId, spec: job },
+    jobName,
+    isOnCluster,
+    ...ofQuery,
+    restoredFrom,
+    baseDir,
+  };
 
   function context(host: ConnectorHost, signal: AbortSignal) {
     // Callers pass larger objects as the host, so only its own fields are copied.

@@ -1,9 +1,10 @@
 /** What the settings that all sinks have mean for a table. */
 import { isUpsert, NO_FIELD, type SinkSpec } from '../../job/index.ts';
+import { PROGRESS_TABLE } from '../../views/index.ts';
 import type { Endpoint } from '../connector.ts';
 import { invalid } from '../external/errors.ts';
 
-export const PROGRESS_TABLE = 'rainstorm_progress';
+export { PROGRESS_TABLE };
 export const CRASH_MARKER_TABLE = 'rainstorm_crash_markers';
 /** Marks a table that a sink has created. A sink never changes the columns of any other table. */
 export { OWN_TABLE_MARK } from '../../views/index.ts';

@@ -1,4 +1,11 @@
-/** What the SQL of `release-sql.ts` and a job agree on. Users commit that SQL, so none of it may change. */
+/**
+ * What the SQL of `release-sql.ts` and a job agree on. Users commit that SQL, so none of it may change.
+ *
+ * A job leaves a *claim*, in JSON, on its publication and for each view's table. A dump carries claims
+ * along, so each names its database by the server's system identifier and its own OID. A restored
+ * dump has others, but a promoted standby has the same.
+ */
+import { PROGRESS_TABLE } from '../definition/table-mark.ts';
 import {
   type Catalog,
   quoteName,
@@ -7,12 +14,14 @@ import {
   type RelationName,
 } from '../session.ts';
 
-/** The last line of the comment on a publication whose job can do without its changes. */
-export const RELEASABLE_MARK =
-  'RainStorm computes its views again if a migration drops this publication';
+/** It precedes the claim in the last line of the comment on a publication. */
+export const PUBLICATION_MARK = 'RainStorm follows views through this publication: ';
 
-/** In the comment on a released column, it precedes a JSON list of the dropped indexes' definitions. */
-export const DROPPED_INDEXES_MARK = 'RainStorm creates these indexes again: ';
+/** With the table's name and the sink's id, the `writer` of the progress row that has a table's claim. */
+export const TABLE_CLAIM_PREFIX = 'follower of ';
+
+/** It precedes a `ReleaseNote` in the last line of the comment on a converted column. */
+export const RELEASED_MARK = 'RainStorm restores the types and indexes of this table: ';
 
 /**
  * An advisory lock. A migration shares it, and a job takes it to publish a table. Otherwise a job that
@@ -20,22 +29,66 @@ export const DROPPED_INDEXES_MARK = 'RainStorm creates these indexes again: ';
  */
 export const PUBLISHING_LOCK = "hashtextextended('rainstorm release', 0)";
 
-const DROPPED_INDEXES = `SELECT attname AS name, quote_nullable(nullif(rtrim(parts[1], chr(10)), '')) AS comment,
-    parts[2] AS json
-  FROM pg_attribute, string_to_array(col_description(attrelid, attnum), $2) AS parts
-  WHERE attrelid = to_regclass($1) AND attnum > 0 AND parts[2] IS NOT NULL`;
+/** A provider may hide the system identifier. The database's OID then decides alone. */
+export const MAY_READ_SYSTEM =
+  "has_function_privilege('pg_catalog.pg_control_system()', 'EXECUTE')";
+export const SYSTEM = 'SELECT system_identifier::text AS system FROM pg_control_system()';
+export const DATABASE = 'SELECT oid::text FROM pg_database WHERE datname = current_database()';
 
-/** The statement that marks a publication. An `earlier` comment stays. */
-export function markingSql(publication: string, earlier: string | null = null): string {
-  const comment = earlier === null ? RELEASABLE_MARK : `${earlier}\n${RELEASABLE_MARK}`;
-  return `COMMENT ON PUBLICATION ${quoteName(publication)} IS ${quoteText(comment)}`;
+export interface Claim {
+  /** It is set if the job could not recover from a release, which is therefore refused. */
+  readonly refusal?: Refusal | undefined;
 }
 
-/** Adds or removes the mark of an existing publication, if the user owns that. */
-export async function markPublication(
+interface Refusal {
+  /** The job's name. */
+  readonly job: string;
+  /** The views that the engine computes for it. */
+  readonly views: readonly RelationName[];
+  /** The job can resume for as long as one of these replication slots exists. */
+  readonly slots: readonly string[];
+}
+
+interface TableClaim extends Claim {
+  readonly jobId: string;
+}
+
+interface ReleaseNote {
+  /** Of the jobs that had claimed the table. */
+  readonly jobIds: readonly string[];
+  /** The definitions of the dropped indexes. */
+  readonly indexes: readonly string[];
+}
+
+const RELEASE_NOTES = `SELECT attname AS name, quote_nullable(nullif(rtrim(parts[1], chr(10)), '')) AS comment,
+    parts[2] AS json
+  FROM unnest($1::text[]) AS name JOIN pg_attribute ON attrelid = to_regclass(name),
+    string_to_array(col_description(attrelid, attnum), $2) AS parts
+  WHERE attnum > 0 AND parts[2] IS NOT NULL`;
+
+/** The claim as it is stored in this database. */
+async function claimText(catalog: Catalog, claim: Claim): Promise<string> {
+  const [{ database, may_read }] = await catalog.queryCatalog(
+    `SELECT (${DATABASE}) AS database, ${MAY_READ_SYSTEM} AS may_read`,
+  );
+  const [{ system }] = may_read === 't' ? await catalog.queryCatalog(SYSTEM) : [{ system: null }];
+  return JSON.stringify({ system, database, ...claim });
+}
+
+/** The statement that claims a new publication. */
+export async function claimingSql(
   catalog: Catalog,
   publication: string,
-  isReleasable: boolean,
+  claim: Claim,
+): Promise<string> {
+  return commentSql(publication, [PUBLICATION_MARK + (await claimText(catalog, claim))]);
+}
+
+/** Replaces or removes the claim of an existing publication, if the user owns that. Other lines of its comment stay. */
+export async function claimPublication(
+  catalog: Catalog,
+  publication: string,
+  claim: Claim | null,
 ): Promise<void> {
   const [found] = await catalog.queryCatalog<{ comment: string | null }>(
     `SELECT obj_description(oid, 'pg_publication') AS comment FROM pg_publication
@@ -43,14 +96,42 @@ export async function markPublication(
     [publication],
   );
   if (found === undefined) return;
-  const lines = found.comment?.split('\n') ?? [];
-  if (lines.includes(RELEASABLE_MARK) === isReleasable) return;
-  const unmarked = quoteText(lines.filter((line) => line !== RELEASABLE_MARK).join('\n'));
+  const before = found.comment?.split('\n') ?? [];
+  const lines = before.filter((line) => !line.startsWith(PUBLICATION_MARK));
+  if (claim !== null) lines.push(PUBLICATION_MARK + (await claimText(catalog, claim)));
+  if (lines.join('\n') !== before.join('\n')) await catalog.query(commentSql(publication, lines));
+}
+
+function commentSql(publication: string, lines: readonly string[]): string {
+  return `COMMENT ON PUBLICATION ${quoteName(publication)} IS ${quoteText(lines.join('\n'))}`;
+}
+
+/** Records that a sink follows a view into this table, which need not exist yet. The progress table must. */
+export async function claimTable(
+  catalog: Catalog,
+  table: RelationName,
+  sinkId: string,
+  claim: TableClaim,
+): Promise<void> {
+  const progress = quoteRelation({ schema: table.schema, table: PROGRESS_TABLE });
   await catalog.query(
-    isReleasable
-      ? markingSql(publication, found.comment)
-      : `COMMENT ON PUBLICATION ${quoteName(publication)} IS ${unmarked}`,
+    `INSERT INTO ${progress} AS known (writer, job, epoch, delivered) VALUES ($1, $2, 0, 0)
+     ON CONFLICT (writer) DO UPDATE SET job = excluded.job WHERE known.job <> excluded.job`,
+    [`${TABLE_CLAIM_PREFIX}${quoteRelation(table)} ${sinkId}`, await claimText(catalog, claim)],
   );
+}
+
+/** Whether a release has converted one of these tables since the job claimed it. */
+export async function hasReleasedTable(
+  catalog: Catalog,
+  tables: readonly RelationName[],
+  jobId: string,
+): Promise<boolean> {
+  const notes = await catalog.queryCatalog(RELEASE_NOTES, [
+    tables.map(quoteRelation),
+    RELEASED_MARK,
+  ]);
+  return notes.some(({ json }) => (JSON.parse(json) as ReleaseNote).jobIds.includes(jobId));
 }
 
 /**
@@ -60,9 +141,9 @@ export async function markPublication(
 export async function takeDroppedIndexes(catalog: Catalog, name: RelationName): Promise<string[]> {
   const table = quoteRelation(name);
   const statements: string[] = [];
-  for (const column of await catalog.queryCatalog(DROPPED_INDEXES, [table, DROPPED_INDEXES_MARK])) {
-    const definitions: string[] = JSON.parse(column.json);
-    statements.push(...definitions.map(ifStillValid));
+  for (const column of await catalog.queryCatalog(RELEASE_NOTES, [[table], RELEASED_MARK])) {
+    const { indexes }: ReleaseNote = JSON.parse(column.json);
+    statements.push(...indexes.map(ifStillValid));
     await catalog.query(
       `COMMENT ON COLUMN ${table}.${quoteName(column.name)} IS ${column.comment}`,
     );

@@ -9,7 +9,7 @@
  *    all views would wait for a migration of any.
  */
 import { distributedTables, HAS_CITUS } from '../definition/distributed-tables.ts';
-import { markingSql, markPublication, PUBLISHING_LOCK } from '../readers/release-marks.ts';
+import { claimingSql, claimPublication, PUBLISHING_LOCK } from '../readers/release-marks.ts';
 import { type Catalog, quoteName } from '../session.ts';
 import type { Publication } from './types.ts';
 
@@ -133,9 +133,10 @@ export async function publish(
   );
   const present = new Set(rows.flatMap((row) => row.name ?? []));
   const publication = `PUBLICATION ${quoteName(name)}`;
-  if (rows.length > 0)
-    await markPublication(catalog, name, true); // an earlier release set no mark
-  else if (wanted.size > 0) await catalog.query(`CREATE ${publication}; ${markingSql(name)}`);
+  // An existing one may be from an earlier release, or from before `pg_upgrade`.
+  if (rows.length > 0) await claimPublication(catalog, name, {});
+  else if (wanted.size > 0)
+    await catalog.query(`CREATE ${publication}; ${await claimingSql(catalog, name, {})}`);
   const changes = {
     DROP: [...present].filter((table) => !wanted.has(table)),
     ADD: [...wanted].filter((table) => !present.has(table)),

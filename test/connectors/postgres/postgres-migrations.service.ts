@@ -251,7 +251,7 @@ testSource('publishing several tables does not deadlock with a migration', async
   const tables = [(await submit(t, 'lefts')).context, (await submit(t, 'rights')).context];
   const [migration, job] = [await Connection.open(tables[0]), await Connection.open(tables[0])];
   await migration.query("BEGIN; SET LOCAL lock_timeout = '500ms'; CREATE INDEX ON rights (id)");
-  const options = { version, isReleasable: false };
+  const options = { version, claim: null };
   const publishing = prepareSlot(tables as never, job, options);
   await untilBlocked('rights');
   await t.notThrowsAsync(migration.query('CREATE INDEX ON lefts (id); COMMIT'));

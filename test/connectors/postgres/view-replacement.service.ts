@@ -1,6 +1,7 @@
 /** The table of a followed view takes the place of that view. */
 import test from 'ava';
 import type { SurveyedView } from '../../../src/connectors/index.ts';
+import { releaseSql } from '../../../src/views/index.ts';
 import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { serialTest } from './followed-run.ts';
@@ -237,22 +238,49 @@ serialTest('behind a release, switched views survive a new enum and a new key', 
   t.deepEqual(await shop.sql(kept), ['t|live_paid']);
 });
 
-serialTest('a release spares the publication of a job that cannot be rebuilt', async (t) => {
-  const shop = await ViewShop.create(
-    t,
-    server,
-    'spared',
-    'CREATE MATERIALIZED VIEW empty AS SELECT',
+serialTest('a job with a publication of the user recovers from a release', async (t) => {
+  const more = `${statusViews('')}; CREATE PUBLICATION reports FOR TABLE orders`;
+  const shop = await ViewShop.create(t, server, 'lent', more);
+  const counts = `FROM '${shop.url('counts')}&publication=reports'`;
+  const running = shop.start(
+    shop.script(`COPY (${counts}) TO @live_counts; COPY (${counts}) TO 'counts.csv' (keep 'last')`),
   );
+  await shop.untilEqual(running, 'live_counts', byStatus('count(*)'));
+  await shop.sql(releaseSql([{ schema: 'lent', table: 'counts' }]));
+  await shop.untilSaid(running, /a migration has released the view/);
+  const hasType = async () => (await shop.columnsOf('live_counts'))[0] === 'status status';
+  await until(hasType, { what: 'the type to return' });
+  await shop.sql('DELETE FROM orders WHERE store = 2');
+  await shop.untilEqual(running, 'live_counts', byStatus('count(*)'));
+  t.is(running.stderr().match(/has released the view/g)?.length, 1);
+});
+
+serialTest('a release is refused for a job that cannot be rebuilt', async (t) => {
+  const more = `${statusViews('')}; CREATE MATERIALIZED VIEW empty AS SELECT`;
+  const shop = await ViewShop.create(t, server, 'spared', more);
   const views = (...words: string[]) =>
     shop.place.run(['views', shop.url('').replace('/spared.', ''), ...words]);
+  const release = (table: string) => shop.sql(releaseSql([{ schema: 'spared', table }]));
   const running = shop.start(
-    shop.script("COPY (FROM @sales) TO @live_sales; COPY (FROM @baskets) TO 'changes.jsonl'"),
+    shop.script("COPY (FROM @counts) TO @live_counts; COPY (FROM @baskets) TO 'changes.jsonl'"),
   );
-  await shop.untilEqual(running, 'live_sales', 'TABLE sales');
-  await shop.sql((await views('spared.sales', '--release')).stdout);
-  const published = "SELECT count(*) FROM pg_publication WHERE pubname LIKE 'rainstorm_spared%'";
-  t.deepEqual(await shop.sql(published), ['1']);
+  await shop.untilEqual(running, 'live_counts', byStatus('count(*)'));
+  const message = /cannot release the views of the RainStorm job spared/;
+  await t.throwsAsync(release('baskets'), { message });
+
+  // This view has the same base table and the same columns as one of the job's.
+  await release('masks');
+  const published = "SELECT pubname FROM pg_publication WHERE pubname LIKE 'rainstorm_spared%'";
+  const [publication] = await shop.sql(published);
+  t.deepEqual(await shop.columnsOf('live_counts'), ['status status', 'n bigint']);
+
+  // The table's claim refuses too, as it must if the user has named the publication.
+  await shop.sql(`COMMENT ON PUBLICATION ${publication} IS NULL`);
+  await t.throwsAsync(release('counts'), { message });
+  await shop.place.done(t, ['stop', 'spared']);
+  await running.ended;
+  await release('counts');
+  t.deepEqual(await shop.columnsOf('live_counts'), ['status text', 'n bigint']);
 
   t.like(await views('nothing', '--release'), { code: 2, stdout: '' });
   t.like(await views('empty', '--script'), { code: 2, stdout: '' });

@@ -6,7 +6,6 @@
  * 2. Each refresh locks that row and the row of the table's owner, which the sink maintains (`table-owner.ts`). So
  *    neither an earlier attempt nor an earlier job commits after its successor has begun.
  */
-import { present } from '../../../core/index.ts';
 import {
   isReadInTwoWays,
   type JobSink,
@@ -15,16 +14,20 @@ import {
   sinksOf,
   viewsOf,
 } from '../../../job/index.ts';
-import type { RelationName, ServerView, Session } from '../../../views/index.ts';
+import {
+  claimTable,
+  type RelationName,
+  type ServerView,
+  type Session,
+} from '../../../views/index.ts';
 import type { GroupMember } from '../../connector.ts';
 import { failed, fenced } from '../../external/errors.ts';
 import { PROGRESS_COLUMNS } from '../../sql/table-destination.ts';
 import { holdsTable } from '../../sql/table-owner.ts';
 import { PROGRESS_TABLE } from '../../sql/table-settings.ts';
-import { parseAddress, quoteTable, type TableName } from '../client/address.ts';
+import { quoteTable, type TableName } from '../client/address.ts';
 import { Connection } from '../client/connection.ts';
-import { connectionOptions } from '../client/connection-options.ts';
-import type { CheckedTarget } from '../sink/check-sink.ts';
+import { tableOf } from '../client/sink-table.ts';
 import { createSharedTable } from '../sink/own-table.ts';
 import { baseTable } from '../source/followed-view.ts';
 import type { PostgresSourceOptions } from '../source/source-options.ts';
@@ -54,12 +57,6 @@ export function fencedTables(members: readonly Member[]): FencedTable[] {
   });
 }
 
-export function tableOf({ sink: { file: url, connector } }: JobSink): RelationName {
-  const { options, checked } = present(connector, 'a table has a connector');
-  const address = parseAddress({ url, options: connectionOptions.parse(options) });
-  return { schema: (checked as CheckedTarget).schema, table: address.table };
-}
-
 /** As a task reports it. */
 export function nameOf({ schema, table }: RelationName): string {
   return `${schema}.${table}`;
@@ -79,7 +76,7 @@ function fencedTable(lead: Member, stored: StoredView, output: JobSink): FencedT
   return { view: { schema: stored.schema, table: stored.name }, table, mayWrite, stored, output };
 }
 
-/** Fences the earlier attempts of the task (1). @throws FENCED */
+/** Fences the earlier attempts of the task (1), and claims the tables for `views --release`. @throws FENCED */
 export async function raiseEpoch(lead: Member, tables: readonly FencedTable[]): Promise<void> {
   const { context } = lead;
   const { epoch = 0 } = lead.task;
@@ -96,6 +93,8 @@ export async function raiseEpoch(lead: Member, tables: readonly FencedTable[]): 
       );
       await checkEpoch(lead, connection, quoteTable(progress));
     }
+    for (const { table, output } of tables)
+      await claimTable(connection, table, sinkId(output), { jobId: output.id });
   } finally {
     connection.close();
   }

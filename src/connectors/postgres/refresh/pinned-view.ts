@@ -18,11 +18,12 @@ import { quoteName } from '../../sql/statements.ts';
 import { quoteTable } from '../client/address.ts';
 import { holds } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
+import { tableOf } from '../client/sink-table.ts';
 import { whenUnlocked } from '../client/when-unlocked.ts';
 import type { SourceContext } from '../source/source-options.ts';
 import { serverVersion, withoutTimeouts } from '../source/source-sessions.ts';
 import { countedRows } from '../verify/counted-rows.ts';
-import { nameOf, tableOf } from './fenced-tables.ts';
+import { nameOf } from './fenced-tables.ts';
 
 const POLL_MS = 100;
 const DAY = "to_char(now(), 'YYYY-MM-DD')";

@@ -1,5 +1,6 @@
 /** A PostgreSQL table as a sink. `sql/table-destination.ts` has the commit protocol. */
 import { canonicalJson, isUpsert } from '../../../job/index.ts';
+import { claimTable } from '../../../views/index.ts';
 import type { OpeningSink, SinkConnector } from '../../connector.ts';
 import { SinkMemory } from '../../sql/sink-memory.ts';
 import { tableContents } from '../../sql/table-contents.ts';
@@ -27,6 +28,7 @@ import {
 } from '../client/connection-options.ts';
 import { recognizeDatabase } from '../client/identity.ts';
 import { borrow, giveBack } from '../client/shared-sessions.ts';
+import { claimOf } from '../source/release-watch.ts';
 import { Alterations } from './alterations.ts';
 import { CatalogCache } from './catalog-cache.ts';
 import { type CheckedTarget, checkSink } from './check-sink.ts';
@@ -110,7 +112,7 @@ async function connectTables(sinks: readonly Sink[]): Promise<TableSink[]> {
   });
 }
 
-/** Connects as the first sink, and creates the progress table of each schema. */
+/** Connects as the first sink, creates the progress table of each schema, and claims the tables of views. */
 async function openSession(sinks: readonly Sink[]): Promise<Session> {
   const [first] = sinks;
   const reconnect = () => Connection.open(first.context, { epoch: first.writer.epoch });
@@ -121,6 +123,7 @@ async function openSession(sinks: readonly Sink[]): Promise<Session> {
       const progress = { schema, table: PROGRESS_TABLE };
       await createSharedTable(connection, progress, { kind: 'TABLE', columns: PROGRESS_COLUMNS });
     }
+    for (const { context } of sinks) await claimViewTable(context, connection);
   } catch (error) {
     connection.close();
     throw error;
@@ -133,6 +136,15 @@ async function openSession(sinks: readonly Sink[]): Promise<Session> {
     catalog: new CatalogCache(),
     inspected: new Map(),
   };
+}
+
+/** Lets `views --release` convert the table of a view that the engine follows. */
+async function claimViewTable(context: Sink['context'], connection: Connection): Promise<void> {
+  const { job, spec, checked } = context;
+  if (job === undefined || spec.view === undefined || spec.isServerView) return;
+  if (!job.spec.sources.some(({ follow }) => follow)) return;
+  const table = { schema: checked.schema, table: parseAddress(context).table };
+  await claimTable(connection, table, context.id, { jobId: job.id, ...claimOf(job) });
 }
 
 function targetOf(context: Sink['context'], name: TableName, others: readonly TableName[]): Target {

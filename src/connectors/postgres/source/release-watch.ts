@@ -1,66 +1,112 @@
 /**
- * Lets a migration drop the publication through which the engine follows views (`views/readers/release-sql.ts`).
+ * Notices that a migration has released the views that the engine follows (`views/readers/release-sql.ts`).
  *
- * The changes from then on are lost, so the job offers this only if a rebuild makes up for all of them.
+ * A release drops the job's own publication, so the changes from then on are lost. If the user has named
+ * the publication, it only converts the views' tables. Either calls for a rebuild, so a job refuses a
+ * release unless a rebuild makes up for all changes.
  */
 import {
   isPipe,
   isRepeatable,
+  isUpsert,
   type JobPlan,
-  namesTable,
   obstacleInLookups,
   ownsRows,
   sinkSpecs,
+  sinksOf,
+  viewsOf,
 } from '../../../job/index.ts';
-import { markPublication } from '../../../views/index.ts';
+import {
+  type Claim,
+  claimPublication,
+  hasReleasedTable,
+  type RelationName,
+} from '../../../views/index.ts';
 import { holds } from '../client/catalog.ts';
 import type { Connection } from '../client/connection.ts';
+import { tableOf } from '../client/sink-table.ts';
 import { needsOnlyCurrentRows } from './need-of-history.ts';
 import { needsRebuild } from './queried-columns.ts';
-import { ownPublication } from './slot-names.ts';
+import { ownPublication, slotNamesOf } from './slot-names.ts';
 import type { SourceTable } from './source-table.ts';
 import { followedViews } from './view-watch.ts';
 
+type Job = Pick<JobPlan, 'id' | 'spec'>;
+
 export class ReleaseWatch {
-  readonly isReleasable: boolean;
+  /** Null if the source serves no view. */
+  readonly claim: Claim | null;
   readonly #table: SourceTable;
   /** The URL of a followed view. */
   readonly #url: string;
-  #needsMarking: boolean;
+  readonly #resultTables: readonly RelationName[];
+  #hasClaimed = false;
 
   constructor(tables: readonly SourceTable[]) {
     const [table] = tables;
-    const view = followedViews(tables).at(0)?.view;
-    const hasOwnPublication = table.context.options.publication === undefined;
-    this.isReleasable = view !== undefined && hasOwnPublication && losesNothing(table.plan);
+    const paths = followedViews(tables).map(({ view }) => view.path);
+    this.claim = paths.length === 0 ? null : claimOf(table.plan);
     this.#table = table;
-    this.#url = view?.path.split('?')[0] ?? table.context.url;
-    // The publication may be that of an earlier release, or of the job before an edit.
-    this.#needsMarking = hasOwnPublication;
+    this.#url = paths.at(0)?.split('?')[0] ?? table.context.url;
+    this.#resultTables = sinksOf(table.plan)
+      .filter(
+        ({ sink }) =>
+          sink.connector?.kind === 'postgres' && paths.some((path) => path === sink.view),
+      )
+      .map(tableOf);
   }
 
   /** @throws CONNECTOR_FAILED, which asks for a rebuild */
   async check(connection: Connection): Promise<void> {
+    if (this.#table.context.options.publication === undefined)
+      await this.#checkPublication(connection);
+    else await this.#checkResultTables(connection);
+  }
+
+  get #isReleasable(): boolean {
+    return this.claim !== null && this.claim.refusal === undefined;
+  }
+
+  async #checkPublication(connection: Connection): Promise<void> {
     const publication = ownPublication(this.#table.context);
-    if (this.#needsMarking) await markPublication(connection, publication, this.isReleasable);
-    this.#needsMarking = false;
-    if (!this.isReleasable) return;
+    // The publication may be that of an earlier release, or of the job before an edit.
+    if (!this.#hasClaimed) await claimPublication(connection, publication, this.claim);
+    this.#hasClaimed = true;
+    if (!this.#isReleasable) return;
     const exists = 'EXISTS (SELECT FROM pg_publication WHERE pubname = $1)';
     if (await holds(connection, exists, [publication])) return;
     const problem =
       "the job's publication has been dropped, as a migration does to release the view";
     throw needsRebuild({ url: this.#url }, [[publication, 'dropped']], problem);
   }
+
+  async #checkResultTables(connection: Connection): Promise<void> {
+    const { id } = this.#table.plan;
+    if (!this.#isReleasable || this.#resultTables.length === 0) return;
+    if (!(await hasReleasedTable(connection, this.#resultTables, id))) return;
+    throw needsRebuild({ url: this.#url }, [[id, 'released']], 'a migration has released the view');
+  }
+}
+
+/** What a job tells a release about the views that the engine computes. */
+export function claimOf(job: Job): Claim {
+  if (losesNothing(job)) return {};
+  const views = viewsOf(job.spec.queries)
+    .filter(({ server }) => !server)
+    .map(({ schema, name }) => ({ schema, table: name }));
+  return { refusal: { job: job.spec.name, views, slots: slotNamesOf(job) } };
 }
 
 /** Whether a new job can read all of the input again, and replace all of the results. */
-function losesNothing(job: Pick<JobPlan, 'id' | 'spec'>): boolean {
+function losesNothing(job: Job): boolean {
   const { spec } = job;
   const readsAgain = spec.sources.every((source, index) => {
     if (source.isRemoved) return true;
     if (!source.follow) return isRepeatable(source) && !isPipe(source.file);
     return source.connector?.kind === 'postgres' && needsOnlyCurrentRows(job, index);
   });
-  const replacesResults = sinkSpecs(spec).every((sink) => namesTable(sink.file) && ownsRows(sink));
+  const replacesResults = sinkSpecs(spec).every(
+    (sink) => ownsRows(sink) || (isUpsert(sink) && sink.connector === undefined),
+  );
   return readsAgain && replacesResults && obstacleInLookups(spec) === null;
 }

@@ -8,7 +8,12 @@
  *    and is dropped only when the job can no longer resume.
  */
 import { isFault, reasonOf } from '../../../core/index.ts';
-import { markingSql, PUBLISHING_LOCK, publishingLocksSql } from '../../../views/index.ts';
+import {
+  type Claim,
+  claimingSql,
+  PUBLISHING_LOCK,
+  publishingLocksSql,
+} from '../../../views/index.ts';
 import { failed } from '../../external/errors.ts';
 import { type RetryContext, retrying } from '../../external/outage.ts';
 import { quoteName } from '../../sql/statements.ts';
@@ -53,7 +58,7 @@ export async function enableFailover(
 export async function prepareSlot(
   tables: readonly CheckedSource[],
   connection: Connection,
-  { version, isReleasable }: { readonly version: number; readonly isReleasable: boolean },
+  { version, claim }: { readonly version: number; readonly claim: Claim | null },
 ): Promise<void> {
   const [context] = tables;
   await dropSlot(context, connection);
@@ -68,9 +73,14 @@ export async function prepareSlot(
   const names = [...new Set(tables.map(({ checked }) => quoteTable(checked)))];
   const create = `CREATE PUBLICATION ${name} FOR TABLE ${names.join(', ')} WITH (publish_via_partition_root)`;
   const publish = [publishingLocksSql(tables.map(({ checked }) => checked.oid)), create];
-  const statements = isReleasable
-    ? [`SELECT pg_advisory_xact_lock(${PUBLISHING_LOCK})`, ...publish, markingSql(name)]
-    : publish;
+  const statements =
+    claim === null
+      ? publish
+      : [
+          `SELECT pg_advisory_xact_lock(${PUBLISHING_LOCK})`,
+          ...publish,
+          await claimingSql(connection, name, claim),
+        ];
   await connection.query(`SET LOCAL lock_timeout = '5s'; ${statements.join('; ')}`);
 }
 

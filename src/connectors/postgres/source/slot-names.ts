@@ -1,5 +1,10 @@
 /** The names of a source's replication slot and publication, such as `rainstorm_orders_ID`. */
-import type { SlotOwner, SourceName } from '../../../job/index.ts';
+import {
+  type JobPlan,
+  readerOfSource,
+  type SlotOwner,
+  type SourceName,
+} from '../../../job/index.ts';
 import type { SourceContext } from './source-options.ts';
 
 export type SlotUser = Pick<SourceContext, 'url' | 'jobName' | 'id' | 'spec' | 'options'>;
@@ -10,6 +15,15 @@ export function slotName({ jobName, id }: SourceName): string {
     .toLowerCase()
     .replace(/[^a-z0-9]/g, '_')
     .slice(0, 15)}_${id}`;
+}
+
+/** The slots that a job keeps for as long as it can resume. */
+export function slotNamesOf({ id, spec }: Pick<JobPlan, 'id' | 'spec'>): string[] {
+  return spec.sources.flatMap(({ connector, follow, isServerView }, index) => {
+    const hasSlot = connector?.kind === 'postgres' && follow && !isServerView;
+    if (!hasSlot || readerOfSource(spec, index) !== index) return [];
+    return slotName(connector.owner ?? { jobName: spec.name, id: `${id}_s${index}` });
+  });
 }
 
 export function publicationName(context: SlotUser): string {

@@ -91,7 +91,7 @@ export async function storeFollowedSnapshot(
   const { control, data, version } = sessions;
   // Before anything is published, fail if another table has taken one of the names.
   for (const context of tables) await control.run((connection) => planCopy(context, connection));
-  await prepareSlot(tables, data, { version, isReleasable: sessions.watch.isReleasable });
+  await prepareSlot(tables, data, { version, claim: sessions.watch.claim });
   const { slot, lsn, marks, sqlTypes, stored } = await copyWithSlot(tables, sessions, file);
   // The slot becomes permanent only now, so an interrupted copy leaves none behind.
   await data.query(

@@ -15,6 +15,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isFault } from '../../../core/index.ts';
 import type { JobWarning } from '../../../job/index.ts';
+import type { Claim } from '../../../views/index.ts';
 import { failed } from '../../external/errors.ts';
 import type { Connection } from '../client/connection.ts';
 import { omittedChangesProblem, readAmong } from './column-access.ts';
@@ -77,9 +78,9 @@ export class DatabaseWatch {
     this.#release = new ReleaseWatch(tables);
   }
 
-  /** Whether a migration may drop the publication. */
-  get isReleasable(): boolean {
-    return this.#release.isReleasable;
+  /** What the publication tells a migration that releases views. */
+  get claim(): Claim | null {
+    return this.#release.claim;
   }
 
   /**
