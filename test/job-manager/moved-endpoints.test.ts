@@ -1,7 +1,7 @@
 /** Which edits of a URL keep a source or a sink. A table of hosts stands in for the servers. */
 import test from 'ava';
 import { tagConnectors, withoutAccess } from '../../src/connectors/index.ts';
-import { type JobSpec, parseJobFile, specFingerprint } from '../../src/job/index.ts';
+import { INLINE_QUERY, type JobSpec, parseJobFile, specFingerprint } from '../../src/job/index.ts';
 import { findMoves, type Moves } from '../../src/job-manager/update/moved-endpoints.ts';
 
 function jobOf(sources: readonly string[], sink = 'kafka://a/out'): JobSpec {
@@ -84,4 +84,21 @@ test('the server is asked only about what chooses a server or a role', async (t)
   t.is(await askedFor('sslmode=require&password.env=P'), 0);
   for (const options of ['host=b', 'port=1', 'dbname=other', 'user=v'])
     t.is(await askedFor(options), 1);
+});
+
+test("a query's variable may hold another address, but a script's may mean anything", (t) => {
+  const isAlike = (run: string, ...values: [string, string]): boolean => {
+    const job = jobOf(['kafka://a/t']);
+    const [one, other] = values.map((DB) => {
+      const stages = [{ ...job.stages[0], run, env: { DB } }];
+      return specFingerprint(withoutAccess({ ...job, stages }));
+    });
+    return one === other;
+  };
+  t.true(isAlike(INLINE_QUERY, 'postgres://u@a/shop', 'postgresql://v@b:6432/shop'));
+  t.true(isAlike(INLINE_QUERY, 'kafka://a:9092', 'kafka://a:9092,b:9092'));
+  t.false(isAlike(INLINE_QUERY, 'kafka://a/t', 'kafka://a/u'));
+  t.false(isAlike(INLINE_QUERY, 's3://a', 's3://b'));
+  t.false(isAlike(INLINE_QUERY, 'a.csv', 'b.csv'));
+  t.false(isAlike('lookup.py', 'postgres://a/shop', 'postgres://b/shop'));
 });

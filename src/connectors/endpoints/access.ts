@@ -16,6 +16,7 @@ import {
   type JobSpec,
   type SinkSpec,
   type SourceSpec,
+  type StageSpec,
   sinkSpecs,
   urlScheme,
   withSinks,
@@ -29,6 +30,7 @@ export type EndpointRole = 'source' | 'sink';
 type Endpoint = SourceSpec | SinkSpec;
 
 const URL_IN_TEXT = /\b\w+:\/\/[^\s'"]+/g;
+const URL_WITHOUT_PATH = /^\w+:\/\/[^/?]+$/;
 
 /** A key that is equal for two sources or sinks that may be one at two addresses. */
 export function subjectOf(endpoint: Endpoint): string {
@@ -84,10 +86,10 @@ export function withAccessOf<Spec extends Endpoint>(
   return { ...stored, file: edited.file, connector: { ...connector, options, ...former } };
 }
 
-/** A written job without the access in its URLs, for comparison. A query has URLs in its arguments too. */
+/** A written job without the access in its URLs, for comparison. A query has URLs in its arguments and variables too. */
 export function withoutAccess(spec: JobSpec): JobSpec {
   const stages = spec.stages.map((stage) =>
-    isQuery(stage.run) ? { ...stage, args: stage.args.map(textWithoutAccess) } : stage,
+    isQuery(stage.run) ? queryWithoutAccess(stage) : stage,
   );
   const paths = Object.entries(spec.sourcePaths ?? {});
   const sourcePaths = Object.fromEntries(
@@ -148,6 +150,15 @@ function endpointWithoutAccess<Spec extends Endpoint>(role: EndpointRole, endpoi
   if (connector === undefined) return endpoint;
   const { others } = splitOptions(connector.options, accessOptions(connectorOfUrl(file), role));
   return { ...endpoint, file: subjectOf(endpoint), connector: { ...connector, options: others } };
+}
+
+function queryWithoutAccess(stage: StageSpec): StageSpec {
+  const variables = Object.entries(stage.env).map(([name, value]) => [
+    name,
+    // A URL that ends with its hosts would have them as its subject.
+    textWithoutAccess(URL_WITHOUT_PATH.test(value) ? `${value}/` : value),
+  ]);
+  return { ...stage, args: stage.args.map(textWithoutAccess), env: Object.fromEntries(variables) };
 }
 
 function textWithoutAccess(text: string): string {
