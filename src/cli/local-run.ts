@@ -5,7 +5,7 @@
  * L2  When the reader of stdout has exited, the job is cancelled and the run ends as after SIGPIPE.
  * L3  The stream on stdin is stored while the job runs; after Ctrl-C no more of it is read.
  * L4  A query that needs wider types is submitted again, which rebuilds it, and the run continues
- *     with the new job.
+ *     with the new job. That has the settings which `rainstorm update` has given the old one.
  * L5  It also continues with a new version that `rainstorm update` has started, or with other sinks.
  */
 
@@ -43,6 +43,7 @@ import {
   type FileDestination,
   openResults,
   type ResultWriter,
+  readWritten,
   typesToRebuildWith,
   withObstacle,
 } from '../job-manager/index.ts';
@@ -57,7 +58,7 @@ import { reportPackages } from './packages-note.ts';
 import { permissionsOf } from './permissions.ts';
 import { Printer } from './printed-results.ts';
 import { commandHere } from './reach-words.ts';
-import { nextVersion, notesOf, obstacleOf, rebuild } from './rebuilding.ts';
+import { nextVersion, notesOf, obstacleOf, rebuild, successorOf } from './rebuilding.ts';
 import { type Retry, reportRetry, retriedText } from './retried.ts';
 import { withSavepoint } from './savepoint-upload.ts';
 
@@ -129,6 +130,7 @@ export class LocalRun {
     if (submitted.kind === 'unchanged') return 0;
     if (submitted.kind === 'retried' && submitted.atWork) return 0;
     const shownNotes = new Set(notesOf(submitted));
+    const { fingerprint } = await service.job(submitted.job);
     for (;;) {
       const outcome = await this.#followJob(service, submitted, earlier.get(submitted.job) ?? 0);
       if (outcome.kind === 'exit') return outcome.code;
@@ -137,10 +139,31 @@ export class LocalRun {
         this.#mayRebuild = this.#retry === null;
         continue;
       }
-      const submit = () => service.submit({ ...this.#request(), restart: false });
+      const { job } = submitted;
+      const submit = () => this.#submitAgain(service, job, fingerprint);
       const next = await rebuild(submit, outcome.types, this.#printer, this.#io, shownNotes);
       submitted = next.submitted;
       this.#mayRebuild = next.isRebuilt;
+    }
+  }
+
+  /**
+   * Submits a job that has asked to be rebuilt (L4).
+   * @param ownFingerprint that of the settings with which this run began
+   */
+  async #submitAgain(service: RunService, job: string, ownFingerprint: string): Promise<Submitted> {
+    const failed = await service.job(job);
+    const isUpdated = failed.fingerprint !== ownFingerprint;
+    const updated = isUpdated ? await readWritten(service.fs, failed) : null;
+    // Without a freshness, the new job inherits the present one.
+    const { freshnessMs: _, ...spec } = updated?.spec ?? this.#spec;
+    try {
+      return await service.submit({ ...this.#request(), spec, restart: false });
+    } catch (error) {
+      // An update that was under way when the job failed has started a version first (L5).
+      const version = isFault(error, 'JOB_NAME_AT_WORK') && (await successorOf(service, failed));
+      if (!version) throw error;
+      return { kind: 'new', job: version.job };
     }
   }
 
@@ -209,6 +232,7 @@ export class LocalRun {
     const next = following.isOutdated(view) ? view : await nextVersion(service, view, this.#io);
     if (next !== undefined) return { kind: 'new-version', job: next.job };
     const mayRebuild = this.#mayRebuild && !this.#obstacle && !this.#interrupted.signal.aborted;
+    this.#stored = await service.spec(job); // an update may have given it other code
     const plan = planJob(job, this.#stored);
     const wider = mayRebuild ? await typesToRebuildWith(service.fs, plan, view) : null;
     if (wider !== null) return { kind: 'rebuild', types: wider };

@@ -50,4 +50,5 @@ export { sampleInput } from './stored/sample-input.ts';
 export { declaredCompression } from './streams/declared-format.ts';
 export { namesPipedStdin } from './streams/standard-streams.ts';
 export { loadedCodeCheck } from './update/loaded-code.ts';
+export { readWritten } from './update/written-job.ts';
 export { type SwitchedTables, switchedTables } from './versions/switch-progress.ts';
