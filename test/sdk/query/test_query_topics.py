@@ -187,15 +187,16 @@ def batches(random: Random, partitions: list[list[Message]]) -> list[list[Messag
 
 class TopicTask(Task):
     facts: ClassVar[dict[str, Any]] = {'connector': 'kafka', 'envelope': True}
+    key = 'id'
 
     def script(self, types: dict[str, str]) -> str:
         topic = 'rainstorm.jsonl("kafka://broker/stock", envelope=True)'
-        return f'import rainstorm\nrainstorm.sql({self.query!r}, keys={{"t": "id"}}, t={topic}).to("out")'
+        return f'import rainstorm\nrainstorm.sql({self.query!r}, keys={{"t": {self.key!r}}}, t={topic}).to("out")'
 
     @property
     def table(self) -> dict[str, int]:
         rows = [literal_eval(row) for row, _ in self.results]
-        return {f'{row["id"]:.0f}': row['n'] for row in rows}
+        return {f'{float(row["id"]):.0f}': row['n'] for row in rows}
 
 
 class Queries(unittest.TestCase):
@@ -206,6 +207,15 @@ class Queries(unittest.TestCase):
         for number, batch in enumerate(batches(random, partitions)):
             task.send(batch).restart(from_snapshot=number % 3 == 2)
         self.assertEqual((task.table, task.failed), (expected, 0))
+
+    def test_the_key_may_be_declared_in_another_case(self) -> None:
+        sent = [message(0, 1, '1'), message(0, 2, 'c-2', 2, 5), message(0, 3, '3', 3), message(0, 4, '{"id": 4}', 4)]
+        sent += [message(0, 5, 'c-5', 5), message(0, 6, 'other', 2, 6), message(0, 7, '3'), message(0, 8, '{"id": 4}')]
+        sent += [message(0, 9, 'c-5'), {**message(0, 10, '{"Id": 7}'), 'value': {'n': 1}}, message(0, 11, None, 8)]
+        for sample in (None, sent):
+            with mock.patch.object(TopicTask, 'key', 'ID'):
+                task = TopicTask('SELECT id, n FROM t', sample).send(sent)
+            self.assertEqual((task.table, task.failed), ({'2': 6, '7': 1, '8': 0}, 0))
 
     def test_a_job_of_an_earlier_release_applies_or_reports_each_tombstone(self) -> None:
         def untracked(query: QueryTables, side: int, messages: Any) -> Any:

@@ -12,11 +12,11 @@ and drops the messages that a newer one in another partition has replaced.
 from __future__ import annotations
 
 from ...formats.connect import Envelopes, decode_exactly, is_placeholder
-from .message_keys import KeyReader
+from .message_keys import KeyReader, field_name
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Collection, Mapping, Sequence
     from typing import Any
 
     from ...graph.query import TableInput
@@ -55,9 +55,27 @@ def message_change(
     if not isinstance(value, dict):
         raise ValueError('the value of a message must be a JSON object')
     if not value.keys() >= set(table.key):
-        value = {**KeyReader(table).fields(message['key']), **value}
+        value = KeyReader(table).completed(value, message['key'])
     change = _without_placeholders({'op': 'update', 'before': None, 'after': value})
     return change if topic is None else topic.put(message, change)
+
+
+def respell_keys(changes: Sequence[dict[str, Any]], key: Sequence[str], columns: Collection[str]) -> None:
+    """Gives each column of the key one spelling in all of these changes, since a declaration may have another case.
+
+    That is its spelling among the table's `columns`. Until those are known, it is that of the messages.
+    """
+    for declared in key:
+        spelled = field_name(columns, declared)
+        if spelled not in columns:
+            names = (field_name(change['after'] or change['before'] or (), declared) for change in changes)
+            spelled = next((name for name in names if name != declared), declared)
+        for change in changes:
+            side = 'before' if change['after'] is None else 'after'
+            row = change[side]
+            if spelled not in row:
+                found = field_name(row, declared)
+                change[side] = {spelled if name == found else name: value for name, value in row.items()}
 
 
 def _without_placeholders(change: dict[str, Any]) -> dict[str, Any]:

@@ -15,14 +15,14 @@ from .python_values import BINARY
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Mapping, Sequence
+    from collections.abc import Collection, Hashable, Mapping, Sequence
     from typing import Any
 
     from ...graph.query import TableInput
 
 
 class KeyReader:
-    """`columns` are those of the table's key."""
+    """`columns` are those of the table's key. As in SQL, a field may spell one in another case."""
 
     def __init__(self, table: TableInput) -> None:
         self.columns = tuple(table.key)
@@ -63,14 +63,30 @@ class KeyReader:
         is_only_name = named is not None and len(fields) == len(self.columns)
         return named if is_only_name else _text_of(fields), named
 
+    def completed(self, row: dict[str, Any], key: Any) -> dict[str, Any]:
+        """`row` with the fields of its message's key, if it lacks one of the key's columns."""
+        names = [field_name(row, column) for column in self.columns]
+        if all(name in row for name in names):
+            return row
+        present = {name.lower() for name in names if name in row}
+        added = {name: value for name, value in self.fields(key).items() if name.lower() not in present}
+        return {**added, **row}
+
+    def values(self, row: Mapping[str, Any]) -> list[Any]:
+        """Those of the key's columns, with None for a missing one."""
+        values = list(map(row.get, self.columns))
+        if None not in values:  # this only saves time
+            return values
+        return [row.get(field_name(row, column)) for column in self.columns]
+
     def row_identity(self, row: Mapping[str, Any]) -> Hashable:
         """None if a column of the key is missing or null."""
-        values = list(map(row.get, self.columns))
+        values = self.values(row)
         return None if None in values else identity_of(values)
 
     def stored_values(self, row: Mapping[str, Any]) -> tuple[Any, ...]:
         """The key of a row, for a later deletion. That may spell a number as text."""
-        values = map(row.__getitem__, self.columns)
+        values = self.values(row)
         return tuple([value.text if isinstance(value, Digits) else value for value in values])
 
     def _decoded(self, key: Any) -> Any:
@@ -81,6 +97,13 @@ class KeyReader:
                 with suppress(ValueError):  # it only begins like JSON
                     key = decode_exactly(key)
         return self._envelopes.open(key)
+
+
+def field_name(names: Collection[str], column: str) -> str:
+    """How `names` spell a column; the column itself if they lack it."""
+    if column in names:
+        return column
+    return next((name for name in names if str(name).lower() == column.lower()), column)
 
 
 def identity_of(values: Sequence[Any]) -> Hashable:

@@ -25,7 +25,7 @@ from ...graph.nodes import Source
 from ...graph.query import CHANGES, MESSAGES, ROWS
 from ...sql.api import NOT_GIVEN, contains, parse_line
 from .binary_envelopes import has_envelopes, may_have_binary, with_binary_as_text
-from .change_records import change_of, message_change
+from .change_records import change_of, message_change, respell_keys
 from .csv_checks import check_row, is_fence
 from .python_values import given_type
 from .spaced_fields import trim_fields
@@ -191,6 +191,8 @@ def _objects_of(
         if fields is not None:
             objects.append(fields)
             rows.picks.append(index)
+    if form == MESSAGES:
+        respell_keys(objects, table.key, topic.columns if topic else ())
     rows.types = envelopes.columns()
     rows.versions = envelopes.versions
     return objects

@@ -20,7 +20,7 @@ from ..._patterns import lazy_pattern
 from ..._report import shown
 from ..._warnings import warn
 from ...formats.values import Digits
-from .message_keys import KeyReader, identity_of
+from .message_keys import KeyReader, field_name, identity_of
 from .topic_state import NO_TIME, TopicState, Write
 
 TYPE_CHECKING = False
@@ -47,11 +47,12 @@ class TopicTable:
     """For one batch. `types` are those of the table's columns, if they are known."""
 
     def __init__(self, table: TableInput, state: TopicState, types: Mapping[str, str]) -> None:
+        self.columns = tuple(types)
         self._name = table.name
         self._reader = KeyReader(table)
         self._state = state
         self._starts_late = bool(_LATE_START.search(getattr(table.origin, 'path', None) or ''))
-        self._integers = [name for name in table.key if _INTEGER_TYPE.match(types.get(name, ''))]
+        self._key_types = [types.get(field_name(types, name), '') for name in table.key]
 
     def put(self, message: Mapping[str, Any], change: Change) -> Change | None:
         """What remains of the `change` that writes a message's row: itself, a deletion or nothing."""
@@ -218,7 +219,8 @@ class TopicTable:
         return _delete_change(fields) if keys_name_rows else None
 
     def _fits(self, fields: Mapping[str, Any]) -> bool:
-        texts = (fields[name] for name in self._integers if isinstance(fields[name], str))
+        typed_values = zip(self._key_types, self._reader.values(fields))
+        texts = (value for kind, value in typed_values if _INTEGER_TYPE.match(kind) and isinstance(value, str))
         return all(map(_NUMBER.match, texts))
 
     def _deletion(self, values: Sequence[Any]) -> Change:
