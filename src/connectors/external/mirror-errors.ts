@@ -1,4 +1,4 @@
-import { truncate } from '../../core/index.ts';
+import { type Fault, truncate } from '../../core/index.ts';
 import type { SinkSpec } from '../../job/index.ts';
 import type { DeliveryBatch, Rejection } from '../destination.ts';
 import { failed } from './errors.ts';
@@ -10,7 +10,7 @@ export function changeRejected(
   sink: { readonly url: string; readonly spec: Pick<SinkSpec, 'apply'> },
   { records }: DeliveryBatch,
   [{ index, reason }]: readonly Rejection[],
-): Error {
+): Fault {
   const row = index === null ? '' : records[index].toString();
   const change = row === '' ? 'a change' : `the change of ${truncate(row, SHOWN_CHARS)}`;
   return failed(

@@ -27,7 +27,6 @@ import { ALL_ROWS, ownsRows, type SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import type { BatchLimits, DeliveryBatch, Destination, Rejection } from '../destination.ts';
 import { failed } from '../external/errors.ts';
-import { changeRejected } from '../external/mirror-errors.ts';
 import { RowRejected } from '../types/row.ts';
 import { sizeOf } from './batch-writer.ts';
 import {
@@ -95,7 +94,7 @@ class TableDestination implements Destination {
     if (rejections.length === 0) return rejections;
     const { context, rejectsNothing } = this.#writer;
     // A mirror or a changing query cannot leave out a row, so the job fails (7).
-    if (rejectsNothing) throw changeRejected(context, batch, rejections);
+    if (rejectsNothing) throw this.#writer.failureOf(batch, rejections);
     const [{ index, reason }] = rejections;
     const isReplacing = batch.from === 0 && context.spec.replacesRows === ALL_ROWS;
     if (isReplacing && index !== null && rejections.length === (await countOf(batch))) {

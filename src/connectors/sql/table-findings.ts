@@ -43,6 +43,8 @@ export interface TableFindings {
   readonly cascades?: readonly ForeignKey[];
   /** The table's id, if a foreign key refers to it. */
   readonly parentId?: string;
+  /** It is RainStorm's own table for a view of the same database, so the server could write it too. */
+  readonly fitsServer?: true;
 }
 
 export interface NotNullColumn {

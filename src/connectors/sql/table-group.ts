@@ -6,7 +6,6 @@
  * These tables must equal their results, so a rejected row fails the job.
  */
 import type { DeliveryBatch, GroupDestination } from '../destination.ts';
-import { changeRejected } from '../external/mirror-errors.ts';
 import { RowRejected } from '../types/row.ts';
 import { inForeignKeyOrder } from './foreign-key-order.ts';
 import { type Ending, TransactionRejected, withEarlyAlterations } from './sql-table.ts';
@@ -64,7 +63,7 @@ class TableGroup implements GroupDestination {
     const steps = await inForeignKeyOrder(tables);
     for (const { writer, batch } of steps) {
       const rejections = await writer.write(batch).catch(failingJob({ writer, batch }));
-      if (rejections.length > 0) throw changeRejected(writer.context, batch, rejections);
+      if (rejections.length > 0) throw writer.failureOf(batch, rejections);
     }
     const childrenFirst = new Set(steps.map((step) => step.writer).reverse());
     for (const writer of childrenFirst) {
@@ -93,6 +92,6 @@ class TableGroup implements GroupDestination {
 function failingJob({ writer, batch }: TableBatch): (error: unknown) => never {
   return (error) => {
     if (!(error instanceof RowRejected || error instanceof TransactionRejected)) throw error;
-    throw changeRejected(writer.context, batch, [{ index: null, reason: error.message }]);
+    throw writer.failureOf(batch, [{ index: null, reason: error.message }]);
   };
 }

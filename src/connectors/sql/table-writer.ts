@@ -27,6 +27,7 @@ import {
   takeOver,
 } from './table-owner.ts';
 import { keyColumns, PROGRESS_TABLE } from './table-settings.ts';
+import { withViewMoved } from './unwritable-view.ts';
 
 /** The rejections of a transaction are held in memory until it commits. */
 const LARGE_REJECTIONS_MAX = 100_000;
@@ -149,10 +150,9 @@ export class TableWriter {
     await table.alterations?.apply();
     await table.describe();
     if (!table.exists && this.#memory.facts?.hasTable) {
-      throw failed(
-        context,
-        'the table has been dropped or renamed, with the results delivered so far; restore it, create it again to continue without them, or start over with --restart',
-      );
+      const problem =
+        'the table has been dropped or renamed, with the results delivered so far; restore it, create it again to continue without them, or start over with --restart';
+      throw withViewMoved(failed(context, problem), context);
     }
     await table.inspect?.();
     const { apply, mirrored } = context.spec;
@@ -200,6 +200,11 @@ export class TableWriter {
     return this.#inParts(batch, (writer) => writer.tryParentsFirst(references, { checksDeferred }));
   }
 
+  /** The error with which a sink that `rejectsNothing` fails the job. */
+  failureOf(batch: DeliveryBatch, rejections: readonly Rejection[]): Error {
+    return withViewMoved(changeRejected(this.context, batch, rejections), this.context);
+  }
+
   /** Call it after each commit. */
   async committed(): Promise<void> {
     if (this.table.exists && !this.#memory.facts?.hasTable)
@@ -239,7 +244,8 @@ export class TableWriter {
       await work();
     } catch (error) {
       if (!(error instanceof RowRejected)) throw error;
-      throw failed(this.context, `cannot prepare the table for the results: ${error.message}`);
+      const problem = `cannot prepare the table for the results: ${error.message}`;
+      throw withViewMoved(failed(this.context, problem), this.context);
     }
   }
 
@@ -256,7 +262,7 @@ export class TableWriter {
       const part = { from: batch.from, to: batch.to, block, records: [] };
       const rejected = await write(new BatchWriter(this.table, part, this.#rules, this.deletions));
       if (rejected.length > 0 && this.rejectsNothing)
-        throw changeRejected(this.context, { ...part, records: block.records() }, rejected);
+        throw this.failureOf({ ...part, records: block.records() }, rejected);
       for (const { index, reason } of rejected)
         rejections.push({ index: first + Number(index), reason });
       if (rejections.length > LARGE_REJECTIONS_MAX)

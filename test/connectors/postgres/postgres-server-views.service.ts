@@ -192,6 +192,29 @@ serialTest('a view that slows others down or loses its table affects only itself
   t.deepEqual(announced(running.stderr()), ['chain', 'prices', 'stock']);
 });
 
+serialTest('an updated job continues when the table of one view fails', async (t) => {
+  const shop = await ViewShop.create(t, server, 'unwritable');
+  const running = shop.start(shop.copying(['sales', 'paid', 'baskets'], '--freshness', '1s'));
+  await shop.untilEqual(running, 'live_paid', 'TABLE paid');
+  await shop.place.done(t, ['update', 'unwritable', '--env', 'REGION=eu', '--freshness', '0']);
+
+  await shop.sql(`ALTER TABLE live_sales ADD CONSTRAINT modest CHECK (revenue < 100);
+    UPDATE orders SET total = 500 WHERE id = 1`);
+  await shop.untilSaid(running, /live_sales is stale.*modest/);
+  await shop.untilEqual(running, 'live_paid', 'TABLE paid');
+  t.like(JSON.parse((await shop.place.run(['status', 'unwritable', '--json'])).stdout), {
+    freshnessMs: 0,
+  });
+
+  await shop.sql(`ALTER TABLE live_sales DROP CONSTRAINT modest; DROP TABLE live_baskets;
+    UPDATE orders SET total = 7 WHERE id = 2`);
+  await shop.untilEqual(running, 'live_baskets', 'SELECT status, total, items FROM orders');
+  for (const view of ['sales', 'paid'])
+    await shop.untilEqual(running, `live_${view}`, `TABLE ${view}`);
+  t.deepEqual(announced(running.stderr()), ['sales', 'baskets']);
+  await shop.place.done(t, ['stop', 'unwritable']);
+});
+
 serialTest('an update moves a view to the engine and back, until the table is taken', async (t) => {
   const shop = await ViewShop.create(t, server, 'edited');
   const running = shop.start(shop.copying(['sales'], '--refresh', 'server'));

@@ -75,14 +75,20 @@ export async function checkSink(context: Context): Promise<CheckedTarget> {
   }
   const connection = await borrow(context);
   try {
-    const target = await checkTarget(context, connection);
+    if (await holds(connection, "current_setting('transaction_read_only')::boolean")) {
+      throw failed(context, 'the server is read-only; connect to the primary');
+    }
+    const found = await findTables(context, connection);
+    const target = await checkTarget(context, connection, found);
     const database = await databaseIdentity(connection);
     const system = await systemIdentity(connection);
     if (context.spec.isServerView) return { ...target, database, system };
     const { resultView } = context.spec;
+    const isOwn = isOwnTable(found.table);
     const ofView = resultView && {
       viewTypes: typesOfView(resultView, database),
       portableViewTypes: portableTypesOfView(resultView),
+      ...(resultView.database === database && isOwn && { fitsServer: true as const }),
     };
     const ofKey = hasNullableKey(context) && { hasNullableKey: true as const };
     return { ...target, ...declaredColumns(context.spec), ...ofView, ...ofKey, database, system };
@@ -101,11 +107,11 @@ function hasNullableKey(context: Context): boolean {
   return keyColumns(context).some((key) => !neverNull.includes(key));
 }
 
-async function checkTarget(context: Context, connection: Connection): Promise<CheckedTarget> {
-  if (await holds(connection, "current_setting('transaction_read_only')::boolean")) {
-    throw failed(context, 'the server is read-only; connect to the primary');
-  }
-  const { schema, table, progress } = await findTables(context, connection);
+async function checkTarget(
+  context: Context,
+  connection: Connection,
+  { schema, table, progress }: Awaited<ReturnType<typeof findTables>>,
+): Promise<CheckedTarget> {
   for (const written of [table, progress]) {
     if (written === null) continue;
     const lock = await lastingLock(context, connection, written, 'write');
