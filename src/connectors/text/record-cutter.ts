@@ -15,6 +15,8 @@ import { TextBuffer } from './text-buffer.ts';
 
 /** Length of a record before any has been seen. */
 const RECORD_BYTES_GUESS = 256;
+/** Keys divide unevenly, and a share just above a block would leave a tiny second one. */
+const SHARE_TUPLES = (BLOCK_TUPLES * 7) / 8;
 
 export interface RecordCutterOptions {
   readonly routes: TupleRoutes;
@@ -140,7 +142,9 @@ export class RecordCutter {
       layout: decimals.layout,
       from: Math.max(0, decimals.countedTo - buffer.start),
     };
-    const full = format.kind === 'text' ? TEXT_TUPLES : scale * BLOCK_TUPLES;
+    // Each consumer's share should fill a block, because it costs a commit however small it is.
+    const shares = routes.consumers * SHARE_TUPLES;
+    const full = format.kind === 'text' ? TEXT_TUPLES : Math.max(scale * BLOCK_TUPLES, shares);
     const maxTuples = Math.min(most, full);
     for (let chunk = this.#portion(maxTuples); ; chunk = buffer.bytes) {
       const result = await kernels.run('source', {
