@@ -7,10 +7,13 @@ for 400 and 600, and several quick batches may share one.
 
 from __future__ import annotations
 
+from time import monotonic
+
 from .._report import counters
 from .._warnings import take_warnings
 from ..runtime.context import Rollback
 from ..variables.watch import CHEAP_CHECK_REFERENCES
+from .state_cost import StateCost
 from .state_frames import StateFrames
 from .watermarks import lowest_watermark, take_newest
 
@@ -52,6 +55,7 @@ class Answering(StateFrames):
         self._blanks: Collection[int] = ()  # the indexes of the batch's blank rows
         self._blanks_at_end = 0  # of the previous batch
         self._overhead = 0.0  # the seconds that have been reported
+        self._state_cost = StateCost()
         self._watermark: Head | None = None
         self._keys: int | None = None  # as last reported
         self._sampler: Sampler | None = None
@@ -99,10 +103,10 @@ class Answering(StateFrames):
         if context.store.is_logged and not self._is_ending:
             self._add_changelog(data, members, bool(own_state))
         members.update(self._reports(records))
-        if self.watch.size > CHEAP_CHECK_REFERENCES or self.built.queries:
+        if self.watch.size > CHEAP_CHECK_REFERENCES or self.built.queries or self._state_cost.seconds:
             reported = self._overhead
             self._overhead = self.watch.seconds + self._query_seconds()
-            members['overheadMs'] = round(1000 * (self._overhead - reported))
+            members['overheadMs'] = round(1000 * (self._overhead - reported + self._state_cost.seconds))
         self.connection.write('results', b''.join(data), **members)
         size = sum(map(len, data))
         self._combination.answered(size, result_bytes=size - members.get('state', 0))
@@ -120,10 +124,15 @@ class Answering(StateFrames):
         self.runner.release_records()
         if self.has_replicas and store.has_shared_changes():
             raise Rollback(self.context.undo, True)
+        values, start = store.changed_values(), monotonic()
         changes = store.changes()
         if has_own_state:  # the engine recovers by replaying the input
+            self._state_cost = StateCost()
             return
         entry = self.codec.encode_logged(changes)
+        # A query logs only the rows that have changed, and a replica cannot cut a batch whose entry grows too large.
+        if not (self.built.queries or self.has_replicas):
+            self._state_cost.stored(values, len(entry), self.codec.patched_bytes(), monotonic() - start)
         data.append(entry)
         members['state'] = len(entry)
         if self.on_logged is not None:

@@ -8,6 +8,8 @@ This file opens the part and takes its batches. Its base classes plan, move stat
 3. Another thread reports the progress of a slow slice.
 4. Checking variables and running a query's statements cost about as much for one record as for many. That overhead
    never shrinks slices or batches: they grow until the steps outweigh it, however slow or busy the machine is.
+5. Each answer costs a commit and stores the changed state. The more those cost, the longer a part of a batch takes.
+   A short rest of a batch gets no answer of its own.
 """
 
 from __future__ import annotations
@@ -57,6 +59,8 @@ if TYPE_CHECKING:
 
 # A batch that takes longer than this is answered in parts.
 PART_SECONDS = 0.2
+# The share of a part's duration for which it waits to include the rest of its batch (5).
+REST_SHARE = 0.5
 # What a slice should take; the very first one has a single record.
 SLICE_SECONDS = 0.05
 # A slice has at most so many times the records of the previous one.
@@ -380,14 +384,14 @@ class Worker(Answering):
         self._recycler.keep(batch.piece.origins)
         self.done = lambda: batch.done(self.runner.done)
         part_start = slice_start = self._busy_time()
-        left = batch.left()
+        left = part_left = batch.left()
         queried = self._query_seconds()
         while left:
             self._locate(head, records - left)
             piece = batch.next_piece()
             self.context.detach = origins_in(head, piece)
             self.context.numbering = None if self._is_opaque else numbering_in(head, batch.first)
-            size = min(left, max(self._slice_records, self.context.least_records))
+            size = min(left, max(self._state_cost.limit_slice(self._slice_records), self.context.least_records))
             if self._is_opaque:
                 self._marks += self.runner.receive(index, piece, size, head.get('retried', False))
             else:
@@ -399,11 +403,20 @@ class Worker(Answering):
             self._resize_slices(taken, now - slice_start, stretch)
             slice_start = now
             can_answer_part = left and self._answered >= 0 and not self._await_turn
-            if can_answer_part and now - part_start >= PART_SECONDS * stretch:
+            if can_answer_part and self._is_part_due(head, now - part_start, left / max(part_left - left, 1), stretch):
                 self._settle(is_whole=False)
                 self._answer(records - left - self._answered)
                 part_start = slice_start = self._busy_time()  # logging a large state must not make the slices shrink
+                part_left = left
             queried = self._query_seconds()
+
+    def _is_part_due(self, head: Head, seconds: float, rest_ratio: float, stretch: float) -> bool:
+        """Whether to answer the work of the last `seconds`, when `rest_ratio` times as many records are left (5)."""
+        if self._state_cost.is_full(self.context.store):
+            return True
+        planned: float = head.get('batchMs', 0) / 1000
+        wanted = max(PART_SECONDS * stretch, planned, self._state_cost.delay())
+        return seconds >= wanted and seconds * rest_ratio >= REST_SHARE * wanted
 
     def _resize_slices(self, records: int, seconds: float, stretch: float) -> None:
         """Choose the size of the next slice from the records and the duration of the last one (2)."""

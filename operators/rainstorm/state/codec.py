@@ -43,11 +43,16 @@ class Codec:
     def encode_logged(self, changes: Changes) -> bytes:
         """The next entry of the changelog. It takes `changes` over."""
         entry = {}
+        self._patches.whole_bytes = 0
         for name, (signature, tables) in changes.items():
             entry[name] = signature, *self._patches.encode(name, tables, pickled)
         data = _entry(entry)
         self._count(changes, data)
         return data
+
+    def patched_bytes(self) -> int:
+        """The whole size of the values that the last entry may have as patches."""
+        return self._patches.whole_bytes
 
     def follow(self, data: bytes) -> Changes:
         """Decode the next entry of the changelog, which another process of the task has logged."""

@@ -53,6 +53,7 @@ class Patches:
     def __init__(self) -> None:
         self._bases: dict[str, dict[Any, dict[Any, Base]]] = {}  # by step, table and key
         self._mostly_large: set[str] = set()  # steps whose values were in their last entry
+        self.whole_bytes = 0  # of the values that were pickled one by one; the caller resets it
 
     def encode(self, step: str, tables: Tables, pickled: Callable[[str, Any], bytes]) -> tuple[bytes, bool]:
         """Pickle `tables`, with patches in place of large values. Also return whether there are any."""
@@ -72,6 +73,7 @@ class Patches:
                 size += len(data)
                 if len(data) >= LARGE_BYTES:
                     values[key], new.setdefault(name, {})[key] = _patch(bases.get(key), data)
+        self.whole_bytes += size
         (self._mostly_large.add if size >= LARGE_BYTES * max(count, 1) else self._mostly_large.discard)(step)
         kept = self._bases.setdefault(step, {})
         if sum(len(base.data) for bases in kept.values() for base in bases.values()) > BASES_BYTES_MAX:

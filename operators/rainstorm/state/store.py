@@ -212,6 +212,11 @@ class Store:
         entries = sum(table.size() for name, table in tables if name not in (TASK, 'splits'))
         return entries + sum(step.rows() for step in self.steps.values())
 
+    def changed_values(self) -> int:
+        """How many entries have changed since the last call of `changes`, counted as in `size`."""
+        tables = (named for step in self.steps.values() for named in step.tables.items())
+        return sum(len(table.fresh) for name, table in tables if name not in (TASK, 'splits'))
+
     def has_shared_changes(self) -> bool:
         """Whether another process would get other results from the next changelog entry than from this state."""
         for generation in (1, 2, None):
