@@ -53,6 +53,8 @@ export interface BatchTags {
   readonly receivedAt?: number;
   /** The round of sampling, while the web UI shows samples. */
   readonly sample?: number;
+  /** The duration for which the batch was sized, so that it is not answered in parts before then. */
+  readonly batchMs?: number;
   /** Only in a format-2 job: a key for each task that gets outputs. */
   readonly marks?: readonly string[];
 }

@@ -11,7 +11,8 @@
  *    `submit` resolved), in order, without the dead ones. It is asked for each fresh process, the
  *    first included.
  * 5. Every `PART_MS` the answers that the first batch has so far are delivered as a part: slow answers
- *    take effect as they come. They count as delivered (4).
+ *    take effect as they come. They count as delivered (4). A batch that was sized for a duration
+ *    is cut only when it takes much longer, because each part costs a commit.
  * 6. The first fault ends the pool: every open and later `submit` is rejected with it.
  * 7. Batches wait during a snapshot of spilled state. It has many parts that cost little, and with batches between
  *    them the changelog that a recovery must apply would grow as large as the state.
@@ -54,6 +55,8 @@ const UNDELIVERED_FACTOR = 2;
 
 /** How long an answer waits for those behind it in its batch, at most twice that. */
 const PART_MS = 150;
+/** A batch may take so many times its `batchMs` before it is delivered in parts (5). */
+const OVERRUN = 1.5;
 
 /** Makes the protocol of a pool; `crashLimit` says how often an input may kill its operator. */
 export type OpenProtocol = (
@@ -245,6 +248,7 @@ export class OperatorPool implements Operator {
       const supervisor = this.#idlest();
       const fits = this.#undeliveredBytes === 0 || this.#undeliveredBytes + bytes <= limit;
       if (!fits || !supervisor.hasRoom(bytes)) return;
+      if (this.#dispatched === 0) this.#partAt = this.#options.clock.now();
       this.#dispatched += 1;
       this.#undeliveredBytes += bytes;
       supervisor.add(job);
@@ -258,7 +262,8 @@ export class OperatorPool implements Operator {
     const { clock } = this.#options;
     this.#partTimer = clock.timer(PART_MS, () => {
       this.#partTimer = null;
-      if (clock.now() - this.#partAt >= PART_MS) this.#deliverPart();
+      const batchMs = this.#tickets.at(0)?.job.tags?.batchMs ?? 0;
+      if (clock.now() - this.#partAt >= Math.max(PART_MS, OVERRUN * batchMs)) this.#deliverPart();
       if (this.#state.kind === 'open') this.#watchParts();
     });
   }

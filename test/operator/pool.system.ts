@@ -154,6 +154,17 @@ test('slow answers arrive as they are made, not when the piece of input is done'
   t.is(pool.restarts, 0);
 });
 
+test('a batch is not cut before it has overrun the duration that it was sized for', async (t) => {
+  const seen = join(scratch(t), 'seen');
+  const { pool } = await startPool(t, 'waits.py', { args: [seen] });
+  await submit(pool, batchOf(['alone']));
+  const start = systemClock.now();
+  await submit(pool, { ...batchOf(['quick', 'wait']), tags: { batchMs: 400 } }, () => {
+    t.true(systemClock.now() - start >= 400);
+    writeFileSync(seen, '');
+  });
+});
+
 test('after end or kill a batch is refused', async (t) => {
   const { pool } = await startPool(t, 'identity.py');
   await pool.finish();

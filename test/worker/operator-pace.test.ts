@@ -131,3 +131,39 @@ test('an operator that begins with large batches has the next one before its fir
   pace.given(600);
   t.true(pace.full);
 });
+
+/** A pace that knows its operator to take a millisecond for each record. */
+function afterCommits(commits: readonly { ms: number; blocks: number }[]): OperatorPace {
+  let now = 0;
+  const pace = new OperatorPace({ clock: { ...systemClock, now: () => now }, processes: 1 });
+  pace.given(100);
+  now = 100;
+  pace.answered(100);
+  for (const commit of commits) pace.committed(commit);
+  return pace;
+}
+
+test('batches grow with the cost of a commit and the number of its blocks, up to a limit', (t) => {
+  const sizes = [
+    { ms: 5, blocks: 1 },
+    { ms: 20, blocks: 1 },
+    { ms: 5, blocks: 9 },
+    { ms: 5000, blocks: 50 },
+  ].map((commit) => afterCommits(new Array(200).fill(commit)).batchMs);
+  t.deepEqual(sizes, [200, 320, 400, 500]);
+  t.is(afterCommits([{ ms: 5000, blocks: 1 }]).tuplesMax, 500);
+});
+
+test('one stalled commit is soon forgotten', (t) => {
+  const quick = new Array(5).fill({ ms: 2, blocks: 1 });
+  t.is(afterCommits([{ ms: 60_000, blocks: 1 }, ...quick]).tuplesMax, 200);
+});
+
+test('stretched batches do not lengthen the queue that a pause awaits', (t) => {
+  for (let ms = 0; ms < 100; ms++) {
+    const pace = afterCommits(new Array(50).fill({ ms, blocks: 0 }));
+    let queued = 0;
+    for (; !pace.full; queued += pace.tuplesMax) pace.given(pace.tuplesMax);
+    t.true(queued <= 1200, `${queued} with commits of ${ms} ms`);
+  }
+});

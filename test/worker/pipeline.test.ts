@@ -101,3 +101,39 @@ test('batches that the operator answered together are one log entry', async (t) 
     { seqs: [5], changes: ['state'], tuplesIn: 1 },
   ]);
 });
+
+test('after a slow commit, the operator learns that its batches are meant to take longer', async (t) => {
+  let now = 0;
+  const planned: unknown[] = [];
+  let durable = Promise.withResolvers<void>();
+  const pipeline = new Pipeline({
+    work: {
+      prepare: async ({ tuples }) => ({ text: new Uint8Array(1), tuples }),
+      stage: async () => staged,
+      release: () => {},
+    },
+    operator: {
+      submit: async ({ tags }) => {
+        planned.push(tags?.batchMs);
+        return { count: 1, answers: new Uint8Array(0), dead: [], rest: null };
+      },
+    },
+    processes: 1,
+    clock: { ...stillClock, now: () => now },
+    strategy: {
+      pendingBytes: 0,
+      commit: async () => {
+        now += planned.length === 2 ? 1000 : 1;
+      },
+    },
+    committed: () => durable.resolve(),
+    answered: () => {},
+    broken: (error) => durable.reject(error),
+  });
+  for (let batch = 0; batch < 3; batch++) {
+    durable = Promise.withResolvers();
+    pipeline.run({ blocks: [], inputs: [], tuples: 1, bytes: 1 });
+    await durable.promise;
+  }
+  t.deepEqual(planned, [undefined, 200, 500]);
+});

@@ -87,7 +87,8 @@ export interface InboxOptions {
 
 export class Inbox {
   readonly #producers: Producer[];
-  readonly #credit: number;
+  /** The bytes that each producer may have in flight (I2). */
+  readonly credit: number;
   readonly #arrived: () => void;
   readonly broken: (error: unknown) => void;
   readonly #rejected: (block: Uint8Array, count: number) => void;
@@ -114,7 +115,7 @@ export class Inbox {
     }));
     const bytes = (options.windowScale ?? 1) * INBOX_BYTES;
     const senders = Math.max(1, this.#producers.length - this.#unread.length);
-    this.#credit = Math.max(CREDIT_BYTES_MIN, Math.floor(bytes / senders));
+    this.credit = Math.max(CREDIT_BYTES_MIN, Math.floor(bytes / senders));
     this.#arrived = options.arrived;
     this.broken = options.broken;
     this.#rejected = options.rejected ?? (() => undefined);
@@ -137,6 +138,10 @@ export class Inbox {
   /** Nothing can be taken now. */
   get empty(): boolean {
     return this.#queue.empty;
+  }
+
+  get queued(): InputQueue['queued'] {
+    return this.#queue.queued;
   }
 
   /** Waiting longer would not make the next batch larger. */
@@ -177,7 +182,7 @@ export class Inbox {
     }
     entry.link = link;
     entry.caughtUpSeq = Number.POSITIVE_INFINITY; // a new attempt may number its records differently
-    link.ready(entry.receiver.committedSeq, this.#credit, entry.receiver.accepted);
+    link.ready(entry.receiver.committedSeq, this.credit, entry.receiver.accepted);
     if (this.#turnedTo > 1) link.turned(this.#turnedTo);
     return true;
   }
@@ -308,7 +313,7 @@ export class Inbox {
     for (const entry of this.#producers) {
       if (!entry.ackDue) continue;
       entry.ackDue = false;
-      entry.link?.ack(entry.receiver.committedSeq, this.#credit);
+      entry.link?.ack(entry.receiver.committedSeq, this.credit);
       if (entry.receiver.endRecorded) entry.link?.endAck();
     }
   }

@@ -169,6 +169,18 @@ export class InputQueue {
     return this.#lanes.every(({ hasEnded, items }) => hasEnded && items.length === 0);
   }
 
+  /** The records that have not been taken, and the bytes of their blocks. */
+  get queued(): { readonly tuples: number; readonly bytes: number } {
+    let [tuples, bytes] = [0, 0];
+    for (const lane of this.#open) {
+      bytes += lane.bytes;
+      for (const { item } of lane.items) {
+        if (item.kind === 'block') tuples += item.lastSeq - item.takenSeq;
+      }
+    }
+    return { tuples, bytes };
+  }
+
   /** Waiting longer would not make the next batch larger. */
   get hasLargeBatch(): boolean {
     const next = this.#oldest()?.items[0].item;

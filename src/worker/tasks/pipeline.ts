@@ -142,6 +142,11 @@ export class Pipeline {
     return Math.max(1, Math.min(fitting, this.#pace.tuplesMax));
   }
 
+  /** How long input may collect between two batches (`input-gathering.ts`). */
+  get gatherMs(): number {
+    return this.#pace.gatherMs;
+  }
+
   /** Whether megabytes of input are not durable yet. */
   get hasBacklog(): boolean {
     return this.#bytes >= BACKLOG_BYTES;
@@ -263,11 +268,10 @@ export class Pipeline {
     const before = [this.#lastSubmit, ready];
     const submitted = Promise.all([preparing, ...before]).then(([{ text, tuples, tags }]) => {
       const sample = this.#options.sampleRound?.();
-      const batch = {
-        text,
-        count: tuples,
-        tags: sample === undefined ? tags : { ...tags, sample },
-      };
+      const { batchMs } = this.#pace;
+      const sampled = sample === undefined ? tags : { ...tags, sample };
+      const paced = batchMs === null ? sampled : { ...sampled, batchMs };
+      const batch = { text, count: tuples, tags: paced };
       return { part: this.#trackAnswer(this.#options.operator.submit(batch), tags) };
     });
     this.#lastSubmit = submitted;
@@ -305,8 +309,13 @@ export class Pipeline {
     if (isContinued) return; // the rest of its answer follows (P6)
     const placements = this.#continued.splice(0);
     const staged = combineStaged(placements.map((each) => each.staged));
-    this.#options.strategy.commit(staged).then(
-      () => this.#onDurable(staged, placements),
+    const { strategy, clock } = this.#options;
+    const start = clock.now();
+    strategy.commit(staged).then(
+      () => {
+        this.#pace.committed({ ms: clock.now() - start, blocks: staged.outputs.length });
+        this.#onDurable(staged, placements);
+      },
       (error: unknown) => this.#fail(error),
     );
   }

@@ -32,6 +32,11 @@ export function producerCount({ plan, attempt }: Whose): number {
   return sum;
 }
 
+/** Whether a stage before this task's has several tasks. */
+export function hasParallelProducers({ plan, attempt }: Whose): boolean {
+  return producersOf(plan, attempt.stage).some((from) => from > 0 && stageOf(plan, from).tasks > 1);
+}
+
 /** The producers of a task of `stage`, by their index. Sources come first, so a source's index is its number. */
 export function producerTasks(plan: JobPlan, stage: number): TaskRef[] {
   return producersOf(plan, stage).flatMap((from) => tasksOf(plan, from));

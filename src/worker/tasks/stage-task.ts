@@ -46,6 +46,7 @@ import { BatchWork } from './batch-work.ts';
 import { CatchUp } from './catch-up.ts';
 import { commitFinalOutput, isMovableScript } from './final-output.ts';
 import type { HotKey } from './hot-keys.ts';
+import { InputGathering } from './input-gathering.ts';
 import { LateOperator } from './late-operator.ts';
 import { doingOf, type Live } from './live-stage.ts';
 import type { OutputSample } from './output-samples.ts';
@@ -84,6 +85,7 @@ export class StageTask implements Task {
   /** Null without a query or a history. */
   #markers: QueryMarkers | null = null;
   readonly #catchUp: CatchUp;
+  readonly #gathering: InputGathering | null;
   /** Null until the outputs are open, and if the job follows no source. */
   #lag: StageLag | null = null;
   /** Null unless a source tracks its delivered position. */
@@ -101,6 +103,8 @@ export class StageTask implements Task {
     this.queries = this.#meter.queries;
     this.#life = new TaskLife(context);
     this.#catchUp = new CatchUp(context);
+    this.#gathering = InputGathering.of(context, () => this.#resume());
+    this.#life.own(() => this.#gathering?.close());
   }
 
   get state(): TaskState {
@@ -374,12 +378,15 @@ export class StageTask implements Task {
     while (!pipeline.full && !this.#isBackpressured(outputs)) {
       if (this.#markers?.hasParts || this.#catchUp.holdsInput) break;
       // While the operator has enough to do, small inputs collect into a larger batch.
-      if (pipeline.isSupplied && !inbox.hasLargeBatch) break;
+      const isGathering =
+        !this.#pause.hasBegun && this.#gathering?.holds(inbox, pipeline.tuplesMax);
+      if ((pipeline.isSupplied || isGathering) && !inbox.hasLargeBatch) break;
       const batch = inbox.take(pipeline.tuplesMax);
       if (batch === null) break;
       failpoint('task.first-block');
       this.#meter.look(batch, this.#life.live?.operator);
       slots.takeMarked(batch, pipeline);
+      this.#gathering?.taken(batch, pipeline.gatherMs);
       pipeline.run(batch, slots.arrival(batch));
     }
   }
