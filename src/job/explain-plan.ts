@@ -10,6 +10,7 @@ import { type JobPlan, planJob, producersOf, stageOf, stageSpecOf } from './job-
 import { sinksOf } from './job-sinks.ts';
 import type { JobSpec } from './job-spec.ts';
 import { isMainPart, type QueryResults, queriesOf, type StoredQuery } from './queries.ts';
+import { type SerialWork, serialWork } from './serial-work.ts';
 import type { StagePart } from './stage-part.ts';
 import { describeFormat } from './text-options.ts';
 
@@ -79,6 +80,8 @@ export interface ExplainedPlan {
   readonly views?: readonly ExplainedView[];
   readonly stages: readonly ExplainedStage[];
   readonly sinks: readonly ExplainedSink[];
+  /** What runs in one task, and why. An older leader does not say. */
+  readonly oneTask?: readonly SerialWork[];
 }
 
 /** The guarantee of each source and sink, in their order. */
@@ -115,6 +118,7 @@ export function explainPlan(spec: JobSpec, guarantees: Guarantees): ExplainedPla
         guarantee: guarantees.sinks[i],
       };
     }),
+    oneTask: serialWork(plan),
   };
 }
 

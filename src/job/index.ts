@@ -387,6 +387,7 @@ export {
   type TableDraft,
 } from './schema-file.ts';
 export { formatSchemaFile, parseSchemaFile } from './schema-text.ts';
+export { obstacleToTasks, type SerialWork, serialWork } from './serial-work.ts';
 export { readerOfSource, sendingSources, sourcesReadBy, withGroups } from './shared-sources.ts';
 export { joinShellWords, type ShellWords, splitShellWords } from './shell-words.ts';
 export {

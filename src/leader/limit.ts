@@ -5,7 +5,6 @@
  * a long input queue or a backpressured producer. Stage 0 holds the sources.
  */
 
-import { type JobSpec, queriesOf, type StageSpec } from '../job/index.ts';
 import { inputStages, queuedFor, sentTo } from './stage-graph.ts';
 import type { StageView } from './view-types.ts';
 
@@ -45,17 +44,6 @@ export function limitOf(stages: readonly StageView[]): Limit | null {
     };
   }
   return null;
-}
-
-/** Why a stage runs as one task, however many the job asks for; null if it need not. */
-export function reasonForOneTask(spec: JobSpec, { part, protocol }: StageSpec): string | null {
-  if (protocol === 'none') return 'it writes a sink';
-  if (part === undefined || part.bundled) return null;
-  for (const { partitioning } of queriesOf(spec, { part })) {
-    if ('obstacle' in partitioning) return partitioning.obstacle;
-  }
-  const keepsOrder = part.plan.parallel && (part.mode === 'serial' || part.mode === 'ordered');
-  return keepsOrder ? 'it keeps all records in order' : null;
 }
 
 /** Whether one of the `count` tasks that share the keys works clearly more than the others. */
@@ -136,8 +124,7 @@ export function describeLimit(stages: readonly StageView[]): string | null {
   if (limit === null) return null;
   const { isOneTask, tasks, needed } = limit;
   const { name, oneTaskReason } = stages[limit.stage];
-  if (oneTaskReason)
-    return `${name} is the bottleneck; it can use only one task, because ${oneTaskReason}`;
+  if (oneTaskReason) return `${name} is the bottleneck; it can use only one task: ${oneTaskReason}`;
   if (isOneTask)
     return `${name} is the bottleneck: one of its ${tasks} tasks receives the most frequent keys`;
   const more = needed === null ? '' : `; it needs ${needed} tasks to keep up and has ${tasks}`;

@@ -35,7 +35,7 @@ export interface StageView {
   readonly busiest?: number;
   /** How many of the tasks share the keys, where that can change while the job runs. */
   readonly sharing?: number;
-  /** Why it cannot use more than one task, as a clause that follows "because". */
+  /** Why it cannot use more than one task, as a clause. */
   readonly oneTaskReason?: string;
   /** Keys are on their way to other tasks. */
   readonly moving?: boolean;

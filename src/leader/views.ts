@@ -11,6 +11,7 @@ import { truncate } from '../core/index.ts';
 import {
   isElastic,
   lateCounts,
+  obstacleToTasks,
   predecessorOf,
   producersOf,
   recordsFiltered,
@@ -28,7 +29,6 @@ import { sumCounts, taskCounts } from './counts.ts';
 import { type Gauge, meanShares } from './gauge.ts';
 import type { JobTurn } from './job-turn.ts';
 import { viewLag } from './lag.ts';
-import { reasonForOneTask } from './limit.ts';
 import { missingFieldRemarks } from './missing-fields.ts';
 import { operatorRemarks } from './operator-remarks.ts';
 import { holdersIn, tasksIn } from './rescale.ts';
@@ -180,8 +180,7 @@ function viewStages(state: LeaderState, record: JobRecord, run: JobRun): StageVi
     const gauges = gaugesOf(run, stage, tasks);
     const measured = gauges.flatMap(({ time }) => time ?? []);
     const time = meanShares(measured, shares.sharing ?? measured.length);
-    const oneTaskReason =
-      stage > 0 && reasonForOneTask(run.plan.spec, stageSpecOf(run.plan, stage));
+    const oneTaskReason = obstacleToTasks(run.plan, stage);
     return {
       stage,
       name,

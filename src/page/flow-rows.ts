@@ -125,7 +125,7 @@ function sourceEnd(source: StageView, { spec, backlog, isLive }: SourceFacts): F
 }
 
 /** The last part of a path. */
-function endName(file: string): string {
+export function endName(file: string): string {
   if (file === '-') return 'stdin or stdout';
   return file.replace(/\/+$/, '').split('/').at(-1) ?? file;
 }

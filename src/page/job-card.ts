@@ -3,7 +3,7 @@
  * tasks. All texts are formatted here, so that the browser only has to display them.
  */
 import { humanCount, humanRate, roughDuration } from '../core/index.ts';
-import { recordsIn, sumOfLate } from '../job/index.ts';
+import { planJob, recordsIn, serialWork, sumOfLate } from '../job/index.ts';
 import {
   describeLimit,
   describeStaleViews,
@@ -16,11 +16,11 @@ import {
 } from '../leader/index.ts';
 import { type Backlog, backlogOf } from './backlog.ts';
 import { deadOf, type JobFacts, lateOf } from './facts.ts';
-import { flowRows, percent } from './flow-rows.ts';
+import { endName, flowRows, percent } from './flow-rows.ts';
 import { followedViewRows } from './followed-view-rows.ts';
 import { trailingText } from './lag-text.ts';
 import { stepGraph } from './step-graph.ts';
-import type { JobCard, TaskRow } from './view.ts';
+import type { JobCard, SerialRow, TaskRow } from './view.ts';
 
 export function jobCard(facts: JobFacts, at: number): JobCard {
   const { view, tasks } = facts;
@@ -47,7 +47,17 @@ export function jobCard(facts: JobFacts, at: number): JobCard {
     ...(hasViews && { hasViews }),
     ...(followedViews.length > 0 && { followedViews }),
     tasks: tasks.map(taskRow),
+    serial: serialRows(facts),
   };
+}
+
+function serialRows({ view, spec }: JobFacts): SerialRow[] {
+  if (spec === null || view.stages.length === 0) return [];
+  const work = serialWork(planJob('shown', spec), (stage) => view.stages.at(stage)?.sharing);
+  return work.map(({ kind, name, reason }) => ({
+    name: `${kind} ${kind === 'stage' ? name : endName(name)}`,
+    reason,
+  }));
 }
 
 function stateText({ state, submittedAt, startedAt, endedAt }: JobView, at: number): string {

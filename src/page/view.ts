@@ -60,6 +60,14 @@ export interface JobCard {
   /** Absent for a job that follows no view of PostgreSQL. */
   readonly followedViews?: readonly FollowedViewRow[];
   readonly tasks: readonly TaskRow[];
+  /** The sources, stages and sinks that run in one task. */
+  readonly serial: readonly SerialRow[];
+}
+
+export interface SerialRow {
+  /** `stage totals` */
+  readonly name: string;
+  readonly reason: string;
 }
 
 /** A string is empty where it does not apply. */

@@ -24,11 +24,12 @@ function job(stages: readonly StageView[], view: Partial<JobView> = {}, follow =
   const about = { job: 'a1', name: 'parking', state: 'running', reason: null } as const;
   const times = { submittedAt: NOW - 20 * MINUTE, startedAt: NOW - 14 * MINUTE, endedAt: null };
   const spec = { sources: [{ file: 'logs/meters.csv', follow }], sink: { file: 'revenue.txt' } };
+  const written = stages.slice(1).map((each) => ({ ...each, tasksMax: 0, from: [] }));
   return {
     view: { ...about, ...times, fingerprint: '', stages, events: [], ...view },
     tasks: [],
     retaken: 0,
-    spec: { ...spec, stages: stages.slice(1) },
+    spec: { ...spec, autoscale: false, stages: written },
   };
 }
 
@@ -160,7 +161,7 @@ test('late records count as processed only if the job handles them', (t) => {
     { name: 'timed', kind: 'timed', inputs: [], handlesLate: true },
     { name: 'hourly', kind: 'aggregate', inputs: [] },
   ];
-  const part = { of: 'count', steps: [], details, inputs: [], outputs: [] };
+  const part = { of: 'count', plan: {}, steps: [], details, inputs: [], outputs: [] };
   const counted = (counts: StageView['counts']): JobFacts =>
     job([late[0], stage('count', counts, { stage: 1, part })]);
   const handled = counted({ 'timed.late': 4 });
@@ -291,6 +292,6 @@ test('more tasks are not advised for a stage that can use only one', (t) => {
   const query = { ...late[1], tasks: 1, oneTaskReason: 'it has several outputs' };
   t.is(
     see([job(late.with(1, query))]).jobs[0].says,
-    'match is the bottleneck; it can use only one task, because it has several outputs.',
+    'match is the bottleneck; it can use only one task: it has several outputs.',
   );
 });

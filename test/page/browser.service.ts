@@ -169,6 +169,11 @@ testUnless(
     t.regex(program.stderr(), /despite its freshness of 5s, because .* prices\.csv in lookup\(\)/);
     const [job]: JobView[] = JSON.parse((await command(cwd, ['jobs', '--json'])).stdout);
     t.is(job.stages[1].oneTaskReason, 'it has a lookup join');
+    await page.getByRole('button', { name: 'shop', exact: true }).click();
+    await page.getByRole('button', { name: 'Tasks', exact: true }).click();
+    const serial = page.getByRole('region', { name: 'Work in one task' });
+    await serial.getByRole('row', { name: 'stage shop it has a lookup join' }).waitFor();
+    t.deepEqual(await accessProblems(page), []);
 
     appendFileSync(join(cwd, 'orders.jsonl'), `${'x'.repeat(17 * 2 ** 20)}\n${order}`);
     t.is((await program.ended).code, 1);

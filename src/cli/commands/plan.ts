@@ -17,6 +17,7 @@ import {
   type JobSpec,
   methodText,
   type QueryResults,
+  type SerialWork,
   withSchema,
 } from '../../job/index.ts';
 import { isResting } from '../../leader/index.ts';
@@ -110,6 +111,7 @@ function planLines({
   views = [],
   stages,
   sinks,
+  oneTask = [],
 }: ExplainedPlan): string[] {
   return [
     `job ${name} (${exactlyOnce ? 'exactly-once' : 'at-least-once'})`,
@@ -117,7 +119,13 @@ function planLines({
     ...views.flatMap(viewLines),
     ...stages.flatMap(stageLines),
     ...sinks.flatMap(sinkLines),
+    ...(oneTask.length === 0 ? [] : ['in one task:', ...oneTask.map(serialLine)]),
   ];
+}
+
+function serialLine({ kind, name, reason }: SerialWork): string {
+  const standardStream = kind === 'source' ? 'stdin' : 'stdout';
+  return `  ${kind.padEnd(9)} ${name === '-' ? standardStream : name}: ${reason}`;
 }
 
 function sourceLines(source: ExplainedPlan['sources'][number]): string[] {
@@ -263,9 +271,10 @@ export const planCommand: Command = {
   usage: 'plan FILE [DATA...]',
   summary: 'show the stages and sinks of a job without running it',
   help: `Prints each stage with its inputs, its steps, its tasks, how records are routed to them, and why it is
-a stage of its own. It then says what \`rainstorm run\` would do to each source, view and sink, or
-\`rainstorm update\` if the job is running, and changes nothing. Python files are imported so that
-they can describe their steps. A Python file takes the same arguments as with \`rainstorm run\`:
+a stage of its own, and lists what runs in one task, and why. It then says what \`rainstorm run\` would
+do to each source, view and sink, or \`rainstorm update\` if the job is running, and changes nothing.
+Python files are imported so that they can describe their steps.
+A Python file takes the same arguments as with \`rainstorm run\`:
 
   rainstorm plan revenue.py orders.csv -o revenue.csv
 

@@ -83,8 +83,15 @@ function TasksTab({
     Fragment,
     {},
     h(Table, { columns, rows, name: 'Tasks' }),
+    card.serial.length > 0 ? h(SerialWork, { api, card }) : null,
     card.isLive ? h(mayStop ? Stop : HowToStop, { api, card }) : null,
   );
+}
+
+function SerialWork({ card }: TabProps): ComponentChild {
+  const columns = [{ title: 'Runs in one task' }, { title: 'Reason' }];
+  const rows = card.serial.map(({ name, reason }, i) => ({ key: `${i}`, cells: [name, reason] }));
+  return h('div', { class: 'serial' }, h(Table, { columns, rows, name: 'Work in one task' }));
 }
 
 function HowToStop({ card }: TabProps): ComponentChild {
