@@ -18,8 +18,8 @@ import type { Turn } from './turn.ts';
 
 /** A busy core then weighs as much as four idle serial tasks. */
 const STEP_WEIGHT = 2;
-/** Reopening a source takes about as long as loading this much state. */
-const SOURCE_BYTES = 2 * RECOVERY_STEP_BYTES;
+/** Reopening a source or sink takes about as long as loading this much state. */
+const REOPEN_BYTES = 2 * RECOVERY_STEP_BYTES;
 /** A stateful operator without snapshots replays its input, and reports only the number of records. */
 const REPLAYED_RECORD_BYTES = 100;
 
@@ -35,12 +35,17 @@ export function loadOf(job: JobTurn, task: TaskPlace): TaskLoad {
 }
 
 function roleOf(job: JobTurn, { stage, index }: TaskPlace): TaskLoad['role'] {
-  if (stage === 0 || (index === 0 && soleWriters(job.plan).has(stage))) return 'serial';
+  if (isAtEdge(job.plan, { stage, index })) return 'serial';
   const slots = job.record.slots.get(stage);
   const holders = slots === undefined ? null : holdersIn(slots.table);
   const sharing = holders?.size ?? stageOf(job.plan, stage).tasksAtFirst;
   if (!(holders?.has(index) ?? index < sharing)) return 'spare';
   return sharing === 1 ? 'serial' : 'parallel';
+}
+
+/** Whether a task reads a source, or is the only writer of an external sink. */
+function isAtEdge(plan: JobPlan, { stage, index }: TaskPlace): boolean {
+  return stage === 0 || (index === 0 && soleWriters(plan).has(stage));
 }
 
 /** By plan, which never changes. */
@@ -106,8 +111,11 @@ function measured(
 }
 
 /** What the next attempt of a task would have to read, or the equivalent in time. */
-export function recoveryBytesOf(plan: JobPlan, { stage, gauge }: AttemptRecord): number {
-  if (stage === 0) return SOURCE_BYTES;
+export function recoveryBytesOf(plan: JobPlan, attempt: AttemptRecord): number {
+  return (isAtEdge(plan, attempt) ? REOPEN_BYTES : 0) + stateBytesOf(plan, attempt);
+}
+
+function stateBytesOf(plan: JobPlan, { stage, gauge }: AttemptRecord): number {
   if (!isStateful(plan, stage)) return 0;
   const { stateBytes, in: records = 0 } = gauge.counts;
   return Math.max(1, stateBytes ?? records * REPLAYED_RECORD_BYTES);

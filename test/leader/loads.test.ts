@@ -63,6 +63,17 @@ test('a returning node takes the source rather than a large state, and else the 
   }
 });
 
+test("a returning node takes another task of a stage rather than the sink's only writer", (t) => {
+  const spec = specOf(1, [2]);
+  const fleet = fleetOf('a', {
+    ...spec,
+    sink: { ...spec.sink, connector: { kind: 'kafka', options: {} } },
+  });
+  fleet.join('b');
+  fleet.pass(2 * STABLE_MS);
+  t.deepEqual(fleet.nodesOf(1), ['a', 'b']);
+});
+
 test('a large state moves only off a node that has no core to spare', (t) => {
   for (const [busy, nodes] of [
     [0.3, 1],
