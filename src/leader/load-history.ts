@@ -5,7 +5,7 @@
  *    the catching up after a move change nothing.
  * 2. It is kept in whole steps, and changes only when a window differs from it by `CHANGE_MIN` steps.
  * 3. It belongs to the task, and so survives a move.
- * 4. A task that has moved rests for `REST_MS`, and twice as long after each further move, until the nodes change.
+ * 4. A task that has moved stays for `COOLDOWN_MS`, and twice as long after each further move, until the nodes change.
  *    So even a load that follows the task around, or comes and goes, moves it ever more rarely.
  */
 
@@ -14,8 +14,8 @@ export const WINDOW_MS = 60_000;
 export const STEPS_PER_CORE = 4;
 const STATE_STEP_BYTES = 256 * 1024 * 1024;
 const CHANGE_MIN = 0.75;
-export const REST_MS = 300_000;
-const REST_MS_MAX = 86_400_000;
+export const COOLDOWN_MS = 300_000;
+const COOLDOWN_MS_MAX = 86_400_000;
 
 /** The figures of a running attempt. */
 export interface LoadSample {
@@ -81,8 +81,8 @@ export function withMove(history: LoadHistory, to: Position): LoadHistory {
   return { ...history, moves: { ...to, count: earlier + 1 } };
 }
 
-/** A task that a drain or a failure has displaced since its move does not rest. */
-export function isResting({ moves }: LoadHistory, { at, node, nodes }: Position): boolean {
+/** A task that a drain or a failure has displaced since its move has no cooldown. */
+export function isCoolingDown({ moves }: LoadHistory, { at, node, nodes }: Position): boolean {
   if (moves?.nodes !== nodes || moves.node !== node) return false;
-  return at - moves.at < Math.min(REST_MS_MAX, REST_MS * 2 ** (moves.count - 1));
+  return at - moves.at < Math.min(COOLDOWN_MS_MAX, COOLDOWN_MS * 2 ** (moves.count - 1));
 }

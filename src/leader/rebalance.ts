@@ -12,7 +12,7 @@
 import { taskKey } from '../control/index.ts';
 import { avoidedFor, coresOf } from './eligible-nodes.ts';
 import { type JobTurn, jobTurn, jobTurns } from './job-turn.ts';
-import { isResting, type Position, STEPS_PER_CORE, withMove } from './load-history.ts';
+import { isCoolingDown, type Position, STEPS_PER_CORE, withMove } from './load-history.ts';
 import { movesFreely } from './movable-tasks.ts';
 import { chooseMove, type MovableTask, type Move } from './scheduler.ts';
 import type { AttemptRecord, Balance } from './state.ts';
@@ -79,7 +79,7 @@ function movableTasks(job: JobTurn, nodes: string, saturated: ReadonlySet<string
   for (const attempt of job.run.attempts.values()) {
     const history = historyOf(job, attempt);
     const position = { at: job.turn.at, node: attempt.node, nodes };
-    if (history !== undefined && isResting(history, position)) continue;
+    if (history !== undefined && isCoolingDown(history, position)) continue;
     if (!movesFreely(job.plan, attempt)) continue;
     const avoided = avoidedFor(job, attempt);
     tasks.push({

@@ -1,7 +1,7 @@
 /** How the roles, the measured load and the state of tasks decide where the leader puts them. */
 import test from 'ava';
 import fc from 'fast-check';
-import { REST_MS, WINDOW_MS } from '../../src/leader/load-history.ts';
+import { COOLDOWN_MS, WINDOW_MS } from '../../src/leader/load-history.ts';
 import { STABLE_MS } from '../../src/leader/rebalance.ts';
 import { scaled } from '../helpers/soak.ts';
 import { Fleet } from './helpers/fleet.ts';
@@ -122,9 +122,9 @@ test('with steady loads and noise, moves come to an end', (t) => {
       const noise = 0.08 * Math.sin(phase + stage + at / 40_000);
       return { busy: Math.max(0, quarters[(2 * stage + index) % 7] / 4 + noise) };
     });
-    fleet.pass(MEASURED_MS + REST_MS);
+    fleet.pass(MEASURED_MS + COOLDOWN_MS);
     const { assigned } = fleet;
-    fleet.pass(3 * REST_MS);
+    fleet.pass(3 * COOLDOWN_MS);
     t.is(fleet.assigned, assigned);
   });
   fc.assert(property, { seed: 1, numRuns: scaled(4, 200) });
@@ -133,8 +133,8 @@ test('with steady loads and noise, moves come to an end', (t) => {
 test('a load that follows the source around moves it ever more rarely', (t) => {
   const fleet = fleetOf('ab', specOf(1, [2]));
   fleet.usage = ({ stage, node }) => ({ busy: stage === 1 && node === fleet.sourceNode ? 1 : 0 });
-  fleet.pass(16 * REST_MS);
-  t.is(fleet.assigned - 3, 5, 'it has rested for 1, 2, 4 and 8 periods');
+  fleet.pass(16 * COOLDOWN_MS);
+  t.is(fleet.assigned - 3, 5, 'it has stayed for 1, 2, 4 and 8 periods');
 });
 
 test('a task that has just moved returns at once after a drain', (t) => {
