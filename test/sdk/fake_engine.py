@@ -17,6 +17,7 @@ from rainstorm import _report
 from rainstorm.runtime.context import Rollback
 
 SLOTS = 1024
+UNBUNDLED_POSITIONS = 2**38
 END = object()  # the last item of a channel
 
 
@@ -233,16 +234,53 @@ class Task:
                 self.start()
 
 
+class Readers(Task):
+    """The tasks of a bundled part. The engine restores their order, so they differ from one only in their processes."""
+
+    def __init__(self, engine, part, inputs):
+        self.script, self.processes, self.reader = None, {}, 0
+        super().__init__(engine, part, inputs)
+
+    def start(self):
+        """Replaces the process of the current reader, and after an update those of all."""
+        if self.script != self.engine.script:
+            self.script, self.processes = self.engine.script, {}
+        super().start()
+        self.processes[self.reader] = self.process
+
+    def switch_to(self, reader):
+        self.reader = reader
+        if reader not in self.processes:
+            self.start()
+        self.process = self.processes[reader]
+
+    def ask(self, head, data=b''):
+        if head['kind'] == 'end':
+            answers = []
+            for reader in range(self.engine.readers):
+                self.switch_to(reader)
+                *results, ended = super().ask(head)
+                answers += results
+            return [*answers, ended]
+        self.switch_to(self.random.randrange(self.engine.readers))
+        self.engine.events['bundle of a further reader'] += self.reader > 0
+        if head.get('retry') or head.get('retried'):
+            head = {**head, 'position': self.position - (self.reader + 1) * UNBUNDLED_POSITIONS}
+        return super().ask(head, data)
+
+
 class FakeEngine:
     """With `tasks` of 1 it runs the single-part plan. `events` counts the faults and moves that really happened.
 
     Each new process gets one of `memories` as the limit for its state, as if it ran on another node. `arrivals` has
     the wall clock for each line of some files. With `is_short`, windows may stay open until the input ends. Sources
     whose paths are in `open_files` do not end. With `reloads`, tables with `reload=` come in several versions.
+    Each `ordered` part has so many `readers`.
     """
 
     def __init__(self, script, files, tasks, random, memories=(None,), arrivals=None, is_short=False, reloads=False,
-                 data_format=4, replicated=False):
+                 data_format=4, replicated=False, readers=1):
+        self.readers = readers
         self.processes, self.batch_sizes = tasks, (1, 2, 3, 7) if replicated else (1, 2, 5, 20, 1000)
         self.data_format, self.format_members = data_format, {'dataFormat': 4} if data_format == 4 else {}
         self.script, self.random, self.memories, self.is_short = script, random, memories, is_short
@@ -270,7 +308,8 @@ class FakeEngine:
                          if {'kind': 'part', 'name': part['name']} in task.part['outputs']]
             inputs = [describe_input(sources[name], files, name in split) for name in part['sources']]
             inputs += [{'part': producer.part['name']} for producer in producers]
-            own = self.parts[part['name']] = [Task(self, part, inputs)
+            kind = Readers if part['mode'] == 'ordered' and readers > 1 else Task
+            own = self.parts[part['name']] = [kind(self, part, inputs)
                                               for _ in range(tasks if part['mode'] == 'keyed' else 1)]
             for number, name in enumerate(part['sources']):
                 lines = lines_of(sources[name], files, name in split, arrivals or {}, random)

@@ -59,10 +59,12 @@ function delaySlotMarkers(): () => void {
 
 export const readerBugs = {
   'the bundles of readers are taken as they arrive': {
+    from: 3,
     patch: () => patched(BundleOrder, 'isDue', () => () => true),
     wish: fixed,
   },
   'the end of one reader overtakes the bundles of another': {
+    from: 8,
     patch: () =>
       patched(
         BundleOrder,
@@ -120,10 +122,12 @@ export const readerBugs = {
     wish: fixed,
   },
   'readers switch to a slot table at different bundles': {
+    from: 2,
     patch: delaySlotMarkers,
     wish: rescaled,
   },
   'the bundles for a new reader wait until the others have drained': {
+    from: 7,
     patch: () => patched(OutputSlots, 'holdsGaining', () => () => true),
     wish: rescaled,
   },

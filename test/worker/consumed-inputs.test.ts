@@ -53,3 +53,10 @@ test('parts of a batch consume together what the batch does, each just its own t
     { seed: 1 },
   );
 });
+
+test('a bundle is complete only with the last record of its last block', (t) => {
+  const block = { producer: 0, fromEpoch: 1, lastSeq: 5, tuples: 5, ended: false };
+  const consumed = new ConsumedInputs([{ ...block, nextBundles: { 1: 8 } }]);
+  t.is(consumed.take(4)[0].nextBundles, undefined);
+  t.deepEqual(consumed.take(1)[0].nextBundles, { 1: 8 });
+});

@@ -45,11 +45,10 @@ async function scaled(
   return view;
 }
 
-/** The name of a written Python stage stands for all of its keyed parts. */
+/** The name of a written Python stage stands for all of its parts that can be rescaled. */
 function stagesOf({ stages }: JobView, name: string): StageView[] {
-  return stages
-    .slice(1)
-    .filter((each) => each.name === name || (each.part?.of === name && each.part.mode === 'keyed'));
+  const scalable = stages.slice(1).filter(({ sharing }) => sharing !== undefined);
+  return scalable.filter((each) => each.name === name || each.part?.of === name);
 }
 
 export const scaleCommand: Command = {

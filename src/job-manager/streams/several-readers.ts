@@ -63,12 +63,7 @@ function obstacleInInput({ sources, stages }: JobSpec, part: StagePart): string 
   const [source, ...others] = sourcesOf(part);
   if (others.length > 0) return 'it has several inputs; name their folder or a quoted pattern';
   if (!isDivisible(sources[source])) return 'its source is not a file, folder, bucket or topic';
-  if (sourceReaders(stages, source).length > 1) return 'another stage reads the same source';
-  const ofFile = stages.flatMap((other) =>
-    other.part?.of === part.of ? sourcesOf(other.part) : [],
-  );
-  const reloads = ofFile.some((each) => sources[each].reload !== undefined);
-  return reloads ? 'a lookup table can be reloaded at any record' : null;
+  return sourceReaders(stages, source).length > 1 ? 'another stage reads the same source' : null;
 }
 
 /** The results of readers are put in order by other parts, or by the pass-through stage of a sink. */

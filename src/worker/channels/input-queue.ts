@@ -50,8 +50,8 @@ export interface InboxBatch {
   readonly bytes: number;
   /** The batch is only the end of a producer, and the operator is to be notified of it. */
   readonly isEndMarker?: boolean;
-  /** The batch is only a marker by which a reader ends a bundle. It is not for the operator. */
-  readonly isFiller?: boolean;
+  /** The batch is only a marker that ends a bundle or carries a slot table. The operator does not see it. */
+  readonly isForEngine?: boolean;
   /** Set only in `CLOSING`: all producers have ended. */
   readonly isClosing?: true;
   /** Set only in `CAUGHT_UP`: all producers have caught up. */
@@ -234,7 +234,7 @@ export class InputQueue {
     if (item.kind === 'block') {
       if (!batch.add(item)) return false;
       lane.bytes -= item.bytes.length;
-      batch.isFiller = share !== undefined && isMarker(item.bytes);
+      batch.isForEngine = isForEngine(item);
       const nextBundles = this.#order.taken(item.producer, share);
       if (nextBundles !== undefined) batch.completeBundle(nextBundles);
     } else {
@@ -297,6 +297,11 @@ function isComplete({ hasEnded, items }: Lane): boolean {
   return items.length === 0 ? hasEnded : items.at(-1)?.item.kind === 'end';
 }
 
+function isForEngine({ bytes }: QueuedBlock): boolean {
+  const notice = isMarker(bytes) ? noticeOf(bytes) : null;
+  return (notice?.ofBundle ?? notice?.slots) !== undefined;
+}
+
 function isPastBundles({ hasEnded, items }: Lane): boolean {
   return hasEnded || items.at(0)?.share === 'final';
 }
@@ -332,7 +337,7 @@ class GrowingBatch implements InboxBatch {
   tuples = 0;
   bytes = 0;
   isEndMarker = false;
-  isFiller = false;
+  isForEngine = false;
   retried: RetriedFrom | undefined;
   readonly #wanted: number;
   /** The most records that can be merged into one block. */

@@ -76,15 +76,7 @@ export class BatchTagger {
       return { ...tags, [isPayload ? 'retry' : 'retried']: true, ...(layout && { layout }) };
     }
     const [{ bytes }] = blocks;
-    const {
-      layout,
-      source,
-      offsets: _,
-      bundle,
-      ofBundle,
-      slots,
-      ...notice
-    } = noticeOf(bytes) ?? {};
+    const { layout, source, offsets: _, bundle, ofBundle, ...notice } = noticeOf(bytes) ?? {};
     return {
       ...tags,
       ...(source !== undefined && { input: source }),
@@ -103,8 +95,8 @@ export class BatchTagger {
   }
 
   /**
-   * The position that the batch would have if its source had a single reader. A batch outside any bundle, such as
-   * retried letters, has a negative one that no other reader uses.
+   * The position that the batch would have if its source had a single reader. Retried letters are outside
+   * any bundle, and have a negative one that no other reader uses.
    */
   #positionInSource({ blocks }: InboxBatch, ownPosition: number): number {
     const first = blocks.at(0);

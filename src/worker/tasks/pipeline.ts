@@ -180,7 +180,7 @@ export class Pipeline {
   run(batch: InboxBatch, ready: Promise<void> | null = null): void {
     this.#running += 1;
     this.#bytes += batch.bytes;
-    const given = batch.isFiller === true ? 0 : batch.tuples;
+    const given = batch.isForEngine === true ? 0 : batch.tuples;
     const records = batch.isEndMarker === true ? 1 : given;
     this.#pace.given(records);
     const before = this.#lastPlaced;
@@ -212,7 +212,7 @@ export class Pipeline {
     committed(staged.inputs, staged.outputs, true);
   }
 
-  /** A producer's end and a filler have nothing for the operator, but are still committed in order. */
+  /** A producer's end and the engine's own markers have nothing for the operator, but are still committed in order. */
   async #bypass(
     batch: InboxBatch,
     before: Promise<void>,

@@ -80,8 +80,8 @@ export class StageMeter {
   }
 
   /** Samples the keys of a batch. A Python stream gets its records as text, without keys. */
-  look({ blocks, isFiller }: InboxBatch, operator: Operator | null | undefined): void {
-    if (blocks.length === 0 || isFiller || operator?.form === 'records') return;
+  look({ blocks, isForEngine }: InboxBatch, operator: Operator | null | undefined): void {
+    if (blocks.length === 0 || isForEngine || operator?.form === 'records') return;
     this.hotKeys.take(blocks[0].bytes, this.#context.services.clock.now());
   }
 }

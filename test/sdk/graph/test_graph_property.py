@@ -36,6 +36,11 @@ class RandomGraphs(unittest.TestCase):
     def test_states_with_shared_objects_give_the_results_of_one_task(self):
         self.passes('shared', 15, {'continued alone'})
 
+    def test_several_readers_give_the_results_of_one(self):
+        self.passes('readers', 20, {'crash', 'bundle of a further reader'})
+        self.passes('operations-readers', 20, {'update', 'bundle of a further reader'})
+        self.passes('retry-readers', 20, {'retried record', 'bundle of a further reader'})
+
     def test_a_retried_record_counts_once_or_stays_in_the_queue(self):
         self.passes('retry', 20, {'crash', 'retried record', 'retry that came too late'})
 

@@ -10,6 +10,7 @@ import tempfile
 import traceback
 from collections import Counter
 from contextlib import ExitStack, redirect_stderr
+from functools import partial
 from typing import Callable, NamedTuple
 from unittest import mock
 
@@ -48,23 +49,23 @@ def _differences(job, engine, is_parallel):
         yield f'the late records and the counters are {found}, not {wanted}'
 
 
-def workers(job, chance):
+def workers(job, chance, readers=1):
     """With one task and with several, through crashes, snapshots, spilling and rescaling."""
     for tasks in 1, chance.choice((2, 3, 4)):
         with small_limits(chance):
             memories = chance.choice(([None], SPILLING))
             options = {'reloads': True, 'data_format': chance.choice((3, 4, 4, 4)), **_options(job)}
-            engine = FakeEngine(job.script, job.files, tasks, chance, memories, **options)
+            engine = FakeEngine(job.script, job.files, tasks, chance, memories, readers=readers, **options)
             engine.run()
         yield from _differences(job, engine, tasks > 1)
         yield from _failures(job, len(engine.failures))
 
 
-def operations(job, chance):
+def operations(job, chance, readers=1):
     """Also through an update, savepoints, and retries of records that fail again, none of which may change a result."""
 
     def start(script):
-        return SavepointEngine(script, job.files, chance.choice((1, 2, 3)), chance, **_options(job))
+        return SavepointEngine(script, job.files, chance.choice((1, 2, 3)), chance, readers=readers, **_options(job))
 
     with small_limits(chance):
         engine = start(job.script)
@@ -116,11 +117,11 @@ def shared(job, chance):
         yield from _differences(job, engine, tasks > 1 and not replicated)
 
 
-def retry(job, chance):
+def retry(job, chance, readers=1):
     """Fixes the script and retries all failed records while the job runs."""
     for tasks in 1, chance.choice((2, 3)):
         with small_limits(chance):
-            engine = FakeEngine(job.script, job.files, tasks, chance, (None, None, 1))
+            engine = FakeEngine(job.script, job.files, tasks, chance, (None, None, 1), readers=readers)
             engine.open_files = job.open_files
             while not engine.failures:
                 engine.run(1, moves_slots=False)
@@ -194,6 +195,9 @@ TRIALS = {
     'replicas': Trial(replicas, (Job, Chain), (CLOCK, NOT_SPARK)),
     'shared': Trial(shared, (Job, Chain), (CLOCK, NOT_SPARK, SHARED)),
     'retry': Trial(retry, (Ledger,), (FOLLOW,)),
+    'readers': Trial(partial(workers, readers=3), (Job,), (CLOCK, NOT_SPARK)),
+    'operations-readers': Trial(partial(operations, readers=3), (Job, Chain), (CLOCK, NOT_SPARK)),
+    'retry-readers': Trial(partial(retry, readers=3), (Ledger,), (FOLLOW,)),
     'plain': Trial(plain, (Job,), (FUNCTIONS, OWN_STATE, NOT_SPARK)),
     'spark': Trial(spark, (Job,), ()),
 }
