@@ -1,5 +1,5 @@
 import type { FileSystem } from '../hydfs/index.ts';
-import { type Attempt, type JobPlan, sinkAt, taskWriterName } from '../job/index.ts';
+import { type Attempt, type JobPlan, sinkAt, taskWriterName, writtenBy } from '../job/index.ts';
 import { HydfsSink } from './hydfs/hydfs-sink.ts';
 import { creationOf, destinationFileName } from './locations.ts';
 import type { Sink } from './sink.ts';
@@ -18,7 +18,7 @@ export interface SinkOptions {
  * @throws FENCED, FILE_REMADE when the file of that name belongs to another job
  */
 export async function openSink({ plan, attempt, fs, stage }: SinkOptions): Promise<Sink> {
-  const output = sinkAt(plan, stage ?? attempt.stage);
+  const output = writtenBy(sinkAt(plan, stage ?? attempt.stage), attempt.index);
   const options = { create: true, creation: creationOf(output) };
   const name = destinationFileName(output);
   return new HydfsSink(await fs.openWriter(name, taskWriterName(attempt), attempt.epoch, options));

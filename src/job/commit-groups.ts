@@ -23,7 +23,7 @@ export function sinkNumber({ spec, name }: Pick<JobSink, 'spec' | 'name'>): numb
 
 /** Names the sink, or one of its writers, in its external system. */
 export function sinkId(output: JobSink): string {
-  const writer = output.writer === undefined ? '' : `_w${output.writer}`;
+  const writer = output.writer === undefined ? '' : `w${output.writer}`;
   return `${output.id}_k${sinkNumber(output)}${writer}`;
 }
 

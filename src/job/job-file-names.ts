@@ -98,7 +98,7 @@ export function writerEndFileName(sink: SinkRef, task: number, retries: number):
 
 /** A marker: the log of a removed sink has all of its results, and an external system has taken them. */
 export function drainedFileName(sink: SinkRef): string {
-  return `${sinkFolder(sink)}/drained`;
+  return `${sinkFolder(sink)}/drained${writerSuffix(sink)}`;
 }
 
 /** Numbers the successive writers of an output file in HyDFS, so that earlier ones can be fenced. */

@@ -13,7 +13,7 @@ import { planJob, stageOf } from './job-plan.ts';
 import { isUpsert, type JobSink, ownsRows } from './job-sinks.ts';
 
 export interface SinkWriters {
-  /** The most tasks that deliver at once. If it is 1, that is the first task of the writing stage, or the leader for a file. */
+  /** The most tasks that deliver at once. If it is 1, that is the first task of the writing stage, unless the sink is a file. */
   readonly count: number;
   /** Why, as a clause. */
   readonly reason: string;

@@ -23,6 +23,7 @@ export {
   compileQueries,
   type DescribedCommands,
   describeAhead,
+  describeResultKeys,
   describeStream,
   describeWithSources,
   describeWithViews,

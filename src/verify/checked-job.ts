@@ -41,8 +41,8 @@ export class CheckedJob {
   readonly atWork: boolean;
   readonly exactlyOnce: boolean;
   readonly sources: SourceSide[] = [];
-  /** By the stage that writes the sink. */
-  readonly outputChecks = new Map<number, OutputCheck>();
+  /** By the stage that writes the sink, one for each of its output logs. */
+  readonly outputChecks = new Map<number, OutputCheck[]>();
   retries: readonly RetryEntry[] = [];
   /** By `taskKey`, tasks of operator stages of an exactly-once job. */
   readonly #rules = new Map<string, TaskRules>();
@@ -53,6 +53,12 @@ export class CheckedJob {
     this.complete = record.state === 'finished' || record.state === 'stopped';
     this.atWork = isLive(record.state) && record.state !== 'suspended';
     this.exactlyOnce = this.plan.spec.exactlyOnce;
+  }
+
+  /** The check of the log to which task number `index` appends for the sink of `stage`; undefined if that has no sink. */
+  outputCheckOf({ stage, index }: Pick<TaskRef, 'stage' | 'index'>): OutputCheck | undefined {
+    const checks = this.outputChecks.get(stage);
+    return checks?.[checks.length === 1 ? 0 : index];
   }
 
   /** The newest epoch given out to `writer`; undefined when it is none of `tasks`. */

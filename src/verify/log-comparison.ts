@@ -30,11 +30,12 @@ export class LogComparison {
   compare(deadLetters: DeadLetterCheck, unseen: Set<string>): void {
     // These stages commit by appending to an output log that has been trimmed, so nothing shows what they consumed.
     const lost = new Set<number>();
-    for (const [stage, destination] of this.#job.outputChecks) {
-      if (destination.isTrimmed)
+    for (const [stage, logs] of this.#job.outputChecks) {
+      const isTrimmed = logs.some((log) => log.isTrimmed);
+      if (isTrimmed)
         this.#findings.note('sink', 'delivered results are not kept, so they were not compared');
-      if (destination.isTrimmed && this.#job.lastCommit(stage) === 'append') lost.add(stage);
-      if (!this.#job.atWork) destination.conclude(unseen);
+      if (isTrimmed && this.#job.lastCommit(stage) === 'append') lost.add(stage);
+      if (!this.#job.atWork) for (const log of logs) log.conclude(unseen);
     }
     for (const task of this.#plan.tasks) if (lost.has(task.stage)) unseen.add(taskWriterName(task));
     if (!this.#job.atWork) deadLetters.conclude(unseen);
@@ -44,7 +45,7 @@ export class LogComparison {
       this.#checkChannels(task, rules);
       this.#checkRetriedLetters(task, rules);
       this.#checkFinalCounts(task, rules, deadLetters);
-      const destination = this.#job.outputChecks.get(task.stage);
+      const destination = this.#job.outputCheckOf(task);
       if (destination?.isTrimmed === false) this.#checkDelivered(task, rules, destination);
     }
   }

@@ -35,6 +35,7 @@ import {
   tasksOf,
   taskWriterName,
   walFileName,
+  writtenBy,
 } from '../job/index.ts';
 import { countResults, type DeadLetter, decodeRecord, type WalRecord } from '../kernels/index.ts';
 import { decodeSinkMeta, recordState } from '../worker/index.ts';
@@ -223,7 +224,7 @@ class Trace {
   async #traceOutputLog(task: TaskRef, own: readonly Arrival[] | null): Promise<void> {
     const writer = taskWriterName(task);
     const name = this.#nameOf(task);
-    const log = destinationFileName(sinkAt(this.#plan, task.stage));
+    const log = destinationFileName(writtenBy(sinkAt(this.#plan, task.stage), task.index));
     // Until an entry shows that the task had not taken it yet, it may belong to a trimmed one (2).
     let mayBeOlder = (await this.#trimmedTo(log)) > 0;
     for await (const entry of this.#entries(log)) {

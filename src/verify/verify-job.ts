@@ -31,6 +31,8 @@ import {
   tasksOf,
   taskWriterName,
   walFileName,
+  writersOf,
+  writtenBy,
 } from '../job/index.ts';
 import { CheckedJob } from './checked-job.ts';
 import { type CutFile, cutFile } from './cut.ts';
@@ -90,17 +92,19 @@ class Verification {
     const deadLetters = new DeadLetterCheck(findings, deadLettersFileName(plan.id), this.#newestOf);
     const lettersFile = await cutFile(this.#fs, deadLettersFileName(plan.id));
     const sinks = allSinksOf(plan);
+    const writers = sinks.flatMap(writersOf);
     const files = await Promise.all(
-      sinks.map((sink) => cutFile(this.#fs, destinationFileName(sink))),
+      writers.map((sink) => cutFile(this.#fs, destinationFileName(sink))),
     );
     const logs = await this.#cutLogs();
     this.#job.retries = await this.#readRetries();
     if (lettersFile !== null) await deadLetters.read(this.#fs, lettersFile);
-    for (const [i, sink] of sinks.entries()) {
+    for (const [i, sink] of writers.entries()) {
       const file = files[i];
       const isTrimmed = sink.sink.connector !== undefined && (file?.trimmedTo ?? 0) > 0;
       const destination = this.#outputCheck(sink, deadLetters, isTrimmed);
-      this.#job.outputChecks.set(sink.stage, destination);
+      const { outputChecks } = this.#job;
+      outputChecks.set(sink.stage, [...(outputChecks.get(sink.stage) ?? []), destination]);
       if (file === null) this.#missingOutput(sink);
       else await destination.read(this.#fs, file);
     }
@@ -120,7 +124,9 @@ class Verification {
   #outputCheck(sink: JobSink, deadLetters: DeadLetterCheck, isTrimmed: boolean): OutputCheck {
     const former = predecessorOf(this.#plan.spec, sink.stage);
     const formerTasks = former ? tasksOf(this.#plan, former.stage) : [];
-    const tasks = [...formerTasks, ...tasksOf(this.#plan, sink.stage)];
+    const tasks = [...formerTasks, ...tasksOf(this.#plan, sink.stage)].filter(
+      ({ index }) => writtenBy(sinkAt(this.#plan, sink.stage), index).writer === sink.writer,
+    );
     return new OutputCheck({
       findings: this.#findings,
       name: destinationFileName(sink),
@@ -200,7 +206,7 @@ class Verification {
     const writer = taskWriterName(task);
     const { spec } = this.#plan;
     const sinkStage = formerWriter(spec, task.stage)?.successor ?? task.stage;
-    const destination = this.#job.outputChecks.get(sinkStage);
+    const destination = this.#job.outputCheckOf({ ...task, stage: sinkStage });
     const partitioning = isLastStage(this.#plan, task.stage)
       ? null
       : new PartitionCheck(this.#findings, this.#plan, task);

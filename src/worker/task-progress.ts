@@ -15,6 +15,7 @@ import {
   TaskRetries,
   taskWriterName,
   walFileName,
+  writtenBy,
 } from '../job/index.ts';
 import { decodeRecord } from '../kernels/index.ts';
 import { inPresentLayout } from './commits/log-layout.ts';
@@ -163,7 +164,7 @@ async function sinkPosition(
   plan: JobPlan,
   attempt: Attempt,
 ): Promise<WriterPosition | null> {
-  const name = destinationFileName(sinkAt(plan, attempt.stage));
+  const name = destinationFileName(writtenBy(sinkAt(plan, attempt.stage), attempt.index));
   if (attempt.epoch === 0 || (await lengthOf(fs, name)) === null) return null;
   const options = { creation: creationOf(sinkAt(plan, attempt.stage)) };
   return (await fs.openWriter(name, taskWriterName(attempt), attempt.epoch, options)).position;

@@ -67,7 +67,7 @@ test('the first writer has the names of a sole one, and the others have their ow
   t.deepEqual(namesOf(outputOf()), [first]);
   t.deepEqual(namesOf(outputOf({ writers: { count: 2 } })), [
     first,
-    ['jobs/j/output-of-1', 'jobs/j/delivery-of-1', 'j_k0_w1'],
+    ['jobs/j/output-of-1', 'jobs/j/delivery-of-1', 'j_k0w1'],
   ]);
 });
 

@@ -17,6 +17,7 @@ import { RetryFaults } from './retry-faults.ts';
 import { judge } from './worker-checks.ts';
 import { DESTINATION, JOB, jobOf, programOf, type Wish } from './worker-jobs.ts';
 import { type Plant, Site } from './worker-site.ts';
+import { SimSystem } from './worker-system.ts';
 import { SimUser } from './worker-user.ts';
 
 export interface Outcome {
@@ -52,20 +53,28 @@ export async function chaos(seed: number, options: ChaosOptions = {}): Promise<O
     ...(job.graph === undefined ? {} : { outputBytesMax: between(random, 50, 2000) }),
   });
   site.operators.deaths = options.wish?.deaths ?? 0;
+  const hasOutages = job.writers === 'edited' || seed % 5 < 2;
+  const system = job.writers && new SimSystem(site.time, seededRandom(seed), { hasOutages });
+  const unregister = system?.register();
   const faults = hasRetryFaults ? new RetryFaults(site, random) : null;
   const user: SimUser = new SimUser(site, job, random, faults);
   user.run().catch((error: unknown) => site.time.broken(error));
   const hasEnded = (): boolean => user.done && stateOf(site) !== 'live';
-  if (unit(random) < 0.4) breakSoon(site, random);
-  if (seed % 3 === 0) await storm(site, random, hasEnded);
-  else await site.time.run(between(random, 1, 200));
-  if (seed % 3 === 1) site.disk.diesAtStep = site.disk.steps + between(random, 1, 400);
-  if (seed % 3 === 2) strike(site, random);
-  // A mended job runs again and again, on a disk that may be slow.
-  const { convergeMs = (job.isMended ? 4 : 1) * CONVERGE_MS } = options;
-  if (!(await site.time.until(hasEnded, convergeMs))) throw new Broken('the job does not end');
-  const counted = await look(site, job);
-  return { trace: site.time.trace, counted: { ...counted, ...site.counted } };
+  try {
+    if (system !== undefined) breakLater(site, random);
+    if (unit(random) < 0.4) breakSoon(site, random);
+    if (seed % 3 === 0) await storm(site, random, hasEnded);
+    else await site.time.run(between(random, 1, 200));
+    if (seed % 3 === 1) site.disk.diesAtStep = site.disk.steps + between(random, 1, 400);
+    if (seed % 3 === 2) strike(site, random);
+    // A mended job runs again and again, on a disk that may be slow.
+    const { convergeMs = (job.isMended ? 4 : 1) * CONVERGE_MS } = options;
+    if (!(await site.time.until(hasEnded, convergeMs))) throw new Broken('the job does not end');
+    const counted = await look(site, job, system);
+    return { trace: site.time.trace, counted: { ...counted, ...site.counted } };
+  } finally {
+    unregister?.();
+  }
 }
 
 /** Some connections break while tuples are on their way. */
@@ -73,6 +82,12 @@ function breakSoon({ time, network }: Site, random: Random): void {
   time.events.plan(between(random, 100, 400), () => {
     for (let n = between(random, 1, 6); n > 0; n--) network.breakOne();
   });
+}
+
+/** Others break while a slow writer still delivers. */
+function breakLater({ time, network }: Site, random: Random): void {
+  for (let n = 0; n < 8; n++)
+    time.events.plan(between(random, 400, 4000), () => network.breakOne());
 }
 
 /** Faults of all kinds, one upon the other, and then none. */
@@ -90,7 +105,11 @@ function stateOf({ server }: Site): string {
   return state !== undefined && isResting(state) ? state : 'live';
 }
 
-async function look(site: Site, job: ReturnType<typeof jobOf>): Promise<Record<string, number>> {
+async function look(
+  site: Site,
+  job: ReturnType<typeof jobOf>,
+  system?: SimSystem,
+): Promise<Record<string, number>> {
   site.disk.diesAtStep = Number.POSITIVE_INFINITY; // what is looked at now is on the disk
   const { server } = site;
   const record = server?.control.state.jobs.get(JOB);
@@ -100,7 +119,7 @@ async function look(site: Site, job: ReturnType<typeof jobOf>): Promise<Record<s
   }
   let found: { lines: string[]; letters: string[] } | null = null;
   const read = async (): Promise<void> => {
-    const lines = await linesOf(server.files, DESTINATION);
+    const lines = system?.lines ?? (await linesOf(server.files, DESTINATION));
     found = { lines, letters: await linesOf(server.files, deadLettersFileName(JOB)) };
   };
   read().catch((error: unknown) => site.time.broken(error));
@@ -108,7 +127,14 @@ async function look(site: Site, job: ReturnType<typeof jobOf>): Promise<Record<s
   const { lines, letters } = found ?? { lines: [], letters: [] };
   judge(job, { record, lines, letters });
   const tables = [...record.slots.values()].reduce((sum, { version }) => sum + version - 1, 0);
-  return { outputs: lines.length, letters: letters.length, tables, retries: record.retries };
+  const writers = system?.writers.size ?? 0;
+  return {
+    writers,
+    outputs: lines.length,
+    letters: letters.length,
+    tables,
+    retries: record.retries,
+  };
 }
 
 async function linesOf(files: FileSystem, name: string): Promise<string[]> {

@@ -13,6 +13,7 @@ import { countPart, joinPart, sourcePart } from './graph-parts.ts';
 import { readerJob, readPart, tallyPart } from './reader-jobs.ts';
 import type { OpenProgram, Program, Tuple } from './worker-operators.ts';
 import { Counts, OpenWindows } from './worker-states.ts';
+import { withSystem } from './worker-system.ts';
 
 export const JOB = 'job';
 export const DESTINATION = 'out';
@@ -43,6 +44,7 @@ export interface SimJob {
   readonly isMended: boolean;
   /** It runs the parts of a graph instead of `stages`. */
   readonly graph?: GraphShape | 'readers';
+  readonly writers?: Wish['writers'];
 }
 
 function isStateful(run: Run): boolean {
@@ -211,6 +213,8 @@ export interface Wish {
   readonly graph?: GraphShape | 'readers';
   /** The parts of the graph exchange lines, as in a job that an earlier release started. */
   readonly isFormat3?: boolean;
+  /** Each task of the last stage delivers to an external system; `edited`: until another stage takes that over. */
+  readonly writers?: 'kept' | 'edited';
 }
 
 /** Jobs whose dead letters are taken in again. */
@@ -250,6 +254,13 @@ export const windows: Wish = {
   ...{ logsState: true, lines: [150], stages: ['clock', 'window'], isRestless: true, deaths: 0.05 },
 };
 
+/** Several writers whose keys move: with state, without, and before an edit. */
+export const withWriters: readonly Wish[] = [
+  { ...moving[0], writers: 'kept' },
+  { ...restless, stages: ['pass'], exactlyOnce: true, writers: 'kept' },
+  { ...elastic, logsState: true, stages: ['spread', 'count'], follow: true, writers: 'edited' },
+];
+
 /** Parts of a graph with event time: with fixed tasks, and with keys that move again and again. */
 export const parts: readonly Wish[] = [
   { graph: 'join', deaths: 0.03 },
@@ -277,7 +288,7 @@ export function wishOf(seed: number): Wish {
     return { stages: graphs[(turn >> 1) % graphs.length] };
   }
   if (seed % 4 === 2) return [...withChangelog, ...moving, windows][turn % 6];
-  return seed % 4 === 3 ? [elastic, restless][turn % 2] : {};
+  return seed % 4 === 3 ? [elastic, restless, ...withWriters][turn % 5] : {};
 }
 
 export function jobOf(random: Random, wish: Wish = {}): SimJob {
@@ -343,8 +354,10 @@ export function jobOf(random: Random, wish: Wish = {}): SimJob {
       times: run === 'clock' || run === 'window' ? times[run] : 'own',
     };
   });
-  const plan = planJob(JOB, { ...chain, stages: graph });
-  return { plan, stages, sources, follow, exactlyOnce, tasksMax, isRestless, isMended };
+  const { writers } = wish;
+  const toFile = planJob(JOB, { ...chain, stages: graph });
+  const plan = writers === undefined ? toFile : withSystem(toFile);
+  return { plan, stages, sources, follow, exactlyOnce, tasksMax, isRestless, isMended, writers };
 }
 
 /** The first column of a line, by which the first stage groups. */

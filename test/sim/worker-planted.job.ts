@@ -1,5 +1,6 @@
 /** The simulator of jobs detects each planted bug. The search starts at `from`, a seed that has exposed the bug. */
 import test from 'ava';
+import { deliveryBugs } from './delivery-bugs.ts';
 import { graphBugs } from './graph-bugs.ts';
 import { moveBugs } from './move-bugs.ts';
 import { readerBugs } from './reader-bugs.ts';
@@ -28,6 +29,7 @@ const planted = {
   ...retryBugs,
   ...graphBugs,
   ...readerBugs,
+  ...deliveryBugs,
 };
 for (const [name, bug] of Object.entries<Bug>(planted)) {
   test.serial(`the simulator of jobs notices when ${name}`, async (t) => {

@@ -8,6 +8,7 @@ import { SimProcess } from './hydfs-time.ts';
 import type { RetryFaults } from './retry-faults.ts';
 import { JOB, type SimJob } from './worker-jobs.ts';
 import type { Server, Site } from './worker-site.ts';
+import { withTakeover } from './worker-system.ts';
 
 /** Refusals that say: it was so already, or it has ended meanwhile. */
 const HARMLESS_REFUSALS = ['JOB_EXISTS', 'JOB_STATE_REFUSED'];
@@ -39,6 +40,7 @@ export class SimUser {
     const scaled = this.#job.tasksMax === 0 ? null : this.#scale();
     if (unit(this.#random) < 0.3) await this.#interrupt();
     const mended = this.#job.isMended ? this.#mend() : null;
+    if (this.#job.writers === 'edited') await this.#edit();
     if (follow) await this.#feed();
     await scaled;
     await mended;
@@ -98,6 +100,17 @@ export class SimUser {
       const tasks = between(this.#random, 1, tasksMax + 1);
       await this.#lead((leader) => leader.scale(JOB, name, tasks));
     }
+  }
+
+  /** Edits the job after the first lines, and waits until it runs again. */
+  async #edit(): Promise<void> {
+    const { sources, plan } = this.#job;
+    await Promise.all(sources.map((lines, i) => this.#write(i, lines.slice(0, 3 * LINES_AT_ONCE))));
+    await this.#pause(2000);
+    await this.#lead((leader) => leader.update(JOB, withTakeover(plan.spec), 'edited'));
+    await this.#ask(async ({ control }) => {
+      if (control.state.jobs.get(JOB)?.state === 'updating') throw new Error('not yet');
+    });
   }
 
   /** Followed sources grow, and are ended. */

@@ -14,6 +14,7 @@ import {
   windows,
   withChangelog,
   withRetries,
+  withWriters,
 } from './worker-jobs.ts';
 
 /** One or two of each kind of job; from this one on they meet all kinds of faults. */
@@ -26,6 +27,7 @@ const MOVING_SEEDS = 3;
 const WINDOW_SEEDS = 2;
 const PART_SEEDS = 5;
 const READER_SEEDS = scaled(4, 400);
+const WRITER_SEEDS = scaled(3, 300);
 const MENDED_SEEDS = 6;
 /** Of wall time; a busy machine takes its time. */
 const TEST_MS = 600_000;
@@ -92,6 +94,19 @@ test.serial('it does so while states go to other tasks with their keys', async (
     tables += counted.tables;
   }
   t.true(tables >= MOVING_SEEDS, `keys have moved ${tables} times`);
+});
+
+test.serial('it does so, in the order of each key, while several tasks deliver', async (t) => {
+  t.timeout(TEST_MS);
+  let writers = 0;
+  for (let seed = 1; seed <= WRITER_SEEDS; seed++) {
+    const wish = withWriters[seed % withWriters.length];
+    const { counted } = await chaos(seed, { wish }).catch((error: unknown) => {
+      throw new Error(`seed ${seed}: ${error}`, { cause: error });
+    });
+    writers += counted.writers;
+  }
+  t.true(writers >= 2 * WRITER_SEEDS, `${writers} writers have connected`);
 });
 
 test.serial('windows close as they would in one task while their keys go to others', async (t) => {

@@ -5,6 +5,7 @@ sources   What is the graph, given that these sources have several files or part
 inspect   Which steps keep state in their own variables?
 measure   Do files of these sizes count as a short input?
 plan      Into which parts, or stages, is the graph cut?
+keys      Which fields of a sink's results hold the key that chooses their task?
 compile   What are the plans of its queries?
 """
 
@@ -77,6 +78,13 @@ class Planning:
         if any(node.kind == 'sql' for node in self.graph.nodes):
             with kept_bytecode(), Bundle('compiling'):
                 from . import compiling  # noqa: F401  `compile` needs it, and the engine samples the sources until then
+
+    def on_keys(self, head: Head, _: bytes) -> None:
+        with kept_bytecode():
+            from .result_keys import result_keys
+
+        sink = next(sink for sink in self.graph.sinks if self.graph.names[sink] == head['sink'])
+        self.connection.write('keyed', **result_keys(self.graph, sink))
 
     def on_plan(self, head: Head, _: bytes) -> None:
         self._use_listed_steps(head)

@@ -14,6 +14,8 @@ export interface RejectedRecordsOptions {
   readonly id: string;
   readonly epoch: number;
   readonly stage: 'source' | 'sink';
+  /** Which of a sink's writers it is. Default: 0. */
+  readonly task?: number | undefined;
 }
 
 export class RejectedRecords {
@@ -33,7 +35,7 @@ export class RejectedRecords {
     total: number,
   ): Promise<void> {
     if (records.length === 0) return;
-    const { fs, clock, job, id, epoch, stage } = this.#options;
+    const { fs, clock, job, id, epoch, stage, task = 0 } = this.#options;
     const name = deadLettersFileName(job);
     this.#writer ??= await fs.openWriter(name, rejectedWriterName(id), epoch, { create: true });
     const writer = this.#writer;
@@ -42,7 +44,7 @@ export class RejectedRecords {
         id,
         ...(offset !== undefined && { offset }),
         stage,
-        task: 0,
+        task,
         reason: truncate(reason, REASON_CHARS_MAX),
         key: id,
         value,

@@ -90,6 +90,7 @@ export const kafkaSink: SinkConnector<KafkaSinkOptions, CheckedSink> = {
   recognize: recognizeCluster,
   target: topicTarget,
   batch: () => BATCH,
+  whyOneWriter,
   hasRows: ({ hasKeys }) => hasKeys === true,
   contents: {
     fingerprint: (context) =>
@@ -133,6 +134,20 @@ export const kafkaConnector: Connector = {
   source: kafkaSource,
   sink: kafkaSink,
 };
+
+/** Each writer has a transactional id, and messages in the progress topic, of its own. */
+function whyOneWriter({
+  options,
+  checked,
+}: {
+  readonly options: KafkaSinkOptions;
+  readonly checked?: CheckedSink;
+}): string | null {
+  if (options.transactions === false) return 'it is written without transactions';
+  if (options.envelope) return 'its envelopes have keys of their own, which do not choose the task';
+  // The open transaction of one writer would hide from the others whether their markers have arrived (`markers.ts`).
+  return checked?.isUnreadable ? 'the job may not read the topic' : null;
+}
 
 function topicTarget(endpoint: { url: string; checked: { cluster: KnownCluster } }): string {
   const { brokers, topic } = parseUrl(endpoint.url);

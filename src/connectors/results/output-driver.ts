@@ -156,6 +156,18 @@ export class OutputDriver {
     this.#enter(isComplete ? 'completing' : 'flushing');
   }
 
+  /** Waits until the log is no longer empty. False if the driver is flushed first. */
+  async untilWritten(): Promise<boolean> {
+    const { fs, signal } = this.#options;
+    for (;;) {
+      signal.throwIfAborted();
+      const mode = this.#mode;
+      if (await lengthOf(fs, this.#name)) return true;
+      if (mode === 'flushing' || mode === 'completing') return false;
+      if (mode === this.#mode && !signal.aborted) await this.#wait(Number.POSITIVE_INFINITY);
+    }
+  }
+
   /** Runs until it is flushed. After an error it can be called again, and continues. */
   async run(destination: LogDestination): Promise<void> {
     for (;;) {

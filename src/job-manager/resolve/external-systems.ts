@@ -8,7 +8,13 @@
 import { boundReader, boundSink, type ConnectorHost, release } from '../../connectors/index.ts';
 import { type Clock, processEnvironment, silentLog } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { allSinksOf, type JobPlan, type JobSink, leftFileName } from '../../job/index.ts';
+import {
+  allSinksOf,
+  type JobPlan,
+  type JobSink,
+  leftFileName,
+  writersOf,
+} from '../../job/index.ts';
 import { readDelivery } from '../../worker/index.ts';
 import type { JobOperators } from '../package/operators.ts';
 import { readLeft } from '../results/left-results.ts';
@@ -49,8 +55,11 @@ export async function deliveredUrls(fs: FileSystem, job: Job | null): Promise<st
 /** Whether the job itself may have delivered results to this sink. False for an output file. */
 export async function hasDelivered(fs: FileSystem, output: JobSink): Promise<boolean> {
   if (output.sink.connector === undefined) return false;
-  const { results, rejected, skipped, pending } = await readDelivery(fs, output);
-  return pending !== null || results > rejected - skipped.length;
+  const states = await Promise.all(writersOf(output).map((writer) => readDelivery(fs, writer)));
+  return states.some(
+    ({ results, rejected, skipped, pending }) =>
+      pending !== null || results > rejected - skipped.length,
+  );
 }
 
 /** Passes `deliveredUrls` on to the new job `id`, since its predecessor is about to be forgotten. */

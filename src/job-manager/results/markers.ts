@@ -2,7 +2,13 @@
 import { destinationFileName } from '../../connectors/index.ts';
 import { failpoint } from '../../core/index.ts';
 import { lengthOf, type WritableFiles } from '../../hydfs/index.ts';
-import { exportedFileName, type JobPlan, type JobSink, sinksOf } from '../../job/index.ts';
+import {
+  exportedFileName,
+  type JobPlan,
+  type JobSink,
+  sinksOf,
+  writersOf,
+} from '../../job/index.ts';
 import { noteLeft } from './left-results.ts';
 
 /** True when the file of a sink is complete. */
@@ -24,10 +30,13 @@ export async function hasResults(fs: WritableFiles, plan: JobPlan): Promise<bool
   return lengths.some((length) => length !== null && length > 0);
 }
 
-/** The length of a sink's output log; null if there is none. */
-export function outputLength(
+/** The length of a sink's output logs together; null if there is none. */
+export async function outputLength(
   fs: Pick<WritableFiles, 'stat'>,
   output: JobSink,
 ): Promise<number | null> {
-  return lengthOf(fs, destinationFileName(output));
+  const names = writersOf(output).map(destinationFileName);
+  const lengths = await Promise.all(names.map((name) => lengthOf(fs, name)));
+  const found = lengths.filter((length) => length !== null);
+  return found.length === 0 ? null : found.reduce((sum, length) => sum + length);
 }

@@ -3,7 +3,7 @@ import { destinationFileName } from '../../connectors/index.ts';
 import { type JobRecord, taskKey } from '../../control/index.ts';
 import { fault } from '../../core/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
-import { type JobPlan, senderTasks, sinksOf } from '../../job/index.ts';
+import { type JobPlan, senderTasks, sinksOf, stageOf, writersOf } from '../../job/index.ts';
 
 /**
  * A running task notices that its consumer has lost records (`CHANNEL_FORGOTTEN`). A finished task
@@ -20,9 +20,11 @@ export async function refuseDeletedOutput(
     const hasFinishedSender = senderTasks(plan, output.stage).some(
       ({ stage, index }) => (tasks.get(taskKey(stage, index))?.done ?? null) !== null,
     );
-    const file = destinationFileName(output);
-    if (hasFinishedSender && (await lengthOf(fs, file)) === null) {
-      throw fault('OUTPUT_DELETED', { name: plan.spec.name, file });
+    if (!hasFinishedSender) continue;
+    const writers = writersOf(output).slice(0, stageOf(plan, output.stage).tasks);
+    for (const file of writers.map(destinationFileName)) {
+      if ((await lengthOf(fs, file)) === null)
+        throw fault('OUTPUT_DELETED', { name: plan.spec.name, file });
     }
   }
 }

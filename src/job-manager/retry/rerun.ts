@@ -33,6 +33,7 @@ import {
   tasksOf,
   taskWriterName,
   walFileName,
+  writtenBy,
   writtenFileName,
 } from '../../job/index.ts';
 import { decodeRecord } from '../../kernels/index.ts';
@@ -148,13 +149,26 @@ async function hasAppendedLast(
   stage: number,
   isDone: LettersOfStages['isDone'],
 ): Promise<boolean> {
-  const name = destinationFileName(sinkAt(plan, stage));
+  const logOf = ({ index }: TaskRef) => destinationFileName(writtenBy(sinkAt(plan, stage), index));
+  for (const [name, tasks] of Map.groupBy(tasksOf(plan, stage), logOf)) {
+    if (await hasLastAppend(fs, name, tasks, isDone)) return true;
+  }
+  return false;
+}
+
+/** Whether one of the `tasks` that write the output log `name` has ended it with results. */
+async function hasLastAppend(
+  fs: FileSystem,
+  name: string,
+  tasks: readonly TaskRef[],
+  isDone: LettersOfStages['isDone'],
+): Promise<boolean> {
   const length = (await lengthOf(fs, name)) ?? 0;
   const { trimmedTo = 0 } = length === 0 ? {} : await fs.stat(name);
-  const writers = new Set(tasksOf(plan, stage).map(taskWriterName));
+  const writers = new Set(tasks.map(taskWriterName));
   // Search an ever longer tail, until the final append of every finished task has been seen.
   for (let tail = TAIL_BYTES; ; tail *= 16) {
-    const missing = new Set(tasksOf(plan, stage).filter(isDone).map(taskWriterName));
+    const missing = new Set(tasks.filter(isDone).map(taskWriterName));
     const fromOffset = Math.max(trimmedTo, length - tail);
     for await (const entry of fs.entries(name, { fromOffset })) {
       if (entry.kind !== 'append' || !writers.has(entry.writer)) continue;

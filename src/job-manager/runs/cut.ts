@@ -21,6 +21,7 @@ import {
   stageOf,
   type TaskRef,
   tasksOf,
+  writersOf,
 } from '../../job/index.ts';
 import {
   producerTasks,
@@ -57,11 +58,14 @@ export async function readCut(
   }
   const deliveries = sinksOf(plan).map(async (output) => {
     if (output.sink.connector === undefined) return null;
-    const { results, delivered } = await readDelivery(fs, output);
-    return {
-      results,
-      isComplete: delivered === ((await lengthOf(fs, outputFileName(output))) ?? 0),
-    };
+    const all = { results: 0, isComplete: true };
+    for (const writer of writersOf(output)) {
+      const { results, delivered } = await readDelivery(fs, writer);
+      const logged = (await lengthOf(fs, outputFileName(writer))) ?? 0;
+      all.results += results;
+      all.isComplete &&= delivered === logged;
+    }
+    return all;
   });
   return { sources, stages, deliveries: await Promise.all(deliveries) };
 }

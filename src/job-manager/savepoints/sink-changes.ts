@@ -18,7 +18,7 @@ import {
 } from '../../connectors/index.ts';
 import { Fault } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { type JobPlan, type JobSink, ownsRows, sinksOf } from '../../job/index.ts';
+import { type JobPlan, type JobSink, ownsRows, sinksOf, writersOf } from '../../job/index.ts';
 import { readDelivery } from '../../worker/index.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
 import type { ResolveJobOptions } from '../resolve/resolve-job.ts';
@@ -155,8 +155,10 @@ export async function hasSentSince(
   for (const [i, output] of sinksOf(job).entries()) {
     if (output.sink.file !== url) continue;
     const saved = job.id === header.job ? header.sinks[i] : null;
-    const { results, pending } = await readDelivery(fs, output);
-    if (pending !== null || results > (saved?.kind === 'url' ? saved.results : 0)) return true;
+    const states = await Promise.all(writersOf(output).map((writer) => readDelivery(fs, writer)));
+    const results = states.reduce((sum, state) => sum + state.results, 0);
+    const isPending = states.some(({ pending }) => pending !== null);
+    if (isPending || results > (saved?.kind === 'url' ? saved.results : 0)) return true;
   }
   return false;
 }

@@ -49,6 +49,7 @@ import {
   statesFileName,
   WRITTEN,
   walFileName,
+  writersOf,
 } from '../../job/index.ts';
 import { AFTER_RUN } from '../../operator/index.ts';
 import { readAcknowledgement } from '../../worker/index.ts';
@@ -235,7 +236,7 @@ function neededFiles(plan: JobPlan): ReadonlySet<string> {
   for (const output of sinksOf(plan)) {
     const kept = [earlierFileName, earlierTableFileName, exportedFileName, replacedFileName];
     names.push(...kept.map((nameOf) => nameOf(output)), earlierRowsFileName(output));
-    if (output.sink.connector !== undefined) names.push(deliveryFileName(output));
+    if (output.sink.connector !== undefined) names.push(...writersOf(output).map(deliveryFileName));
     else if (!isMadeFromOutput(output) && spec.names !== 'local')
       names.push(outputFileName(output));
   }

@@ -40,6 +40,7 @@ import { withDefaultArguments } from '../package/default-arguments.ts';
 import { adoptPackage } from '../package/job-package.ts';
 import { checkSpec } from '../resolve/check-spec.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
+import { warningsOfWriters } from '../resolve/resolve-writers.ts';
 import type { Version } from '../runs/script-digests.ts';
 import { markOutdated } from '../runs/script-versions.ts';
 import { type DescribeOptions, describeJob } from '../streams/describe-job.ts';
@@ -239,6 +240,7 @@ export async function planCode(
       ? []
       : [
           ...replanned.warnings,
+          ...(await warningsOfWriters({ id, spec: planned }, { described, clock: options.clock })),
           ...warningsOfFixedTables({ ...stored, sources }, described.spec, described.streams),
         ],
   };

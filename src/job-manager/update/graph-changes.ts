@@ -18,6 +18,8 @@ import {
   sinkSpecs,
   sourcesOfStage,
   sourcesReaching,
+  tasksOf,
+  writtenBy,
 } from '../../job/index.ts';
 import { findDestination } from '../resolve/checks.ts';
 import { incompleteSinks } from '../results/open-results.ts';
@@ -181,7 +183,9 @@ async function isStillDraining(fs: FileSystem, plan: JobPlan, file: string): Pro
   const isEarlier = ({ sink }: JobSink): boolean =>
     sink.file === file && sink.removed !== undefined;
   for (const output of allSinksOf(plan).filter(isEarlier)) {
-    if ((await lengthOf(fs, drainedFileName(output))) === null) return true;
+    for (const { index } of tasksOf(plan, output.stage)) {
+      if ((await lengthOf(fs, drainedFileName(writtenBy(output, index)))) === null) return true;
+    }
   }
   return (await incompleteSinks(fs, plan)).some(isEarlier);
 }

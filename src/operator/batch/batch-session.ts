@@ -190,6 +190,7 @@ export class BatchSession implements ProtocolSession {
         return;
       case 'inspected':
       case 'measured':
+      case 'keyed':
       case 'planned':
       case 'compiled':
       case 'checked':

@@ -18,7 +18,7 @@
  *       These share one process, unless a question has changed its graph.
  */
 import { assert, type Clock, present } from '../../core/index.ts';
-import type { PlanRequest, StoredQuery, StoredView } from '../../job/index.ts';
+import type { PlanRequest, ResultKeys, StoredQuery, StoredView } from '../../job/index.ts';
 import { OperatorProcess, type ProcessOptions } from '../operator-process.ts';
 import type { OperatorCommand } from '../types.ts';
 import type { PlannedPart, StreamDescription } from './description.ts';
@@ -80,6 +80,7 @@ type Question =
   | ({ readonly kind: 'plan'; readonly mayReplicate?: boolean } & PlanRequest & QuerySteps)
   | ({ readonly kind: 'views' } & FollowedViews)
   | ({ readonly kind: 'sources' } & SourcesRequest)
+  | { readonly kind: 'keys'; readonly sink: string }
   | { readonly kind: 'measure'; readonly sizes: readonly (number | null)[] };
 
 type StreamRequest = Question | { readonly kind: 'describe'; readonly inspects: boolean };
@@ -207,6 +208,20 @@ export async function isShortInput(
 }
 
 /**
+ * What the code of the file of `command` shows about the keys of the results for one of its sinks.
+ * @throws OPERATOR_START_FAILED
+ */
+export async function describeResultKeys(
+  command: OperatorCommand,
+  clock: Clock,
+  sink: string,
+): Promise<ResultKeys> {
+  const answer = await ask(command, clock, { kind: 'keys', sink });
+  assert(answer.kind === 'keyed', 'a keys frame is answered with the keys');
+  return { taskKey: answer.taskKey, hasOwnKeys: answer.hasOwnKeys };
+}
+
+/**
  * The queries of the file of `command`.
  * @param samples the text to which the sources of `request` refer
  * @throws OPERATOR_START_FAILED
@@ -243,7 +258,7 @@ async function ask(
 }
 
 function keepsGraph(question: Question): boolean {
-  if (question.kind !== 'compile') return question.kind === 'measure';
+  if (question.kind !== 'compile') return ['measure', 'keys'].includes(question.kind);
   const { stored, views, clocks, fused } = question;
   // Compiling a new job leaves facts about its sources in the graph, which an edit must not see.
   const isNewJob = Object.keys(stored).length === 0;

@@ -25,7 +25,7 @@ import { type ProcessMessage, readMessage } from './messages.ts';
 /** How long a file may take to call `run()`. Importing large libraries is slow. */
 const LOAD_MS_MAX = 120_000;
 /** The kinds of message that answer a question. */
-const ANSWER_KINDS = ['described', 'planned', 'measured', 'compiled'];
+const ANSWER_KINDS = ['described', 'planned', 'measured', 'keyed', 'compiled'];
 
 /** Steps, each with a variable that its source appears to change. */
 export type SuspectedState = readonly (readonly [step: string, variable: string])[];

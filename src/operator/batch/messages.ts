@@ -173,6 +173,11 @@ const message = z.discriminatedUnion('kind', [
   refused,
   rollback,
   z.object({ kind: z.literal('measured'), short: z.boolean() }),
+  z.object({
+    kind: z.literal('keyed'),
+    taskKey: z.array(z.string()).nullable(),
+    hasOwnKeys: z.boolean(),
+  }),
   z.object({ kind: z.literal('checked'), edits: z.array(queryEdit).optional() }),
   alive,
   ended,

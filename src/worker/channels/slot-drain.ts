@@ -4,7 +4,7 @@
  * 1. Each producer reports the record at which it switched to a new table. Once all have reported
  *    or ended, and the preceding input is durable, nothing more can arrive under an earlier table.
  * 2. That input has taken effect when the outputs placed by then are durable at their receivers, so
- *    nothing can overtake them downstream.
+ *    nothing can overtake them downstream. For a sink with several writers, they must have been delivered.
  * 3. None of this is logged. After a crash the producers report again.
  */
 
@@ -64,10 +64,14 @@ export class SlotDrain {
     }, 1);
   }
 
-  /** The version before which everything has taken effect, when that has changed; else null. */
+  /**
+   * The version before which everything has taken effect, when that has changed; else null.
+   * @param handOver see `TaskSink.handOver`
+   */
   progress(
     inputs: DurableInputs,
     ports: readonly Pick<OutputPort, 'placedSeq' | 'ackedSeq'>[],
+    handOver: (version: number) => boolean = () => true,
   ): number | null {
     const passed = this.#passedBy(inputs);
     if (passed > this.#passed) {
@@ -76,6 +80,7 @@ export class SlotDrain {
     }
     if (this.#passed === this.#drained) return null;
     if (!ports.every((port, i) => port.ackedSeq >= this.#placed[i])) return null;
+    if (!handOver(this.#passed)) return null;
     this.#drained = this.#passed;
     return this.#drained;
   }

@@ -22,6 +22,7 @@ import {
   type TaskRef,
   tasksOf,
   topologicalOrder,
+  writersOf,
   writtenOutputFileName,
 } from '../../job/index.ts';
 import { readDelivery } from '../delivery/delivery-log.ts';
@@ -41,7 +42,7 @@ export class DeliveryTrace {
   readonly #tasks: TaskRef[];
   /** By each task that has: the outputs that hold the results. */
   readonly #placed = new Map<string, Sequences>();
-  /** The sinks that lack results, with the length of their logs; null until all tasks have passed. */
+  /** The output logs that have undelivered results, with their lengths; null until all tasks have passed. */
   #sinks: { readonly output: JobSink; readonly length: number }[] | null = null;
 
   /**
@@ -65,9 +66,11 @@ export class DeliveryTrace {
       this.#tasks.shift();
     }
     this.#sinks ??= await Promise.all(
-      this.#reachedSinks().map(async (output) => {
-        return { output, length: await loggedBytes(this.#fs, output) };
-      }),
+      this.#reachedSinks()
+        .flatMap(writersOf)
+        .map(async (output) => {
+          return { output, length: await loggedBytes(this.#fs, output) };
+        }),
     );
     while (this.#sinks.length > 0) {
       const [{ output, length }] = this.#sinks;
@@ -98,8 +101,14 @@ export class DeliveryTrace {
   }
 }
 
-/** Whether a sink has taken all results that its output log has now. */
+/** Whether a sink has taken all results that its output logs have now. */
 export async function hasTakenAll(fs: NoteFiles, output: JobSink): Promise<boolean> {
+  const taken = await Promise.all(writersOf(output).map((writer) => hasTakenLog(fs, writer)));
+  return !taken.includes(false);
+}
+
+/** The same for the log of one of its writers. */
+export async function hasTakenLog(fs: NoteFiles, output: JobSink): Promise<boolean> {
   return hasTaken(fs, output, await loggedBytes(fs, output));
 }
 

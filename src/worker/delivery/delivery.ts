@@ -1,6 +1,6 @@
 /**
  * Stands between the output driver and an external destination, and makes each batch arrive exactly once.
- * It runs in the first task of the writing stage and has that task's epoch.
+ * It runs in the task that is the sink's writer, or one of them, and has that task's epoch.
  *
  * Invariants
  *   D1  The delivery log is opened, which fences older attempts, before the destination is.
@@ -57,16 +57,21 @@ export class Delivery {
     this.driver = this.#progress.driver;
     this.#options = options;
     this.#log = deliveryLog;
-    const writer = { job: output.id, id: bound.id, epoch };
+    const writer = { job: output.id, id: bound.id, epoch, task: output.writer };
     this.#letters = new RejectedRecords({ fs, clock, stage: 'sink', ...writer });
     this.#outage = new Outage({ ...host, url: bound.endpoint.url, signal });
     this.#size = new BatchSize(limits.records);
     this.#rehearsal = new Rehearsal([options], this.#outage);
   }
 
-  /** Delivers until the driver is flushed, through any outage. @throws FENCED, CONNECTOR_FAILED, CONNECTOR_STALLED */
-  async run(): Promise<void> {
+  /**
+   * Delivers until the driver is flushed, through any outage.
+   * @param isSpare it connects only once there are results
+   * @throws FENCED, CONNECTOR_FAILED, CONNECTOR_STALLED
+   */
+  async run({ isSpare = false } = {}): Promise<void> {
     try {
+      if (isSpare && !(await this.driver.untilWritten())) return;
       const batch = await this.#progress.pendingBatch();
       if (batch !== null) await this.#writeLetters(batch);
       await this.#deliverThroughOutages();

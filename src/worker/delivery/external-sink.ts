@@ -1,28 +1,32 @@
 /**
  * Ties a task to the delivery of its results to an external system, such as a table or a topic.
  *
- * All tasks of the stage append their results to one output log in HyDFS, and a `Delivery` copies
- * that log to the system. The task polls `end` and `pause` until they return true. Sinks that
- * commit together with others use `grouped-sink.ts` instead.
+ * The task appends its results to an output log in HyDFS, and a `Delivery` copies that log to the
+ * system. The tasks share one log, or each has its own (`job/sink-writers.ts`). The task polls `end`,
+ * `pause` and `handOver` until they return true. Sinks that commit together with others use
+ * `grouped-sink.ts` instead.
  *
- * 1. The first task runs the delivery. It finishes only when the other tasks have left their end
- *    markers and everything has been delivered, so the job ends when delivery does.
+ * 1. A task that delivers a log finishes only when everything has been delivered, so the job ends
+ *    when delivery does. The first task delivers a shared log, and awaits the others' end markers.
  * 2. Every task stops taking input while too much is undelivered, which bounds disk use in an
  *    outage. An open transaction does not count, because only more input can end it. Nor does a
  *    wait for other outputs (`rehearsal.ts`).
+ * 3. A task with its own log gives up keys only when it has delivered their results.
+ * 4. A spare task connects only when it has results.
+ * 5. A task that has taken a sink over from several writers counts their results too, and ends after
+ *    they have delivered them (`former-log.ts`).
  */
 import {
   type BatchLimits,
   type BoundSink,
   boundSink,
-  DEFAULT_BATCH,
   TRANSACTION_BYTES_MAX,
 } from '../../connectors/index.ts';
 import { isFault, sleep } from '../../core/index.ts';
 import { lengthOf } from '../../hydfs/index.ts';
 import {
+  hasOwnLogs,
   isLastStage,
-  isPipe,
   isUpsert,
   type JobSink,
   outputFileName,
@@ -30,25 +34,36 @@ import {
   retriesFileName,
   sinkAt,
   sinksOf,
+  stageOf,
   tasksOf,
   writerEndFileName,
+  writersOf,
+  writtenBy,
 } from '../../job/index.ts';
 import type { PortEvents } from '../channels/output-port.ts';
+import { hasTakenLog } from '../delivered/delivery-trace.ts';
 import { Backlog } from '../tasks/backlog.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import { BacklogLooks } from './backlog-looks.ts';
 import { Delivery } from './delivery.ts';
-import { DeliveryLog, readDelivery } from './delivery-log.ts';
+import { DeliveryLog, type DeliveryState, readDelivery } from './delivery-log.ts';
 import { GroupedSink } from './grouped-sink.ts';
 import { awaitsOtherOutputs } from './rehearsal.ts';
-import { backlogBytesMax, deliveryHost, type TaskSink } from './task-sink.ts';
+import { backlogBytesMax, batchLimits, deliveryHost, type TaskSink } from './task-sink.ts';
 
 export type { TaskSink };
 
-/** How often the first task checks for the end markers of the others. */
+/** How often the first task checks whether the others have ended. */
 const MARKER_POLL_MS = 50;
 
 type Progress = 'not-begun' | 'begun' | 'done';
+
+interface Handover {
+  readonly version: number;
+  /** The length of the output log, once it has been read. */
+  length: number | null;
+  isDelivered: boolean;
+}
 
 export class ExternalSink implements TaskSink {
   isBacklogged = false;
@@ -61,17 +76,25 @@ export class ExternalSink implements TaskSink {
   readonly #backlog = new Backlog();
   readonly #looks: BacklogLooks;
   readonly #work: Promise<void>[] = [];
-  /** These three are null in all but the first task. */
+  /** These three are null if another task delivers the log. */
   #log: DeliveryLog | null = null;
   #delivery: Delivery | null = null;
   #delivered: Promise<void> | null = null;
   #end: Progress = 'not-begun';
   #pause: Progress = 'not-begun';
+  #handover: Handover | null = null;
+  /** The states of the writers from which the task has taken the sink over (5). */
+  #former: readonly DeliveryState[] = [];
 
-  private constructor(context: TaskContext, events: PortEvents, limits: BatchLimits) {
+  private constructor(
+    context: TaskContext,
+    events: PortEvents,
+    output: JobSink,
+    limits: BatchLimits,
+  ) {
     this.#context = context;
     this.#events = events;
-    this.#output = sinkAt(context.plan, context.attempt.stage);
+    this.#output = output;
     this.#limits = limits;
     this.#looks = new BacklogLooks(context.services.clock, this.#stop.signal);
   }
@@ -79,19 +102,19 @@ export class ExternalSink implements TaskSink {
   /** Null unless the task writes an external sink. The output log must exist. @throws FENCED */
   static async open(context: TaskContext, events: PortEvents): Promise<TaskSink | null> {
     const { plan, attempt } = context;
-    const bound = isLastStage(plan, attempt.stage) ? boundSink(sinkAt(plan, attempt.stage)) : null;
+    if (!isLastStage(plan, attempt.stage)) return null;
+    const output = writtenBy(sinkAt(plan, attempt.stage), attempt.index);
+    const bound = boundSink(output);
     if (bound === null) return null;
-    const batch = bound.side.batch?.(bound.endpoint) ?? DEFAULT_BATCH;
-    const isBounded = plan.spec.sources.every(({ follow, file }) => !follow && !isPipe(file));
-    const waitMs = isBounded ? (batch.boundedWaitMs ?? batch.waitMs) : batch.waitMs;
+    const isAlone = tasksOf(plan, attempt.stage).length === 1;
     // Other tasks would take a staged transaction for a backlog, and never end it (2).
-    const heldBytes = tasksOf(plan, attempt.stage).length === 1 ? batch.heldBytes : undefined;
-    const limits = { ...batch, waitMs, heldBytes };
-    const output = sinkAt(plan, attempt.stage);
+    const heldBytes = isAlone ? bound.side.batch?.(bound.endpoint).heldBytes : undefined;
+    const limits = { ...batchLimits(plan, bound), heldBytes };
     if (output.sink.committedBy !== undefined)
       return GroupedSink.open(context, events, output, limits);
-    const sink = new ExternalSink(context, events, limits);
-    if (attempt.index === 0) await sink.#startDelivery(bound);
+    const sink = new ExternalSink(context, events, output, limits);
+    await sink.#readFormer();
+    if (attempt.index === 0 || hasOwnLogs(output)) await sink.#startDelivery(bound);
     sink.#runInBackground(sink.#watchBacklog());
     return sink;
   }
@@ -101,10 +124,18 @@ export class ExternalSink implements TaskSink {
     return oldest === null ? null : oldest + this.#limits.waitMs;
   }
 
+  get mayBeOvertaken(): boolean {
+    return hasOwnLogs(this.#output) && this.#end !== 'done';
+  }
+
   get counts(): TaskSink['counts'] {
     if (this.#log === null) return {};
-    const { results, rejected, skipped } = this.#log.state;
-    return { delivered: results - rejected + skipped.length, rejected };
+    const counts = { delivered: 0, rejected: 0 };
+    for (const { results, rejected, skipped } of [this.#log.state, ...this.#former]) {
+      counts.delivered += results - rejected + skipped.length;
+      counts.rejected += rejected;
+    }
+    return counts;
   }
 
   committed(): void {
@@ -129,6 +160,15 @@ export class ExternalSink implements TaskSink {
     return this.#delivery === null || this.#pause === 'done';
   }
 
+  handOver(version: number): boolean {
+    if (!hasOwnLogs(this.#output)) return true; // a shared log keeps the order
+    if (this.#handover?.version !== version) {
+      this.#handover = { version, length: null, isDelivered: false };
+      this.#looks.wake();
+    }
+    return this.#handover.isDelivered;
+  }
+
   async close(): Promise<void> {
     this.#stop.abort();
     await Promise.all(this.#work);
@@ -136,7 +176,7 @@ export class ExternalSink implements TaskSink {
 
   async #startDelivery(bound: BoundSink): Promise<void> {
     const { fs } = this.#context.services;
-    const { epoch } = this.#context.attempt;
+    const { stage, index, epoch } = this.#context.attempt;
     this.#log = await DeliveryLog.open(fs, this.#output, epoch);
     this.#delivery = new Delivery({
       output: this.#output,
@@ -148,7 +188,8 @@ export class ExternalSink implements TaskSink {
       host: deliveryHost(this.#context, this),
       signal: this.#stop.signal,
     });
-    this.#delivered = this.#delivery.run();
+    const isSpare = index >= stageOf(this.#context.plan, stage).tasksAtFirst; // (4)
+    this.#delivered = this.#delivery.run({ isSpare });
     this.#runInBackground(this.#delivered);
   }
 
@@ -160,16 +201,17 @@ export class ExternalSink implements TaskSink {
     this.#work.push(work.catch(failed));
   }
 
-  /** Backpressures the task while too much is undelivered (2). */
+  /** Backpressures the task while too much is undelivered (2), and completes pauses and handovers (3). */
   async #watchBacklog(): Promise<void> {
     const { fs, clock } = this.#context.services;
     const { signal } = this.#stop;
     const bytesMax = backlogBytesMax(this.#limits);
-    // Only the first task knows the size of an open transaction. The others assume the largest.
+    // Only the task that delivers knows the size of an open transaction. The others assume the largest.
     const assumedOpenBytes = isUpsert(this.#output.sink) ? TRANSACTION_BYTES_MAX : 0;
     let delivered = 0;
     while (!signal.aborted) {
       const isPausing = this.#pause === 'begun';
+      const handover = this.#handover?.isDelivered === false ? this.#handover : null;
       const { length } = await fs.stat(outputFileName(this.#output));
       this.#backlog.reached(length, clock.now());
       let state = this.#log?.state;
@@ -181,34 +223,53 @@ export class ExternalSink implements TaskSink {
       const hasChanged = isBacklogged !== this.isBacklogged;
       this.isBacklogged = isBacklogged;
       if (isPausing && waitingBytes <= 0) this.#pause = 'done';
-      if (hasChanged || isPausing) this.#events.progressed();
+      if (handover !== null) {
+        handover.length ??= length;
+        handover.isDelivered = delivered >= handover.length;
+      }
+      if (hasChanged || isPausing || handover?.isDelivered) this.#events.progressed();
       const isIdle = length === delivered && this.#pause !== 'begun';
       await this.#looks.next(isIdle);
     }
   }
 
-  /**
-   * Writes this task's end marker; the first task awaits the others and the delivery instead (1).
-   */
+  /** Awaits the delivery. If another task runs that, it writes this task's end marker instead (1). */
   async #finish(): Promise<void> {
     const { plan, attempt, services } = this.#context;
-    const { fs, clock } = services;
-    const { signal } = this.#stop;
+    const { fs } = services;
     const round = await this.#retryRound();
     const markerOf = (index: number): string => writerEndFileName(this.#output, index, round);
     if (this.#delivery === null) await fs.create(markerOf(attempt.index), attempt.job);
     else {
-      for (const { index } of tasksOf(plan, attempt.stage).slice(1)) {
-        while ((await lengthOf(fs, markerOf(index))) === null) {
-          await sleep(clock, MARKER_POLL_MS, signal);
-          signal.throwIfAborted();
-        }
-      }
+      const sharing = hasOwnLogs(this.#output) ? [] : tasksOf(plan, attempt.stage).slice(1);
+      for (const { index } of sharing)
+        await this.#until(async () => (await lengthOf(fs, markerOf(index))) !== null);
       this.#delivery.driver.flush({ isComplete: true });
       await this.#delivered;
+      for (const writer of this.#formerWriters) await this.#until(() => hasTakenLog(fs, writer));
+      await this.#readFormer();
     }
     this.#end = 'done';
     this.#events.progressed();
+  }
+
+  async #until(isMet: () => Promise<boolean>): Promise<void> {
+    const { signal } = this.#stop;
+    while (!(await isMet())) {
+      await sleep(this.#context.services.clock, MARKER_POLL_MS, signal);
+      signal.throwIfAborted();
+    }
+  }
+
+  /** The writers that are not among the tasks of this stage (5). */
+  get #formerWriters(): JobSink[] {
+    const { plan, attempt } = this.#context;
+    return writersOf(this.#output).slice(stageOf(plan, attempt.stage).tasks);
+  }
+
+  async #readFormer(): Promise<void> {
+    const { fs } = this.#context.services;
+    this.#former = await Promise.all(this.#formerWriters.map((writer) => readDelivery(fs, writer)));
   }
 
   /** How often `dlq retry` reopened the stage before this attempt: each time, its tasks end again. */

@@ -3,10 +3,11 @@
  * attempts leave the external system alone, so the user may drop the table or the topic.
  */
 import { lengthOf } from '../../hydfs/index.ts';
-import { drainedFileName, sinkAt, writesRemovedSink } from '../../job/index.ts';
+import { drainedFileName, sinkAt, writesRemovedSink, writtenBy } from '../../job/index.ts';
 import type { PortEvents } from '../channels/output-port.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import { ExternalSink } from './external-sink.ts';
+import { FormerLog } from './former-log.ts';
 import type { TaskSink } from './task-sink.ts';
 
 /** Null unless the task has to do more for a sink than append to its output log. @throws FENCED */
@@ -15,8 +16,9 @@ export async function openTaskSink(
   events: PortEvents,
 ): Promise<TaskSink | null> {
   const { plan, attempt, services } = context;
-  if (!writesRemovedSink(plan.spec, attempt.stage)) return ExternalSink.open(context, events);
-  const output = sinkAt(plan, attempt.stage);
+  if (!writesRemovedSink(plan.spec, attempt.stage))
+    return (await ExternalSink.open(context, events)) ?? FormerLog.open(context, events);
+  const output = writtenBy(sinkAt(plan, attempt.stage), attempt.index);
   const marker = drainedFileName(output);
   if ((await lengthOf(services.fs, marker)) !== null) return null;
   const external = output.sink.removed?.isAbandoned

@@ -1,7 +1,12 @@
 /** What a task of the writing stage does for an external sink, besides appending to its output log. */
-import type { BatchLimits, ConnectorHost } from '../../connectors/index.ts';
+import {
+  type BatchLimits,
+  type BoundSink,
+  type ConnectorHost,
+  DEFAULT_BATCH,
+} from '../../connectors/index.ts';
 import { processEnvironment } from '../../core/index.ts';
-import type { JobWarning } from '../../job/index.ts';
+import { isPipe, type JobPlan, type JobWarning } from '../../job/index.ts';
 import { scriptStarter } from '../tasks/start-script.ts';
 import { storeWarnings } from '../tasks/store-warnings.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
@@ -17,10 +22,19 @@ export interface TaskSink {
    * A sink may collect results by design, as for `roll.every`, and that wait is no lag.
    */
   readonly dueAt: number | null;
+  /** It may have undelivered results that the later ones of other tasks could overtake. */
+  readonly mayBeOvertaken?: boolean;
   /** Commands look for new warnings when this count changes. */
   warnings: number;
-  /** Results that the destination has taken and rejected; only the first task counts them. */
+  /** Results that the destination has taken and rejected; only a task that delivers counts them. */
   readonly counts: { readonly delivered?: number; readonly rejected?: number };
+  /** Resolves when the task may start to send results. */
+  ready?(): Promise<void>;
+  /**
+   * Call it once the output log has the results of all input under the slot tables before `version`. True when no
+   * later result of another task can overtake them; `progressed` is called when that changes.
+   */
+  handOver?(version: number): boolean;
   /** Call it when the task has committed a batch, which may have results. */
   committed(): void;
   /**
@@ -31,6 +45,13 @@ export interface TaskSink {
   /** The same for a pause, which delivers what the output log has, for as long as the pause may take. */
   pause(): boolean;
   close(): Promise<void>;
+}
+
+/** The limits of a delivery that stages no transaction. */
+export function batchLimits({ spec }: JobPlan, { side, endpoint }: BoundSink): BatchLimits {
+  const { heldBytes: _, ...batch } = side.batch?.(endpoint) ?? DEFAULT_BATCH;
+  const isBounded = spec.sources.every(({ follow, file }) => !follow && !isPipe(file));
+  return { ...batch, waitMs: isBounded ? (batch.boundedWaitMs ?? batch.waitMs) : batch.waitMs };
 }
 
 export function backlogBytesMax({ bytes }: BatchLimits): number {

@@ -18,6 +18,7 @@ import {
   sinksOf,
   sourceReaders,
   sourcesReadBy,
+  writersOf,
 } from '../../job/index.ts';
 import { deliveryLogBytes, readDelivery } from '../delivery/delivery-log.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
@@ -58,7 +59,7 @@ export class FreshnessWatch {
     this.#defaultMs = defaultFreshness(services.environmentOf?.(plan.id) ?? processEnvironment());
     this.#canRest = !dependsOnArrivalOrder(plan.spec);
     this.#hasLaterQuery = queryStages.some((stage) => !readers.includes(stage));
-    this.#sinks = sinksOf(plan).filter(runsDelivery);
+    this.#sinks = sinksOf(plan).filter(runsDelivery).flatMap(writersOf);
   }
 
   /** Looks once a second until `signal` aborts, and calls `looked` each time. */

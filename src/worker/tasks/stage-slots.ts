@@ -17,6 +17,7 @@ import type { OutputSlots, SlotChange } from '../channels/output-slots.ts';
 import type { SlotDrain } from '../channels/slot-drain.ts';
 import type { CommitStrategy } from '../commits/commit-strategy.ts';
 import type { SlotVersions } from '../counts.ts';
+import type { TaskSink } from '../delivery/task-sink.ts';
 import type { StateMoves } from '../state/state-moves.ts';
 import type { Pipeline } from './pipeline.ts';
 
@@ -89,10 +90,11 @@ export class StageSlots {
    * Something has become durable, here or at a receiver.
    * @param isSettled the operator has postponed no work for input that is durable
    */
-  progressed(inbox: Inbox, isSettled: boolean): void {
+  progressed(inbox: Inbox, isSettled: boolean, sink: TaskSink | null): void {
     const { slots, drain, ports, moves, moved, broken } = this.#options;
     slots?.progressed();
-    const version = isSettled ? drain.progress(inbox, ports) : null;
+    const handOver = (version: number): boolean => sink?.handOver?.(version) ?? true;
+    const version = isSettled ? drain.progress(inbox, ports, handOver) : null;
     if (version === null) return;
     if (moves === null) return inbox.sendTurned(version);
     moves.leave(version).then(() => {

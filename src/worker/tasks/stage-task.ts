@@ -136,6 +136,8 @@ export class StageTask implements Task {
   get inputsFinished(): boolean {
     const { phase, live } = this.#life;
     if (live === null) return phase.kind === 'finished';
+    // The producer would then send the records of this task's former keys to their new tasks.
+    if (this.#external?.mayBeOvertaken) return false;
     return live.inbox.finished && live.slots.isOver;
   }
 
@@ -160,6 +162,7 @@ export class StageTask implements Task {
       command.catch(() => {}); // reported where it is awaited
       this.#retries = await openRetries(this.#context);
       const outputs = await this.#openOutputs();
+      await this.#external?.ready?.();
       if (this.#life.over) return;
       outputs.redeliver();
       const live = outputs.recovered.isOver
@@ -345,7 +348,7 @@ export class StageTask implements Task {
     const { inbox, outputs, pipeline, slots } = live;
     const isRunning = phase.kind === 'running';
     outputs.strategy.progressed();
-    slots.progressed(inbox, this.#mayMoveState(live));
+    slots.progressed(inbox, this.#mayMoveState(live), this.#external);
     if (isRunning && pipeline !== null) slots.takeNewest(pipeline);
     // While keys move or the job is held, all input must flow, whatever the operator prefers.
     inbox.pause(slots.isTurning || this.#life.isHeld ? [] : this.#pausedProducers);

@@ -80,6 +80,12 @@ class Client:
         own = admin.ConfigSource.DYNAMIC_TOPIC_CONFIG
         return {name: entry.value for name, entry in found.items() if admin.ConfigSource(entry.source) == own}
 
+    def configure(self, topic, name, value):
+        entry = admin.ConfigEntry(name, value, incremental_operation=admin.AlterConfigOpType.SET)
+        resource = admin.ConfigResource('TOPIC', topic, incremental_configs=[entry])
+        results(self.admin.incremental_alter_configs([resource]))
+        wait_until(lambda: self.settings(topic)[name] == value, f'{name} of {topic}')
+
     def leaders(self, topic):
         partitions = self.admin.list_topics(timeout=10).topics[topic].partitions
         return [partitions[index].leader for index in sorted(partitions)]

@@ -19,5 +19,6 @@ import './from-now-cases.ts';
 import './letter-cases.ts';
 import './freshness-cases.ts';
 import './mirror-cases.ts';
+import './writer-cases.ts';
 import '../contract/kafka-cases.ts';
 import './leader-cases.ts';

@@ -63,10 +63,11 @@ export async function checkSink(context: Context, cluster: Cluster): Promise<Che
   if (context.options.transactions !== false) {
     warnings.push(...(await checkTransactions(context, cluster, topics)));
   }
+  const isUnreadable = warnings.some((warning) => warning !== null);
   const schemaIds = await checkSchemas(context, topic.name);
   warnings.push(await warningOfPlainKeys(context, topic.name));
   for (const warning of warnings) if (warning !== null) context.note(`warning: ${warning}`);
-  const checked = { cluster: cluster.known, schemaIds };
+  const checked = { cluster: cluster.known, schemaIds, ...(isUnreadable && { isUnreadable }) };
   if (!(context.spec.apply || context.spec.isMaintained)) return checked;
   // A truncation reads the topic. Reading all of it here could take too long, so any message counts as a key.
   const starts = await listOffsets(cluster, topic, EARLIEST);

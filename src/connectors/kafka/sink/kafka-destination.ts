@@ -52,6 +52,8 @@ export interface CheckedSink {
   readonly cluster: KnownCluster;
   readonly schemaIds: SchemaIds;
   readonly hasKeys?: boolean;
+  /** The job lacks the permission Read on one of its topics. */
+  readonly isUnreadable?: true;
 }
 
 export type Context = CheckedContext<KafkaSinkOptions, SinkSpec, CheckedSink>;
