@@ -86,6 +86,8 @@ const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
     }),
   'kafka-sink-without-transactions': (spec) =>
     sinkSpecs(spec).some(({ connector }) => connector?.options.transactions !== undefined),
+  'parallel-sinks': (spec) =>
+    sinkSpecs(spec).some(({ connector }) => connector?.options.parallel !== undefined),
   'kafka-sink-pattern': (spec) =>
     sinkSpecs(spec).some(
       ({ file, connector }) => connector?.kind === 'kafka' && /[*?{]/.test(file),

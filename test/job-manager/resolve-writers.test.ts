@@ -1,5 +1,7 @@
 /** Which new jobs get several writers, and that what waits for a sink waits for each of them. */
 import test, { type ExecutionContext } from 'ava';
+import type { StoredFile } from '../../src/connectors/parts/part-store.ts';
+import { isOwn } from '../../src/connectors/parts/stored-parts.ts';
 import type { JobRecord } from '../../src/control/index.ts';
 import { systemClock } from '../../src/core/index.ts';
 import {
@@ -51,10 +53,24 @@ test('a sink keeps one writer if its connector or its key needs that', async (t)
   const kafka = (options: Record<string, unknown>, checked = {}) => ({
     connector: { kind: 'kafka', options, checked },
   });
+  const table = (options: Record<string, unknown>) => ({
+    file: 'postgres://server/db/rows',
+    connector: { kind: 'postgres', options, checked: {} },
+  });
+  const folder = (options: Record<string, unknown>) => ({
+    file: 's3://bucket/out/',
+    connector: { kind: 's3', options },
+  });
+  const parallel = { parallel: true };
   const cases: [Partial<SinkSpec>, RegExp][] = [
     [kafka({ transactions: false }), /without transactions/],
     [kafka({ envelope: true }), /envelopes/],
     [kafka({}, { isUnreadable: true }), /may not read/],
+    [table({}), /parallel=true/],
+    [table(parallel), /alters the table/],
+    [folder({}), /parallel=true/],
+    [{ ...folder(parallel), format: 'parquet' }, /columns/],
+    [{ ...folder(parallel), header: { columns: [], newFields: 'add' } }, /columns/],
     [{ keyBy: ['user'] }, /not known to choose the task/],
     [{ file: 'sqlite:a.db/rows', connector: { kind: 'sqlite', options: {} } }, /this kind/],
   ];
@@ -96,4 +112,10 @@ test('the delivered position waits for every writer', async (t) => {
   t.deepEqual([await trace.advance(), await hasTakenAll(fs, output)], [false, false]);
   await deliver();
   t.deepEqual([await trace.advance(), await hasTakenAll(fs, output)], [true, true]);
+});
+
+test('the part of any writer is one of its own sink', (t) => {
+  const isOfSink = (writer: string): boolean =>
+    isOwn({ id: 'j_k1' }, { path: `day=1/part-${writer}-0000.jsonl` } as StoredFile);
+  t.deepEqual(['j_k1', 'j_k1w12', 'j_k10', 'j_k10w1'].map(isOfSink), [true, true, false, false]);
 });

@@ -18,6 +18,7 @@ function patchedGetter(name: keyof ExternalSink, value: unknown): () => void {
 
 export const deliveryBugs = {
   'a writer gives up keys before it has delivered their results': {
+    from: 10,
     patch: () => patched(ExternalSink, 'handOver', () => () => true),
     wish: stateful,
   },
@@ -27,7 +28,13 @@ export const deliveryBugs = {
     wish: stateless,
   },
   'a spare writer never connects': {
+    from: 5,
     patch: () => patched(OutputDriver, 'untilWritten', () => async () => false),
+    wish: stateful,
+  },
+  'keys wait for a batch that is still collecting results': {
+    from: 7,
+    patch: () => patched(OutputDriver, 'hurryTo', () => () => undefined),
     wish: stateful,
   },
   'a writer that an edit has replaced sends new results before it has delivered its old ones': {

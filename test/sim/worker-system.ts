@@ -5,7 +5,7 @@
 import * as z from 'zod';
 import type { Connector } from '../../src/connectors/connector.ts';
 import { fenced, unavailable } from '../../src/connectors/external/errors.ts';
-import type { Destination } from '../../src/connectors/index.ts';
+import { DEFAULT_BATCH, type Destination } from '../../src/connectors/index.ts';
 import { connectors } from '../../src/connectors/registry.ts';
 import { between, type Clock, type Random, sleep, unit } from '../../src/core/index.ts';
 import {
@@ -25,6 +25,8 @@ const URL = `${KIND}://results`;
 const WAYS_MS = [3, 30, 400];
 /** Longer than a pause waits for a delivery. */
 const OUTAGE_MS_MAX = 20_000;
+/** Some systems collect results, as a folder of parts does, for longer than a job may take. */
+const COLLECTING_MS = 3_600_000;
 
 interface Caller {
   readonly id: string;
@@ -47,11 +49,13 @@ export class SimSystem {
   readonly #time: SimTime;
   readonly #random: Random;
   readonly #hasOutages: boolean;
+  readonly #waitMs: number;
 
   constructor(time: SimTime, random: Random, { hasOutages }: { readonly hasOutages: boolean }) {
     this.#time = time;
     this.#random = random;
     this.#hasOutages = hasOutages;
+    this.#waitMs = unit(random) < 0.25 ? COLLECTING_MS : 0;
   }
 
   /** Makes it one of the connectors, until the result is called. */
@@ -59,6 +63,7 @@ export class SimSystem {
     const sink = {
       options: z.strictObject({}),
       guarantee: () => 'exactly-once',
+      batch: () => ({ ...DEFAULT_BATCH, waitMs: this.#waitMs }),
       check: async () => null,
       open: (caller: Caller, { epoch }: { readonly epoch: number }) => this.#open(caller, epoch),
     };

@@ -40,8 +40,10 @@ export function hasRowsOfOtherRun(sink: Sink, file: StoredFile): boolean {
   return ROWS_PART.test(nameOf(file)) && !isOwn(sink, file);
 }
 
+/** The ids of a sink's further writers are its own with a suffix (`sinkId`). */
 export function isOwn({ id }: Sink, file: StoredFile): boolean {
-  return nameOf(file).startsWith(`${PART_PREFIX}${id}-`);
+  const [name, prefix] = [nameOf(file), PART_PREFIX + id];
+  return name.startsWith(prefix) && /^(?:w\d+)?-/.test(name.slice(prefix.length));
 }
 
 export function isSchemaPart(file: StoredFile): boolean {

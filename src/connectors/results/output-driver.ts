@@ -109,6 +109,8 @@ export class OutputDriver {
   /** The next batch, if its row groups have been decoded. */
   #decoded: LogBatch | null = null;
   #mode: Mode = 'batching';
+  /** No batch that starts before this offset waits for more results. */
+  #dueTo = 0;
   /** When the first bytes of the next batch were read; null if none have been. */
   #firstReadAt: number | null = null;
   /** Ends the current wait for results. */
@@ -146,6 +148,12 @@ export class OutputDriver {
   /** From now on, no batch waits for more results. */
   hurry(): void {
     if (this.#mode === 'batching') this.#enter('hurrying');
+  }
+
+  /** The same for the results before the offset `to`. */
+  hurryTo(to: number): void {
+    this.#dueTo = to;
+    this.#wake();
   }
 
   /**
@@ -347,7 +355,8 @@ export class OutputDriver {
         return to ?? reader.cutAnywhere() ?? this.#staged?.to ?? null;
       if (isFlushed) return to;
       if (to !== null) deadline = Math.min(deadline, clock.now() + limits.waitMs);
-      if (to !== null && (mode === 'hurrying' || deadline <= clock.now())) return to;
+      const isHurried = mode === 'hurrying' || this.#start.offset < this.#dueTo;
+      if (to !== null && (isHurried || deadline <= clock.now())) return to;
       if (mode !== this.#mode || signal.aborted) continue;
       await this.#wait(Math.min(deadline, refreshAt) - clock.now());
     }

@@ -31,6 +31,14 @@ export const s3Sink: SinkConnector<S3SinkOptions, Server & EarlierParts> = {
     return 'exactly-once';
   },
 
+  whyOneWriter({ options, spec }) {
+    if (!options.parallel)
+      return 'its objects sort in the order of the results; parallel=true gives that up';
+    // Each writer would choose the columns and their types from its own results.
+    const hasColumns = spec.format === 'parquet' || spec.header !== undefined;
+    return hasColumns ? 'all of its objects must agree on their columns' : null;
+  },
+
   async check(context) {
     const { url } = context;
     const bucket = await Bucket.find(context);

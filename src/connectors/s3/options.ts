@@ -30,6 +30,8 @@ export const sourceOptions = z.strictObject({
 export const sinkOptions = z.strictObject({
   ...connection,
   ...partOptions('60s'),
+  /** Each task of a cluster may write objects of its own. */
+  parallel: z.boolean().optional(),
 });
 
 export type ConnectionOptions = z.output<z.ZodObject<typeof connection>>;

@@ -13,6 +13,7 @@ import {
   type RebuiltJob,
   sinkSpecs,
   sinksOf,
+  writersOf,
 } from '../../job/index.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
 import { isFollowed } from '../results/open-results.ts';
@@ -58,5 +59,8 @@ function withVersionsAsOwners(rebuilt: RebuiltJob, discarded: readonly JobPlan[]
 function inheritedByVersion(rebuilt: RebuiltJob, old: JobPlan): RebuiltJob {
   // A change of a table's owner would not stop the sinks that only add rows to it.
   const adding = sinksOf(old).filter(({ sink }) => namesTable(sink.file) && !ownsRows(sink));
-  return { ...rebuilt, writers: adding.flatMap((output) => boundSink(output)?.id ?? []) };
+  return {
+    ...rebuilt,
+    writers: adding.flatMap(writersOf).flatMap((output) => boundSink(output)?.id ?? []),
+  };
 }

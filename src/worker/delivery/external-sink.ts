@@ -225,6 +225,7 @@ export class ExternalSink implements TaskSink {
       if (isPausing && waitingBytes <= 0) this.#pause = 'done';
       if (handover !== null) {
         handover.length ??= length;
+        this.#delivery?.driver.hurryTo(handover.length);
         handover.isDelivered = delivered >= handover.length;
       }
       if (hasChanged || isPausing || handover?.isDelivered) this.#events.progressed();

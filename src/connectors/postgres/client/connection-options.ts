@@ -85,6 +85,9 @@ export const connectionOptions = z.strictObject({
   uselibpqcompat: ignored,
 });
 
+/** `parallel` lets each task of a cluster write, on a connection of its own. */
+export const sinkOptions = connectionOptions.extend({ parallel: z.boolean().optional() });
+
 /** These choose the database and the role, so the server must confirm an edit (`identity.ts`). */
 export const ADDRESS_OPTIONS = ['host', 'hostaddr', 'port', 'user', 'dbname'];
 /** These decide which table a URL names, and how its values are spelled. */
@@ -95,6 +98,7 @@ export const EDITABLE_OPTIONS = Object.keys(connectionOptions.shape).filter(
 );
 
 export type ConnectionOptions = z.output<typeof connectionOptions>;
+export type SinkOptions = z.output<typeof sinkOptions>;
 export type PostgresContext = ConnectorContext<ConnectionOptions, unknown>;
 
 const VARIABLES = {

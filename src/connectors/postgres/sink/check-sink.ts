@@ -34,7 +34,7 @@ import {
   type TableDefinition,
 } from '../client/catalog.ts';
 import { type Connection, serverError } from '../client/connection.ts';
-import type { ConnectionOptions } from '../client/connection-options.ts';
+import type { SinkOptions } from '../client/connection-options.ts';
 import { type KnownDatabase, systemIdentity } from '../client/identity.ts';
 import { lastingLock } from '../client/lasting-lock.ts';
 import { borrow, giveBack } from '../client/shared-sessions.ts';
@@ -51,7 +51,7 @@ import { hasOwnKey } from './reshape-table.ts';
 import { inspectAtSubmission, isExact } from './table-inspection.ts';
 import { viewTypeProblems } from './view-types.ts';
 
-type Context = CheckContext<ConnectionOptions, SinkSpec>;
+type Context = CheckContext<SinkOptions, SinkSpec>;
 
 export interface CheckedTarget extends TableFindings, KnownDatabase {
   /** The types that columns get when the table is reshaped. */
@@ -62,6 +62,8 @@ export interface CheckedTarget extends TableFindings, KnownDatabase {
   readonly portableViewTypes?: readonly (readonly [string, string])[];
   /** A result may have a null in its key, so a table that the sink creates gets no primary key. */
   readonly hasNullableKey?: true;
+  /** Only with the option `parallel`: the table exists, and no sink will alter it. */
+  readonly isUsersTable?: true;
 }
 
 type Findings = Omit<CheckedTarget, 'schema'>;
@@ -123,6 +125,7 @@ async function checkTarget(
   const findings = {
     ...(await findingsAbout(context, connection, table)),
     ...(await repeatGuardOf(context, connection, table)),
+    ...(context.options.parallel && !isOwnTable(table) && { isUsersTable: true as const }),
   };
   if (await isUnlogged(connection, table)) await noteUnlogged(context, connection, schema);
   const may = (privilege: string): Promise<boolean> =>

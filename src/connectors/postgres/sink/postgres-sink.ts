@@ -21,11 +21,7 @@ import {
 } from '../client/address.ts';
 import { describeTable, holds, loginOf } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
-import {
-  type ConnectionOptions,
-  connectionOptions,
-  EDITABLE_OPTIONS,
-} from '../client/connection-options.ts';
+import { EDITABLE_OPTIONS, type SinkOptions, sinkOptions } from '../client/connection-options.ts';
 import { recognizeDatabase } from '../client/identity.ts';
 import { borrow, giveBack } from '../client/shared-sessions.ts';
 import { claimOf } from '../source/release-watch.ts';
@@ -40,11 +36,11 @@ import type { Session, Target } from './sink-session.ts';
 import { TableLocks } from './table-locks.ts';
 import { ValueWarnings } from './value-warnings.ts';
 
-type Sink = OpeningSink<ConnectionOptions, CheckedTarget>;
+type Sink = OpeningSink<SinkOptions, CheckedTarget>;
 
 /** The schema is fixed at submission, so that a changed search path cannot move the table. */
-export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
-  options: connectionOptions,
+export const postgresSink: SinkConnector<SinkOptions, CheckedTarget> = {
+  options: sinkOptions,
   editableOptions: EDITABLE_OPTIONS,
   batch: () => TABLE_BATCH,
   target: tableTarget,
@@ -57,6 +53,12 @@ export const postgresSink: SinkConnector<ConnectionOptions, CheckedTarget> = {
   },
 
   check: checkSink,
+
+  whyOneWriter({ options, checked }) {
+    if (!options.parallel) return 'each writer would need a connection; parallel=true allows that';
+    // A writer that has read the columns before another altered them could reject rows that it should make room for.
+    return checked?.isUsersTable ? null : 'RainStorm creates and alters the table';
+  },
 
   recognize: (context, before) =>
     recognizeDatabase(context, before, { hasSign: (session) => hasProgress(context, session) }),
