@@ -26,7 +26,7 @@ export interface TaskLoad {
 /** Rivals, siblings and load. */
 export type Cost = readonly [number, number, number];
 
-const ROLE_WEIGHTS = { serial: 2, parallel: 1, spare: 0 } as const;
+const ROLE_WEIGHTS = { serial: 2, parallel: 1, spare: 0.25 } as const;
 /** Outweighs the small differences that remain between balanced nodes. */
 const SERIAL_PAIR = 4;
 

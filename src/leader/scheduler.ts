@@ -15,7 +15,7 @@
  */
 import { ringOrder, ringPointOf } from '../control/index.ts';
 import { present } from '../core/index.ts';
-import { type Crowding, isLower, type TaskLoad } from './crowding.ts';
+import { type Cost, type Crowding, isLower, type TaskLoad } from './crowding.ts';
 
 const MIB = 1024 * 1024;
 /** About two seconds of recovery. */
@@ -98,26 +98,46 @@ export function chooseMove<Task extends MovableTask>(
   tasks: readonly Task[],
 ): Move<Task> | null {
   let best: { task: Task; to: string; rank: readonly number[] } | null = null;
+  const targetOf = cachedTargets(crowding);
   for (const task of tasks) {
-    const move = rankedMove(crowding, task);
+    const target = targetOf(task);
+    const move = target && rankedMove(crowding, task, target);
     if (move !== null && (best === null || isLower(move.rank, best.rank))) best = { task, ...move };
   }
   return best && { task: best.task, to: best.to };
 }
 
-/** The best move of one task. A lower rank goes first. */
+type Target = { readonly node: string; readonly cost: Cost };
+
+/**
+ * Finds a task's cheapest target, once for all that are alike. The task itself counts on its own node, which only
+ * matters if that node is the cheapest all the same, and then the task stays.
+ */
+function cachedTargets(crowding: Crowding): (task: MovableTask) => Target | null {
+  const found = new Map<readonly string[], Map<string, Target | null>>();
+  return ({ load, targets }) => {
+    const byLoad = found.get(targets) ?? new Map<string, Target | null>();
+    found.set(targets, byLoad);
+    const key = `${load.group} ${load.role} ${load.measured}`;
+    const target = byLoad.get(key) ?? crowding.cheapest(load, targets);
+    byLoad.set(key, target);
+    return target;
+  };
+}
+
+/** The move of a task to `target`, if it is worthwhile. A lower rank goes first. */
 function rankedMove(
   crowding: Crowding,
-  { load, node, targets, recoveryBytes, isStarved }: MovableTask,
+  { load, node, recoveryBytes, isStarved }: MovableTask,
+  target: Target,
 ): { to: string; rank: readonly number[] } | null {
   const isHeavy = recoveryBytes > HEAVY_BYTES;
   if (isHeavy && !isStarved) return null; // M3
   crowding.remove(load, node);
   const cost = crowding.costOf(load, node);
   const margin = MARGIN * crowding.measuredCostOf(load, node);
-  const target = crowding.cheapest(load, targets);
   crowding.add(load, node);
-  if (target === null || !isLower(target.cost, cost)) return null;
+  if (!isLower(target.cost, cost)) return null;
   const change = target.cost.map((figure, i) => figure - cost[i]);
   const [rivals, siblings, loadChange] = change;
   const isForLoad = rivals === 0 && siblings === 0;

@@ -40,11 +40,15 @@ async function untilReplicated(hosts: Hosts) {
 function untilSpread(hosts: Hosts) {
   const spread = async () => {
     const tasks = await hosts.json('tasks');
-    const counts = hosts.members.map(
-      (host) => tasks.filter(({ vm }) => vm === hosts.address(host)).length,
-    );
+    const countsOf = (some: typeof tasks): number[] =>
+      hosts.members.map((host) => some.filter(({ vm }) => vm === hosts.address(host)).length);
+    const isEven = (counts: number[]): boolean => Math.max(...counts) - Math.min(...counts) <= 1;
+    const counts = countsOf(tasks);
+    const stages = Map.groupBy(tasks, ({ job, stage }) => `${job} ${stage}`);
+    const areStagesSpread = [...stages.values()].map(countsOf).every(isEven);
+    const areNodesUsed = !counts.includes(0) || isEven(counts);
     const areRunning = tasks.every(({ state }) => state === 'running');
-    return areRunning && Math.max(...counts) - Math.min(...counts) <= 1 && counts;
+    return areRunning && areStagesSpread && areNodesUsed && counts;
   };
   return poll('evenly spread tasks', spread);
 }
