@@ -44,8 +44,8 @@ export interface ExplainedStage {
   /** Its SQL steps. A plan is null while the columns of a table are unknown. */
   readonly queries?: readonly ExplainedQuery[];
   readonly processes: number;
-  /** `single`: one task gets every record. `hash`: the key chooses the task. */
-  readonly routing: 'single' | 'hash';
+  /** `single`: one task gets every record. `hash`: the key chooses the task. `load`: the least busy one. */
+  readonly routing: 'single' | 'hash' | 'load';
   /** The fields that become the key; none: records keep their key. */
   readonly keyBy: readonly FieldRef[];
   /** Why this is a stage of its own, and not part of its inputs. */
@@ -137,10 +137,15 @@ function explainStage(plan: JobPlan, stage: number): ExplainedStage {
     ...(part && { part: { of: part.of, mode: part.mode, steps: part.steps } }),
     ...(queries.length > 0 && { queries }),
     processes,
-    routing: tasks === 1 ? 'single' : 'hash',
+    routing: routingOf(tasks, part),
     keyBy,
     reason: reasonFor(plan, stage, from),
   };
+}
+
+function routingOf(tasks: number, part: StagePart | undefined): ExplainedStage['routing'] {
+  if (tasks === 1) return 'single';
+  return part?.bundled ? 'load' : 'hash';
 }
 
 function reasonFor(plan: JobPlan, stage: number, from: readonly string[]): string {
@@ -152,7 +157,8 @@ function reasonFor(plan: JobPlan, stage: number, from: readonly string[]): strin
     if (readsSources) return 'sources do not write to sinks themselves';
     return `${inputs} has other readers, and a task commits either to its readers or to one sink`;
   }
-  if (part?.reason) return part.reason;
+  // The reason of an `ordered` part is about its tasks (`serial-work.ts`).
+  if (part?.reason && part.mode !== 'ordered') return part.reason;
   if (producersOf(plan, stage).length > 1) return `it merges ${inputs}`;
   if (type === 'aggregate' && stageOf(plan, stage).tasks > 1) {
     return 'all records of a key must reach the task that holds its state';

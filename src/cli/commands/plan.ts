@@ -179,6 +179,7 @@ function tasksText({ tasks, tasksMax, processes }: ExplainedStage): string {
 
 function routingText({ routing, keyBy, part }: ExplainedStage): string {
   if (routing === 'single') return 'all records to one task';
+  if (routing === 'load') return 'consecutive records to the least busy task';
   const fields = keyBy.map((field) => (typeof field === 'number' ? `column ${field}` : field));
   const defaultKey = part?.mode === 'keyed' ? 'the key of its stateful steps' : 'the record key';
   return `hash of ${fields.join(', ') || defaultKey}`;

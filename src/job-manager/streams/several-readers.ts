@@ -41,8 +41,7 @@ export function withSeveralReaders(spec: JobSpec, job: Written, choice: ReaderCh
       choice === 'older-nodes'
         ? 'some nodes run an earlier release'
         : (obstacleInFile(job, part) ?? obstacleInInput(spec, part) ?? obstacleAfter(spec, part));
-    if (obstacle !== null)
-      return { ...stage, part: { ...part, reason: `one task reads, because ${obstacle}` } };
+    if (obstacle !== null) return { ...stage, part: { ...part, reason: obstacle } };
     const { tasks, tasksMax } = job.written.stages[placeOfFile(job, part)];
     const processes = Math.ceil(stage.processes / tasks);
     return { ...stage, tasks, tasksMax, processes, part: { ...part, bundled: true } };
@@ -52,7 +51,7 @@ export function withSeveralReaders(spec: JobSpec, job: Written, choice: ReaderCh
 function obstacleInFile(job: Written, part: StagePart): string | null {
   const place = placeOfFile(job, part);
   // With one process, a step may turn out to keep state in its own variables.
-  if (job.written.stages[place].tasks === 1) return 'the stage starts with one task';
+  if (job.written.stages[place].tasks === 1) return 'its Python file starts with one task';
   const { sources } = present(job.streams[place], 'a part belongs to a Python file');
   const own = sources.filter(({ name }) => part.inputs.some(({ source }) => source === name));
   return own.some(({ lookup }) => lookup !== undefined) ? 'its source is a lookup table' : null;
