@@ -136,7 +136,8 @@ export class Commands {
    * obstacle.
    */
   async #decide(command: Command, initial: Facts): Promise<Decided> {
-    const shared = { isDryRun: command.dryRun === true, describedCommands: new Map() };
+    const editedAt = command.verb === 'update' ? this.#options.clock.wall() : undefined;
+    const shared = { isDryRun: command.dryRun === true, describedCommands: new Map(), editedAt };
     let facts = initial;
     for (;;) {
       const options = { ...this.#optionsFor(facts), ...shared };

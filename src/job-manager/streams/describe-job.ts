@@ -28,6 +28,8 @@ export interface DescribeOptions {
   readonly clock: Clock;
   /** Lets the descriptions of one request share their processes. */
   readonly describedCommands?: DescribedCommands;
+  /** For an update: the wall time at which it began. */
+  readonly editedAt?: number | undefined;
 }
 
 export interface DescribedJob {
@@ -46,7 +48,7 @@ export interface DescribedJob {
 export async function describeJob(
   written: JobSpec,
   commands: readonly OperatorCommand[],
-  { clock, describedCommands }: DescribeOptions,
+  { clock, describedCommands, editedAt }: DescribeOptions,
   origin: ViewOrigin,
 ): Promise<DescribedJob> {
   const declared = await Promise.all(
@@ -55,7 +57,7 @@ export async function describeJob(
         throw unsupported(written, NEEDS_STREAM);
       if (command.protocol !== 'batch') return null;
       const inspects = rulesOutOwnState(written.stages[i], written);
-      return describeStream(command, clock, inspects, describedCommands);
+      return describeStream(command, clock, { inspects, editedAt }, describedCommands);
     }),
   );
   const streams = await Promise.all(

@@ -16,6 +16,8 @@
  *       answer.
  *   D7  A request may describe a file several times: as it is stored, as an edit and as a new job.
  *       These share one process, unless a question has changed its graph.
+ *   D8  An update takes no process that was started ahead before it began. An earlier update may
+ *       have left that one, with the text of its own time.
  */
 import { assert, type Clock, present } from '../../core/index.ts';
 import type { PlanRequest, ResultKeys, StoredQuery, StoredView } from '../../job/index.ts';
@@ -83,7 +85,14 @@ type Question =
   | { readonly kind: 'keys'; readonly sink: string }
   | { readonly kind: 'measure'; readonly sizes: readonly (number | null)[] };
 
-type StreamRequest = Question | { readonly kind: 'describe'; readonly inspects: boolean };
+interface Describing {
+  /** Whether to look for undeclared state in the source of the steps. */
+  readonly inspects?: boolean;
+  /** For an update: the wall time at which it began (D8). */
+  readonly editedAt?: number | undefined;
+}
+
+type StreamRequest = Question | ({ readonly kind: 'describe' } & Describing);
 
 /** Forwards a request to `inspectStream` in another engine process (D5). */
 export type Inspector = (request: StreamRequest, data: Uint8Array) => Promise<unknown>;
@@ -122,23 +131,24 @@ export function inspectStream(
   request: StreamRequest,
   data: Uint8Array,
 ): Promise<unknown> {
-  if (request.kind === 'describe') return describeStream(command, clock, request.inspects);
+  if (request.kind === 'describe') return describeStream(command, clock, request);
   return ask(command, clock, request, Buffer.from(data));
 }
 
 /**
  * Describes the sources and steps of the file of `command`. No data is read.
- * @param inspects whether to look for undeclared state in the source of the steps
  * @throws OPERATOR_START_FAILED
  */
 export async function describeStream(
   command: OperatorCommand,
   clock: Clock,
-  inspects = false,
+  { inspects = false, editedAt }: Describing = {},
   described?: DescribedCommands,
 ): Promise<Described> {
   const inspector = inspectors.get(command);
-  if (inspector) return (await inspector({ kind: 'describe', inspects }, Buffer.of())) as Described;
+  if (inspector)
+    return (await inspector({ kind: 'describe', inspects, editedAt }, Buffer.of())) as Described;
+  if (editedAt !== undefined) endOutdated(command, editedAt);
   const started =
     takeDescribed(command, described) ?? takeAhead(command) ?? loadStream(command, clock);
   const description = await started.description;
@@ -344,6 +354,12 @@ export function endAhead(command: OperatorCommand): void {
   ahead.delete(key);
   started?.timer.cancel();
   started?.process.kill();
+}
+
+/** Ends the process that was started ahead before an edit (D8). One that is awaited is never taken (D6). */
+function endOutdated(command: OperatorCommand, editedAt: number): void {
+  const started = ahead.get(commandKey(command));
+  if (started?.process.wasRunningAt(editedAt) && !awaited.has(started)) endAhead(command);
 }
 
 function takeAhead(command: OperatorCommand): LoadedStream | null {

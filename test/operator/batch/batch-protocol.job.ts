@@ -326,13 +326,23 @@ test('a process that was started ahead is the one that describes its stream and 
   t.is(readFileSync(`${path}.loads`, 'utf8'), 'x');
 });
 
+test('an update describes the edited file, and not what an earlier one has loaded ahead', async (t) => {
+  const path = fileOf(t, sums);
+  const command = await commandOf(path);
+  t.teardown(() => endWaiting(command));
+  await describeAhead(command, steadyClock);
+  writeFileSync(path, readFileSync(path, 'utf8').replaceAll('sums', 'totals'));
+  const { steps } = await describeStream(command, steadyClock, { editedAt: steadyClock.wall() });
+  t.true(steps.some(({ name }) => name === 'totals'));
+});
+
 test('the descriptions of one request share a process until its graph may have changed', async (t) => {
   const path = fileOf(t, `open(__file__ + '.loads', 'a').write('x')\n${sums}`);
   const commands = [await commandOf(path), await commandOf(path), await commandOf(path)];
   t.teardown(() => commands.forEach(endWaiting));
   const request = new Map();
   const loadsAfter = async (index: number, described = request): Promise<number> => {
-    await describeStream(commands[index], steadyClock, false, described);
+    await describeStream(commands[index], steadyClock, {}, described);
     return readFileSync(`${path}.loads`, 'utf8').length;
   };
   t.is(await loadsAfter(0), 1);
