@@ -72,6 +72,8 @@ export interface Identity {
   split(url: string): { readonly address: string; readonly subject: string };
   /** The options that belong to the address. */
   readonly addressOptions?: readonly string[];
+  /** The editable options with which the server may refuse a connection. An update tries them first. */
+  readonly loginOptions?: readonly string[];
 }
 
 /** What a server says about an edited address. `checked` takes the place of the stored one, and `reason` is a clause. */

@@ -25,6 +25,7 @@ export {
   atAddressOf,
   type EndpointRole,
   hasMovableEndpoints,
+  loginOf,
   splitOptions,
   subjectOf,
   subjectOfUrl,

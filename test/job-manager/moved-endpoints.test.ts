@@ -1,6 +1,7 @@
 /** Which edits of a URL keep a source or a sink. A table of hosts stands in for the servers. */
 import test from 'ava';
 import { tagConnectors, withoutAccess } from '../../src/connectors/index.ts';
+import { fault } from '../../src/core/index.ts';
 import { INLINE_QUERY, type JobSpec, parseJobFile, specFingerprint } from '../../src/job/index.ts';
 import { findMoves, type Moves } from '../../src/job-manager/update/moved-endpoints.ts';
 
@@ -101,4 +102,27 @@ test("a query's variable may hold another address, but a script's may mean anyth
   t.false(isAlike(INLINE_QUERY, 's3://a', 's3://b'));
   t.false(isAlike(INLINE_QUERY, 'a.csv', 'b.csv'));
   t.false(isAlike('lookup.py', 'postgres://a/shop', 'postgres://b/shop'));
+});
+
+test('an update refuses a login that does not work, unless the server is down', async (t) => {
+  const down = fault('CONNECTOR_UNAVAILABLE', { url: 'a', reason: 'no answer' });
+  const rejected = new Error('authentication failed');
+  const update = (url: string, options: string, errors: (Error | null)[]): Promise<Moves> => {
+    const edited = { spec: jobOf([`${url}?${options}`]), views: new Map() };
+    const connect = async () => {
+      const error = errors.shift();
+      if (error) throw error;
+      return { kind: 'same', checked: null } as const;
+    };
+    return findMoves(jobOf([url]), edited, connect, { triesLogins: true });
+  };
+  for (const [url, login] of [
+    ['kafka://a/t', 'tls=true'],
+    ['postgres://a/db/t', 'password.env=P'],
+  ]) {
+    await t.throwsAsync(update(url, login, [rejected]), { is: rejected });
+    await t.throwsAsync(update(url, login, [down, null]), { is: down });
+    t.not((await update(url, login, [down, down])).spec, null);
+  }
+  t.not((await update('kafka://a/t', 'onGap=skip', [rejected])).spec, null);
 });

@@ -50,13 +50,19 @@ export function hasMovableEndpoints(spec: JobSpec): boolean {
   return endpoints.some(({ file }) => connectorOfUrl(file)?.identity !== undefined);
 }
 
-/** All that chooses the server and the login. After it has changed, the server must be asked again. */
+/** All that chooses the server and the role. After it has changed, the server must be asked again. */
 export function addressOf(endpoint: Endpoint): string {
   const identity = connectorOf(endpoint)?.identity;
   if (identity === undefined) return '';
   const { chosen } = splitOptions(endpoint.connector?.options ?? {}, identity.addressOptions);
   const { address } = identity.split(endpoint.file);
   return canonicalJson([address.slice(address.indexOf('://')), chosen]);
+}
+
+/** The options with which the server may refuse a connection. */
+export function loginOf(endpoint: Endpoint): string {
+  const names = connectorOf(endpoint)?.identity?.loginOptions;
+  return canonicalJson(splitOptions(endpoint.connector?.options ?? {}, names).chosen);
 }
 
 /** `url` with the address and the options of `other`. */

@@ -6,7 +6,7 @@ import type { Command } from '../decide/command.ts';
 import { copyPackage } from '../package/job-package.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
 import { openJob } from '../resolve/resolve-job.ts';
-import { findMoves, type Moves, NO_MOVES } from '../update/moved-endpoints.ts';
+import { findMoves, type Moves, NO_MOVES, type Recognize } from '../update/moved-endpoints.ts';
 import type { InspectOptions } from './options.ts';
 import { stageUploadedFiles } from './staged-files.ts';
 
@@ -36,9 +36,10 @@ export async function inspectMoves(
   });
   if (opened === null) return NO_MOVES;
   const host = connectorHost(options, id);
-  return findMoves(stored, { spec: opened.spec, views }, (role, index, moved) =>
-    recognizeEndpoint(plan, { role, index, moved }, host),
-  );
+  const recognize: Recognize = (role, index, moved) =>
+    recognizeEndpoint(plan, { role, index, moved }, host);
+  const triesLogins = command.verb === 'update';
+  return findMoves(stored, { spec: opened.spec, views }, recognize, { triesLogins });
 }
 
 /** Says why a URL that looks like the job's own is not. A savepoint is no remedy, since its positions are not those of a stranger. */

@@ -7,16 +7,19 @@
  *
  * 1. A new address counts only if its server confirms the identity. Otherwise the URL is a *stranger*,
  *    which is like any other source or sink that the job does not have.
- * 2. Other options need no connection, so they can be edited while the server is down.
+ * 2. Other options need no connection, so they can be edited while the server is down. But a wrong
+ *    login would end a running job, so an update tries a new one if the server is up.
  * 3. A followed view moves together with all of its base tables. If that fails, nothing moves.
  */
 import {
   addressOf,
   type EndpointRole,
+  loginOf,
   type Recognition,
   subjectOf,
   withAccessOf,
 } from '../../connectors/index.ts';
+import { isFault } from '../../core/index.ts';
 import {
   isReadInTwoWays,
   type JobSpec,
@@ -53,13 +56,20 @@ export interface EditedEndpoints {
   readonly views: ReadonlyMap<string, StoredView>;
 }
 
+interface Asking {
+  readonly recognize: Recognize;
+  readonly triesLogins: boolean;
+}
+
 export async function findMoves(
   stored: JobSpec,
   edited: EditedEndpoints,
   recognize: Recognize,
+  { triesLogins = false } = {},
 ): Promise<Moves> {
-  const sources = await moveAll('source', stored.sources, edited.spec.sources, recognize);
-  const sinks = await moveAll('sink', sinkSpecs(stored), sinkSpecs(edited.spec), recognize);
+  const asking = { recognize, triesLogins };
+  const sources = await moveAll('source', stored.sources, edited.spec.sources, asking);
+  const sinks = await moveAll('sink', sinkSpecs(stored), sinkSpecs(edited.spec), asking);
   const strangers = [...sources.strangers, ...sinks.strangers];
   const spec = withViews(
     withSinks({ ...stored, sources: sources.endpoints }, sinks.endpoints),
@@ -80,7 +90,7 @@ async function moveAll<Spec extends Endpoint>(
   role: EndpointRole,
   stored: readonly Spec[],
   edited: readonly Spec[],
-  recognize: Recognize,
+  { recognize, triesLogins }: Asking,
 ): Promise<Moved<Spec>> {
   const endpoints = [...stored];
   const unpaired = new Set(edited);
@@ -99,6 +109,8 @@ async function moveAll<Spec extends Endpoint>(
           reasons.set(now, `${now.file} is not the job's ${role} ${before.file}: ${found.reason}`);
           continue;
         }
+        if (triesLogins && !hasOtherAddress)
+          await tryLogin(before, moved, (endpoint) => recognize(role, index, endpoint));
         endpoints[index] = found === null ? moved : withChecked(moved, found.checked);
         if (now.file !== before.file) notes.push(`${before.file} is now reached as ${now.file}`);
         paired.add(index);
@@ -110,6 +122,25 @@ async function moveAll<Spec extends Endpoint>(
   const hasMoved = endpoints.some((endpoint, index) => endpoint !== stored[index]);
   const strangers = [...unpaired].flatMap((now) => reasons.get(now) ?? []);
   return { endpoints, hasMoved, strangers, notes };
+}
+
+/**
+ * Throws if a new login does not work (2). Wrong TLS settings can look like an outage, so it counts as
+ * one only if the old login fails too.
+ */
+async function tryLogin(
+  before: Endpoint,
+  moved: Endpoint,
+  connect: (endpoint: Endpoint) => Promise<unknown>,
+): Promise<void> {
+  if (loginOf(moved) === loginOf(before)) return;
+  try {
+    await connect(moved);
+  } catch (error) {
+    if (!isFault(error, 'CONNECTOR_UNAVAILABLE')) throw error;
+    const [old] = await Promise.allSettled([connect(before)]);
+    if (old.status === 'fulfilled') throw error;
+  }
 }
 
 function isRemoved(endpoint: Endpoint): boolean {

@@ -65,6 +65,10 @@ kafkaTest(
     place.write('password', 'test-secret');
     jobAt(`127.0.0.1:${broker.port + 2}`, { tls: { ca: join(broker.dir, 'ca.pem') }, sasl });
     await place.done(t, ['update', 'relocated.yaml']);
+    const wrongUser = { tls: { ca: join(broker.dir, 'ca.pem') }, sasl: { ...sasl, user: 'none' } };
+    jobAt(`127.0.0.1:${broker.port + 2}`, wrongUser);
+    const mistyped = oneLine((await place.run(['update', 'relocated.yaml'])).stderr);
+    t.regex(mistyped, /authentication failed/);
     await add('c');
     t.deepEqual(await copied(3), ['a', 'b', 'c']);
   },

@@ -3,12 +3,12 @@ import type { CheckedContext, Identity, Recognition } from '../../connector.ts';
 import { failed } from '../../external/errors.ts';
 import { type KnownCluster, withCluster } from './cluster.ts';
 import { translating } from './failures.ts';
-import type { CommonOptions } from './options.ts';
+import { CONNECTION_OPTIONS, type CommonOptions } from './options.ts';
 
 type Checked = { readonly cluster: KnownCluster };
 type Context = CheckedContext<CommonOptions, unknown, Checked>;
 
-export const kafkaIdentity: Identity = { split };
+export const kafkaIdentity: Identity = { split, loginOptions: CONNECTION_OPTIONS };
 
 function split(url: string): { readonly address: string; readonly subject: string } {
   const at = url.lastIndexOf('/') + 1;
@@ -21,6 +21,7 @@ function split(url: string): { readonly address: string; readonly subject: strin
  */
 export async function recognizeCluster<Own extends Checked>(
   context: Context & { readonly checked: Own },
+  before: Context,
 ): Promise<Recognition<Own>> {
   const clusters = await clustersOfBrokers(context);
   const [cluster] = clusters;
@@ -30,7 +31,7 @@ export async function recognizeCluster<Own extends Checked>(
     throw failed(context, `${problem}; list only those of one`);
   }
   const known = context.checked.cluster.id;
-  if (known === null && cluster.id === null) {
+  if (known === null && cluster.id === null && context.url !== before.url) {
     const problem = 'the brokers report no cluster id, so they may belong to another cluster';
     throw failed(context, `${problem}; keep the address, or start over with --restart`);
   }

@@ -97,6 +97,11 @@ export const EDITABLE_OPTIONS = Object.keys(connectionOptions.shape).filter(
   (name) => !ADDRESS_OPTIONS.includes(name) && !SESSION_OPTIONS.includes(name),
 );
 
+/** With these, the server may refuse a connection. */
+export const LOGIN_OPTIONS = EDITABLE_OPTIONS.filter((name) =>
+  /^(?:password|ssl|channel_binding|require_auth|target_session_attrs)/.test(name),
+);
+
 export type ConnectionOptions = z.output<typeof connectionOptions>;
 export type SinkOptions = z.output<typeof sinkOptions>;
 export type PostgresContext = ConnectorContext<ConnectionOptions, unknown>;

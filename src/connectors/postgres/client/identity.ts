@@ -11,7 +11,7 @@ import type { CheckedContext, Identity, Recognition } from '../../connector.ts';
 import { parseAddress } from './address.ts';
 import { databaseIdentity, holds } from './catalog.ts';
 import { Connection } from './connection.ts';
-import { ADDRESS_OPTIONS, type ConnectionOptions } from './connection-options.ts';
+import { ADDRESS_OPTIONS, type ConnectionOptions, LOGIN_OPTIONS } from './connection-options.ts';
 
 export interface KnownDatabase {
   readonly schema: string;
@@ -25,6 +25,7 @@ type Context<Checked = KnownDatabase> = CheckedContext<ConnectionOptions, unknow
 
 export const postgresIdentity: Identity = {
   addressOptions: ADDRESS_OPTIONS,
+  loginOptions: LOGIN_OPTIONS,
   /** The name of the database is part of the address, because a pooler may give it another. */
   split(url) {
     const at = url.lastIndexOf('/') + 1;
