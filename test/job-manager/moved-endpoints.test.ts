@@ -38,10 +38,11 @@ test('written jobs are alike if only their addresses and editable options differ
   const registry = 'registry.url=http://r&registry.password.env=P&registry.user';
   t.true(isAlike('kafka://a/t', 'kafka://a2:9093,[::1]/t?onGap=skip&tls=true&group=g'));
   t.true(isAlike(`kafka://a/t?${registry}=x`, `kafka://a/t?${registry}=y`));
+  t.true(isAlike('kafka://a/t?registry.url=http://r', 'kafka://a/t?registry.url=http://s'));
   t.true(isAlike('postgres://u@a/db/t', 'postgresql://v@b:6432/pool/t?sslmode=require&port=1'));
   t.false(isAlike('kafka://a/t', 'kafka://a/t*'));
   t.false(isAlike('kafka://a/t', 'kafka://a/t?start=latest'));
-  t.false(isAlike('kafka://a/t?registry.url=http://r', 'kafka://a/t?registry.url=http://s'));
+  t.false(isAlike('kafka://a/t', 'kafka://a/t?registry.url=http://r'));
   t.false(isAlike('postgres://a/db/t', 'postgres://a/db/s.t'));
   t.false(isAlike('postgres://a/db/t', 'postgres://a/db/t?schema=s'));
   t.false(isAlike('s3://a/t', 's3://b/t'));
@@ -59,6 +60,15 @@ test('a source and a sink move once their server has confirmed it', async (t) =>
     formerUrls: ['kafka://a/t'],
   });
   t.like(spec?.sink, { file: 'kafka://a2/out', connector: { formerUrls: ['kafka://a/out'] } });
+});
+
+test('a schema registry may move, but neither come nor go', async (t) => {
+  const at = (host: string): JobSpec => jobOf([`kafka://a/t?registry.url=http://${host}`]);
+  const { spec, asked } = await moved(at('r'), at('s'));
+  t.deepEqual(spec?.sources[0].connector?.options, { registry: { url: 'http://s' } });
+  t.is(asked.length, 1);
+  t.is((await moved(jobOf(['kafka://a/t']), at('r'))).spec, null);
+  t.is((await moved(at('r'), jobOf(['kafka://a/t']))).spec, null);
 });
 
 test('an address of another cluster moves nothing', async (t) => {

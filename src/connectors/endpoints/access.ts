@@ -81,7 +81,12 @@ export function withAccessOf<Spec extends Endpoint>(
 ): Spec {
   const { connector, file } = stored;
   if (connector === undefined || edited.connector === undefined) return stored;
-  const names = accessOptions(connectorOf(stored), role);
+  const both = [connector.options, edited.connector.options];
+  // To add or remove the option `registry` is more than to change its member `registry.url`.
+  const names = accessOptions(connectorOf(stored), role).filter((name) => {
+    const [option, member] = name.split('.');
+    return member === undefined || both.every((options) => option in options);
+  });
   const before = splitOptions(connector.options, names);
   const { chosen } = splitOptions(edited.connector.options, names);
   if (file === edited.file && canonicalJson(chosen) === canonicalJson(before.chosen)) return stored;

@@ -5,7 +5,7 @@ import { type BatchLimits, DEFAULT_BATCH, type Destination } from '../destinatio
 import { invalid } from '../external/errors.ts';
 import { type KnownCluster, withCluster } from './client/cluster.ts';
 import { translating } from './client/failures.ts';
-import { kafkaIdentity, recognizeCluster } from './client/identity.ts';
+import { kafkaIdentity, recognizeCluster, withKnownRegistry } from './client/identity.ts';
 import { kafka } from './client/load-kafka.ts';
 import {
   CONNECTION_OPTIONS,
@@ -54,7 +54,8 @@ export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedSource> = {
   check: (context) =>
     translating(context, async () => {
       if (context.options.registry !== undefined) await new SchemaRegistry(context).check();
-      return withCluster(context, null, (cluster) => checkSource(context, cluster));
+      const checked = await withCluster(context, null, (cluster) => checkSource(context, cluster));
+      return withKnownRegistry(context, checked);
     }),
   declare: (context) => new MessageDecoder(context).declared(),
   describe: (context) =>
@@ -112,9 +113,10 @@ export const kafkaSink: SinkConnector<KafkaSinkOptions, CheckedSink> = {
     return 'exactly-once for read_committed consumers';
   },
   check: (context) =>
-    translating(context, () => {
+    translating(context, async () => {
       preloadSchemaLibraries(context.options);
-      return withCluster(context, null, (cluster) => checkSink(context, cluster));
+      const checked = await withCluster(context, null, (cluster) => checkSink(context, cluster));
+      return withKnownRegistry(context, checked);
     }),
   open: (context, writer) =>
     translating<Destination>(context, () =>

@@ -4,8 +4,9 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { ExecutionContext } from 'ava';
 import { textOfBytes } from '../../../src/kernels/index.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 import { NOTE, PLACE, TRIP_HEX, TRIP_JSON, TRIPS } from '../schemas/samples.ts';
-import { copyJob, lettersOf, readAll, untilRead } from './jobs.ts';
+import { copyJob, follow, lettersOf, readAll, untilRead } from './jobs.ts';
 import { kafkaTest } from './shared-broker.ts';
 
 const place = { name: 'place.proto', subject: 'place', version: 1 };
@@ -27,9 +28,9 @@ const ROUTES: Readonly<Record<string, object>> = {
 const bytes = (hex: string): string => textOfBytes(Buffer.from(hex, 'hex'));
 const framed = (id: number, data: string): string => bytes(`000000000${id}`) + data;
 
-async function startRegistry(t: ExecutionContext): Promise<{ url: string }> {
+async function startRegistry(t: ExecutionContext, routes = ROUTES): Promise<{ url: string }> {
   const server = createServer(({ url = '' }, response) => {
-    if (url in ROUTES) response.end(JSON.stringify(ROUTES[url]));
+    if (url in routes) response.end(JSON.stringify(routes[url]));
     else response.writeHead(404).end(url.includes('ids/42949') ? '' : '{"error_code": 40403}');
   }).listen(0, '127.0.0.1');
   t.teardown(() => void server.close());
@@ -95,3 +96,31 @@ kafkaTest('Protobuf and JSON Schema are written', async (t, { client, url, place
   t.regex(key, /^key: does not match its JSON Schema .*'count'/);
   t.regex(value, /^value: does not match its Protobuf schema .*unknown enum value: "SAIL"/);
 });
+
+kafkaTest(
+  'a job follows its registry to another address, but not to other schemas',
+  async (t, { client, url, place }) => {
+    const withField = (name: string) => {
+      const record = { type: 'record', name: 'Row', fields: [{ name, type: 'int' }] };
+      const schema = { id: 1, schema: JSON.stringify(record) };
+      return { '/schemas/ids/1': schema, '/subjects/rehoused-value/versions/latest': schema };
+    };
+    const jobAt = (registry: object): string[] =>
+      copyJob(place, 'rehoused', { url: url('rehoused'), follow: true, registry });
+    const oldRoutes: Record<string, object> = withField('n');
+    await client.create('rehoused', 1);
+    await client.produce('rehoused', [{ value: framed(1, bytes('02')) }]);
+    follow(t, place, jobAt(await startRegistry(t, oldRoutes)));
+    await place.untilLines(1, 'rehoused.txt');
+    for (const path of Object.keys(oldRoutes)) delete oldRoutes[path];
+
+    jobAt(await startRegistry(t, withField('other')));
+    const { stderr } = await place.run(['update', 'rehoused.yaml']);
+    t.regex(oneLine(stderr), /has another schema with the id 1/);
+    jobAt(await startRegistry(t, withField('n')));
+    await place.done(t, ['update', 'rehoused.yaml']);
+    await client.produce('rehoused', [{ value: framed(1, bytes('04')) }]);
+    await place.untilLines(2, 'rehoused.txt');
+    t.deepEqual(place.lines('rehoused.txt'), ['{"n":1}', '{"n":2}']);
+  },
+);

@@ -62,10 +62,11 @@ export class SchemaRegistry {
   async latest(
     subject: string,
     { isOptional = false } = {},
-  ): Promise<{ readonly id: number; readonly format: SchemaFormat | null } | null> {
+  ): Promise<(Pick<Registered, 'format' | 'text'> & { readonly id: number }) | null> {
     const path = `subjects/${encodeURIComponent(subject)}/versions/latest`;
     const body = await this.#get(path, isOptional ? [403, 404] : []);
-    return body?.id === undefined ? null : { id: body.id, format: formatOf(body) };
+    if (body?.id === undefined) return null;
+    return { id: body.id, format: formatOf(body), text: body.schema ?? '' };
   }
 
   /** Looks up an id or a GUID. Null if the registry has no such schema. */
