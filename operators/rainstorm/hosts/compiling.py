@@ -5,6 +5,7 @@ query gets a *binding*: a schema for each table, and a plan if all columns are k
 query's *digest*, which changes with any edit. When the job runs again, `head` also has:
 
     stored, digests   the binding and the digest of each query
+    previous          for a scheduled load, the bindings of its previous run
     wider             the types that a query has asked for, because values did not fit
     checksState       whether the engine will load the job's state into the result before it accepts that
     edit              present if an edited query is to continue from its state (`query_lineage.py`)
@@ -226,6 +227,8 @@ def _schemas(
         raise SqlError(f'{graph.names[node]} would read other tables.')
     new_tables = [NewTable(graph, node, table, sources, samples) for table in node.tables]
     schemas = [table.schema for table in new_tables]
+    if previous := head.get('previous', {}).get(graph.names[node]):
+        _keep_columns(node, schemas, Binding.decode(previous, node.table_names))
     add_lookup_facts(graph, node, schemas, sources)
     add_order_facts(graph, node, schemas, sources)
     apply_registered_types(graph, node, schemas, sources)
@@ -248,6 +251,16 @@ def _with_other_tables(
     keep_sink_types(graph, node, schemas)
     _add_later_fields(graph, node, schemas, head['sources'], samples)
     return schemas, [new for new in tables if new.table.name not in kept]
+
+
+def _keep_columns(node: Query, schemas: list[Schema], previous: Binding) -> None:
+    """Gives each source that has no record to sample the columns that it had in the previous run."""
+    earlier = dict(zip(previous.table_names, previous.schemas))
+    for table, schema in zip(node.tables, schemas):
+        before = earlier.get(table.name)
+        if schema.columns is None and before and before.form == schema.form:
+            schema.types = before.types
+            schema.has_values = before.has_values
 
 
 def _has_tables(node: Query, stored: Binding) -> bool:

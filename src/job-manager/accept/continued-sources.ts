@@ -18,6 +18,12 @@ export function isScheduledLoad(job: Job): boolean {
   return job.spec.sources.some((_, index) => startsAtAcknowledged(job, index));
 }
 
+/** Those of a scheduled load's previous run. Retention may have left no record from which to infer their columns. */
+export function previousQueries(known: KnownJobs, name: string): JobSpec['queries'] {
+  const previous = known.newest(name);
+  return previous !== null && isScheduledLoad(previous) ? previous.spec.queries : undefined;
+}
+
 /** Whether a run has delivered all results, so that no scheduled load reads its records again. */
 export async function isAcknowledged(fs: FileSystem, job: string): Promise<boolean> {
   const stored = await readAcknowledgement(fs, job);

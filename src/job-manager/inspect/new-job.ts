@@ -19,7 +19,7 @@ import {
   viewsOf,
   withPythonApi,
 } from '../../job/index.ts';
-import { withContinuedSources } from '../accept/continued-sources.ts';
+import { previousQueries, withContinuedSources } from '../accept/continued-sources.ts';
 import { checkLaterTitles } from '../accept/later-titles.ts';
 import { inheritHistory, warningsOfNewFiles } from '../accept/new-files.ts';
 import { checkPartialJoins } from '../accept/partial-joins.ts';
@@ -229,7 +229,8 @@ async function acceptFresh(
   if (seen !== null) await refusePartialTables({ id, spec: listed.spec }, job.streams, fs);
   const stdinBytes = client?.stdinBytes;
   const resolving = { ...options, isRebuild: role.rebuilt !== null };
-  const resolved = await resolveJob(id, { ...job, stdinBytes }, listed.spec.sources, resolving);
+  const opened = { ...job, stdinBytes, previous: previousQueries(options.known, spec.name) };
+  const resolved = await resolveJob(id, opened, listed.spec.sources, resolving);
   checkClient(client, resolved.spec);
   await checkLaterTitles({ id, spec: resolved.spec, fs });
   if (command.requireUnchanged) await requireUnchanged({ id, spec: resolved.spec }, fs);

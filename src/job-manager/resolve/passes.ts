@@ -28,6 +28,7 @@ import {
   resolveKeys,
   type SchemaDraft,
   type StageSpec,
+  type StoredQuery,
   sinkSpecs,
   sourceReaders,
   sourcesOfStage,
@@ -82,6 +83,8 @@ export interface InputAccess {
   readonly isPreview: boolean;
   /** Whether the job resumes a stored one, or starts from its savepoint. */
   readonly continuesJob?: boolean;
+  /** For a scheduled load: the queries of its previous run, whose columns an empty source keeps. */
+  readonly previous?: readonly StoredQuery[] | undefined;
   /** The stored job to which an edit adds sources or sinks. */
   readonly edited?: JobSpec;
 }
@@ -238,6 +241,7 @@ async function compileQueries(draft: Draft & Resolving): Promise<Partial<Draft>>
   const options = {
     clock,
     stored: facts.queries,
+    previous: input?.previous,
     checked,
     edit,
     checksState,

@@ -19,7 +19,7 @@ import { type DescribedJob, type DescribeOptions, describeJob } from '../streams
 import type { ViewOrigin } from '../streams/followed-views.ts';
 import type { InputFacts } from '../streams/plan-streams.ts';
 import { connectorHost } from './external-systems.ts';
-import { type ResolvedJob, runPasses } from './passes.ts';
+import { type InputAccess, type ResolvedJob, runPasses } from './passes.ts';
 import { measureInput } from './resolve-order.ts';
 import { lookAhead } from './resolve-source.ts';
 
@@ -30,7 +30,7 @@ export interface ResolveJobOptions extends DescribeOptions {
 }
 
 /** A job whose Python files have described themselves. */
-export interface OpenedJob extends DescribedJob {
+export interface OpenedJob extends DescribedJob, Pick<InputAccess, 'previous'> {
   /** For each source, the search for its encoding that `lookAhead` has started, if any. */
   readonly ahead: readonly (Promise<string | null> | null)[];
   /** What was decided for the job that this one continues. */
@@ -95,7 +95,8 @@ export async function resolveJob(
   const measuring = { fs, clock, host, stdinBytes: job.stdinBytes };
   const decided = job.inherited ?? (await measureInput(measured, measuring));
   const continuesJob = job.inherited !== undefined;
-  const input = { id, fs, host, ahead, isPreview: job.isPreview === true, continuesJob };
+  const { previous, isPreview = false } = job;
+  const input = { id, fs, host, ahead, isPreview, continuesJob, previous };
   const facts = { ...decided, ...(job.readers && { readers: job.readers }), sources: listed };
   return runPasses({ job, facts, clock, input });
 }

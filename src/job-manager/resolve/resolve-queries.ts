@@ -39,6 +39,8 @@ export interface CompileOptions {
   readonly clock: Clock;
   /** The queries of the job that this one continues. They keep their columns, and their plans unless edited. */
   readonly stored?: readonly StoredQuery[] | undefined;
+  /** Those of the previous run, whose columns an empty source keeps. */
+  readonly previous?: readonly StoredQuery[] | undefined;
   /** Access to the input. Without it, no source is read. */
   readonly sampled?: QueryInput;
   /** The same job after the check of its sinks, if the queries depend on the findings. */
@@ -54,7 +56,7 @@ export interface CompileOptions {
 export async function withQueries(
   planned: JobSpec,
   { written, spec: described, streams, commands, movableViews = [] }: DescribedJob,
-  { clock, stored = [], sampled, checked, edit, checksState }: CompileOptions,
+  { clock, stored = [], previous = [], sampled, checked, edit, checksState }: CompileOptions,
 ): Promise<{ readonly spec: JobSpec; readonly skipped: SkippedFolders }> {
   const skipped = new Map<number, readonly string[]>();
   const queries: StoredQuery[] = [];
@@ -67,7 +69,6 @@ export async function withQueries(
     const { name: script, tasks, processes } = written.stages[i];
     const kept = stored.filter((query) => query.of === script);
     const facts = await QueryFacts.of(spec, script, sampled);
-    const bindings = Object.fromEntries(kept.map(({ step, binding }) => [step, binding]));
     const digests = Object.fromEntries(kept.map(({ step, digest }) => [step, digest]));
     const wider = sampled && kept.length === 0 ? await readWiderTypes(sampled.fs, sampled.id) : [];
     // A resolved source also has '.' if its first rows merely show no decimal commas.
@@ -77,7 +78,8 @@ export async function withQueries(
       const { sources, data } = known.frame(declaresPoint);
       const request = {
         sources: edit && sampled ? withStoredDatabases(sources, known, edit) : sources,
-        stored: bindings,
+        stored: bindingsOf(stored, script),
+        previous: bindingsOf(previous, script),
         digests,
         clocks: stream.clocks,
         fused: stream.fused,
@@ -122,6 +124,11 @@ export async function withQueries(
   if (queries.length > 0)
     spec = withTextColumns({ ...spec, queries, sqlVersion: SQL_VERSION }, described);
   return { spec, skipped };
+}
+
+function bindingsOf(queries: readonly StoredQuery[], script: string): Record<string, string> {
+  const own = queries.filter((query) => query.of === script);
+  return Object.fromEntries(own.map(({ step, binding }) => [step, binding]));
 }
 
 function withTracedNumbers(facts: QueryFacts, queries: readonly CompiledQuery[]): JobSpec {

@@ -54,6 +54,8 @@ interface CompileRequest extends QuerySteps {
   readonly sources: Readonly<Record<string, object>>;
   readonly stored: Readonly<Record<string, string>>;
   readonly digests: Readonly<Record<string, string>>;
+  /** For a scheduled load: the bindings of its previous run. */
+  readonly previous?: Readonly<Record<string, string>>;
   /** For a job that rebuilds another: the types that it needs. */
   readonly wider?: readonly object[];
   /** See `sinksByOutput`. */

@@ -221,3 +221,18 @@ kafkaTest('a cluster moves the group before the command exits', async (t, kafka)
     await node.kill('SIGTERM');
   }
 });
+
+kafkaTest(
+  'a scheduled query keeps its columns while retention leaves the topic empty',
+  async (t, { client, url, place }) => {
+    await client.create('expiring', 1);
+    const source = `${url('expiring')}?start=group&group=expiring`;
+    place.write('expiring.sql', `SELECT count(*) AS n, max(id + 1) AS next FROM '${source}'`);
+    const load = async (): Promise<string> => (await place.run(['run', 'expiring.sql'])).stdout;
+    await produceIds(client, 'expiring', 1, 2);
+    t.is(await load(), '{"n":2,"next":3}\n');
+    await client.call('truncate', 'expiring', 0, 2);
+    t.is(await load(), '{"n":0,"next":null}\n');
+    t.is(await load(), '{"n":0,"next":null}\n', 'the empty run has passed its columns on');
+  },
+);
