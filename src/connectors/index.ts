@@ -29,6 +29,7 @@ export {
   splitOptions,
   subjectOf,
   subjectOfUrl,
+  textWithoutAccess,
   withAccessOf,
   withoutAccess,
 } from './endpoints/access.ts';

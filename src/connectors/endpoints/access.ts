@@ -172,7 +172,8 @@ function queryWithoutAccess(stage: StageSpec): StageSpec {
   return { ...stage, args: stage.args.map(textWithoutAccess), env: Object.fromEntries(variables) };
 }
 
-function textWithoutAccess(text: string): string {
+/** Text, such as a script, without the access in the URLs that it spells out. */
+export function textWithoutAccess(text: string): string {
   return text.replace(URL_IN_TEXT, urlWithoutAccess);
 }
 

@@ -7,16 +7,21 @@
  */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { stat } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
 import { relative, resolve } from 'node:path';
 import type { PackageManifest } from '../../api/index.ts';
+import { textWithoutAccess } from '../../connectors/index.ts';
+import type { FileSystem } from '../../hydfs/index.ts';
 import { type JobSpec, sinkSpecs, writtenStage } from '../../job/index.ts';
 import { importedModules, namedEntries } from '../../operator/index.ts';
+import { packagedBytes, sha256Of } from '../package/job-package.ts';
 import { scriptOf } from '../package/package-files.ts';
 import { ARCHIVE } from '../package/project-archive.ts';
 
 /** A larger file is assumed to be data, and is not hashed. */
 const DEPENDENCY_BYTES_MAX = 16 * 1024 * 1024;
+/** A larger script is assumed to be a compiled program, and is not searched for URLs. */
+const SCRIPT_BYTES_MAX = 1024 * 1024;
 const DATABASE_FILE = /\.(?:db|sqlite3?)$/;
 
 /** The digest of each script by its stage's `run`, and of each dependency by its path. */
@@ -55,6 +60,43 @@ export async function digestsOf(
     if (digest !== null) version[name] = digest;
   }
   return version;
+}
+
+/**
+ * For each script that spells out a URL whose address may be edited: by its digest, the digest of its text
+ * without those addresses and credentials.
+ */
+export async function unaddressedDigests(
+  fs: FileSystem,
+  job: string,
+  files: JobFiles,
+): Promise<Version> {
+  const digests: Record<string, string> = {};
+  for await (const bytes of scriptsOf(fs, job, files)) {
+    const text = Buffer.from(bytes).toString('latin1');
+    const unaddressed = textWithoutAccess(text);
+    if (unaddressed !== text) digests[sha256Of(bytes)] = sha256Of(Buffer.from(unaddressed));
+  }
+  return digests;
+}
+
+/** The content of each script that is not large. */
+async function* scriptsOf(
+  fs: FileSystem,
+  job: string,
+  { spec, manifest }: JobFiles,
+): AsyncGenerator<Uint8Array> {
+  const uploaded = Object.values(manifest?.scripts ?? {});
+  for (const file of manifest?.files ?? []) {
+    if (uploaded.includes(file.path) && file.bytes <= SCRIPT_BYTES_MAX)
+      yield await packagedBytes(fs, job, file);
+  }
+  if (spec.names !== 'local') return;
+  for (const run of new Set(spec.stages.map((stage) => stage.run))) {
+    const script = await scriptOf(spec, run);
+    if (script !== null && (await stat(script)).size <= SCRIPT_BYTES_MAX)
+      yield await readFile(script);
+  }
 }
 
 function uploadedVersion(spec: JobSpec, manifest: PackageManifest): Version {

@@ -7,6 +7,8 @@
  *   jobs/<id>/scripts   the versions with which the job has started or resumed, oldest first
  *   jobs/<id>/loaded    modules that no `import` line shows, as reported by the job's processes
  *
+ * Each line of a third, `jobs/<id>/unaddressed`, is a result of `unaddressedDigests`.
+ *
  * V1  A version is added when a job resumes with scripts that differ from the last version.
  * V2  While the job has no output, a new version replaces the earlier ones. Users often fix a script
  *     that did not start, and that needs no warning.
@@ -15,8 +17,10 @@
  *     counts as edited.
  * V5  The first digest of a module in `loaded` counts as part of every version that lacks that module.
  * V6  An edit from now on replaces the earlier versions too, because the user has chosen to keep their results.
+ * V7  Scripts that differ only in the addresses and credentials of their URLs give the same results, so they get no warning.
  */
 import { normalize } from 'node:path';
+import { hasMovableEndpoints } from '../../connectors/index.ts';
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   canonicalJson,
@@ -29,7 +33,13 @@ import {
 } from '../../job/index.ts';
 import { hasResults } from '../results/markers.ts';
 import { goneInput } from './gone-input.ts';
-import { digestsOf, type JobFiles, type Version, versionOf } from './script-digests.ts';
+import {
+  digestsOf,
+  type JobFiles,
+  unaddressedDigests,
+  type Version,
+  versionOf,
+} from './script-digests.ts';
 
 /** Stands in for a digest, and matches no file (V4). */
 const OUTDATED = 'outdated';
@@ -40,6 +50,7 @@ const REPLACES_EARLIER = '';
 export async function storeScripts(fs: FileSystem, job: string, files: JobFiles): Promise<void> {
   const version = await versionOf(files);
   if (Object.keys(version).length > 0) await writeVersion(fs, scriptsFileName(job), version, 1);
+  await recordUnaddressed(fs, job, files);
 }
 
 /**
@@ -53,17 +64,36 @@ export async function noteOnScripts(
 ): Promise<string | null> {
   const before = await readVersions(fs, plan.id);
   const version = await currentVersion(fs, plan.id, files);
-  const changed = changedScripts(before, version);
-  if (changed.length === 0) return null;
+  if (changedScripts(before, version).length === 0) return null;
+  const unaddressed = await recordUnaddressed(fs, plan.id, files);
   if (await hasMadeNothing(fs, plan)) {
     await appendVersion(fs, scriptsFileName(plan.id), { ...version, [REPLACES_EARLIER]: 'first' });
     return null;
   }
   await recordScripts(fs, plan.id, files);
+  const changed = changedScripts(before.map(unaddressed), unaddressed(version));
+  if (changed.length === 0) return null;
   const have = changed.length === 1 ? 'has' : 'have';
   const names = changed.map(normalize).join(', ');
   const advice = await restartAdvice(fs, plan);
   return `warning: ${names} ${have} changed since this job started, so the results so far come from the old version${advice}`;
+}
+
+/** Records the present scripts without their addresses. Returns what gives any version such digests (V7). */
+async function recordUnaddressed(
+  fs: FileSystem,
+  job: string,
+  files: JobFiles,
+): Promise<(version: Version) => Version> {
+  if (!hasMovableEndpoints(files.spec)) return (version) => version;
+  const name = `jobs/${job}/unaddressed`;
+  const stored: Version = Object.assign({}, ...(await readVersionsIn(fs, name)));
+  const present = await unaddressedDigests(fs, job, files);
+  if (Object.keys(present).some((digest) => !(digest in stored)))
+    await appendVersion(fs, name, present);
+  const digests = { ...stored, ...present };
+  return (version) =>
+    Object.fromEntries(Object.entries(version).map(([file, own]) => [file, digests[own] ?? own]));
 }
 
 /** Recommends `--restart`, unless that would duplicate results or lose them. */
@@ -92,6 +122,7 @@ export async function recordScripts(fs: FileSystem, job: string, files: JobFiles
   const version = await currentVersion(fs, job, files);
   if (before.length === 0) return; // a job of an older release gets no history (V3)
   if (canonicalJson(before.at(-1)) === canonicalJson(version)) return;
+  await recordUnaddressed(fs, job, files);
   await appendVersion(fs, scriptsFileName(job), version);
 }
 
@@ -99,6 +130,7 @@ export async function recordScripts(fs: FileSystem, job: string, files: JobFiles
 export async function replaceScripts(fs: FileSystem, job: string, files: JobFiles): Promise<void> {
   if ((await readVersions(fs, job)).length === 0) return; // a job of an older release gets no history (V3)
   const version = await currentVersion(fs, job, files);
+  await recordUnaddressed(fs, job, files);
   await appendVersion(fs, scriptsFileName(job), { ...version, [REPLACES_EARLIER]: 'first' });
 }
 

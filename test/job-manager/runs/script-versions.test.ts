@@ -23,11 +23,13 @@ interface Begun {
   readonly note: () => Promise<string | null>;
 }
 
-async function begin(t: ExecutionContext): Promise<Begun> {
+async function begin(t: ExecutionContext, file?: string): Promise<Begun> {
   const fs = await openFiles(simDisk().mount());
   t.teardown(() => fs.close());
   const baseDir = tmpDir(t);
-  const spec = { ...specOf(1, [1]), baseDir };
+  const plain = specOf(1, [1]);
+  const sources = plain.sources.map((source) => ({ ...source, file: file ?? source.file }));
+  const spec = { ...plain, sources, baseDir };
   const plan = planJob(id, spec);
   const write = (script: string): void => writeFileSync(join(baseDir, 'filter.py'), script);
   return { fs, plan, write, note: () => noteOnScripts(fs, plan, { spec }) };
@@ -47,6 +49,19 @@ test('a script that has changed since results were made is named, also when it i
   t.regex((await note()) ?? '', said);
   write('old');
   t.regex((await note()) ?? '', said);
+});
+
+test('an edit of only an address or a credential is not reported', async (t) => {
+  const { fs, plan, write, note } = await begin(t, 'kafka://a/t');
+  write("read('kafka://a/t')");
+  await storeScripts(fs, id, plan);
+  await fs.create(outputFileName({ id, name: null }));
+  await fs.append(outputFileName({ id, name: null }), Buffer.from('1\n'));
+  write("read('kafka://a,b:9093/t?tls=true&onGap=skip')");
+  t.is(await note(), null);
+  t.deepEqual(await editedScripts(fs, id, plan), []);
+  write("read('kafka://b/t').filter(bool)");
+  t.regex((await note()) ?? '', /filter\.py has changed/);
 });
 
 for (const [what, file, script] of [
