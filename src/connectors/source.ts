@@ -229,8 +229,6 @@ export interface Source {
 }
 
 export interface SourceOptions {
-  /** The same object each time that one attempt opens an external source, as a key for what it has learned. */
-  readonly attempt?: object;
   readonly plan: Pick<JobPlan, 'id' | 'spec'>;
   /** Which source of the job. */
   readonly index: number;

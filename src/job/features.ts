@@ -94,6 +94,8 @@ const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
     ),
   'kafka-start-at-own-group': ({ sources }) =>
     sources.some(({ connector }) => connector?.options.start === 'group'),
+  'kafka-on-delete': ({ sources }) =>
+    sources.some(({ connector }) => connector?.options.onDelete !== undefined),
   'kafka-time-field': ({ sources }) =>
     sources.some(({ connector }) => connector?.options.timeField !== undefined),
   'kafka-integer-formats': ({ sources }) =>

@@ -100,7 +100,7 @@ export class ExternalSource implements Source {
       this.#isDelayed = reason !== null;
       task.waitsFor?.(reason);
     };
-    this.#task = { ...task, warn, waitsFor, attempt: {} };
+    this.#task = { ...task, warn, waitsFor };
     this.#host = { env, clock, log, waitsFor, startScript: task.startScript };
     this.#signal = AbortSignal.any([this.#stop.signal, task.signal ?? this.#stop.signal]);
     this.#outage = new Outage({ ...this.#host, url: this.name, signal: this.#signal });

@@ -38,7 +38,7 @@ const DESCRIBED_BYTES = 256 * 1024;
 
 export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedSource> = {
   options: sourceOptions,
-  editableOptions: [...CONNECTION_OPTIONS, 'onGap', 'group'],
+  editableOptions: [...CONNECTION_OPTIONS, 'onGap', 'onDelete', 'group'],
   recognize: recognizeCluster,
   target: topicTarget,
   guarantee(endpoint) {

@@ -6,6 +6,7 @@ import {
   loadPosition,
   storePosition,
 } from '../../../src/connectors/kafka/source/source-position.ts';
+import { silentLog } from '../../../src/core/index.ts';
 import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { copyJob, follow, readAll, untilNoLag } from './jobs.ts';
@@ -29,19 +30,18 @@ test('the position that an earlier release stored for a topic keeps its form', (
   t.like(storePosition(source, loadPosition(source, stored)), stored);
 });
 
-test('a deleted topic is no gap only if it has just been read to its end', async (t) => {
-  const pass = (offsets: number[], agoMs: number, isSameAttempt = true): Promise<void> => {
-    const context = { url: 'kafka://b/*', options: {}, env: {}, clock: { wall: () => agoMs } };
-    const gapsOf = (attempt: object) => new Gaps(context as never, { attempt });
-    const attempt = {};
-    gapsOf(attempt).noteEnd('id', { offsets: [3, 5], at: 0 });
-    return gapsOf(isSameAttempt ? attempt : {}).passTopic({ name: 'a', id: 'id', offsets });
+test('onDelete decides about deleted topics, and onGap about all other gaps', async (t) => {
+  const skipped = async (options: object, env = {}): Promise<boolean[]> => {
+    const gaps = new Gaps({ url: 'kafka://b/*', options, env, log: silentLog } as never);
+    const passing = [gaps.pass('expired'), gaps.passDeletion('recreated'), gaps.passTopic('a')];
+    return (await Promise.allSettled(passing)).map(({ status }) => status === 'fulfilled');
   };
-  const gap = { message: /may have had unread messages/ };
-  await t.notThrowsAsync(pass([3, 5], 1000));
-  await t.throwsAsync(pass([3, 4], 1000), gap);
-  await t.throwsAsync(pass([3, 5], 60_000), gap);
-  await t.throwsAsync(pass([3, 5], 1000, false), gap);
+  t.deepEqual(await skipped({}), [false, false, false]);
+  t.deepEqual(await skipped({ onGap: 'skip' }), [true, true, true]);
+  t.deepEqual(await skipped({ onDelete: 'skip' }), [false, true, true]);
+  t.deepEqual(await skipped({ onGap: 'skip', onDelete: 'fail' }), [true, false, false]);
+  const env = { RAINSTORM_KAFKA_ON_GAP: 'skip' };
+  t.deepEqual(await skipped({ onDelete: 'fail' }, env), [true, true, true]);
 });
 
 kafkaTest('a bounded pattern reads the topics that match', async (t, { client, url, place }) => {
@@ -79,11 +79,11 @@ kafkaTest('a bounded pattern reads the topics that match', async (t, { client, u
 });
 
 kafkaTest(
-  'a followed pattern finds new topics, resumes in each, and treats a deleted one as a gap unless it has just been read',
+  'a followed pattern finds new topics, resumes in each, and treats a deleted one as a gap',
   async (t, { client, url, place }) => {
     const add = (topic: string, value: string): Promise<void> => client.produce(topic, [{ value }]);
-    const job = (onGap: string): string[] =>
-      copyJob(place, onGap, { url: url('tenant-*'), follow: true, start: 'latest', onGap });
+    const job = (onDelete: string): string[] =>
+      copyJob(place, onDelete, { url: url('tenant-*'), follow: true, start: 'latest', onDelete });
     const [strict, lenient] = [follow(t, place, job('fail')), follow(t, place, job('skip'))];
     for (const running of [strict, lenient]) {
       await until(() => /no topic matches/.test(running.stderr()), { what: 'the warning' });
@@ -101,23 +101,15 @@ kafkaTest(
     await place.untilLines(3, 'skip.txt');
     await place.untilLines(3, 'fail.txt');
     await client.call('delete', 'tenant-a');
-    await until(() => /tenant-a .* continues without it/.test(oneLine(strict.stderr())), {
-      what: 'the warning',
+    await until(() => /tenant-a was deleted .*onDelete=skip/.test(oneLine(strict.stderr())), {
+      what: 'the gap',
     });
+    await strict.suspend();
     await client.create('tenant-a', 1);
     await add('tenant-a', 'a3');
     await add('tenant-b', 'b2');
     await place.untilLines(5, 'skip.txt');
-    await place.untilLines(5, 'fail.txt');
     await resumed.suspend();
-    await strict.suspend();
-
-    await add('tenant-b', 'unread');
-    await client.call('delete', 'tenant-b');
-    const behind = follow(t, place, job('fail'));
-    await until(() => /tenant-b was deleted .*ON_GAP=skip/.test(oneLine(behind.stderr())), {
-      what: 'the gap',
-    });
     t.regex(oneLine(resumed.stderr()), /skipped a gap .* tenant-a was deleted/);
     t.deepEqual(place.lines('skip.txt').sort(), ['a1', 'a2', 'a3', 'b1', 'b2']);
   },

@@ -78,6 +78,7 @@ export const sourceOptions = z.strictObject({
   start: text.optional(),
   timeField: text.optional(),
   onGap: z.enum(['fail', 'skip']).optional(),
+  onDelete: z.enum(['fail', 'skip']).optional(),
   group: z
     .union([z.literal(false), text.refine((name) => name !== 'false')])
     .optional()

@@ -36,7 +36,7 @@ export async function continuedStarts(
     const isSame = topic !== undefined && (before === null || before === topic.topicId);
     if (isSame) reached.set(name, offsets);
     else
-      await gaps.pass(
+      await gaps.passDeletion(
         `the topic ${name} was deleted after the last run, and may have had unread messages`,
       );
   }

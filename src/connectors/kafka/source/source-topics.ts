@@ -83,8 +83,8 @@ export async function findTopics(
     const ends = submitted.get(topic.name)?.ends;
     const isRead = ends?.every((end, index) => topic.offsets[index] >= end) ?? false;
     if (topic.isGone || isRead) continue;
-    if ('topics' in context.checked) await gaps.passTopic(topic);
-    else await gaps.pass(recreation(current[0]));
+    if ('topics' in context.checked) await gaps.passTopic(topic.name);
+    else await gaps.passDeletion(recreation(current[0]));
   }
   return { found, absent: [...unmatched].map((topic) => ({ ...topic, isGone: true })) };
 }

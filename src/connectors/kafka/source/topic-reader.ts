@@ -165,17 +165,6 @@ export class TopicReader {
     this.#stopped.abort();
     for (const { pause } of this.#leaders.values()) pause?.abort();
     this.#options.cluster.close();
-    for (const topic of this.#topics.values()) this.#noteEnd(topic);
-  }
-
-  /** If the topic turns out to be deleted, this shows whether all of it was read. */
-  #noteEnd({ topic, queues }: ReadTopic): void {
-    if (topic.id === null || queues.some(({ stableOffset }) => stableOffset === null)) return;
-    const offsets = queues.map(({ stableOffset, hasOpenTransaction }) =>
-      hasOpenTransaction || stableOffset === null ? Number.POSITIVE_INFINITY : stableOffset,
-    );
-    const at = Math.min(...queues.map(({ fetchedAt }) => fetchedAt));
-    this.#options.gaps.noteEnd(topic.id, { offsets, at });
   }
 
   get #partitionBytes(): number {
