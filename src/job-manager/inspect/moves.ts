@@ -1,7 +1,13 @@
 /** Finds out which sources and sinks a command reaches differently than its job does (`update/moved-endpoints.ts`). */
 import { recognizeEndpoint, withoutAccess } from '../../connectors/index.ts';
 import { Fault, isFault } from '../../core/index.ts';
-import { type JobPlan, type JobSpec, type StoredView, specFingerprint } from '../../job/index.ts';
+import {
+  type JobPlan,
+  type JobSpec,
+  nextCode,
+  type StoredView,
+  specFingerprint,
+} from '../../job/index.ts';
 import type { Command } from '../decide/command.ts';
 import { copyPackage } from '../package/job-package.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
@@ -27,7 +33,15 @@ export async function inspectMoves(
   // Staging takes the uploaded files away from the command, which may yet start a job of its own.
   const { manifest } = command;
   if (manifest !== undefined) await copyPackage(options.fs, command.id, { from: id, manifest });
-  const spec = { ...staged.spec, ...(dataFormat && { dataFormat }), ...(uploads && { uploads }) };
+  // The commands of a local job are cached by the id of its code, with the variables and arguments that it had.
+  const hasSettings = command.settings !== undefined || command.spec !== undefined;
+  const needsOwnCode = command.verb === 'update' && manifest === undefined && hasSettings;
+  const spec = {
+    ...staged.spec,
+    ...(dataFormat && { dataFormat }),
+    ...(uploads && { uploads }),
+    ...(needsOwnCode && { code: nextCode(stored.code, command.id) }),
+  };
   const views = new Map<string, StoredView>();
   const origin = { kind: 'job', spec: stored, movedViews: views } as const;
   const opened = await openJob(id, spec, options, origin).catch((error: unknown) => {

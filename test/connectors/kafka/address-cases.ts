@@ -108,6 +108,23 @@ kafkaTest(
   },
 );
 
+kafkaTest('an update gives a query another address in a variable', async (t, kafka) => {
+  const { broker, client, place } = kafka;
+  await client.create('variable', 1);
+  place.write('variable.sql', `SELECT sum(n) AS n FROM '\${KAFKA}/variable'`);
+  const at = (host: string): string[] => ['--env', `KAFKA=kafka://${host}:${broker.port}`];
+  const job = ['run', 'variable.sql', '--follow', '-o', 'variable.jsonl', ...at('127.0.0.1')];
+  const running = follow(t, place, job);
+  await until(() => /starts/.test(running.stderr()), { what: 'the start on an empty topic' });
+  await client.produce('variable', [{ value: '{"n":1}' }]);
+  await place.untilLines(1, 'variable.jsonl');
+  const { stderr } = await place.run(['update', 'variable', ...at('localhost')]);
+  t.regex(oneLine(stderr), /is now reached as kafka:\/\/localhost/);
+  await client.produce('variable', [{ value: '{"n":2}' }]);
+  await place.untilLines(2, 'variable.jsonl');
+  t.like(JSON.parse(place.lines('variable.jsonl')[1]), { after: { n: 3 } });
+});
+
 kafkaTest('a wider pattern gets no advice that would read a topic twice', async (t, kafka) => {
   const { client, place, url } = kafka;
   await client.create('twice', 1);
