@@ -101,6 +101,14 @@ export const fixedMessages: ReadonlyArray<readonly [string, Message]> = [
     'channel-caught-up',
     { kind: 'channel-caught-up', channel: 1, fromEpoch: 3, toEpoch: 4, seq: 7 },
   ],
+  [
+    'channel-range',
+    { kind: 'channel-range', channel: 1, toEpoch: 4, id: 7, wanted: Uint8Array.of(0x7b, 0x7d) },
+  ],
+  [
+    'channel-range-reply',
+    { kind: 'channel-range-reply', channel: 1, id: 7, found: Uint8Array.of(0x7b, 0x7d) },
+  ],
   ['channel-refused', { kind: 'channel-refused', channel: 1, reason: 'fenced', newest: 9 }],
   [
     'data',

@@ -36,6 +36,7 @@ import type {
   GroupDestination,
 } from './destination.ts';
 import type { PinnedCommit, PinnedTable, PinnedView, ViewToPin } from './pinned-rows.ts';
+import type { RangeReader, RangeReaderOptions } from './ranges.ts';
 import type { ContentsFound, SavedContents, SinkFingerprint } from './sink-contents.ts';
 import type { Source, SourceOptions, SourcePosition } from './source.ts';
 import type { SourceInput } from './source-input.ts';
@@ -417,6 +418,11 @@ export interface SourceConnector<Options = unknown, Checked = unknown>
     task: SourceOptions,
     others?: readonly GroupMember<Options, Checked>[],
   ): Promise<Source>;
+  /** For a source that can leave its backlog to its readers: opens it in one of them. */
+  openRanges?(
+    context: CheckedContext<Options, SourceSpec, Checked>,
+    task: RangeReaderOptions,
+  ): Promise<RangeReader>;
 }
 
 export interface SinkConnector<Options = unknown, Checked = unknown>

@@ -109,7 +109,7 @@ export { readTable } from './lookup/read-table.ts';
 export { causeOf, type TablePosition, UNREAD_TABLE } from './lookup/reloaded-table.ts';
 export { openInput } from './open-input.ts';
 export { openSink, type SinkOptions } from './open-sink.ts';
-export { openSource, reopenSource } from './open-source.ts';
+export { openRangeReader, openSource, reopenSource } from './open-source.ts';
 export { decodedBlock } from './parquet/decoded-block.ts';
 export { unitsDiffer } from './parquet/folder-types.ts';
 export { jsonRuns } from './parquet/logged-results.ts';
@@ -120,6 +120,7 @@ export { partitionValues } from './paths/partitions.ts';
 export type { CountedRow, PinnedCommit, PinnedTable, PinnedView } from './pinned-rows.ts';
 export { forgetPiped, makePipedFiles, PipedInput } from './pipes/piped-input.ts';
 export type { SurveyedView, ViewSurvey } from './postgres/refresh/view-survey.ts';
+export type { FetchedRange, LostRecords, RangeReader, RangeRecords } from './ranges.ts';
 export { changedFile, type RelocateOptions, relocateLogs, restoredPosition } from './relocate.ts';
 export { ConsumedLogs, consumedBytes } from './reread-logs.ts';
 export { isCatchingUp } from './reread-source.ts';
@@ -178,6 +179,8 @@ export { tableColumns, withPartitionColumns } from './sets/table-columns.ts';
 export type { HeldProgress, Sink, SinkAppend } from './sink.ts';
 export { type ContentsFound, type SinkFingerprint, sinkFingerprint } from './sink-contents.ts';
 export type {
+  OfferedRange,
+  RangeReaders,
   Source,
   SourceEnd,
   SourceOptions,

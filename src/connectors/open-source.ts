@@ -1,12 +1,14 @@
 import { assert } from '../core/index.ts';
 import { readerOfSource, readRebuilt } from '../job/index.ts';
 import { boundSource, isExternal } from './endpoints/endpoints.ts';
+import { ExternalRanges, type ExternalRangesOptions } from './endpoints/external-ranges.ts';
 import { ExternalSource } from './endpoints/external-source.ts';
 import { exhaustedSource } from './exhausted-source.ts';
 import { RejectingLogs } from './files/broken-lines.ts';
 import { FollowedSource } from './files/followed-source.ts';
 import { isFollowedLog, sourceLocation } from './locations.ts';
 import { ReloadedTable } from './lookup/reloaded-table.ts';
+import type { RangeReader } from './ranges.ts';
 import { consumedBytes, consumedEnd, type Logs } from './reread-logs.ts';
 import {
   type Goal,
@@ -40,6 +42,13 @@ export async function openSource(options: SourceOptions): Promise<Source> {
     return isLog ? RejectingLogs.open(options, reread) : reread(options);
   const isEnded = plan.spec.sources[index].pattern !== true && isBehind(options);
   return isLog && !isEnded ? RejectingLogs.open(options, openLogs) : openFiles(options);
+}
+
+/** Gives a task that consumes a source its own access to the ranges of that source. */
+export function openRangeReader(
+  options: ExternalRangesOptions & Pick<SourceOptions, 'fs'>,
+): RangeReader {
+  return new ExternalRanges(options);
 }
 
 function reread(options: SourceOptions): Promise<Source> {

@@ -74,6 +74,8 @@ export interface SourceRecords {
   readonly transaction?: TransactionState | undefined;
   /** What a connector has read but cannot turn into records. These become dead letters. */
   readonly rejected?: readonly RejectedRecord[];
+  /** For a range, the consumer that has fetched its records. */
+  readonly holder?: number;
   /** For a database, the same records by table, each with the state of its transaction. */
   readonly tables?: readonly TableRecords[];
 }
@@ -228,6 +230,23 @@ export interface Source {
   close(): Promise<void>;
 }
 
+/** The tasks that consume a source, which can fetch its backlog for it (`ranges.ts`). */
+export interface RangeReaders {
+  /** How many reads may be pending or untaken at once; 0 while no reader can be asked. */
+  readonly capacity: number;
+  /**
+   * Asks the reader with the least work. Null if it has failed.
+   * @param signal aborts when the source will not take the range any more
+   */
+  read(wanted: object, signal: AbortSignal): Promise<OfferedRange | null>;
+}
+
+export interface OfferedRange {
+  readonly report: object;
+  /** Its records as a step, numbered from `first`. */
+  step(first: number): SourceRecords;
+}
+
 export interface SourceOptions {
   readonly plan: Pick<JobPlan, 'id' | 'spec'>;
   /** Which source of the job. */
@@ -263,4 +282,6 @@ export interface SourceOptions {
   /** Shows why the source is waiting; null: it no longer is. */
   readonly waitsFor?: ((reason: Fault | null) => void) | undefined;
   readonly warn?: (warning: JobWarning) => Promise<void>;
+  /** Set if the job allows ranges. A connector that uses it needs `openRanges`. */
+  readonly readers?: RangeReaders | undefined;
 }

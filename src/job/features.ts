@@ -18,6 +18,7 @@ import { JOB_SOURCES_MAX } from './endpoint-schemas.ts';
 import { SINKS_MAX } from './job-schema.ts';
 import { sinkSpecs } from './job-sinks.ts';
 import type { JobSpec } from './job-spec.ts';
+import { sendsRanges } from './source-ranges.ts';
 import { storedSpec } from './spec-defaults.ts';
 import { jobSpecSchema } from './stored-schema.ts';
 
@@ -75,6 +76,7 @@ const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
     ),
   'csv-spaces-before-quotes': ({ sources }) =>
     sources.some(({ delimiter }) => delimiter.endsWith(BEFORE_QUOTES)),
+  'source-ranges': (spec) => spec.sources.some((_, index) => sendsRanges(spec, index)),
   'partitioned-edits': ({ queries = [] }) =>
     queries.some(({ isEdited, partitioning }) => isEdited && 'key' in partitioning),
   'later-duckdb': ({ queries = [] }) =>

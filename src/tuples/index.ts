@@ -53,6 +53,13 @@ export {
   withoutNotice,
 } from './notice.ts';
 export { addOffset, offsetOf, runAt, runsOfBlock, sortedRuns } from './offsets.ts';
+export {
+  blockWeight,
+  decodeIds,
+  decodeRangeBlock,
+  encodeRangeBlock,
+  isRangeBlock,
+} from './range-block.ts';
 export type { CopyColumns, CsvLayout, OffsetRun, RecordLayout } from './record-layout.ts';
 export { encodeRowBlock, isRowBlock, RowBlock } from './row-block.ts';
 export { skipLines } from './skip-lines.ts';

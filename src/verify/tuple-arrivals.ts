@@ -10,7 +10,7 @@ import {
   walFileName,
 } from '../job/index.ts';
 import { decodeRecord, KernelPool, type WalOutput } from '../kernels/index.ts';
-import { type Block, decodeBlock, idHiOf, idHiOfFile, isMarker } from '../tuples/index.ts';
+import { type Block, decodeIds, idHiOf, idHiOfFile, isMarker } from '../tuples/index.ts';
 import { SourceRoutes, type SourceState } from '../worker/index.ts';
 
 /** The record of a source, as the first two words of the ids of all tuples that were made of it. */
@@ -65,7 +65,7 @@ export function arrivalsIn(
   { wanted, from }: { readonly wanted: WantedTuple; readonly from: TaskRef },
 ): Arrival[] {
   return outputs.flatMap(({ consumer, firstSeq, block }) =>
-    (isMarker(block) ? [] : placesIn(decodeBlock(block), wanted)).map((i) => {
+    (isMarker(block) ? [] : placesIn(decodeIds(block), wanted)).map((i) => {
       return { to: consumers[consumer], from, seq: firstSeq + i };
     }),
   );

@@ -31,6 +31,8 @@ export type { Cancel } from './messages/cancel.ts';
 export type { ChannelCaughtUp } from './messages/channel-caught-up.ts';
 export type { ChannelHint } from './messages/channel-hint.ts';
 export type { ChannelOpen } from './messages/channel-open.ts';
+export type { ChannelRange } from './messages/channel-range.ts';
+export type { ChannelRangeReply } from './messages/channel-range-reply.ts';
 export type { ChannelReady } from './messages/channel-ready.ts';
 export type { ChannelRefused } from './messages/channel-refused.ts';
 export type { ChannelTaken } from './messages/channel-taken.ts';

@@ -202,3 +202,24 @@ test('a connection that ends before its channel has got it is made again', async
   t.is(good.said.at(0)?.kind, 'channel-open');
   port.close();
 });
+
+test('a request for a range gets its reply, or fails when its channel is lost', async (t) => {
+  const there = peer('there#1');
+  const peers = new Peers({
+    transport: {
+      connect: async () => there,
+      listen: () => Promise.reject(new Error('nobody listens')),
+    } as Transport,
+    receiver: () => ({ receive: () => false, closed: () => {} }),
+  });
+  const { hub, port } = producerWith(t, { peers, clock: new ManualClock() });
+  while (there.said.length === 0) await setImmediate();
+  hub.receive(there, { kind: 'channel-ready', channel: 1, toEpoch: 1, watermark: 0, credit: 1 });
+  const replies = [1, 2, 3].map((id) => port.askForRange?.(Uint8Array.of(id)));
+  hub.receive(there, { kind: 'channel-range-reply', channel: 1, id: 2, found: Uint8Array.of(7) });
+  hub.receive(there, { kind: 'channel-range-reply', channel: 1, id: 1, found: Uint8Array.of() });
+  hub.lost(there);
+  t.is(port.askForRange, null);
+  t.deepEqual(await Promise.all(replies), [null, Uint8Array.of(7), null]);
+  port.close();
+});

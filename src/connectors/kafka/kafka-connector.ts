@@ -28,6 +28,7 @@ import { firstMessages } from './source/first-messages.ts';
 import { KafkaSource } from './source/kafka-source.ts';
 import { lostMessages } from './source/lost-messages.ts';
 import { MessageDecoder } from './source/message-decoder.ts';
+import { KafkaRangeReader } from './source/range-reader.ts';
 import { type CheckedSource, checkSource, parseStart } from './source/start-offsets.ts';
 
 /** Each transaction costs several requests and markers. Kafka Streams also commits every 100 ms. */
@@ -83,6 +84,7 @@ export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedSource> = {
       ),
     ),
   open: (context, task) => translating(context, () => KafkaSource.open(context, task)),
+  openRanges: (context, task) => translating(context, () => KafkaRangeReader.open(context, task)),
 };
 
 export const kafkaSink: SinkConnector<KafkaSinkOptions, CheckedSink> = {

@@ -9,6 +9,8 @@ import { cancel } from './cancel.ts';
 import { channelCaughtUp } from './channel-caught-up.ts';
 import { channelHint } from './channel-hint.ts';
 import { channelOpen } from './channel-open.ts';
+import { channelRange } from './channel-range.ts';
+import { channelRangeReply } from './channel-range-reply.ts';
 import { channelReady } from './channel-ready.ts';
 import { channelRefused } from './channel-refused.ts';
 import { channelTaken } from './channel-taken.ts';
@@ -72,6 +74,8 @@ export const definitions = [
   channelTurned,
   channelHint,
   channelCaughtUp,
+  channelRange,
+  channelRangeReply,
   end,
   endAck,
   fenced,

@@ -20,6 +20,8 @@ import type {
   ChannelCaughtUp,
   ChannelHint,
   ChannelOpen,
+  ChannelRange,
+  ChannelRangeReply,
   ChannelReady,
   ChannelRefused,
   ChannelTaken,
@@ -38,6 +40,7 @@ import type { Peers } from './peers.ts';
 
 /** Splits per `channel-hint`, which keeps it below the frame limit whatever their names. */
 const HINTS_MAX = 60;
+const NOTHING = new Uint8Array(0);
 
 /** The consumer that a channel names, as this node knows it. */
 export type Consumer =
@@ -73,6 +76,8 @@ export type ChannelMessage =
   | ChannelCaughtUp
   | ChannelHint
   | ChannelOpen
+  | ChannelRange
+  | ChannelRangeReply
   | ChannelReady
   | ChannelRefused
   | ChannelTaken
@@ -89,6 +94,8 @@ export function isChannelMessage(message: Message): message is ChannelMessage {
     case 'channel-caught-up':
     case 'channel-hint':
     case 'channel-open':
+    case 'channel-range':
+    case 'channel-range-reply':
     case 'channel-ready':
     case 'channel-refused':
     case 'channel-taken':
@@ -160,6 +167,8 @@ export class ChannelHub {
       case 'channel-turn':
       case 'channel-caught-up':
         return this.#consume(connection, message);
+      case 'channel-range':
+        return this.#fetchRange(connection, message);
       default:
         this.#outbound.get(connection)?.get(message.channel)?.receive(message);
     }
@@ -236,6 +245,18 @@ export class ChannelHub {
         inbound.link.reset();
       }
     }
+  }
+
+  /** A stale request gets no reply, because its producer has been told to reopen the channel. */
+  #fetchRange(connection: Connection, { channel, toEpoch, id, wanted }: ChannelRange): void {
+    const inbound = this.#inbound.get(connection)?.get(channel);
+    if (inbound === undefined || inbound.epoch !== toEpoch) return;
+    const { inbox, producer } = inbound;
+    const reply = (found: Uint8Array | null): void => {
+      if (this.#inbound.get(connection)?.get(channel) !== inbound) return;
+      connection.send({ kind: 'channel-range-reply', channel, id, found: found ?? NOTHING });
+    };
+    inbox.fetchRange(producer, wanted).then(reply).catch(inbox.broken);
   }
 
   #consume(connection: Connection, message: Data | End | ChannelTurn | ChannelCaughtUp): void {

@@ -34,8 +34,13 @@ export interface OutgoingBlock {
   readonly bytes: Uint8Array;
 }
 
+interface KeptBlock extends OutgoingBlock {
+  /** What it takes of the credit: its size, and for a range that of its records too. */
+  readonly weight: number;
+}
+
 /** Replaces an acknowledged block to free its bytes, since the list is compacted only at times. */
-const ACKED: OutgoingBlock = { firstSeq: 0, count: 0, bytes: new Uint8Array(0) };
+const ACKED: KeptBlock = { firstSeq: 0, count: 0, bytes: new Uint8Array(0), weight: 0 };
 
 type Phase =
   | { readonly kind: 'closed' }
@@ -64,7 +69,7 @@ export class ChannelSender {
   #announced = { byEpoch: 0, seq: 0 };
   /** That number for the attempt that opened last. */
   #takenSeq = 0;
-  readonly #kept: OutgoingBlock[] = [];
+  readonly #kept: KeptBlock[] = [];
   #head = 0; // index in #kept of the first block not acked
   #next = 0; // index in #kept of the first block not sent since the channel opened
   #nextSeq: number;
@@ -133,15 +138,15 @@ export class ChannelSender {
   }
 
   /** Adds a block, numbers its records and returns the first sequence number. */
-  push(bytes: Uint8Array, count: number): number {
+  push(bytes: Uint8Array, count: number, weight = bytes.length): number {
     assert(this.#end === 'none', 'no block follows the end of a channel');
     assert(count > 0, 'a block holds at least one tuple');
     const firstSeq = this.#nextSeq;
     this.#nextSeq += count;
     if (this.#consumerDone) this.#ackedSeq = this.#nextSeq - 1;
     if (firstSeq + count - 1 <= this.#ackedSeq) return firstSeq; // the consumer has it (S7)
-    this.#kept.push({ firstSeq, count, bytes });
-    this.#keptBytes += bytes.length;
+    this.#kept.push({ firstSeq, count, bytes, weight });
+    this.#keptBytes += weight;
     return firstSeq;
   }
 
@@ -227,10 +232,10 @@ export class ChannelSender {
     if (this.#next < this.#kept.length) {
       const block = this.#kept[this.#next];
       if (this.#heldAfter !== null && block.firstSeq > this.#heldAfter) return null;
-      const fits = this.#flyingBytes + block.bytes.length <= phase.credit;
+      const fits = this.#flyingBytes + block.weight <= phase.credit;
       if (!fits && this.#flyingBytes > 0) return null;
       this.#next += 1;
-      this.#flyingBytes += block.bytes.length;
+      this.#flyingBytes += block.weight;
       this.#countResent(block);
       return { kind: 'data', block };
     }
@@ -263,8 +268,8 @@ export class ChannelSender {
     while (this.#head < this.#kept.length) {
       const block = this.#kept[this.#head];
       if (block.firstSeq + block.count - 1 > seq) break;
-      this.#keptBytes -= block.bytes.length;
-      if (this.#head < this.#next) this.#flyingBytes -= block.bytes.length;
+      this.#keptBytes -= block.weight;
+      if (this.#head < this.#next) this.#flyingBytes -= block.weight;
       this.#kept[this.#head] = ACKED;
       done?.(block.bytes);
       this.#head += 1;

@@ -14,9 +14,12 @@
  * I3  A producer's end is dequeued after its last block.
  * I4  Acks cover only what was passed to `committed`. Those of one event loop turn are merged.
  * I5  A source that the task does not read counts as ended, so the task never waits for it.
+ * I6  A range is queued as the blocks that it stands for. Its producer's later items wait for that.
  */
 
+import { present } from '../../core/index.ts';
 import type { InputFeedback } from '../../operator/index.ts';
+import { isRangeBlock } from '../../tuples/index.ts';
 import type { ConsumedInput } from '../commits/staged-batch.ts';
 import { ChannelReceiver } from './channel-receiver.ts';
 import {
@@ -55,12 +58,22 @@ export interface InboundLink {
   reset(): void;
 }
 
+/** Fetches the ranges of the sources among the producers (`tasks/range-inputs.ts`). */
+export interface InboxRanges {
+  /** Fetches records that a later range block will stand for. Returns the reply, or null after a failure. */
+  fetch(producer: number, wanted: Uint8Array): Promise<Uint8Array | null>;
+  /** The blocks that `item`, a range, stands for. */
+  resolve(item: QueuedBlock): Promise<readonly QueuedBlock[]>;
+}
+
 interface Producer {
   readonly receiver: ChannelReceiver;
   link: InboundLink | null;
   ackDue: boolean;
   /** See `ChannelPort.caughtUpSeq`; infinite until the producer reports it. */
   caughtUpSeq: number;
+  /** Resolves when its items so far are queued; null if they are (I6). */
+  resolving: Promise<void> | null;
 }
 
 export interface InboxOptions {
@@ -75,6 +88,7 @@ export interface InboxOptions {
   readonly windowScale?: number;
   /** producers that send nothing (I5) */
   readonly unread?: readonly number[];
+  readonly ranges?: InboxRanges;
   /** called when there may be something to take */
   readonly arrived: () => void;
   /** the first `count` records of a block were duplicates */
@@ -97,6 +111,7 @@ export class Inbox {
   readonly #rules: InputRules;
   readonly #queue: InputQueue;
   readonly #unread: readonly number[];
+  readonly #ranges: InboxRanges | undefined;
   #flushScheduled = false;
   #firstBlockSeen = false;
 
@@ -112,7 +127,9 @@ export class Inbox {
       link: null,
       ackDue: false,
       caughtUpSeq: Number.POSITIVE_INFINITY,
+      resolving: null,
     }));
+    this.#ranges = options.ranges;
     const bytes = (options.windowScale ?? 1) * INBOX_BYTES;
     const senders = Math.max(1, this.#producers.length - this.#unread.length);
     this.credit = Math.max(CREDIT_BYTES_MIN, Math.floor(bytes / senders));
@@ -225,8 +242,30 @@ export class Inbox {
     this.#add({ kind: 'end', producer, fromEpoch, lastSeq });
   }
 
+  /** A source asks the task to fetch some of its records. */
+  async fetchRange(producer: number, wanted: Uint8Array): Promise<Uint8Array | null> {
+    return (await this.#ranges?.fetch(producer, wanted)) ?? null;
+  }
+
   #add(item: QueuedBlock | QueuedEnd): void {
-    this.#queue.add(item);
+    const entry = this.#producers[item.producer];
+    const isRange = item.kind === 'block' && isRangeBlock(item.bytes);
+    if (!isRange && entry.resolving === null) return this.#enqueue([item]);
+    const enqueueInTurn = async (): Promise<void> => {
+      const items = isRange
+        ? await present(this.#ranges, 'it reads a source').resolve(item)
+        : [item];
+      if (entry.resolving === resolving) entry.resolving = null;
+      this.#enqueue(items);
+    };
+    // After a failure the chain stays rejected, so nothing can overtake the range (I6).
+    const resolving: Promise<void> = Promise.resolve(entry.resolving).then(enqueueInTurn);
+    entry.resolving = resolving;
+    resolving.catch(this.broken);
+  }
+
+  #enqueue(items: readonly (QueuedBlock | QueuedEnd)[]): void {
+    for (const item of items) this.#queue.add(item);
     this.#arrived();
   }
 

@@ -6,6 +6,7 @@
  *     consumer that is starting is polled often, because everything upstream stalls until it is
  *     ready.
  * W2  A fence ends the producing attempt: a newer one has replaced it.
+ * W3  A request for a range fails when the channel closes, and is not repeated.
  */
 import { type Clock, type Fault, fault, type Logger, type Timer } from '../../core/index.ts';
 import type { Attempt } from '../../job/index.ts';
@@ -13,6 +14,7 @@ import type { Connection } from '../../transport/index.ts';
 import type {
   Ack,
   ChannelHint,
+  ChannelRangeReply,
   ChannelReady,
   ChannelRefused,
   ChannelTaken,
@@ -34,6 +36,7 @@ export type Route = { readonly address: string } | 'finished' | null;
 /** The channel messages that a consumer sends. */
 export type FromConsumer =
   | ChannelHint
+  | ChannelRangeReply
   | ChannelTaken
   | ChannelTurned
   | ChannelReady
@@ -70,6 +73,9 @@ export class OutboundChannel {
   #wire: Wire = { kind: 'waiting', timer: null };
   #pauseMs = RETRY_MS_MIN;
   #waiting = false;
+  /** The requests for ranges that await a reply, by their id. */
+  readonly #asked = new Map<number, (found: Uint8Array | null) => void>();
+  #lastAskedId = 0;
 
   constructor(from: Attempt, port: ChannelPort, options: OutboundChannelOptions) {
     this.#from = from;
@@ -121,6 +127,7 @@ export class OutboundChannel {
         this.#pauseMs = RETRY_MS_MIN;
         this.sendTurn();
         this.sendCaughtUp();
+        this.#port.askForRange = (wanted) => this.#askForRange(wanted);
         this.#port.opened();
         break;
       case 'ack':
@@ -136,6 +143,10 @@ export class OutboundChannel {
         if (message.newest.length > 0) return this.#port.hinted(message.newest);
         this.#port.isSatisfied = true;
         break;
+      case 'channel-range-reply':
+        this.#asked.get(message.id)?.(message.found.length > 0 ? message.found : null);
+        this.#asked.delete(message.id);
+        return;
       case 'channel-taken':
         return sender.taken(message.toEpoch, message.seq);
       case 'channel-refused':
@@ -164,6 +175,24 @@ export class OutboundChannel {
     const { connection, number: channel, toEpoch } = wire;
     const fromEpoch = this.#from.epoch;
     connection.send({ kind: 'channel-caught-up', channel, fromEpoch, toEpoch, seq });
+  }
+
+  async #askForRange(wanted: Uint8Array): Promise<Uint8Array | null> {
+    const wire = this.#wire;
+    if (wire.kind !== 'open') return null;
+    const { connection, number: channel, toEpoch } = wire;
+    const id = ++this.#lastAskedId;
+    const { promise, resolve } = Promise.withResolvers<Uint8Array | null>();
+    this.#asked.set(id, resolve);
+    connection.send({ kind: 'channel-range', channel, toEpoch, id, wanted });
+    return promise;
+  }
+
+  /** No reply will come once the channel has closed (W3). */
+  #failRequests(): void {
+    this.#port.askForRange = null;
+    for (const resolve of this.#asked.values()) resolve(null);
+    this.#asked.clear();
   }
 
   /** Sends whatever the sender offers. */
@@ -200,6 +229,7 @@ export class OutboundChannel {
 
   lost(): void {
     if (this.#wire.kind === 'over') return;
+    this.#failRequests();
     this.#port.sender.closed();
     this.#retryLater();
   }
@@ -256,6 +286,7 @@ export class OutboundChannel {
   }
 
   #leave(): void {
+    this.#failRequests();
     const wire = this.#wire;
     if (wire.kind === 'waiting') wire.timer?.cancel();
     if (wire.kind === 'opening' || wire.kind === 'open') {

@@ -9,6 +9,7 @@
  */
 import type { Sink } from '../../connectors/index.ts';
 import { assert, failpoint } from '../../core/index.ts';
+import { blockWeight } from '../../tuples/index.ts';
 import { ChannelSender } from './channel-sender.ts';
 
 /** A port as commit strategies and tasks see it. Channels number records; sinks number appends. */
@@ -65,6 +66,8 @@ export class ChannelPort implements OutputPort {
   /** Set by the hub: sends `caughtUpSeq` to the consumer. */
   sendCaughtUp: () => void = () => {};
   detach: () => void = () => {};
+  /** Set by the hub while the channel is open: asks the consumer to fetch a range. Null if that fails. */
+  askForRange: ((wanted: Uint8Array) => Promise<Uint8Array | null>) | null = null;
   /** Set by the hub: the consumer needs no further record, so a source may end early. */
   isSatisfied = false;
   /** Set by a source that has splits: receives the consumer's read hints. */
@@ -135,7 +138,7 @@ export class ChannelPort implements OutputPort {
   }
 
   deliver(firstSeq: number, count: number, bytes: Uint8Array): void {
-    const given = this.sender.push(bytes, count);
+    const given = this.sender.push(bytes, count, blockWeight(bytes));
     assert(given === firstSeq, 'outputs are delivered in the order they were placed');
     this.wake();
   }

@@ -101,6 +101,16 @@ export class Bundles {
     this.#active = this.#readers.filter(({ port }) => table.includes(port.toIndex));
   }
 
+  /** The port of the first reader. */
+  get first(): number {
+    return this.#readers[0].consumer;
+  }
+
+  /** The ports of the readers that are in use, beginning with the one that has waited longest for a bundle. */
+  get active(): number[] {
+    return this.#active.map(({ consumer }) => consumer);
+  }
+
   /** How many records the next bundle may have; 0 while all readers have enough. */
   room(): number {
     return this.#leastBusy().unacked.length < UNACKED_MAX ? this.#recordsMax : 0;
@@ -109,11 +119,12 @@ export class Bundles {
   /**
    * Makes a bundle of the blocks for the first reader. The copies of markers for the other readers are dropped. The
    * caller must place the result next.
+   * @param holder the port of a reader that has fetched the records already, and gets them if it is still in use
    */
-  address(blocks: readonly RoutedBlock[], records: number): RoutedBlock[] {
-    const bundled = blocks.filter(({ consumer }) => consumer === this.#readers[0].consumer);
+  address(blocks: readonly RoutedBlock[], records: number, holder?: number): RoutedBlock[] {
+    const bundled = blocks.filter(({ consumer }) => consumer === this.first);
     if (bundled.length === 0) return [];
-    const reader = this.#leastBusy();
+    const reader = this.#active.find(({ consumer }) => consumer === holder) ?? this.#leastBusy();
     this.#active = [...this.#active.filter((other) => other !== reader), reader];
 
     const placedInAll = this.#readers.reduce((sum, { port }) => sum + port.placedSeq, 0);

@@ -16,6 +16,7 @@ import {
   type JobWarning,
   queriesOf,
   queryStagesOf,
+  sendsRanges,
   sourcesReadBy,
   stageSpecOf,
   upstreamOf,
@@ -37,6 +38,7 @@ import { FreshnessWatch } from './freshness-watch.ts';
 import { OutputLog } from './output-log.ts';
 import { Pacer, sourceRates } from './pacer.ts';
 import { PositionLog } from './position-log.ts';
+import { ReaderPool } from './reader-pool.ts';
 import { RestGate } from './rest-gate.ts';
 import { clockReaders, SourceClock, SourceOutages } from './source-clock.ts';
 import { SourceLag } from './source-lag.ts';
@@ -96,7 +98,8 @@ export async function openSourceSide(
   const { spec } = plan;
   const { index } = attempt;
   const recovered = await recoverLog(context);
-  const opened = await openSourceAt(context, recovered.state, events);
+  const readers = sendsRanges(spec, index) ? new ReaderPool(services.clock, index) : undefined;
+  const opened = await openSourceAt(context, { logged: recovered.state, readers }, events);
   const { source, routes, outages } = opened;
 
   // These two kinds of source also send notices that depend on timing, which no second read reproduces.
@@ -117,6 +120,16 @@ export async function openSourceSide(
     for (const port of ports) port.close();
   });
 
+  const bundles = Bundles.of({
+    plan,
+    source: index,
+    ports,
+    count: start.state.progress.bundles,
+    assigned: slots.assigned,
+    now: () => services.clock.now(),
+  });
+  if (bundles !== null) readers?.use(bundles, ports);
+
   const lookupTable = tableReader(plan, index);
   const pacer = new Pacer(services.clock, lookupTable === null ? rateLimitOf(context) : UNLIMITED);
   const queryPorts = ports.filter(
@@ -136,14 +149,7 @@ export async function openSourceSide(
     ports,
     slots,
     routes,
-    bundles: Bundles.of({
-      plan,
-      source: index,
-      ports,
-      count: start.state.progress.bundles,
-      assigned: slots.assigned,
-      now: () => services.clock.now(),
-    }),
+    bundles,
     pacer,
     transactions: new TransactionPace(queryPorts),
     resting,
@@ -166,7 +172,7 @@ async function recoverLog({ attempt, services: { fs } }: TaskContext): Promise<R
 /** Opens the source at the logged position, or at its start if `logged` is null. */
 async function openSourceAt(
   context: TaskContext,
-  logged: SourceLogState | null,
+  { logged, readers }: { logged: SourceLogState | null; readers: ReaderPool | undefined },
   events: SourceSideEvents,
 ): Promise<OpenedSource> {
   const { plan, attempt, services, log } = context;
@@ -196,6 +202,7 @@ async function openSourceAt(
     env: services.environmentOf?.(plan.id),
     startScript: scriptStarter(context),
     warn,
+    readers,
   });
   events.own(() => source.close());
   return { source, routes, outages, signal };

@@ -145,7 +145,7 @@ export class SourceSide {
     const { line } = this.log.current;
     if (this.#table !== null) return this.#send(withVersion(step, this.#table, line), step);
     const blocks = this.marks.blocksOf(step, line);
-    this.#send(this.bundles?.address(blocks, step.count) ?? blocks, step);
+    this.#send(this.bundles?.address(blocks, step.count, step.holder) ?? blocks, step);
     this.transactions.sent(step);
   }
 

@@ -52,6 +52,7 @@ import { PartBlocks } from './part-blocks.ts';
 import { partOpening } from './part-inputs.ts';
 import { PartOutputs } from './part-outputs.ts';
 import { readersBefore, sharedProducers } from './producers.ts';
+import { withLostRecords } from './range-inputs.ts';
 import { storeWarnings } from './store-warnings.ts';
 import type { TaskContext } from './task-context.ts';
 import type { TaskOutputs } from './task-outputs.ts';
@@ -229,7 +230,8 @@ export class BatchWork {
       filtered: isMarker ? 0 : built.filtered - seeminglyFiltered,
       missing: built.missing,
     };
-    return (prepared.bundle && this.#bundles?.labelled(staged, prepared.bundle)) ?? staged;
+    const whole = withLostRecords(staged, tags?.notice?.lost);
+    return (prepared.bundle && this.#bundles?.labelled(whole, prepared.bundle)) ?? whole;
   }
 
   /** The answered inputs for the log, and the indexes of the failed ones that a replay must skip. */

@@ -18,7 +18,13 @@ import type { Clock, Logger, Timer } from '../../core/index.ts';
 import type { LogFormat, OutputLogging } from '../../job/index.ts';
 import { shownResults } from '../../kernels/index.ts';
 import { type OperatorEvent, TaskLog, type TaskLogSink } from '../../operator/index.ts';
-import { type Block, decodeBlock, formatTupleId, isBinaryBlock } from '../../tuples/index.ts';
+import {
+  type Block,
+  decodeBlock,
+  decodeIds,
+  formatTupleId,
+  isBinaryBlock,
+} from '../../tuples/index.ts';
 import type { StagedOutput } from '../commits/staged-batch.ts';
 
 /** Lines per second for duplicate records. */
@@ -98,7 +104,7 @@ export class TaskDiagnostics implements TaskLogSink {
       if (lines > 0) this.line(`duplicates rejected: ${lines} from an earlier step`);
       return;
     }
-    const block = decodeBlock(bytes);
+    const block = decodeIds(bytes);
     for (let i = 0; i < lines; i++) {
       this.line(`duplicate rejected ${formatTupleId(this.#options.sources, block, i)}`);
     }

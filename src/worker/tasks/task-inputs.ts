@@ -8,6 +8,7 @@ import { inboxScale } from '../channels/window-scale.ts';
 import { inputRules } from './input-rules.ts';
 import type { Live } from './live-stage.ts';
 import { producerCount, unreadProducers } from './producers.ts';
+import { openRanges, RangeInputs } from './range-inputs.ts';
 import { StageSlots } from './stage-slots.ts';
 import type { TaskContext } from './task-context.ts';
 import type { TaskOutputs } from './task-outputs.ts';
@@ -30,7 +31,10 @@ export function openInputs(
 ): Pick<Live, 'inbox' | 'slots'> {
   const { moves } = outputs;
   const drain = new SlotDrain(outputs.recovered.committedSeqs.length, moves?.owed);
+  const ranges = new RangeInputs(context, (source) => openRanges(context, source));
+  own(() => ranges.close());
   const inbox = new Inbox({
+    ranges,
     committedSeqs: outputs.recovered.committedSeqs,
     ended: outputs.recovered.ended,
     rules: {

@@ -6,6 +6,7 @@ import './service-cases.ts';
 import './hosted-cases.ts';
 import './routing-cases.ts';
 import './source-cases.ts';
+import './range-cases.ts';
 import './group-cases.ts';
 import './security-cases.ts';
 import './address-cases.ts';

@@ -12,6 +12,7 @@ import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
 import { rainstorm, startRainstorm } from '../../helpers/processes.ts';
 import { copyJob, follow, lettersOf, readAll, untilNoLag } from './jobs.ts';
+import { RangedTopic } from './ranged-topic.ts';
 import type { Sent } from './servers.ts';
 import { kafkaTest } from './shared-broker.ts';
 
@@ -219,6 +220,8 @@ kafkaTest(
     const segment = join(broker.dir, 'data', 'cut-0', `${'0'.repeat(20)}.log`);
     const { size } = statSync(segment);
     await client.produce('cut', valued('lost 1', 'lost 2'));
+    const ranges = await RangedTopic.open(t, url('cut'), { format: 'lines' });
+    const range = await ranges.rangeFrom(0);
     const jobOf = (name: string): string[] =>
       copyJob(place, name, { url: url(name), follow: true });
     const first = follow(t, place, jobOf('cut'));
@@ -236,6 +239,9 @@ kafkaTest(
     await place.untilLines(2, 'whole.txt');
     await unharmed.suspend();
 
+    await t.throwsAsync(ranges.reread(range), {
+      message: /offsets 1 to 2 of partition 0 of cut were truncated/,
+    });
     const refused = await rainstorm(t, jobOf('cut'), { cwd: place.dir });
     t.is(refused.code, 1);
     t.regex(refused.stderr, /partition 0 of cut was truncated: the broker lost offsets 1 to 2 /);

@@ -5,7 +5,10 @@
  * For event time, each partition is a split, and `Splits` chooses the one to read. Otherwise each step takes a
  * share of every partition that has messages, the oldest first. If the messages change the rows of a table, `KeyOrder`
  * limits both to those that no older message of their key can follow.
+ *
+ * If the task has `readers`, they fetch the partitions that have a backlog (`lent-partitions.ts`).
  */
+import { present } from '../../../core/index.ts';
 import {
   isReadAsUpserts,
   needsKeyOrder,
@@ -13,8 +16,6 @@ import {
   sourceTableOf,
 } from '../../../job/index.ts';
 import { ByteSink } from '../../../kernels/index.ts';
-import { type OffsetRun, runsOfBlock, withNotice } from '../../../tuples/index.ts';
-import { routeText } from '../../external/route-lines.ts';
 import type {
   Source,
   SourceEnd,
@@ -23,15 +24,16 @@ import type {
   SourceRecords,
   SourceStep,
 } from '../../source.ts';
-import { joinRecords } from '../../source.ts';
 import { type Piece, Splits } from '../../splits.ts';
 import { Cluster } from '../client/cluster.ts';
 import { Gaps } from './gaps.ts';
 import { GroupPublisher } from './group-publisher.ts';
 import { KeyOrder } from './key-order.ts';
+import { LentPartitions } from './lent-partitions.ts';
 import { type Decoded, MessageDecoder } from './message-decoder.ts';
 import type { PartitionQueue } from './partition-queue.ts';
 import { readRange } from './read-range.ts';
+import { routeDecoded } from './route-decoded.ts';
 import {
   loadPosition,
   type Position,
@@ -68,6 +70,8 @@ export class KafkaSource implements Source {
   readonly #reader: TopicReader;
   readonly #decoder: MessageDecoder;
   readonly #keyOrder: KeyOrder | null;
+  /** Null unless other tasks may fetch the backlog. */
+  readonly #lent: LentPartitions | null;
   readonly #publisher: GroupPublisher | null;
   readonly #text = new ByteSink(2 * STEP_BYTES);
   /** It changes together with `splits`. */
@@ -79,6 +83,8 @@ export class KafkaSource implements Source {
   /** What `splits` has chosen, while it is being fetched. */
   #piece: Piece | null = null;
   #isWaiting = false;
+  /** Ranges and the source's own messages take turns, so that neither starves the other. */
+  #isTurnOfRange = false;
   #hasSeenTombstone = false;
   #steppedAt = Number.NEGATIVE_INFINITY;
 
@@ -115,15 +121,19 @@ export class KafkaSource implements Source {
     this.#offsets = new Map(ranges.map(({ topic, offsets }) => [topic.name, offsets]));
     this.#decoder = new MessageDecoder(context, sourceTableOf(task.plan.spec, task.index));
     this.#keyOrder = needsKeyOrder(task.plan.spec, task.index) ? new KeyOrder(context.clock) : null;
-    this.#reader = new TopicReader({
-      ...opened,
-      context,
-      changed: () => {
-        if (!this.#isWaiting) return;
-        this.#isWaiting = false;
-        task.arrived();
-      },
-    });
+    const changed = (): void => {
+      if (!this.#isWaiting) return;
+      this.#isWaiting = false;
+      task.arrived();
+    };
+    const fetched = (queue: PartitionQueue): void => this.#lent?.fetched(queue);
+    this.#reader = new TopicReader({ ...opened, context, changed, fetched });
+    const { readers } = task;
+    // Ordering by key needs the keys here, and a range has one layout.
+    const mayLend = readers !== undefined && this.#keyOrder === null && spec.typed !== true;
+    this.#lent = mayLend
+      ? new LentPartitions({ context, readers, topics: this.#reader, changed })
+      : null;
     this.splits = spec.splits === undefined ? undefined : new Splits();
     // The partitions of a deleted topic would otherwise hold back the watermark.
     for (const { name, offsets } of absent) {
@@ -173,8 +183,10 @@ export class KafkaSource implements Source {
   async take(first: number, most: number): Promise<SourceStep> {
     const reader = this.#reader;
     reader.throwIfFailed();
+    this.#lent?.throwIfFailed();
     const step = this.#read(first, Math.min(most, STEP_RECORDS));
-    if (step !== null) return step;
+    if (step !== null) return step.finally(() => this.#lent?.ask(most));
+    this.#lent?.ask(most);
     const { queues } = reader;
     const advanced = queues.filter((queue) => queue.position !== this.#offsetOf(queue));
     const isDue = this.#context.clock.now() - this.#steppedAt >= EMPTY_STEP_MS;
@@ -205,6 +217,9 @@ export class KafkaSource implements Source {
   #read(first: number, most: number): Promise<SourceStep> | null {
     const ready = this.#readyQueues();
     if (this.splits !== undefined) return this.#readSplit(this.splits, first, most);
+    const lent = this.#isTurnOfRange || ready.length === 0 ? this.#lent?.oldest : undefined;
+    this.#isTurnOfRange = lent === undefined;
+    if (lent !== undefined) return this.#readRange(lent, first);
     return ready.length === 0 ? null : this.#readShares(ready, first, most);
   }
 
@@ -216,6 +231,12 @@ export class KafkaSource implements Source {
       this.#reader.resume(); // looking ahead has made room
     }
     return queues.filter(({ isReady }) => isReady).sort((a, b) => a.nextTime - b.nextTime);
+  }
+
+  async #readRange(queue: PartitionQueue, first: number): Promise<SourceRecords> {
+    const { step, hasTombstones } = present(this.#lent, 'the queue is lent').take(queue, first);
+    await this.#reportTombstones(hasTombstones);
+    return this.#advance(this.splits === undefined ? step : { ...step, split: splitOf(queue) });
   }
 
   /** Takes a share of each of `ready`. The groups of `KeyOrder` may be small, so several fill a step. */
@@ -259,6 +280,10 @@ export class KafkaSource implements Source {
       const { split, bytes } = this.#piece;
       const [topic, index] = split.split('/');
       const queue = this.#reader.queue(topic, Number(index));
+      if (this.#lent?.hasRange(queue)) {
+        this.#piece = null;
+        return this.#readRange(queue, first);
+      }
       if (queue.isEmpty && this.#stateOf(queue) === 'open') return null;
       if (queue.isEmpty || queue.isReady) this.#piece = null;
       if (queue.isEmpty) continue;
@@ -268,11 +293,15 @@ export class KafkaSource implements Source {
     }
   }
 
-  /** Everything that was taken from the queues is decoded, so the position moves to theirs. */
   async #step(first: number, decoded: Decoded): Promise<SourceRecords> {
     this.#reader.resume();
-    await this.#reportTombstones();
-    const step = await this.#route(first, decoded);
+    await this.#reportTombstones(this.#decoder.hasSkippedTombstones);
+    const step = await routeDecoded(this.#task, first, { ...decoded, text: decoded.text.take() });
+    return this.#advance({ ...step, rejected: decoded.rejected });
+  }
+
+  /** Everything that was taken from the queues is in `step`, so the position moves to theirs. */
+  #advance(step: SourceRecords): SourceRecords {
     const { offsets } = this.#reader;
     this.#position = {
       topics: [...offsets, ...this.#absent],
@@ -283,31 +312,18 @@ export class KafkaSource implements Source {
     this.#offsets = new Map(offsets.map((topic) => [topic.name, topic.offsets]));
     this.#steppedAt = this.#context.clock.now();
     this.#updateSplits();
-    return { ...withOffsets(step, first, decoded), rejected: decoded.rejected };
+    return step;
   }
 
   /** A record is only a value, so a table that is kept by key misses the deletions. */
-  async #reportTombstones(): Promise<void> {
-    if (this.#hasSeenTombstone || !this.#decoder.hasSkippedTombstones) return;
+  async #reportTombstones(wereSkipped: boolean): Promise<void> {
+    if (this.#hasSeenTombstone || !wereSkipped) return;
     this.#hasSeenTombstone = true;
     if (!replacesRowsByKey(this.#task.plan.spec, this.#task.index)) return;
     const remedy =
       'to apply them, name the topic in a query and declare its key, or read it with envelope=True';
     const message = `${this.name} has tombstones, which are skipped, so their rows are not deleted; ${remedy}`;
     await this.#task.warn?.({ topic: `tombstones of ${this.name}`, message });
-  }
-
-  /** The records of one block have the same types. */
-  async #route(first: number, { text, count, runs }: Decoded): Promise<SourceRecords> {
-    const all = text.take();
-    if (runs.length === 0) return routeText(this.#task, first, { text: all, lines: count });
-    const steps: SourceRecords[] = [];
-    for (const [i, { offset, record, types }] of runs.entries()) {
-      const next = runs.at(i + 1) ?? { offset: all.length, record: count };
-      const run = { text: all.subarray(offset, next.offset), lines: next.record - record };
-      steps.push(await routeText({ ...this.#task, types }, first + record, run));
-    }
-    return joinRecords(steps);
   }
 
   #updateSplits(): void {
@@ -331,17 +347,4 @@ export class KafkaSource implements Source {
 
 function splitOf({ topic, index }: Pick<PartitionQueue, 'topic' | 'index'>): string {
   return `${topic}/${index}`;
-}
-
-/** Attaches the offsets of a step, whose first record has the number `first`, to its blocks. */
-function withOffsets(step: SourceRecords, first: number, decoded: Decoded): SourceRecords {
-  if (decoded.offsets === undefined) return step;
-  const runs = decoded.offsets.map(([record, ...at]): OffsetRun => [first + record, ...at]);
-  const blocks = step.blocks.map((block) => {
-    return {
-      ...block,
-      bytes: withNotice(block.bytes, { offsets: runsOfBlock(runs, block.bytes) }),
-    };
-  });
-  return { ...step, blocks };
 }

@@ -24,6 +24,8 @@ export class PartitionQueue {
   /** The end of the partition when it was last looked up without a fetch. Only `lag` uses it. */
   listedOffset = 0;
   bufferedBytes = 0;
+  /** Other tasks fetch it from `fetchOffset` on, and the source does not (`lent-partitions.ts`). */
+  isLent = false;
   /** How many messages `take` may return, if `KeyOrder` decides that. */
   released: number | null = null;
   #batches: Batch[] = [];

@@ -55,6 +55,8 @@ export interface TopicReaderOptions {
   readonly gaps: Gaps;
   /** A queue has changed, or reading has failed. */
   readonly changed: () => void;
+  /** A queue has been fetched, and no other fetch of it is pending. */
+  readonly fetched?: ((queue: PartitionQueue) => void) | undefined;
 }
 
 interface ReadTopic {
@@ -132,6 +134,11 @@ export class TopicReader {
     return this.#topicNamed(topic).queues[index];
   }
 
+  /** The topic of a queue, with the leaders that it is fetched from. */
+  topicOf(queue: PartitionQueue): Topic {
+    return this.#topicNamed(queue.topic).topic;
+  }
+
   throwIfFailed(): void {
     if (this.#failure !== null) throw this.#failure.error;
   }
@@ -173,6 +180,7 @@ export class TopicReader {
   }
 
   #hasRoom(queue: PartitionQueue): boolean {
+    if (queue.isLent) return false;
     return queue.fetchOffset < queue.end && queue.bufferedBytes < this.#partitionBytes;
   }
 
@@ -244,7 +252,7 @@ export class TopicReader {
   }
 
   /** Adds new partitions before fetched messages can advance the watermark past theirs (5). */
-  async #addNewPartitions(): Promise<void> {
+  async addNewPartitions(): Promise<void> {
     const { context, cluster } = this.#options;
     if (!context.spec.follow || context.spec.splits === undefined) return;
     this.#counter ??= Cluster.connect(
@@ -310,7 +318,7 @@ export class TopicReader {
       waitMs: mayWait ? LONG_POLL_MS : 0,
       isolation: 'committed',
     });
-    if (responses.some(({ records }) => records.length > 0)) await this.#addNewPartitions();
+    if (responses.some(({ records }) => records.length > 0)) await this.addNewPartitions();
     const served = new Set<PartitionQueue>();
     for (const response of responses) {
       const queue = this.queue(response.topic, response.index);
@@ -320,6 +328,7 @@ export class TopicReader {
       queue.fetchedAt = wall;
       if (queue.fetchOffset !== before) served.add(queue);
       this.#checkBlocked(queue);
+      this.#options.fetched?.(queue);
     }
     leader.askedAt = null;
     leader.queues = [...leader.queues.filter((queue) => !served.has(queue)), ...served];
@@ -374,7 +383,7 @@ export class TopicReader {
   }
 }
 
-function enqueue(queue: PartitionQueue, response: Fetched): void {
+export function enqueue(queue: PartitionQueue, response: Fetched): void {
   if (response.error !== null) throw response.error;
   const { batches, endOffset } = committedBatches(response);
   queue.stableOffset = response.stableOffset;

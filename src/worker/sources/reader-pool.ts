@@ -1,0 +1,97 @@
+/**
+ * The source task's side of ranges (`connectors/ranges.ts`): chooses the reader that fetches each one, and turns its
+ * reply into a step with a range block.
+ *
+ * A reader that has failed, perhaps because its node cannot reach the source, is not asked for a while.
+ */
+import type { OfferedRange, RangeReaders, SourceRecords } from '../../connectors/index.ts';
+import type { Clock } from '../../core/index.ts';
+import { encodeRangeBlock } from '../../tuples/index.ts';
+import type { ChannelPort } from '../channels/output-port.ts';
+import type { RangeReply } from '../tasks/range-inputs.ts';
+
+/** One range is being fetched while another waits to be taken. */
+const RANGES_PER_READER = 2;
+/** What a range that has not been sent yet adds to its reader's load. */
+const RANGE_BYTES = 1024 * 1024;
+const REST_MS = 10_000;
+
+export type ReaderPort = Pick<ChannelPort, 'askForRange' | 'keptBytes'>;
+
+/** The readers, by the indexes of their ports (`bundles.ts`). */
+export interface Readers {
+  /** Those that get records now, beginning with the one that has waited longest. */
+  readonly active: readonly number[];
+  /** The one to which a source addresses all blocks. */
+  readonly first: number;
+}
+
+/** A range that a reader was asked for, and that the source has not taken. */
+interface Request {
+  readonly holder: number;
+  readonly signal: AbortSignal;
+}
+
+export class ReaderPool implements RangeReaders {
+  readonly #clock: Clock;
+  readonly #source: number;
+  readonly #requests = new Set<Request>();
+  /** By port. */
+  readonly #failedAt = new Map<number, number>();
+  #ports: readonly ReaderPort[] = [];
+  #readers: Readers = { active: [], first: 0 };
+
+  constructor(clock: Clock, source: number) {
+    this.#clock = clock;
+    this.#source = source;
+  }
+
+  /** The source is opened before the task's `ports`. */
+  use(readers: Readers, ports: readonly ReaderPort[]): void {
+    this.#readers = readers;
+    this.#ports = ports;
+  }
+
+  get capacity(): number {
+    return RANGES_PER_READER * this.#available().length;
+  }
+
+  async read(wanted: object, signal: AbortSignal): Promise<OfferedRange | null> {
+    for (const request of this.#requests) {
+      if (request.signal.aborted) this.#requests.delete(request);
+    }
+    const [holder] = this.#available().sort((a, b) => this.#loadOf(a) - this.#loadOf(b));
+    if (holder === undefined) return null;
+    const request = { holder, signal };
+    this.#requests.add(request);
+    const found = await this.#ports[holder].askForRange?.(Buffer.from(JSON.stringify(wanted)));
+    if (!found) {
+      this.#requests.delete(request);
+      this.#failedAt.set(holder, this.#clock.now());
+      return null;
+    }
+    const reply: RangeReply = JSON.parse(new TextDecoder().decode(found));
+    return { report: reply.report, step: (first) => this.#step(request, reply, first) };
+  }
+
+  #step(request: Request, { count, bytes, range }: RangeReply, first: number): SourceRecords {
+    this.#requests.delete(request);
+    const { holder } = request;
+    const block = encodeRangeBlock({ count, source: this.#source, first, bytes, range });
+    const blocks = count === 0 ? [] : [{ consumer: this.#readers.first, count, bytes: block }];
+    return { kind: 'records', count, bytes, blocks, missing: [], holder };
+  }
+
+  #available(): number[] {
+    const restedBefore = this.#clock.now() - REST_MS;
+    return this.#readers.active.filter((port) => {
+      const failedAt = this.#failedAt.get(port) ?? restedBefore;
+      return failedAt <= restedBefore && this.#ports[port].askForRange !== null;
+    });
+  }
+
+  #loadOf(port: number): number {
+    const requests = [...this.#requests].filter(({ holder }) => holder === port);
+    return this.#ports[port].keptBytes + requests.length * RANGE_BYTES;
+  }
+}
