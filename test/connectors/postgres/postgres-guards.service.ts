@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { OpenAgain } from '../../../src/connectors/external/errors.ts';
 import { Connection } from '../../../src/connectors/postgres/client/connection.ts';
+import { requireSessions } from '../../../src/connectors/postgres/client/pool-room.ts';
 import {
   openChangeFeed,
   replicationObstacle,
@@ -261,6 +262,9 @@ testUnless(
     t.deepEqual(await server.sql("SELECT 1 FROM pg_publication WHERE pubname = 'pooled'"), []);
     const feed = { epoch: 0, publication: 'pooled', onChange: () => t.fail() };
     t.is(await openChangeFeed(context, feed), 'an ordinary session was opened instead');
+    await t.throwsAsync(requireSessions(context, 2, Error), {
+      message: /needs 2 sessions at once/,
+    });
     t.deepEqual(await settings(), before);
   },
   { isSerial: true },

@@ -2,7 +2,7 @@
  * Gives `verify --source` a view that the server refreshes and its table, both as of the snapshot of
  * one refresh. `views/refresh/pins.ts` has the protocol with the running job.
  */
-import { sleep } from '../../../core/index.ts';
+import { fault, sleep } from '../../../core/index.ts';
 import type { StoredView } from '../../../job/index.ts';
 import {
   beginAt,
@@ -18,6 +18,7 @@ import { quoteName } from '../../sql/statements.ts';
 import { quoteTable } from '../client/address.ts';
 import { holds } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
+import { requireSessions } from '../client/pool-room.ts';
 import { tableOf } from '../client/sink-table.ts';
 import { whenUnlocked } from '../client/when-unlocked.ts';
 import type { SourceContext } from '../source/source-options.ts';
@@ -26,6 +27,8 @@ import { countedRows } from '../verify/counted-rows.ts';
 import { nameOf } from './fenced-tables.ts';
 
 const POLL_MS = 100;
+/** For the request, the job's pin, the view and the table. */
+const SESSIONS = 4;
 const DAY = "to_char(now(), 'YYYY-MM-DD')";
 const FLOAT = /^(?:real|double precision)$/;
 const LISTING = /^(?:text|character varying|jsonb?|xml|tsvector)|\[\]$/;
@@ -38,6 +41,9 @@ export async function pinView(
   wanted: ViewToPin,
 ): Promise<PinnedView | string> {
   const table = tableOf(wanted.output);
+  await requireSessions(context, SESSIONS, (problem) =>
+    fault('VERIFY_REFUSED', { name: context.jobName, problem }),
+  );
   const asking = await Connection.open(context);
   const patient = withoutTimeouts('LOCAL', await serverVersion(asking));
   await asking.query(`BEGIN; ${patient}`);
