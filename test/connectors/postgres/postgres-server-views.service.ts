@@ -215,6 +215,34 @@ serialTest('an updated job continues when the table of one view fails', async (t
   await shop.place.done(t, ['stop', 'unwritable']);
 });
 
+serialTest('a job that fails during an update continues as the new version', async (t) => {
+  const more = 'CREATE TABLE bins (id int PRIMARY KEY); CREATE VIEW stock AS TABLE bins';
+  const shop = await ViewShop.create(t, server, 'racing', `${more}; CREATE TABLE holding ()`);
+  const running = shop.start(shop.copying(['paid']));
+  await shop.untilEqual(running, 'live_paid', 'TABLE paid');
+  const untilSeen = (condition: string): Promise<unknown> =>
+    until(async () => (await shop.sql(`SELECT 1 FROM pg_locks WHERE ${condition}`)).length > 0, {
+      what: condition,
+    });
+
+  // The lock keeps the update in its checks until the job has failed.
+  const held = shop.sql(`LOCK bins; DO $$ BEGIN
+    WHILE NOT EXISTS (SELECT FROM holding) LOOP PERFORM pg_sleep(0.1); END LOOP; END $$`);
+  await untilSeen("relation = 'bins'::regclass AND granted");
+  shop.copying(['paid', 'stock']);
+  const updating = shop.place.run(['update', 'racing']);
+  await untilSeen("relation = 'bins'::regclass AND NOT granted");
+  await shop.sql("CREATE OR REPLACE VIEW paid AS SELECT * FROM orders WHERE status = 'open'");
+  await shop.untilSaid(running, /racing: failed/);
+  await shop.sql('INSERT INTO holding DEFAULT VALUES');
+  await held;
+  t.like(await updating, { code: 0 });
+  await shop.sql('INSERT INTO bins VALUES (1)');
+  for (const view of ['paid', 'stock'])
+    await shop.untilEqual(running, `live_${view}`, `TABLE ${view}`);
+  await shop.place.done(t, ['stop', 'racing']);
+});
+
 serialTest('an update moves a view to the engine and back, until the table is taken', async (t) => {
   const shop = await ViewShop.create(t, server, 'edited');
   const running = shop.start(shop.copying(['sales'], '--refresh', 'server'));
