@@ -152,7 +152,7 @@ export class TableWriter {
     if (!table.exists && this.#memory.facts?.hasTable) {
       const problem =
         'the table has been dropped or renamed, with the results delivered so far; restore it, create it again to continue without them, or start over with --restart';
-      throw withViewMoved(failed(context, problem), context);
+      throw withViewMoved(failed(context, problem), context, from);
     }
     await table.inspect?.();
     const { apply, mirrored } = context.spec;
@@ -202,7 +202,7 @@ export class TableWriter {
 
   /** The error with which a sink that `rejectsNothing` fails the job. */
   failureOf(batch: DeliveryBatch, rejections: readonly Rejection[]): Error {
-    return withViewMoved(changeRejected(this.context, batch, rejections), this.context);
+    return withViewMoved(changeRejected(this.context, batch, rejections), this.context, batch.from);
   }
 
   /** Call it after each commit. */
@@ -238,14 +238,14 @@ export class TableWriter {
     await table.reshape(reshapedTo);
   }
 
-  /** A rejection during `work` fails the job, since no single row has caused it. */
+  /** For the first batch. A rejection during `work` fails the job, since no single row has caused it. */
   async #preparing(work: () => Promise<void>): Promise<void> {
     try {
       await work();
     } catch (error) {
       if (!(error instanceof RowRejected)) throw error;
       const problem = `cannot prepare the table for the results: ${error.message}`;
-      throw withViewMoved(failed(this.context, problem), this.context);
+      throw withViewMoved(failed(this.context, problem), this.context, 0);
     }
   }
 

@@ -14,9 +14,15 @@ type Context = Pick<ConnectorContext<unknown, SinkSpec>, 'url' | 'spec' | 'job'>
   readonly checked?: unknown;
 };
 
-/** `failure`, with that request if the server can take the table over and other results depend on it. */
-export function withViewMoved(failure: Fault, { url, spec, job, checked }: Context): Fault {
+/**
+ * `failure`, with that request if the server can take the table over and other results depend on it.
+ * @param from the offset of the batch that has failed
+ */
+export function withViewMoved(failure: Fault, context: Context, from: number): Fault {
+  const { url, spec, job, checked } = context;
   if (job === undefined || !(checked as TableFindings | undefined)?.fitsServer) return failure;
+  // If a new version fails before its switch, the old one keeps running.
+  if (job.spec.replaces !== undefined && from === 0) return failure;
   const sinks = sinkSpecs(job.spec);
   const view = viewsOf(job.spec.queries).find(({ path }) => path === spec.view);
   if (view === undefined || sinks.length === 1 || !sinks.every(ownsRows)) return failure;
