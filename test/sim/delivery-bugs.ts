@@ -18,7 +18,7 @@ function patchedGetter(name: keyof ExternalSink, value: unknown): () => void {
 
 export const deliveryBugs = {
   'a writer gives up keys before it has delivered their results': {
-    from: 10,
+    from: 28,
     patch: () => patched(ExternalSink, 'handOver', () => () => true),
     wish: stateful,
   },
