@@ -127,7 +127,7 @@ export const readerBugs = {
     wish: rescaled,
   },
   'the bundles for a new reader wait until the others have drained': {
-    from: 7,
+    from: 12,
     patch: () => patched(OutputSlots, 'holdsGaining', () => () => true),
     wish: rescaled,
   },

@@ -6,10 +6,26 @@
 import random
 import unittest
 
+from fake_engine import FakeEngine
 from random_graphs.trials import TRIALS, events
 from soak import scaled
 
 FAULTS = {'crash', 'crash with a snapshot', 'moved state'}
+TWO_KEYS = """
+import rainstorm
+
+def first(line, state=None):
+    yield line
+
+def second(line, state=None):
+    yield line
+
+lines = rainstorm.lines('in.txt')
+lines.process(first, key=len)
+lines.process(second, key=str)
+lines.to('out.txt')
+rainstorm.run()
+"""
 
 
 class RandomGraphs(unittest.TestCase):
@@ -40,6 +56,16 @@ class RandomGraphs(unittest.TestCase):
         self.passes('readers', 20, {'crash', 'bundle of a further reader'})
         self.passes('operations-readers', 20, {'update', 'bundle of a further reader'})
         self.passes('retry-readers', 20, {'retried record', 'bundle of a further reader'})
+
+    def test_no_watermark_follows_a_record_that_one_of_several_readers_retries(self):
+        reader = FakeEngine(TWO_KEYS, {'in.txt': 'a\n'}, 2, random.Random(1), readers=2).tasks[0]
+
+        def messages(**tags):
+            answers = reader.ask({'kind': 'batch', 'records': 1, 'input': 0, 'position': 0, **tags}, b'a\n')
+            return sum(answer['results'] for answer, _ in answers)
+
+        self.assertEqual(messages(retried=True), 1)
+        self.assertEqual(messages(), 3)  # with a watermark for each of the two tasks
 
     def test_a_retried_record_counts_once_or_stays_in_the_queue(self):
         self.passes('retry', 20, {'crash', 'retried record', 'retry that came too late'})
