@@ -158,7 +158,7 @@ export class KafkaRangeReader implements RangeReader {
     const isOfPattern = 'topics' in this.#context.checked;
     const topic = await (isOfPattern ? this.#cluster.findTopic(name) : this.#cluster.topic(name));
     if (topic?.id === topicId) return topic;
-    if (isOfPattern) await this.#gaps.passTopic({ name, id: topicId, offsets: [] });
+    if (isOfPattern) await this.#gaps.passTopic(name);
     else
       await this.#gaps.pass(
         `the topic ${name} was deleted and created again before a restarted task could read its messages again`,
