@@ -3,7 +3,7 @@
  *
  *   if (isTopic(word)) process.stdout.write(renderPage(readPage(word), 80));
  *
- * To add a page, write TOPIC.md here and list it in `topics.ts` and in the project's README. Use only
+ * To add a page, write TOPIC.md here and list it in `topics.ts` and in this folder's README. Use only
  * the Markdown that `markdown.ts` parses. `test/manual/examples.ts` describes how to write an example
  * so that the tests run it.
  */

@@ -19,9 +19,9 @@ const SHORT_SECTION_MAX = 1500;
 const WEIGHTS = { headingAndText: 1.8, subject: 1.5, heading: 1.5, text: 1, example: 0.7 } as const;
 /** Added for a word in the title of the page, and for one that is only elsewhere in the section. */
 const CONTEXT = { title: 0.5, section: 0.4 } as const;
-/** These pages list rare cases, so an equal match in a guide comes first. */
-const RARE_CASES = new Set(Object.keys(groups.Reference));
-const RARE_CASE_FACTOR = 0.85;
+/** These pages list cases without explaining them, so an equal match in a guide comes first. */
+const LISTS = new Set(['cheat-sheet', ...Object.keys(groups.Reference)]);
+const LIST_FACTOR = 0.85;
 /** For a passage that has several words exactly as they were typed, such as "already running". */
 const PHRASE_FACTOR = 1.5;
 const ITALIC = /(?<!\*)\*([\w -]+)\*(?!\*)/g;
@@ -138,7 +138,7 @@ function rank(passages: readonly Passage[], query: string): Passage[] {
       let weight = weightIn(passage, pattern);
       if (weight === 0 && sections.has(section)) weight = CONTEXT.section;
       if (pattern.test(section.pageTitle)) weight += CONTEXT.title;
-      if (RARE_CASES.has(section.topic)) weight *= RARE_CASE_FACTOR;
+      if (LISTS.has(section.topic)) weight *= LIST_FACTOR;
       scores.set(passage, (scores.get(passage) ?? 0) + rarity * weight);
     }
   }

@@ -11,6 +11,7 @@ export const groups = {
   Start: {
     install: 'requirements, the wheel, the executable and containers',
     tutorial: 'from a file to a live dashboard in SQL, in ten minutes',
+    'cheat-sheet': 'everyday tasks in Python, SQL and the shell',
     concepts: 'terms and guarantees; a table for Flink users',
     cookbook: 'short recipes',
     comparison: 'features, and when to choose another system',

@@ -39,12 +39,13 @@ function keysOf(schema: unknown, path: readonly string[] = []): string[] {
   );
 }
 
-test('every page is a topic, and the README lists it in its group', (t) => {
+test('every page is a topic, and the table of contents lists it in its group', (t) => {
   const files = readdirSync(join(projectRoot, 'src', 'manual')).filter((f) => f.endsWith('.md'));
-  t.deepEqual(files.sort(), topics.map((topic) => `${topic}.md`).sort());
+  t.deepEqual(files.sort(), ['README', ...topics].map((name) => `${name}.md`).sort());
+  const contents = readSource(projectRoot, 'src/manual/README.md');
   for (const [title, group] of Object.entries(groups)) {
-    const row = readme.text.split('\n').find((line) => line.startsWith(`| ${title} |`)) ?? '';
-    const linked = [...row.matchAll(/\(src\/manual\/([\w-]+)\.md\)/g)].map(([, topic]) => topic);
+    const row = contents.text.split('\n').find((line) => line.startsWith(`| ${title} |`)) ?? '';
+    const linked = [...row.matchAll(/\(([\w-]+)\.md\)/g)].map(([, topic]) => topic);
     t.deepEqual(linked, Object.keys(group));
   }
 });

@@ -4,7 +4,8 @@
  * 1. A code block is a file if the paragraph before it ends with the file's name in backticks and a colon.
  * 2. A `console` block holds commands after `$ `, each followed by its stdout, in which `...` matches any
  *    part of a line. A command continues after a trailing backslash. Each must exit with 0. One that ends with
- *    `# live` reads the results of a running job, and is repeated until it prints exactly what is shown.
+ *    `# after a moment` (in the manuals of releases, `# live`) reads the results of a running job, and is repeated
+ *    until it prints exactly what is shown.
  * 3. An `sh` block is not run, because it needs other machines, changes this one or does not end.
  *    `shell-blocks.test.ts` checks its commands instead.
  * 4. `text` blocks are diagrams and fragments. Any other block is an error: examples are complete.
@@ -24,7 +25,7 @@ export type Step =
 
 const FILE_NAME = /`([\w.-]+\.\w+)`:$/;
 const NOT_RUN = ['sh', 'text'];
-const LIVE = / +# live$/;
+export const LIVE = / +# (?:after a moment|live)$/;
 /** Only a failing example waits this long. The page then ends, because later commands could wait for ever. */
 const LIVE_SECONDS = 120;
 /** A repeated command is often a whole query, which competes with the job that it waits for. */

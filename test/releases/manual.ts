@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { basename, dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { projectRoot } from '../helpers/processes.ts';
-import { stepsOf } from '../manual/examples.ts';
+import { LIVE, stepsOf } from '../manual/examples.ts';
 import { outcomeOf } from './outcome.ts';
 import { EXAMPLE_DATABASE, type Program, recordingOf } from './program.ts';
 
@@ -80,8 +80,9 @@ function programSteps(release: string, markdown: string): Program['steps'] {
   const used = steps.slice(0, steps.findLastIndex(({ kind }) => kind === 'command') + 1);
   return used.map((step) => {
     if (step.kind === 'file') return step;
-    const shown = outcomeOf(step.line, 0, step.expected);
-    return { kind: 'command', line: step.line, outcomes: new Map([[release, shown]]) };
+    const line = step.line.replace(LIVE, '  # live');
+    const shown = outcomeOf(line, 0, step.expected);
+    return { kind: 'command', line, outcomes: new Map([[release, shown]]) };
   });
 }
 
