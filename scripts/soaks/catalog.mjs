@@ -237,7 +237,7 @@ export const SOAKS = {
     about:
       'Upgrades, reboots, drains and breaks the nodes of a loaded cluster over SSH. Needs root.',
     needs: ['services'],
-    steps: ([operations = '100', seed = '1', old = buildRelease('30461201')]) => {
+    steps: ([operations = '100', seed = '1', old = buildRelease('a4f4198c')]) => {
       const args = [resolve(old), resolve('bin/rainstorm'), ...sized([operations, seed])];
       const { command } = node('test/provision/maintenance/soak.ts', args);
       return [{ command: ['unshare', '--mount', ...command] }];

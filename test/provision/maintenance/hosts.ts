@@ -21,11 +21,12 @@ export class Hosts {
   /** The hosts that are in the hosts file. */
   members = [0, 1, 2];
   /** The executable that `up` deploys. */
-  program: string;
+  #program: string;
+  #upFlags: readonly string[] = [];
 
   private constructor(place: Provisioned, program: string) {
     this.place = place;
-    this.program = program;
+    this.#program = program;
   }
 
   static async make(t: ExecutionContext, program: string) {
@@ -66,8 +67,19 @@ export class Hosts {
 
   /** Runs the executable, which must succeed. */
   async run(...args: string[]) {
-    const { code, stdout, stderr } = await this.place.runAs([this.program], ...args);
+    const { code, stdout, stderr } = await this.place.runAs([this.#program], ...args);
     assert.equal(code, 0, `${args.join(' ')}: ${stdout}${stderr}`);
+  }
+
+  up(...flags: string[]) {
+    return this.run('up', ...this.#upFlags, ...flags);
+  }
+
+  /** Every later `up` has the same `flags`, so that new hosts get them too. */
+  upgrade(program: string, flags: readonly string[]) {
+    this.#program = program;
+    this.#upFlags = flags;
+    return this.up('--restart');
   }
 
   /** The output of a command, which runs in this process so that polling is cheap. */

@@ -30,7 +30,7 @@ export const OPERATIONS: Record<string, Operation> = {
 
   async 'down and up'(hosts) {
     await hosts.run('down');
-    await hosts.run('up');
+    await hosts.up();
   },
 
   async 'full disk'(hosts, host, workload) {
@@ -67,7 +67,7 @@ export const OPERATIONS: Record<string, Operation> = {
   async 'join or removal'(hosts, first) {
     if (hosts.spares.length > 0) {
       hosts.add(hosts.spares[0]);
-      return hosts.run('up');
+      return hosts.up();
     }
     for (const host of [first, hosts.members.find((other) => other !== first)]) {
       await drain(hosts, host);

@@ -1,14 +1,16 @@
 /**
  * `npm run soak -- maintenance`: node soak.ts OLD NEW OPERATIONS SEED
  *
- * The executable OLD starts a cluster and three jobs over SSH. The first operation is the rolling upgrade to NEW,
- * and the others are random. After each one, results are exact and task counts differ by one at most. Only a wiped
- * disk may reduce the copies of a file. A signal ends the soak after the current operation.
+ * The executable OLD starts a cluster and four jobs over SSH. The first operation is the rolling upgrade to NEW,
+ * after which a savepoint gives one job several readers and deliveries. The other operations are random. After each
+ * one, results are exact and each stage is spread evenly. Only a wiped disk may reduce the copies of a file. A signal
+ * ends the soak after the current operation. On a busy machine, set DEAD_AFTER to the upgraded nodes' `--dead-after`.
  */
-import { cpSync, existsSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { between, seededRandom, sleep, systemClock } from '../../../src/core/index.ts';
+import { Broker, freePorts } from '../../connectors/kafka/servers.ts';
 import { PostgresServer } from '../../connectors/postgres/server.ts';
 import { checkCopies, storeKeptFiles } from './copies.ts';
 import { Hosts } from './hosts.ts';
@@ -17,6 +19,7 @@ import { poll } from './poll.ts';
 import { Workload } from './workload.ts';
 
 const [old, current, operations, seed] = process.argv.slice(2);
+const PATIENCE = process.env.DEAD_AFTER ? [`--dead-after=${process.env.DEAD_AFTER}`] : [];
 const COPIES = 3;
 const SAMPLE_MS = 50;
 const CHANGE_MS = 2000;
@@ -78,6 +81,7 @@ async function perform(
   const least = name === WIPED_DISK ? COPIES - 1 : COPIES;
   const settled = async () => {
     await workload.addInput();
+    await workload.addBacklog();
     await timed('operation', operation);
     await timed('members', () => hosts.untilJoined());
     await timed('replicas', () => untilReplicated(hosts));
@@ -87,25 +91,26 @@ async function perform(
     [
       settled(),
       repeat(SAMPLE_MS, over.signal, () => checkCopies(hosts, least)),
-      repeat(CHANGE_MS, over.signal, () => workload.changeOrders()),
+      repeat(CHANGE_MS, over.signal, () => workload.changeServers()),
     ].map((part) => part.finally(() => over.abort())),
   );
   checkCopies(hosts, COPIES);
   await timed('results', async () => {
     await workload.checkFiles();
     await workload.checkView();
+    await workload.topicJob.check();
   });
   console.log(`    ${times.join(', ')}; tasks ${counts.join(' ')}`);
 }
 
 async function soak(hosts: Hosts, workload: Workload) {
-  await hosts.run('up');
+  await hosts.up();
   await untilReplicated(hosts);
   await storeKeptFiles(hosts);
   await workload.start();
-  hosts.program = current;
   console.log('1 rolling upgrade');
-  await perform(hosts, workload, 'upgrade', () => hosts.run('up', '--restart'));
+  await perform(hosts, workload, 'upgrade', () => hosts.upgrade(current, PATIENCE));
+  await workload.topicJob.replan();
   const random = seededRandom(Number(seed));
   const deck: string[] = [];
   for (let number = 2; number <= Number(operations); number++) {
@@ -140,9 +145,16 @@ try {
   const server = new PostgresServer();
   teardowns.unshift(() => server.remove());
   await server.start();
+  const [port] = await freePorts(1);
+  const broker = new Broker(mkdtempSync(join(tmpdir(), 'rainstorm-kafka-')), port);
+  teardowns.unshift(async () => {
+    await broker.kill();
+    rmSync(broker.dir, { recursive: true });
+  });
+  await broker.start();
   // The helpers use nothing else of a test's context.
   const hosts = await Hosts.make({ teardown: (step) => teardowns.unshift(step) }, old);
-  await soak(hosts, new Workload(hosts, server)).catch(async (error) => {
+  await soak(hosts, new Workload(hosts, server, broker)).catch(async (error) => {
     console.log(error);
     await keepEvidence(hosts);
     process.exitCode = 1;

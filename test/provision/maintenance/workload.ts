@@ -1,10 +1,12 @@
-/** Three jobs that run throughout the soak, and the results that their input must give. */
+/** Four jobs that run throughout the soak, and the results that their input must give. */
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Broker } from '../../connectors/kafka/servers.ts';
 import { PASSWORD, type PostgresServer } from '../../connectors/postgres/server.ts';
 import type { Hosts } from './hosts.ts';
 import { poll } from './poll.ts';
+import { BACKLOG, TopicJob, TRICKLE } from './topic-job.ts';
 
 const KEYS = 7;
 const RATE = 2;
@@ -26,6 +28,7 @@ const range = (length: number) => Array.from({ length }, (_, index) => index);
 const linesOf = (text: string) => text.split('\n').slice(0, -1);
 
 export class Workload {
+  readonly topicJob: TopicJob;
   readonly #hosts: Hosts;
   readonly #server: PostgresServer;
   readonly #totals = Array(KEYS).fill(0);
@@ -34,7 +37,8 @@ export class Workload {
   /** The output of the positional job at the last check. */
   #counts: string[] = [];
 
-  constructor(hosts: Hosts, server: PostgresServer) {
+  constructor(hosts: Hosts, server: PostgresServer, broker: Broker) {
+    this.topicJob = new TopicJob(hosts, broker);
     this.#hosts = hosts;
     this.#server = server;
   }
@@ -51,6 +55,7 @@ export class Workload {
     await hosts.ask('fs', 'create', 'signs.csv', signs);
     await hosts.ask('fs', 'create', 'events.jsonl');
     await this.#server.sql(SCHEMA);
+    await this.topicJob.start();
     await this.addInput();
     const stages = '2 2 filter.py Street filter count_by_column.py 1 aggregate';
     await hosts.run(
@@ -84,11 +89,17 @@ export class Workload {
       return `${JSON.stringify({ k, n })}\n`;
     });
     await this.#hosts.ask('fs', 'append', 'events.jsonl', this.#write('more', events.join('')));
-    await this.changeOrders();
+    await this.changeServers();
+  }
+
+  /** Leaves the readers work that the next operation interrupts. */
+  addBacklog() {
+    return this.topicJob.addMinute(BACKLOG);
   }
 
   /** This needs no cluster, so it also runs during operations. */
-  async changeOrders() {
+  async changeServers() {
+    await this.topicJob.addMinute(TRICKLE);
     await this.#server.sql(`INSERT INTO orders (shop, price) SELECT i % ${KEYS}, i FROM generate_series(1, 5) i;
       UPDATE orders SET shop = (shop + 3) % ${KEYS}, price = price + 1 WHERE id = (SELECT max(id) - 7 FROM orders);
       DELETE FROM orders WHERE id = (SELECT min(id) FROM orders)`);
@@ -131,7 +142,8 @@ export class Workload {
     );
     assert.deepEqual(linesOf(await this.#hosts.ask('fs', 'cat', 'counts')).sort(), expected.sort());
     await this.#hosts.ask('verify', 'counts');
-    return `${expected.length} counts and ${this.#expected.length} totals are exact`;
+    const windows = await this.topicJob.finish();
+    return `${expected.length} counts, ${this.#expected.length} totals and ${windows} are exact`;
   }
 
   #untilLines(name: string, count: number) {
