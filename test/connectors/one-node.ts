@@ -17,6 +17,7 @@ export async function startCluster(t: ExecutionContext, place: Place) {
   };
   let node = await start();
   return {
+    run: (...words: string[]) => place.run([...words, ...flags]),
     done: (...words: string[]) => place.done(t, [...words, ...flags]),
     list: <T>(...words: string[]) => place.list<T>(...words, ...flags),
     stop: () => node.kill('SIGTERM'),

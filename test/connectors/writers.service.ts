@@ -40,7 +40,8 @@ def running(order, n=0):
 
 orders = rainstorm.jsonl('orders', follow=True)
 counts, rows, parts = orders.branch(), orders.branch(), orders.branch()
-counts.aggregate({'n': rainstorm.agg.count()}, key='customer', emit='each', name='counts')
+counts.aggregate({'count': rainstorm.agg.count()}, key='customer', emit='each', name='counts')
+counts.transform(lambda result: {'customer': result['customer'], 'n': result['count']})
 counts.to('${table('counts')}', keep='last', key='customer')
 rows.process(running, key='customer', name='rows')
 rows.to('${table('numbered')}')

@@ -10,7 +10,6 @@ import {
   isUpsert,
   type JobSpec,
   type StageSpec,
-  sinkFeeds,
   sinksOf,
   sourcesOfStage,
   sourcesReaching,
@@ -72,22 +71,6 @@ export function statelessUpserting(spec: JobSpec): string[] {
     .flatMap((stage) =>
       stages[stage - 1].part?.mode === 'stateless' ? stages[stage - 1].name : [],
     );
-}
-
-/** The upsert sinks of a Python file in which one key may get results from several tasks of a keyed step. */
-export function sinksOfOtherKeys(
-  spec: JobSpec,
-  { name: stage }: StageSpec,
-  { sinks, steps }: InspectedStream,
-): string[] {
-  const feeds = sinkFeeds(spec, spec.stages.findIndex(({ part }) => part?.of === stage) + 1);
-  return sinks.flatMap(({ name, steps: before }) => {
-    const { key } = feeds[name] ?? {};
-    if (typeof key !== 'object' || key.length === 0) return [];
-    const last = before.map((i) => steps[i]).findLast(({ kind }) => kind !== 'filter');
-    const isOwn = last?.kind === 'aggregate' && last.names.every((field) => key.includes(field));
-    return isOwn ? [] : name;
-  });
 }
 
 /** Which step keeps state in variables of its own, as part of a message; null if none is known to. */

@@ -19,13 +19,8 @@ import {
 import { type DescribedSource, planStream, type StreamDescription } from '../../operator/index.ts';
 import type { DescribedJob } from './describe-job.ts';
 import { expandStreams, type StreamPlan, singlePartPlan } from './expand-streams.ts';
-import {
-  hasMirror,
-  limitTasks,
-  ownStateOf,
-  sinksOfOtherKeys,
-  statelessUpserting,
-} from './limit-tasks.ts';
+import { hasMirror, limitTasks, ownStateOf, statelessUpserting } from './limit-tasks.ts';
+import { type OrderedSinks, orderedSinksOf, storedOrderedSinks } from './ordered-sinks.ts';
 import { hasFixedTasks, isParallel } from './part-settings.ts';
 import { bundledSources, type ReaderChoice, withSeveralReaders } from './several-readers.ts';
 import {
@@ -59,6 +54,7 @@ export interface InputFacts {
   readonly readers?: ReaderChoice;
   /** The written stages of the stored job whose plans have `relayedSources`. */
   readonly relaying?: readonly string[];
+  readonly orderedSinks?: OrderedSinks;
   /** False for an update of a job that may have been stored with several tasks before an upsert sink. */
   readonly ordersUpserts?: boolean;
   /** For a job that is only described: the data format that it has, or will get. */
@@ -78,6 +74,7 @@ export function storedFacts(stored: JobSpec): Omit<InputFacts, 'sources'> {
     replicated: stages.flatMap(({ part }) => (part?.mode === 'replicated' ? part.of : [])),
     readers: bundledSources(stored),
     relaying: stages.flatMap(({ part }) => (part?.plan.relayedSources ? part.of : [])),
+    orderedSinks: storedOrderedSinks(stored),
     ...(queries && { queries }),
   };
 }
@@ -225,7 +222,9 @@ async function planOf(
     )
     .map(({ name }) => name);
   const dataFormat = spec.dataFormat ?? facts.dataFormat;
-  const orderedSinks = dataFormat ? sinksOfOtherKeys({ ...spec, dataFormat }, stage, stream) : [];
+  const orderedSinks = dataFormat
+    ? await orderedSinksOf({ ...job, spec: { ...spec, dataFormat } }, i, facts, clock)
+    : [];
   const order = orderedSinks.length > 0 ? { orderedSinks } : {};
   const relayedSources = mayRelay(stage, stream, facts) ? timedInputs(stream, inputs, facts) : [];
   const relays = relayedSources.length > 0 ? { relayedSources } : {};
