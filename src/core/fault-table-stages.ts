@@ -99,10 +99,10 @@ export const stageFaults = {
     exit: 2,
     says: 'cannot scale {stage}, because it only passes records to a sink and always has one task; run the command for a stage that feeds it',
   },
-  /** {tasks} is the requested number of tasks, and {most} is a limit that would allow it. */
+  /** {tasks} is the requested number of tasks, and {most} is a limit that would allow it. {start} is an option of `run`. */
   STAGE_FULL: {
     domain: 'user',
     exit: 2,
-    says: 'cannot scale {stage} to {tasks} tasks while job {job} is running; set `tasksMax: {most}` for the stage in a job file and run it with --restart',
+    says: 'cannot scale {stage} to {tasks} tasks while job {job} is running; set `tasksMax: {most}` for the stage in a job file and run it with {start}',
   },
 } as const satisfies Record<string, FaultRow>;

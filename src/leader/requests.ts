@@ -223,7 +223,8 @@ function elasticStage(plan: JobPlan, name: string, tasks: number): number {
     throw fault('STAGE_KEEPS_STATE', { stage: name });
   }
   const most = Math.max(stage.tasks, tasks, 2);
-  throw fault('STAGE_FULL', { stage: name, job, most, tasks });
+  const start = part === undefined ? '--restart' : '--from, after `rainstorm savepoint --stop`';
+  throw fault('STAGE_FULL', { stage: part?.of ?? name, job, most, tasks, start });
 }
 
 /** A random UUID (RFC 9562, version 4). */

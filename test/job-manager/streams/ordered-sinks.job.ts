@@ -2,6 +2,7 @@
 import test from 'ava';
 import { startCluster } from '../../connectors/one-node.ts';
 import { Place } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
 
 const script = (result: string, sink: string) => `import rainstorm
 orders = rainstorm.jsonl('orders.jsonl', follow=True)
@@ -44,6 +45,8 @@ test('only code that copies the key saves that part, and an edit keeps the plan'
     const refused = await cluster.run('update', 'copied');
     t.is(refused.code, 2);
     t.regex(refused.stderr, /would now be .*order-rows1/);
+    const fixed = await cluster.run('scale', 'copied', 'copied', '1');
+    t.regex(oneLine(fixed.stderr), /cannot scale copied to 1 .*`tasksMax: 2`.* with --from, after/);
     t.deepEqual((await cluster.list<Listed>('jobs')).map(isOrdered), [false, true]);
   } finally {
     await cluster.stop();
