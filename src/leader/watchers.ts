@@ -64,6 +64,8 @@ export class Watchers {
 
   /** @throws Fault JOB_UNKNOWN */
   async whenResting(job: string): Promise<JobView> {
+    // The state of a leader that has ended lacks the decisions that its successor has committed.
+    if (this.#ended !== null) throw this.#ended.reason;
     for (;;) {
       if (this.#isAtRest(job)) return this.#viewOf(job);
       await this.#nextChange(job);

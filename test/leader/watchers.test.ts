@@ -24,3 +24,13 @@ test('changes make no views but the one that is shown', async (t) => {
   t.is((await resting).state, 'finished');
   t.is(views, 1);
 });
+
+test('a leader that has ended does not answer from its last state', async (t) => {
+  const state: JobState = 'suspended';
+  const view = () => ({ state }) as JobView;
+  const watchers = new Watchers(new ManualClock(), { view, state: () => state });
+  t.like(await watchers.whenResting('j'), { state });
+  const reason = new Error('another node leads');
+  watchers.end(reason);
+  await t.throwsAsync(watchers.whenResting('j'), { is: reason });
+});

@@ -108,8 +108,10 @@ class SavepointWriter {
     const { leader, fs } = this.#options;
     const { id } = this.#plan;
     const final = savepointFileName(id, FINAL);
-    if (endedAtSavepoint(this.#record) && (await lengthOf(fs, final)) !== null)
+    if (endedAtSavepoint(this.#record) && (await lengthOf(fs, final)) !== null) {
+      await leader.whenEnded(id); // the previous leader may only have begun to cancel it
       return this.#taken(final, true);
+    }
     this.#checkCanBeSaved(null);
     // The runs that share a local data directory may still be connecting to its new owner.
     if (this.#plan.spec.names === 'hydfs') leader.requireFeature('savepoints', 'take a savepoint');
@@ -316,6 +318,9 @@ class SavepointWriter {
       );
       notes.push(...problems.map((problem) => `warning: ${problem}`));
     }
+    // On a cluster, only a leader that was lost during a pause (6) or an earlier savepoint leaves a job suspended.
+    if (plan.spec.names === 'hydfs' && this.#record.state === 'suspended')
+      notes.push('warning: the job is suspended; repeat its `rainstorm run` command to resume it');
     const open = await this.#options.letters.countOpen(plan.id);
     if (open > 0) {
       const subject = open === 1 ? '1 dead letter is' : `${open} dead letters are`;
