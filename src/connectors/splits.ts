@@ -106,6 +106,11 @@ export class Splits {
     return this.#ready.size === 0 || this.#ready.size < this.#all.size;
   }
 
+  /** The round has a further piece, before which the consumer's watermark hardly moves. */
+  get isMidRound(): boolean {
+    return this.#queue.some((split) => this.#ready.has(split));
+  }
+
   /** `next` returned null only because it waits for the consumer (2). */
   get isBlocked(): boolean {
     return this.#isBlocked;

@@ -41,6 +41,8 @@ export interface Bundle {
   readonly lastSeq: number;
   /** How many stages the job had for the previous bundle, and has for this one. An edit may add consumers. */
   readonly stages: readonly [before: number, now: number];
+  /** Its source reads splits in rounds (`connectors/splits.ts`), and the round has further pieces. */
+  readonly isMidRound?: true;
 }
 
 /** The bundle that a reader's output results from; `final` for what the reader emits at the end of its input. */
@@ -52,6 +54,8 @@ export type BundleShare =
       readonly isStart?: true;
       /** It gets no further block of this bundle. */
       readonly isLast?: true;
+      /** As in its `Bundle`. */
+      readonly isMidRound?: true;
     };
 
 export interface SplitNotice {

@@ -131,6 +131,21 @@ test('consecutive bundles of several readers share a batch', (t) => {
   t.deepEqual(batchesOf(queue), ['1 0 1']);
 });
 
+test('a round is awaited until all of its bundles have arrived', (t) => {
+  const { queue, add } = consumer();
+  const arrivals: [number, BundleShare][] = [
+    [1, { number: 5, isLast: true, isMidRound: true }],
+    [0, { number: 4, isLast: true, isMidRound: true }],
+    [1, { number: 7, isLast: true }],
+    [0, { number: 6, isLast: true, isMidRound: true }],
+  ];
+  const awaited = arrivals.map(([reader, share]) => {
+    add(reader, share);
+    return queue.endsMidRound;
+  });
+  t.deepEqual(awaited, [false, true, true, false]);
+});
+
 test('the results of retried letters wait for no bundle, and share no batch', (t) => {
   const { queue, add } = consumer();
   add(0);

@@ -14,8 +14,8 @@ function gatheringAfter(blockSizes: readonly number[]) {
     resumed += 1;
   });
   for (const size of blockSizes) gathering.taken({ tuples: 2 * size, blocks: [{}, {}] }, WAIT_MS);
-  const holds = ({ tuples = 1, bytes = 1, tuplesMax = 50_000 } = {}): boolean =>
-    gathering.holds({ queued: { tuples, bytes }, credit: CREDIT }, tuplesMax);
+  const holds = ({ tuples = 1, bytes = 1, tuplesMax = 50_000, awaitsRound = false } = {}) =>
+    gathering.holds({ queued: { tuples, bytes }, credit: CREDIT, awaitsRound }, tuplesMax);
   return { clock, holds, resumed: () => resumed };
 }
 
@@ -38,4 +38,20 @@ test('input that nearly fills a batch, or half of a credit, does not wait', (t) 
   t.false(holds({ tuples: 7000 }));
   t.false(holds({ tuples: 90, tuplesMax: 100 }));
   t.false(holds({ bytes: CREDIT / 2 }));
+});
+
+test('a steady flow waits for the rest of a round, until nothing more arrives for a second', (t) => {
+  const { clock, holds, resumed } = gatheringAfter(STEADY);
+  for (const tuples of [1000, 4000, 7000]) {
+    t.true(holds({ tuples, bytes: CREDIT, awaitsRound: true }));
+    clock.advance(999);
+  }
+  t.deepEqual([holds({ tuples: 7000, awaitsRound: true }), resumed()], [true, 1]);
+  clock.advance(1);
+  t.deepEqual([holds({ tuples: 7000, awaitsRound: true }), resumed()], [false, 2]);
+});
+
+test('neither a full batch nor a quiet stream waits for a round', (t) => {
+  t.false(gatheringAfter(STEADY).holds({ tuples: 100, tuplesMax: 100, awaitsRound: true }));
+  t.false(gatheringAfter([5, 5, 5, 5]).holds({ awaitsRound: true }));
 });

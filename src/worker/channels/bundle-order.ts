@@ -25,10 +25,12 @@ export interface Readers {
 export type NextBundles = Readonly<Record<number, number>>;
 
 export class BundleOrder {
+  readonly #all: readonly Readers[];
   readonly #readersOf = new Map<number, Readers>();
   readonly #next: Record<number, number>;
 
   constructor(all: readonly Readers[] = [], next: NextBundles = {}) {
+    this.#all = all;
     this.#next = { ...next };
     for (const readers of all) {
       for (const producer of readers.producers) this.#readersOf.set(producer, readers);
@@ -53,6 +55,22 @@ export class BundleOrder {
     if (readers === undefined || share === undefined) return true;
     if (share === 'final') return readers.producers.every(isPastBundles);
     return share.isStart === true || share.number === this.#next[readers.stage];
+  }
+
+  /**
+   * Whether the bundles that can be taken from some readers end in the middle of a round of their source.
+   * @param sharesOf the shares of the waiting blocks of a producer
+   */
+  endsMidRound(sharesOf: (producer: number) => readonly (BundleShare | undefined)[]): boolean {
+    return this.#all.some(({ stage, producers }) => {
+      const shares = producers.flatMap(sharesOf).filter((share) => typeof share === 'object');
+      const endings = shares.filter(({ isLast }) => isLast);
+      const lastShares = new Map(endings.map((share) => [share.number, share]));
+      const first = this.#next[stage];
+      let number = first;
+      while (lastShares.get(number)?.isMidRound) number += 1;
+      return number > first && !lastShares.has(number);
+    });
   }
 
   /** A block has been taken whole. Returns what has to be logged with it, if it completes a bundle (M2). */

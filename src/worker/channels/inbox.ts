@@ -161,6 +161,11 @@ export class Inbox {
     return this.#queue.queued;
   }
 
+  /** The rest of a round of splits will follow the queued blocks, and no producer is short of credit for it. */
+  get awaitsRound(): boolean {
+    return this.#queue.endsMidRound && this.#queue.laneBytesMax < this.credit / 2;
+  }
+
   /** Waiting longer would not make the next batch larger. */
   get hasLargeBatch(): boolean {
     return this.#queue.hasLargeBatch;

@@ -181,6 +181,18 @@ export class InputQueue {
     return { tuples, bytes };
   }
 
+  /** The most bytes that wait from one producer. */
+  get laneBytesMax(): number {
+    return Math.max(0, ...this.#open.map(({ bytes }) => bytes));
+  }
+
+  /** What can be taken from several readers ends in the middle of a round of their source's splits. */
+  get endsMidRound(): boolean {
+    return this.#order.endsMidRound((reader) =>
+      this.#lanes[reader].items.map(({ share }) => share),
+    );
+  }
+
   /** Waiting longer would not make the next batch larger. */
   get hasLargeBatch(): boolean {
     const next = this.#oldest()?.items[0].item;

@@ -66,6 +66,8 @@ export interface BundlesOptions {
   readonly count: BundleCount | undefined;
   readonly assigned: readonly SlotAssignment[];
   readonly now: () => number;
+  /** Whether the source is in the middle of a round of its splits. */
+  readonly isMidRound?: () => boolean;
 }
 
 export class Bundles {
@@ -132,7 +134,8 @@ export class Bundles {
     const lastSeq = bundled.reduce((seq, { count }) => seq + count, placedSeq);
     const { made: number, stages: before } = this.count;
     const stages = [before, this.#options.plan.spec.stages.length] as const;
-    const bundle = { number, shift: placedInAll - placedSeq, lastSeq, stages };
+    const round = this.#options.isMidRound?.() === true && { isMidRound: true as const };
+    const bundle = { number, shift: placedInAll - placedSeq, lastSeq, stages, ...round };
     this.count = { made: number + 1, stages: stages[1] };
     reader.unacked.push({ lastSeq, records, sentAt: this.#options.now() });
     return bundled.map(({ count, bytes }) => {

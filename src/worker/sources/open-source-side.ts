@@ -127,6 +127,7 @@ export async function openSourceSide(
     count: start.state.progress.bundles,
     assigned: slots.assigned,
     now: () => services.clock.now(),
+    isMidRound: () => source.splits?.isMidRound === true,
   });
   if (bundles !== null) readers?.use(bundles, ports);
 

@@ -28,7 +28,9 @@ export class BundleOutputs {
    * `staged`, whose inputs are from `bundle`, with labelled outputs. If those are its last inputs, each consumer gets
    * a block that says so. A stage that is newer than the bundle gets nothing.
    */
-  labelled(staged: StagedBatch, { number, lastSeq, stages: [before, now] }: Bundle): StagedBatch {
+  labelled(staged: StagedBatch, bundle: Bundle): StagedBatch {
+    const { number, lastSeq, isMidRound } = bundle;
+    const [before, now] = bundle.stages;
     const isComplete = staged.inputs.some((input) => input.tuples > 0 && input.lastSeq === lastSeq);
     const isWanted = ({ port }: StagedOutput): boolean => this.#stages[port] <= now;
     const fillers = isComplete ? this.#fillersAfter(staged.outputs).filter(isWanted) : [];
@@ -40,6 +42,7 @@ export class BundleOutputs {
         number,
         ...(this.#stages[block.port] > before && { isStart: true as const }),
         ...(isComplete && lastOfPort.get(block.port) === block && { isLast: true as const }),
+        ...(isMidRound && { isMidRound }),
       };
       return { ...block, bytes: withNotice(block.bytes, { ofBundle }) };
     });

@@ -7,6 +7,8 @@
  *     single burst are not delayed.
  * G2  The wait begins when a batch is taken, and ends after a time that follows the cost of a commit.
  * G3  It also ends when a batch is nearly full, or a producer's credit could soon be used up.
+ * G4  Records that are read for event time also wait for the rest of their round (`connectors/splits.ts`). The operator
+ *     could only store them until then, and would log each of them and its removal.
  */
 import type { Clock, Timer } from '../../core/index.ts';
 import { BLOCK_BYTES, BLOCK_TUPLES_MAX } from '../../tuples/index.ts';
@@ -22,12 +24,17 @@ const LARGE_TUPLES = 128;
 const STEADY_BATCHES = 4;
 /** The share of the limit on a batch's records from which it is nearly full (G3). */
 const NEARLY_FULL = 0.75;
+/** The longest wait for more of a round (G4), whose source may have stopped in the middle of it. */
+const ROUND_PAUSE_MS = 1000;
 
 export class InputGathering {
   readonly #clock: Clock;
   readonly #resume: () => void;
   #largeBatches = 0;
   #timer: Timer | null = null;
+  #roundTimer: Timer | null = null;
+  /** How many records were queued when that timer began. */
+  #roundTuples = 0;
 
   /** Null without parallel producers, and for a query, which combines batches itself. */
   static of(context: TaskContext, resume: () => void): InputGathering | null {
@@ -55,15 +62,32 @@ export class InputGathering {
   }
 
   /** Whether the queued input should wait, when a batch may have `tuplesMax` records. */
-  holds(inbox: Pick<Inbox, 'queued' | 'credit'>, tuplesMax: number): boolean {
-    if (this.#timer === null) return false;
+  holds(inbox: Pick<Inbox, 'queued' | 'credit' | 'awaitsRound'>, tuplesMax: number): boolean {
+    if (this.#largeBatches < STEADY_BATCHES) return false;
     const { queued, credit } = inbox;
-    const isNearlyFull = queued.tuples >= NEARLY_FULL * Math.min(tuplesMax, BLOCK_TUPLES_MAX);
+    const fullTuples = Math.min(tuplesMax, BLOCK_TUPLES_MAX);
+    if (queued.tuples < fullTuples && inbox.awaitsRound) return this.#holdsForRound(queued.tuples);
+    if (this.#timer === null) return false;
+    const isNearlyFull = queued.tuples >= NEARLY_FULL * fullTuples;
     return !isNearlyFull && queued.bytes < Math.min(credit, BLOCK_BYTES) / 2;
+  }
+
+  #holdsForRound(tuples: number): boolean {
+    if (tuples === this.#roundTuples) return this.#roundTimer !== null;
+    this.#roundTuples = tuples;
+    this.#roundTimer?.cancel();
+    this.#roundTimer = this.#clock.timer(ROUND_PAUSE_MS, () => {
+      this.#roundTimer = null;
+      this.#resume();
+    });
+    return true;
   }
 
   close(): void {
     this.#timer?.cancel();
     this.#timer = null;
+    this.#roundTimer?.cancel();
+    this.#roundTimer = null;
+    this.#roundTuples = 0;
   }
 }
