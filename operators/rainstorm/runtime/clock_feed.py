@@ -21,7 +21,7 @@ from struct import pack, unpack
 from time import time_ns
 
 from ..graph.time import AHEAD_MICROSECONDS, ARRIVAL
-from .chunk import NEVER
+from .chunk import CHUNK_RECORDS, NEVER
 from .messages import NOTICE, TIMES, TIMES_END, message
 from .operator import Operator
 
@@ -58,6 +58,8 @@ class ClockFeed(Operator):
         self.changed: dict[tuple[int, str], int] = {}  # by input and split, the newest times that are not reported
         self._outlet = outlet
         self._has_seen_present = False
+        if self.keeps_times and context.chunk_records:  # every task of the clock has a fixed cost for each chunk
+            context.chunk_records = CHUNK_RECORDS
 
     def notify(self, index: int, notice: dict[str, Any], is_after: bool) -> None:
         is_own = index >= 0 and self.context.inputs[index].source is self.clock.source
