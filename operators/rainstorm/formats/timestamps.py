@@ -8,7 +8,7 @@ next minute, as in Unix time.
 from __future__ import annotations
 
 import re
-from datetime import date, datetime, timedelta
+from datetime import date, datetime, timedelta, timezone
 from functools import cache
 
 TYPE_CHECKING = False
@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 SECOND = 1_000_000
 DAY = 86400 * SECOND
 EPOCH = datetime(1970, 1, 1)
+UTC_EPOCH = EPOCH.replace(tzinfo=timezone.utc)
 EPOCH_DAY = EPOCH.toordinal()
 MICROSECOND = timedelta(microseconds=1)
 
@@ -164,6 +165,8 @@ def of_datetime(value: datetime) -> int:
     """`utcoffset` honours `fold`, which distinguishes the two halves of a repeated hour."""
     if type(value) is datetime and value.tzinfo is None:
         return (value - EPOCH) // MICROSECOND
+    if type(value) is datetime and type(value.tzinfo) is timezone:
+        return (value - UTC_EPOCH) // MICROSECOND
     return (value.replace(tzinfo=None) - EPOCH - (value.utcoffset() or timedelta())) // MICROSECOND
 
 

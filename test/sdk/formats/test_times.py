@@ -68,6 +68,7 @@ class Formats(unittest.TestCase):
         for _ in range(1000):
             when = random_time(dice, 1)
             self.check(format_datetime(when), when)
+            self.check(when, when)
             self.check(when.strftime(dice.choice(['%Y/%m/%d %H:%M:%S %z', '%Y/%m/%d %I:%M:%S %p %z'])), when)
             self.check(when.strftime('%m/%d/%Y %H.%M.%S%z'), when, '%m/%d/%Y %H.%M.%S%z')
 
