@@ -9,7 +9,9 @@ when idle. A few cores cannot show a speed-up, so the script reports the most th
     bound = CPU time of the single node / CPU time of the busiest of N
 
 Bytes written are what Linux counts for the disks of all nodes, with their replicas.
-Not measured: wall time, a network, TLS, more than one voter, the broker, and the `run` command itself.
+With --wait, the first step of a Python job sleeps for each record, as if it ran on a core of its own. The gain in wall
+time then shows whether the tasks really work side by side.
+Not measured: a network, TLS, more than one voter, the broker, and the `run` command itself.
 """
 
 from __future__ import annotations
@@ -38,6 +40,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument('jobs', nargs='*', metavar='JOB', help=f'any of {", ".join(JOBS)} (default: all)')
     parser.add_argument('--nodes', type=int, nargs='+', default=[5], help='the sizes to compare with one node')
     parser.add_argument('--records', type=int, default=1_000_000)
+    parser.add_argument('--wait', type=int, default=0, metavar='MICROSECONDS', help='sleep so long for each record')
     parser.add_argument('--small', action='store_true', help=f'{SMALL_RECORDS} records, without warming up')
     parser.add_argument('--broker', metavar='HOST:PORT', help='use a running broker, and reuse its input topics')
     parser.add_argument('--topic-prefix', default='scale', help='the start of the name of every topic')
@@ -54,8 +57,8 @@ def parse_options() -> argparse.Namespace:
     return options
 
 
-def run_job(cluster: Cluster, broker: Broker, job: str, name: str, records: int) -> Usage:
-    work = JOBS[job](Site(cluster, broker, name, records))
+def run_job(cluster: Cluster, broker: Broker, job: str, name: str, records: int, wait: float = 0) -> Usage:
+    work = JOBS[job](Site(cluster, broker, name, records, wait))
     usage = measure(cluster, name, work.arguments, work.input_bytes)
     if not work.is_right():
         raise SystemExit(f'{name} has a wrong result')
@@ -76,7 +79,7 @@ def print_nodes(title: str, usage: Usage) -> None:
 
 def print_table(options: argparse.Namespace, usages: dict[tuple[str, int], Usage]) -> None:
     smallest = options.nodes[0]
-    heads = ['nodes', 'one node', 'all', 'busiest', 'bound', f'x {smallest} nodes', 'written/input']
+    heads = ['nodes', 'one node', 'all', 'busiest', 'bound', f'x {smallest} nodes', 'written/input', 'wall gain']
     print(f'{"CPU seconds":14}', *(f'{head:>9}' for head in heads))
     for job in options.jobs:
         single = usages[job, 1].total_seconds
@@ -88,6 +91,7 @@ def print_table(options: argparse.Namespace, usages: dict[tuple[str, int], Usage
                 f'{single / usage.busiest_seconds:.2f}',
                 f'{usages[job, smallest].busiest_seconds / usage.busiest_seconds:.2f}',
                 f'{usage.written_bytes / usage.input_bytes:.1f}',
+                f'{usages[job, 1].wall_seconds / usage.wall_seconds:.2f}',
             ]
             remark = ['unreliable'] if usage.restarts or usages[job, 1].restarts else []
             print(f'{job:14}', *(cell.rjust(max(9, len(head))) for cell, head in zip(cells, heads)), *remark)
@@ -107,7 +111,8 @@ def main() -> None:
                 for job in options.jobs:
                     if not options.small:
                         run_job(cluster, broker, job, f'warm-{job}-{size}', min(WARM_UP_RECORDS, options.records))
-                    usages[job, size] = run_job(cluster, broker, job, f'{job}-{size}', options.records)
+                    name = f'{job}-{size}'
+                    usages[job, size] = run_job(cluster, broker, job, name, options.records, options.wait / 1e6)
                     print_nodes(f'{job}: {options.records:,} records, {size} node(s)', usages[job, size])
     print_table(options, usages)
 

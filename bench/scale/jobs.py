@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import time
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable
@@ -18,6 +19,8 @@ ITEMS = 5000
 PAGES = 200
 REQUESTS_PER_SECOND = 200
 FIRST_SECOND = 1_767_225_600
+# One in so many records waits for all of them, because a short sleep is inexact.
+WAIT_RECORDS = 97
 
 Order = dict[str, Any]
 Totals = dict[Hashable, tuple[int, int]]
@@ -31,6 +34,7 @@ def score(order):
     risk = order['id']
     for _ in range(%d):
         risk = (risk * 31 + 7) %% 1009
+    # wait for order['id']
     return {'user': order['user'], 'cents': order['cents'], 'risk': risk}
 
 @orders.process(key='user')
@@ -55,6 +59,7 @@ requests = rainstorm.lines()
 def parse(line):
     client, at, method, target, status, size, agent = REQUEST.match(line).groups()
     at = datetime.strptime(at, '%d/%b/%Y:%H:%M:%S %z')
+    # wait for int(size)
     return {'page': target.partition('?')[0], 'at': at, 'size': int(size)}
 
 @requests.aggregate(key='page', time='at', every='1min', late='5s')
@@ -75,9 +80,14 @@ class Site:
     broker: Broker
     name: str
     records: int
+    wait_seconds: float
+    """For each record, in the first step of a Python job."""
 
     def program(self, suffix: str, text: str) -> list[str]:
         """Writes the job's file. Returns the arguments that run it with a task for each node."""
+        if self.wait_seconds:
+            waiting = rf'if (\1) % {WAIT_RECORDS} == 0: time.sleep({WAIT_RECORDS * self.wait_seconds})'
+            text = re.sub('# wait for (.*)', waiting, text).replace('import rainstorm', 'import time, rainstorm')
         (self.cluster.folder / f'{self.name}{suffix}').write_text(text)
         return ['--tasks', str(self.cluster.size), f'{self.name}{suffix}']
 
