@@ -40,6 +40,9 @@ Repaired = Union[bytes, ValueError, None]
 _BUFFER_BYTES_MIN = 1 << 16
 # Threads share a batch in parts of at least this size.
 PART_BYTES = 512 << 10
+# Each part of CSV has a fixed cost, so parts double up to this many times that size, while enough remain to share.
+_PART_GROWTH_MAX = 8
+_GROWN_PARTS_MIN = 8
 # A batch gets one thread for each so many parts.
 _PARTS_PER_THREAD = 4
 # Reading keeps the order of the rows, so it uses several cores even if the query has a single thread.
@@ -403,6 +406,8 @@ def _part_bytes(blocks: Blocks) -> int | None:
     """
     step = PART_BYTES // 4
     size = size_of(blocks)
+    while 4 * step < _PART_GROWTH_MAX * PART_BYTES and 8 * step * _GROWN_PARTS_MIN <= size:
+        step *= 2
     while 4 * step < size:
         if all(_has_newline_every(step, block) for block in blocks):
             return 4 * step
