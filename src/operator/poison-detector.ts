@@ -4,9 +4,9 @@
  * 1. When a process dies, every input that it was given and did not answer is a suspect.
  * 2. Suspects are given to the next process in groups of 1, 2, 4, ..., each group waiting for the
  *    answers of the one before. If the death was an accident, a few round trips clear all.
- * 3. If a group dies too, its inputs are given one at a time. So an input is only ever convicted of
- *    deaths that happened while it was the only unanswered one, or when the shim said exactly which
- *    one it was; and the last of them always happened while it was alone.
+ * 3. If a group dies too, its inputs are given one at a time, or a very large one in smaller groups.
+ *    So an input is only ever convicted of deaths that happened while it was the only unanswered one,
+ *    or when the shim said exactly which one it was; and the last of them always happened while it was alone.
  * 4. `limit` convictions make it dead. The other suspects are free again: with a second poison among them, the
  *    operator dies again.
  */
@@ -15,8 +15,9 @@ import { headlineOf } from '../job/index.ts';
 import { quoteTrace } from './stderr-tail.ts';
 import type { DeadInput } from './types.ts';
 
-/** Largest group of suspects; beyond that nothing is gained. */
+/** Largest group of suspects, unless they would fill more than `GROUPS_MAX`, as the backlog of a query does. */
 const GROUP_MAX = 1024;
+const GROUPS_MAX = 64;
 
 export interface Death {
   /** Place of the first unanswered input. */
@@ -33,6 +34,7 @@ export class PoisonDetector {
   #from = 0;
   #to: number;
   #group = 1;
+  #groupMax = GROUP_MAX;
   #growing = true;
   #strikes = 0;
   #strikePlace = -1;
@@ -60,7 +62,7 @@ export class PoisonDetector {
   cleared(answered: number): void {
     if (!this.isCareful || answered <= this.#from) return;
     this.#from = answered;
-    if (this.#growing) this.#group = Math.min(GROUP_MAX, this.#group * 2);
+    if (this.#growing) this.#group = Math.min(this.#groupMax, this.#group * 2);
   }
 
   /** A process died; `dead` when input `first` is to be given up. */
@@ -73,7 +75,8 @@ export class PoisonDetector {
       this.#from = this.#to = 0;
       return 'dead';
     }
-    this.#growing = !exact && !this.isCareful;
+    this.#growing = !exact && (!this.isCareful || end - first > GROUP_MAX);
+    this.#groupMax = Math.max(GROUP_MAX, Math.ceil((end - first) / GROUPS_MAX));
     this.#from = first;
     this.#to = exact ? first + 1 : end;
     this.#group = 1;

@@ -15,7 +15,7 @@ function simulate(
   count: number,
   world: World,
   blame = new PoisonDetector(3),
-): { dead: number[]; deaths: number } {
+): { dead: number[]; deaths: number; sends: number } {
   const dead: number[] = [];
   let [answered, deaths, sends] = [0, 0, 0];
   const skip = (place: number): number => (dead.includes(place) ? skip(place + 1) : place);
@@ -43,7 +43,7 @@ function simulate(
     answered = skip(answered);
     if (blame.died({ first: answered, end: sent, exact }) === 'dead') dead.push(answered);
   }
-  return { dead, deaths };
+  return { dead, deaths, sends };
 }
 
 test('exactly the poisons are given up, whatever is lost and whatever dies by accident', (t) => {
@@ -86,6 +86,13 @@ test('an accident among many inputs costs few round trips', (t) => {
   const { dead, deaths } = simulate(10_000, world);
   t.deepEqual(dead, []);
   t.is(deaths, 1);
+});
+
+test("a poison in a query's backlog of millions is found in about a thousand round trips", (t) => {
+  const world = { poisons: new Set([2_999_000]), accidents: new Set<number>(), exact: false };
+  const { dead, sends } = simulate(3_000_000, { ...world, lost: 3_000_000 });
+  t.deepEqual(dead, [2_999_000]);
+  t.true(sends < 1500, `${sends}`);
 });
 
 test('inputs that are no records do not end a run of deaths', (t) => {
