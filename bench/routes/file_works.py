@@ -140,6 +140,10 @@ def sum_of_csv(job: Job) -> Outcome:
     return _query(job, SUM.format(job.orders('orders.csv', 1_000_000)))
 
 
+def sum_of_large_csv(job: Job) -> Outcome:
+    return _query(job, SUM.format(job.orders('many.csv', 8_000_000)))
+
+
 def sum_of_parquet(job: Job) -> Outcome:
     return _query(job, SUM.format(job.orders('narrow.parquet', 8_000_000, 'country, status, quantity, price')))
 

@@ -92,7 +92,7 @@ LARGE_QUERIES = [
     Route(
         'strict-insertion', 'sum_of_parquet', 'sql/run/intake.py', 'not (is_staging_faster or self.has_join)', 'False'
     ),
-    Route('plain-csv', 'sum_of_csv', 'runtime/query/tables.py', 'plain_csv(data, csv)', 'None'),
+    Route('plain-csv', 'sum_of_csv', 'runtime/query/tables.py', "plain_csv(data, csv, form.get('initials'))", 'None'),
 ]
 SMALL_FLUSHES = [
     Route(
@@ -130,6 +130,7 @@ SMALL_FLUSHES = [
     Route('indexes', 'changes_of_large_state', 'sql/run/indexes.py', 'store.can_be_indexed', 'False'),
 ]
 FILES = [
+    Route('local-ranges', 'sum_of_large_csv', 'connectors/text/text-source.ts', 'options.sendsLocalRanges', 'false'),
     Route('text-blocks', 'compiled_filter', 'kernels/source-format.ts', 'takesLines(spec, index)', 'false'),
     Route(
         'read-row-groups', 'sum_of_parquet', 'connectors/text/parquet-records.ts', 'await reader.stored(most)', 'null'

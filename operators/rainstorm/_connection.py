@@ -158,7 +158,7 @@ def serve(graph: Graph, caller: FrameType) -> None:
     except (BrokenPipeError, ConnectionResetError):
         sys.exit(0)  # the engine has gone
     with kept_bytecode(), Bundle('worker'):
-        from ._errors import NarrowTypesError, SpillError
+        from ._errors import NarrowTypesError, SourceChangedError, SpillError
         from .hosts.worker import Worker
         from .runtime.context import RetryUnsafeError, Rollback, UnsupportedError
         from .state.errors import UnreadableStateError, UnserializableStateError
@@ -188,6 +188,9 @@ def serve(graph: Graph, caller: FrameType) -> None:
         sys.exit(1)
     except SpillError as error:
         connection.write('refused', step='', reason=str(error), cause='spill')
+        sys.exit(1)
+    except SourceChangedError as error:
+        connection.write('refused', step=error.path, reason=str(error), cause='changed')
         sys.exit(1)
     except IncompatibleStateError as error:
         connection.write('refused', step=error.step, reason=error.reason, cause='grouping',

@@ -15,3 +15,11 @@ class NarrowTypesError(UnsupportedError):
 
 class SpillError(BaseException):
     """State cannot spill to disk. No record is at fault, and an `Exception` would become a dead letter."""
+
+
+class SourceChangedError(BaseException):
+    """A file no longer has the records of a range. No record is at fault, so it is no `Exception` either."""
+
+    def __init__(self, path: str, how: str) -> None:
+        super().__init__(how)
+        self.path = path

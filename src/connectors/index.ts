@@ -204,6 +204,7 @@ export {
   specOfFurtherFile,
   withDecompression,
 } from './text/file-spec.ts';
+export { blankLocalRange, readLocalRange } from './text/local-ranges.ts';
 export { SourceText, type TextExtent } from './text/source-text.ts';
 export { extentOf } from './text/text-extent.ts';
 export { hasCrc, type TextPosition } from './text/text-identity.ts';

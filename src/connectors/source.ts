@@ -271,6 +271,8 @@ export interface SourceOptions {
   readonly isReopened?: boolean;
   /** The source calls this after `waiting`, when there may be more. */
   readonly arrived: () => void;
+  /** Its consumer can read ranges of a local file itself (`text/local-ranges.ts`). */
+  readonly sendsLocalRanges?: boolean;
 
   // The remaining options are for external systems.
 

@@ -412,7 +412,7 @@ export {
   writtenBy,
 } from './sink-writers.ts';
 export type { SlotOwner, SourceName } from './slot-owner.ts';
-export { sendsRanges } from './source-ranges.ts';
+export { sendsLocalRanges, sendsRanges } from './source-ranges.ts';
 export { specFingerprint, storedSpec, WRITTEN } from './spec-defaults.ts';
 export {
   PART_MODES,

@@ -72,6 +72,7 @@ export { type MergeArgs, type MergePart, mergeBlocks } from './merge-blocks.ts';
 export { encodeRowGroup, type LeafChunk, type RowGroup } from './parquet/row-group.ts';
 export type { ColumnShape } from './parquet/shredder.ts';
 export type { StageRoutes, TupleRoutes } from './partitioner.ts';
+export { plainLines } from './plain-lines.ts';
 export {
   arrayJson,
   asBoolean,

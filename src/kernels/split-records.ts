@@ -99,7 +99,7 @@ function split({ format, ...given }: SplitRecordsArgs): SplitSourceResult {
 }
 
 /** The text of a table with its quotes as RFC 4180 has them. */
-function asMeant(
+export function asMeant(
   { chunk, final }: Pick<SplitSourceArgs, 'chunk' | 'final'>,
   format: RecordFormat | undefined,
 ): Uint8Array {

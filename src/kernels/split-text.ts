@@ -24,7 +24,7 @@ import { bytesOf } from './growable.ts';
 import type { SplitSourceArgs, SplitSourceResult } from './split-source.ts';
 
 /** Text at which a block closes. */
-const TEXT_BYTES = 4 * 1024 * 1024;
+export const TEXT_BYTES = 4 * 1024 * 1024;
 const LF = 10;
 const CR = 13;
 const QUOTE = 34;
@@ -98,7 +98,7 @@ function crBits(word: number): number {
 }
 
 /** The number of rows in a text without CR, or -1 if a quote is not closed. */
-function countRows(text: Buffer, delimiter: string): number {
+export function countRows(text: Buffer, delimiter: string): number {
   let rows = 0;
   for (let at = 0; at < text.length; at++, rows++) {
     at = endOfRow(text, at, delimiter);

@@ -6,7 +6,7 @@
  * partition of a source.
  */
 import type { OutlierRun } from '../job/index.ts';
-import type { OffsetRun, RecordLayout, SplitNotice } from '../tuples/index.ts';
+import type { LocalRange, OffsetRun, RecordLayout, SplitNotice } from '../tuples/index.ts';
 
 /** By part name, how the keys of a keyed part are divided among its tasks. */
 export type PartSlots = Readonly<
@@ -30,6 +30,8 @@ export interface BatchTags {
   readonly layout?: RecordLayout;
   /** The data is columns (`tuples/columns.ts`) instead of text. */
   readonly columnar?: true;
+  /** The data is empty, and the process reads the records from a file. They follow `skip` lines of the range. */
+  readonly range?: LocalRange & { readonly skip?: number };
   /** The single record is empty and is not data. */
   readonly marker?: true;
   /** With `marker`: the producer has ended. */
@@ -62,12 +64,13 @@ export interface BatchTags {
 /** The tags of a batch without its first `skipped` records. */
 export function tagsAfter(tags: BatchTags | undefined, skipped: number): BatchTags | undefined {
   if (tags === undefined || skipped === 0) return tags;
-  const { position, line, lines } = tags;
+  const { position, line, lines, range } = tags;
   return {
     ...tags,
     ...(position !== undefined && { position: position + skipped }),
     ...(line !== undefined && { line: line + skipped }),
     ...(lines !== undefined && { lines: lines.slice(skipped) }),
+    ...(range !== undefined && { range: { ...range, skip: (range.skip ?? 0) + skipped } }),
   };
 }
 

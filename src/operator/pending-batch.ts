@@ -129,12 +129,12 @@ export class PendingBatch {
 
   /** The key of input `index`, for sentences. */
   keyOf(index: number): string {
-    return this.#inputs.keyOf(this.#cut(index, index + 1), this.tags);
+    return this.#inputs.keyOf(this.#cut(index, index + 1), tagsAfter(this.tags, index));
   }
 
   /** Input `index`, for sentences. */
   quote(index: number): string {
-    return this.#inputs.quote(this.#cut(index, index + 1), this.tags);
+    return this.#inputs.quote(this.#cut(index, index + 1), tagsAfter(this.tags, index));
   }
 
   /** Hands over the answers that were not yet; `rest` are those that follow. */

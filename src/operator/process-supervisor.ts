@@ -295,6 +295,8 @@ export class ProcessSupervisor {
 
   /** The process has violated the protocol, or has refused to continue. */
   #onBreach(session: Session, { answer, line, expected, tooLong, refused }: AnswerBreach): void {
+    if (refused?.cause === 'changed')
+      return this.#fail('SOURCE_CHANGED', { source: refused.step, how: refused.reason });
     if (refused !== undefined) return this.#fail(REFUSAL_FAULTS[refused.cause], refused);
     const isEnding = this.#phase.kind === 'ending';
     const key = isEnding ? AT_THE_END : this.#queue.keyOf(answer - session.taken);

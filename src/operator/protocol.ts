@@ -64,11 +64,12 @@ export interface Breach {
   readonly expected: string;
 }
 
-/** Why a stream cannot continue. `step` names the step or variable concerned, if there is one. */
+/** Why a stream cannot continue. `step` names the step, variable or file concerned, if there is one. */
 export interface Refusal {
   readonly cause:
     | 'state'
     | 'source'
+    | 'changed'
     | 'own-state'
     | 'retry'
     | 'grouping'

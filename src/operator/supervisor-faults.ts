@@ -26,6 +26,7 @@ export type SupervisorFault = Extract<
   | 'OPERATOR_SPILL_FAILED'
   | 'OPERATOR_GRAPH_REFUSED'
   | 'QUERY_TYPE_TOO_NARROW'
+  | 'SOURCE_CHANGED'
   | 'OPERATOR_CRASH_UNTRACED'
   | 'OPERATOR_STOPPED_EARLY'
   | 'OPERATOR_CRASHES_ALWAYS'
@@ -62,7 +63,7 @@ export const REFUSAL_FAULTS = {
   spill: 'OPERATOR_SPILL_FAILED',
   graph: 'OPERATOR_GRAPH_REFUSED',
   types: 'QUERY_TYPE_TOO_NARROW',
-} as const satisfies Record<Refusal['cause'], SupervisorFault>;
+} as const satisfies Record<Exclude<Refusal['cause'], 'changed'>, SupervisorFault>;
 
 /** The start of DuckDB's excerpt of a query, which has a caret under the error. */
 const QUERY_EXCERPT = /\n+LINE \d+: /;

@@ -38,6 +38,7 @@ export {
 } from './columns.ts';
 export { withDoubledRows } from './escaped-rows.ts';
 export { lastBlock, positionBlock } from './last-block.ts';
+export { type LocalRange, localRangeOf } from './local-range.ts';
 export { encodeMessage, Message, MessageKind, Messages } from './messages.ts';
 export {
   type Bundle,

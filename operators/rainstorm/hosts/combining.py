@@ -15,6 +15,11 @@ OUTPUT_BYTES_MAX = 16 << 20
 FIRST_SERVER_BYTES = 4 << 20
 # The most input of one answer.
 INPUT_BYTES_MAX = 28 << 20
+# The same for ranges of files, which take no memory while they wait. A channel's window holds two such answers.
+RANGE_BYTES_MAX = 64 << 20
+# The process and DuckDB each have a copy of them, so they get only a share of the query's memory.
+RANGE_MEMORY_SHARE = 1 / 8
+RANGE_BYTES_MIN = 8 << 20
 # Batches that have to be read record by record reach those limits slowly, so time has a limit too.
 SECONDS_MAX = 0.5
 # A batch of this size comes from a source that is behind, so the next one is worth a short wait.
@@ -33,13 +38,17 @@ class Combination:
     small transactions together, and flushes with a later batch that gets an answer of its own.
     """
 
-    def __init__(self, is_allowed: bool, may_absorb: bool = False, feeds_server: bool = False) -> None:
+    def __init__(
+        self, is_allowed: bool, may_absorb: bool = False, feeds_server: bool = False, memory: int | None = None
+    ) -> None:
         self.is_allowed = is_allowed
         self.may_absorb = may_absorb and not is_allowed
         self.records = 0
         self._bytes = 0
         self._since = 0.0
         self._bytes_max = 0  # the first answer shows how much the query enlarges its input
+        fitting = RANGE_BYTES_MAX if memory is None else int(memory * RANGE_MEMORY_SHARE)
+        self._range_bytes_max = max(RANGE_BYTES_MIN, min(RANGE_BYTES_MAX, fitting))
         self._result_bytes_max = FIRST_SERVER_BYTES if feeds_server else OUTPUT_BYTES_MAX
 
     def accepts(self, head: dict[str, Any]) -> bool:
@@ -54,12 +63,13 @@ class Combination:
         can_wait = transaction == 'open' or (transaction == 'end' and has_time)
         return can_wait and self._bytes + size < BACKLOG_BYTES
 
-    def add(self, size: int) -> bool:
+    def add(self, size: int, is_range: bool = False) -> bool:
         """Count the bytes of a batch. True if there is room for another."""
         if not self.records:
             self._since = monotonic()
         self._bytes += size
-        return self._bytes < self._bytes_max and monotonic() < self._since + SECONDS_MAX
+        limit = min(self._bytes_max, self._range_bytes_max if is_range else INPUT_BYTES_MAX)
+        return self._bytes < limit and monotonic() < self._since + SECONDS_MAX
 
     def patience(self, is_in_transaction: bool) -> float:
         """The seconds to wait for another batch. Within a transaction, an answer would only log unflushed rows."""
@@ -73,6 +83,6 @@ class Combination:
         if self._bytes:
             by_output = OUTPUT_BYTES_MAX * self._bytes // max(size, 1)
             by_results = self._result_bytes_max * self._bytes // max(result_bytes, 1)
-            self._bytes_max = min(INPUT_BYTES_MAX, by_output, by_results)
+            self._bytes_max = min(by_output, by_results)
             self._result_bytes_max += result_bytes // 2
         self.records = self._bytes = 0

@@ -53,6 +53,7 @@ if TYPE_CHECKING:
     from ..runtime.gate import Gate
     from ..runtime.operator import Operator
     from ..state.store import Store
+    from .local_ranges import LocalRanges
     from .protocols import Connection, Head, Progress
     from .stored import StoredState
 
@@ -86,6 +87,7 @@ class Worker(Answering):
         self._has_user_code = True
         self._await_turn: Callable[[], None] | None = None  # set while a batch runs ahead (`replicas.py`)
         self._stored: StoredState | None = None
+        self._ranges: LocalRanges | None = None
         self._slice_records = 1
         self._recycler = Recycler()
 
@@ -110,9 +112,17 @@ class Worker(Answering):
         self._await_turn = await_turn
         if head['kind'] in ('batch', 'end'):
             self.pause.set(not self._has_user_code)
-        handle(head, data)
+        handle(head, self._read_range(head) if 'range' in head else data)
         if head['kind'] == 'open' and (self.graph.timed_tables() or self.graph.fusions):  # the steps have counts
             self.connection.write('described', **describe(self.graph))
+
+    def _read_range(self, head: Head) -> bytes:
+        if self._ranges is None:
+            with kept_bytecode():
+                from .local_ranges import LocalRanges
+
+            self._ranges = LocalRanges()
+        return self._ranges.read(head['range'], head['records'])
 
     def on_open(self, head: Head, _: bytes) -> None:
         self.pause.write = self.connection.write if head.get('mayPause') else None
@@ -158,6 +168,7 @@ class Worker(Answering):
         self._combination = Combination(
             is_allowed=bool(builder.queries) and not graph.user_steps(),
             may_absorb=bool(builder.queries) and _has_steps_only_after_queries(graph),
+            memory=head.get('spill', {}).get('memory'),
             feeds_server=any('postgres' in feed.get('connectors', ()) for feed in head.get('sinks', {}).values()),
         )
         self.context.commits_parts = store.is_logged and bool(builder.queries or builder.histories)
@@ -230,7 +241,7 @@ class Worker(Answering):
         self._run_batch(head, data)
 
         records = head['records']
-        has_room = combination.add(len(data))
+        has_room = combination.add(len(data), is_range='range' in head)
         is_unanswered = self._answered <= 0  # no part of this batch has been answered on the way
         can_share = has_room and is_combinable and is_unanswered and not self._blanks
         if (can_share and self._awaits_next_batch(head)) or (is_absorbed and is_unanswered):
@@ -366,6 +377,8 @@ class Worker(Answering):
             head = {**head, 'layout': {}}
             data = json_lines(data, copy, bool(self.built.queries))
         form, read = self._readers.of_batch(head, data)
+        if 'range' in head:
+            form = {**form, 'initials': bytes(head['range']['initials'])}
         usual = self._readers.usual[producer]
         if index >= 0 and self.runner.take_text(index, data, records, form, read or (lambda: usual(data.decode()))):
             return

@@ -10,6 +10,7 @@ import type {
 } from '../../kernels/index.ts';
 import { BLOCK_TUPLES, TEXT_TUPLES } from '../../tuples/index.ts';
 import type { DecimalCheck } from './decimal-check.ts';
+import { cutLocalRange, type LocalFile } from './local-ranges.ts';
 import type { SourceText } from './source-text.ts';
 import { TextBuffer } from './text-buffer.ts';
 
@@ -36,6 +37,8 @@ export interface RecordCutterOptions {
   readonly scale?: number;
   /** shared by all cutters of a file that needs it */
   readonly decimals?: DecimalCheck | undefined;
+  /** set if the consumer can read ranges of the file itself */
+  readonly localFile?: LocalFile | null;
 }
 
 export interface CutRecords {
@@ -43,6 +46,8 @@ export interface CutRecords {
   readonly blocks: readonly RoutedBlock[];
   /** the text that they took, until more is taken; rows that are no records may have been among it */
   readonly text: Uint8Array;
+  /** the CRC-32 of that text, if it is known already */
+  readonly crc?: number;
   /** how far they move the offset */
   readonly length: number;
   /** their size, decompressed */
@@ -128,10 +133,21 @@ export class RecordCutter {
     if (this.#hasRemainder) await buffer.fill(this.limit);
     this.#hasRemainder = false;
     do {
-      const cut = buffer.drained ? null : await this.#cut(first, most);
+      const cut = buffer.drained
+        ? null
+        : (this.#cutRange(first, most) ?? (await this.#cut(first, most)));
       if (cut !== null) return cut;
     } while (await buffer.fill(this.limit));
     return null;
+  }
+
+  #cutRange(first: number, most: number): CutRecords | null {
+    const { bytes: chunk, start } = this.#buffer;
+    const range = cutLocalRange(this.#options, { chunk, start, first, most });
+    if (range === null) return null;
+    const { lines, blocks, text, crc } = range;
+    this.#hasRemainder = chunk.length < 1.5 * text.length;
+    return { ...this.#used(text, { lines, blocks, missing: [] }), crc };
   }
 
   async #cut(first: number, most: number): Promise<CutRecords | null> {
@@ -182,7 +198,10 @@ export class RecordCutter {
     return line === null ? `record ${record + 1} of ${file}` : `line ${line} of ${file}`;
   }
 
-  #used(text: Uint8Array, { lines: count, blocks, missing }: SplitSourceResult): CutRecords {
+  #used(
+    text: Uint8Array,
+    { lines: count, blocks, missing }: Pick<SplitSourceResult, 'lines' | 'blocks' | 'missing'>,
+  ): CutRecords {
     this.#buffer.consume(text.length);
     if (count > 0) this.#recordBytes = Math.ceil(text.length / count);
     return { count, blocks, text, missing, length: text.length, bytes: text.length };

@@ -77,6 +77,11 @@ export class SourceText {
     return this.#file.end === 0 ? 0 : null;
   }
 
+  /** Whether the text stands in the file as it is. Known after the first `read`. */
+  get isPlain(): boolean {
+    return this.#reader instanceof PlainText;
+  }
+
   /** About how much of the file the text before `offset` takes; exact for plain text. */
   fileOffset(offset: number): number {
     return this.#reader?.fileOffset(offset) ?? offset;

@@ -7,7 +7,7 @@
  *   F2  A job reads what existed when it began. If a log was being written at that moment, its last
  *       line is incomplete, and the stream ends before it.
  */
-import { crc32, fault, isFault, type Timer, unsetBytes } from '../../core/index.ts';
+import { crc32, crc32After, fault, isFault, type Timer, unsetBytes } from '../../core/index.ts';
 import {
   decimalColumnsOf,
   type FileLocation,
@@ -33,6 +33,7 @@ import { HYDFS_INODE, type SourceIdentity, type SourceInput } from '../source-in
 import { DecimalCheck } from './decimal-check.ts';
 import { warnOfColumns } from './file-columns.ts';
 import { countsRows, isCompressed, specOfFurtherFile, withDecompression } from './file-spec.ts';
+import { localFileOf } from './local-ranges.ts';
 import { ParquetRecords, withFieldChoice } from './parquet-records.ts';
 import { type CutRecords, RecordCutter, type RecordCutterOptions } from './record-cutter.ts';
 import { SourceText, type TextExtent } from './source-text.ts';
@@ -184,6 +185,8 @@ export class TextSource implements Source {
       const columns = decimalColumnsOf(plan.spec, index);
       const decimals = DecimalCheck.of({ name: cutting.file, source, columns, warn: options.warn });
       const asColumns = takesColumns(plan.spec, index, queried);
+      const isLocal = options.sendsLocalRanges && content === null && location().kind === 'local';
+      const localFile = isLocal && decimals === undefined ? await localFileOf(input) : null;
       const records = (await countsRows(source, input))
         ? await ParquetRecords.open({
             ...cutting,
@@ -194,7 +197,7 @@ export class TextSource implements Source {
             isQueried: queried !== undefined,
             readBytes: readBytesFor({ kind: asColumns ? 'text' : 'lines' }, options),
           })
-        : new RecordCutter({ ...cutting, decimals });
+        : new RecordCutter({ ...cutting, decimals, localFile });
       await warnOfColumns(file && queried && { ...file, source, queried }, records, options);
       records.limit = until?.offset ?? null;
       const opened = new TextSource(options, content === null ? location() : null, {
@@ -344,12 +347,13 @@ export class TextSource implements Source {
     await this.#input.close();
   }
 
-  #advance({ text, length }: CutRecords): void {
+  #advance({ text, length, crc: own }: CutRecords): void {
     const { identity, offset, crc } = this.#position;
+    const next = own === undefined ? crc32(text, crc) : crc32After(own, length, crc);
     this.#position = {
       identity,
       offset: offset + length,
-      crc: hasCrc(this.#position) ? crc32(text, crc) : 0,
+      crc: hasCrc(this.#position) ? next : 0,
     };
   }
 

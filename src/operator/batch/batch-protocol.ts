@@ -60,6 +60,7 @@ export function batchProtocol(options: OperatorPoolOptions, preview?: Preview): 
   const recordText = (record: Buffer, tags: BatchTags = {}): string | null => {
     const hasNoText = opening && (isOpaque(opening, tags) || tags.ended || tags.restored);
     if (hasNoText) return null;
+    if (tags.range) return `${tags.range.name}:${tags.range.first + (tags.range.skip ?? 0)}`;
     const text = tags.columnar ? rowsAsJson(record, 1) : record;
     return text.toString('utf8').trimEnd().slice(0, SHOWN_MAX);
   };
@@ -80,6 +81,7 @@ export function batchProtocol(options: OperatorPoolOptions, preview?: Preview): 
     skip: (text, from, inputs, tags = {}) =>
       skipRecords(text, from, inputs, opening ? formatOf(opening, tags) : records),
     cut: ({ text, tags }, from, until) => {
+      if (tags?.range) return Buffer.alloc(0); // the tags say which records are meant
       if (tags?.columnar) return Buffer.concat(cutRows(text, from, until));
       return opening && hasMessages(opening, tags)
         ? Buffer.concat(new Messages(text).cut(from, until))

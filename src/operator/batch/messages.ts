@@ -133,7 +133,7 @@ const refused = z.object({
   kind: z.literal('refused'),
   step: text.default(''),
   reason: text,
-  cause: z.enum(['retry', 'grouping', 'graph', 'load', 'spill', 'types']).optional(),
+  cause: z.enum(['retry', 'grouping', 'graph', 'load', 'spill', 'types', 'changed']).optional(),
   wider: z.unknown().optional(),
   droppable: z.boolean().default(true),
 });

@@ -1,5 +1,5 @@
 /** Has a Python file load stored state as a task would, without processing anything. */
-import { type Clock, fault } from '../../core/index.ts';
+import { assert, type Clock, fault } from '../../core/index.ts';
 import type { QueryEdit } from '../../job/index.ts';
 import { operatorName } from '../command/resolve-operator.ts';
 import { REFUSAL_FAULTS, supervisorFault } from '../supervisor-faults.ts';
@@ -63,6 +63,7 @@ export class StateCheck {
       if (message.kind === 'checked') return message.edits ?? [];
       if (message.kind !== 'refused') return [];
       const { cause, ...refusal } = refusalOf(message);
+      assert(cause !== 'changed', 'a check reads no range');
       throw supervisorFault(REFUSAL_FAULTS[cause], refusal, { command, stderr: '' });
     } catch (error) {
       if (!(error instanceof ProcessEnded)) throw error;

@@ -15,11 +15,12 @@
  * I4  Acks cover only what was passed to `committed`. Those of one event loop turn are merged.
  * I5  A source that the task does not read counts as ended, so the task never waits for it.
  * I6  A range is queued as the blocks that it stands for. Its producer's later items wait for that.
+ *     A range of a local file is queued as it is, because the operator reads it.
  */
 
 import { present } from '../../core/index.ts';
 import type { InputFeedback } from '../../operator/index.ts';
-import { isRangeBlock } from '../../tuples/index.ts';
+import { isRangeBlock, localRangeOf } from '../../tuples/index.ts';
 import type { ConsumedInput } from '../commits/staged-batch.ts';
 import { ChannelReceiver } from './channel-receiver.ts';
 import {
@@ -254,7 +255,7 @@ export class Inbox {
 
   #add(item: QueuedBlock | QueuedEnd): void {
     const entry = this.#producers[item.producer];
-    const isRange = item.kind === 'block' && isRangeBlock(item.bytes);
+    const isRange = item.kind === 'block' && isRangeBlock(item.bytes) && !localRangeOf(item.bytes);
     if (!isRange && entry.resolving === null) return this.#enqueue([item]);
     const enqueueInTurn = async (): Promise<void> => {
       const items = isRange

@@ -24,6 +24,7 @@ import {
   BLOCK_TUPLES_MAX,
   type BundleShare,
   isMarker,
+  isRangeBlock,
   isRowBlock,
   noticeOf,
   type RecordLayout,
@@ -48,6 +49,8 @@ export interface InboxBatch {
   readonly inputs: readonly ConsumedInput[];
   readonly tuples: number;
   readonly bytes: number;
+  /** Its records are still in a local file, and `bytes` does not count them. */
+  readonly isRange?: boolean;
   /** The batch is only the end of a producer, and the operator is to be notified of it. */
   readonly isEndMarker?: boolean;
   /** The batch is only a marker that ends a bundle or carries a slot table. The operator does not see it. */
@@ -322,7 +325,8 @@ function isPastBundles({ hasEnded, items }: Lane): boolean {
 function isAlone({ bytes, retried }: QueuedBlock): boolean {
   const { layout, offsets, bundle, ofBundle, ...notice } = noticeOf(bytes) ?? {};
   const hasNotice = Object.keys(notice).length > 0;
-  return retried !== undefined || isRowBlock(bytes) || isMarker(bytes) || hasNotice;
+  const cannotMerge = isRowBlock(bytes) || isRangeBlock(bytes);
+  return retried !== undefined || cannotMerge || isMarker(bytes) || hasNotice;
 }
 
 /** A batch has one layout, and is from one bundle of its source. */
@@ -348,6 +352,7 @@ class GrowingBatch implements InboxBatch {
   readonly inputs: ConsumedInput[] = [];
   tuples = 0;
   bytes = 0;
+  isRange = false;
   isEndMarker = false;
   isForEngine = false;
   retried: RetriedFrom | undefined;
@@ -373,6 +378,7 @@ class GrowingBatch implements InboxBatch {
     this.blocks.push({ bytes, firstSeq, takenSeq, ...(untilSeq < lastSeq && { untilSeq }) });
     this.#consumed(item, { lastSeq: untilSeq, tuples: taken, ended: false });
     this.retried = item.retried;
+    this.isRange = isRangeBlock(bytes);
     this.tuples += taken;
     this.bytes += Math.ceil((bytes.length * taken) / (untilSeq + 1 - firstSeq));
     item.takenSeq = untilSeq;

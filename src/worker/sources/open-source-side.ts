@@ -16,6 +16,7 @@ import {
   type JobWarning,
   queriesOf,
   queryStagesOf,
+  sendsLocalRanges,
   sendsRanges,
   sourcesReadBy,
   stageSpecOf,
@@ -204,6 +205,7 @@ async function openSourceAt(
     startScript: scriptStarter(context),
     warn,
     readers,
+    sendsLocalRanges: sendsLocalRanges(plan.spec, attempt.index),
   });
   events.own(() => source.close());
   return { source, routes, outages, signal };

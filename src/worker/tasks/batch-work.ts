@@ -10,7 +10,7 @@
  * input once all of it is answered. Blocks that came from a channel or go into the log are shared, so
  * they are not.
  */
-import { InputNames } from '../../connectors/index.ts';
+import { blankLocalRange, InputNames } from '../../connectors/index.ts';
 import { fault, spareBytes } from '../../core/index.ts';
 import {
   foundOutliersFileName,
@@ -46,6 +46,7 @@ import { appendLines } from './append-lines.ts';
 import { BatchLetters } from './batch-letters.ts';
 import { BatchTagger } from './batch-tagger.ts';
 import { asFinal, BundleOutputs } from './bundle-outputs.ts';
+import { LocalRangeTexts, type UnreadRange, unreadRangeOf } from './local-range-texts.ts';
 import { type BuiltOutputs, OutputBuilder } from './output-builder.ts';
 import type { OutputShape } from './output-shape.ts';
 import { PartBlocks } from './part-blocks.ts';
@@ -60,6 +61,8 @@ import type { TaskOutputs } from './task-outputs.ts';
 /** The inputs of a batch, as one block and encoded for the operator. */
 export interface PreparedBatch {
   readonly block: Uint8Array;
+  /** set if the operator reads the records from a file; they are then empty in `block` */
+  readonly unread?: UnreadRange | undefined;
   /** the block was made for this batch alone */
   readonly merged: boolean;
   /** the operator's input */
@@ -89,6 +92,7 @@ export class BatchWork {
   readonly #builder: OutputBuilder;
   readonly #tagger: BatchTagger;
   readonly #letters: BatchLetters;
+  readonly #rangeTexts = new LocalRangeTexts();
   /** the results of `formatAhead` */
   readonly #formatted = new WeakMap<LastOutputs, Promise<BuiltOutputs>>();
   /** how many inputs the task has consumed, including all prepared batches */
@@ -150,7 +154,8 @@ export class BatchWork {
     const position = this.#position;
     this.#position += batch.tuples;
     const tags = this.#tagger.tags(batch, position, routesOf(shape));
-    const ingested = await this.#ingest(batch, position);
+    const unread = unreadRangeOf(batch);
+    const ingested = unread ? withoutText(unread) : await this.#ingest(batch, position);
     const block = ingested.block ?? batch.blocks[0].bytes;
     const [indexWithNewline] = ingested.unspeakable;
     if (indexWithNewline !== undefined) {
@@ -161,6 +166,7 @@ export class BatchWork {
     const { text, count: tuples } = ingested;
     return {
       block,
+      unread,
       merged: ingested.block !== null,
       text,
       tuples,
@@ -180,8 +186,10 @@ export class BatchWork {
   }
 
   /** Merges and encodes the blocks. An end marker has none, and becomes one control message. */
-  async #ingest({ blocks, isEndMarker }: InboxBatch, position: number): Promise<Deduplicated> {
+  async #ingest(batch: InboxBatch, position: number): Promise<Deduplicated> {
+    const { isEndMarker, isRange } = batch;
     const form = this.#form;
+    const blocks = isRange ? [await this.#rangeTexts.read(batch.blocks[0])] : batch.blocks;
     if (isEndMarker !== true) return this.#context.services.kernels.run('dedup', { blocks, form });
     const block = new Uint8Array(this.#partBlocks.endMarker(position));
     return { block, ...ingest({ block, skip: 0, form }) };
@@ -236,13 +244,14 @@ export class BatchWork {
 
   /** The answered inputs for the log, and the indexes of the failed ones that a replay must skip. */
   async #inputsToReplay(
-    { block, tuples }: PreparedBatch,
+    prepared: PreparedBatch,
     { count, dead }: BatchAnswer,
     from: number,
   ): Promise<StagedBatch['keep']> {
     const skipped = dead.filter((input) => !hasGoneOn(input));
+    const isWhole = count === prepared.tuples;
     return {
-      block: count === tuples ? block : await this.cut(block, from, from + count),
+      block: await (isWhole ? this.#withRecords(prepared) : this.cut(prepared, from, from + count)),
       dead: skipped.map(({ index }) => index - from),
     };
   }
@@ -286,8 +295,13 @@ export class BatchWork {
   }
 
   /** A new block with the records from `skip` up to `until`. */
-  async cut(bytes: Uint8Array, skip: number, until: number): Promise<Uint8Array> {
-    return mergeBlocks({ blocks: [{ bytes, skip, until }] });
+  async cut(prepared: PreparedBatch, skip: number, until: number): Promise<Uint8Array> {
+    return mergeBlocks({ blocks: [{ bytes: await this.#withRecords(prepared), skip, until }] });
+  }
+
+  /** The batch's block, for those who need the text of its records. */
+  async #withRecords({ block, unread }: PreparedBatch): Promise<Uint8Array> {
+    return unread === undefined ? block : (await this.#rangeTexts.read(unread.block)).bytes;
   }
 
   async #storeWarnings(counted: readonly NamedCount[] = []): Promise<void> {
@@ -310,7 +324,8 @@ export class BatchWork {
     from: number,
   ): Promise<StagedDeath[]> {
     if (dead.length + detached.length === 0) return [];
-    const ofInputs = await this.#letters.ofInputs(batch, dead);
+    const block = dead.length === 0 ? batch.block : await this.#withRecords(batch);
+    const ofInputs = await this.#letters.ofInputs({ ...batch, block }, dead);
     return ofInputs.concat(await this.#letters.detached(batch, from, detached));
   }
 
@@ -326,6 +341,11 @@ export class BatchWork {
     const position = this.#position + first;
     return this.#builder.build({ shape, block, from: 0, position, count, answers });
   }
+}
+
+function withoutText({ block, range }: UnreadRange): Deduplicated {
+  const blank = blankLocalRange(block.bytes, range);
+  return { block: blank, text: new Uint8Array(0), count: range.lines, unspeakable: [] };
 }
 
 function routesOf(shape: OutputShape): TupleRoutes | null {

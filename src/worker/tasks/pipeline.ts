@@ -97,6 +97,8 @@ export class Pipeline {
   /** The batches between `run` and durability, and their input bytes. */
   #running = 0;
   #bytes = 0;
+  /** Those that are ranges of a local file. Only the channel's credit limits them. */
+  #ranges = 0;
   /** Batches that the operator has not fully answered. */
   #unanswered = 0;
   /** bytes of answers per input, by the batches so far; null before the first */
@@ -149,7 +151,7 @@ export class Pipeline {
 
   /** Whether megabytes of input are not durable yet. */
   get hasBacklog(): boolean {
-    return this.#bytes >= BACKLOG_BYTES;
+    return this.#bytes >= BACKLOG_BYTES || this.#ranges > 0;
   }
 
   /** The operator is busy. */
@@ -180,6 +182,7 @@ export class Pipeline {
   run(batch: InboxBatch, ready: Promise<void> | null = null): void {
     this.#running += 1;
     this.#bytes += batch.bytes;
+    if (batch.isRange) this.#ranges += 1;
     const given = batch.isForEngine === true ? 0 : batch.tuples;
     const records = batch.isEndMarker === true ? 1 : given;
     this.#pace.given(records);
@@ -249,7 +252,7 @@ export class Pipeline {
       let staged = await work.stage(prepared, answer, from, consumed.take(count));
       await before;
       if (inputLog) {
-        const block = (): Promise<Uint8Array> => work.cut(prepared.block, from, from + count);
+        const block = (): Promise<Uint8Array> => work.cut(prepared, from, from + count);
         staged = await inputLog.log(staged, { block, first: from, answer, tags: prepared.tags });
       }
       this.#commit({ staged, finished: rest === null ? batch : null, answer });
@@ -266,12 +269,17 @@ export class Pipeline {
     ready: Promise<void> | null,
   ): Promise<{ part: Promise<BatchAnswer> }> {
     const before = [this.#lastSubmit, ready];
-    const submitted = Promise.all([preparing, ...before]).then(([{ text, tuples, tags }]) => {
+    const submitted = Promise.all([preparing, ...before]).then(([prepared]) => {
+      const { text, tuples, tags, unread } = prepared;
       const sample = this.#options.sampleRound?.();
       const { batchMs } = this.#pace;
       const sampled = sample === undefined ? tags : { ...tags, sample };
       const paced = batchMs === null ? sampled : { ...sampled, batchMs };
-      const batch = { text, count: tuples, tags: paced };
+      const batch = {
+        text,
+        count: tuples,
+        tags: unread ? { ...paced, range: unread.range } : paced,
+      };
       return { part: this.#trackAnswer(this.#options.operator.submit(batch), tags) };
     });
     this.#lastSubmit = submitted;
@@ -326,6 +334,7 @@ export class Pipeline {
       if (finished === null) continue;
       this.#running -= 1;
       this.#bytes -= finished.bytes;
+      if (finished.isRange) this.#ranges -= 1;
     }
     if (this.#broken) return;
     const last = placements.findLast(({ answer }) => answer !== null)?.answer ?? null;

@@ -20,10 +20,10 @@ if TYPE_CHECKING:
     from typing import Any
 
 
-def plain_csv(data: bytes, layout: Mapping[str, Any]) -> bytes | None:
+def plain_csv(data: bytes, layout: Mapping[str, Any], initials: bytes | None = None) -> bytes | None:
     """A batch in which DuckDB either finds the same rows and fields as the package's reader would, or fails.
 
-    None if there is no such text.
+    None if there is no such text. `initials` has the bytes with which its lines begin, if the engine has noted them.
     """
     delimiter = layout['delimiter'][0].encode()
     has_quotes = b'"' in data
@@ -39,7 +39,7 @@ def plain_csv(data: bytes, layout: Mapping[str, Any]) -> bytes | None:
     if len(delimiter) > 1 or not (is_ascii or is_utf8(data)):
         return None
     absent = (b'' if has_quotes else b'"') + (BOM_UTF8 if is_ascii else b'')
-    if _has_skipped_row(data, delimiter, layout.get('repeated'), absent):
+    if _has_skipped_row(data, delimiter, layout.get('repeated'), absent, initials):
         return None
     if skips_spaces and data.startswith(b' '):
         return None
@@ -80,10 +80,12 @@ def csv_format(
     return Csv(names[: len(own)], layout['delimiter'][0], '"', has_line_breaks, decimals, constants, empty_strings)
 
 
-def _has_skipped_row(data: bytes, delimiter: bytes, header: Sequence[str] | None, absent: bytes) -> bool:
+def _has_skipped_row(
+    data: bytes, delimiter: bytes, header: Sequence[str] | None, absent: bytes, known: bytes | None
+) -> bool:
     """Whether a line may be blank or repeat the header. DuckDB would also drop a byte order mark from the first.
 
-    `absent` has bytes that are known not to occur.
+    `absent` has bytes that are known not to occur, and `known` those with which the lines begin.
     """
     starts = [b'[ %b]*\n' % re.escape(delimiter), BOM_UTF8]  # patterns for such lines
     initials = b' \n' + delimiter + BOM_UTF8[:1]  # the bytes with which they can begin
@@ -95,5 +97,8 @@ def _has_skipped_row(data: bytes, delimiter: bytes, header: Sequence[str] | None
         initials += b'"' + names[0][:1]
     if re.match(b'|'.join(starts), data):
         return True
-    is_suspect = contains_any(data, [b'\n%c' % byte for byte in initials if byte not in absent])
+    if known is None:
+        is_suspect = contains_any(data, [b'\n%c' % byte for byte in initials if byte not in absent])
+    else:
+        is_suspect = any(byte in known for byte in initials)
     return is_suspect and re.search(b'\n(?:%b)' % b'|'.join(starts), data) is not None

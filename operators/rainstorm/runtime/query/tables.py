@@ -120,7 +120,7 @@ class QueryTables(ViewFeeder):
             note_comma_columns(self.state, self.node.tables[side])
         if self.state.binding.schemas[side].form != ROWS:
             return False
-        plain = plain_csv(data, csv)
+        plain = plain_csv(data, csv, form.get('initials'))
         if plain is None:
             return False
         has_line_breaks = b'"' in plain and (b'\r' in plain or plain.count(b'\n') != count)
