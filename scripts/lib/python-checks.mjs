@@ -1,29 +1,16 @@
 /**
  * Ruff and mypy: installs the pinned versions and decides which files they check.
  *
- * 1. A Python file is checked unless scripts/python/unchecked.txt lists it. Ruff checks all of them,
- *    mypy those outside test/.
- * 2. The tools are installed under node_modules/.cache, once per requirements file and Python
- *    ABI. The folder is renamed into place, so an interrupted installation is never used.
+ * A Python file is checked unless scripts/python/unchecked.txt lists it. Ruff checks all of them, mypy those
+ * outside test/.
  */
-import { execFileSync, spawnSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-} from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Complaint, root } from './setup.mjs';
+import { installPythonPackages } from './python-packages.mjs';
+import { root } from './setup.mjs';
 
 const REQUIREMENTS = join(root, 'scripts/python/requirements.txt');
 const UNCHECKED = join(root, 'scripts/python/unchecked.txt');
-const CACHE = join(root, 'node_modules/.cache');
-const PRINT_ABI = 'import sysconfig; print(sysconfig.get_config_var("SOABI"))';
 /** Hidden folders, and the generated ones that .gitignore lists. */
 const GENERATED = /^(\..*|node_modules|bin|dist|sample|__pycache__)$/;
 
@@ -48,7 +35,7 @@ function pythonFiles(top, folder) {
  * @throws Complaint when the tools cannot be installed
  */
 export function pythonChecks(files, { fix = false } = {}) {
-  const tools = installTools();
+  const tools = installPythonPackages(REQUIREMENTS, 'Ruff, mypy and DuckDB');
   const ruff = ['check', `--config=${join(root, 'ruff.toml')}`, ...(fix ? ['--fix'] : [])];
   const mypy = ['-m', 'mypy', `--config-file=${join(root, 'mypy.ini')}`];
   return [
@@ -62,39 +49,4 @@ export function pythonChecks(files, { fix = false } = {}) {
       args: [...options, ...paths],
       env: { PYTHONPATH: tools },
     }));
-}
-
-/** The folder with the packages of scripts/python/requirements.txt, for PYTHONPATH. */
-export function installTools() {
-  const abi = execFileSync('python3', ['-c', PRINT_ABI]);
-  const hash = createHash('sha256').update(readFileSync(REQUIREMENTS)).update(abi);
-  const tools = join(CACHE, `python-tools-${hash.digest('hex').slice(0, 12)}`);
-  if (existsSync(tools)) return tools;
-  console.error('setup: installing Ruff, mypy and DuckDB');
-  mkdirSync(CACHE, { recursive: true });
-  const staging = mkdtempSync(`${tools}.partial-`);
-  try {
-    const target = join(staging, 'tools');
-    const install = ['-m', 'pip', 'install', '--quiet', '--target', target, '-r', REQUIREMENTS];
-    python(pythonWithPip(staging), install, 'fix the error above and try again');
-    if (!existsSync(tools)) renameSync(target, tools);
-  } finally {
-    rmSync(staging, { recursive: true, force: true });
-  }
-  return tools;
-}
-
-/** `python3` if it has pip, otherwise a virtual environment created in `folder`. */
-function pythonWithPip(folder) {
-  if (spawnSync('python3', ['-c', 'import pip']).status === 0) return 'python3';
-  const remedy = 'install pip or venv for python3 (on Debian, the package python3-venv)';
-  python('python3', ['-m', 'venv', join(folder, 'venv')], remedy);
-  return join(folder, 'venv/bin/python3');
-}
-
-function python(interpreter, args, remedy) {
-  const { status, stdout, stderr } = spawnSync(interpreter, args, { encoding: 'utf8' });
-  if (status === 0) return;
-  process.stderr.write(`${stdout}${stderr}`);
-  throw new Complaint(`cannot install Ruff, mypy and DuckDB: ${args[1]} failed; ${remedy}`);
 }
