@@ -6,6 +6,7 @@
  * 2. A name with a line break stays on one line. Only the parameters in `MULTILINE` add lines.
  * 3. A parameter in `MESSAGES` outside parentheses is a message of its own, which may have a
  *    remedy and a place too. So is each item of a list. `message-clauses.ts` has their grammar.
+ * 4. If a Python exception has kept a script from starting, that is the headline, and its remedies are the hints.
  */
 import { type Fault, type FaultCode, withoutFullStop } from './errors.ts';
 import { faultTable } from './fault-table.ts';
@@ -49,11 +50,15 @@ const WITH_MISTAKES: readonly FaultCode[] = ['HOSTS_INVALID', 'JOB_FILE_INVALID'
 /** What follows the path in such a line: `:3:1: invalid YAML`. */
 const MISTAKE = /^((?::\d+)+): (.*)$/s;
 const PYTHON_FRAME = / {2}File "(?:.*\/)?(.*)", line (\d+)/g;
+/** In a quoted traceback, the first line without indentation after a frame. */
+const PYTHON_EXCEPTION = /^ {2}\| {3}File ".*\n(?: {2}\| {3}.*\n)* {2}\| (\S.*)/gm;
 
 /** @param verbatim text of the user's that is never divided, such as the words of the command */
 export function faultParts(error: Fault, verbatim: readonly string[] = []): FaultParts {
   const { code } = error;
   const { place, parameters } = withoutPlace(error);
+  const raised = code === 'OPERATOR_START_FAILED' ? exceptionParts(parameters) : null;
+  if (raised !== null) return { ...raised, place };
   const options = { verbatim, hasSentences: WITH_SENTENCES.includes(code) };
   const clauses = messageClauses(`${faultTable[code].says}{releases}{also}`);
   const all: FaultLine[] = [];
@@ -79,6 +84,26 @@ export function faultParts(error: Fault, verbatim: readonly string[] = []): Faul
   }
   const [first, ...lines] = all;
   return { headline: first.text, place, lines };
+}
+
+/** The parts for a script that an uncaught Python exception has ended, or else null. */
+function exceptionParts({
+  operator,
+  how,
+  trace,
+  releases = '',
+  also = '',
+}: Fault['parameters']): Omit<FaultParts, 'place'> | null {
+  // Any other ending, or an addition to the message, says something that the exception does not.
+  if (how !== 'exited with 1' || releases !== '' || also !== '') return null;
+  const exception = [...String(trace).matchAll(PYTHON_EXCEPTION)].at(-1)?.[1];
+  if (exception === undefined) return null;
+  const [problem, ...remedies] = clauseLines(exception, {});
+  const [, ...traceLines] = plainLines(String(trace));
+  return {
+    headline: `${operator} did not start: ${problem.text}`,
+    lines: [...remedies, ...traceLines],
+  };
 }
 
 /** For a fault of which only the code and the message are known, such as an obstacle of a dry run. */

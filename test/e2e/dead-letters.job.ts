@@ -43,7 +43,7 @@ test('a stage without state gives the results behind the others, and what fails 
   place.write('parse.py', `if True\n${mended}`);
   const torn = await place.run(['dlq', 'retry', 'flat']);
   t.is(torn.code, 1);
-  t.regex(torn.stderr, /parse\.py exited with 1 before it read any input[\s\S]*SyntaxError/);
+  t.regex(torn.stderr, /^rainstorm: parse\.py did not start: SyntaxError/m);
   place.write('parse.py', parse("line[7:].removeprefix('bad ') if '270' not in line else 'x'"));
   const some = await place.run(['dlq', 'retry', 'flat']);
   t.is(some.code, 0, some.stderr);

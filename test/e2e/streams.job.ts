@@ -305,7 +305,7 @@ test.serial('a file that cannot say what it does is told why', async (t) => {
   t.is(silent.code, 1);
   t.regex(silent.stderr, /no_run\.py never called run\(\) and exited/);
   const slip = await place.run(['run', 'slip.py', 'in.txt']);
-  t.regex(slip.stderr, /slip\.py exited with 1 before it read any input[\s\S]*AttributeError/);
+  t.regex(slip.stderr, /^rainstorm: slip\.py did not start: AttributeError/m);
 });
 
 test.serial('a bad argument is reported without the frames of the package', async (t) => {

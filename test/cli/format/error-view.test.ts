@@ -94,6 +94,26 @@ for (const [title, [error, layout]] of Object.entries(LAYOUTS)) {
   });
 }
 
+test('the exception that kept a script from starting is the headline, and the traceback follows', (t) => {
+  const trace = [
+    '  |   File "/x/a.py", line 1, in <module>',
+    "  | KeyError: 'first'",
+    '  | During handling of the above exception, another exception occurred:',
+    '  |   File "/x/a.py", line 3, in <module>',
+    '  |     orders.timed(lateness=1)',
+    '  | TypeError: timed() has no option lateness=; write late=',
+  ];
+  const failed = (how: string) =>
+    fault('OPERATOR_START_FAILED', { operator: 'a.py', how, trace: `\n${trace.join('\n')}` });
+  t.deepEqual(linesOf(failed('exited with 1')).slice(0, -1), [
+    'rainstorm: a.py did not start: TypeError: timed() has no option lateness= [OPERATOR_START_FAILED]',
+    '  at:   a.py:3',
+    '  hint: write late=',
+    ...trace,
+  ]);
+  t.regex(linesOf(failed('was killed'))[0], /a\.py was killed before it read any input/);
+});
+
 test('several mistakes in a job file each have their place and their hint', (t) => {
   const error = fault('JOB_FILE_INVALID', { path: 'j', problems: '\nj:1:1: a; b\nj:2:1: c' });
   t.deepEqual(linesOf(error).slice(1, -1), ['j:1:1: a', '  hint: b', 'j:2:1: c']);
