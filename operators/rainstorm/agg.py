@@ -317,11 +317,24 @@ def top(count: int, by: Field, *, ties: bool = False, where: Where = None, optio
     return Top(count, by, ties, where, optional)
 
 
+# The names of other libraries, in lower case and without underscores.
+_REMEDIES = {
+    'avg average': 'write agg.mean(field)',
+    'countdistinct nunique distinctcount': 'write agg.distinct(field)',
+    'approxcountdistinct hll hyperloglog': 'write agg.approx_distinct(field)',
+    'quantile percentile approxpercentile percentileapprox': 'write agg.approx_quantile(field, 0.95)',
+    'earliest firstvalue': 'write agg.first(field)',
+    'latest lastvalue': 'write agg.last(field)',
+    'list collectlist arrayagg': 'write agg.collect(field)',
+    'topk topn nlargest maxby argmax': 'write agg.top(3, by=field)',
+}
+
 if not TYPE_CHECKING:  # a type checker would otherwise accept every name
 
     def __getattr__(name: str) -> object:
         problem = f'module {__name__!r} has no attribute {name!r}'
-        remedy = (
+        spelling = name.replace('_', '').lower()
+        remedy = next((text for names, text in _REMEDIES.items() if spelling in names.split()), None) or (
             f'choose from {", ".join(__all__[1:])}. For another statistic, '
             "write a query, as in rainstorm.sql('SELECT stddev(price::DOUBLE) FROM t', t=stream)"
         )

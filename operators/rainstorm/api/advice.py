@@ -6,6 +6,7 @@ import sys
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Iterable
     from types import TracebackType
     from typing import Any
 
@@ -45,7 +46,9 @@ _REMEDIES = {
     ),
     'print pprint show inspect': 'stream.run() prints the results, and stream.collect() returns them',
     'df todf fetchdf todataframe topandas pl arrow': 'write stream.to_pandas(), to_polars() or to_arrow()',
-    'fetchall fetchone tolist todicts topylist': 'write stream.collect(), which returns a list',
+    'fetchall fetchone tolist todicts topylist': (
+        'write stream.collect(), which returns a list, and run a script that calls no run() with python3'
+    ),
     'sort sortby sortvalues orderby limit head take sql': (
         "write a query, as in rainstorm.sql('FROM t ORDER BY price LIMIT 5', t=stream)"
     ),
@@ -62,10 +65,22 @@ _PACKAGE_REMEDIES = {
     'frompandas fromarrow frompolars dataframe': "write rainstorm.sql('FROM t', t=frame)",
     'fromlist fromrecords fromiterable': 'add the steps to rainstorm.jsonl(), and call its collect(records)',
     'query execute connect': 'write rainstorm.sql(query)',
+    'application dataflow flow pipeline streamexecutionenvironment tableenvironment': (
+        'a job needs no such object: begin with a source, as in rainstorm.jsonl(path or URL), and end with its run()'
+    ),
+    'topic kafkasource fromkafka readkafka': "write rainstorm.jsonl('kafka://HOST:9092/TOPIC', follow=True)",
 }
 
 # Of the functions that steps have returned.
 _returned_types: set[str] = set()
+
+
+def similar_name(name: str, known: Iterable[str]) -> str | None:
+    """The remedy for a typing error."""
+    from difflib import get_close_matches
+
+    similar = get_close_matches(name, list(known), n=1, cutoff=0.75)
+    return f'did you mean {similar[0]}()?' if similar else None
 
 
 def remedy_for(method: str) -> str | None:

@@ -9,6 +9,7 @@ from .._files import Format
 from .._steps import Step, Transform
 from ..graph.nodes import Map, Source, Union, function_path, label_of
 from ..graph.timers import TimerRequest, check_use
+from .options import checks_options
 from .running import declare
 from .stream import Stream, node_of
 
@@ -16,11 +17,10 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
     from os import PathLike
-    from typing import Any, Optional, TypeVar
+    from typing import Any, Optional
     from typing import Union as Either
 
     Path = Optional[Either[str, PathLike[str]]]
-    Function = TypeVar('Function', bound=Callable[..., Stream])
 
 
 def _stream(source: Source) -> Stream:
@@ -44,22 +44,7 @@ def _field_options(typed: Any, columns: Any) -> tuple[bool, tuple[str, ...] | No
     return typed, names
 
 
-def _takes_no_reload(function: Function) -> Function:
-    """Users expect `reload=` on the source of a table, and Python's own error would not say where it goes."""
-
-    def checked(*args: Any, **options: Any) -> Stream:
-        if 'reload' in options:
-            call = f"stream.join(table, key=..., reload={options['reload']!r})"
-            raise TypeError(f'reload= is an option of the join, not of {function.__name__}(); write {call}')
-        return function(*args, **options)
-
-    for name in ('__module__', '__name__', '__qualname__', '__doc__'):  # importing functools would slow the start
-        setattr(checked, name, getattr(function, name))
-    vars(checked)['__wrapped__'] = function
-    return checked  # type: ignore[return-value]
-
-
-@_takes_no_reload
+@checks_options
 def lines(
     path: Path = None, *, follow: bool = False, encoding: str | None = None, skip: int = 0, name: str | None = None
 ) -> Stream:
@@ -83,7 +68,7 @@ def lines(
     return _stream(Source(Format('lines', encoding, skip), path, follow, name))
 
 
-@_takes_no_reload
+@checks_options
 def csv(
     path: Path = None,
     *,
@@ -129,7 +114,7 @@ def csv(
     return _stream(Source(form, path, follow, name))
 
 
-@_takes_no_reload
+@checks_options
 def jsonl(
     path: Path = None,
     *,
@@ -162,6 +147,7 @@ def jsonl(
     return _stream(Source(form, path, follow, name, envelope))
 
 
+@checks_options
 def changes(path: Path = None, *, follow: bool = False, typed: bool = False, name: str | None = None) -> Stream:
     """Return a stream of the changes to a PostgreSQL table, as dictionaries with `op`, `before` and `after`.
 
@@ -180,7 +166,7 @@ def changes(path: Path = None, *, follow: bool = False, typed: bool = False, nam
     return jsonl(path, follow=follow, envelope=True, typed=typed, name=name)
 
 
-@_takes_no_reload
+@checks_options
 def source(fn: Callable[..., Iterable[Any]], *, bounded: bool = False, name: str | None = None) -> Stream:
     """Return a stream whose records come from a generator, for systems that have no connector.
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ..graph.aggregate import Aggregate
 from ..graph.keyed import Process, Unique
+from .options import checks_options
 from .steps import MappingSteps
 
 # `overload` is replaced at run time, because importing `typing` would slow down every start.
@@ -25,6 +26,11 @@ else:
 
     def overload(fn):
         return fn
+
+
+def _checks_aggregate_options(method: Function) -> Function:
+    """Without this, `aggregate(key='shop', orders=agg.count())` would return a decorator and add no step."""
+    return checks_options(method, more=list(Aggregate.__init__.__kwdefaults__ or ()))
 
 
 class KeyedSteps(MappingSteps):
@@ -122,6 +128,7 @@ class KeyedSteps(MappingSteps):
         was: str | None = None,
     ) -> Stream: ...
 
+    @_checks_aggregate_options
     def aggregate(self, fn: Any = None, **options: Any) -> Any:
         """Fold the records of each key, or of each key and window, into a state.
 
@@ -169,7 +176,6 @@ class KeyedSteps(MappingSteps):
             >>> orders.test({'country': 'FR', 'price': 2}, {'country': 'FR', 'price': 3})
             [{'country': 'FR', 'revenue': 5}]
         """
-        Aggregate.check_option_names(options)
         name = options.get('name')
         if isinstance(fn, dict):
             return self._append(name, lambda before: Aggregate(before, fn, **options))
@@ -203,6 +209,7 @@ class KeyedSteps(MappingSteps):
         upgrade: Callable[[Any, int], Any] | None = None,
     ) -> Callable[[Function], Function]: ...
 
+    @checks_options
     def process(
         self,
         fn: Any = None,
@@ -249,6 +256,7 @@ class KeyedSteps(MappingSteps):
         options = key, on_timer, ttl, name, was, version, upgrade, repeatable
         return self._decorator('process', fn, lambda before, fn: Process(before, fn, *options), name)
 
+    @checks_options
     def unique(
         self, key: KeyOption, ttl: Duration | None = None, *, name: str | None = None, was: str | None = None
     ) -> Stream:

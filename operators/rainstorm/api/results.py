@@ -8,6 +8,7 @@ from os import fspath
 from ..graph.graph import Graph
 from ..graph.nodes import Sink
 from .keyed_steps import KeyedSteps
+from .options import checks_options
 from .running import check_steps, is_skipped, note_collected, start_stream
 from .unused import note_use
 
@@ -20,10 +21,13 @@ if TYPE_CHECKING:
 
     from ..graph.nodes import Node
 
+_CALLER = 2  # the depth of the frame that calls a method with `checks_options`
+
 
 class Results(KeyedSteps):
     """The base of `Stream`."""
 
+    @checks_options
     def run(self, *files: str | PathLike[str], output: str | PathLike[str] | None = None) -> None:
         """Run the graph that this stream is part of, and write this stream to stdout or `-o`.
 
@@ -39,10 +43,11 @@ class Results(KeyedSteps):
             >>> import rainstorm
             >>> rainstorm.lines().run()
         """
-        caller = sys._getframe(1)
+        caller = sys._getframe(_CALLER)
         if not is_skipped(caller):
             start_stream(caller, Sink(self._end(), None if output == '-' else output, {}), files)
 
+    @checks_options
     def to_csv(self, path: str | PathLike[str], *, header: bool | None = None, delimiter: str | None = None) -> None:
         """Run this stream now, and write it as CSV whatever the name is.
 
@@ -62,8 +67,9 @@ class Results(KeyedSteps):
             options = text_options(header, delimiter, None)
         else:
             options = {'format': 'csv', **text_options(header, delimiter, 'auto')}
-        self._write(sys._getframe(1), path, options)
+        self._write(sys._getframe(_CALLER), path, options)
 
+    @checks_options
     def to_parquet(
         self, path: str | PathLike[str], *, compression: Literal['none', 'gzip', 'zstd', 'snappy'] | None = None
     ) -> None:
@@ -79,7 +85,7 @@ class Results(KeyedSteps):
         """
         from .text_options import text_options
 
-        self._write(sys._getframe(1), path, {'format': 'parquet', **text_options(None, None, compression)})
+        self._write(sys._getframe(_CALLER), path, {'format': 'parquet', **text_options(None, None, compression)})
 
     def _write(self, caller: FrameType, path: str | PathLike[str], options: dict[str, Any]) -> None:
         start_stream(caller, Sink(self._end(), fspath(path), options), (), raises=True)

@@ -11,6 +11,7 @@ from .advice import explain_chaining
 from .callers import cell_frame
 from .chains import Link
 from .decorators import StepDecorator
+from .options import checks_options
 
 # `overload` is replaced at run time, because importing `typing` would slow down every start.
 # ruff: noqa: F811
@@ -126,6 +127,7 @@ class MappingSteps:
         rate: float | None = None,
     ) -> Callable[[Function], Function]: ...
 
+    @checks_options
     def filter(
         self,
         fn: Any = None,
@@ -180,6 +182,7 @@ class MappingSteps:
         rate: float | None = None,
     ) -> Callable[[Function], Function]: ...
 
+    @checks_options
     def transform(
         self,
         fn: Any = None,
@@ -243,6 +246,7 @@ class MappingSteps:
         rate: float | None = None,
     ) -> Callable[[Function], Function]: ...
 
+    @checks_options
     def batch(
         self,
         fn: Any = None,

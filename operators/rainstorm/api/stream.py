@@ -8,9 +8,10 @@ from ..graph.graph import Graph
 from ..graph.keyed import Join
 from ..graph.nodes import Node, Sink, function_path
 from ..graph.time import ARRIVAL, Late, Timed, microseconds
-from .advice import remedy_for
+from .advice import remedy_for, similar_name
 from .aliases import Head
 from .arguments import names_in
+from .options import checks_options
 from .results import Results
 from .running import declare
 
@@ -53,10 +54,13 @@ class Stream(Results):
     if not TYPE_CHECKING:  # a type checker should still report unknown methods
 
         def __getattr__(self, name: str) -> Any:
-            methods = ', '.join(method for method in dir(Stream) if not method.startswith('_'))
-            remedy = remedy_for(name) or f'its methods are {methods}'
+            methods = [method for method in dir(Stream) if not method.startswith('_')]
+            # Python and its libraries probe for private names, and discard the message.
+            remedy = None if name.startswith('_') else remedy_for(name) or similar_name(name, methods)
+            remedy = remedy or f'its methods are {", ".join(methods)}'
             raise AttributeError(f'a stream has no method {name}(); {remedy}')
 
+    @checks_options
     def timed(
         self,
         time: Field | Arrival,
@@ -150,6 +154,7 @@ class Stream(Results):
         """
         return _stream_at(Head(self._node, self._head.timed))
 
+    @checks_options
     def join(
         self,
         other: Stream,
@@ -205,6 +210,7 @@ class Stream(Results):
         )
         return made
 
+    @checks_options
     def to(
         self,
         path: str | PathLike[str] | Callable[[list[Any], int], object],

@@ -12,7 +12,7 @@ from .time import Timed, microseconds, seconds
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable
     from typing import Any
 
     from .._steps import Field, Step
@@ -106,19 +106,6 @@ class Aggregate(Node):
         else:
             self.is_timed = self.uses_time
         self._check_field_names(label, is_builtin=isinstance(fn, dict))
-
-    @classmethod
-    def check_option_names(cls, names: Iterable[str]) -> None:
-        """Without this, `aggregate(key='shop', orders=agg.count())` would return a decorator and add no step."""
-        known = cls.__init__.__kwdefaults__ or {}
-        for name in names:
-            if name in ('window', 'freq'):
-                raise TypeError(f"aggregate() has no option {name}=; for windows, write time='ts', every='1h'")
-            if name not in known:
-                raise TypeError(
-                    f'aggregate() has no option {name}=; its options are {", ".join(known)}. Built-in aggregations '
-                    "go in a dictionary, as in aggregate({'orders': agg.count()}, key='shop')"
-                )
 
     def _check_field_names(self, label: str, is_builtin: bool) -> None:
         names = self.fields()

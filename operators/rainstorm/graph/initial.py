@@ -13,13 +13,13 @@ FLAT = frozenset((int, float, str, bool, bytes, type(None)))
 
 
 class InitialState:
-    def __init__(self, fn: Any, step: str) -> None:
+    def __init__(self, fn: Any, step: str, duty: str = 'return the new state') -> None:
         self.fn, self.step = fn, step
         defaults = Inspection(fn).defaults
         if 1 not in defaults:
             raise TypeError(
                 f'{step} needs a second parameter whose default value is the initial state, '
-                f'as in def {step}(record, total=0)'
+                f'as in def {step}(record, total=0); it must {duty}'
             )
         self.value = defaults[1]
         self.is_constant = _is_constant(self.value)

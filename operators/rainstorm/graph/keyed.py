@@ -138,7 +138,7 @@ class Process(Node):
         label = self.step.name = label_of(fn, name)
         super().__init__(label, [stream])
         self.keys = [Key(key, label)]
-        self.initial = InitialState(fn, label)
+        self.initial = InitialState(fn, label, 'yield its results, and return the new state')
         self.is_repeatable = repeatable
         self.on_timer = None if on_timer is None else Step(on_timer)
         self.ttl = microseconds(label, 'ttl', ttl, is_positive=True)

@@ -2,6 +2,7 @@
 import type * as z from 'zod';
 import { formatKeyPath, suggest } from '../../job/index.ts';
 import { invalid } from '../external/errors.ts';
+import { remedyForOption } from './option-remedies.ts';
 
 export type Options = Record<string, unknown>;
 
@@ -119,7 +120,19 @@ function problemOf(schema: z.ZodType, issue: z.core.$ZodIssue): string {
 export function refuseUnknown(url: string, options: Options, known: readonly string[]): void {
   const name = Object.keys(options).find((each) => !known.includes(each));
   if (name === undefined) return;
+  const written = dottedName(name, options[name]);
+  const [problem, valid] = [`${written} is not a known option`, known.join(', ')];
+  const remedy = remedyForOption(written, known);
+  if (remedy !== undefined)
+    throw invalid({ url }, `${problem}; ${remedy}; the options are ${valid}`);
   const meant = suggest(name, known);
   const guess = meant === null ? '' : `; did you mean '${meant}'?`;
-  throw invalid({ url }, `${name} is not a known option${guess} (valid: ${known.join(', ')})`);
+  throw invalid({ url }, `${problem}${guess} (valid: ${valid})`);
+}
+
+/** Restores a name such as `auto.offset.reset`, which `splitUrl` has nested. */
+function dottedName(name: string, value: unknown): string {
+  const isNested = typeof value === 'object' && value !== null && !Array.isArray(value);
+  const members = isNested ? Object.entries(value) : [];
+  return members.length === 1 ? `${name}.${dottedName(...members[0])}` : name;
 }

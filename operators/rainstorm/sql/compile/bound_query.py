@@ -41,6 +41,11 @@ if TYPE_CHECKING:
     from ..translate.translation import Translation
 
 _UNKNOWN_FUNCTION = lazy_pattern(r'\w+ Function with name \S+ (does not exist|is not in the catalog)')
+# What ksqlDB, ClickHouse and others call the metadata of a Kafka message.
+_MESSAGE_METADATA = lazy_pattern(r'(?:_+|row|kafka_)(offset|partition|key|headers|topic|time|timestamp)')
+_ENVELOPE_REMEDY = (
+    ' Add ?envelope=true to the URL of a topic to get the columns key, value, headers, time, partition and "offset".'
+)
 
 
 def _types_of(table: Table) -> dict[str, DataType]:
@@ -172,6 +177,9 @@ class BoundQuery:
         columns = {column.lower(): column for table in self.tables.values() for column in table.columns}
         if unknown.lower() in columns:
             return ''
+        metadata = _MESSAGE_METADATA.fullmatch(unknown.lower())
+        if metadata and metadata[1] not in columns:
+            return _ENVELOPE_REMEDY
         similar = get_close_matches(unknown.lower(), list(columns), n=1)
         return f' Did you mean "{columns[similar[0]]}"?' if similar else ''
 

@@ -229,6 +229,9 @@ class Syntax:
             position = parsed.get('position')
             raise at_place(f'invalid SQL: {parsed["error_message"]}', sql, position and max(0, int(position) + shift))
         if parsed['error'] or len(parsed['statements']) != 1:
+            if query.lstrip().upper().startswith('EXPLAIN'):
+                remedy = 'Save the query without it, and run `rainstorm plan FILE.sql`.'
+                raise at_place(f'EXPLAIN cannot run as a job. {remedy}', sql, max(0, shift))
             raise at_place(
                 'this must be a single query, and any PIVOT in it must list its values. '
                 'Write SELECT ... FROM ..., or PIVOT ... ON column IN (...). Other statements cannot run as a job.',

@@ -1,0 +1,46 @@
+/** Says what to write instead of the options that users know from Kafka's clients, Flink, Kafka Connect and pandas. */
+
+/** The option of ours that a remedy needs, the spellings in lower case without punctuation, and the remedy. */
+const REMEDIES: readonly (readonly [option: string, spellings: string, remedy: string])[] = [
+  [
+    'start',
+    'autooffsetreset scanstartupmode startingoffset startingoffsets offset from frombeginning since',
+    'write start=earliest, start=latest with --follow, start=group, or a time such as start=2026-03-01T00:00:00Z',
+  ],
+  ['group', 'groupid propertiesgroupid consumergroup', 'write group=NAME'],
+  [
+    'sasl',
+    'bootstrapservers propertiesbootstrapservers brokers brokeraddress topic topics',
+    'name the brokers and the topic in the URL, as in kafka://HOST:9092/TOPIC',
+  ],
+  [
+    'sasl',
+    'securityprotocol ssl saslusername saslmechanisms username user',
+    'use the options tls and sasl, which `rainstorm help kafka-hosted` explains',
+  ],
+  ['registry', 'schemaregistry schemaregistryurl registryurl', 'write registry.url=URL'],
+  ['envelope', 'metadata includemetadata includeheaders', 'write envelope=true'],
+  ['compression', 'compressiontype codec', 'write compression=NAME'],
+  [
+    'keyBy',
+    'primarykey pk pkfields upsert onconflict conflict uniquekey mergekey',
+    'to keep one row for each key, write keep=last&keyBy=COLUMN',
+  ],
+  ['keyBy', 'key keys keyfield keyfields', 'write keyBy=COLUMN'],
+  [
+    'again',
+    'mode ifexists append insertmode writemode',
+    'write again=append to add rows, or keep=last&keyBy=COLUMN to upsert them',
+  ],
+  ['partitionBy', 'partition partitioncols partitionedby', 'write partitionBy=COLUMN'],
+  ['delimiter', 'sep separator fielddelimiter', 'write delimiter=CHARACTER'],
+];
+
+/** @param known the options of this source or sink */
+export function remedyForOption(name: string, known: readonly string[]): string | undefined {
+  const spelling = name.toLowerCase().replace(/[._-]/g, '');
+  const found = REMEDIES.find(
+    ([option, spellings]) => known.includes(option) && spellings.split(' ').includes(spelling),
+  );
+  return found?.[2];
+}

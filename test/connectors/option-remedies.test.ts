@@ -1,0 +1,20 @@
+/** An option of another tool in a URL is answered with ours. */
+import test from 'ava';
+import { tagged } from '../../src/connectors/endpoints/tag-connectors.ts';
+import type { SinkSpec, SourceSpec } from '../../src/job/index.ts';
+
+test('the error for an option of another tool names ours, if this endpoint has it', (t) => {
+  const mistakes = [
+    [
+      'source',
+      'kafka://b/t?auto.offset.reset=latest',
+      /auto\.offset\.reset is not .*; write start=/,
+    ],
+    ['source', 'kafka://b/t?group_id=g', /; write group=NAME/],
+    ['sink', 'sqlite:a.db/t?primaryKey=id', /write keep=last&keyBy=COLUMN/],
+    ['source', 'sqlite:a.db/t?group.id=g', /group\.id is not a known option \(valid: /],
+  ] as const;
+  for (const [role, file, message] of mistakes) {
+    t.throws(() => tagged({ file } as SourceSpec | SinkSpec, role), { message }, file);
+  }
+});
