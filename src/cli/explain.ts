@@ -28,7 +28,8 @@ export async function explain(spec: JobSpec, line: CommandLine, io: Io): Promise
   const tryHere = (): Promise<ExplainedJob | Fault> =>
     explainHere(spec, line, io).catch(expectedFault);
   let local = hasImplicitCluster(line, io) ? await tryHere() : null;
-  if (local !== null && !isFault(local)) return local;
+  if (local !== null && !isFault(local))
+    return withoutCluster(local, 'pass --cluster to see how the cluster would divide the work');
   const remote = await explainThere(target, spec, line, io).catch(expectedFault);
   if (!isFault(remote)) return remote;
   local ??= await tryHere();
@@ -37,7 +38,11 @@ export async function explain(spec: JobSpec, line: CommandLine, io: Io): Promise
     const lacksInput = local.code === 'SOURCE_MISSING' || local.code === 'SOURCE_NO_MATCH';
     throw remote.domain === 'user' || lacksInput ? remote : local;
   }
-  const note = `this plan was made without the cluster: ${remote.message}`;
+  return withoutCluster(local, remote.message);
+}
+
+function withoutCluster(local: ExplainedJob, detail: string): ExplainedJob {
+  const note = `this plan was made without the cluster: ${detail}`;
   return { ...local, notes: [...local.notes, note] };
 }
 

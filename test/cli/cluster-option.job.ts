@@ -66,6 +66,10 @@ test('plan reads files of the cluster and local ones, and leaves nothing there',
   const env = { RAINSTORM_CLUSTER: node.address };
   const { stdout, stderr } = await command(cwd, ['plan', 'q.sql'], { env });
   t.regex(stdout, /columns +shop.*price.*city/, stderr);
+  t.notRegex(stdout, /without the cluster/);
+  writeFileSync(join(cwd, 'local.sql'), "FROM './shops.csv'");
+  const local = await command(cwd, ['plan', 'local.sql'], { env });
+  t.regex(local.stdout, /made without the cluster: pass --cluster/, local.stderr);
   t.deepEqual(await node.service.jobs(), []);
   t.deepEqual(await node.service.list('jobs/'), []);
 });
