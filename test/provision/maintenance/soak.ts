@@ -4,7 +4,8 @@
  * The executable OLD starts a cluster and four jobs over SSH. The first operation is the rolling upgrade to NEW,
  * after which a savepoint gives one job several readers and deliveries. The other operations are random. After each
  * one, results are exact and each stage is spread evenly. Only a wiped disk may reduce the copies of a file. A signal
- * ends the soak after the current operation. On a busy machine, set DEAD_AFTER to the upgraded nodes' `--dead-after`.
+ * ends the soak after the current operation, with the final checks. On a busy machine, set DEAD_AFTER to the upgraded
+ * nodes' `--dead-after`.
  */
 import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -114,7 +115,7 @@ async function soak(hosts: Hosts, workload: Workload) {
   const random = seededRandom(Number(seed));
   const deck: string[] = [];
   for (let number = 2; number <= Number(operations); number++) {
-    interrupted.signal.throwIfAborted();
+    if (interrupted.signal.aborted) break;
     // Drawing without replacement lets a short soak cover every kind.
     if (deck.length === 0) deck.push(...Object.keys(OPERATIONS));
     const [name] = deck.splice(between(random, 0, deck.length), 1);
@@ -123,6 +124,7 @@ async function soak(hosts: Hosts, workload: Workload) {
     await perform(hosts, workload, name, () => OPERATIONS[name](hosts, host, workload));
   }
   console.log(await workload.finish());
+  interrupted.signal.throwIfAborted();
 }
 
 async function keepEvidence(hosts: Hosts) {
