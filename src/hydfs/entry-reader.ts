@@ -95,6 +95,7 @@ export class EntryReader {
   ): AsyncGenerator<FileEntry> {
     for await (const { index, payload } of this.#file.log.read(at.index, signal)) {
       if (index >= end()) return;
+      this.#file.offsets.note(index, at.offset);
       const entry = toEntry(this.#file.state, { index, offset: at.offset, payload });
       at.index = index + 1;
       at.offset += entry?.data.length ?? 0;

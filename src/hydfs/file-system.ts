@@ -88,6 +88,8 @@ export interface ReadRange {
   readonly from?: number;
   /** The byte after the last; default: the length when reading begins. */
   readonly to?: number;
+  /** The bytes will not be read again, so a cluster's client does not cache them. */
+  readonly isOnce?: boolean;
   readonly signal?: AbortSignal;
 }
 

@@ -308,7 +308,7 @@ export class OpenFile implements StoredFile {
   async #replay(): Promise<void> {
     for await (const { index, payload } of this.#log.replay()) {
       const { request } = this.#decodeAccepted([payload], index);
-      this.#offsets.noteReplayed(index, this.state.length);
+      this.#offsets.note(index, this.state.length);
       this.#core.apply(this.state, request, index);
     }
     this.#inheritedEnd = this.#log.nextIndex;
@@ -333,6 +333,7 @@ export class OpenFile implements StoredFile {
     const offset = this.state.length;
     this.#core.apply(this.state, request, index);
     this.#committed.mark({ index: index + 1, length: this.state.length });
+    this.#offsets.note(index, offset);
     this.#reader.remember(request, parts, { index, offset });
     const gate = this.#gate;
     if (gate === null) {
@@ -350,6 +351,7 @@ export class OpenFile implements StoredFile {
     const offset = this.state.length;
     this.#core.apply(this.state, request, index);
     this.#committed.mark({ index: index + 1, length: this.state.length });
+    this.#offsets.note(index, offset);
     this.#reader.remember(request, data, { index, offset });
   }
 

@@ -2,18 +2,15 @@
  * Finds the segment of a file's log that holds a byte. Each segment's header has the file's length
  * at its start.
  */
-import type { SegmentedLog } from '../storage/index.ts';
+import { Landmarks, type SegmentedLog } from '../storage/index.ts';
 import { type Cursor, decodeSnapshot } from './file-entry.ts';
-
-/** A segment may have tens of thousands of entries, so every 256th is remembered as a shortcut. */
-const LANDMARK_ENTRIES = 256;
 
 export class SegmentOffsets {
   readonly #log: SegmentedLog;
   /** The file's length at the start of a segment, by the segment's first index. */
   readonly #offsets: Map<number, number>;
-  /** Those shortcuts, in order, for the segment that was replayed when the file was opened. */
-  readonly #landmarks: Cursor[] = [];
+  /** The file's length before some entries. */
+  readonly #landmarks = new Landmarks();
 
   /**
    * @param offsets The file adds each segment that it begins, because that header may not be on the
@@ -24,16 +21,16 @@ export class SegmentOffsets {
     this.#offsets = offsets;
   }
 
-  /** Call it for each replayed entry, with the file's length before it. */
-  noteReplayed(index: number, offset: number): void {
-    if (index % LANDMARK_ENTRIES === 0) this.#landmarks.push({ index, offset });
+  /** Call it for each entry that is written or read, with the file's length before it. */
+  note(index: number, offset: number): void {
+    this.#landmarks.note(index, offset);
   }
 
   /** The last start of a segment, or landmark, that is before byte `from`. */
   async cursorBefore(from: number): Promise<Cursor> {
     const starts = this.#log.segmentStarts;
     const index = starts[await this.#lastStart(starts, (offset) => offset < from)];
-    const landmark = this.#landmarks.findLast(({ offset }) => offset < from);
+    const landmark = this.#landmarks.last(({ offset }) => offset < from);
     if (landmark !== undefined && landmark.index > index) return { ...landmark };
     return { index, offset: await this.offsetOf(index) };
   }
@@ -43,6 +40,7 @@ export class SegmentOffsets {
     const starts = this.#log.segmentStarts;
     const kept = await this.#lastStart(starts, (offset) => offset <= beforeOffset);
     await this.#log.trim(starts[kept]);
+    this.#landmarks.trim(this.#log.firstIndex);
     for (const start of this.#offsets.keys()) {
       if (start < this.#log.firstIndex) this.#offsets.delete(start);
     }

@@ -34,6 +34,7 @@ export {
 } from './entry.ts';
 export { fencedDisk } from './fenced-disk.ts';
 export { freeBytes } from './free-bytes.ts';
+export { Landmarks } from './landmarks.ts';
 export { isLocalDisk } from './local-disk.ts';
 export {
   type DataDirLock,

@@ -1,6 +1,7 @@
 import { fault } from '../core/index.ts';
 import { type Disk, type DiskFile, errorCode } from './disk.ts';
 import { diskFault } from './disk-fault.ts';
+import type { Landmarks } from './landmarks.ts';
 import type { Progress } from './progress.ts';
 import type { Segment } from './segment.ts';
 import { type ScannedEntry, SegmentScan } from './segment-scan.ts';
@@ -11,6 +12,7 @@ export interface CursorOptions {
   /** The log's own list, which grows at the end and is trimmed at the front meanwhile. */
   readonly segments: readonly Segment[];
   readonly progress: Progress;
+  readonly landmarks: Landmarks;
 }
 
 interface OpenSegment {
@@ -42,7 +44,8 @@ export class LogCursor {
       open.skip -= found.skipped;
       if (open.scan.invalid) throw corrupt(open, 'an entry does not match its checksum');
       if (found.entries.length > 0) {
-        this.index += found.entries.length;
+        for (const { position } of found.entries)
+          this.#options.landmarks.note(this.index++, position);
         return found.entries;
       }
       if (open.skip > 0 || !this.#leadsOn(open.segment)) {
@@ -81,8 +84,11 @@ export class LogCursor {
       }
       throw diskFault(error, 'reading', segment.path);
     }
-    const scan = new SegmentScan(file, { salt: segment.salt, position: 0 });
-    return { segment, file, scan, skip: 1 + index - segment.firstIndex };
+    const header = { index: segment.firstIndex - 1, offset: 0 };
+    const landmark = this.#options.landmarks.last((each) => each.index <= index) ?? header;
+    const start = landmark.index > segment.firstIndex ? landmark : header;
+    const scan = new SegmentScan(file, { salt: segment.salt, position: start.offset });
+    return { segment, file, scan, skip: index - start.index };
   }
 
   #trimmed(index: number): Error {

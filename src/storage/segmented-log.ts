@@ -26,6 +26,7 @@ import { Committer, type SyncMode } from './committer.ts';
 import type { Disk } from './disk.ts';
 import { diskFault } from './disk-fault.ts';
 import { ENTRY_HEADER_BYTES, ENTRY_PAYLOAD_MAX, type Payload, payloadOf } from './entry.ts';
+import { Landmarks } from './landmarks.ts';
 import { LogCursor } from './log-cursor.ts';
 import { Progress } from './progress.ts';
 import { type Recovered, readHeader, recoverLog } from './recover.ts';
@@ -85,6 +86,8 @@ export class SegmentedLog {
   readonly #progress: Progress;
   readonly #committer: Committer;
   readonly #slab = new Slab();
+  /** Where entries are in their segments. */
+  readonly #landmarks = new Landmarks();
   readonly #replayFrom: number;
   #nextIndex: number;
   #gathering: Batch | null = null;
@@ -193,6 +196,7 @@ export class SegmentedLog {
     this.#refuseIfTooLarge(payload.bytes);
     const index = this.#nextIndex;
     const batch = this.#batchFor(payload.bytes);
+    this.#landmarks.note(index, batch.segment.end);
     batch.add(payload);
     this.#nextIndex = index + 1;
     batch.nextIndex = index + 1;
@@ -323,7 +327,7 @@ export class SegmentedLog {
     const { disk, dir } = this.#options;
     const { signal } = options;
     const source = { disk, dir, segments: this.#segments, progress: this.#progress };
-    const cursor = new LogCursor(source, fromIndex);
+    const cursor = new LogCursor({ ...source, landmarks: this.#landmarks }, fromIndex);
     try {
       while (!signal?.aborted) {
         let index = cursor.index;
@@ -349,6 +353,7 @@ export class SegmentedLog {
     while (this.#segments.length > 1 && this.#mayFree(this.#segments[1], limit)) {
       const [oldest] = this.#segments;
       this.#segments.shift();
+      this.#landmarks.trim(this.firstIndex);
       try {
         await disk.unlink(oldest.path);
         await disk.syncDir(dir);

@@ -1,6 +1,6 @@
 /**
  * A place in a HyDFS file that moves on with its reader: reading a file piece by piece reads its log
- * once, where each new `read` would scan a segment from its start.
+ * once, where each new `read` would read the entry that it begins in again.
  *
  *   U1  A read that goes on where the one before ended takes the bytes that were left over and then
  *       the next ones of the same iterator; any other offset begins a new iterator.

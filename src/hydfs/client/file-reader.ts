@@ -67,14 +67,14 @@ export class FileReader {
     this.#stat = stat;
   }
 
-  async *read(name: string, { from, to, signal }: ReadRange): AsyncGenerator<Uint8Array> {
+  async *read(name: string, { from, to, isOnce, signal }: ReadRange): AsyncGenerator<Uint8Array> {
     const info = await this.#statUnless(name, signal);
     if (info === null) return;
     const start = firstByte(info, from);
     const end = Math.min(to ?? info.length, info.length);
     if (start >= end) return;
     const range = { from: start, to: end };
-    const small = end - start <= SMALL_BYTES && this.#ownCopyOf(info) === null;
+    const small = !isOnce && end - start <= SMALL_BYTES && this.#ownCopyOf(info) === null;
     yield* small ? this.#readCached(info, range, signal) : this.#readPast(info, range, signal);
   }
 
