@@ -6,6 +6,7 @@ import { ExternalSource } from './endpoints/external-source.ts';
 import { exhaustedSource } from './exhausted-source.ts';
 import { RejectingLogs } from './files/broken-lines.ts';
 import { FollowedSource } from './files/followed-source.ts';
+import { sharedHydfs } from './hydfs/shared-hydfs.ts';
 import { isFollowedLog, sourceLocation } from './locations.ts';
 import { ReloadedTable } from './lookup/reloaded-table.ts';
 import type { RangeReader } from './ranges.ts';
@@ -23,6 +24,7 @@ import { LogSet } from './sets/log-set.ts';
 import { MergedSet } from './sets/merged-set.ts';
 import { SetSource } from './sets/set-source.ts';
 import type { Source, SourceOptions } from './source.ts';
+import { FileRangeReader } from './text/file-ranges.ts';
 import type { TextPlace } from './text/text-identity.ts';
 import { TextSource } from './text/text-source.ts';
 
@@ -48,7 +50,10 @@ export async function openSource(options: SourceOptions): Promise<Source> {
 export function openRangeReader(
   options: ExternalRangesOptions & Pick<SourceOptions, 'fs'>,
 ): RangeReader {
-  return new ExternalRanges(options);
+  const { plan, index, fs } = options;
+  return isExternal(plan.spec.sources[index])
+    ? new ExternalRanges(options)
+    : new FileRangeReader(options, sharedHydfs(fs));
 }
 
 function reread(options: SourceOptions): Promise<Source> {

@@ -10,8 +10,6 @@
  * The source thus knows as much as if it had read them itself. Record numbers, counts, dead letters and positions
  * are the same on both routes.
  *
- * A source that can count its records cheaply, as in a file, may skip the request and make a range block itself.
- *
  * 1. Nothing depends on a `read` until `take` returns its step. If it fails, the source reads those records itself,
  *    and so meets any outage or gap in the usual way.
  * 2. A reader that does not have the records of a range calls `reread`. That returns the same records or none, and
@@ -47,8 +45,7 @@ export interface FetchedRange {
 
 /** For a reader: its own connection to the source. It gets one call at a time. */
 export interface RangeReader {
-  /** Absent if the source never asks for it. */
-  read?(wanted: object): Promise<FetchedRange>;
+  read(wanted: object): Promise<FetchedRange>;
   /**
    * The records of `range` after the first `skip`, in order (2). Records may be lost only where the source itself
    * would pass over them, and the user is warned of it.

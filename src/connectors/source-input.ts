@@ -21,9 +21,21 @@ export const NO_FILE: SourceIdentity = { size: 0, modifiedMs: 0, inode: 0 };
 export interface SourceInput {
   /** What people call it. */
   readonly name: string;
+  /** Plain data by which `SharedFiles` on any node finds the same content; absent for a local file. */
+  readonly version?: object | undefined;
   /** @throws SOURCE_CHANGED when the name leads to another file than the open one */
   identity(): Promise<SourceIdentity>;
   /** Bytes from `offset`, at most `into.length`; 0 at the end. */
   read(into: Uint8Array, offset: number): Promise<number>;
   close(): Promise<void>;
+}
+
+/** The files of a store that every node can read. */
+export interface SharedFiles {
+  /**
+   * The bytes from `from` up to `to` of a `SourceInput.version`.
+   * @throws SOURCE_CHANGED if that version is gone
+   */
+  read(version: object, from: number, to: number): Promise<Buffer>;
+  close(): void;
 }

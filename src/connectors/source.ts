@@ -75,7 +75,7 @@ export interface SourceRecords {
   /** What a connector has read but cannot turn into records. These become dead letters. */
   readonly rejected?: readonly RejectedRecord[];
   /** For a range, the consumer that has fetched its records. */
-  readonly holder?: number;
+  readonly holder?: number | undefined;
   /** For a database, the same records by table, each with the state of its transaction. */
   readonly tables?: readonly TableRecords[];
 }
@@ -234,6 +234,8 @@ export interface Source {
 export interface RangeReaders {
   /** How many reads may be pending or untaken at once; 0 while no reader can be asked. */
   readonly capacity: number;
+  /** A shorter part of a file is not worth a request. */
+  readonly rangeBytesMin: number;
   /**
    * Asks the reader with the least work. Null if it has failed.
    * @param signal aborts when the source will not take the range any more
@@ -243,8 +245,8 @@ export interface RangeReaders {
 
 export interface OfferedRange {
   readonly report: object;
-  /** Its records as a step, numbered from `first`. */
-  step(first: number): SourceRecords;
+  /** Its records as a step, numbered from `first`. For one file of many, `source` is as in their ids. */
+  step(first: number, source?: number): SourceRecords;
 }
 
 export interface SourceOptions {

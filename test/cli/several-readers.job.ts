@@ -1,10 +1,14 @@
 /** A Python job whose first steps run in several tasks, on a cluster of one node in this process. */
 import test, { type ExecutionContext } from 'ava';
+import { FileRangeReader } from '../../src/connectors/text/file-ranges.ts';
 import type { TaskView } from '../../src/leader/index.ts';
+import { patched } from '../sim/patched.ts';
 import { LoneNode } from './lone-node.ts';
 
 const USERS = 7;
 const PORTION = 400;
+/** So long that four lines make a range. The source task reads the start of each portion, and its readers the rest. */
+const LINE_BYTES = 17_000;
 /** The lines on which the first version of the script fails. */
 const BAD = [5, 250];
 
@@ -43,17 +47,31 @@ class Orders extends LoneNode {
   readonly ids: number[] = [];
   readonly #t: ExecutionContext;
   #lines = 0;
+  #ranges = 0;
 
   constructor(t: ExecutionContext) {
     super(t);
     this.#t = t;
+    const fetched = (): number => this.#ranges++;
+    const counting = (read: FileRangeReader['read']): FileRangeReader['read'] =>
+      function (this: FileRangeReader, wanted) {
+        fetched();
+        return read.call(this, wanted);
+      };
+    t.teardown(patched(FileRangeReader, 'read', counting));
+  }
+
+  /** Checks that readers have fetched ranges since the last call. */
+  checkRanges(when: string): void {
+    this.#t.true(this.#ranges > 0, `there were ranges ${when}`);
+    this.#ranges = 0;
   }
 
   async append(verb = 'append'): Promise<void> {
     const ids = Array.from({ length: PORTION }, () => this.#lines++);
     this.ids.push(...ids.filter((id) => !BAD.includes(id)));
-    const lines = ids.map((id) => (BAD.includes(id) ? `${id}?\n` : `${id}\n`));
-    this.write('portion.txt', lines.join(''));
+    const lines = ids.map((id) => (BAD.includes(id) ? `${id}?` : `${id}`));
+    this.write('portion.txt', lines.map((line) => `${line.padEnd(LINE_BYTES)}\n`).join(''));
     await this.ask(`fs ${verb} orders.txt ./portion.txt`);
   }
 
@@ -91,18 +109,26 @@ test('several readers give the results of one through kills, rescaling, retries,
   const letters = await orders.ask('dlq show orders');
   for (const line of BAD) t.regex(letters, new RegExp(`^\\d  line ${line + 1} of orders.txt`, 'm'));
 
+  orders.checkRanges('at the start');
+  t.regex(
+    await orders.ask('trace orders orders.txt:300'),
+    /line 301 went to \S+-read-orders\[[01]\]/,
+  );
+
   process.kill(first.pids[0], 'SIGKILL');
   await orders.append();
   await orders.start();
   await orders.check();
 
   const beforeEdit = orders.ids.length;
-  orders.write('orders.py', script("line.rstrip('?')", "orders.branch().to('audit.jsonl')"));
+  orders.write('orders.py', script("line.rstrip('? ')", "orders.branch().to('audit.jsonl')"));
   await orders.ask('update orders --from-now');
+  orders.checkRanges('around the restart');
   await orders.append();
   await orders.check();
   const audited = (await orders.rows<Row>('audit.jsonl', PORTION)).map(({ id }) => id);
   t.deepEqual(audited, orders.ids.slice(beforeEdit));
+  orders.checkRanges('after the edit');
 
   await orders.ask('dlq retry orders');
   orders.ids.push(...BAD);
@@ -113,6 +139,7 @@ test('several readers give the results of one through kills, rescaling, retries,
   await orders.append();
   await orders.check();
   t.true(((await orders.readers())[2].counts.in ?? 0) > 1, 'the third reader has had input');
+  orders.checkRanges('around the rescaling');
   await orders.ask('savepoint orders orders.savepoint --stop');
   t.regex(await orders.ask('verify orders'), /its logs show no violation/);
 
@@ -120,6 +147,7 @@ test('several readers give the results of one through kills, rescaling, retries,
   await orders.ask('run orders.yaml --detach --from orders.savepoint');
   await orders.check();
   t.is((await orders.readers()).length, 3);
+  orders.checkRanges('after the savepoint');
   await orders.ask('stop orders');
   await orders.ask('attach orders --quiet');
 });

@@ -32,17 +32,20 @@ export interface ReaderOptions {
   readonly destination: string;
   readonly follow: boolean;
   readonly tasksMax: number;
+  /** The source has no rate limit, and more events. */
+  readonly hasRanges: boolean;
 }
 
 export function readerJob(
   random: Random,
-  { id, destination, follow, tasksMax }: ReaderOptions,
+  { id, destination, follow, tasksMax, hasRanges }: ReaderOptions,
 ): { plan: JobPlan; sources: string[][] } {
-  const length = between(random, EVENTS_MAX / 4, EVENTS_MAX);
+  const length = between(random, EVENTS_MAX / 4, EVENTS_MAX) * (hasRanges ? 4 : 1);
   const events = Array.from({ length }, (_, line) => `k${between(random, 0, KEYS)},0,${line}`);
+  const rate = hasRanges ? 0 : [0, 150, 300, 300][between(random, 0, 4)];
   const file = {
     name: 'sim',
-    sources: [{ file: 'hydfs:s0', follow, rate: [0, 150, 300, 300][between(random, 0, 4)] }],
+    sources: [{ file: 'hydfs:s0', follow, rate }],
     stages: [{ name: 'results', run: 'pass', type: 'transform' }],
     sink: { file: `hydfs:${destination}`, format: 'value', columns: [] },
   };
@@ -72,6 +75,7 @@ export function readerJob(
 
 const isDropped = (line: number): boolean => line % 11 < 3;
 const isCopied = (line: number): boolean => line % 3 === 0;
+export const hasNoResult = (line: number): boolean => isDropped(line) && !isCopied(line);
 
 /** An event gets its position as its time, and the end of the input is a watermark. */
 export function readPart(opening: PartOpening): PartProgram {

@@ -13,6 +13,7 @@ import { isResting } from '../../src/leader/index.ts';
 import { fair } from './hydfs-network.ts';
 import type { SimTime } from './hydfs-time.ts';
 import { Broken } from './raft-checks.ts';
+import { RangeFaults } from './range-faults.ts';
 import { RetryFaults } from './retry-faults.ts';
 import { judge } from './worker-checks.ts';
 import { DESTINATION, JOB, jobOf, programOf, type Wish } from './worker-jobs.ts';
@@ -49,6 +50,7 @@ export async function chaos(seed: number, options: ChaosOptions = {}): Promise<O
   const program = (name: string) => programOf(name, user.hasMended);
   const site = new Site({
     ...{ seed: random.u32(), nodes, program, log, hasSlowKernels },
+    rangeBytesMin: options.wish?.ranges && between(random, 8, 30),
     ...(plant === undefined ? {} : { plant }),
     ...(job.graph === undefined ? {} : { outputBytesMax: between(random, 50, 2000) }),
   });
@@ -56,6 +58,7 @@ export async function chaos(seed: number, options: ChaosOptions = {}): Promise<O
   const hasOutages = job.writers === 'edited' || seed % 5 < 2;
   const system = job.writers && new SimSystem(site.time, seededRandom(seed), { hasOutages });
   const unregister = system?.register();
+  const ranges = options.wish?.ranges && new RangeFaults(site, random, options.wish.ranges);
   const faults = hasRetryFaults ? new RetryFaults(site, random) : null;
   const user: SimUser = new SimUser(site, job, random, faults);
   user.run().catch((error: unknown) => site.time.broken(error));
@@ -71,9 +74,10 @@ export async function chaos(seed: number, options: ChaosOptions = {}): Promise<O
     const { convergeMs = (job.isMended ? 4 : 1) * CONVERGE_MS } = options;
     if (!(await site.time.until(hasEnded, convergeMs))) throw new Broken('the job does not end');
     const counted = await look(site, job, system);
-    return { trace: site.time.trace, counted: { ...counted, ...site.counted } };
+    return { trace: site.time.trace, counted: { ...counted, ...site.counted, ...ranges?.counted } };
   } finally {
     unregister?.();
+    ranges?.close();
   }
 }
 

@@ -215,6 +215,8 @@ export interface Wish {
   readonly isFormat3?: boolean;
   /** Each task of the last stage delivers to an external system; `edited`: until another stage takes that over. */
   readonly writers?: 'kept' | 'edited';
+  /** The readers fetch their records; `lossy`: some are gone when they do so again. */
+  readonly ranges?: 'intact' | 'lossy';
 }
 
 /** Jobs whose dead letters are taken in again. */
@@ -276,6 +278,14 @@ export const readers: readonly Wish[] = [
   { graph: 'readers', tasksMax: 4, isRestless: true, deaths: 0.03 },
 ];
 
+/** The same with ranges. */
+export const withRanges: readonly Wish[] = [
+  { ...readers[0], ranges: 'intact' },
+  { ...readers[1], ranges: 'intact' },
+  { ...readers[0], ranges: 'lossy' },
+  { ...readers[1], ranges: 'lossy' },
+];
+
 /**
  * The kind of job that `npm run soak -- worker` makes of a seed: stages of some grow and shrink or have several
  * consumers and producers, others tell their state, which may go with its keys, or take
@@ -298,7 +308,7 @@ export function jobOf(random: Random, wish: Wish = {}): SimJob {
     const options = { ...about, id: JOB, destination: DESTINATION };
     const made =
       shapeOfGraph === 'readers'
-        ? readerJob(random, options)
+        ? readerJob(random, { ...options, hasRanges: wish.ranges !== undefined })
         : graphJob(random, { ...options, shape: shapeOfGraph, isFormat3: wish.isFormat3 ?? false });
     return {
       ...made,

@@ -3,6 +3,7 @@ import test from 'ava';
 import { deliveryBugs } from './delivery-bugs.ts';
 import { graphBugs } from './graph-bugs.ts';
 import { moveBugs } from './move-bugs.ts';
+import { rangeBugs } from './range-bugs.ts';
 import { readerBugs } from './reader-bugs.ts';
 import { retryBugs } from './retry-bugs.ts';
 import { slotBugs } from './slot-bugs.ts';
@@ -29,6 +30,7 @@ const planted = {
   ...retryBugs,
   ...graphBugs,
   ...readerBugs,
+  ...rangeBugs,
   ...deliveryBugs,
 };
 for (const [name, bug] of Object.entries<Bug>(planted)) {

@@ -51,6 +51,7 @@ export interface SiteOptions {
   readonly program: (name: string) => OpenProgram;
   /** Small where backpressure matters. */
   readonly outputBytesMax?: number;
+  readonly rangeBytesMin?: number | undefined;
   readonly plant?: Plant;
   readonly hasSlowKernels?: boolean;
   readonly log: (process: string, time: SimTime) => Logger;
@@ -240,6 +241,7 @@ export class Site {
       openOperator: (pool) => this.#operator(process, pool),
       checkpointRecords: this.#checkpointRecords,
       outputBytesMax: this.#options.outputBytesMax,
+      rangeBytesMin: this.#options.rangeBytesMin,
       taskLogPath: () => '',
       groupsFile: '',
       node: id,

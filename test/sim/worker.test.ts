@@ -13,6 +13,7 @@ import {
   readers,
   windows,
   withChangelog,
+  withRanges,
   withRetries,
   withWriters,
 } from './worker-jobs.ts';
@@ -27,6 +28,7 @@ const MOVING_SEEDS = 3;
 const WINDOW_SEEDS = 2;
 const PART_SEEDS = 5;
 const READER_SEEDS = scaled(4, 400);
+const RANGE_SEEDS = scaled(6, 400);
 const WRITER_SEEDS = scaled(3, 300);
 const MENDED_SEEDS = 6;
 /** Of wall time; a busy machine takes its time. */
@@ -152,6 +154,20 @@ test.serial(
     t.true(tables >= READER_SEEDS / 2, `keys have moved ${tables} times`);
   },
 );
+
+test.serial('they do so when they fetch their records themselves', async (t) => {
+  t.timeout(TEST_MS);
+  const sums = { ranges: 0, rereads: 0, continued: 0, lost: 0, tables: 0 };
+  for (let seed = 1; seed <= RANGE_SEEDS; seed++) {
+    const wish = withRanges[(seed + (seed >> 2)) % withRanges.length];
+    const { counted } = await chaos(seed, { wish }).catch((error: unknown) => {
+      throw new Error(`seed ${seed}: ${error}`, { cause: error });
+    });
+    for (const name of Object.keys(sums) as (keyof typeof sums)[]) sums[name] += counted[name];
+  }
+  t.log(JSON.stringify(sums));
+  for (const [name, sum] of Object.entries(sums)) t.true(sum >= RANGE_SEEDS / 10, `${name} ${sum}`);
+});
 
 test.serial('it does so when what died is taken in again by a mended script', async (t) => {
   t.timeout(TEST_MS);

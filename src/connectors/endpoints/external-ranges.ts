@@ -28,7 +28,7 @@ export class ExternalRanges implements RangeReader {
   }
 
   read(wanted: object): Promise<FetchedRange> {
-    return this.#inTurn((reader) => present(reader.read?.(wanted), 'its source has asked for it'));
+    return this.#inTurn((reader) => reader.read(wanted));
   }
 
   async reread(range: object, skip: number): ReturnType<RangeReader['reread']> {

@@ -2,7 +2,12 @@
  * One version of an object, read in ranges. The ranges grow while reading is sequential, and the next one
  * is requested while the current one is processed.
  */
-import { HYDFS_INODE, type SourceIdentity, type SourceInput } from '../source-input.ts';
+import {
+  HYDFS_INODE,
+  type SharedFiles,
+  type SourceIdentity,
+  type SourceInput,
+} from '../source-input.ts';
 import type { Bucket } from './bucket.ts';
 import type { S3Object } from './responses.ts';
 
@@ -20,10 +25,18 @@ export function identityOf({ size }: S3Object): SourceIdentity {
   return { size, modifiedMs: 0, inode: HYDFS_INODE };
 }
 
+/** For the readers of a source. Each request has the listed ETag as its condition. */
+export function sharedObjects(bucket: Bucket): SharedFiles {
+  return {
+    read: (version, from, to) => bucket.read(version as S3Object, from, to - from),
+    close: () => bucket.close(),
+  };
+}
+
 export class ObjectInput implements SourceInput {
   readonly name: string;
+  readonly version: S3Object;
   readonly #bucket: Bucket;
-  readonly #object: S3Object;
   readonly #rangeBytesMax: number;
   #current: Range | null = null;
   #next: Range | null = null;
@@ -32,12 +45,12 @@ export class ObjectInput implements SourceInput {
   constructor(bucket: Bucket, object: S3Object, { isOneOfMany = false } = {}) {
     this.name = bucket.urlOf(object.key);
     this.#bucket = bucket;
-    this.#object = object;
+    this.version = object;
     this.#rangeBytesMax = isOneOfMany ? RANGE_BYTES_MIN : RANGE_BYTES_MAX;
   }
 
   async identity(): Promise<SourceIdentity> {
-    return identityOf(this.#object);
+    return identityOf(this.version);
   }
 
   /** Requests the first range before it is needed. */
@@ -46,7 +59,7 @@ export class ObjectInput implements SourceInput {
   }
 
   async read(into: Uint8Array, offset: number): Promise<number> {
-    if (offset >= this.#object.size || into.length === 0) return 0;
+    if (offset >= this.version.size || into.length === 0) return 0;
     const { start, bytes } = this.#rangeAt(offset, into.length);
     return (await bytes).copy(into, 0, offset - start);
   }
@@ -63,7 +76,7 @@ export class ObjectInput implements SourceInput {
       this.#next?.start === offset
         ? this.#next
         : this.#request(offset, Math.min(RANGE_BYTES_MAX, Math.max(RANGE_BYTES_MIN, wanted)));
-    const readsAhead = before?.end === offset && range.end < this.#object.size;
+    const readsAhead = before?.end === offset && range.end < this.version.size;
     const ahead = Math.min(this.#rangeBytesMax, 2 * (range.end - range.start));
     this.#current = range;
     this.#next =
@@ -74,8 +87,8 @@ export class ObjectInput implements SourceInput {
   }
 
   #request(start: number, length: number): Range {
-    const end = Math.min(this.#object.size, start + length);
-    const bytes = this.#bucket.read(this.#object, start, end - start);
+    const end = Math.min(this.version.size, start + length);
+    const bytes = this.#bucket.read(this.version, start, end - start);
     bytes.catch(() => undefined); // reported if the range is read
     return { start, end, bytes };
   }

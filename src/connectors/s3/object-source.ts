@@ -1,6 +1,6 @@
 /**
  * Reads the listed objects one after the other, each with the reader for files. The end of an object is
- * a step of its own, so once that is logged the object is never needed again and may be deleted.
+ * a step of its own, so once that is logged the source task never needs the object again.
  */
 import type { Timer } from '../../core/index.ts';
 import { routeLines } from '../external/route-lines.ts';

@@ -9,6 +9,7 @@ import { failed } from '../external/errors.ts';
 import { noteOnUnderscores } from '../paths/bookkeeping.ts';
 import { partitionColumns } from '../paths/partitions.ts';
 import { MergedSet } from '../sets/merged-set.ts';
+import { FileRangeReader } from '../text/file-ranges.ts';
 import { Bucket } from './bucket.ts';
 import {
   isEmptyTable,
@@ -18,7 +19,7 @@ import {
   selectionOf,
 } from './find-objects.ts';
 import { lostObjects } from './lost-objects.ts';
-import { ObjectInput } from './object-input.ts';
+import { ObjectInput, sharedObjects } from './object-input.ts';
 import { type CheckedSource, ObjectList } from './object-list.ts';
 import { s3Sink } from './object-sink.ts';
 import { ObjectSource } from './object-source.ts';
@@ -117,6 +118,10 @@ const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
         return list.completeAt;
       },
     });
+  },
+
+  async openRanges(context, task) {
+    return new FileRangeReader(task, sharedObjects(new Bucket(context, context.checked.server)));
   },
 };
 

@@ -119,10 +119,10 @@ export class MergedSet implements Source {
     await this.#look();
     for (let piece = this.splits.next(); piece !== null; piece = this.splits.next()) {
       const steps = await this.#read(piece, most);
-      // Once its end is logged, a file in a store may be deleted.
+      // Once its end is logged, a file in a store is never opened again.
       if (steps.length === 0 && this.#store !== null) return routeLines(this.#options, first, []);
       if (steps.length === 0) continue;
-      const step = { ...joinRecords(steps), split: piece.split };
+      const step = { ...joinRecords(steps), split: piece.split, holder: steps.at(-1)?.holder };
       this.#gave(step);
       return step;
     }
@@ -176,7 +176,7 @@ export class MergedSet implements Source {
     if (since.steps >= size || since.bytes >= size * BYTES_PER_PLACE) this.#sinceWhole = null;
   }
 
-  /** Reads at least half of the piece, unless the file ends or `most` records were read. */
+  /** Reads at least half of the piece, unless the file ends, or `most` records or a range were read. */
   async #read({ split, bytes }: Piece, most: number): Promise<readonly SourceRecords[]> {
     const number = present(this.#numbers.get(split), 'a split is a listed file');
     const steps: SourceRecords[] = [];
@@ -192,6 +192,7 @@ export class MergedSet implements Source {
         break;
       }
       steps.push(step);
+      if (step.holder !== undefined) break; // another reader may hold the next range
       count += step.count;
       read += step.bytes;
     }
@@ -208,6 +209,7 @@ export class MergedSet implements Source {
     }
     const [, records = 0, , , bytesRead = 0] = this.#places.get(number) ?? [];
     source.readAtATime(bytes);
+    source.limitRanges(bytes);
     const step = await source.take(records, most);
     if (step.kind === 'records') {
       this.#moveTo(number, source, records + step.count);

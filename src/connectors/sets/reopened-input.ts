@@ -19,11 +19,12 @@ export async function reopenedInput(location: FileLocation, fs: FileSystem): Pro
       await input.close();
     }
   };
-  const { name, known } = await withInput(async (input) => {
-    return { name: input.name, known: await identifyByEnds(input) };
+  const { name, version, known } = await withInput(async (input) => {
+    return { name: input.name, version: input.version, known: await identifyByEnds(input) };
   });
   return {
     name,
+    version,
     identity: () => withInput((input) => input.identity()),
     read: (into, offset) =>
       withInput(async (input) => {

@@ -59,6 +59,8 @@ export interface CutRecords {
 export class RecordCutter {
   /** The text ends here; null while that is not known. */
   limit: number | null = null;
+  /** Nothing is read beyond this offset for now, although the text goes on. */
+  pauseAt: number | null = null;
   readonly #options: RecordCutterOptions;
   readonly #keyPrefix: Uint8Array;
   readonly #buffer: TextBuffer;
@@ -70,6 +72,11 @@ export class RecordCutter {
     this.#options = options;
     this.#keyPrefix = Buffer.from(`${options.file}:`);
     this.#buffer = new TextBuffer(options.text, options.offset, options.readBytes);
+  }
+
+  /** Where the next record begins. */
+  get offset(): number {
+    return this.#buffer.start;
   }
 
   /** Offset behind the text that has been read. */
@@ -84,6 +91,12 @@ export class RecordCutter {
 
   readAtATime(bytes: number): void {
     this.#buffer.readAtATime(bytes);
+  }
+
+  /** Continues at `offset`, where a record begins. */
+  skipTo(offset: number): void {
+    this.#buffer.skipTo(offset);
+    this.#hasRemainder = false;
   }
 
   /**
@@ -130,14 +143,15 @@ export class RecordCutter {
 
   async #take(first: number, most: number): Promise<CutRecords | null> {
     const buffer = this.#buffer;
-    if (this.#hasRemainder) await buffer.fill(this.limit);
+    const end = this.limit ?? this.pauseAt;
+    if (this.#hasRemainder) await buffer.fill(end);
     this.#hasRemainder = false;
     do {
       const cut = buffer.drained
         ? null
         : (this.#cutRange(first, most) ?? (await this.#cut(first, most)));
       if (cut !== null) return cut;
-    } while (await buffer.fill(this.limit));
+    } while (await buffer.fill(end));
     return null;
   }
 

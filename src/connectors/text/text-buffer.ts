@@ -60,6 +60,13 @@ export class TextBuffer {
     this.#offset += count;
   }
 
+  /** Drops what is buffered, and continues at `offset`. */
+  skipTo(offset: number): void {
+    this.#start = 0;
+    this.#length = 0;
+    this.#offset = offset;
+  }
+
   /**
    * Reads on, up to `limit` (null: to the end of the source). False when there was nothing more to
    * read, now, or no room.

@@ -33,6 +33,7 @@ import { HYDFS_INODE, type SourceIdentity, type SourceInput } from '../source-in
 import { DecimalCheck } from './decimal-check.ts';
 import { warnOfColumns } from './file-columns.ts';
 import { countsRows, isCompressed, specOfFurtherFile, withDecompression } from './file-spec.ts';
+import { LentText, type TakenRange } from './lent-text.ts';
 import { localFileOf } from './local-ranges.ts';
 import { ParquetRecords, withFieldChoice } from './parquet-records.ts';
 import { type CutRecords, RecordCutter, type RecordCutterOptions } from './record-cutter.ts';
@@ -98,6 +99,8 @@ interface Parts {
   readonly text: SourceText;
   readonly extent: TextExtent;
   readonly records: RecordCutter | ParquetRecords;
+  /** null unless the source's readers may read parts of the file */
+  readonly lent: LentText | null;
   /** cuts the same CSV file, and counts blank rows as `records` does not */
   readonly otherCutter: (withBlanks: boolean) => RecordCutter | null;
   readonly position: TextPosition;
@@ -116,6 +119,7 @@ export class TextSource implements Source {
   readonly #text: SourceText;
   readonly #extent: TextExtent;
   readonly #records: RecordCutter | ParquetRecords;
+  readonly #lent: LentText | null;
   /** What knows the meaning of an offset. */
   readonly #offsets: Pick<SourceText, 'end' | 'fileOffset'>;
   readonly #otherCutter: Parts['otherCutter'];
@@ -131,7 +135,7 @@ export class TextSource implements Source {
   private constructor(
     options: SourceOptions,
     location: FileLocation | null,
-    { input, text, extent, records, otherCutter, position, skipped }: Parts,
+    { input, text, extent, records, lent, otherCutter, position, skipped }: Parts,
   ) {
     this.name = input.name;
     this.#location = location;
@@ -141,6 +145,7 @@ export class TextSource implements Source {
     this.#text = text;
     this.#extent = extent;
     this.#records = records;
+    this.#lent = lent;
     this.#offsets = records instanceof ParquetRecords ? records : text;
     this.#otherCutter = otherCutter;
     this.#skipped = skipped;
@@ -205,6 +210,10 @@ export class TextSource implements Source {
         text,
         extent,
         records,
+        lent:
+          records instanceof RecordCutter && decimals === undefined
+            ? LentText.of(options, { input, size: identity.size, cutter: records, cutting })
+            : null,
         otherCutter: (withBlanks) => otherCutter(source, cutting, withBlanks),
         position,
         skipped: source.skip === 'auto' ? 0 : source.skip,
@@ -234,8 +243,9 @@ export class TextSource implements Source {
   }
 
   async take(first: number, most: number): Promise<SourceStep> {
-    const cut = await this.#records.take(first, most);
+    const cut = await (this.#lent ?? this.#records).take(first, most);
     if (cut === null) return this.#atEnd(first, most);
+    if ('step' in cut) return this.#passRange(cut);
     this.#advance(cut);
     if (cut.count > 0) this.#totals.note(cut.text);
     const { count, blocks, missing, bytes } = cut;
@@ -245,6 +255,11 @@ export class TextSource implements Source {
   /** From now on, one `take` reads about so much. */
   readAtATime(bytes: number): void {
     this.#records.readAtATime(bytes);
+  }
+
+  /** From now on, a range has about so many bytes at most. */
+  limitRanges(bytes: number): void {
+    this.#lent?.limitSpans(bytes);
   }
 
   /** Passes what another run has read; gives the number of its records. */
@@ -342,6 +357,7 @@ export class TextSource implements Source {
     this.#isClosed = true;
     this.#timer?.cancel();
     this.#learning?.cancel();
+    this.#lent?.close();
     this.#text.close();
     await this.#learned;
     await this.#input.close();
@@ -355,6 +371,17 @@ export class TextSource implements Source {
       offset: offset + length,
       crc: hasCrc(this.#position) ? next : 0,
     };
+  }
+
+  #passRange({ step, crc: own, totals }: TakenRange): SourceStep {
+    const { identity, offset, crc } = this.#position;
+    this.#position = {
+      identity,
+      offset: offset + step.bytes,
+      crc: hasCrc(this.#position) ? crc32After(own, step.bytes, crc) : 0,
+    };
+    this.#totals.noteLabel(totals);
+    return step;
   }
 
   /** There is no whole record behind the position. */

@@ -13,9 +13,17 @@ export class TotalsCheck {
 
   /** Takes the text of the latest records. */
   note(text: Uint8Array): void {
+    if (this.#applies) this.#label = totalsLabel(text);
+  }
+
+  /** The same for a range, whose reader has found the label. */
+  noteLabel(label: string | undefined): void {
+    if (this.#applies) this.#label = label;
+  }
+
+  get #applies(): boolean {
     const { format, footer } = this.#source;
-    if ((format === 'csv' || format === 'tsv') && footer === undefined)
-      this.#label = totalsLabel(text);
+    return (format === 'csv' || format === 'tsv') && footer === undefined;
   }
 
   /** Call it at the end of the file. One warning serves all files of a source. */

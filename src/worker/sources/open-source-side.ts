@@ -99,7 +99,9 @@ export async function openSourceSide(
   const { spec } = plan;
   const { index } = attempt;
   const recovered = await recoverLog(context);
-  const readers = sendsRanges(spec, index) ? new ReaderPool(services.clock, index) : undefined;
+  const readers = sendsRanges(spec, index)
+    ? new ReaderPool(services.clock, index, services.rangeBytesMin)
+    : undefined;
   const opened = await openSourceAt(context, { logged: recovered.state, readers }, events);
   const { source, routes, outages } = opened;
 

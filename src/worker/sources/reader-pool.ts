@@ -2,7 +2,8 @@
  * The source task's side of ranges (`connectors/ranges.ts`): chooses the reader that fetches each one, and turns its
  * reply into a step with a range block.
  *
- * A reader that has failed, perhaps because its node cannot reach the source, is not asked for a while.
+ * A reader that has failed, perhaps because its node cannot reach the source, is not asked for a while, and for
+ * twice as long after each further failure.
  */
 import type { OfferedRange, RangeReaders, SourceRecords } from '../../connectors/index.ts';
 import type { Clock } from '../../core/index.ts';
@@ -14,7 +15,9 @@ import type { RangeReply } from '../tasks/range-inputs.ts';
 const RANGES_PER_READER = 2;
 /** What a range that has not been sent yet adds to its reader's load. */
 const RANGE_BYTES = 1024 * 1024;
+const RANGE_BYTES_MIN = 64 * 1024;
 const REST_MS = 10_000;
+const REST_MS_MAX = 600_000;
 
 export type ReaderPort = Pick<ChannelPort, 'askForRange' | 'keptBytes'>;
 
@@ -33,15 +36,17 @@ interface Request {
 }
 
 export class ReaderPool implements RangeReaders {
+  readonly rangeBytesMin: number;
   readonly #clock: Clock;
   readonly #source: number;
   readonly #requests = new Set<Request>();
-  /** By port. */
-  readonly #failedAt = new Map<number, number>();
+  /** By port, for the readers whose last read has failed. */
+  readonly #rests = new Map<number, { readonly ms: number; readonly until: number }>();
   #ports: readonly ReaderPort[] = [];
   #readers: Readers = { active: [], first: 0 };
 
-  constructor(clock: Clock, source: number) {
+  constructor(clock: Clock, source: number, rangeBytesMin = RANGE_BYTES_MIN) {
+    this.rangeBytesMin = rangeBytesMin;
     this.#clock = clock;
     this.#source = source;
   }
@@ -67,27 +72,44 @@ export class ReaderPool implements RangeReaders {
     const found = await this.#ports[holder].askForRange?.(Buffer.from(JSON.stringify(wanted)));
     if (!found) {
       this.#requests.delete(request);
-      this.#failedAt.set(holder, this.#clock.now());
+      this.#rest(holder);
       return null;
     }
+    this.#rests.delete(holder);
     const reply: RangeReply = JSON.parse(new TextDecoder().decode(found));
-    return { report: reply.report, step: (first) => this.#step(request, reply, first) };
+    const step: OfferedRange['step'] = (first, source = this.#source) =>
+      this.#step(request, reply, { source, first });
+    return { report: reply.report, step };
   }
 
-  #step(request: Request, { count, bytes, range }: RangeReply, first: number): SourceRecords {
+  #step(
+    request: Request,
+    { count, bytes, range }: RangeReply,
+    id: { source: number; first: number },
+  ): SourceRecords {
     this.#requests.delete(request);
     const { holder } = request;
-    const block = encodeRangeBlock({ count, source: this.#source, first, bytes, range });
+    const block = encodeRangeBlock({ ...id, count, bytes, range });
     const blocks = count === 0 ? [] : [{ consumer: this.#readers.first, count, bytes: block }];
     return { kind: 'records', count, bytes, blocks, missing: [], holder };
   }
 
+  #rest(port: number): void {
+    if (this.#isResting(port)) return; // its requests fail together
+    const last = this.#rests.get(port);
+    const ms = last === undefined ? REST_MS : Math.min(REST_MS_MAX, 2 * last.ms);
+    this.#rests.set(port, { ms, until: this.#clock.now() + ms });
+  }
+
+  #isResting(port: number): boolean {
+    const rest = this.#rests.get(port);
+    return rest !== undefined && this.#clock.now() < rest.until;
+  }
+
   #available(): number[] {
-    const restedBefore = this.#clock.now() - REST_MS;
-    return this.#readers.active.filter((port) => {
-      const failedAt = this.#failedAt.get(port) ?? restedBefore;
-      return failedAt <= restedBefore && this.#ports[port].askForRange !== null;
-    });
+    return this.#readers.active.filter(
+      (port) => !this.#isResting(port) && this.#ports[port].askForRange !== null,
+    );
   }
 
   #loadOf(port: number): number {

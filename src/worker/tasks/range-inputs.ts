@@ -15,7 +15,7 @@ import {
   type RangeReader,
   type RangeRecords,
 } from '../../connectors/index.ts';
-import { assert, present, reasonOf } from '../../core/index.ts';
+import { assert, reasonOf } from '../../core/index.ts';
 import {
   decodeRangeBlock,
   evenSlots,
@@ -59,10 +59,7 @@ export class RangeInputs implements InboxRanges {
     let fetched: FetchedRange;
     try {
       const request: object = JSON.parse(new TextDecoder().decode(wanted));
-      fetched = await present(
-        this.#readerOf(source).read?.(request),
-        'its source has asked for it',
-      );
+      fetched = await this.#readerOf(source).read(request);
     } catch (error) {
       const reason = reasonOf(error);
       if (!this.#isClosed) this.#context.log.warn('left a range to the source task', { reason });

@@ -55,6 +55,8 @@ export interface TaskServices {
   readonly checkpointRecords?: number;
   /** Unacknowledged output at which a stage task stops taking input; simulations make it small. */
   readonly outputBytesMax?: number;
+  /** The smallest range of a file that a source leaves to its readers; simulations make it small. */
+  readonly rangeBytesMin?: number | undefined;
   /** Path of the log file of a task: its operator's stderr and what happened to it. */
   taskLogPath(attempt: Attempt): string;
   /** File that lists live operator process groups. */
