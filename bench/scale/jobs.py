@@ -46,6 +46,21 @@ def running(order, total=(0, 0)):
 orders.run()
 """
 
+FINAL_TOTALS = """import rainstorm
+
+orders = rainstorm.jsonl()
+
+@orders.transform
+def pick(order):
+    return {'user': order['user'], 'cents': order['cents']}
+
+@orders.aggregate(key='user')
+def totals(order, total=(0, 0)):
+    return total[0] + 1, total[1] + order['cents']
+
+orders.run()
+"""
+
 TRAFFIC = r"""import re
 from datetime import datetime
 
@@ -192,6 +207,21 @@ def running_totals(rounds: int, site: Site) -> Work:
     return Work([*program, source, '-o', f'{sink}?keyBy=user'], input_bytes, is_right)
 
 
+def file_totals(site: Site) -> Work:
+    """The orders of one HyDFS file are parsed, and summed for each user."""
+    cluster, source, sink = site.cluster, f'{site.name}.jsonl', f'{site.name}-totals.jsonl'
+    lines = (f'{json.dumps(_order(n))}\n' for n in range(site.records))
+    input_bytes = (cluster.folder / source).write_text(''.join(lines))
+    cluster.ask('fs create', source, f'./{source}')
+
+    def is_right() -> bool:
+        rows = map(json.loads, cluster.ask('fs cat', sink).splitlines())
+        totals = _order_totals(site.records, _by_user)
+        return _are_totals([(row['user'], tuple(row['totals'])) for row in rows], totals)
+
+    return Work([*site.program('.py', FINAL_TOTALS), source, '-o', sink], input_bytes, is_right)
+
+
 def windows(site: Site) -> Work:
     """An access log is parsed, and summed for each page and minute of event time."""
     source, input_bytes = site.broker.input('requests', site.records, _log_line)
@@ -234,6 +264,7 @@ JOBS: dict[str, Callable[[Site], Work]] = {
     'positional': positional,
     'python': partial(running_totals, 0),
     'python-costly': partial(running_totals, 400),
+    'python-file': file_totals,
     'windows': windows,
     'sql-group': sql_group,
     'sql-joins': sql_joins,
