@@ -12,7 +12,8 @@ export function sendsRanges(spec: JobSpec, index: number): boolean {
   const isShared = sourceReaders(spec.stages, index).some(
     (stage) => spec.stages[stage - 1].part?.bundled === true,
   );
-  return isShared && spec.exactlyOnce && rate === 0 && isReread !== true;
+  const isUnlimited = rate === 0 && spec.rate === 0;
+  return isShared && spec.exactlyOnce && isUnlimited && isReread !== true;
 }
 
 /**

@@ -1,5 +1,7 @@
 /** How channels carry ranges. `connectors/kafka/range-cases.ts` reads real ones. */
 import test from 'ava';
+import { seededRandom } from '../../src/core/index.ts';
+import { type JobSpec, sendsRanges, usedFeatures } from '../../src/job/index.ts';
 import {
   decodeIds,
   encodeRangeBlock,
@@ -9,6 +11,9 @@ import {
 import { type InboundLink, Inbox } from '../../src/worker/channels/inbox.ts';
 import type { QueuedBlock } from '../../src/worker/channels/input-queue.ts';
 import { ChannelPort } from '../../src/worker/channels/output-port.ts';
+import { ReaderPool } from '../../src/worker/sources/reader-pool.ts';
+import { stillClock } from '../hydfs/helpers.ts';
+import { readerJob } from '../sim/reader-jobs.ts';
 
 const MIB = 1024 * 1024;
 const ignore = (): void => {};
@@ -92,4 +97,32 @@ test("a range takes as much of a channel's credit as its records", (t) => {
 
 test('a range has the ids of its records, for traces and logs', (t) => {
   t.deepEqual([...decodeIds(withNotice(rangeOf(7), { now: 1 })).idLo], [7, 8]);
+});
+
+test('a job with ranges needs nodes that know them, and no rate limit allows them', (t) => {
+  const options = { id: 'j', destination: 'out', follow: false, tasksMax: 0, hasRanges: true };
+  const { spec } = readerJob(seededRandom(1), options).plan;
+  const uses = (own: JobSpec) => [sendsRanges(own, 0), usedFeatures(own).includes('source-ranges')];
+  t.deepEqual(uses(spec), [true, true]);
+  t.deepEqual(uses({ ...spec, rate: 5000 }), [false, false]);
+  t.deepEqual(uses({ ...spec, sources: [{ ...spec.sources[0], rate: 5000 }] }), [false, false]);
+});
+
+test('a reader that keeps failing is asked less and less often, until it succeeds', async (t) => {
+  let now = 0;
+  let reply: Uint8Array | null = null;
+  const pool = new ReaderPool({ ...stillClock, now: () => now }, 0);
+  pool.use({ active: [0], first: 0 }, [{ keptBytes: 0, askForRange: async () => reply }]);
+  const read = () => pool.read({}, new AbortController().signal);
+  const restSeconds = async (): Promise<number> => {
+    await Promise.all([read(), read()]);
+    const failedAt = now;
+    while (pool.capacity === 0) now += 1000;
+    return (now - failedAt) / 1000;
+  };
+  t.deepEqual([await restSeconds(), await restSeconds(), await restSeconds()], [10, 20, 40]);
+  reply = Buffer.from('{}');
+  await read();
+  reply = null;
+  t.is(await restSeconds(), 10);
 });
