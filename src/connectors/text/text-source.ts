@@ -363,7 +363,7 @@ export class TextSource implements Source {
     await this.#input.close();
   }
 
-  #advance({ text, length, crc: own }: CutRecords): void {
+  #advance({ text, length, crc: own }: Pick<CutRecords, 'text' | 'length' | 'crc'>): void {
     const { identity, offset, crc } = this.#position;
     const next = own === undefined ? crc32(text, crc) : crc32After(own, length, crc);
     this.#position = {
@@ -373,13 +373,8 @@ export class TextSource implements Source {
     };
   }
 
-  #passRange({ step, crc: own, totals }: TakenRange): SourceStep {
-    const { identity, offset, crc } = this.#position;
-    this.#position = {
-      identity,
-      offset: offset + step.bytes,
-      crc: hasCrc(this.#position) ? crc32After(own, step.bytes, crc) : 0,
-    };
+  #passRange({ step, crc, totals }: TakenRange): SourceStep {
+    this.#advance({ text: new Uint8Array(0), length: step.bytes, crc });
     this.#totals.noteLabel(totals);
     return step;
   }
