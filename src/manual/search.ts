@@ -20,7 +20,7 @@ const WEIGHTS = { headingAndText: 1.8, subject: 1.5, heading: 1.5, text: 1, exam
 /** Added for a word in the title of the page, and for one that is only elsewhere in the section. */
 const CONTEXT = { title: 0.5, section: 0.4 } as const;
 /** These pages list cases without explaining them, so an equal match in a guide comes first. */
-const LISTS = new Set(['cheat-sheet', ...Object.keys(groups.Reference)]);
+const LISTS = new Set(['cheat-sheet', 'change-a-job', ...Object.keys(groups.Reference)]);
 const LIST_FACTOR = 0.85;
 /** For a passage that has several words exactly as they were typed, such as "already running". */
 const PHRASE_FACTOR = 1.5;

@@ -57,6 +57,7 @@ export const groups = {
     operations: 'suspend, resume and stop a job; services and disk space',
     'dead-letters': 'inspect and retry failed records; strict jobs',
     scaling: 'change the number of tasks of a running job',
+    'change-a-job': 'which command applies an edit, a rerun or a move',
     'running-again': 'what a repeated command does to state, files and tables',
     'nightly-loads': 'load new files on a schedule; backfills',
     'repair-loads': 'bad rows, corrected files and failed runs of a load',
@@ -81,7 +82,6 @@ export const groups = {
     'changes-reference': 'every rule for reruns, dry runs and edits',
     'release-changes': 'programs that releases read differently; corrected results',
     'cluster-reference': 'hosts files, SSH, size limits, HyDFS and mixed versions',
-    'spark-reference': 'parallelism, input, output and limits on Apache Spark',
     'kafka-failures': 'what a job does when a broker, topic or transaction fails',
     api: 'the Python package, with every parameter',
     commands: 'commands, options, environment variables and exit codes',
@@ -109,6 +109,7 @@ const aliases = {
   'python-io': ['python', 'Calling other systems'],
   sinks: ['output-files', 'Sinks'],
   sources: ['files', 'Sources'],
+  'spark-reference': ['spark', 'Reference'],
   troubleshooting: ['debugging', 'Troubleshooting'],
   types: ['formats', 'Types'],
 } as const satisfies Record<string, readonly [page: Topic, section: string]>;

@@ -22,7 +22,7 @@ test('every topic of the last release still prints a page or a section', async (
   const released = `tutorial concepts python cookbook aggregations python-io graphs event-time joins
     keyed-state job-files sources sinks connectors postgres sqlite kafka http s3 parquet operators
     clusters spark operations code-changes monitoring savepoints guarantees commands troubleshooting
-    positional`;
+    positional spark-reference`;
   const dir = tmpDir(t);
   for (const name of released.split(/\s+/))
     t.regex((await command(dir, ['help', name])).stdout, /^.+\n[=-]+\n\n./, name);
@@ -96,6 +96,7 @@ test("a question in a newcomer's words leads to the guide that answers it", asyn
     KMS: 's3',
     RDS: 'postgres-changes',
     'stuck step': 'debugging',
+    'change a job': 'change-a-job',
   };
   for (const [query, guide] of Object.entries(guides)) {
     const { stdout } = await command(dir, ['help', ...query.split(' ')]);

@@ -14,6 +14,8 @@ const CREATED_TOPIC =
 /** Tables, topics, webhooks, folders and the files whose names mean the same to `--to` and `-o`. */
 const SAME_SINK =
   /^['"]?(?:(?:sqlite:|http:|\$DB\/|\$KAFKA\/)|[^.]+(?:\/|\.jsonl|\.txt|\.parquet\/?)(?:[?'"]|$))/;
+/** A message is not recorded, so it makes no difference whether a page shows it. Results would differ. */
+const DISCARDED = / > \/dev\/null\b/g;
 const GRAMMAR = /^```abnf$/gm;
 /** A reader may skip this step of the tutorial, so the tutorial runs with and without it. */
 const POSTGRES_STEP = /^## Follow PostgreSQL\n[\s\S]*?(?=^## )/m;
@@ -47,7 +49,7 @@ export function transcriptOf({ steps }: Program, release: string): unknown[] {
   return steps.map((step) =>
     step.kind === 'file'
       ? [step.name, withShortOutputOption(step.text)]
-      : [withShortOutputOption(step.line), recordingOf(step, release)],
+      : [withShortOutputOption(step.line.replace(DISCARDED, '')), recordingOf(step, release)],
   );
 }
 
