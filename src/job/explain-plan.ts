@@ -25,7 +25,7 @@ export interface ExplainedOperator extends StoredOperator {
 }
 
 export interface ExplainedQuery
-  extends Pick<StoredQuery, 'step' | 'partitioning' | 'guessedTypes' | 'typeRules'> {
+  extends Pick<StoredQuery, 'step' | 'partitioning' | 'exchanges' | 'guessedTypes' | 'typeRules'> {
   readonly plan:
     | (Omit<QueryPlan, 'operators'> & { readonly operators: readonly ExplainedOperator[] })
     | null;
@@ -173,6 +173,7 @@ function explainQuery(query: StoredQuery): ExplainedQuery {
     step,
     plan,
     partitioning,
+    exchanges,
     guessedTypes,
     typeRules,
     operatorViews = [],
@@ -191,7 +192,7 @@ function explainQuery(query: StoredQuery): ExplainedQuery {
       .map((operator, i) => explainOperator(operator, operatorViews[i]))
       .filter(({ name }) => !placeholders.includes(name)),
   };
-  return { step, plan: explained, partitioning, ...(guessedTypes && { guessedTypes, typeRules }) };
+  return { step, plan: explained, partitioning, ...(exchanges && { exchanges }), ...(guessedTypes && { guessedTypes, typeRules }) };
 }
 
 /** A growing cost is stored at the end of the rule, because earlier releases refuse an unknown field. */

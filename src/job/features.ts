@@ -40,6 +40,9 @@ export const WRITERS_FEATURE = 'sink.writers';
 /** Several tasks run the steps before a key. A new job uses this only if every node supports it. */
 export const BUNDLES_FEATURE = 'stages.part.bundled';
 
+/** A query without a shared key runs in several stages. A new job uses this only if every node supports it. */
+export const EXCHANGES_FEATURE = 'queries.exchanges';
+
 /** Features that may be used only when every node of the cluster supports them (F3). */
 const CLUSTER_FEATURES = [
   CONTROL_LOG_FEATURE,

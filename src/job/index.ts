@@ -111,6 +111,7 @@ export {
 } from './explain-views.ts';
 export {
   BUNDLES_FEATURE,
+  EXCHANGES_FEATURE,
   type ClusterFeature,
   CONTROL_LOG_FEATURE,
   FORMAT_4_FEATURE,
@@ -421,6 +422,7 @@ export {
   type PartOutput,
   type PartStep,
   type PlanRequest,
+  type QueryPart,
   type StagePart,
   stepsOfFile,
 } from './stage-part.ts';

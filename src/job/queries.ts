@@ -67,6 +67,24 @@ const sourceTable = z.strictObject({
 });
 
 /** One query in the compiler's `compiled` frame. */
+const queryExchanges = z.strictObject({
+  /** Equal if the same plan has each row in the same task. */
+  digest: z.string(),
+  parts: z.array(
+    z.strictObject({
+      name: z.string(),
+      mode: z.enum(['serial', 'keyed']),
+      inputs: z.array(
+        z.strictObject({
+          part: z.string(),
+          route: z.enum(['hash', 'broadcast', 'gather']),
+          key: texts,
+        }),
+      ),
+    }),
+  ),
+});
+
 export const compiledQuery = z.strictObject({
   /** The name of the query's step in its script. */
   step: z.string(),
@@ -135,6 +153,8 @@ export const compiledQuery = z.strictObject({
   keyedTopics: texts.optional(),
   /** The key by which several tasks can share it, or why they cannot. */
   partitioning: z.union([z.strictObject({ key: texts }), z.strictObject({ obstacle: z.string() })]),
+  /** Its parts, if its operators share no key. A job stores them only if it runs them. */
+  exchanges: queryExchanges.optional(),
   /** It has several statements, `source()` or variables, so only nodes that know this field can run it. */
   isScript: z.literal(true).optional(),
   /** It reads `now()` on followed input, so its sources report how far they have been read. */
@@ -159,7 +179,7 @@ export type SourceTable = z.output<typeof sourceTable>;
 export type QueryResults = z.output<typeof queryResults>;
 export type StoredQuery = z.output<typeof storedQuery>;
 
-/** The queries that a stage runs. A partitioned query spans three stages: its input, operators and results. */
+/** The queries that a stage runs. A partitioned query has stages for its input, operators and results. */
 export function queriesOf(
   { queries = [] }: { readonly queries?: readonly StoredQuery[] | undefined },
   { part }: { readonly part?: StagePart | undefined },
@@ -167,7 +187,9 @@ export function queriesOf(
   return queries.filter(({ of }) => of === part?.of);
 }
 
-/** Whether `part` runs the operators of the queries in its file, and not only their input or results. */
+/** Whether `part` is the first that runs the operators of the queries in its file, and not only their input. */
 export function isMainPart(part: StagePart | undefined): boolean {
+  const first = part?.plan.queryParts?.find(({ mode }) => mode === 'keyed');
+  if (first !== undefined) return first.name === part?.name;
   return part?.mode === 'keyed' || part?.plan.parallel === false;
 }

@@ -27,6 +27,15 @@ export interface PlanRequest {
   readonly orderedSinks?: readonly string[] | undefined;
   /** The file is one `replicated` part. That is decided once, so an update cannot change it. */
   readonly replicated?: boolean | undefined;
+  /** The parts of a query with exchanges, senders first. Without them, a parallel query has three. */
+  readonly queryParts?: readonly QueryPart[] | undefined;
+}
+
+export interface QueryPart {
+  readonly name: string;
+  readonly mode: 'serial' | 'keyed';
+  /** The parts that send it rows. */
+  readonly inputs: readonly string[];
 }
 
 /** What feeds one source of the Python file. */
@@ -98,6 +107,9 @@ export const stagePartSchema = z.strictObject({
     perFile: z.boolean().optional(),
     orderedSinks: names.optional(),
     replicated: z.boolean().optional(),
+    queryParts: z
+      .array(z.strictObject({ name: z.string(), mode: z.enum(['serial', 'keyed']), inputs: names }))
+      .optional(),
   }),
   steps: names,
   details: z

@@ -27,9 +27,18 @@ from .time import Timed
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping
+    from collections.abc import Collection, Mapping, Sequence
+    from typing import Any
 
     from .fed_clocks import FedClock
+
+
+# The parts of a query whose operators share a key.
+_THREE_PARTS = (
+    {'name': 'read', 'mode': 'serial', 'inputs': []},
+    {'name': 'keyed', 'mode': 'keyed', 'inputs': ['read']},
+    {'name': 'merge', 'mode': 'serial', 'inputs': ['keyed']},
+)
 
 
 class Part:
@@ -58,8 +67,8 @@ def plan(
     The readers of `relayed_sources` may feed their clocks.
     """
     is_stateful = any(node.is_stateful or node.is_limited for node in graph.nodes)
-    if parallel and (query := next((node for node in graph.nodes if node.kind == 'sql'), None)):
-        return _cut_query(graph, query)
+    if parallel and any(node.kind == 'sql' for node in graph.nodes):
+        return cut_query(graph)
     if replicated:
         reason = 'the steps with state are cheap, so the processes take turns with them instead of exchanging records'
         placed = dict.fromkeys(graph.nodes, Part('main', 'replicated', reason))
@@ -122,20 +131,24 @@ def _is_plain(node: Node) -> bool:
     return isinstance(node, Map) and isinstance(node.step, (Filter, Transform, Spread))
 
 
-def _cut_query(graph: Graph, query: Node) -> list[Part]:
-    """The engine asks for this only if `hosts/compiled_frame.py` has found no obstacle."""
-    read = Part('read', 'serial')
-    keyed = Part('keyed', 'keyed', f'the tasks of {query.label} share its rows by key')
-    merge = Part('merge', 'serial', f'one task combines the results of {query.label}')
+def cut_query(graph: Graph, described: Sequence[Mapping[str, Any]] = _THREE_PARTS) -> list[Part]:
+    """`described` is the `queryParts` of a request. The engine asks only if `hosts/compiled_frame.py` finds no obstacle."""
+    query = next(node for node in graph.nodes if node.kind == 'sql')
+    parts: dict[str, Part] = {}
+    for entry in described:
+        reason = f'the tasks of {query.label} share its rows by key'
+        if entry['mode'] != 'keyed':
+            reason = f'one task combines the results of {query.label}' if entry['inputs'] else ''
+        part = parts[entry['name']] = Part(entry['name'], entry['mode'], reason)
+        part.nodes = [query]
+        part.inputs = [parts[name] for name in entry['inputs']]
+        for sender in part.inputs:
+            sender.outputs.append(part)
+    read, *_, merge = parts.values()
     read.nodes = graph.upstream(query)
-    keyed.nodes = [query]
-    merge.nodes = [query, *(node for node in graph.nodes if node not in read.nodes)]
-    read.outputs = [keyed]
-    keyed.outputs = [merge]
+    merge.nodes += [node for node in graph.nodes if node not in read.nodes]
     merge.outputs = [*graph.sinks]
-    keyed.inputs = [read]
-    merge.inputs = [keyed]
-    return [read, keyed, merge]
+    return list(parts.values())
 
 
 def connect(graph: Graph, placed: dict[Node, Part]) -> list[Part]:

@@ -90,6 +90,7 @@ def _described(graph: Graph, node: Query, stored: Binding, digest: str, head: He
         'hasClock': has_moving_clock(node, binding),
         'isEdited': bool(binding.revision),
         'isScript': node.is_script,
+        'exchanges': None if _obstacle_in_file(graph, node, binding) else _exchanges(binding),
         'mayChange': binding.plan is None and _may_change(node, binding),
     }
     members.update((name, value) for name, value in optional.items() if value)
@@ -115,19 +116,37 @@ def _copied_views(node: Query) -> list[str | None] | None:
 
 def _partitioning(graph: Graph, node: Query, binding: Binding) -> Head:
     """The key by which several tasks can share the query, or the obstacle."""
+    if obstacle := _obstacle_in_file(graph, node, binding):
+        return {'obstacle': obstacle}
+    assert binding.plan is not None
+    found = binding.plan.partitioning
+    return {'obstacle': binding.plan.obstacle} if found is None else {'key': found.key}
+
+
+def _exchanges(binding: Binding) -> Head | None:
+    """The parts of a query that has no such key. The digest tells whether its rows would be in the same tasks."""
+    if binding.plan is None or (exchanges := binding.plan.exchanges) is None:
+        return None
+    parts = []
+    for part in exchanges.parts:
+        inputs = [{'part': each.sender, 'route': each.route, 'key': each.key} for each in part.inputs]
+        parts.append({'name': part.name, 'mode': 'keyed' if part.is_keyed else 'serial', 'inputs': inputs})
+    return {'digest': exchanges.digest, 'parts': parts}
+
+
+def _obstacle_in_file(graph: Graph, node: Query, binding: Binding) -> str | None:
     before = graph.upstream(node)
     others = [step for step in graph.nodes if step not in before]
     if binding.plan is None:
-        return {'obstacle': 'the columns of its tables are unknown until rows arrive'}
+        return 'the columns of its tables are unknown until rows arrive'
     if any(isinstance(step, Timed) and step.history for step in graph.nodes):
-        return {'obstacle': 'it reads a history'}
+        return 'it reads a history'
     if sum(isinstance(step, Query) for step in graph.nodes) > 1:
-        return {'obstacle': 'its file has another query'}
+        return 'its file has another query'
     after_query = {node, *others}
     if not all(step.inputs and after_query.issuperset(step.inputs) for step in others):
-        return {'obstacle': 'its file has a stream that does not pass through it'}
-    found = binding.plan.partitioning
-    return {'obstacle': binding.plan.obstacle} if found is None else {'key': found.key}
+        return 'its file has a stream that does not pass through it'
+    return None
 
 
 def _may_change(node: Query, binding: Binding) -> bool:

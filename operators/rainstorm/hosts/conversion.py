@@ -60,6 +60,7 @@ class Conversion:
                     self._operators[operator.state.name] = operator
         self._shared: dict[str, dict[str, Any]] = {}  # by step, the values that every task gets
         self._numbers = count()
+        self._copied_stores: set[str] = set()
 
     def convert(self, store: Store, origin: Head) -> Answers:
         """The keyed state of one task. `origin` describes its part."""
@@ -86,7 +87,7 @@ class Conversion:
                 del store.steps[step]
                 if state.has_view:  # otherwise the task has stored nothing, or the saved job had no query
                     self._shared[step] = {}
-                    yield from convert_query(state, self._targets)
+                    yield from convert_query(state, self._targets, self._copied_stores)
                     state.close_view()
 
     def finish(self) -> Answers:

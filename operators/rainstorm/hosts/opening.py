@@ -12,7 +12,7 @@ from .._warnings import warn
 from ..graph.description import describe_outputs
 from ..graph.keyed import Join
 from ..graph.lookups import reload_obstacle
-from ..graph.planner import Part, plan
+from ..graph.planner import Part, cut_query, plan
 from ..runtime.builder import Builder
 from ..runtime.context import Context, Input
 from ..state.store import IncompatibleJobError
@@ -82,6 +82,8 @@ def _planned_again(graph: Graph, wanted: dict[str, Any], sources: dict[str, Sour
     split_sources = present_names(options['splitSources'])
     relayed = present_names(options.get('relayedSources', ()))
     ordered_sinks = options.get('orderedSinks', ())
+    if 'queryParts' in options:
+        return cut_query(graph, options['queryParts'])
     parts = plan(graph, options['parallel'], split_sources, ordered_sinks, options.get('replicated', False), relayed)
     # A renamed step must not rename its part, which logged records refer to.
     stored_names = wanted.get('names', ())
@@ -127,6 +129,10 @@ def _builder_for_several_parts(head: dict[str, Any]) -> type[Builder]:
         from ..old_formats.escaped_lines import EscapedLinesBuilder
 
         return EscapedLinesBuilder
+    if head['part']['plan'].get('queryParts'):
+        from ..runtime.query.exchanges import ExchangeBuilder
+
+        return ExchangeBuilder
     if head.get('queries'):
         from ..runtime.query.parts import QueryPartBuilder
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 from .._bytecode import kept_bytecode
 from .._code_cache import Bundle
 from ..graph.description import describe, describe_parts
-from ..graph.planner import plan, prefers_replicas
+from ..graph.planner import cut_query, plan, prefers_replicas
 from ..graph.short_input import is_short
 from .table_clocks import choose_clocks, use_listed_clocks
 
@@ -92,7 +92,10 @@ class Planning:
         is_replicated = head.get('replicated') or (head.get('mayReplicate', False) and prefers_replicas(self.graph))
         ordered_sinks = head.get('orderedSinks', ())
         relayed = head.get('relayedSources', ())
-        parts = plan(self.graph, head['parallel'], head['splitSources'], ordered_sinks, is_replicated, relayed)
+        if 'queryParts' in head:
+            parts = cut_query(self.graph, head['queryParts'])
+        else:
+            parts = plan(self.graph, head['parallel'], head['splitSources'], ordered_sinks, is_replicated, relayed)
         self.connection.write('planned', parts=describe_parts(self.graph, parts))
 
     def on_compile(self, head: Head, data: bytes) -> None:

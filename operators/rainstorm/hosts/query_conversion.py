@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ..runtime.query.exchanges import ENDS, OWNED, slot_bits
 from ..runtime.query.pinned_packages import PREFIX as PACKAGE_PREFIX
 from ..runtime.query.sink_keys import TABLE_PREFIX
 from ..runtime.query.topic_state import TOPIC_PREFIX, TOPICS
@@ -34,18 +35,21 @@ _OF_INPUT = (
 _OF_RESULTS = 'has flushed', 'null keys'
 
 
-def convert_query(state: ViewState, targets: Sequence[Target]) -> Answers:
-    """`state` is that of one saved task, and `targets` are the parts that have the query."""
+def convert_query(state: ViewState, targets: Sequence[Target], copied: set[str]) -> Answers:
+    """`state` is that of one saved task, and `targets` are the parts that have the query.
+
+    `copied` collects the replicated stores that have been converted, because several saved tasks have each.
+    """
     binding = state.binding
-    assert binding.plan is not None and binding.plan.partitioning is not None
+    assert binding.plan is not None
     of_topics = [name for name in state.tables if str(name).startswith(TOPIC_PREFIX)]
-    others = (named for named in state.tables.items() if named[0] not in ('task', *of_topics))
+    others = (named for named in state.tables.items() if named[0] not in ('task', OWNED, ENDS, *of_topics))
     filled = {name: table.data for name, table in others if table.data}
     if not state.view.is_between_rounds or not all(str(name).startswith(TABLE_PREFIX) for name in filled):
         raise IncompatibleStateError(state.name, 'it was saved during a large flush; take another savepoint')
     if binding.generation and state.role is None:
         raise IncompatibleStateError(state.name, 'its types were widened while it ran; restore it with one task')
-    parts = dict(zip((READ, KEYED, MERGE), targets if len(targets) > 1 else [targets[0]] * 3))
+    parts = {READ: targets[0], MERGE: targets[-1]}
     if plan := state.plan_values():
         for target in targets:
             for task in range(target.tasks):
@@ -60,10 +64,38 @@ def convert_query(state: ViewState, targets: Sequence[Target]) -> Answers:
         yield from (parts[READ].answer(0, state.name, name, part) for part in state.parts(name))
     if state.role in (None, READ):
         yield from _answer(parts[READ], 0, state.name, {'positions': state.view.positions()})
+    if binding.plan.partitioning is None:
+        yield from _exchanged_rows(state, targets, copied)
+        return
+    parts[KEYED] = targets[len(targets) // 2]
     owners = parts[KEYED].table if len(targets) > 1 else [0] * SLOTS
     for store, is_flushed, block in state.view.leaving(owners):
         role = MERGE if store == RESULT else KEYED if store in binding.plan.partitioning.stores else READ
         yield from _answer(parts[role], block.target, state.name, {'rows': (store, is_flushed, block.data)})
+
+
+def _exchanged_rows(state: ViewState, targets: Sequence[Target], copied: set[str]) -> Answers:
+    """The rows of a query with exchanges. Between two rounds, all parts have flushed as far as the merging one."""
+    view = state.exchange_view
+    exchanges = view.plans.exchanges
+    wanted = set(view.plans.part_of).difference(() if state.role == READ else copied)  # its rows are in no copy yet
+    for number, part in enumerate(exchanges.parts):
+        target = targets[number if len(targets) > 1 else 0]
+        owners = target.table if part.is_keyed and len(targets) > 1 else [0] * SLOTS
+        tasks = sorted(set(owners))
+        if state.role in (None, MERGE) and part.inputs and (len(targets) > 1 or part.name == MERGE):
+            for task in tasks:
+                yield from _answer(target, task, state.name, {'flushed': view.flushed_clocks})
+        if state.role in (None, READ) and part.is_keyed and len(targets) > 1:
+            for task in tasks:
+                slots = slot_bits(slot for slot, owner in enumerate(owners) if owner == task)
+                yield target.answer(task, state.name, OWNED, {slots: True})
+        for store, is_flushed, block in view.leaving(owners, wanted.intersection(part.stores)):
+            is_replicated = store in exchanges.replicated
+            if is_replicated and state.role != READ:
+                copied.add(store)
+            for task in tasks if is_replicated else [block.target]:
+                yield from _answer(target, task, state.name, {'rows': (store, is_flushed, block.data)})
 
 
 def _answer(target: Target, task: int, step: str, values: Mapping[str, Any]) -> Iterator[tuple[bytes, dict[str, Any]]]:

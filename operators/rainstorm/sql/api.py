@@ -57,6 +57,7 @@ from .infer.question import TYPED, QueryTable, Verdict
 from .infer.running import Abilities, Choice, RunningTable
 from .infer.thresholds import NESTING_MAX, SAMPLE_BYTES
 from .meaning import LABELS_REQUEST, REQUEST, Meaning, json_meanings
+from .plan_exchanges import KEYED, MERGE, READ
 from .plan import FIRST_EDITION, FIRST_VERSION, GUARDED_ROWS, LATEST_EDITION, RESULT, SKIP, Input, Plan, Spelling, Table
 from .read.decimal_commas import COMMAS_IN_TEXT
 from .read.empty_columns import with_nulls
@@ -106,7 +107,7 @@ if TYPE_CHECKING:
     )
     from .infer.check import TypeCheck
     from .infer.transition import Convert, Fail, Keep, RejectRows, transition
-    from .parts.part_plans import KEYED, MERGE, READ
+    from .parts.exchange_view import ExchangeView
     from .parts.part_view import PartView
     from .read.column_blocks import ColumnBlocks
     from .read.row_groups import RowGroups
@@ -155,7 +156,7 @@ _IMPORTED_ON_USE = {
     ],
     '.infer.check': ['TypeCheck'],
     '.infer.transition': ['Convert', 'Fail', 'Keep', 'RejectRows', 'transition'],
-    '.parts.part_plans': ['KEYED', 'MERGE', 'READ'],
+    '.parts.exchange_view': ['ExchangeView'],
     '.parts.part_view': ['PartView'],
     '.read.column_blocks': ['ColumnBlocks'],
     '.read.row_groups': ['RowGroups'],
@@ -247,6 +248,7 @@ __all__ = [
     'Obstacle',
     'Outline',
     'PartView',
+    'ExchangeView',
     'Place',
     'Plan',
     'Probes',

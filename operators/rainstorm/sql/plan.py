@@ -19,6 +19,7 @@ from .._sha256 import sha256
 from ..formats.data_types import parse_type
 from .duckdb.types import to_duck
 from .meaning import Meaning
+from .plan_exchanges import Exchanges
 from .plan_inputs import ComputedTime as ComputedTime
 from .plan_inputs import Guard as Guard
 from .plan_inputs import Input as Input
@@ -79,6 +80,7 @@ _OPTIONAL_OF_PLANS = (
     'time_zone',
     'edition',
     'floors',
+    'exchanges',
 )
 # What can add rows in a generated insertion.
 _ADDS_ROWS = r'(?i)\b(unnest|unlist|join|union|lateral)\b'
@@ -204,9 +206,10 @@ class Plan:
     time: int | None
     # Whether a result depends on the order of the rows, as with list(), LIMIT or a tie in row_number().
     needs_order: bool
-    # None if the query needs a single task, and then `obstacle` says why.
+    # None if its operators share no key. Without `exchanges` it then needs a single task, and `obstacle` says why.
     partitioning: Partitioning | None = None
     obstacle: str = ''
+    exchanges: Exchanges | None = None
     # The digest of each Python function that the query names.
     functions: dict[str, str] = field(default_factory=dict)
     # What result columns mean in PostgreSQL. A `numeric` is stored as text or as a decimal, and written as a number.
@@ -364,6 +367,7 @@ class Plan:
             'stores': [StoreLayout(**store) for store in data['stores']],
             'statements': [Statement(**statement) for statement in data['statements']],
             'partitioning': data['partitioning'] and Partitioning(**data['partitioning']),
+            'exchanges': Exchanges.from_json(data['exchanges']) if data.get('exchanges') else None,
             'meanings': stored_meanings(data),
         }
         return Plan(**{**data, **parts})

@@ -202,19 +202,29 @@ function stateText(rule: string, state: string): string {
 }
 
 function queryLines(explained: ExplainedQuery): string[] {
-  const { step, plan: query, partitioning, guessedTypes, typeRules = [] } = explained;
+  const { step, plan: query, partitioning, exchanges, guessedTypes, typeRules = [] } = explained;
   if (query === null)
     return [`query ${step}: planned when its first rows arrive, because its columns are unknown`];
   const { outputs } = query;
   const title = `query ${step}`;
   const lines = outputs ? [`${title}: ${outputs.length} outputs`] : resultLines(title, query);
   lines.push(...operatorLines(query));
-  if ('key' in partitioning) lines.push(`  can be partitioned by ${partitioning.key.join(', ')}`);
+  if (exchanges) lines.push('  can be partitioned, with these exchanges:', ...exchangeLines(exchanges));
+  else if ('key' in partitioning) lines.push(`  can be partitioned by ${partitioning.key.join(', ')}`);
   else lines.push(`  needs a single task, because ${partitioning.obstacle}`);
   if (guessedTypes) lines.push(`  guessed   ${typesOption(guessedTypes)}`);
   lines.push(...ruleLines(typeRules));
   for (const output of outputs ?? []) lines.push(...resultLines(`output ${output.name}`, output));
   return lines;
+}
+
+function exchangeLines({ parts }: NonNullable<ExplainedQuery['exchanges']>): string[] {
+  return parts.flatMap(({ name, inputs }) =>
+    inputs.map(({ part, route, key }) => {
+      const how = { hash: `by ${key.join(', ')}`, broadcast: 'to every task', gather: 'to one task' };
+      return `    ${part} -> ${name}: ${how[route]}`;
+    }),
+  );
 }
 
 /** One line for each rule, with the columns whose types it chose. */

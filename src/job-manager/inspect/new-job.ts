@@ -18,6 +18,7 @@ import {
   readWiderTypes,
   viewsOf,
   withPythonApi,
+EXCHANGES_FEATURE, supportsAll,
 } from '../../job/index.ts';
 import { previousQueries, withContinuedSources } from '../accept/continued-sources.ts';
 import { checkLaterTitles } from '../accept/later-titles.ts';
@@ -91,8 +92,9 @@ export async function openNewJob(options: InspectOptions, next: NewJob): Promise
     });
   }
   if (codeDeclaresSources) await withFilePositions(opened, () => checkSources(spec, fs));
+  const allowsExchanges = leader.nodes().every((node) => supportsAll(node, [EXCHANGES_FEATURE]));
   return {
-    job: { ...opened, spec, readers: chooseReaders(spec, leader.nodes()) },
+    job: { ...opened, spec, readers: chooseReaders(spec, leader.nodes()), allowsExchanges },
     rivals: known.rivals(spec),
     newest: await inspectNewestRun(options, { id, spec }),
     delivered: isRestore(command, role) ? [] : await deliveredUrls(fs, known.newest(spec.name)),

@@ -77,7 +77,7 @@ export async function changedSetting(
   await checkSources(job.spec, options.fs);
   const { spec } = await resolveJob(
     id,
-    { ...job, inherited: storedFacts(stored) },
+    { ...job, inherited: storedFacts(stored), allowsExchanges: undefined },
     sources,
     options,
   );

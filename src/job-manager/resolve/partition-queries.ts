@@ -3,7 +3,7 @@
  * tasks, so a local job gets tasks only if it can be rescaled.
  */
 import type { Clock } from '../../core/index.ts';
-import { type JobSpec, resolveKeys, type StageSpec, type StoredQuery } from '../../job/index.ts';
+import { type JobSpec, type QueryPart, resolveKeys, type StageSpec, type StoredQuery } from '../../job/index.ts';
 import { bundledOf, type DescribedJob } from '../streams/describe-job.ts';
 import { ownStateOf } from '../streams/limit-tasks.ts';
 import { type InputFacts, planStreams } from '../streams/plan-streams.ts';
@@ -12,32 +12,63 @@ import { type InputFacts, planStreams } from '../streams/plan-streams.ts';
 export async function withPartitionedQueries(
   spec: JobSpec,
   job: DescribedJob,
-  facts: InputFacts,
+  facts: InputFacts & { readonly isPreview: boolean },
   clock: Clock,
 ): Promise<{ readonly spec: JobSpec; readonly notes: readonly string[] }> {
   const notes: string[] = [];
   const partitioned: string[] = [];
+  const queryParts = new Map<string, QueryPart[]>();
   const queries = (spec.queries ?? []).map((compiled): StoredQuery => {
     const index = job.written.stages.findIndex(({ name }) => name === compiled.of);
     const stage = job.written.stages[index];
     const stream = job.streams[index];
     const hasTasks = wantsTasks(stage, job.written);
     const obstacle = (stream && ownStateOf(stream)) || obstacleOfEdits(compiled, facts, hasTasks);
-    const query = obstacle ? { ...compiled, partitioning: { obstacle } } : compiled;
+    const { exchanges, ...plain } = compiled;
+    let query: StoredQuery = obstacle ? { ...plain, partitioning: { obstacle } } : plain;
+    if (exchanges && !obstacle) query = withExchanges(plain, exchanges, facts, hasTasks);
     if (!hasTasks) return query;
     if ('obstacle' in query.partitioning) {
       notes.push(`${stage.name} runs as one task, because ${query.partitioning.obstacle}`);
       return query;
     }
     partitioned.push(stage.name);
+    if (query.exchanges) queryParts.set(stage.name, partsOf(query.exchanges));
     return { ...query, threads: stage.processes };
   });
   if (queries.length === 0) return { spec, notes };
   if (partitioned.length === 0) return { spec: { ...spec, queries }, notes: [...new Set(notes)] };
-  const { spec: planned } = await planStreams(job, { ...facts, partitioned }, clock);
+  const { spec: planned } = await planStreams(job, { ...facts, partitioned, queryParts }, clock);
   const { stages } = resolveKeys(planned, bundledOf(planned, job.commands));
   const sinks = planned.sinks && { sinks: planned.sinks };
   return { spec: { ...spec, stages, ...sinks, queries }, notes: [...new Set(notes)] };
+}
+
+type Exchanges = NonNullable<StoredQuery['exchanges']>;
+
+/** A job that runs a query in one task does not store its exchanges, so that earlier releases can run it. */
+function withExchanges(
+  query: StoredQuery,
+  exchanges: Exchanges,
+  { queries, allowsExchanges, isPreview }: InputFacts & { readonly isPreview: boolean },
+  hasTasks: boolean,
+): StoredQuery {
+  const stored = queries?.find(({ of, step }) => of === query.of && step === query.step);
+  if (hasTasks && allowsExchanges === false)
+    return { ...query, partitioning: { obstacle: 'some nodes run an earlier release' } };
+  const keepsOneTask = allowsExchanges === undefined && stored && stored.exchanges === undefined;
+  if (keepsOneTask && (hasTasks || 'obstacle' in stored.partitioning)) return query;
+  const routes = exchanges.parts.flatMap(({ inputs }) => inputs);
+  const key = routes.find(({ route }) => route === 'hash')?.key ?? [];
+  return { ...query, partitioning: { key }, ...((hasTasks || isPreview) && { exchanges }) };
+}
+
+function partsOf({ parts }: Exchanges): QueryPart[] {
+  return parts.map(({ name, mode, inputs }) => ({
+    name,
+    mode,
+    inputs: [...new Set(inputs.map(({ part }) => part))],
+  }));
 }
 
 /** Only a partitioned query keeps track of the slots of its rows through an edit. */

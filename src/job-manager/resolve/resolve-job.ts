@@ -37,6 +37,7 @@ export interface OpenedJob extends DescribedJob, Pick<InputAccess, 'previous'> {
   readonly inherited?: Omit<InputFacts, 'sources'>;
   /** What the nodes allow a new job, even one that starts from a savepoint. */
   readonly readers?: InputFacts['readers'];
+  readonly allowsExchanges?: boolean | undefined;
   /** The size of stdin, if that is a regular file. */
   readonly stdinBytes?: number | undefined;
   /** The sinks of a query are not opened. */
@@ -97,6 +98,7 @@ export async function resolveJob(
   const continuesJob = job.inherited !== undefined;
   const { previous, isPreview = false } = job;
   const input = { id, fs, host, ahead, isPreview, continuesJob, previous };
-  const facts = { ...decided, ...(job.readers && { readers: job.readers }), sources: listed };
+  const { readers, allowsExchanges } = job;
+  const facts = { ...decided, ...(readers && { readers }), allowsExchanges, sources: listed };
   return runPasses({ job, facts, clock, input });
 }

@@ -12,6 +12,7 @@ import {
   isPipe,
   type JobSpec,
   type PartInput,
+  type PlanRequest,
   type SourceSpec,
   type StageSpec,
   sourcesReaching,
@@ -63,6 +64,10 @@ export interface InputFacts {
   readonly queries?: JobSpec['queries'];
   /** The written stages whose query runs in several tasks (`partition-queries.ts`). */
   readonly partitioned?: readonly string[];
+  /** For those whose query has exchanges, its parts. */
+  readonly queryParts?: ReadonlyMap<string, NonNullable<PlanRequest['queryParts']>>;
+  /** For a new job, whether its nodes can run exchanges. A stored job has those of its `queries`. */
+  readonly allowsExchanges?: boolean | undefined;
 }
 
 /** What was decided when `stored` was accepted, and cannot change within the life of its state. */
@@ -228,7 +233,9 @@ async function planOf(
   const order = orderedSinks.length > 0 ? { orderedSinks } : {};
   const relayedSources = mayRelay(stage, stream, facts) ? timedInputs(stream, inputs, facts) : [];
   const relays = relayedSources.length > 0 ? { relayedSources } : {};
-  const request = { parallel: true, splitSources, ...relays, ...perFile, ...order };
+  const queryParts = facts.queryParts?.get(stage.name);
+  const cuts = { ...relays, ...perFile, ...order, ...(queryParts && { queryParts }) };
+  const request = { parallel: true, splitSources, ...cuts };
   const mayReplicate = replicated === 'preferred' && hasFixedTasks(stage, written);
   const parts = await planStream(commands[i], clock, {
     ...request,

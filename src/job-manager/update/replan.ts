@@ -245,11 +245,13 @@ function keepingOneTask(written: JobSpec, stored: JobSpec): JobSpec {
 /** Compares the queries by their plans, or by their text if they have no plan yet. */
 function changedQuery(stored: JobSpec, planned: JobSpec): string | null {
   const identify = ({ queries = [] }: JobSpec): string =>
-    queries.map(({ step, plan, digest }) => `${step} ${plan?.fingerprint ?? digest}`).join();
+    queries.map(({ step, plan, digest, exchanges }) => [step, plan?.fingerprint ?? digest, exchanges?.digest]).join();
   return identify(stored) === identify(planned) ? null : CHANGED_QUERY;
 }
 
 function lostPartitioning(stored: JobSpec, planned: JobSpec): string | null {
+  if (stored.queries?.some(({ exchanges }) => exchanges !== undefined))
+    return 'its query exchanges rows between several stages';
   const keyed = stored.stages.filter(({ part }) => part?.mode === 'keyed');
   const files = keyed.flatMap((stage) => queriesOf(stored, stage)).map(({ of }) => of);
   for (const { of, partitioning } of planned.queries ?? []) {

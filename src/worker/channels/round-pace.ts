@@ -1,6 +1,7 @@
 /**
  * Paces the task that reads for a partitioned query. Each of its commits is a round, for which every keyed task must
- * flush. While a few are unacknowledged, input therefore accumulates, and the next round is larger.
+ * flush. While a few are unacknowledged, input therefore accumulates, and the next round is larger. The later
+ * parts of a query with exchanges are paced too, so that the slowest of them sets the size of the rounds.
  */
 import { type JobPlan, queriesOf, stageSpecOf } from '../../job/index.ts';
 import type { OutputPort } from './output-port.ts';
@@ -19,11 +20,12 @@ export class RoundPace {
     this.#roundsMax = roundsMax;
   }
 
-  /** Null unless the stage reads for a partitioned query. */
+  /** Null unless the stage reads for a partitioned query, or sends rows to an exchange. */
   static of(plan: JobPlan, stage: number): RoundPace | null {
     const spec = stageSpecOf(plan, stage);
-    const isFirst = spec.part?.mode === 'serial' && spec.part.outputs[0].kind === 'part';
-    return isFirst && queriesOf(plan.spec, spec).length > 0 ? new RoundPace() : null;
+    const sendsRounds = spec.part?.mode === 'serial' || spec.part?.plan.queryParts !== undefined;
+    const isSender = sendsRounds && spec.part?.outputs[0].kind === 'part';
+    return isSender && queriesOf(plan.spec, spec).length > 0 ? new RoundPace() : null;
   }
 
   committed(ports: Ports): void {

@@ -35,8 +35,10 @@ class Task:
             for entry in self.log:
                 self.process.ask({'kind': 'restore'}, entry)
             self.process.ask({'kind': 'confirm', 'last': True})
-        slots = {'keyed': {'tasks': len(self.consumers), 'table': self.job.table}}
-        return self.process.ask({**head, 'slots': slots} if self.part['name'] == 'read' else head, data)
+        return self.process.ask({**head, 'slots': self.routes()} if self.routes() else head, data)
+
+    def routes(self):
+        return {'keyed': {'tasks': len(self.consumers), 'table': self.job.table}} if self.part['name'] == 'read' else {}
 
     def run(self, head, data=b''):
         """Commits the answers to a frame. Afterwards there may be a snapshot, and the process may die."""
@@ -161,7 +163,13 @@ class Job:
             busy = [task for task in self.tasks if task.is_busy]
             self.rng.choices(busy, [speeds[task] for task in busy])[0].step()
             if self.keyed and self.rng.random() < self.fault_rate:
-                self.rescale(self._random_table(len(self.keyed)))
+                self.rescale_at_random()
+
+    def rescale_at_random(self):
+        self.rescale(self._random_table(len(self.keyed)))
+
+    def stage_tables(self):
+        return [[0] * SLOTS, self.table, [0] * SLOTS]
 
     def rescale(self, table, as_received=list):
         old, self.table = self.table, table
@@ -189,7 +197,7 @@ class Job:
     def restore(self, saved):
         """Continues from a savepoint of another job."""
         saved.run(until=saved.tasks)
-        process, tables = LocalProcess(self.script), [[0] * SLOTS, self.table, [0] * SLOTS]
+        process, tables = LocalProcess(self.script), self.stage_tables()
 
         def ask(action, data=b'', **members):
             ((head, data),) = process.ask({'kind': 'stored', 'action': action, **members}, data)

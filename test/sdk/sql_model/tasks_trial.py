@@ -17,6 +17,7 @@ from rainstorm.sql.api import TableTypes, from_source
 from rainstorm.sql.parts import part_view
 from rainstorm.sql.run import view
 from soak import scaled
+from sql_model.exchange_job import ExchangeJob
 from sql_model.job import MARKER, Job
 from sql_model.trial import COLUMNS, STEPS, Trial
 
@@ -61,6 +62,9 @@ class TasksTrial(Trial):
         return self.rng.random() < 0.4
 
     def new_job(self, tasks):
+        if self.plan.exchanges and tasks > 1:
+            parts = self.plan.exchanges.parts
+            return ExchangeJob(parts, self.script, self.members, tasks, self.rng, self.events, self.commit)
         return Job(self.script, self.members, tasks, self.rng, self.events, self.commit)
 
     def steps(self):

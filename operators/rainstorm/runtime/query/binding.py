@@ -239,8 +239,10 @@ class Binding:
                 separate[name].append(schema.pop(name))
         data = {**vars(self), 'schemas': schemas, 'plan': self.plan and self.plan.to_json(), 'guesses': guesses}
         data['edition'] = self.stored_edition
-        if self.plan:  # earlier releases would refuse it there
+        if self.plan:  # earlier releases would refuse them there
             data['plan'].pop('edition', None)
+            if exchanges := data['plan'].pop('exchanges', None):
+                data['exchanges'] = exchanges
         if self.sinks is None:
             del data['sinks']
         data.update(origin=self.origin and vars(self.origin), handover=self.handover and self.handover.to_json())
@@ -275,7 +277,8 @@ class Binding:
             others['handover'] = Handover.from_json(data['handover'])
         others['lineage'] = Lineage(**data.get('lineage', {}))
         others['edition'] = data.get('edition', FIRST_EDITION)
-        plan = data['plan'] and Plan.from_json({**data['plan'], 'edition': others['edition']})
+        beside_plan = {'edition': others['edition'], 'exchanges': data.get('exchanges')}
+        plan = data['plan'] and Plan.from_json({**data['plan'], **beside_plan})
         if plan and 'guesses' not in data:
             _distrust_numbers(schemas, plan)
         return Binding(schemas, plan, **others)

@@ -176,6 +176,10 @@ class Receiver(QueryPart):
     def _take(self, kind: int, payload: bytes) -> None:
         raise NotImplementedError
 
+    def release(self, shares: Sequence[Sequence[int]]) -> Iterator[tuple[int, Changes]]:
+        """Only a keyed part is asked."""
+        raise NotImplementedError
+
     def _load(self, payload: bytes) -> None:
         with refusing():
             self.state.view.receive(payload[ROWS_START:], int.from_bytes(payload[:ROUND_BYTES], 'little'))
@@ -382,35 +386,42 @@ class BlockPiece(Piece):
 
 
 class QueryPartBuilder(Builder):
-    """The query's node is in all three parts, and its operators exchange their own messages."""
+    """The query's node is in all parts, and its operators exchange their own messages."""
 
     def __init__(self, context: Context, parts: list[Part], part: Part, sink: Callable[[Any], Operator]) -> None:
         super().__init__(context, parts, part, sink)
         self._part_of = dict.fromkeys(context.graph.nodes, part)
-        self._kind = (Reader, KeyedTask, Merger)[parts.index(part)]
+        self._is_first = part is parts[0]
+        self._is_last = part is parts[-1]
 
     def build(self) -> None:
-        if self._kind is not Reader:
+        if not self._is_first:
             query = self.part.nodes[0]
             self._made[query] = self._add(self._operator(query))
             self._follow(self._made[query], query)
         super().build()
 
     def _follow(self, operator: Operator, node: Node) -> None:
-        if node.kind != 'sql' or self._kind is Merger:
+        if node.kind != 'sql' or self._is_last:
             super()._follow(operator, node)
 
     def _operator(self, node: Node) -> Operator:
         if node.kind != 'sql':
             return super()._operator(node)
-        made = self._kind(self.context, node)  # type: ignore[arg-type]
-        if isinstance(made, (Reader, KeyedTask)) and isinstance(consumer := self.part.outputs[0], Part):
-            made.port = self.ports[consumer.name] = self.new_port()
+        made = self._query_operator(node)  # type: ignore[arg-type]
         self.queries.append(made)
         return made
 
+    def _query_operator(self, node: Query) -> QueryOperator:
+        if self._is_last:
+            return Merger(self.context, node)
+        made = Reader(self.context, node) if self._is_first else KeyedTask(self.context, node)
+        if isinstance(consumer := self.part.outputs[0], Part):
+            made.port = self.ports[consumer.name] = self.new_port()
+        return made
+
     def release(self, shares: Sequence[Sequence[int]], slot_of: Callable[[Any], int]) -> Iterator[tuple[int, Changes]]:
-        assert isinstance(self.queries[0], KeyedTask)
+        assert isinstance(self.queries[0], Receiver)
         return self.queries[0].release(shares)
 
     def open_batch(self, data: bytes, records: int, read: Callable[[str], Piece]) -> WholeBatch:

@@ -52,6 +52,7 @@ WAITING_ROWS = Obstacle(
     'the sources would change while rows are waiting for a lookup table or for the end of a transaction',
     'let the job run with its present sources until it has caught up',
 )
+_HAS_EXCHANGES = Obstacle('its query exchanges rows between several stages', IN_ONE_TASK)
 _OTHER_ENDPOINTS = Obstacle(
     'its query is partitioned among several tasks, and would get other sources, outputs or event times', IN_ONE_TASK
 )
@@ -150,6 +151,8 @@ class PendingEdit:
             transition = _giving_up(transition, facts.given_up)
         if self._query.role is None or transition.obstacles:
             return transition
+        if self._state.binding.plan and self._state.binding.plan.exchanges:
+            return replace(transition, obstacles=[_HAS_EXCHANGES])
         if self.changes_tables or self.previous_outputs != [0]:
             return replace(transition, obstacles=[_OTHER_ENDPOINTS])
         if self._is_correction:

@@ -9,6 +9,8 @@ view are logged as dictionaries with some of these keys:
     widened    A binding to whose types the view is converted. With `origins`, it is an edited query (`edits.py`).
     reshaped   With `origins`, where the columns of some stores were before the edit.
     removed    The slots (ranges of keys) whose rows are deleted, because they move between tasks.
+    unreplicated  The stores of which every task has a copy are emptied, for the same reason.
+    flushed    The watermarks at which the view that these rows come from has last flushed.
     rows       Rows that have moved here from another task.
     positions  How far another task has read the tables, for continuing from there.
 """
@@ -48,7 +50,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from ...graph.query import Query
-    from ...sql.api import Plan, Probes
+    from ...sql.api import ExchangeView, Plan, Probes
     from ...state.store import Changes, Store, TableChanges
     from ...state.table import Order
     from .pinned_packages import PinnedPackages
@@ -88,6 +90,7 @@ class ViewState(StepState):
         self._judged_plan: Plan | None = None  # the one that `_holds_calls` is about
         self._holds_calls = False
         self._removed: list[int] = []  # since the last changes
+        self._is_unreplicated = False  # the same
         self._last_moved: tuple[bytes, int] | None = None
         self._is_binding_logged = binding.plan is not None  # the job has stored it
         self._rows = 0
@@ -109,13 +112,21 @@ class ViewState(StepState):
             options: dict[str, Any] = {'functions': self.functions, 'writes_lines': self.writes_lines}
             if self.binding.revision == self.newest_revision:  # an edit must be able to replace a plan that cannot run
                 options['runnable'] = runnable_plan(self._node, self.binding)
-            self._view = PartView(self.binding.plan, self.role, self._threads, memory, folder, **options)
+            kind = PartView if self.binding.plan.exchanges is None else _exchange_view()
+            self._view = kind(self.binding.plan, self.role, self._threads, memory, folder, **options)
             self._close_view = weakref.finalize(self, self._view.close)
         if self._unrestored:
             entries = bytes(self._unrestored)
             self._unrestored = bytearray()
             self._view.restore(entries)
         return self._view
+
+    @property
+    def exchange_view(self) -> ExchangeView:
+        """For a plan with exchanges."""
+        view = self.view
+        assert isinstance(view, _exchange_view())
+        return view
 
     @property
     def has_view(self) -> bool:
@@ -237,13 +248,15 @@ class ViewState(StepState):
     def is_loading(self) -> bool:
         return self._view is not None and self.view.is_loading
 
-    def remove(self, slots: list[int]) -> None:
-        self.view.remove(slots)
+    def remove(self, slots: list[int], with_replicated: bool = False) -> None:
+        self._apply_moved({'removed': slots, 'unreplicated': with_replicated})
         self._removed += slots
+        self._is_unreplicated |= with_replicated
 
-    def as_changes(self, values: Mapping[str, Any]) -> Changes:
-        """What makes another task apply `values` to its view."""
-        return {self.name: (self.signature, {VIEW: ({}, [ViewChange(dict(values))])})}
+    def as_changes(self, values: Mapping[str, Any], tables: Mapping[str, dict[Any, Any]] | None = None) -> Changes:
+        """What makes another task apply `values` to its view, and add the entries of `tables`."""
+        changes: dict[Any, TableChanges] = {name: (entries, []) for name, entries in (tables or {}).items()}
+        return {self.name: (self.signature, {**changes, VIEW: ({}, [ViewChange(dict(values))])})}
 
     def plan_values(self) -> dict[str, Any]:
         """The `values` that give this plan to a task which has no rows, and may have missed an edit."""
@@ -285,6 +298,9 @@ class ViewState(StepState):
         if self._removed:
             values['removed'] = self._removed
             self._removed = []
+        if self._is_unreplicated:
+            values['unreplicated'] = True
+            self._is_unreplicated = False
         return values
 
     def parts(self, name: Any) -> Iterator[dict[Any, Any]]:
@@ -352,10 +368,20 @@ class ViewState(StepState):
     def _apply_moved(self, values: Mapping[str, Any]) -> None:
         if 'removed' in values:
             self.view.remove(values['removed'])
+        if values.get('unreplicated'):
+            self.exchange_view.remove_replicated()
+        if values.get('flushed') is not None:
+            self.exchange_view.skip_to(values['flushed'])
         if 'rows' in values:
             self.view.adopt(*values['rows'])
         if 'positions' in values:
             self.view.resume(*values['positions'])
+
+
+def _exchange_view() -> type[ExchangeView]:
+    from ...sql.api import ExchangeView
+
+    return ExchangeView
 
 
 def _spill_order(table: Any) -> Order | None:

@@ -43,7 +43,7 @@ from .event_time import BEFORE, NOW
 from .guards import add_guards, partial_traces
 from .labels import label_of
 from .notes import Notes
-from .partitioning import KeyedOperator, Partitioner
+from .partitioning import Inlined, KeyedOperator, Partitioner, SharedRows
 from .relation import Origin, Relation, Step, Term, smallest_keys
 from .sliding import is_unnest, projected_bounds
 from .stamps import Stamps
@@ -109,6 +109,7 @@ class Builder:
         self.stamps = Stamps(inputs, self.late_counts)
         # The key of each store of the operator that was described last.
         self._store_keys: dict[str, Sequence[str]] = {}
+        self.held: list[str | Inlined] = []  # see `KeyedOperator.held`
         self._described_bytes = 0
         self._types: dict[str, list[str]] = {}  # by query
         self._placeholders = placeholders(len(inputs))
@@ -131,6 +132,11 @@ class Builder:
             return []
         return self.types_of(f'SELECT {commas(as_columns(expressions))} FROM ({relation.terms[0].query})')
 
+    def column_types(self, relation: Relation) -> list[str]:
+        """Like `check_binding`, it does not count toward the size of the plan."""
+        query = bind(f'SELECT {commas(relation.columns, "w")} FROM ({relation.terms[0].query})', self._placeholders)
+        return [kind for _, kind in self.database.describe(query)][:-1]
+
     def variants(self, relation: Relation, start: int = 0) -> list[str]:
         """Expressions that distinguish values which compare equal, such as 30 days and a month.
 
@@ -150,6 +156,7 @@ class Builder:
         """Begins an operator whose description depends on its stores. The caller appends it to `operators` later."""
         self.notes.add_operator()
         self._store_keys = {}
+        self.held = []
 
     def with_growth(self, rule: str, grows: str) -> str:
         """Appends `grows` to the text of a rule.
@@ -244,6 +251,7 @@ class Builder:
         name = name or self.next_store
         self.notes.add_store(name, relation, key)
         self._store_keys[name] = key if shared_key is None else shared_key
+        self.held.append(name)
         key = key if is_hashed else ()
         names = relation.columns
         types = self.expression_types(relation, names)
@@ -281,6 +289,7 @@ class Builder:
             return relation
         store = self.store(relation, dead='true')
         self.scratch.append(store.name)
+        self.partitioner.steps.append(SharedRows(store.name, relation))
         origins: list[Origin] = []
         if all(term.origins for term in relation.terms):
             for term in relation.terms:
@@ -290,19 +299,28 @@ class Builder:
         return replace(relation, terms=(term,))
 
     def keyed(
-        self, inputs: Sequence[tuple[Relation, Sequence[str]]], output: Relation, key: Sequence[frozenset[int]]
+        self,
+        inputs: Sequence[tuple[Relation, Sequence[str]]],
+        output: Relation,
+        key: Sequence[frozenset[int]],
+        replicable: Sequence[int] = (),
     ) -> Relation:
         """Completes the operator that was described last; see `Partitioner.add`. Each input comes with its key."""
         described = self.operators[-1]
         own = {name: store_key for name, store_key in self._store_keys.items() if len(store_key) == len(key)}
-        return self.partitioner.add(KeyedOperator(described.name, described.key, inputs, own), output, key)
+        sides = replicable if len(self.held) == 2 else ()
+        operator = KeyedOperator(described.name, described.key, inputs, own, tuple(self.held), sides)
+        return self.partitioner.add(operator, output, key)
 
     def once(self, relation: Relation, key: Sequence[str], merge: Merge | None = None, needs_merge: bool = True) -> str:
         """All rows of a static relation, for use in the first flush. They are stored only if they arrive in batches."""
         self.waits = True
         if all(term.causes for term in relation.terms):
             selected = commas('0::UBIGINT AS h', relation.columns, 'w')
-            rows = union_all(f'SELECT {selected} FROM ({term.query})' for term in relation.terms)
+            queries = [f'SELECT {selected} FROM ({term.query})' for term in relation.terms]
+            rows = union_all(queries)
+            self.partitioner.inlined.append(Inlined(relation, key, merge, queries, rows))
+            self.held.append(self.partitioner.inlined[-1])
             return merge(rows) if merge and needs_merge else rows
         store = self.store(relation, key, merge=merge, dead='true', is_hashed=False)
         return store.merge(store.all) if needs_merge else store.all

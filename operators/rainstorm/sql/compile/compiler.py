@@ -39,6 +39,7 @@ from .clock import check_no_marker
 from .clock_calls import CLOCK_WORDS, MARKER, clock_calls, with_clock_time, with_markers
 from .clock_pins import with_pinned_markers
 from .doubts import cast_warnings, list_warnings, text_order_warnings
+from .exchanges import broadcast_tables, decide_exchanges
 from .first_arrivals import remove_fences, with_fences
 from .folded_columns import folded_columns
 from .inputs import inputs_of
@@ -420,13 +421,18 @@ class _Compiler(BoundQuery):
             decision = 'it reads the current time'
         types = (format_type(from_duck(parse_duck(kind))) for _, kind in self.described)
         name_of = builder.notes.naming({output_name(n): own for n, own in enumerate(self.names)})
+        small_tables, unknown_hints = broadcast_tables(self.query.sql, list(self.tables))
+        exchanges = None
+        if isinstance(decision, str) and not (outputs or self.has_clock):
+            found = decide_exchanges(builder, self._table_stores, small_tables, name_of)
+            exchanges, decision = (None, found) if isinstance(found, str) else (found, decision)
         return Plan(
             version=library_version(),
             columns=dict(zip(whole.names, types)),
             key=whole.key,
             append_only=result.append_only,
             operators=[replace(operator, key=tuple(map(name_of, operator.key))) for operator in builder.operators],
-            warnings=warnings,
+            warnings=warnings + unknown_hints,
             inputs=builder.inputs,
             stores=builder.stores,
             statements=builder.statements,
@@ -437,6 +443,7 @@ class _Compiler(BoundQuery):
             needs_order=builder.needs_order,
             partitioning=None if isinstance(decision, str) else replace(decision, key=[*map(name_of, decision.key)]),
             obstacle=decision if isinstance(decision, str) else '',
+            exchanges=exchanges,
             outputs=outputs,
             may_repeat_nulls=whole.may_repeat_nulls,
             late_counts=builder.late_counts,

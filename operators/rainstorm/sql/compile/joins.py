@@ -39,8 +39,20 @@ def join(builder: Builder, spec: Join) -> Relation:
     else:
         stores_sides = not right.is_constant
     if stores_sides:
-        output = builder.keyed([(left, rule.left_key), (right, rule.right_key)], output, rule.key_columns())
+        inputs = [(left, rule.left_key), (right, rule.right_key)]
+        output = builder.keyed(inputs, output, rule.key_columns(), _replicable_sides(rule))
     return _with_keys(rule, output)
+
+
+def _replicable_sides(rule: JoinRule) -> tuple[int, ...]:
+    """The sides of which each task may have a whole copy, because every result belongs to one row of the other side."""
+    spec = rule.spec
+    if spec.is_asof or spec.kind in ('FULL', 'MARK'):
+        return ()
+    if spec.is_inner:
+        return 1, 0
+    counts_matches = rule.equalities and not rule.is_right_unique and not spec.left.is_static
+    return () if counts_matches else (1,)
 
 
 def _by_cheapest_rule(rule: JoinRule) -> Relation:

@@ -118,6 +118,7 @@ class Lookups:
             waits_for=[name for name in self._tables if name in plan.waits_for or name in bounded],
             warnings=plan.warnings + warnings,
             partitioning=None,
+            exchanges=None,
             obstacle='it has a lookup join',
         )
 

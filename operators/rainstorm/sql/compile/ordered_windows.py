@@ -166,7 +166,7 @@ class _Window:
         key_by_store = {waiting.name: key}
         for history in histories:
             key_by_store.update(history.slots)
-        operator = KeyedOperator(description.name, description.key, [(stored, key)], key_by_store)
+        operator = KeyedOperator(description.name, description.key, [(stored, key)], key_by_store, tuple(builder.held))
         output = builder.partitioner.add(operator, output, [frozenset({n}) for n in layout.key])
         return replace(output, keys=self._unique_keys(), not_null=stored.not_null)
 

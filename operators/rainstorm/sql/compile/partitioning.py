@@ -15,12 +15,12 @@ The rule generates no statement, but an expression for the slot of each store's 
     the rows of u:         (hash(u.k) >> 32) % 1024
     the partial counts:    (hash(k) >> 32) % 1024
 
-A store that no keyed operator claims makes the query run in one task.
+If there is no such key, `placement.py` divides the operators among several parts instead.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from ..._dataclass import dataclass, replace
 from ..duckdb.text import commas
@@ -63,13 +63,39 @@ def with_event_time(result: Relation) -> tuple[Relation, int | None]:
 
 
 @dataclass(frozen=True)
+class Inlined:
+    """An input that an operator computes inside its own statement, as `text`. That is the union of `queries`."""
+
+    relation: Relation
+    key: Sequence[str]
+    merge: Callable[[str], str] | None
+    queries: Sequence[str]
+    text: str
+
+
+@dataclass(frozen=True)
+class SharedRows:
+    """A store without a key, through which several operators read a relation."""
+
+    store: str
+    relation: Relation
+
+
+@dataclass(frozen=True)
 class KeyedOperator:
-    """`inputs` has each input with the expressions of its key, and `stores` the same for each store."""
+    """`inputs` has each input with the expressions of its key, and `stores` the same for each store that has it.
+
+    Attributes:
+        held: All its stores and inlined inputs, in the order in which they were added.
+        replicable: The sides of a join of which each task may have a whole copy. `held` then has one for each side.
+    """
 
     name: str
     labels: Sequence[str]
     inputs: Sequence[tuple[Relation, Sequence[str]]]
     stores: Mapping[str, Sequence[str]]
+    held: Sequence[str | Inlined]
+    replicable: Sequence[int] = ()
 
     def input_terms(self) -> Iterator[tuple[Term, Sequence[str]]]:
         """The terms of all inputs, each with the expressions of its key."""
@@ -90,13 +116,16 @@ class _Edge:
 class Partitioner:
     def __init__(self) -> None:
         self._operators: list[KeyedOperator] = []
+        self.steps: list[KeyedOperator | SharedRows] = []  # producers come first
+        self.inlined: list[Inlined] = []
 
     def add(self, operator: KeyedOperator, output: Relation, key: Sequence[frozenset[int]]) -> Relation:
         """Returns `output` with its origin. For each part of the operator's key, `key` has the columns equal to it."""
         if all(relation.is_constant for relation, _ in operator.inputs):
             return output
-        origins = (Origin(len(self._operators), tuple(key)),)
+        origins = (Origin(len(self._operators), tuple(key), _joined_columns(operator, key)),)
         self._operators.append(operator)
+        self.steps.append(operator)
         terms = []
         for term in output.terms:
             timed = f'SELECT *, c{min(output.floors)} AS {EVENT_TIME} FROM ({term.query})' if output.floors else ''
@@ -156,6 +185,17 @@ class Partitioner:
                 for origin in term.origins:
                     edges.append(_Edge(origin.operator, consumer, _equal_parts(origin, key)))
         return edges
+
+
+def _joined_columns(operator: KeyedOperator, key: Sequence[frozenset[int]]) -> tuple[tuple[frozenset[int], ...], ...]:
+    """`Origin.sides`, if the operator is a join that may replicate a side."""
+    sides = []
+    start = 0
+    for relation, _ in operator.inputs if operator.replicable else ():
+        own = range(start, start + relation.width)
+        sides.append(tuple(frozenset({n}).union(*(equal for equal in key if n in equal)) for n in own))
+        start += relation.width
+    return tuple(sides)
 
 
 def _equal_parts(origin: Origin, key: Sequence[str]) -> frozenset[tuple[int, int]]:

@@ -101,13 +101,16 @@ class Origin:
 
     operator: int
     key: tuple[frozenset[int], ...]
+    # For each side of a join, the same for each of its columns.
+    sides: tuple[tuple[frozenset[int], ...], ...] = ()
 
     def then(self, step: Step) -> Origin:
         copies = step.copies()
-        key = []
-        for equal_columns in self.key:
-            key.append(frozenset(new for new, old in copies.items() if old in equal_columns))
-        return replace(self, key=tuple(key))
+
+        def moved(parts: Iterable[frozenset[int]]) -> tuple[frozenset[int], ...]:
+            return tuple(frozenset(new for new, old in copies.items() if old in equal) for equal in parts)
+
+        return replace(self, key=moved(self.key), sides=tuple(map(moved, self.sides)))
 
 
 @dataclass(frozen=True)

@@ -204,6 +204,7 @@ class Handover:
             needs_order=self.plan.needs_order or self.needs_order,
             functions={**self.functions, **self.plan.functions},
             partitioning=None,
+            exchanges=None,
             obstacle='an earlier version is finishing its windows',
         )
 
@@ -224,7 +225,8 @@ class Handover:
         return with_stores(writer.query, lambda name: filtered.get(name, name))
 
     def to_json(self) -> dict[str, Any]:
-        return {**asdict(replace(self, plan=None)), 'plan': self.plan.to_json()}  # type: ignore[arg-type]
+        plan = replace(self.plan, exchanges=None)  # no query with exchanges has a handover
+        return {**asdict(replace(self, plan=None)), 'plan': plan.to_json()}  # type: ignore[arg-type]
 
     @staticmethod
     def from_json(data: Mapping[str, Any]) -> Handover:

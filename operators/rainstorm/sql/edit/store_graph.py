@@ -14,9 +14,8 @@ from ..._patterns import lazy_pattern
 from ..compile.event_time import BEFORE, NOW, WATERMARK
 from ..duckdb.text import parameter
 from ..plan import CLOCK, RESULT, START, TIME, Plan, StoreLayout
+from ..plan_exchanges import STORE_READ, stores_read
 
-# Quoted text comes first, so that a user's string is never taken for the name of a store.
-_READ = lazy_pattern(r"""'[^']*'|"[^"]*"|(?<=FROM )((?:store|earlier)\d+)\b""")
 # The BOUND of each `coalesce(c0 < BOUND, false)` that `Floor.exceeds` writes. It ends before the next test, or the end.
 _BOUND = lazy_pattern(r'coalesce\(c\d+ < (.*?), false\)\)(?= AND \(\0|\) OR \(\(\0|\)\)$)', re.DOTALL)
 _ANY_WATERMARK = lazy_pattern(parameter(rf'{BEFORE}\.watermark\d+'))
@@ -33,7 +32,7 @@ def output_store(number: int) -> str:
 
 def with_stores(query: str, change: Callable[[str], str]) -> str:
     """The query with `change(name)` in place of each store that it reads."""
-    return _READ.sub(lambda found: change(found[1]) if found[1] else found[0], query)
+    return STORE_READ.sub(lambda found: change(found[1]) if found[1] else found[0], query)
 
 
 def closed_at(windows: StoreLayout, watermark: int) -> str:
@@ -57,7 +56,7 @@ class Writer:
 
     @property
     def reads(self) -> list[str]:
-        return list(dict.fromkeys(name for name in _READ.findall(self.query) if name))
+        return stores_read(self.query)
 
     @property
     def follows(self) -> list[str]:

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ..._dataclass import replace
+from ..compile.cuts import cut_layout
 from ..compile.partitioning import key_of_slot, slot_of_hash
 from ..duckdb.errors import DuckError, SqlError, UpgradeError
 from ..duckdb.hashing import ORIGINAL, hashing_of
@@ -27,7 +28,8 @@ _IN_ONE_TASK = 'Under that version, `rainstorm savepoint` and `rainstorm run --f
 
 def with_original_slots(plan: Plan, functions: Sequence[PythonFunction]) -> Plan:
     """The plan with expressions that give the original slots in this library (1). Raises UpgradeError."""
-    if plan.partitioning is None:
+    sharing = plan.partitioning or plan.exchanges
+    if sharing is None:
         return plan
     with scratch_database() as database:
         if hashing_of(database) == ORIGINAL:
@@ -35,9 +37,10 @@ def with_original_slots(plan: Plan, functions: Sequence[PythonFunction]) -> Plan
         from ..duckdb.original_hash import original_hash
 
         register_functions(database, [function for function in functions if function.name in plan.functions])
-        layouts = {layout.name: layout for layout in plan.stores}
+        cuts = plan.exchanges.cuts if plan.exchanges else ()
+        layouts = {layout.name: layout for layout in (*plan.stores, *map(cut_layout, cuts))}
         slots = {}
-        for store, slot in plan.partitioning.slots.items():
+        for store, slot in sharing.slots.items():
             key = f'row({key_of_slot(slot)})'
             try:
                 database.run(layouts[store].creation)
@@ -46,7 +49,9 @@ def with_original_slots(plan: Plan, functions: Sequence[PythonFunction]) -> Plan
             except (DuckError, SqlError) as error:
                 problem = error.summary if isinstance(error, DuckError) else error.problem
                 raise UpgradeError(plan.version, f'it is partitioned, and {problem}', _IN_ONE_TASK) from None
-    return replace(plan, partitioning=replace(plan.partitioning, slots=slots))
+    if plan.partitioning:
+        return replace(plan, partitioning=replace(plan.partitioning, slots=slots))
+    return replace(plan, exchanges=replace(sharing, slots=slots))
 
 
 def with_hashing(block: bytes, hashing: str) -> bytes:
@@ -61,15 +66,18 @@ def split_hashing(data: bytes) -> tuple[bytes, str]:
     return data[: -len(ORIGINAL)], data[-len(ORIGINAL) :].decode()
 
 
-class ReaderRehashing(Rehashing):
-    """For the reading part, whose results are rows of several stores side by side."""
+class OutboxRehashing(Rehashing):
+    """For a part whose results are rows of several stores side by side."""
+
+    def __init__(self, plan: Plan, functions: Sequence[PythonFunction], outbox: Outbox) -> None:
+        super().__init__(plan, functions)
+        self._outbox = outbox
 
     def _with_hashes(self, store: str, rows: str) -> str:
         if store != RESULT:
             return super()._with_hashes(store, rows)
-        outbox = Outbox(self._plan)
         rows = f'SELECT h, original FROM ({rows}) AS original'
-        for number, (name, own_columns) in enumerate(outbox.columns.items()):
+        for number, (name, own_columns) in enumerate(self._outbox.columns.items()):
             renamed = as_columns(f'original.{column}' for column in own_columns)
             own_hash = f'CASE original.{Outbox.STORE} WHEN {number} THEN {self._hashes.get(name, "h")} ELSE h END'
             rows = f'SELECT {own_hash} AS h, original FROM (SELECT {commas("h", "original", renamed)} FROM ({rows}))'

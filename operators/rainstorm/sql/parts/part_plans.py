@@ -10,13 +10,15 @@ slots. A *store* is a table of the query's state, and a *round* is one flush of 
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
+
 from ..._dataclass import replace
 from ..compile.event_time import BEFORE, NOW
 from ..duckdb.text import as_columns, columns, commas, parameter
 from ..edit.store_graph import with_stores
 from ..plan import RESULT, TIME, Guard, Input, Plan, Statement, StoreLayout
+from ..plan_exchanges import KEYED, MERGE, READ
 
-READ, KEYED, MERGE = 'read', 'keyed', 'merge'
 # The only input of the merging part, whose watermark is the last complete round, and the store of its rows.
 ROUNDS, ARRIVED = 'rounds', 'arrived'
 
@@ -26,23 +28,17 @@ def part_plan(plan: Plan, role: str) -> Plan:
 
 
 class Outbox:
-    """The results of the reading part: the number of a store, the slot, and the columns of all stores side by side."""
+    """The rows for the `stores` of later parts: the number of a store, the slot, and all their columns side by side."""
 
     STORE, SLOT = 'c0', 'c1'
 
-    def __init__(self, plan: Plan) -> None:
-        assert plan.partitioning is not None
-        self._slots = plan.partitioning.slots
-        self._keyed = plan.partitioning.stores
-        filled = {statement.store for statement in plan.statements if is_read(plan, statement)}
-        for table in plan.inputs:
-            filled.update(store for store, _ in table.inserts)
+    def __init__(self, stores: Sequence[StoreLayout], slots: Mapping[str, str]) -> None:
+        self._slots = slots
         self.types = ['SMALLINT', 'SMALLINT']  # of STORE and SLOT
         self.columns: dict[str, list[str]] = {}  # by store
-        for store in plan.stores:
-            if store.name in filled and store.name in self._keyed:
-                self.columns[store.name] = columns(len(store.types), len(self.types))
-                self.types += store.types
+        for store in stores:
+            self.columns[store.name] = columns(len(store.types), len(self.types))
+            self.types += store.types
 
     def redirected(self, store: str, query: str) -> tuple[str, str]:
         """The insertion that takes the place of one into `store`."""
@@ -52,13 +48,23 @@ class Outbox:
         sources = dict(zip(own_columns, columns(len(own_columns))))
         values = [sources.get(name, 'NULL') for name in columns(len(self.types))[2:]]  # null for the other stores
         number = str(list(self.columns).index(store))
-        return RESULT, f'SELECT {commas("h", number, self._slots[store], values, "w")} FROM ({query})'
+        slot = self._slots.get(store, '0')
+        return RESULT, f'SELECT {commas("h", number, slot, values, "w")} FROM ({query})'
 
     def rows_for(self, store: str, rows: str) -> str:
         """Selects the rows of one store, in its layout."""
         names = [f'{name} AS c{n}' for n, name in enumerate(self.columns[store])]
         number = list(self.columns).index(store)
         return f'SELECT {commas("h", names, "w")} FROM (FROM ({rows}) WHERE {self.STORE} = {number})'
+
+
+def reader_outbox(plan: Plan) -> Outbox:
+    assert plan.partitioning is not None
+    filled = {statement.store for statement in plan.statements if is_read(plan, statement)}
+    for table in plan.inputs:
+        filled.update(store for store, _ in table.inserts)
+    filled.intersection_update(plan.partitioning.stores)
+    return Outbox([store for store in plan.stores if store.name in filled], plan.partitioning.slots)
 
 
 def is_read(plan: Plan, statement: Statement) -> bool:
@@ -68,10 +74,8 @@ def is_read(plan: Plan, statement: Statement) -> bool:
     return statement.store in tables or not tables.isdisjoint(statement.causes)
 
 
-def statement_positions(plan: Plan, role: str | None) -> list[int]:
+def statement_positions(plan: Plan, role: str) -> list[int]:
     """Where the statements of a part are in the whole plan. The merging part's only statement is not there."""
-    if role is None:
-        return list(range(len(plan.statements)))
     if role == MERGE:
         return []
     return [n for n, statement in enumerate(plan.statements) if is_read(plan, statement) == (role == READ)]
@@ -79,11 +83,11 @@ def statement_positions(plan: Plan, role: str | None) -> list[int]:
 
 def _reading(plan: Plan) -> Plan:
     assert plan.partitioning is not None
-    outbox = Outbox(plan)
+    outbox = reader_outbox(plan)
     inputs = []
     for table in plan.inputs:
         inserts = [outbox.redirected(store, query) for store, query in table.inserts]
-        guards = [_without_state(plan, guard) for guard in table.guards]
+        guards = [without_state(plan, guard) for guard in table.guards]
         inputs.append(replace(table, inserts=inserts, guards=guards))
     statements = []
     for statement in plan.statements:
@@ -95,7 +99,7 @@ def _reading(plan: Plan) -> Plan:
     return replace(plan, inputs=inputs, stores=stores, statements=statements, waits_for=[], order='')
 
 
-def _without_state(plan: Plan, guard: Guard) -> Guard:
+def without_state(plan: Plan, guard: Guard) -> Guard:
     """The reading part lacks the stored keys, so it also rejects a bad duplicate of a row from an earlier batch."""
     types = {store.name: store.types for store in plan.stores}
 

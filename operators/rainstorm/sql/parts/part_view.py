@@ -16,7 +16,7 @@ When the tasks change, `leaving` exports the rows of some slots, and `adopt` add
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Any
 
@@ -27,6 +27,7 @@ from ..duckdb.library import LIBRARY_VERSION
 from ..duckdb.text import bind, commas, literal, parameter
 from ..duckdb.types import parquet_safe, parse_duck
 from ..plan import RESULT, TIME, Plan, StoreLayout
+from ..plan_exchanges import KEYED, READ
 from ..read.results import changed_keys_query
 from ..run.failures import reported
 from ..run.progress import TableProgress
@@ -34,8 +35,8 @@ from ..run.rehashing import Rehashing
 from ..run.state import StoredForm
 from ..run.switching import SwitchingView
 from ..run.view import PART_BYTES
-from .mixed_libraries import ReaderRehashing, split_hashing, with_hashing, with_original_slots
-from .part_plans import ARRIVED, KEYED, MERGE, READ, ROUNDS, Outbox, part_plan, statement_positions
+from .mixed_libraries import OutboxRehashing, split_hashing, with_hashing, with_original_slots
+from .part_plans import ARRIVED, ROUNDS, Outbox, part_plan, reader_outbox, statement_positions
 
 # A message counts its rows in 16 bits.
 BLOCK_ROWS_MAX = (1 << 16) - 1
@@ -73,18 +74,29 @@ class PartView(SwitchingView):
         self._whole = runnable or plan
         self._functions = options.get('functions', ())
         self._fingerprint = plan.fingerprint
-        rehashing = (ReaderRehashing if role == READ else Rehashing)(self._whole, self._functions)
-        if role is None:
-            own_plan = self._whole
-            options['form'] = StoredForm(self._fingerprint, rehashing)
-        else:
-            own_plan = part_plan(self._with_slots, role)
-            options['form'] = StoredForm(part_plan(plan, role).fingerprint, rehashing)
-        super().__init__(own_plan, *arguments, **options)
         self._role = role
+        if role is None:
+            own_plan, stored_plan, self.statement_positions = self._whole, plan, list(range(len(plan.statements)))
+        else:
+            own_plan, stored_plan, self.statement_positions = self._part_plans(plan, role)
+        options['form'] = StoredForm(stored_plan.fingerprint, self._rehashing())
+        super().__init__(own_plan, *arguments, **options)
         self._layouts = {layout.name: layout for layout in self._plan.stores}
         self._block_rows = FIRST_BLOCK_ROWS
-        self.statement_positions = statement_positions(plan, role)
+
+    def _part_plans(self, stored: Plan, role: str) -> tuple[Plan, Plan, list[int]]:
+        """The plan that the part runs, the one that marks its state, and where its statements are in the whole plan."""
+        return part_plan(self._with_slots, role), part_plan(stored, role), statement_positions(stored, role)
+
+    def _rehashing(self) -> Rehashing:
+        if self._outbox is None:
+            return Rehashing(self._whole, self._functions)
+        return OutboxRehashing(self._whole, self._functions, self._outbox)
+
+    @property
+    def _outbox(self) -> Outbox | None:
+        """Set if its results are rows for the stores of later parts."""
+        return reader_outbox(self._whole) if self._role == READ else None
 
     @cached_property
     def _with_slots(self) -> Plan:
@@ -100,7 +112,7 @@ class PartView(SwitchingView):
         """Its time and state in terms of the whole plan, as an answer reports them (native-proto/batch.md)."""
         statements = [0] * len(self._whole.statements)
         for own_position, position in enumerate(self.statement_positions):
-            statements[position] = _microseconds(self.timings.statements[own_position])
+            statements[position] += _microseconds(self.timings.statements[own_position])
         return {
             'plan': self._fingerprint,
             'total': _microseconds(self.timings.total),
@@ -168,12 +180,14 @@ class PartView(SwitchingView):
         A large flush takes several calls, each of which stops after about PART_BYTES. `progress.sent` then counts
         the rows that have left so far. It is None at all other times.
         """
+        return self._handed_out(_ALL_TO_FIRST_TARGET if owners is None else shares_of(Outbox.SLOT, owners))
+
+    def _handed_out(self, shares: dict[int, str]) -> Iterator[Block]:
         progress = self._state.progress
         if not self._has_results:
             progress.sent = None
             return
         rows = f'step > {progress.released} AND step <= {progress.flushed}'
-        shares = _ALL_TO_FIRST_TARGET if owners is None else _shares(Outbox.SLOT, owners)
         with reported():
             start = self._database.value(f'SELECT rowid FROM {RESULT} WHERE {rows} LIMIT 1 OFFSET {progress.sent or 0}')
             if start is None:  # no row is left to send
@@ -204,7 +218,7 @@ class PartView(SwitchingView):
         with reported():
             rows, hasher = self._opened(data)
             if self._role == KEYED:
-                outbox = Outbox(self._whole)
+                outbox = reader_outbox(self._whole)
                 queries = {name: outbox.rows_for(name, rows) for name in outbox.columns}
             else:
                 queries = {ARRIVED: f'SELECT * EXCLUDE (w), {round_number}, w FROM ({rows})'}
@@ -218,7 +232,7 @@ class PartView(SwitchingView):
         slots = self._slots
         with reported():
             for name, layout in self._layouts.items():
-                shares = _shares(slots[name], owners) if name in slots else _ALL_TO_FIRST_TARGET
+                shares = shares_of(slots[name], owners) if name in slots else _ALL_TO_FIRST_TARGET
                 for blocks in self._exported(layout, 'true', shares):
                     for block in blocks:
                         yield name, block
@@ -277,10 +291,13 @@ class PartView(SwitchingView):
                 used.update(number for (number,) in rows)
         return used
 
-    def leaving(self, owners: Sequence[int | None]) -> Iterator[tuple[str, bool, Block]]:
+    def leaving(
+        self, owners: Sequence[int | None], stores: Collection[str] | None = None
+    ) -> Iterator[tuple[str, bool, Block]]:
         """The rows that are still needed, each block with its store and whether it was flushed.
 
         `owners` has the target of each slot, or None if it stays. The rows of stores without slots go to target 0.
+        With `stores`, only the rows for those leave.
         """
         progress = self._state.progress
         slots = self._slots
@@ -291,9 +308,11 @@ class PartView(SwitchingView):
                 if self._state.is_spent(name, progress) or name == ARRIVED:
                     continue
                 if name == RESULT:
-                    yield from self._unreleased(layout, owners)
+                    yield from self._unreleased(layout, owners, stores)
                     continue
-                shares = _shares(slots[name], owners) if name in slots else _ALL_TO_FIRST_TARGET
+                if stores is not None and name not in stores:
+                    continue
+                shares = shares_of(slots[name], owners) if name in slots else _ALL_TO_FIRST_TARGET
                 old = f'step <= {flushed}'
                 if layout.dead:  # rows that will never be read again, as in a closed window
                     old += f' AND NOT ({layout.dead})'
@@ -302,16 +321,16 @@ class PartView(SwitchingView):
                         for block in blocks:
                             yield name, is_flushed, block
 
-    def _unreleased(self, layout: StoreLayout, owners: Sequence[int | None]) -> Iterator[tuple[str, bool, Block]]:
-        """The results that have not left yet. Those of the reading part move as rows of the stores they are for."""
-        if self._role == READ:
-            outbox = Outbox(self._whole)
-            shares = _shares(Outbox.SLOT, owners)
-            selections = {name: outbox.rows_for(name, _ROWS) for name in outbox.columns}
-        else:
-            shares = _ALL_TO_FIRST_TARGET
-            selections = {RESULT: _ROWS}
+    def _unreleased(
+        self, layout: StoreLayout, owners: Sequence[int | None], stores: Collection[str] | None
+    ) -> Iterator[tuple[str, bool, Block]]:
+        """The results that have not left yet. Those of an outbox move as rows of the stores they are for."""
+        outbox = self._outbox
+        selections = {name: outbox.rows_for(name, _ROWS) for name in outbox.columns} if outbox else {RESULT: _ROWS}
         for name, selection in selections.items():
+            if stores is not None and name not in stores:
+                continue
+            shares = shares_of(Outbox.SLOT, owners) if name in self._slots else _ALL_TO_FIRST_TARGET
             for blocks in self._exported(layout, f'step > {self._state.progress.released}', shares, 0, selection):
                 for block in blocks:
                     yield name, False, block
@@ -330,14 +349,15 @@ class PartView(SwitchingView):
         """Deletes the rows of some slots. The caller logs that."""
         with reported():
             for name, slot in self._slots.items():
-                self._state.stores[name].remove(_is_among(slot, set(slots)))
+                if name in self._layouts:
+                    self._state.stores[name].remove(is_among(slot, set(slots)))
 
     @property
     def is_between_rounds(self) -> bool:
         """Whether `leaving` has all of its state."""
         if self.has_parts:
             return False
-        if self._role != MERGE:
+        if ARRIVED not in self._layouts:
             return True
         return not self._state.stores[ARRIVED].live_count(self._state.progress.parameters())
 
@@ -368,16 +388,16 @@ def _exported_columns(layout: StoreLayout) -> str:
     return commas('h', columns, 'w')
 
 
-def _shares(slot: str, owners: Sequence[int | None]) -> dict[int, str]:
+def shares_of(slot: str, owners: Sequence[int | None]) -> dict[int, str]:
     """For each target, the condition for the rows of its slots. `slot` is the expression for a row's slot."""
     slots_by_target: dict[int, set[int]] = {}
     for number, target in enumerate(owners):
         if target is not None:
             slots_by_target.setdefault(target, set()).add(number)
-    return {target: _is_among(slot, slots_by_target[target]) for target in sorted(slots_by_target)}
+    return {target: is_among(slot, slots_by_target[target]) for target in sorted(slots_by_target)}
 
 
-def _is_among(slot: str, slots: set[int]) -> str:
+def is_among(slot: str, slots: set[int]) -> str:
     bits = ''.join('1' if number in slots else '0' for number in range(SLOTS))
     return f"get_bit('{bits}'::BIT, {slot}) = 1"
 

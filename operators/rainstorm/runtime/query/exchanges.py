@@ -1,0 +1,296 @@
+"""Runs a query whose operators have no key in common, as parts with exchanges between them (`sql/plan_exchanges.py`).
+
+    read --by customer--> keyed (join) --by region--> keyed2 (sum) --all--> merge (limit)
+
+As in `parts.py`, each flush of the reading part is a *round*, and a keyed task owns some *slots*. Here a part may have
+several senders, and several tasks of each.
+
+1. Every task flushes exactly once for each round, with the round's watermarks. All parts together thus run the
+   statements that one task would have run in one flush, and the merging part emits the same changes.
+2. After its flush, a task sends its rows, and then the end of the round to all tasks of its receivers that own slots.
+   That end names the slots that the task has flushed. A round is *complete* once all slots of all senders have ended it.
+3. Only the rows of the next round enter the stores. Those of later rounds wait as messages.
+4. Slots move while the old and the new owner have had the same ends from every sender
+   (`src/worker/channels/output-slots.ts`). Senders differ in how far they have come, so the ends of incomplete rounds
+   and the waiting messages move too. They are entries that can be added twice, because a move may be repeated.
+5. The engine may ask a task for slots that it has never owned, and whose owner is at another round. So each message
+   tells its receiver which slots it owns, and it hands over only those.
+6. A task with slots has a whole copy of each replicated store. A move replaces the new owner's copy.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from functools import reduce
+from operator import or_
+
+from ..._dataclass import dataclass
+from ...graph.planner import Part
+from ...sql.api import MERGE, READ, SLOTS
+from ..chunk import FOREVER
+from ..messages import RECORDS, message
+from .parts import FLUSHES_PER_ANSWER, PARQUET_ROWS, ROUND_END, QueryPart, QueryPartBuilder, Receiver
+from .typed_tables import refusing
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+    from typing import Any
+
+    from ...graph.query import Query
+    from ...state.store import Changes
+    from ..context import Context
+    from ..exchange import Port
+    from .step import QueryOperator
+
+# A set of slots is an integer with a bit for each.
+ALL_SLOTS = (1 << SLOTS) - 1
+# The tables of a receiving task. The slots that it owns are the union of the keys of the first.
+OWNED, ENDS, WAITING = 'owned slots', 'round ends', 'waiting rows'
+# In place of a sender, it marks the last round that this task has finished.
+_FINISHED = ''
+
+
+def slot_bits(slots: Iterable[int]) -> int:
+    return sum(1 << slot for slot in slots)
+
+
+@dataclass
+class Sender:
+    """The output of a task. `ports` has one for each receiving part."""
+
+    query: QueryOperator
+    ports: Mapping[str, Port]
+
+    def _owners(self, part: str) -> Sequence[int] | None:
+        is_keyed = self.query.state.exchange_view.plans.parts[part].is_keyed
+        return (self.ports[part].table or [0] * SLOTS) if is_keyed else None
+
+    def _slots_by_task(self, part: str) -> dict[int, int]:
+        if (owners := self._owners(part)) is None:
+            return {0: ALL_SLOTS}
+        slots: dict[int, int] = {}
+        for slot, task in enumerate(owners):
+            slots[task] = slots.get(task, 0) | 1 << slot
+        return slots
+
+    def _payload(self, members: Mapping[str, Any], owned: int) -> bytes:
+        return json.dumps({**members, 'sender': self.query.role, 'owned': f'{owned:x}'}).encode() + b'\n'  # (5)
+
+    def send_rows(self, round_number: int) -> None:
+        slots = {part: self._slots_by_task(part) for part in self.ports}
+        with refusing():
+            for part, task, block in self.query.state.exchange_view.exchanged({part: self._owners(part) for part in self.ports}):
+                head = {'round': round_number, 'id': os.urandom(8).hex(), 'isReplicated': task is None}
+                for receiver in slots[part] if task is None else [task]:
+                    payload = self._payload(head, slots[part][receiver]) + block.data
+                    self.ports[part].add(receiver, message(RECORDS, '', block.count, payload, PARQUET_ROWS), block.count)
+
+    def send_end(self, end: Mapping[str, Any], flushed_slots: int) -> None:  # (2)
+        for part, port in self.ports.items():
+            for task, owned in self._slots_by_task(part).items():
+                payload = self._payload({**end, 'flushed': f'{flushed_slots:x}'}, owned)
+                port.add(task, message(ROUND_END, '', 1, payload))
+
+
+class ExchangeReader(QueryPart):
+    role = READ
+    sender: Sender
+
+    def _drain(self) -> None:
+        number = self.state.task.data.get('round', 0) + 1
+        self.sender.send_rows(number)
+        if self.has_parts or (clocks := self.state.view.clocks()) is None:
+            return
+        self.state.task.put('round', number)
+        self.sender.send_end({'round': number, 'clocks': clocks, 'errorIfLate': self._stray_refusal()}, ALL_SLOTS)
+
+
+class RoundReceiver(Receiver):
+    """A part after the reading one."""
+
+    def __init__(self, context: Context, node: Query, role: str) -> None:
+        self.role = role
+        super().__init__(context, node)
+        self._owned = self.state.table(OWNED)
+        self._ends = self.state.table(ENDS)  # by round, sender and flushed slots
+        # By round, id and the slots that count, or None for all: its place in their order, the sender and the block.
+        self._waiting = self.state.table(WAITING)
+        self._error_if_late: str | None = None
+
+    def _stray_refusal(self) -> str | None:
+        return self._error_if_late
+
+    @property
+    def _owned_slots(self) -> int:
+        return reduce(or_, self._owned.data, 0)
+
+    def _own(self, slots: int) -> None:
+        if list(self._owned.data) != [slots]:
+            for known in list(self._owned.data):
+                self._owned.delete(known)
+            self._owned.put(slots, True)
+
+    @property
+    def _next_round(self) -> int:
+        return int(max((number for number, sender, _ in self._ends.data if sender == _FINISHED), default=0)) + 1
+
+    def _take(self, kind: int, payload: bytes) -> None:
+        text, _, data = payload.partition(b'\n')
+        head = json.loads(text)
+        owned = int(head.pop('owned'), 16)
+        self._own(owned)
+        if kind == ROUND_END:
+            self._ends.put((head['round'], head.pop('sender'), int(head.pop('flushed'), 16)), head)
+        elif head['round'] == self._next_round:  # (3)
+            with refusing():
+                self.state.exchange_view.take_exchanged(head['sender'], data)
+        else:
+            place = max((entry[0] for entry in self._waiting.data.values()), default=0) + 1
+            key = head['round'], head['id'], None if head['isReplicated'] else owned
+            self._waiting.put(key, (place, head['sender'], data))
+
+    def _complete_end(self) -> Mapping[str, Any] | None:
+        """The end of the next round, if that is complete (2)."""
+        wanted = self._next_round
+        ends = {key: end for key, end in self._ends.data.items() if key[0] == wanted}
+        if not ends:
+            return None
+        flushed = dict.fromkeys(self.state.exchange_view.plans.parts[str(self.role)].senders, 0)
+        for _, sender, slots in ends:
+            flushed[sender] |= slots
+        return next(iter(ends.values())) if set(flushed.values()) == {ALL_SLOTS} else None
+
+    def _begin_round(self, end: Mapping[str, Any]) -> None:
+        self._error_if_late = end['errorIfLate']
+        self.state.view.follow(end['clocks'])
+
+    def _finish_round(self, end: Mapping[str, Any]) -> None:
+        """Forgets the round, and takes the rows that have waited for that."""
+        for key in [key for key in self._ends.data if key[0] <= end['round']]:
+            self._ends.delete(key)
+        self._ends.put((end['round'], _FINISHED, 0), None)
+        due = [key for key in self._waiting.data if key[0] == end['round'] + 1]
+        for key in sorted(due, key=lambda key: self._waiting.data[key][0]):
+            _, sender, data = self._waiting.data[key]
+            slots = None if key[2] is None else {slot for slot in range(SLOTS) if key[2] >> slot & 1}
+            with refusing():
+                self.state.exchange_view.take_exchanged(sender, data, slots)
+            self._waiting.delete(key)
+
+
+class ExchangeTask(RoundReceiver):
+    """A task of a part between the reading and the merging one."""
+
+    sender: Sender
+
+    @property
+    def has_parts(self) -> bool:
+        return self._complete_end() is not None
+
+    def settle(self, has_batch: Callable[[float], bool] | None = None) -> None:
+        flushes = 0
+        while (end := self._complete_end()) is not None:
+            is_commit_full = flushes == FLUSHES_PER_ANSWER and self.context.commits_parts
+            if is_commit_full or not self._flush_round(end):
+                return
+            flushes += 1
+            self.sender.send_end(end, self._owned_slots)
+            self._finish_round(end)
+
+    def _flush_round(self, end: Mapping[str, Any]) -> bool:
+        """False if a large flush needs further commits (1)."""
+        view = self.state.view
+        if not view.has_parts:
+            self._begin_round(end)
+            with refusing():
+                self._flush_view()
+            if view.has_parts:
+                return False
+        if not view.is_logging_flush:
+            self.sender.send_rows(end['round'])
+        return not view.has_parts
+
+    def release(self, shares: Sequence[Sequence[int]]) -> Iterator[tuple[int, Changes]]:
+        """As `KeyedTask.release`."""
+        owned = self._owned_slots
+        leaving = [[slot for slot in slots if owned >> slot & 1] for slots in shares]  # (5)
+        if not any(leaving):
+            return
+        if self.has_parts:
+            raise RuntimeError('the state of a query cannot move during a round')
+        with refusing():
+            pieces = self._pieces(leaving)
+            previous = next(pieces)
+            for piece in pieces:
+                yield previous
+                previous = piece
+            self._give_up([slot for slots in leaving for slot in slots])
+        yield previous
+
+    def _pieces(self, leaving: list[list[int]]) -> Iterator[tuple[int, Changes]]:
+        """The first piece of each share clears its slots, in case an earlier attempt has left rows there."""
+        view = self.state.exchange_view
+        move = os.urandom(8)
+        shares = {share: slots for share, slots in enumerate(leaving) if slots}
+        owners: list[int | None] = [None] * SLOTS
+        for share, slots in shares.items():
+            for slot in slots:
+                owners[slot] = share
+            first = {'removed': slots, 'unreplicated': True, 'flushed': view.flushed_clocks}
+            tables = {OWNED: {slot_bits(slots): True}, ENDS: dict(self._ends.data)}  # (4)
+            yield share, self.state.as_changes({'move': move, 'number': 0, **first}, tables)
+            for key, entry in self._waiting_in(slot_bits(slots)).items():
+                yield share, self.state.as_changes({}, {WAITING: {key: entry}})
+        for number, (store, is_flushed, block) in enumerate(view.leaving(owners), start=1):
+            piece = {'move': move, 'number': number, 'rows': (store, is_flushed, block.data)}
+            for share in shares if store in view.plans.exchanges.replicated else [block.target]:  # (6)
+                yield share, self.state.as_changes(piece)
+
+    def _waiting_in(self, slots: int) -> dict[Any, Any]:
+        """The waiting messages that an owner of these slots needs."""
+        found = {}
+        for (number, name, own), entry in self._waiting.data.items():
+            if slots if own is None else own & slots:
+                found[number, name, own and own & slots] = entry
+        return found
+
+    def _give_up(self, slots: list[int]) -> None:
+        kept = self._owned_slots & ~slot_bits(slots)
+        self._own(kept)
+        waiting = self._waiting_in(kept)
+        for key in self._waiting.data.keys() - waiting.keys():
+            self._waiting.delete(key)
+        for key in waiting.keys() - self._waiting.data.keys():
+            self._waiting.put(key, waiting[key])
+        self.state.remove(slots, with_replicated=not kept)
+
+
+class ExchangeMerger(RoundReceiver):
+    def __init__(self, context: Context, node: Query) -> None:
+        super().__init__(context, node, MERGE)
+
+    def settle(self, has_batch: Callable[[float], bool] | None = None) -> None:
+        while self.watermark < FOREVER and (end := self._complete_end()) is not None:
+            if self.has_parts:
+                self._continue_flush()
+            else:
+                self._begin_round(end)
+                self.flush()
+            if self.has_parts:
+                return
+            self._finish_round(end)
+            if self.state.exchange_view.has_flushed_all:
+                self.forward(FOREVER)
+
+
+class ExchangeBuilder(QueryPartBuilder):
+    def _query_operator(self, node: Query) -> QueryOperator:
+        if self.part.name == MERGE:
+            return ExchangeMerger(self.context, node)
+        is_reader = self.part.name == READ
+        made = ExchangeReader(self.context, node) if is_reader else ExchangeTask(self.context, node, self.part.name)
+        self.ports.update((receiver.name, self.new_port()) for receiver in self.part.outputs if isinstance(receiver, Part))
+        made.sender = Sender(made, self.ports)
+        return made
