@@ -107,6 +107,7 @@ if TYPE_CHECKING:
     )
     from .infer.check import TypeCheck
     from .infer.transition import Convert, Fail, Keep, RejectRows, transition
+    from .parts.exchange_edits import problem_in_exchanges
     from .parts.exchange_view import ExchangeView
     from .parts.part_view import PartView
     from .read.column_blocks import ColumnBlocks
@@ -156,6 +157,7 @@ _IMPORTED_ON_USE = {
     ],
     '.infer.check': ['TypeCheck'],
     '.infer.transition': ['Convert', 'Fail', 'Keep', 'RejectRows', 'transition'],
+    '.parts.exchange_edits': ['problem_in_exchanges'],
     '.parts.exchange_view': ['ExchangeView'],
     '.parts.part_view': ['PartView'],
     '.read.column_blocks': ['ColumnBlocks'],
@@ -249,6 +251,7 @@ __all__ = [
     'Outline',
     'PartView',
     'ExchangeView',
+    'problem_in_exchanges',
     'Place',
     'Plan',
     'Probes',

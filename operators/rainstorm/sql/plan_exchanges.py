@@ -76,7 +76,8 @@ class Exchanges:
     @property
     def digest(self) -> str:
         """Equal for two plans with the same fingerprint if each row is in the same task."""
-        layout = [[(part.name, part.stores, part.senders) for part in self.parts], self.slots, self.replicated]
+        parts = [(part.name, part.stores, part.senders) for part in self.parts]
+        layout = [parts, self.slots, self.replicated, [cut.types for cut in self.cuts]]
         return sha256(json.dumps(layout).encode()).hexdigest()[:32]
 
     @staticmethod

@@ -250,15 +250,16 @@ function changedQuery(stored: JobSpec, planned: JobSpec): string | null {
 }
 
 function lostPartitioning(stored: JobSpec, planned: JobSpec): string | null {
-  if (stored.queries?.some(({ exchanges }) => exchanges !== undefined))
-    return 'its query exchanges rows between several stages';
   const keyed = stored.stages.filter(({ part }) => part?.mode === 'keyed');
   const files = keyed.flatMap((stage) => queriesOf(stored, stage)).map(({ of }) => of);
   for (const { of, partitioning } of planned.queries ?? []) {
     if (files.includes(of) && 'obstacle' in partitioning)
       return `its query is partitioned among several tasks, and would need a single one, because ${partitioning.obstacle}`;
   }
-  return null;
+  const partsOf = ({ stages }: JobSpec): string =>
+    JSON.stringify(stages.flatMap(({ part }) => part?.plan.queryParts ?? []));
+  if (partsOf(stored) === partsOf(planned)) return null;
+  return 'its query is partitioned among several tasks, and would need other stages';
 }
 
 /** A sink must stay with its query, which may still retract the rows that it has written. */

@@ -33,4 +33,6 @@ def correct(state: ViewState, edited: Binding) -> None:
     """Do not call this during a large flush."""
     binding = corrected(state.binding, edited)
     assert binding.plan is not None
-    state.replace_plan(binding, {store.name: store.name for store in binding.plan.running_stores()})
+    stores = [store.name for store in binding.plan.running_stores()]
+    stores += [cut.store for cut in binding.plan.exchanges.cuts] if binding.plan.exchanges and state.role else []
+    state.replace_plan(binding, dict(zip(stores, stores)))

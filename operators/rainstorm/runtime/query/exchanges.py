@@ -16,6 +16,8 @@ several senders, and several tasks of each.
 5. The engine may ask a task for slots that it has never owned, and whose owner is at another round. So each message
    tells its receiver which slots it owns, and it hands over only those.
 6. A task with slots has a whole copy of each replicated store. A move replaces the new owner's copy.
+7. The end of a round may carry a switch to an edited plan, which each task makes before it takes the next round's rows.
+   A task without slots gets the plan with a move. If the query is edited before it has begun, the first round has it.
 """
 
 from __future__ import annotations
@@ -30,7 +32,8 @@ from ...graph.planner import Part
 from ...sql.api import MERGE, READ, SLOTS
 from ..chunk import FOREVER
 from ..messages import RECORDS, message
-from .parts import FLUSHES_PER_ANSWER, PARQUET_ROWS, ROUND_END, QueryPart, QueryPartBuilder, Receiver
+from .parts import FLUSHES_PER_ANSWER, PARQUET_ROWS, ROUND_END, QueryPartBuilder, Reader, Receiver
+from .plan_switch import PlanSwitch
 from .typed_tables import refusing
 
 TYPE_CHECKING = False
@@ -76,7 +79,11 @@ class Sender:
         return slots
 
     def _payload(self, members: Mapping[str, Any], owned: int) -> bytes:
-        return json.dumps({**members, 'sender': self.query.role, 'owned': f'{owned:x}'}).encode() + b'\n'  # (5)
+        head = {**members, 'sender': self.query.role, 'owned': f'{owned:x}'}  # (5)
+        binding = self.query.state.binding
+        if head['round'] == 1 and binding.generation:  # (7)
+            head['plan'] = PlanSwitch(binding).to_json()
+        return json.dumps(head).encode() + b'\n'
 
     def send_rows(self, round_number: int) -> None:
         slots = {part: self._slots_by_task(part) for part in self.ports}
@@ -94,17 +101,28 @@ class Sender:
                 port.add(task, message(ROUND_END, '', 1, payload))
 
 
-class ExchangeReader(QueryPart):
-    role = READ
+class ExchangeReader(Reader):
     sender: Sender
 
     def _drain(self) -> None:
-        number = self.state.task.data.get('round', 0) + 1
-        self.sender.send_rows(number)
-        if self.has_parts or (clocks := self.state.view.clocks()) is None:
+        self.sender.send_rows(self.state.task.data.get('round', 0) + 1)
+        if not self.has_parts:
+            self._end_round()
+
+    def switch_plan(self, switch: PlanSwitch) -> None:
+        self._end_round(switch)  # (7)
+        switch.apply(self)
+        if switch.retractions or switch.seeds:  # their results must leave now, even if no input follows
+            self._end_round()
+
+    def _end_round(self, switch: PlanSwitch | None = None) -> None:
+        if (clocks := self.state.view.clocks()) is None:
+            assert switch is None, 'a switch follows a flush'
             return
+        number = self.state.task.data.get('round', 0) + 1
         self.state.task.put('round', number)
-        self.sender.send_end({'round': number, 'clocks': clocks, 'errorIfLate': self._stray_refusal()}, ALL_SLOTS)
+        end = {'round': number, 'clocks': clocks, 'errorIfLate': self._stray_refusal()}
+        self.sender.send_end({**end, 'switch': switch and switch.to_json()}, ALL_SLOTS)
 
 
 class RoundReceiver(Receiver):
@@ -141,6 +159,8 @@ class RoundReceiver(Receiver):
         head = json.loads(text)
         owned = int(head.pop('owned'), 16)
         self._own(owned)
+        if 'plan' in head:
+            self._switch(head.pop('plan'))
         if kind == ROUND_END:
             self._ends.put((head['round'], head.pop('sender'), int(head.pop('flushed'), 16)), head)
         elif head['round'] == self._next_round:  # (3)
@@ -162,7 +182,17 @@ class RoundReceiver(Receiver):
             flushed[sender] |= slots
         return next(iter(ends.values())) if set(flushed.values()) == {ALL_SLOTS} else None
 
+    @property
+    def _has_rows_left(self) -> bool:
+        has_new_rows = self.state.has_view and self.state.view.has_new_rows(self._own_stores)
+        return has_new_rows or bool(self._waiting.data) or any(sender != _FINISHED for _, sender, _ in self._ends.data)
+
+    @property
+    def _own_stores(self) -> list[str]:
+        return self.state.exchange_view.plans.parts[str(self.role)].stores
+
     def _begin_round(self, end: Mapping[str, Any]) -> None:
+        self._take_correction()
         self._error_if_late = end['errorIfLate']
         self.state.view.follow(end['clocks'])
 
@@ -171,6 +201,8 @@ class RoundReceiver(Receiver):
         for key in [key for key in self._ends.data if key[0] <= end['round']]:
             self._ends.delete(key)
         self._ends.put((end['round'], _FINISHED, 0), None)
+        if end['switch']:  # (7)
+            self._switch(end['switch'])
         due = [key for key in self._waiting.data if key[0] == end['round'] + 1]
         for key in sorted(due, key=lambda key: self._waiting.data[key][0]):
             _, sender, data = self._waiting.data[key]
@@ -201,16 +233,16 @@ class ExchangeTask(RoundReceiver):
 
     def _flush_round(self, end: Mapping[str, Any]) -> bool:
         """False if a large flush needs further commits (1)."""
-        view = self.state.view
-        if not view.has_parts:
+        state = self.state
+        if not state.view.has_parts:
             self._begin_round(end)
             with refusing():
                 self._flush_view()
-            if view.has_parts:
+            if state.view.has_parts:
                 return False
-        if not view.is_logging_flush:
+        if not state.view.is_logging_flush:
             self.sender.send_rows(end['round'])
-        return not view.has_parts
+        return not state.view.has_parts
 
     def release(self, shares: Sequence[Sequence[int]]) -> Iterator[tuple[int, Changes]]:
         """As `KeyedTask.release`."""
@@ -239,6 +271,7 @@ class ExchangeTask(RoundReceiver):
             for slot in slots:
                 owners[slot] = share
             first = {'removed': slots, 'unreplicated': True, 'flushed': view.flushed_clocks}
+            first.update(self.state.plan_values())  # (7)
             tables = {OWNED: {slot_bits(slots): True}, ENDS: dict(self._ends.data)}  # (4)
             yield share, self.state.as_changes({'move': move, 'number': 0, **first}, tables)
             for key, entry in self._waiting_in(slot_bits(slots)).items():

@@ -22,6 +22,7 @@ from ...sql.api import (
     describe_views,
     misses_repair,
     obstacles_in_slots,
+    problem_in_exchanges,
     repair_or_switch,
     suits_older_nodes,
 )
@@ -52,7 +53,6 @@ WAITING_ROWS = Obstacle(
     'the sources would change while rows are waiting for a lookup table or for the end of a transaction',
     'let the job run with its present sources until it has caught up',
 )
-_HAS_EXCHANGES = Obstacle('its query exchanges rows between several stages', IN_ONE_TASK)
 _OTHER_ENDPOINTS = Obstacle(
     'its query is partitioned among several tasks, and would get other sources, outputs or event times', IN_ONE_TASK
 )
@@ -151,14 +151,14 @@ class PendingEdit:
             transition = _giving_up(transition, facts.given_up)
         if self._query.role is None or transition.obstacles:
             return transition
-        if self._state.binding.plan and self._state.binding.plan.exchanges:
-            return replace(transition, obstacles=[_HAS_EXCHANGES])
         if self.changes_tables or self.previous_outputs != [0]:
             return replace(transition, obstacles=[_OTHER_ENDPOINTS])
         if self._is_correction:
             return transition
-        assert self._state.binding.plan is not None
-        return replace(transition, obstacles=obstacles_in_slots(self._state.binding.plan, transition))
+        running = self._state.binding.plan
+        assert running is not None
+        in_layout = problem_in_exchanges if running.exchanges else None
+        return replace(transition, obstacles=obstacles_in_slots(running, transition, in_layout))
 
     def misses_repair(self, binding: Binding, views: Sequence[ShownView], transition: Transition) -> bool:
         return misses_repair(self._facts(binding, views), transition)

@@ -6,7 +6,7 @@ The decision is plain data, because the reading part of a partitioned query send
 from __future__ import annotations
 
 from ..._dataclass import dataclass, field
-from ...sql.api import KEYED, MERGE, Handover, Seed
+from ...sql.api import MERGE, Handover, Seed
 from .binding import Binding
 from .consumers import output_operators
 from .sink_keys import TABLE_PREFIX
@@ -46,17 +46,18 @@ class PlanSwitch:
 
     def apply(self, query: QueryOperator) -> None:
         state = query.state
-        has_stores = query.role in (None, KEYED)
-        retractions = self.retractions if has_stores else ()
+        retractions = [retraction for retraction in self.retractions if state.view.computes(retraction[2])]
         old_results = [state.view.export(old) for _, _, old in retractions]
         state.replace_plan(self.binding, self.origins, self.reshaped)
         state.view.fill_constants(self.origins)
         for (store, rows, _), exported in zip(retractions, old_results):
-            state.view.seed(store, rows, exported)
+            state.view.seed(*state.view.insertion(store, rows), exported)
         assert self.binding.plan is not None
         handover = self.binding.handover or Handover(self.binding.plan)
-        for members in self.seeds if has_stores else ():
-            state.view.seed(*handover.insertion(Seed(*members).writer(handover.plan)))
+        for members in self.seeds:
+            store, rows = handover.insertion(Seed(*members).writer(handover.plan))
+            if state.view.computes(rows):
+                state.view.seed(*state.view.insertion(store, rows))
         query.forget_results()
         if query.role in (None, MERGE):
             for output in self.emptied:

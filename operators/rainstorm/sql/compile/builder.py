@@ -308,7 +308,8 @@ class Builder:
         """Completes the operator that was described last; see `Partitioner.add`. Each input comes with its key."""
         described = self.operators[-1]
         own = {name: store_key for name, store_key in self._store_keys.items() if len(store_key) == len(key)}
-        sides = replicable if len(self.held) == 2 else ()
+        holds_only_sides = len(self.held) >= 2 and all(held in self.scratch for held in self.held[2:])
+        sides = replicable if holds_only_sides else ()
         operator = KeyedOperator(described.name, described.key, inputs, own, tuple(self.held), sides)
         return self.partitioner.add(operator, output, key)
 

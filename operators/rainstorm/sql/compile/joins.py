@@ -47,12 +47,13 @@ def join(builder: Builder, spec: Join) -> Relation:
 def _replicable_sides(rule: JoinRule) -> tuple[int, ...]:
     """The sides of which each task may have a whole copy, because every result belongs to one row of the other side."""
     spec = rule.spec
-    if spec.is_asof or spec.kind in ('FULL', 'MARK'):
+    if spec.is_asof or spec.kind == 'FULL':
         return ()
     if spec.is_inner:
         return 1, 0
-    counts_matches = rule.equalities and not rule.is_right_unique and not spec.left.is_static
-    return () if counts_matches else (1,)
+    runs_once = spec.left.is_static and spec.right.is_static
+    may_count_by_left_rows = rule.equalities and (spec.kind == 'MARK' or not rule.is_right_unique)
+    return (1,) if runs_once or not may_count_by_left_rows else ()
 
 
 def _by_cheapest_rule(rule: JoinRule) -> Relation:

@@ -87,7 +87,7 @@ class KeyedOperator:
 
     Attributes:
         held: All its stores and inlined inputs, in the order in which they were added.
-        replicable: The sides of a join of which each task may have a whole copy. `held` then has one for each side.
+        replicable: The sides of a join of which each task may have a whole copy. `held` then begins with both sides.
     """
 
     name: str

@@ -132,7 +132,7 @@ class Placement:
             if copied is None:
                 key = held.key if isinstance(held, Inlined) else operator.stores.get(held)
             else:
-                key = inputs[side][1]
+                key = inputs[side][1] if side < len(inputs) else None
             slot = slot_of([key[position] for position in positions]) if key else None
             places.append(Place(depth, number, slot, shown, is_replicated=side == copied))
         self._hold(operator, places)

@@ -82,14 +82,19 @@ def misses_repair(edit: Edit, transition: Transition) -> bool:
 @deep_recursion()
 def is_correction(old: Plan, new: Plan, declared: str) -> bool:
     """Whether an edit is a repair whatever the state, and leaves each row of a partitioned query in its slot."""
-    if old.partitioning is None or new.partitioning is None:
-        return False
-    if old.partitioning.slots != new.partitioning.slots or _outline(old) != _outline(new):
+    if _row_places(old) is None or _row_places(old) != _row_places(new) or _outline(old) != _outline(new):
         return False
     if declared != IF_POSSIBLE:
         return _only_adds_try(old, new)
     # Results that are never retracted may follow from unchanged stores in any way.
     return _are_alike(old, new, _ByOperands) or (new.append_only and _are_alike(old, new, Syntax, with_outputs=False))
+
+
+def _row_places(plan: Plan) -> object:
+    """What decides the task of each row. None if the query needs a single task."""
+    if plan.exchanges is not None:
+        return plan.exchanges.digest
+    return plan.partitioning and plan.partitioning.slots
 
 
 @deep_recursion()

@@ -10,7 +10,7 @@ from functools import cached_property
 
 from ..duckdb.text import commas
 from ..plan import RESULT, START, Plan
-from ..plan_exchanges import MERGE
+from ..plan_exchanges import MERGE, stores_read
 from ..run.failures import reported
 from .exchange_plans import ExchangePlans
 from .part_plans import Outbox
@@ -34,6 +34,9 @@ class ExchangeView(PartView):
     @property
     def _outbox(self) -> Outbox | None:
         return None if self._role in (None, MERGE) else self.plans.outbox(str(self._role))
+
+    def computes(self, query: str) -> bool:
+        return self._role is None or any(store in self._layouts for store in stores_read(query))
 
     @property
     def flushed_clocks(self) -> Clocks | None:

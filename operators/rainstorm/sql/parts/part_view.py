@@ -144,6 +144,14 @@ class PartView(SwitchingView):
             origins = {store: origin for store, origin in origins.items() if store in own}
         super().take_stores(other, origins, reshaped)
 
+    def computes(self, query: str) -> bool:
+        """Whether this part runs a query of an edit, because it has the stores."""
+        return self._role in (None, KEYED)
+
+    def insertion(self, store: str, query: str) -> tuple[str, str]:
+        """The store and query with which this part adds rows to a store of the whole plan."""
+        return self._outbox.redirected(store, query) if self._outbox else (store, query)
+
     # Rounds.
 
     def clocks(self) -> Clocks | None:
