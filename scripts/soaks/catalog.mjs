@@ -111,6 +111,12 @@ export const SOAKS = {
     needs: ['services'],
     steps: (args) => [withTools('lake-tools.sh', 'test/sdk/sql_soak/tpch.py', args)],
   },
+  'sql-tpch-tasks': {
+    usage: '[QUERY...]',
+    about: 'Runs the TPC-H queries in five tasks, and counts those whose state is spread.',
+    needs: [],
+    steps: (args) => [withTools('lake-tools.sh', 'test/sdk/sql_soak/tpch_tasks.py', args)],
+  },
   time: {
     usage: '[EXECUTABLE]',
     about: 'Runs the recipes for time in SQL over Kafka, under kills.',

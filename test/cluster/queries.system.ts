@@ -11,14 +11,17 @@ import { Cluster, LONG_MS } from './cluster.ts';
 
 const [ORDERS, SHOPS] = [1200, 300];
 /** With the lowered limit every flush takes several commits, which a move must wait for. */
-const SCRIPT = `import rainstorm
+const script = (rows: string): string => `import rainstorm
 from rainstorm.sql.parts import part_view
 from rainstorm.sql.run import view
 view.PART_BYTES = part_view.PART_BYTES = 4000
 def minus(n: int) -> int: return -n
-rainstorm.sql("SELECT shop, minus(sum(minus(price))) AS total FROM 'orders.jsonl' GROUP BY 1",
+rainstorm.sql("SELECT shop, minus(sum(minus(price))) AS total FROM ${rows} GROUP BY 1",
               follow=True, keys={'orders': 'id'}, functions=[minus]).run()
 `;
+/** The same orders, after a join by another key and a comparison with a single row. */
+const EXCHANGED = `(SELECT a.shop, b.price FROM 'orders.jsonl' a JOIN 'orders.jsonl' b USING (id) \
+  WHERE b.price >= (SELECT min(price) FROM 'orders.jsonl'))`;
 const JOB = {
   name: 'totals',
   sources: [{ file: '-' }],
@@ -52,7 +55,7 @@ function applied(changes: string): Map<number, number> {
   return totals;
 }
 
-test.serial('a query is exact on three nodes while it is rescaled and one is killed', async (t) => {
+const rescaledAndKilled = test.macro(async (t, rows: string) => {
   t.timeout(600_000);
   const cluster = await Cluster.make();
   t.teardown(() => cluster.close());
@@ -69,12 +72,8 @@ test.serial('a query is exact on three nodes while it is rescaled and one is kil
   const scale = async (tasks: number): Promise<void> => {
     await service.scale('totals', 'totals', tasks);
     for await (const { stages } of service.watch('totals')) {
-      if (
-        stages.some(
-          ({ name, sharing, moving }) => name === 'totals' && sharing === tasks && !moving,
-        )
-      )
-        return;
+      const keyed = stages.filter(({ name }) => /^totals(-keyed\d+)?$/.test(name));
+      if (keyed.every(({ sharing, moving }) => sharing === tasks && !moving)) return;
     }
   };
   const isAt = async (version: number): Promise<boolean> => {
@@ -86,7 +85,7 @@ test.serial('a query is exact on three nodes while it is rescaled and one is kil
 
   await service.create('orders.jsonl');
   await store(0);
-  writeFileSync(join(cluster.dir, 'totals.py'), SCRIPT);
+  writeFileSync(join(cluster.dir, 'totals.py'), script(rows));
   const file = join(cluster.dir, 'job.yaml');
   writeFileSync(file, JSON.stringify(JOB));
   const { code, stderr } = await cluster.run([
@@ -116,6 +115,18 @@ test.serial('a query is exact on three nodes while it is rescaled and one is kil
   t.true(await isAt(5));
   t.like(await service.verify('totals'), { proved: true, complete: true });
 });
+
+test.serial(
+  'a query is exact on three nodes while it is rescaled and one is killed',
+  rescaledAndKilled,
+  "'orders.jsonl'",
+);
+
+test.serial(
+  'a query with exchanges is exact while it is rescaled and a node is killed',
+  rescaledAndKilled,
+  EXCHANGED,
+);
 
 test.serial('each guard of a partitioned query has a planted bug that is detected', async (t) => {
   t.timeout(600_000);

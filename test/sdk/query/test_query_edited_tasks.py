@@ -8,6 +8,8 @@ from random import Random
 from edited_job import FOLLOW, STREAM_TYPES, Refused
 from local_process import LocalProcess
 from rainstorm._errors import UnsupportedError
+from rainstorm.runtime.query.binding import Binding
+from sql_model.exchange_job import ExchangeJob
 from sql_model.job import SLOTS, Job
 
 KEYS = 'abcdef'
@@ -33,6 +35,14 @@ class EditedTasks:
         self.job = self._start(*self._compile(query, {}), tasks=3)
 
     def _start(self, script, members, tasks):
+        (query,) = members['queries'].values()
+        if 'exchanges' in query and tasks > 1:
+            parts = Binding.decode(query['binding']).plan.exchanges.parts
+            job = ExchangeJob(parts, script, members, tasks, self._random, Counter(), self._take)
+            job.fault_rate = 0
+            for name in job.keyed:
+                job.rescale(name, HALVES)
+            return job
         job = Job(script, members, tasks, self._random, Counter(), self._take)
         job.table = HALVES
         job.fault_rate = 0
@@ -78,16 +88,16 @@ class EditedTasks:
         """Runs each keyed task as far as it gets, and returns the errors. A batch that fails is sent again."""
         errors = []
         self.job.reader.settle()
-        for task in self.job.keyed:
-            (channel,) = task.channels
+        for task in (task for stage in self.job.stages[1:-1] for task in stage):
             try:
                 while task.is_busy:
-                    uncommitted = list(channel)
+                    uncommitted = [list(channel) for channel in task.channels]
                     task.step()
             except UnsupportedError as error:
                 errors.append(str(error))
-                channel.clear()
-                channel.extend(uncommitted)
+                for channel, items in zip(task.channels, uncommitted):
+                    channel.clear()
+                    channel.extend(items)
         self.job.close()
         return ' '.join(errors)
 
@@ -162,6 +172,42 @@ class Edits(unittest.TestCase):
         tasks.function = 'x + 2'
         with self.assertRaisesRegex(Refused, 'partitioned.*need the function f as it was'):
             tasks.edit(query, drop=['out'])
+
+
+class Exchanges(unittest.TestCase):
+    """The inner grouping is by `id`, and the outer one by `k`."""
+
+    QUERY = 'SELECT k, {} FROM (SELECT id, max(k) AS k, sum(v) AS v FROM events GROUP BY id) GROUP BY k'
+
+    def test_totals_are_corrected_and_then_move_to_a_task_that_has_missed_the_edit(self):
+        tasks = EditedTasks(self.QUERY.format('sum(v) AS t'))
+        tasks.edit(self.QUERY.format('sum(v) AS s'))  # before any task has begun
+        tasks.send(1, 2)
+        tasks.edit(self.QUERY.format('10 * sum(v) AS s'))
+        self.assertEqual(tasks.rows(), {('f', 180): 1})
+        for name in tasks.job.keyed:
+            tasks.job.rescale(name, [2] * SLOTS)
+        tasks.send(3)
+        self.assertEqual(tasks.rows(), {('f', 360): 1})
+        tasks.restore(tasks=2)
+        tasks.send(4)
+        self.assertEqual(tasks.rows(), {('f', 600): 1})
+
+    def test_a_correction_overtakes_the_rows(self):
+        query = self.QUERY.format("(CASE WHEN sum(v) > 6 THEN '{}' ELSE sum(v)::TEXT END)::INT AS s")
+        tasks = EditedTasks(query.format('bad'))
+        for tick in (1, 2, 3):
+            tasks.send(tick)
+        self.assertRegex(tasks.fail(), 'bad.*--keep-state')
+        tasks.edit(query.format('7'), repair='if-possible')
+        tasks.send(4)
+        self.assertEqual(tasks.rows(), {('f', 7): 1})
+
+    def test_an_edit_that_needs_other_stages_is_refused(self):
+        simple, regrouped = TOTALS.format('sum(v) AS s'), self.QUERY.format('sum(v) AS s')
+        for before, after in ((regrouped, simple), (simple, regrouped)):
+            with self.assertRaisesRegex(Refused, 'would need (other|further) stages'):
+                EditedTasks(before).edit(after, drop=['out'])
 
 
 class Corrections(unittest.TestCase):

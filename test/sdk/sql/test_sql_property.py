@@ -97,6 +97,16 @@ class RandomQueries(unittest.TestCase):
             with self.subTest(seed=seed, modes=trial.modes, sql=sql), reported(f'seed {seed}, {trial.modes}: {sql}'):
                 trial.run()
 
+    def test_results_with_exchanges_equal_the_batch_answer_after_a_transaction(self):
+        for seed in range(*map(int, (SEEDS or scaled('0:2', '0:12')).split(':'))):
+            rng, trial = random.Random(seed), None
+            while trial is None or trial.plan.exchanges is None:
+                hint = rng.choice(['', '', '/*+ BROADCAST(a) */ ', '/*+ BROADCAST(b) */ '])
+                sql, modes = hint + random_query(rng, rng.choice([1, 2, 2])), rng.choices(MODES, k=2)
+                trial = TasksTrial(sql, modes if seed % 2 else [modes[0]] * 2, seed)
+            with self.subTest(seed=seed, modes=trial.modes, sql=sql), reported(f'seed {seed}, {trial.modes}: {sql}'):
+                trial.run(tasks=rng.choice([2, 3, 4]))
+
     def test_compaction_changes_no_result_and_leaves_no_history(self):
         for seed in range(*map(int, (SEEDS or scaled('0:1', '0:4')).split(':'))):
             rng = random.Random(seed)
