@@ -192,7 +192,13 @@ function explainQuery(query: StoredQuery): ExplainedQuery {
       .map((operator, i) => explainOperator(operator, operatorViews[i]))
       .filter(({ name }) => !placeholders.includes(name)),
   };
-  return { step, plan: explained, partitioning, ...(exchanges && { exchanges }), ...(guessedTypes && { guessedTypes, typeRules }) };
+  return {
+    step,
+    plan: explained,
+    partitioning,
+    ...(exchanges && { exchanges }),
+    ...(guessedTypes && { guessedTypes, typeRules }),
+  };
 }
 
 /** A growing cost is stored at the end of the rule, because earlier releases refuse an unknown field. */

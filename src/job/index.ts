@@ -111,9 +111,9 @@ export {
 } from './explain-views.ts';
 export {
   BUNDLES_FEATURE,
-  EXCHANGES_FEATURE,
   type ClusterFeature,
   CONTROL_LOG_FEATURE,
+  EXCHANGES_FEATURE,
   FORMAT_4_FEATURE,
   missingFeatures,
   PYTHON_API,

@@ -209,8 +209,10 @@ function queryLines(explained: ExplainedQuery): string[] {
   const title = `query ${step}`;
   const lines = outputs ? [`${title}: ${outputs.length} outputs`] : resultLines(title, query);
   lines.push(...operatorLines(query));
-  if (exchanges) lines.push('  can be partitioned, with these exchanges:', ...exchangeLines(exchanges));
-  else if ('key' in partitioning) lines.push(`  can be partitioned by ${partitioning.key.join(', ')}`);
+  if (exchanges)
+    lines.push('  can be partitioned, with these exchanges:', ...exchangeLines(exchanges));
+  else if ('key' in partitioning)
+    lines.push(`  can be partitioned by ${partitioning.key.join(', ')}`);
   else lines.push(`  needs a single task, because ${partitioning.obstacle}`);
   if (guessedTypes) lines.push(`  guessed   ${typesOption(guessedTypes)}`);
   lines.push(...ruleLines(typeRules));
@@ -221,7 +223,11 @@ function queryLines(explained: ExplainedQuery): string[] {
 function exchangeLines({ parts }: NonNullable<ExplainedQuery['exchanges']>): string[] {
   return parts.flatMap(({ name, inputs }) =>
     inputs.map(({ part, route, key }) => {
-      const how = { hash: `by ${key.join(', ')}`, broadcast: 'to every task', gather: 'to one task' };
+      const how = {
+        hash: `by ${key.join(', ')}`,
+        broadcast: 'to every task',
+        gather: 'to one task',
+      };
       return `    ${part} -> ${name}: ${how[route]}`;
     }),
   );

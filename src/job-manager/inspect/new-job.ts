@@ -12,13 +12,14 @@
 import { makePipedFiles, resolveInputLists, skipFolders } from '../../connectors/index.ts';
 import { fault, present } from '../../core/index.ts';
 import {
+  EXCHANGES_FEATURE,
   isPipe,
   type JobSpec,
   nextCode,
   readWiderTypes,
+  supportsAll,
   viewsOf,
   withPythonApi,
-EXCHANGES_FEATURE, supportsAll,
 } from '../../job/index.ts';
 import { previousQueries, withContinuedSources } from '../accept/continued-sources.ts';
 import { checkLaterTitles } from '../accept/later-titles.ts';

@@ -3,7 +3,13 @@
  * tasks, so a local job gets tasks only if it can be rescaled.
  */
 import type { Clock } from '../../core/index.ts';
-import { type JobSpec, type QueryPart, resolveKeys, type StageSpec, type StoredQuery } from '../../job/index.ts';
+import {
+  type JobSpec,
+  type QueryPart,
+  resolveKeys,
+  type StageSpec,
+  type StoredQuery,
+} from '../../job/index.ts';
 import { bundledOf, type DescribedJob } from '../streams/describe-job.ts';
 import { ownStateOf } from '../streams/limit-tasks.ts';
 import { type InputFacts, planStreams } from '../streams/plan-streams.ts';

@@ -136,7 +136,8 @@ const PASSES: readonly Pass[] = [
 
 const QUERY_PASSES: readonly Pass[] = [
   compileQueries,
-  ({ spec, job, facts, clock, input }) => withPartitionedQueries(spec, job, { ...facts, isPreview: input?.isPreview === true }, clock),
+  ({ spec, job, facts, clock, input }) =>
+    withPartitionedQueries(spec, job, { ...facts, isPreview: input?.isPreview === true }, clock),
   reading(checkSinksOfQueries),
 ];
 

@@ -245,7 +245,13 @@ function keepingOneTask(written: JobSpec, stored: JobSpec): JobSpec {
 /** Compares the queries by their plans, or by their text if they have no plan yet. */
 function changedQuery(stored: JobSpec, planned: JobSpec): string | null {
   const identify = ({ queries = [] }: JobSpec): string =>
-    queries.map(({ step, plan, digest, exchanges }) => [step, plan?.fingerprint ?? digest, exchanges?.digest]).join();
+    queries
+      .map(({ step, plan, digest, exchanges }) => [
+        step,
+        plan?.fingerprint ?? digest,
+        exchanges?.digest,
+      ])
+      .join();
   return identify(stored) === identify(planned) ? null : CHANGED_QUERY;
 }
 
