@@ -132,7 +132,7 @@ def _is_plain(node: Node) -> bool:
 
 
 def cut_query(graph: Graph, described: Sequence[Mapping[str, Any]] = _THREE_PARTS) -> list[Part]:
-    """`described` is the `queryParts` of a request. The engine asks only if `hosts/compiled_frame.py` finds no obstacle."""
+    """`described` is the `queryParts` of a request. The engine asks only if the query has no obstacle."""
     query = next(node for node in graph.nodes if node.kind == 'sql')
     parts: dict[str, Part] = {}
     for entry in described:

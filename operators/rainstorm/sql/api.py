@@ -57,8 +57,8 @@ from .infer.question import TYPED, QueryTable, Verdict
 from .infer.running import Abilities, Choice, RunningTable
 from .infer.thresholds import NESTING_MAX, SAMPLE_BYTES
 from .meaning import LABELS_REQUEST, REQUEST, Meaning, json_meanings
-from .plan_exchanges import KEYED, MERGE, READ
 from .plan import FIRST_EDITION, FIRST_VERSION, GUARDED_ROWS, LATEST_EDITION, RESULT, SKIP, Input, Plan, Spelling, Table
+from .plan_exchanges import KEYED, MERGE, READ
 from .read.decimal_commas import COMMAS_IN_TEXT
 from .read.empty_columns import with_nulls
 from .read.given_types import BYTES, DOUBLE, NOT_GIVEN, SECONDS, TEXT_BYTES, merged_given, rounds_given

@@ -19,6 +19,8 @@ ROOT = Path(__file__).resolve().parents[3]
 sys.path[:0] = [str(ROOT / 'operators'), str(ROOT / 'test/sdk')]
 
 import duckdb  # noqa: E402
+from tpch_tables import KEYS, create_statement, transactions  # noqa: E402
+
 from local_process import LocalProcess  # noqa: E402
 from rainstorm.runtime.query.binding import Binding  # noqa: E402
 from rainstorm.runtime.query.schema import Schema  # noqa: E402
@@ -26,7 +28,6 @@ from rainstorm.sql.api import SLOTS, Table, TableTypes, compile_query, find_tabl
 from sql_model.exchange_job import ExchangeJob  # noqa: E402
 from sql_model.job import MARKER, Job  # noqa: E402
 from sql_model.tasks_trial import SCRIPT  # noqa: E402
-from tpch_tables import KEYS, create_statement, transactions  # noqa: E402
 
 TASKS, SHARE_MAX = 5, 0.4
 SMALL_TABLES = ('nation', 'region', 'supplier')
@@ -47,10 +48,12 @@ class Run:
             self.sql = f'/*+ BROADCAST({", ".join(small)}) */ {self.sql}'
         for table in self.names:
             self.duck.execute(create_statement(data, table))
-            self.duck.execute(f'CREATE TABLE {table}_deleted AS FROM {table}; CREATE TABLE {table}_sent AS FROM {table}')
+            for copy in ('deleted', 'sent'):
+                self.duck.execute(f'CREATE TABLE {table}_{copy} AS FROM {table}')
             self.duck.execute(f"COPY {table} FROM '{data / table}.csv' (HEADER)")
             # With few suppliers, the generator repeats some keys of partsupp.
-            self.duck.execute(f'DELETE FROM {table} WHERE rowid NOT IN (SELECT min(rowid) FROM {table} GROUP BY {KEYS[table]})')
+            first_rows = f'SELECT min(rowid) FROM {table} GROUP BY {KEYS[table]}'
+            self.duck.execute(f'DELETE FROM {table} WHERE rowid NOT IN ({first_rows})')
         self.result, self.answers, self.events = Counter(), [Counter()], Counter()
         self.job = self._job()
 

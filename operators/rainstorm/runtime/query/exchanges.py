@@ -8,7 +8,7 @@ several senders, and several tasks of each.
 1. Every task flushes exactly once for each round, with the round's watermarks. All parts together thus run the
    statements that one task would have run in one flush, and the merging part emits the same changes.
 2. After its flush, a task sends its rows, and then the end of the round to all tasks of its receivers that own slots.
-   That end names the slots that the task has flushed. A round is *complete* once all slots of all senders have ended it.
+   That end names the slots that the task has flushed. A round is *complete* once that is all slots of all senders.
 3. Only the rows of the next round enter the stores. Those of later rounds wait as messages.
 4. Slots move while the old and the new owner have had the same ends from every sender
    (`src/worker/channels/output-slots.ts`). Senders differ in how far they have come, so the ends of incomplete rounds
@@ -87,12 +87,14 @@ class Sender:
 
     def send_rows(self, round_number: int) -> None:
         slots = {part: self._slots_by_task(part) for part in self.ports}
+        owners = {part: self._owners(part) for part in self.ports}
         with refusing():
-            for part, task, block in self.query.state.exchange_view.exchanged({part: self._owners(part) for part in self.ports}):
+            for part, task, block in self.query.state.exchange_view.exchanged(owners):
                 head = {'round': round_number, 'id': os.urandom(8).hex(), 'isReplicated': task is None}
                 for receiver in slots[part] if task is None else [task]:
                     payload = self._payload(head, slots[part][receiver]) + block.data
-                    self.ports[part].add(receiver, message(RECORDS, '', block.count, payload, PARQUET_ROWS), block.count)
+                    rows = message(RECORDS, '', block.count, payload, PARQUET_ROWS)
+                    self.ports[part].add(receiver, rows, block.count)
 
     def send_end(self, end: Mapping[str, Any], flushed_slots: int) -> None:  # (2)
         for part, port in self.ports.items():
@@ -324,6 +326,8 @@ class ExchangeBuilder(QueryPartBuilder):
             return ExchangeMerger(self.context, node)
         is_reader = self.part.name == READ
         made = ExchangeReader(self.context, node) if is_reader else ExchangeTask(self.context, node, self.part.name)
-        self.ports.update((receiver.name, self.new_port()) for receiver in self.part.outputs if isinstance(receiver, Part))
+        for receiver in self.part.outputs:
+            assert isinstance(receiver, Part)
+            self.ports[receiver.name] = self.new_port()
         made.sender = Sender(made, self.ports)
         return made

@@ -59,7 +59,7 @@ def decide_exchanges(
     if any(store.name not in places for store in builder.stores):
         return 'a part of its state has no key'
     texts = Counter(inlined.text for inlined in builder.partitioner.inlined)
-    cuts = []
+    cuts: list[Cut] = []
     for inlined, place in placement.cuts:
         if texts[inlined.text] > 1:
             return 'two of its operators read the same subquery'

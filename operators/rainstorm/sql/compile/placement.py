@@ -3,7 +3,7 @@
 Parts are numbered by *depth*. The reading part has depth 0. An odd depth has several tasks, and an even one has a
 single task. Each operator takes the lowest depth that these rules allow:
 
-1. An operator with a key joins the part of its deepest inputs, if all columns by which those are divided are in its key.
+1. An operator with a key joins the part of its deepest inputs, if its key has all columns that divide those.
    Otherwise it goes to the next keyed part, and its rows are divided by its whole key.
 2. An operator without a key, or with an input that comes from no table, needs a single task.
 3. A join with a *small* side gives every task a copy of that. Its other side may then be divided by any columns.

@@ -51,7 +51,7 @@ class ExchangeView(PartView):
         return all(table.had_ended for table in self._state.progress.tables)
 
     def skip_to(self, clocks: Clocks) -> None:
-        """Continues as if it had flushed at the `flushed_clocks` of a view whose rows it takes. The caller logs that."""
+        """Continues as if it had flushed at the clocks of a view whose rows it takes. The caller logs that."""
         progress = self._state.progress
         with self._state.logged_by_caller():
             for table, (watermark, has_ended) in zip(progress.tables, clocks):
@@ -79,7 +79,8 @@ class ExchangeView(PartView):
             if is_replicated or (table := owners[part]) is None:
                 routes.append((part, None if is_replicated else 0, is_for_part))
             else:
-                routes += [(part, task, f'{is_for_part} AND {own}') for task, own in shares_of(Outbox.SLOT, table).items()]
+                shares = shares_of(Outbox.SLOT, table)
+                routes += [(part, task, f'{is_for_part} AND {share}') for task, share in shares.items()]
         for block in self._handed_out({number: route[2] for number, route in enumerate(routes)}):
             yield routes[block.target][0], routes[block.target][1], block
 

@@ -51,7 +51,7 @@ def with_original_slots(plan: Plan, functions: Sequence[PythonFunction]) -> Plan
                 raise UpgradeError(plan.version, f'it is partitioned, and {problem}', _IN_ONE_TASK) from None
     if plan.partitioning:
         return replace(plan, partitioning=replace(plan.partitioning, slots=slots))
-    return replace(plan, exchanges=replace(sharing, slots=slots))
+    return replace(plan, exchanges=plan.exchanges and replace(plan.exchanges, slots=slots))
 
 
 def with_hashing(block: bytes, hashing: str) -> bytes:
