@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..runtime.query.exchanges import ENDS, OWNED, slot_bits
+from ..runtime.query.exchanges import ENDS, OWNED, is_end, slot_bits
 from ..runtime.query.pinned_packages import PREFIX as PACKAGE_PREFIX
 from ..runtime.query.sink_keys import TABLE_PREFIX
 from ..runtime.query.topic_state import TOPIC_PREFIX, TOPICS
@@ -45,7 +45,9 @@ def convert_query(state: ViewState, targets: Sequence[Target], copied: set[str])
     of_topics = [name for name in state.tables if str(name).startswith(TOPIC_PREFIX)]
     others = (named for named in state.tables.items() if named[0] not in ('task', OWNED, ENDS, *of_topics))
     filled = {name: table.data for name, table in others if table.data}
-    if not state.view.is_between_rounds or not all(str(name).startswith(TABLE_PREFIX) for name in filled):
+    has_ends = ENDS in state.tables and any(map(is_end, state.tables[ENDS].data))
+    is_in_round = has_ends or not state.view.is_between_rounds
+    if is_in_round or not all(str(name).startswith(TABLE_PREFIX) for name in filled):
         raise IncompatibleStateError(state.name, 'it was saved during a large flush; take another savepoint')
     if binding.generation and state.role is None:
         raise IncompatibleStateError(state.name, 'its types were widened while it ran; restore it with one task')

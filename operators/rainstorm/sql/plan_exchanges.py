@@ -52,7 +52,8 @@ class QueryPart:
 class Cut:
     """A subquery that one task computes inside its reader's statement, and that a further store replaces.
 
-    `text` is how the statements spell it. Each of `terms` has a query for some of its rows, and the causes of that.
+    `text` is how the statements spell it, once the earlier cuts have been made.
+    Each of `terms` has a query for some of its rows, and the causes of that.
     """
 
     store: str

@@ -57,7 +57,7 @@ class Parts(unittest.TestCase):
         self.assertEqual(plan.warnings, ['the hint BROADCAST(c) has no effect, because the tables are called a'])
 
     def test_a_query_without_any_key_needs_one_task(self):
-        self.assertEqual(routes('SELECT sum(v) FROM a'), 'it has no operator with a key')
+        self.assertEqual(routes('SELECT sum(v) FROM a'), 'its aggregate has no key')
 
     def test_exchanges_are_stored_where_earlier_releases_ignore_them(self):
         plan = compile_query(REGROUPED, {'a': trial.table('bounded')})

@@ -59,6 +59,11 @@ def slot_bits(slots: Iterable[int]) -> int:
     return sum(1 << slot for slot in slots)
 
 
+def is_end(key: tuple[int, str, int]) -> bool:
+    """Whether an entry of `ENDS` belongs to a round that its task has yet to finish."""
+    return key[1] != _FINISHED
+
+
 @dataclass
 class Sender:
     """The output of a task. `ports` has one for each receiving part."""
@@ -187,7 +192,7 @@ class RoundReceiver(Receiver):
     @property
     def _has_rows_left(self) -> bool:
         has_new_rows = self.state.has_view and self.state.view.has_new_rows(self._own_stores)
-        return has_new_rows or bool(self._waiting.data) or any(sender != _FINISHED for _, sender, _ in self._ends.data)
+        return has_new_rows or bool(self._waiting.data) or any(map(is_end, self._ends.data))
 
     @property
     def _own_stores(self) -> list[str]:
@@ -299,6 +304,8 @@ class ExchangeTask(RoundReceiver):
             self._waiting.delete(key)
         for key in waiting.keys() - self._waiting.data.keys():
             self._waiting.put(key, waiting[key])
+        for key in [] if kept else [key for key in self._ends.data if is_end(key)]:
+            self._ends.delete(key)
         self.state.remove(slots, with_replicated=not kept)
 
 

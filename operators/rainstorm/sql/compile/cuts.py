@@ -18,23 +18,26 @@ from ..plan import Statement, StoreLayout
 from ..plan_exchanges import Cut, stores_read
 
 
+def with_cuts(query: str, cuts: Sequence[Cut]) -> str:
+    """The query with stores in place of the subqueries."""
+    for cut in cuts:
+        query = query.replace(cut.text, f'SELECT * EXCLUDE (step) FROM {cut.store}')
+    return query
+
+
 def cut_statements(statements: Sequence[Statement], cuts: Sequence[Cut]) -> list[tuple[int, Statement]]:
     """The new statements in their order, each with the position of the one that it is a part of."""
     unwritten = {cut.store: cut for cut in cuts}
     found: list[tuple[int, Statement]] = []
 
     def add(position: int, statement: Statement) -> None:
-        query = statement.query
-        for cut in reversed(cuts):  # an outer one contains the text of the inner ones
-            if cut.store != statement.store:
-                query = query.replace(cut.text, f'SELECT * EXCLUDE (step) FROM {cut.store}')
-        for store in stores_read(query):
+        for store in stores_read(statement.query):
             for rows, causes in unwritten.pop(store).terms if store in unwritten else ():
                 add(position, Statement(store, rows, causes))
-        found.append((position, Statement(statement.store, query, statement.causes)))
+        found.append((position, statement))
 
     for position, statement in enumerate(statements):
-        add(position, statement)
+        add(position, Statement(statement.store, with_cuts(statement.query, cuts), statement.causes))
     return found
 
 

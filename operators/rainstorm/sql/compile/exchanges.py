@@ -27,11 +27,13 @@ from ..plan_exchanges import (
     stores_read,
 )
 from .builder import Builder
-from .cuts import cut_statements
+from .cuts import cut_statements, with_cuts
 from .placement import Place, Placement, is_keyed
 
 # Quoted text and line comments come first, so that neither is taken for a hint.
 _HINT = lazy_pattern(r"""'[^']*'|"[^"]*"|--[^\n]*|/\*\+\s*BROADCAST\s*\(([^)]*)\)\s*\*/""", re.IGNORECASE)
+# Each task of each part is a process, with a DuckDB of its own.
+KEYED_PARTS_MAX = 12
 _IN_READER = Place(0, -1)
 
 
@@ -47,27 +49,33 @@ def broadcast_tables(sql: str, tables: Sequence[str]) -> tuple[set[int], list[st
 
 def decide_exchanges(
     builder: Builder, table_stores: int, small_tables: set[int], name_of: Callable[[str], str]
-) -> Exchanges | str:
-    """The parts, or why the query needs a single task. The first `table_stores` stores belong to changing tables."""
+) -> Exchanges | str | None:
+    """The parts, or why the query needs a single task. None if no operator could be divided among tasks.
+
+    The first `table_stores` stores belong to changing tables.
+    """
     placement = Placement(builder.partitioner, builder.scratch, small_tables)
     keyed_depths = [place.depth for place in placement.places.values() if is_keyed(place.depth)]
     keyed_depths += [place.depth for _, place in placement.cuts if is_keyed(place.depth)]
     if not keyed_depths:
-        return 'it has no operator with a key'
+        return None
+    if len(set(keyed_depths)) > KEYED_PARTS_MAX:
+        return f'its key changes more than {KEYED_PARTS_MAX - 1} times'
     places = {store.name: _IN_READER for store in builder.stores[:table_stores]}
     places.update({**placement.places, RESULT: Place(max(keyed_depths) + 1, -1)})
     if any(store.name not in places for store in builder.stores):
         return 'a part of its state has no key'
-    texts = Counter(inlined.text for inlined in builder.partitioner.inlined)
+    readers = Counter(query for inlined in builder.partitioner.inlined for query in set(inlined.queries))
     cuts: list[Cut] = []
     for inlined, place in placement.cuts:
-        if texts[inlined.text] > 1:
+        if any(readers[query] > 1 for query in inlined.queries):
             return 'two of its operators read the same subquery'
         name = f'store{len(builder.stores) + len(cuts)}'
         merge = inlined.merge(parameter('rows')) if inlined.merge else None
-        terms = [(query, sorted(term.causes)) for query, term in zip(inlined.queries, inlined.relation.terms)]
+        queries = [with_cuts(query, cuts) for query in inlined.queries]
+        terms = [(query, sorted(term.causes)) for query, term in zip(queries, inlined.relation.terms)]
         types = builder.column_types(inlined.relation)
-        cuts.append(Cut(name, types, merge, inlined.text, terms))
+        cuts.append(Cut(name, types, merge, with_cuts(inlined.text, cuts), terms))
         places[name] = place
     statements = [statement for _, statement in cut_statements(builder.statements, cuts)]
     if obstacle := _obstacle(builder, placement, places, statements, cuts):
