@@ -10,6 +10,7 @@ from unittest import mock
 from rainstorm.runtime.query import exchanges
 from rainstorm.runtime.query.binding import Binding
 from rainstorm.runtime.query.exchanges import ExchangeTask, RoundReceiver
+from rainstorm.runtime.query.state import ViewState
 from rainstorm.sql.api import SLOTS, ExchangeView, compile_query
 from sql_model import trial
 from sql_model.job import MARKER
@@ -178,6 +179,7 @@ BUGS = [
     ('the rows of the next round are flushed too', one_sender_ahead, RoundReceiver, '_take', rows_never_wait),
     ('waiting rows stay behind', move_between_ends, ExchangeTask, '_waiting_in', lambda *_: {}),
     ('a move adds a second copy', copies_move, ExchangeView, 'remove_replicated', lambda _: None),
+    ('the copies of two tasks are added up', copies_move, ViewState, '_is_other_copy', lambda *_: False),
     ('a task hands over slots of another', bystander_is_asked, ExchangeTask, 'release', gives_any_slots),
     ('a restored query begins again', savepoints, ExchangeView, 'skip_to', lambda *_: None),
 ]

@@ -1,6 +1,7 @@
 """Stands for the engine in a job whose query has exchanges. Senders switch to a new slot table at different times."""
 
 from collections import deque
+from itertools import zip_longest
 
 from channel import items_in, sections_in
 from local_process import LocalProcess
@@ -76,6 +77,7 @@ class ExchangeJob(Job):
                 self.rng.choice(busy).step()
         for number in involved:
             own[number].settle()
+        files = [[] for _ in own]  # by receiver, the pieces from each sender
         for number, task in enumerate(own):
             has_forgotten_table = self.fault_rate and self.rng.random() < 0.3  # as a new attempt has
             shares = {}
@@ -84,7 +86,9 @@ class ExchangeJob(Job):
                     shares.setdefault(gainer, []).append(slot)
             for gainer, pieces in zip(shares, task.release(list(shares.values())) if shares else ()):
                 self.events['move'] += bool(pieces)
-                own[gainer].take(as_received(pieces))
+                files[gainer].append(as_received(pieces))
+        for task, received in zip(own, files):  # the engine reads the files side by side
+            task.take([piece for pieces in zip_longest(*received) for piece in pieces if piece is not None])
         for sender, number, channel in held:
             channel.extend(sender.consumers[name][number])
             sender.consumers[name][number] = channel

@@ -285,8 +285,9 @@ class ExchangeTask(RoundReceiver):
                 yield share, self.state.as_changes({}, {WAITING: {key: entry}})
         for number, (store, is_flushed, block) in enumerate(view.leaving(owners), start=1):
             piece = {'move': move, 'number': number, 'rows': (store, is_flushed, block.data)}
-            for share in shares if store in view.plans.exchanges.replicated else [block.target]:  # (6)
-                yield share, self.state.as_changes(piece)
+            is_replicated = store in view.plans.exchanges.replicated  # (6)
+            for share in shares if is_replicated else [block.target]:
+                yield share, self.state.as_changes({**piece, 'isReplicated': is_replicated})
 
     def _waiting_in(self, slots: int) -> dict[Any, Any]:
         """The waiting messages that an owner of these slots needs."""

@@ -91,6 +91,7 @@ class ViewState(StepState):
         self._holds_calls = False
         self._removed: list[int] = []  # since the last changes
         self._is_unreplicated = False  # the same
+        self._replicating_move: bytes | None = None  # the last one that has emptied the replicated stores
         self._last_moved: tuple[bytes, int] | None = None
         self._is_binding_logged = binding.plan is not None  # the job has stored it
         self._rows = 0
@@ -365,14 +366,19 @@ class ViewState(StepState):
         self._last_moved = (values['move'], values['number'])
         return before == self._last_moved
 
+    def _is_other_copy(self, values: Mapping[str, Any]) -> bool:
+        """Several tasks send their copies of a replicated store, and their pieces may alternate. Only one may count."""
+        return bool(values.get('isReplicated')) and values['move'] != self._replicating_move
+
     def _apply_moved(self, values: Mapping[str, Any]) -> None:
         if 'removed' in values:
             self.view.remove(values['removed'])
         if values.get('unreplicated'):
             self.exchange_view.remove_replicated()
+            self._replicating_move = values.get('move')
         if values.get('flushed') is not None:
             self.exchange_view.skip_to(values['flushed'])
-        if 'rows' in values:
+        if 'rows' in values and not self._is_other_copy(values):
             self.view.adopt(*values['rows'])
         if 'positions' in values:
             self.view.resume(*values['positions'])
