@@ -124,7 +124,7 @@ def move_between_ends(scenario, job):
 
 
 def copies_move(scenario, job):
-    for shift, table in enumerate([[0] * SLOTS, [2, 1] * (SLOTS // 2), HALVES]):
+    for shift, table in enumerate([[2] * SLOTS, [0, 2] * (SLOTS // 2), HALVES]):
         scenario.put(shift)
         job.run(until=job.tasks)
         job.rescale('keyed', table)
