@@ -159,6 +159,7 @@ export {
   deadLettersFileName,
   deliveryFileName,
   drainedFileName,
+  drainedShareFileName,
   earlierFileName,
   earlierLettersFileName,
   earlierRowsFileName,

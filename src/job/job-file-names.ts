@@ -101,6 +101,11 @@ export function drainedFileName(sink: SinkRef): string {
   return `${sinkFolder(sink)}/drained${writerSuffix(sink)}`;
 }
 
+/** A marker: one of the tasks that share the log of a removed sink has done its part of that. */
+export function drainedShareFileName(sink: SinkRef, task: number): string {
+  return `${sinkFolder(sink)}/drained-by-${task}`;
+}
+
 /** Numbers the successive writers of an output file in HyDFS, so that earlier ones can be fenced. */
 export function leaseFileName(sink: SinkRef): string {
   return `${sinkFolder(sink)}/lease`;

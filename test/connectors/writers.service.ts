@@ -46,7 +46,7 @@ counts.to('${table('counts')}', keep='last', key='customer')
 rows.process(running, key='customer', name='rows')
 rows.to('${table('numbered')}')
 parts.process(running, key='customer', name='parts')
-parts.to('${s3.url('writers/', 'parallel=true&roll.every=1s&again=append')}')
+parts.to('${s3.url('writers/', 'parallel=true&roll.every=1h&again=append')}')
 rainstorm.run()
 `;
 }

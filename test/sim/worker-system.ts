@@ -42,6 +42,12 @@ interface Writer {
   delivered: number;
 }
 
+interface SimSystemOptions {
+  readonly hasOutages: boolean;
+  /** How long it collects results. By default, the seed decides. */
+  readonly waitMs?: number;
+}
+
 export class SimSystem {
   /** The results in the order of their commits. */
   readonly lines: string[] = [];
@@ -51,11 +57,11 @@ export class SimSystem {
   readonly #hasOutages: boolean;
   readonly #waitMs: number;
 
-  constructor(time: SimTime, random: Random, { hasOutages }: { readonly hasOutages: boolean }) {
+  constructor(time: SimTime, random: Random, { hasOutages, waitMs }: SimSystemOptions) {
     this.#time = time;
     this.#random = random;
     this.#hasOutages = hasOutages;
-    this.#waitMs = unit(random) < 0.25 ? COLLECTING_MS : 0;
+    this.#waitMs = waitMs ?? (unit(random) < 0.25 ? COLLECTING_MS : 0);
   }
 
   /** Makes it one of the connectors, until the result is called. */

@@ -152,7 +152,7 @@ export class OutputDriver {
 
   /** The same for the results before the offset `to`. */
   hurryTo(to: number): void {
-    this.#dueTo = to;
+    this.#dueTo = Math.max(this.#dueTo, to);
     this.#wake();
   }
 

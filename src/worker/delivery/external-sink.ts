@@ -13,8 +13,9 @@
  *    wait for other outputs (`rehearsal.ts`).
  * 3. A task with its own log gives up keys only when it has delivered their results.
  * 4. A spare task connects only when it has results.
- * 5. A task that has taken a sink over from several writers counts their results too, and ends after
- *    they have delivered them (`former-log.ts`).
+ * 5. A task that has taken a sink over from several writers counts their results too. It starts and
+ *    ends after they have delivered them (`former-log.ts`), so its own overtake none.
+ * 6. While a savepoint holds the job, a batch stops collecting results once no more arrive.
  */
 import {
   type BatchLimits,
@@ -55,6 +56,8 @@ export type { TaskSink };
 
 /** How often the first task checks whether the others have ended. */
 const MARKER_POLL_MS = 50;
+/** How long the output log of a held job must not have grown (6). Each early batch may become a small file. */
+const HELD_QUIET_MS = 1000;
 
 type Progress = 'not-begun' | 'begun' | 'done';
 
@@ -83,6 +86,7 @@ export class ExternalSink implements TaskSink {
   #end: Progress = 'not-begun';
   #pause: Progress = 'not-begun';
   #handover: Handover | null = null;
+  #isHeld = false;
   /** The states of the writers from which the task has taken the sink over (5). */
   #former: readonly DeliveryState[] = [];
 
@@ -136,6 +140,16 @@ export class ExternalSink implements TaskSink {
       counts.rejected += rejected;
     }
     return counts;
+  }
+
+  async ready(): Promise<void> {
+    this.#runInBackground(this.#untilFormerDelivered());
+    await this.#work.at(-1);
+  }
+
+  hold(isHeld: boolean): void {
+    if (isHeld && !this.#isHeld) this.#looks.wake();
+    this.#isHeld = isHeld;
   }
 
   committed(): void {
@@ -201,7 +215,7 @@ export class ExternalSink implements TaskSink {
     this.#work.push(work.catch(failed));
   }
 
-  /** Backpressures the task while too much is undelivered (2), and completes pauses and handovers (3). */
+  /** Backpressures the task while too much is undelivered (2), and completes pauses, handovers (3) and holds (6). */
   async #watchBacklog(): Promise<void> {
     const { fs, clock } = this.#context.services;
     const { signal } = this.#stop;
@@ -209,6 +223,7 @@ export class ExternalSink implements TaskSink {
     // Only the task that delivers knows the size of an open transaction. The others assume the largest.
     const assumedOpenBytes = isUpsert(this.#output.sink) ? TRANSACTION_BYTES_MAX : 0;
     let delivered = 0;
+    let grown = { length: 0, at: clock.now() };
     while (!signal.aborted) {
       const isPausing = this.#pause === 'begun';
       const handover = this.#handover?.isDelivered === false ? this.#handover : null;
@@ -228,6 +243,9 @@ export class ExternalSink implements TaskSink {
         this.#delivery?.driver.hurryTo(handover.length);
         handover.isDelivered = delivered >= handover.length;
       }
+      if (length > grown.length) grown = { length, at: clock.now() };
+      if (this.#isHeld && clock.now() - grown.at >= HELD_QUIET_MS)
+        this.#delivery?.driver.hurryTo(length);
       if (hasChanged || isPausing || handover?.isDelivered) this.#events.progressed();
       const isIdle = length === delivered && this.#pause !== 'begun';
       await this.#looks.next(isIdle);
@@ -247,8 +265,7 @@ export class ExternalSink implements TaskSink {
         await this.#until(async () => (await lengthOf(fs, markerOf(index))) !== null);
       this.#delivery.driver.flush({ isComplete: true });
       await this.#delivered;
-      for (const writer of this.#formerWriters) await this.#until(() => hasTakenLog(fs, writer));
-      await this.#readFormer();
+      await this.#untilFormerDelivered();
     }
     this.#end = 'done';
     this.#events.progressed();
@@ -266,6 +283,12 @@ export class ExternalSink implements TaskSink {
   get #formerWriters(): JobSink[] {
     const { plan, attempt } = this.#context;
     return writersOf(this.#output).slice(stageOf(plan, attempt.stage).tasks);
+  }
+
+  async #untilFormerDelivered(): Promise<void> {
+    const { fs } = this.#context.services;
+    for (const writer of this.#formerWriters) await this.#until(() => hasTakenLog(fs, writer));
+    await this.#readFormer();
   }
 
   async #readFormer(): Promise<void> {

@@ -3,7 +3,16 @@
  * attempts leave the external system alone, so the user may drop the table or the topic.
  */
 import { lengthOf } from '../../hydfs/index.ts';
-import { drainedFileName, sinkAt, writesRemovedSink, writtenBy } from '../../job/index.ts';
+import {
+  drainedFileName,
+  drainedShareFileName,
+  hasOwnLogs,
+  type JobSink,
+  sinkAt,
+  tasksOf,
+  writesRemovedSink,
+  writtenBy,
+} from '../../job/index.ts';
 import type { PortEvents } from '../channels/output-port.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import { ExternalSink } from './external-sink.ts';
@@ -19,12 +28,26 @@ export async function openTaskSink(
   if (!writesRemovedSink(plan.spec, attempt.stage))
     return (await ExternalSink.open(context, events)) ?? FormerLog.open(context, events);
   const output = writtenBy(sinkAt(plan, attempt.stage), attempt.index);
-  const marker = drainedFileName(output);
-  if ((await lengthOf(services.fs, marker)) !== null) return null;
+  if ((await lengthOf(services.fs, drainedFileName(output))) !== null) return null;
   const external = output.sink.removed?.isAbandoned
     ? null
     : await ExternalSink.open(context, events);
-  return new DrainingSink(external, () => services.fs.create(marker, plan.id), events);
+  return new DrainingSink(external, () => markDrained(context, output), events);
+}
+
+/** If tasks share the log, the last of them to end marks it. */
+async function markDrained(
+  { plan, attempt, services: { fs } }: TaskContext,
+  output: JobSink,
+): Promise<void> {
+  const sharing = hasOwnLogs(output) ? [] : tasksOf(plan, attempt.stage);
+  if (sharing.length > 1) {
+    await fs.create(drainedShareFileName(output, attempt.index), plan.id);
+    for (const { index } of sharing) {
+      if ((await lengthOf(fs, drainedShareFileName(output, index))) === null) return;
+    }
+  }
+  await fs.create(drainedFileName(output), plan.id);
 }
 
 class DrainingSink implements TaskSink {

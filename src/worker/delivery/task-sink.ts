@@ -35,6 +35,8 @@ export interface TaskSink {
    * later result of another task can overtake them; `progressed` is called when that changes.
    */
   handOver?(version: number): boolean;
+  /** Whether a savepoint is waiting for the sink to take all results. */
+  hold?(isHeld: boolean): void;
   /** Call it when the task has committed a batch, which may have results. */
   committed(): void;
   /**

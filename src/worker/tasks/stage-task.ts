@@ -352,6 +352,7 @@ export class StageTask implements Task {
     if (isRunning && pipeline !== null) slots.takeNewest(pipeline);
     // While keys move or the job is held, all input must flow, whatever the operator prefers.
     inbox.pause(slots.isTurning || this.#life.isHeld ? [] : this.#pausedProducers);
+    this.#external?.hold?.(this.#life.isHeld);
 
     const { allowsInput } = this.#pause;
     if (allowsInput) {
