@@ -404,6 +404,7 @@ export {
 } from './sink-feeds.ts';
 export {
   hasOwnLogs,
+  hasSeveralWriters,
   type ResultKeys,
   type SinkWriters,
   sinkWriters,

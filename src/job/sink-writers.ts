@@ -29,12 +29,10 @@ export interface ResultKeys {
 
 /** How many writers a sink has, and why. */
 export function sinkWriters(output: JobSink): SinkWriters {
-  const reason = whyOneWriter(output);
-  if (reason !== null) return { count: 1, reason };
-  const { writers = { count: 1 } } = output.sink;
-  if (writers.count > 1)
-    return { count: writers.count, reason: 'each task delivers its own results' };
-  return { count: 1, reason: writers.reason ?? 'the job was accepted with one writer' };
+  if (hasSeveralWriters(output))
+    return { count: writersOf(output).length, reason: 'each task delivers its own results' };
+  const reason = whyOneWriter(output) ?? output.sink.writers?.reason;
+  return { count: 1, reason: reason ?? 'the job was accepted with one writer' };
 }
 
 /** Why the spec alone rules out several writers, as a clause; null if it does not. */
@@ -70,6 +68,11 @@ export function writingTasks({ spec, stage }: JobSink): number {
 /** Whether each task has its own logs for this sink. */
 export function hasOwnLogs({ sink }: Pick<JobSink, 'sink'>): boolean {
   return (sink.writers?.count ?? 1) > 1;
+}
+
+/** Whether they still deliver new results, which they do until an edit gives the sink to a pass-through stage. */
+export function hasSeveralWriters(output: JobSink): boolean {
+  return hasOwnLogs(output) && writingTasks(output) > 1;
 }
 
 /** The sink as task number `task` writes it, which names that task's logs. */

@@ -17,8 +17,10 @@ import {
   writersOf,
 } from '../../src/job/index.ts';
 import { hasDelivered } from '../../src/job-manager/resolve/external-systems.ts';
-import { withWriters } from '../../src/job-manager/resolve/resolve-writers.ts';
+import { describedCode, withWriters } from '../../src/job-manager/resolve/resolve-writers.ts';
 import { readCut } from '../../src/job-manager/runs/cut.ts';
+import { misfitOfTakeovers, takeoversOf } from '../../src/job-manager/update/edited-writers.ts';
+import { originsOf } from '../../src/job-manager/update/endpoint-origins.ts';
 import { DeliveryLog } from '../../src/worker/delivery/delivery-log.ts';
 import { DeliveryTrace, hasTakenAll } from '../../src/worker/index.ts';
 import { openFiles, simDisk } from '../hydfs/helpers.ts';
@@ -36,7 +38,7 @@ function planOf(sink: Partial<SinkSpec> = {}): JobPlan {
 
 async function decided(sink: Partial<SinkSpec>, { node = FEATURES, client = FEATURES } = {}) {
   const plan = planOf(sink);
-  const code = { described: { written: plan.spec, commands: [] }, clock: systemClock };
+  const code = describedCode(plan.spec, { commands: [] }, systemClock);
   const nodes = [{ address: 'a' }, { address: 'b', version: { release: '1', features: node } }];
   const readers = { nodes, client: { features: client, hasStream: false } };
   return sinksOf({ id: plan.id, spec: await withWriters(plan, code, readers) })[0];
@@ -79,6 +81,20 @@ test('a sink keeps one writer if its connector or its key needs that', async (t)
     t.is(writers.count, 1);
     t.regex(writers.reason, reason);
   }
+});
+
+test('an edit that needs one writer is refused if a writer may have finished', async (t) => {
+  const misfitOf = async ({ follow = true, isDraining = false, keyBy = ['user'] }) => {
+    const { spec } = planOf({ writers: { count: 3 }, keyBy });
+    const stored = { ...spec, sources: spec.sources.map((source) => ({ ...source, follow })) };
+    const edit = { stored, planned: stored, origins: originsOf(stored, stored) };
+    const takeovers = await takeoversOf(edit, describedCode(stored, { commands: [] }, systemClock));
+    return misfitOfTakeovers(stored, takeovers, isDraining) ?? `${takeovers.length} taken over`;
+  };
+  t.is(await misfitOf({}), '1 taken over');
+  t.is(await misfitOf({ follow: false, keyBy: [] }), '0 taken over');
+  t.regex(await misfitOf({ follow: false }), /allows only one/);
+  t.regex(await misfitOf({ isDraining: true }), /allows only one/);
 });
 
 /** Only the last of three writers has a result. */

@@ -25,6 +25,7 @@ import {
   hasMadeNothing,
   isOutdated,
 } from '../runs/script-versions.ts';
+import { hasEnded } from '../stored/job-disk.ts';
 import { checkQueries } from '../update/check-state.ts';
 import {
   type CheckedCode,
@@ -33,6 +34,7 @@ import {
   planCode,
   planUpdate,
 } from '../update/code-update.ts';
+import { checkKeepsWriters } from '../update/edited-writers.ts';
 import { type FromNowEdit, inspectFromNow } from '../update/from-now.ts';
 import { readWritten } from '../update/written-job.ts';
 import { isHalfSwitched, switchProgress } from '../versions/switch-progress.ts';
@@ -195,6 +197,11 @@ async function codeOfRetry(
   const staged = { ...plan, ...(await stageUploadedFiles(options, command, plan)) };
   await checkMended(options.operators, staged);
   await checkQueries(options, staged);
+  // An ended job gets only the retried records, which are out of order anyway.
+  if (edited.length > 0 && !hasEnded(options.known.record(plan.id))) {
+    const commandOf = (stage: number) => options.operators.of(staged, stage);
+    await checkKeepsWriters(staged.spec, { commandOf, clock: options.clock });
+  }
   if (plan.spec.queries === undefined || edited.length === 0) return { kind: 'fits', code: null };
   const written = await readWritten(options.fs, options.known.find(plan.id));
   const newCode = { code: staged.spec.code, written, hasSameParsing: true };

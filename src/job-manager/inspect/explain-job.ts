@@ -7,7 +7,7 @@ import { guaranteesOf, resolveInputLists, tagConnectors } from '../../connectors
 import { explainPlan } from '../../job/index.ts';
 import type { Facts } from '../decide/facts.ts';
 import { resolveJob } from '../resolve/resolve-job.ts';
-import { withWriters } from '../resolve/resolve-writers.ts';
+import { describedCode, withWriters } from '../resolve/resolve-writers.ts';
 import { withServerFallback } from '../resolve/server-fallback.ts';
 import { withFilePositions } from '../streams/file-positions.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
@@ -45,7 +45,7 @@ export async function explainJob(
       return resolveJob(id, preview, listed.spec.sources, options);
     }),
   );
-  const code = { described: opened.job, clock: options.clock };
+  const code = describedCode(resolved, opened.job, options.clock);
   const readers = { nodes: options.leader.nodes(), client: request.client };
   const spec = await withWriters({ id, spec: resolved }, code, readers);
   return { plan: explainPlan(spec, guaranteesOf(spec)), notes, ...(schema && { schema }) };

@@ -38,7 +38,7 @@ import { checkSpec } from '../resolve/check-spec.ts';
 import { checkSources } from '../resolve/checks.ts';
 import { connectorHost, deliveredUrls } from '../resolve/external-systems.ts';
 import { type OpenedJob, openJob, resolveJob } from '../resolve/resolve-job.ts';
-import { withWriters } from '../resolve/resolve-writers.ts';
+import { describedCode, withWriters } from '../resolve/resolve-writers.ts';
 import { acceptRerun, copyInputs } from '../retry/rerun.ts';
 import { type AcceptedSinks, fitSinks } from '../runs/accept-sinks.ts';
 import { withFirstFiles } from '../runs/consumed-input.ts';
@@ -200,7 +200,7 @@ export async function acceptNewJob(
     accepted = await afterBoth(acceptFresh(options, next, start.destinations), storing);
   }
   await checkUploads(fs, accepted.spec);
-  const code = { described: openedJob(next), clock: options.clock };
+  const code = describedCode(accepted.spec, openedJob(next), options.clock);
   const readers = { nodes: options.leader.nodes(), client: next.command.client };
   const spec = withPythonApi(await withWriters({ id, spec: accepted.spec }, code, readers));
   return { ...accepted, spec, history: await inspectHistory(options, { id, spec }) };

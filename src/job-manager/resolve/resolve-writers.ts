@@ -3,7 +3,6 @@ import type { SubmitClient } from '../../api/index.ts';
 import { boundSink } from '../../connectors/index.ts';
 import { type Clock, present } from '../../core/index.ts';
 import {
-  hasOwnLogs,
   type JobPlan,
   type JobSink,
   type JobSpec,
@@ -17,14 +16,16 @@ import {
   whyOneWriter,
   withSinks,
   writingTasks,
+  writtenStage,
 } from '../../job/index.ts';
-import { describeResultKeys } from '../../operator/index.ts';
+import { describeResultKeys, type OperatorCommand } from '../../operator/index.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
 
 type Job = Pick<JobPlan, 'id' | 'spec'>;
 
-interface Code {
-  readonly described: Pick<DescribedJob, 'written' | 'commands'>;
+export interface Code {
+  /** The command that runs a stage of the sink's job. */
+  commandOf(stage: number): OperatorCommand | Promise<OperatorCommand>;
   readonly clock: Clock;
 }
 
@@ -32,6 +33,15 @@ interface Code {
 interface Readers {
   readonly nodes: readonly VersionedNode[];
   readonly client: SubmitClient | undefined;
+}
+
+/** The code of `spec`, which has been planned from the `described` job. */
+export function describedCode(
+  { stages }: JobSpec,
+  { commands }: Pick<DescribedJob, 'commands'>,
+  clock: Clock,
+): Code {
+  return { commandOf: (stage) => commands[writtenStage(stages, stage) - 1], clock };
 }
 
 /** The spec of a job whose sinks have been checked, with their writers. */
@@ -49,22 +59,8 @@ export async function withWriters(job: Job, code: Code, readers: Readers): Promi
   return withSinks(job.spec, sinks);
 }
 
-/** A sink keeps its writers through an edit. Names those for which the edited code would not have got several. */
-export async function warningsOfWriters(job: Job, code: Code): Promise<string[]> {
-  const warnings: string[] = [];
-  for (const output of sinksOf(job)) {
-    if (!hasOwnLogs(output) || writingTasks(output) === 1) continue;
-    if (whyKeysMayMeet(output, await resultKeysOf(output, code)) === null) continue;
-    warnings.push(
-      `several tasks deliver to ${output.sink.file}, and the edited code does not show that each key's results come from one of them, so they may arrive out of order; to have one task deliver them, start a new job from a savepoint`,
-    );
-  }
-  return warnings;
-}
-
 async function chooseWriters(output: JobSink, code: Code): Promise<SinkSpec['writers']> {
-  const reason =
-    connectorReason(output) ?? whyKeysMayMeet(output, await resultKeysOf(output, code));
+  const reason = connectorReason(output) ?? (await whyCodeNeedsOneWriter(output, code));
   return reason === null ? { count: writingTasks(output) } : { count: 1, reason };
 }
 
@@ -74,14 +70,18 @@ function connectorReason(output: JobSink): string | null {
   return side.whyOneWriter({ ...endpoint, checked: output.sink.connector?.checked });
 }
 
+/** Why the code of the stage that writes a sink does not allow several writers, as a clause; null if it does. */
+export async function whyCodeNeedsOneWriter(output: JobSink, code: Code): Promise<string | null> {
+  return whyKeysMayMeet(output, await resultKeysOf(output, code));
+}
+
 async function resultKeysOf(
   { spec, stage }: JobSink,
-  { described, clock }: Code,
+  { commandOf, clock }: Code,
 ): Promise<ResultKeys> {
   const { part } = spec.stages[stage - 1];
   if (part === undefined) return { taskKey: null, hasOwnKeys: false };
-  const file = described.written.stages.findIndex(({ name }) => name === part.of);
-  const keys = await describeResultKeys(described.commands[file], clock, part.outputs[0].name);
+  const keys = await describeResultKeys(await commandOf(stage), clock, part.outputs[0].name);
   // The tasks of any other part do not share their records by the key of a step.
   return part.mode === 'keyed' ? keys : { ...keys, taskKey: null };
 }

@@ -40,7 +40,6 @@ import { withDefaultArguments } from '../package/default-arguments.ts';
 import { adoptPackage } from '../package/job-package.ts';
 import { checkSpec } from '../resolve/check-spec.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
-import { warningsOfWriters } from '../resolve/resolve-writers.ts';
 import type { Version } from '../runs/script-digests.ts';
 import { markOutdated } from '../runs/script-versions.ts';
 import { type DescribeOptions, describeJob } from '../streams/describe-job.ts';
@@ -222,7 +221,13 @@ export async function planCode(
   const parsing = hasSameParsing === true ? null : written.parsing;
   const { baseDir, files, requirements, envFrom } = written.spec;
   const job = { id, spec: stored, fs: options.fs, host: connectorHost(options, id) };
-  const replanned = await replan(job, described, { parsing, clock: options.clock, edit });
+  const isDraining = options.control.state.jobs.get(id)?.draining === true;
+  const replanned = await replan(job, described, {
+    parsing,
+    clock: options.clock,
+    edit,
+    isDraining,
+  });
   const [misfit] = replanned.misfits;
   if (misfit !== undefined && !edit) throw unsupportedChange(stored, misfit, replanned);
   const { envFrom: _, ...planned } = replanned.spec;
@@ -240,7 +245,6 @@ export async function planCode(
       ? []
       : [
           ...replanned.warnings,
-          ...(await warningsOfWriters({ id, spec: planned }, { described, clock: options.clock })),
           ...warningsOfFixedTables({ ...stored, sources }, described.spec, described.streams),
         ],
   };

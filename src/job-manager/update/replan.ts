@@ -23,6 +23,7 @@ import {
 import { changedFiles, shownSource } from '../resolve/changed-settings.ts';
 import type { EditFacts } from '../resolve/edit-facts.ts';
 import { runPasses } from '../resolve/passes.ts';
+import { describedCode } from '../resolve/resolve-writers.ts';
 import { ambiguousColumns, keepsRecords } from '../resolve/source-types.ts';
 import { bundledOf, type DescribedJob } from '../streams/describe-job.ts';
 import { oneTask } from '../streams/part-settings.ts';
@@ -32,6 +33,7 @@ import { openEditedInput } from './added-endpoints.ts';
 import { codeOf, whyGraphIsFixed, withEditedGraph } from './edit-graph.ts';
 import { editedDecimals, editedTextColumns } from './edited-decimals.ts';
 import { editedParsing } from './edited-parsing.ts';
+import { misfitOfTakeovers, noteOnTakeover, takeoversOf } from './edited-writers.ts';
 import {
   changedConnection,
   changedSink,
@@ -69,6 +71,8 @@ export interface Replanning {
   /** How the old code opened the sources; null if that has been compared already. */
   readonly parsing: WrittenJob['parsing'] | null;
   readonly clock: Clock;
+  /** The job is being stopped, so some of its tasks may have finished. */
+  readonly isDraining?: boolean;
   /** For `update --from-now`, under which the queries, sources and sinks may change. */
   readonly edit?:
     | (Pick<EditFacts, 'dropped' | 'repair' | 'input'> & { readonly id: string })
@@ -92,7 +96,7 @@ export interface Replanned {
 export async function replan(
   { spec: stored, ...access }: ExaminedJob,
   job: DescribedJob,
-  { parsing, clock, edit }: Replanning,
+  { parsing, clock, edit, isDraining = false }: Replanning,
 ): Promise<Replanned> {
   const unfit = (misfit: string): Replanned => ({
     spec: stored,
@@ -116,11 +120,18 @@ export async function replan(
   const unpartitioned = lostPartitioning(stored, planned);
   if (edit && unpartitioned !== null) return { ...unfit(unpartitioned), needsOneTask: true };
   const plannedSinks = sinkSpecs(planned);
-  const graphEdit = { stored, planned, origins };
-  const isSameGraph = origins.isSameGraph && !(edit && firstStateful(graphEdit));
+  const takeovers = await takeoversOf(
+    { stored, planned, origins },
+    describedCode(planned, job, clock),
+  );
+  const formerWriters = takeovers.map(({ output }) => output.stage);
+  const graphEdit = { stored, planned, origins, formerWriters };
+  const isSameGraph =
+    origins.isSameGraph && takeovers.length === 0 && !(edit && firstStateful(graphEdit));
   const stageMisfit =
     changedState(graphEdit, edit !== undefined) ??
-    (isSameGraph ? changedStages(stored, planned) : changedLinks(graphEdit));
+    (isSameGraph ? changedStages(stored, planned) : changedLinks(graphEdit)) ??
+    misfitOfTakeovers(stored, takeovers, isDraining);
   if (stageMisfit !== null)
     return { ...unfit(stageMisfit), queriesFit: sinkSpecs(stored).length === plannedSinks.length };
 
@@ -150,7 +161,7 @@ export async function replan(
     spec,
     canLoadState: true,
     misfits: misfits.filter((misfit) => misfit !== null),
-    warnings: parsed?.warnings ?? [],
+    warnings: [...(parsed?.warnings ?? []), ...takeovers.map(noteOnTakeover)],
   };
 }
 

@@ -1,17 +1,20 @@
 /** On a cluster, each task of the writing stage delivers its own results to a topic. */
+import { oneLine } from '../../helpers/one-line.ts';
 import { startCluster } from '../one-node.ts';
 import { untilNoLag, untilRead } from './jobs.ts';
 import { kafkaTest } from './shared-broker.ts';
 
 const USERS = 24;
 const ROUND = 10 * USERS;
+/** With this, the code no longer shows that a result keeps the key of its order. */
+const UNPROVEN = "int(order['user'])";
 
 /** It numbers the orders of each user. The topic rejects the result of an order with a long note. */
-function script(source: string, sink: string, more = ''): string {
+function script(source: string, sink: string, { user = "order['user']", more = '' } = {}): string {
   return `import rainstorm
 
 def running(order, n=0):
-    yield {'user': order['user'], 'n': n + 1, 'note': order['note']}
+    yield {'user': ${user}, 'n': n + 1, 'note': order['note']}
     return n + 1
 
 numbered = rainstorm.jsonl('${source}', follow=True)
@@ -23,7 +26,7 @@ rainstorm.run()
 }
 
 kafkaTest(
-  'each task delivers its keys in order, through a rescale, a kill and an edit',
+  'each task delivers its keys in order, through a rescale, kills and edits',
   async (t, kafka) => {
     const { client, place, url } = kafka;
     await client.create('writers-in', 1);
@@ -70,12 +73,21 @@ kafkaTest(
       );
       t.deepEqual([...new Set(letters.map(({ task }) => task))].sort(), [0, 1, 2]);
       await client.call('configure', 'writers-out', 'max.message.bytes', '1000000');
+      place.write('number.py', script(source, sink, { user: UNPROVEN }));
+      const refused = await cluster.run('dlq', 'retry', 'writers');
+      t.regex(oneLine(refused.stderr), /allows only one, .* `rainstorm update writers` first/);
+      place.write('number.py', script(source, sink));
       await cluster.done('dlq', 'retry', 'writers');
       await delivered();
 
       await Promise.all([send(ROUND), cluster.done('scale', 'writers', 'number', '2')]);
       await cluster.done('savepoint', 'writers', 'saved');
-      place.write('number.py', script(source, sink, `numbered.to('${url('writers-copy')}')`));
+      place.write('number.py', script(source, sink, { user: UNPROVEN }));
+      const [, notes] = await Promise.all([send(ROUND), cluster.done('update', 'writers')]);
+      t.regex(notes, /one task delivers to .*writers-out.* from now on/);
+      await cluster.crash();
+      const more = `numbered.to('${url('writers-copy')}')`;
+      place.write('number.py', script(source, sink, { user: UNPROVEN, more }));
       await Promise.all([send(ROUND), cluster.done('update', 'writers', '--from-now')]);
       await send(ROUND);
       await delivered();
