@@ -11,6 +11,9 @@ const JOB = `name: visits
 stages: [{ name: count, type: aggregate, run: visits.py, tasks: 2, tasksMax: 3 }]
 `;
 
+/** It gets the plan of earlier releases, in which one task reads and tracks the watermark. */
+const ONE_READER = JOB.replace(/aggregate(.*)tasks: 2, tasksMax: 3/, 'transform$1processes: 2');
+
 /** `idle` makes the source send ticks, which the readers relay. */
 function script(source: string): string {
   return `import rainstorm
@@ -64,6 +67,11 @@ async function checkWindows(
   }
 }
 
+async function hasSeveralReaders(node: LoneNode): Promise<boolean> {
+  const tasks: TaskView[] = JSON.parse(await node.ask('tasks visits --json'));
+  return tasks.some(({ stageName, index }) => stageName.includes('-read') && index > 0);
+}
+
 async function startNode(t: ExecutionContext, source: string): Promise<LoneNode> {
   t.timeout(600_000);
   const node = new LoneNode(t);
@@ -88,34 +96,43 @@ test.serial('each file of a folder keeps its watermark behind several readers', 
   t.regex(await node.ask('verify visits'), /PROVED/);
 });
 
-test.serial('windows survive a restart, an edit, rescaling and a savepoint', async (t) => {
-  const source = "'visits.txt', follow=True";
-  const node = await startNode(t, source);
-  let visits = 0;
-  const append = async (verb = 'append'): Promise<void> => {
-    node.write('portion.txt', linesOf(0, visits));
-    await node.ask(`fs ${verb} visits.txt ./portion.txt`);
-    visits += PORTION;
-  };
-  const check = (): Promise<void> =>
-    checkWindows(t, node, { files: 1, visits, until: START_S + visits - WINDOW_S });
-  await append('create');
-  await node.ask('run visits.yaml --detach');
-  await check();
+test.serial(
+  'windows survive a new plan, a restart, an edit, rescaling and a savepoint',
+  async (t) => {
+    const source = "'visits.txt', follow=True";
+    const node = await startNode(t, source);
+    let visits = 0;
+    const append = async (verb = 'append'): Promise<void> => {
+      node.write('portion.txt', linesOf(0, visits));
+      await node.ask(`fs ${verb} visits.txt ./portion.txt`);
+      visits += PORTION;
+    };
+    const check = (): Promise<void> =>
+      checkWindows(t, node, { files: 1, visits, until: START_S + visits - WINDOW_S });
+    await append('create');
+    node.write('visits.yaml', ONE_READER);
+    await node.ask('run visits.yaml --detach');
+    await check();
+    t.false(await hasSeveralReaders(node));
+    await node.ask('savepoint visits old.savepoint --stop');
+    node.write('visits.yaml', JOB);
+    await node.ask('run visits.yaml --detach --from old.savepoint');
+    t.true(await hasSeveralReaders(node));
 
-  await append();
-  await node.start();
-  node.write('visits.py', `${script(source)}# edited\n`);
-  await node.ask('update visits');
-  await append();
-  await node.ask('scale visits count-shared 3');
-  await append();
-  await check();
-  await node.ask('savepoint visits visits.savepoint --stop');
-  t.regex(await node.ask('verify visits'), /its logs show no violation/);
+    await append();
+    await node.start();
+    node.write('visits.py', `${script(source)}# edited\n`);
+    await node.ask('update visits');
+    await append();
+    await node.ask('scale visits count-shared 3');
+    await append();
+    await check();
+    await node.ask('savepoint visits visits.savepoint --stop');
+    t.regex(await node.ask('verify visits'), /its logs show no violation/);
 
-  await append();
-  await node.ask('run visits.yaml --detach --from visits.savepoint');
-  await check();
-  await node.ask('stop visits');
-});
+    await append();
+    await node.ask('run visits.yaml --detach --from visits.savepoint');
+    await check();
+    await node.ask('stop visits');
+  },
+);
