@@ -177,6 +177,7 @@ export {
   passedFileName,
   pipedEndFileName,
   pipedInputFileName,
+  readerClaimFileName,
   replacedFileName,
   replayFileName,
   requestKeysFileName,

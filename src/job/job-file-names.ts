@@ -33,6 +33,11 @@ export function inputLogFileName(task: TaskRef): string {
   return `jobs/${task.job}/input-log/${task.stage}-${task.index}`;
 }
 
+/** Says whether a stage that started with one reader has such state, or several readers. */
+export function readerClaimFileName(job: string, stage: number): string {
+  return `jobs/${job}/reader-claim-${stage}`;
+}
+
 /** The snapshots that replace the older part of a stateful task's log. */
 export function statesFileName(task: TaskRef): string {
   return `jobs/${task.job}/states/${task.stage}-${task.index}`;

@@ -66,7 +66,7 @@ export function readerJob(
   const tally = stage('tally', { mode: 'keyed', inputs: [], outputs: [sink] });
   const tasks = between(random, 1, 4);
   const stages: StageSpec[] = [
-    { ...read, tasks: between(random, 2, 4) },
+    { ...read, tasks: between(random, tasksMax > 0 ? 1 : 2, 4) },
     { ...tally, tasks, type: 'aggregate', logsState: true, movesState: true },
     { ...results, from: ['read', 'tally'] },
   ];

@@ -22,7 +22,18 @@ function source() {
   const ports = [0, 1].map((toIndex) => ({ toStage: 1, toIndex, placedSeq: 0, ackedSeq: 0 }));
   const time = { ms: 0 };
   const now = (): number => time.ms;
-  const bundles = Bundles.of({ plan, source: 0, ports, count: undefined, assigned: [], now });
+  const claim = (): never => {
+    throw new Error('it starts with several readers');
+  };
+  const bundles = Bundles.of({
+    plan,
+    source: 0,
+    ports,
+    count: undefined,
+    assigned: [],
+    now,
+    claim,
+  });
   if (bundles === null) throw new Error('the job has several readers');
   const send = (count = bundles.room()): number => {
     const [{ consumer }] = bundles.address([{ consumer: 0, count, bytes: PLAIN }], count);

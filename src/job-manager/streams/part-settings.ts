@@ -17,6 +17,11 @@ export function hasFixedTasks({ tasks, tasksMax }: StageSpec, { autoscale }: Sca
   return tasksMax === 0 ? autoscale === false : tasksMax <= tasks;
 }
 
+/** True if the stage has several tasks, or may get them. */
+export function canHaveTasks(stage: StageSpec, job: Scaling): boolean {
+  return stage.tasks > 1 || !hasFixedTasks(stage, job);
+}
+
 /** The settings of a stage that has one task, even in a job that is scaled automatically. */
 export function oneTask({ autoscale }: Scaling): Pick<StageSpec, 'tasks' | 'tasksMax'> {
   return { tasks: 1, tasksMax: autoscale === false ? 0 : 1 };

@@ -22,7 +22,7 @@ import type { DescribedJob } from './describe-job.ts';
 import { expandStreams, type StreamPlan, singlePartPlan } from './expand-streams.ts';
 import { hasMirror, limitTasks, ownStateOf, statelessUpserting } from './limit-tasks.ts';
 import { type OrderedSinks, orderedSinksOf, storedOrderedSinks } from './ordered-sinks.ts';
-import { hasFixedTasks, isParallel } from './part-settings.ts';
+import { canHaveTasks, hasFixedTasks, isParallel } from './part-settings.ts';
 import { bundledSources, type ReaderChoice, withSeveralReaders } from './several-readers.ts';
 import {
   checkStageInputs,
@@ -231,7 +231,8 @@ async function planOf(
     ? await orderedSinksOf({ ...job, spec: { ...spec, dataFormat } }, i, facts, clock)
     : [];
   const order = orderedSinks.length > 0 ? { orderedSinks } : {};
-  const relayedSources = mayRelay(stage, stream, facts) ? timedInputs(stream, inputs, facts) : [];
+  const isRelayed = canHaveTasks(stage, written) && mayRelay(stage, stream, facts);
+  const relayedSources = isRelayed ? timedInputs(stream, inputs, facts) : [];
   const relays = relayedSources.length > 0 ? { relayedSources } : {};
   const queryParts = facts.queryParts?.get(stage.name);
   const cuts = { ...relays, ...perFile, ...order, ...(queryParts && { queryParts }) };
@@ -252,8 +253,7 @@ async function planOf(
 /** Whether the readers of a stage may feed its clocks. A stored job keeps its plan. */
 function mayRelay(stage: StageSpec, { steps }: StreamDescription, facts: InputFacts): boolean {
   if (facts.readers === 'older-nodes' || steps.some(({ kind }) => kind === 'sql')) return false;
-  if (facts.readers === 'allowed') return stage.tasks > 1;
-  return facts.relaying?.includes(stage.name) === true;
+  return facts.readers === 'allowed' || facts.relaying?.includes(stage.name) === true;
 }
 
 /** The Python sources that are read for event time, each by one source task whose records readers can share. */

@@ -14,6 +14,7 @@ import {
   type VersionedNode,
 } from '../../job/index.ts';
 import type { DescribedJob } from './describe-job.ts';
+import { canHaveTasks } from './part-settings.ts';
 
 /** For a new job, whether its cluster allows several readers. For a stored one, the sources that have them. */
 export type ReaderChoice = 'allowed' | 'older-nodes' | readonly number[];
@@ -50,8 +51,7 @@ export function withSeveralReaders(spec: JobSpec, job: Written, choice: ReaderCh
 
 function obstacleInFile(job: Written, part: StagePart): string | null {
   const place = placeOfFile(job, part);
-  // With one process, a step may turn out to keep state in its own variables.
-  if (job.written.stages[place].tasks === 1) return 'its Python file starts with one task';
+  if (!canHaveTasks(job.written.stages[place], job.written)) return 'its Python file has one task';
   const { sources } = present(job.streams[place], 'a part belongs to a Python file');
   const own = sources.filter(({ name }) => part.inputs.some(({ source }) => source === name));
   return own.some(({ lookup }) => lookup !== undefined) ? 'its source is a lookup table' : null;

@@ -15,6 +15,8 @@
  *     loses keys could wait for a bundle that is held back until it has handed them over.
  * B5  A consumer that an edit adds starts with the first bundle that is made after the edit. Some readers may already
  *     have processed a later one than others.
+ * B6  A stage that starts with one reader gets bundles at no other, whatever its slot table says, until the source has
+ *     claimed it (`state/reader-claim.ts`).
  */
 import { bundledStageOf, type JobPlan } from '../../job/index.ts';
 import type { RoutedBlock } from '../../kernels/index.ts';
@@ -22,6 +24,7 @@ import { decodeSlots, markerBlock, withNotice } from '../../tuples/index.ts';
 import type { ChannelPort } from '../channels/output-port.ts';
 import type { SlotChange } from '../channels/output-slots.ts';
 import { firstSlots, type SlotAssignment } from '../channels/tuple-routes.ts';
+import { startsWithOneReader } from '../state/reader-claim.ts';
 
 /** For each reader: one bundle that is being committed, one that is being processed, and the next. */
 const UNACKED_MAX = 3;
@@ -68,6 +71,8 @@ export interface BundlesOptions {
   readonly now: () => number;
   /** Whether the source is in the middle of a round of its splits. */
   readonly isMidRound?: () => boolean;
+  /** Called once at most, for a stage that starts with one reader. It calls `granted` if others may be used (B6). */
+  readonly claim: (stage: number, granted: () => void) => void;
 }
 
 export class Bundles {
@@ -77,6 +82,8 @@ export class Bundles {
   readonly #readers: readonly Reader[];
   /** The readers that have slots, beginning with the one that has waited longest for a bundle. */
   #active: Reader[] = [];
+  #assigned: readonly SlotAssignment[] = [];
+  #claim: 'none' | 'made' | 'granted';
   #recordsMax = 1;
   #quickestMs = Number.POSITIVE_INFINITY;
 
@@ -93,6 +100,7 @@ export class Bundles {
     this.#readers = options.ports.flatMap((port, consumer) =>
       port.toStage === stage ? { consumer, port, unacked: [] } : [],
     );
+    this.#claim = startsWithOneReader(options.plan, stage) ? 'none' : 'granted';
     this.repartition(options.assigned);
   }
 
@@ -100,7 +108,15 @@ export class Bundles {
   repartition(assigned: readonly SlotAssignment[]): void {
     const newest = assigned.find(({ stage }) => stage === this.#stage);
     const table = newest ? decodeSlots(newest.table) : firstSlots(this.#options.plan, this.#stage);
-    this.#active = this.#readers.filter(({ port }) => table.includes(port.toIndex));
+    const inUse = this.#readers.filter(({ port }) => table.includes(port.toIndex));
+    this.#assigned = assigned;
+    this.#active = this.#claim === 'granted' ? inUse : [this.#readers[0]];
+    if (this.#claim !== 'none' || inUse.every(({ consumer }) => consumer === this.first)) return;
+    this.#claim = 'made';
+    this.#options.claim(this.#stage, () => {
+      this.#claim = 'granted';
+      this.repartition(this.#assigned);
+    });
   }
 
   /** The port of the first reader. */

@@ -30,6 +30,7 @@ import { decodeLogMeta } from '../commits/log-meta.ts';
 import { readAcknowledgement, storeAcknowledgement } from '../delivered/acknowledgement.ts';
 import { DeliveredWatch } from '../delivered/delivered-watch.ts';
 import { tracksDelivery } from '../delivered/stage-notes.ts';
+import { claimReaders } from '../state/reader-claim.ts';
 import { rebuildingFrom } from '../state/rebuilding-from.ts';
 import { scriptStarter } from '../tasks/start-script.ts';
 import { storeWarnings } from '../tasks/store-warnings.ts';
@@ -131,6 +132,8 @@ export async function openSourceSide(
     assigned: slots.assigned,
     now: () => services.clock.now(),
     isMidRound: () => source.splits?.isMidRound === true,
+    claim: (stage, granted) =>
+      void claimStage(context, stage, granted, events).catch(events.broken),
   });
   if (bundles !== null) readers?.use(bundles, ports);
 
@@ -162,6 +165,23 @@ export async function openSourceSide(
     outputs: recovered.outputs,
     broken: events.broken,
   });
+}
+
+/** Claims a stage that has had one reader for several, or warns that it keeps one. */
+async function claimStage(
+  { plan, services: { fs } }: TaskContext,
+  stage: number,
+  granted: () => void,
+  events: SourceSideEvents,
+): Promise<void> {
+  if (await claimReaders(fs, { job: plan.id, stage }, 'several-readers')) {
+    granted();
+    return events.progressed();
+  }
+  const { name } = stageSpecOf(plan, stage);
+  const message = `the first task of ${name} still gets all records, because a step keeps state in its own variables`;
+  await storeWarnings(fs, plan.id, [{ topic: `one reader ${name}`, message }]);
+  events.warned();
 }
 
 async function recoverLog({ attempt, services: { fs } }: TaskContext): Promise<RecoveredLog> {

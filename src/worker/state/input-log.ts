@@ -26,6 +26,7 @@ import {
 } from '../../operator/index.ts';
 import type { StagedBatch } from '../commits/staged-batch.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
+import { claimReaders, startsWithOneReader } from './reader-claim.ts';
 
 interface Header {
   /** The task's `logged` count before this entry. */
@@ -86,6 +87,7 @@ export class InputLog {
     { block, first, answer, tags }: AnsweredInput,
   ): Promise<StagedBatch> {
     if (this.#length === 0 && answer.hasOwnState !== true) return staged;
+    if (this.#length === 0) await this.#claim();
     const writer = this.#writer ?? (await this.#open());
     const { count, dead } = answer;
     const header: Header = {
@@ -130,6 +132,16 @@ export class InputLog {
         yield { text, count, failures, tags: tagsAfter(header.tags, skip) };
       }
     }
+  }
+
+  /** @throws OPERATOR_STATE_UNDECLARED if other readers may have had input */
+  async #claim(): Promise<void> {
+    const { plan, attempt, services } = this.#options.context;
+    if (!startsWithOneReader(plan, attempt.stage)) return;
+    if (await claimReaders(services.fs, attempt, 'own-state')) return;
+    const operator = taskName(plan, attempt);
+    const reason = 'the stage has been scaled to several tasks';
+    throw fault('OPERATOR_STATE_UNDECLARED', { operator, step: 'its own variables', reason });
   }
 
   async #open(): Promise<FileWriter> {

@@ -15,6 +15,7 @@ import { beginningOf } from '../sources/source-state.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import type { TaskOutputs } from '../tasks/task-outputs.ts';
 import { InputLog } from './input-log.ts';
+import { startsWithOneReader } from './reader-claim.ts';
 import { rebuildingFrom } from './rebuilding-from.ts';
 import { replayInputs } from './replay-inputs.ts';
 import { stateMemory } from './state-memory.ts';
@@ -45,7 +46,9 @@ export function processesOf(plan: JobPlan, stage: number): number {
 
 /** Why state in a Python stream's own variables could not be exact in this stage; null if it can. */
 function obstacleToOwnState({ plan, attempt }: TaskContext): string | null {
-  if (stageOf(plan, attempt.stage).tasks > 1) return 'the stage can have several tasks';
+  const mayStayAlone = attempt.index === 0 && startsWithOneReader(plan, attempt.stage);
+  if (stageOf(plan, attempt.stage).tasks > 1 && !mayStayAlone)
+    return 'the stage can have several tasks';
   // A replicated part ends its other processes when it finds such state.
   const mayShrink = stageSpecOf(plan, attempt.stage).part?.mode === 'replicated';
   if (processesOf(plan, attempt.stage) > 1 && !(mayShrink && isStateful(plan, attempt.stage)))

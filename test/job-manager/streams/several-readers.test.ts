@@ -66,6 +66,7 @@ function readingOf({ stages: [{ tasks, tasksMax, processes, part }] }: JobSpec):
 test('the readers get the tasks of their stage, and share its processes', (t) => {
   const spec = planned('allowed', { settings: 'tasks: 2, tasksMax: 5, processes: 6' });
   t.is(readingOf(spec), '2 of 5 tasks, 3 each; ');
+  t.is(readingOf(planned('allowed', { settings: 'tasksMax: 4' })), '1 of 4 tasks, 1 each; ');
   t.true(usedFeatures(spec).includes(BUNDLES_FEATURE));
 });
 
@@ -94,5 +95,5 @@ test('a part that keeps a single reader says why', (t) => {
     reasonOf({ files: ['sqlite:a.db/trips'] }),
     /^1 of .* not a file, folder, bucket or topic/,
   );
-  t.regex(reasonOf({ settings: 'tasksMax: 4' }), /^1 of .* starts with one task/);
+  t.regex(reasonOf({ settings: 'processes: 4' }), /^1 of 0 .* has one task/);
 });
