@@ -96,43 +96,41 @@ test.serial('each file of a folder keeps its watermark behind several readers', 
   t.regex(await node.ask('verify visits'), /PROVED/);
 });
 
-test.serial(
-  'windows survive a new plan, a restart, an edit, rescaling and a savepoint',
-  async (t) => {
-    const source = "'visits.txt', follow=True";
-    const node = await startNode(t, source);
-    let visits = 0;
-    const append = async (verb = 'append'): Promise<void> => {
-      node.write('portion.txt', linesOf(0, visits));
-      await node.ask(`fs ${verb} visits.txt ./portion.txt`);
-      visits += PORTION;
-    };
-    const check = (): Promise<void> =>
-      checkWindows(t, node, { files: 1, visits, until: START_S + visits - WINDOW_S });
-    await append('create');
-    node.write('visits.yaml', ONE_READER);
-    await node.ask('run visits.yaml --detach');
-    await check();
-    t.false(await hasSeveralReaders(node));
-    await node.ask('savepoint visits old.savepoint --stop');
-    node.write('visits.yaml', JOB);
-    await node.ask('run visits.yaml --detach --from old.savepoint');
-    t.true(await hasSeveralReaders(node));
+test.serial('windows survive a restart, an edit, rescaling and other plans', async (t) => {
+  const source = "'visits.txt', follow=True";
+  const node = await startNode(t, source);
+  let visits = 0;
+  const append = async (verb = 'append'): Promise<void> => {
+    node.write('portion.txt', linesOf(0, visits));
+    await node.ask(`fs ${verb} visits.txt ./portion.txt`);
+    visits += PORTION;
+  };
+  const check = (): Promise<void> =>
+    checkWindows(t, node, { files: 1, visits, until: START_S + visits - WINDOW_S });
+  await append('create');
+  await node.ask('run visits.yaml --detach');
+  await check();
 
-    await append();
-    await node.start();
-    node.write('visits.py', `${script(source)}# edited\n`);
-    await node.ask('update visits');
-    await append();
-    await node.ask('scale visits count-shared 3');
-    await append();
-    await check();
-    await node.ask('savepoint visits visits.savepoint --stop');
-    t.regex(await node.ask('verify visits'), /its logs show no violation/);
+  await append();
+  await node.start();
+  node.write('visits.py', `${script(source)}# edited\n`);
+  await node.ask('update visits');
+  await append();
+  await node.ask('scale visits count-shared 3');
+  await append();
+  await check();
+  await node.ask('savepoint visits visits.savepoint --stop');
+  t.regex(await node.ask('verify visits'), /its logs show no violation/);
 
+  const restore = async (job: string, savepoint: string): Promise<void> => {
     await append();
-    await node.ask('run visits.yaml --detach --from visits.savepoint');
+    node.write('visits.yaml', job);
+    await node.ask(`run visits.yaml --detach --from ${savepoint}`);
     await check();
-    await node.ask('stop visits');
-  },
-);
+    t.is(await hasSeveralReaders(node), job === JOB);
+  };
+  await restore(ONE_READER, 'visits.savepoint');
+  await node.ask('savepoint visits old.savepoint --stop');
+  await restore(JOB, 'old.savepoint');
+  await node.ask('stop visits');
+});

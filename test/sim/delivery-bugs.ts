@@ -38,7 +38,14 @@ export const deliveryBugs = {
     wish: stateful,
   },
   'a writer that an edit has replaced sends new results before it has delivered its old ones': {
-    patch: () => patched(FormerLog, 'ready', () => async () => undefined),
+    patch() {
+      const undoFormer = patched(FormerLog, 'ready', () => async () => undefined);
+      const undoSuccessor = patched(ExternalSink, 'ready', () => async () => undefined);
+      return () => {
+        undoFormer();
+        undoSuccessor();
+      };
+    },
     wish: edited,
   },
 } as const satisfies Record<string, Bug>;
