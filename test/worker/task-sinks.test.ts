@@ -56,7 +56,7 @@ async function startJob(t: ExecutionContext, spec: JobSpec, waitMs = 0) {
     async open(stage: number, index: number): Promise<TaskSink> {
       const attempt = { job: plan.id, stage, index, epoch: 1 };
       const context = { plan, attempt, services: { fs, clock }, log: silentLog, waitsFor() {} };
-      const sink = await openTaskSink(context as unknown as TaskContext, events);
+      const sink = await openTaskSink(context as TaskContext, events);
       return present(sink, 'the task has work for its sink');
     },
   };
