@@ -458,10 +458,13 @@ export interface SinkConnector<Options = unknown, Checked = unknown>
   /** For a table into which the server could compute a view. It is called before `check`. */
   login?(context: ConnectorContext<Options, SinkSpec>): Promise<Login>;
   /**
-   * Null if several tasks may `open` it at once, each with an `id` and an output log of its own; otherwise the reason,
+   * Null if so many tasks may `open` it at once, each with an `id` and an output log of its own; otherwise the reason,
    * as a clause. Without it, the sink has one writer (`job/sink-writers.ts`).
    */
-  whyOneWriter?(sink: Endpoint<Options, SinkSpec> & { readonly checked?: Checked }): string | null;
+  whyOneWriter?(
+    sink: Endpoint<Options, SinkSpec> & { readonly checked?: Checked },
+    writers: number,
+  ): string | null;
   /** Default: `DEFAULT_BATCH`. */
   batch?(endpoint: Endpoint<Options, SinkSpec>): BatchLimits;
   /**

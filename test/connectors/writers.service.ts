@@ -53,6 +53,39 @@ rainstorm.run()
 
 testUnless(
   missing,
+  'a table keeps one writer if its user may not connect once for each',
+  async (t) => {
+    const place = new Place(t);
+    const password = place.write('password', PASSWORD);
+    await postgres.sql(`CREATE ROLE few LOGIN PASSWORD '${PASSWORD}' CONNECTION LIMIT 2;
+    CREATE SCHEMA few AUTHORIZATION few CREATE TABLE limited (id int)`);
+    const file = `postgres://few@127.0.0.1:${postgres.port}/postgres/limited?parallel=true&password.file=${password}`;
+    const cluster = await startCluster(t, place);
+    const planOf = async (tasks: number): Promise<string> => {
+      const stages = [{ name: 'copy', type: 'transform', run: 'identity', tasks }];
+      place.write(
+        'few.json',
+        JSON.stringify({
+          sources: [{ file: './ids.jsonl' }],
+          stages,
+          sink: { file, format: 'value' },
+        }),
+      );
+      const { stdout, stderr } = await cluster.run('plan', 'few.json');
+      return stdout + stderr;
+    };
+    try {
+      place.write('ids.jsonl', '{"id":1}\n');
+      t.regex(await planOf(3), /allows only 2 of the 3 connections/);
+      t.notRegex(await planOf(2), /allows only|rainstorm:/);
+    } finally {
+      await cluster.stop();
+    }
+  },
+);
+
+testUnless(
+  missing,
   'tasks write tables and objects through a rescale, a kill and a restore',
   async (t) => {
     const place = new Place(t);

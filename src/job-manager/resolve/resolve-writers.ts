@@ -67,7 +67,10 @@ async function chooseWriters(output: JobSink, code: Code): Promise<SinkSpec['wri
 function connectorReason(output: JobSink): string | null {
   const { side, endpoint } = present(boundSink(output), 'an external sink has a connector');
   if (side.whyOneWriter === undefined) return 'this kind of sink takes only one writer';
-  return side.whyOneWriter({ ...endpoint, checked: output.sink.connector?.checked });
+  return side.whyOneWriter(
+    { ...endpoint, checked: output.sink.connector?.checked },
+    writingTasks(output),
+  );
 }
 
 /** Why the code of the stage that writes a sink does not allow several writers, as a clause; null if it does. */

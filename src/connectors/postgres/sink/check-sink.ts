@@ -64,6 +64,8 @@ export interface CheckedTarget extends TableFindings, KnownDatabase {
   readonly hasNullableKey?: true;
   /** Only with the option `parallel`: the table exists, and no sink will alter it. */
   readonly isUsersTable?: true;
+  /** Only with that option: the `CONNECTION LIMIT` of the user or the database, whichever is lower. */
+  readonly connectionsMax?: number;
 }
 
 type Findings = Omit<CheckedTarget, 'schema'>;
@@ -126,6 +128,7 @@ async function checkTarget(
     ...(await findingsAbout(context, connection, table)),
     ...(await repeatGuardOf(context, connection, table)),
     ...(context.options.parallel && !isOwnTable(table) && { isUsersTable: true as const }),
+    ...(context.options.parallel && (await connectionLimit(connection))),
   };
   if (await isUnlogged(connection, table)) await noteUnlogged(context, connection, schema);
   const may = (privilege: string): Promise<boolean> =>
@@ -143,6 +146,17 @@ async function checkTarget(
   const names = { id: quoteTable(table), progress: quoteTable(progress) };
   const owner = await findOwner(names, connection);
   return { schema, hasRows, ...findings, ...owner };
+}
+
+/** A negative limit stands for none, and a superuser is exempt. */
+async function connectionLimit(
+  connection: Connection,
+): Promise<Pick<CheckedTarget, 'connectionsMax'>> {
+  const [{ most }] = await connection.queryCatalog(
+    `SELECT min(own) AS most FROM pg_roles, pg_database, unnest(ARRAY[rolconnlimit, datconnlimit]) AS own
+     WHERE rolname = session_user AND datname = current_database() AND NOT rolsuper AND own >= 0`,
+  );
+  return most === null ? {} : { connectionsMax: Number(most) };
 }
 
 /** Finds the schema that has the table, or will get it. A table that the sink has yet to create is null. */

@@ -54,8 +54,11 @@ export const postgresSink: SinkConnector<SinkOptions, CheckedTarget> = {
 
   check: checkSink,
 
-  whyOneWriter({ options, checked }) {
+  whyOneWriter({ options, checked }, writers) {
     if (!options.parallel) return 'each writer would need a connection; parallel=true allows that';
+    const most = checked?.connectionsMax ?? writers;
+    if (most < writers)
+      return `its user or database allows only ${most} of the ${writers} connections`;
     // A writer that has read the columns before another altered them could reject rows that it should make room for.
     return checked?.isUsersTable ? null : 'RainStorm creates and alters the table';
   },
