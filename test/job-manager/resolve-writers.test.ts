@@ -19,7 +19,11 @@ import {
 import { hasDelivered } from '../../src/job-manager/resolve/external-systems.ts';
 import { describedCode, withWriters } from '../../src/job-manager/resolve/resolve-writers.ts';
 import { readCut } from '../../src/job-manager/runs/cut.ts';
-import { misfitOfTakeovers, takeoversOf } from '../../src/job-manager/update/edited-writers.ts';
+import {
+  checkKeepsWriters,
+  misfitOfTakeovers,
+  takeoversOf,
+} from '../../src/job-manager/update/edited-writers.ts';
 import { originsOf } from '../../src/job-manager/update/endpoint-origins.ts';
 import { DeliveryLog } from '../../src/worker/delivery/delivery-log.ts';
 import { DeliveryTrace, hasTakenAll } from '../../src/worker/index.ts';
@@ -95,6 +99,30 @@ test('an edit that needs one writer is refused if a writer may have finished', a
   t.is(await misfitOf({ follow: false, keyBy: [] }), '0 taken over');
   t.regex(await misfitOf({ follow: false }), /allows only one/);
   t.regex(await misfitOf({ isDraining: true }), /allows only one/);
+});
+
+test('a retry asks the edited code for the key of an upsert sink that has one writer', async (t) => {
+  const check = (keep: SinkSpec['keep']): Promise<void> => {
+    const { spec } = planOf({ writers: { count: 1 }, keyBy: ['user'], keep });
+    const outputs = [{ kind: 'sink' as const, name: 'out', stages: [] }];
+    const plan = { parallel: true, splitSources: [] };
+    const part = {
+      of: 'a',
+      name: 'a',
+      mode: 'keyed' as const,
+      plan,
+      steps: [],
+      inputs: [],
+      outputs,
+    };
+    const commandOf = () => Promise.reject(new Error('asked'));
+    return checkKeepsWriters(
+      { ...spec, stages: [{ ...spec.stages[0], part }] },
+      { commandOf, clock: systemClock },
+    );
+  };
+  await t.throwsAsync(check('last'), { message: 'asked' });
+  await t.notThrowsAsync(check('all'));
 });
 
 /** Only the last of three writers has a result. */

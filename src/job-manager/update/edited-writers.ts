@@ -7,6 +7,7 @@
 import { fault } from '../../core/index.ts';
 import {
   hasSeveralWriters,
+  isUpsert,
   type JobSink,
   type JobSpec,
   sinkNumber,
@@ -55,7 +56,7 @@ export function misfitOfTakeovers(
 
 /** `dlq retry` gives a job new code, but keeps its stages. @throws USAGE */
 export async function checkKeepsWriters(spec: JobSpec, code: Code): Promise<void> {
-  for (const output of sinksOf({ id: '', spec }).filter(hasSeveralWriters)) {
+  for (const output of sinksOf({ id: '', spec }).filter(reliesOnItsKey)) {
     const reason = await whyCodeNeedsOneWriter(output, code);
     if (reason === null) continue;
     const remedy = `apply the edit with \`rainstorm update ${spec.name}\` first`;
@@ -63,8 +64,16 @@ export async function checkKeepsWriters(spec: JobSpec, code: Code): Promise<void
   }
 }
 
+/** An upsert sink with one writer may also lack a part that orders its results (`streams/ordered-sinks.ts`). */
+function reliesOnItsKey(output: JobSink): boolean {
+  const { spec, sink, stage } = output;
+  const isOfKeyedTasks =
+    sink.writers !== undefined && spec.stages[stage - 1].part?.mode === 'keyed';
+  return hasSeveralWriters(output) || (isOfKeyedTasks && isUpsert(sink));
+}
+
 function needOfOneWriter({ output, reason }: Takeover): string {
-  return `several tasks deliver to ${output.sink.file}, and the edited code allows only one, since ${reason}`;
+  return `several tasks have results for ${output.sink.file}, and the edited code allows only one, since ${reason}`;
 }
 
 export function noteOnTakeover({ output, reason }: Takeover): string {
