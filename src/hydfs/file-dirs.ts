@@ -59,6 +59,11 @@ export class FileDirs {
     return join(this.#root, 'files', placeOf(name).path);
   }
 
+  /** The directory of its retired copy. */
+  retiredOf(name: string): string {
+    return join(this.#root, 'retired', placeOf(name).path);
+  }
+
   /** The ring points whose directory is not empty. */
   async points(): Promise<number[]> {
     const dirs = await this.#list('files');

@@ -210,6 +210,18 @@ export class FileStore {
     return this.#dirs.isRetired(point);
   }
 
+  async readRetired<T>(name: string, read: (file: StoredFile) => Promise<T>): Promise<T | null> {
+    this.#refuseIfClosed();
+    if (!this.isRetired(ringPointOf(name))) return null;
+    const dir = this.#dirs.retiredOf(name);
+    const file = await OpenFile.load({ ...this.#fileOptions(name), dir, durableIndex: 0 });
+    try {
+      return file && (await read(file));
+    } finally {
+      await file?.close();
+    }
+  }
+
   async discardRetired(point: number): Promise<void> {
     this.#refuseIfClosed();
     await this.#dirs.discardRetired(point);

@@ -19,7 +19,7 @@
  */
 import { failpoint, inOnePiece, isFault, PieceReader, reasonOf } from '../../core/index.ts';
 import { Assembly, type Bundle, entriesOf, undivide } from './bundle.ts';
-import { isDamage, type ReplicaContext } from './context.ts';
+import { isDamage, isDiskFault, type ReplicaContext } from './context.ts';
 import { type HeldPoint, isIn, refusalOf } from './held-points.ts';
 import { KeyedMutex } from './keyed-mutex.ts';
 import type {
@@ -29,10 +29,14 @@ import type {
   Refusal,
   RemoveParams,
   Reply,
+  RetiredParams,
+  RetiredReply,
+  ReuseParams,
   Stamp,
   TrimParams,
   Why,
 } from './messages.ts';
+import { readRun } from './retired-entries.ts';
 import type { FileExtent, StoredDraft, StoredFile } from './stored-files.ts';
 
 export interface SessionStart extends Stamp {
@@ -180,6 +184,46 @@ export class Backup {
     const bundle = assembly.entry.bundle(this.#compares(params.point));
     if (bundle === null) return Promise.resolve(this.#broken(params));
     return this.#take(params, { ...bundle, wholeAt: params.wholeAt });
+  }
+
+  async retired(params: RetiredParams): Promise<RetiredReply> {
+    const extent = await this.#readRetired(params, async (file) => {
+      return { from: file.firstIndex, until: file.durableIndex };
+    });
+    return extent ?? { from: 0, until: 0 };
+  }
+
+  /** Appends entries of the retired copy, if they are those of the primary (U1 in `retired-entries.ts`). */
+  async reuse(params: ReuseParams): Promise<Reply> {
+    const refusal = this.#refusal(params);
+    if (refusal !== null) return refusal;
+    const { index, count, bytes, wholeAt } = params;
+    const run = await this.#readRetired(params, async (file) => {
+      if (index < file.firstIndex || index >= file.durableIndex) return null;
+      return readRun(file.rawEntries(index), { until: index + count, bytesMax: bytes });
+    });
+    if (run === null || !this.isProven(run.digest, params)) return { kind: 'done', next: index };
+    return this.#take(params, { index, install: false, wholeAt, payloads: run.payloads });
+  }
+
+  isProven(digest: string, params: ReuseParams): boolean {
+    return digest === params.digest;
+  }
+
+  /** Null if there is no readable copy. The point's turn keeps it from being discarded meanwhile. */
+  #readRetired<T>(
+    { point, name }: RetiredParams,
+    read: (file: StoredFile) => Promise<T | null>,
+  ): Promise<T | null> {
+    return this.#points.run(point, async () => {
+      try {
+        return await this.#context.files.readRetired(name, read);
+      } catch (error) {
+        if (!isDamage(error) && !isDiskFault(error)) throw error;
+        this.#context.log.warn('cannot read a retired file', { name, reason: reasonOf(error) });
+        return null;
+      }
+    });
   }
 
   remove(params: RemoveParams): Promise<Reply> {

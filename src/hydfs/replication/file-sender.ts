@@ -18,14 +18,23 @@
  * T5 Any failure ends the session; the next survey finds the replica's position.
  * T6 While a copy that is not yet required catches up from disk, appends are throttled to a
  *    fraction of the bytes sent to it, so that the gap closes.
+ * T7 A store that is being filled is offered digests first, as far as its retired copy reaches
+ *    (`retired-entries.ts`). From the first run that differs, it is sent the entries.
  */
 import { assert, isFault } from '../../core/index.ts';
 import { type Payload, payloadOf } from '../../storage/index.ts';
 import { divide, piecesOf } from './bundle.ts';
 import type { ReplicaContext } from './context.ts';
 import type { GatheredCopies, ReplicaSession } from './gathered-copies.ts';
-import { BATCH_ENTRIES_MAX, METHODS, type Reply, replySchema } from './messages.ts';
+import {
+  BATCH_ENTRIES_MAX,
+  METHODS,
+  type Reply,
+  replySchema,
+  retiredReplySchema,
+} from './messages.ts';
 import type { PrimaryFile } from './primary-file.ts';
+import { readRun } from './retired-entries.ts';
 import type { StoredFile } from './stored-files.ts';
 
 /** What a sender needs of its session. */
@@ -42,6 +51,9 @@ export interface SenderSession extends ReplicaSession {
 
 /** Bytes that may be appended per byte sent to a copy being filled (T6). */
 const APPENDED_SHARE = 7 / 8;
+
+/** One digest covers the bytes of so many requests (T7). */
+const RUN_BATCHES = 32;
 
 type Mode = 'streaming' | 'reading-back' | 'anew';
 
@@ -64,6 +76,8 @@ export class FileSender {
   /** The entries to send could not be read locally. */
   #stuck = false;
   #counts: boolean;
+  /** The index at which the store's retired copy ends; null until it has been asked (T7). */
+  #retiredUntil: number | null = null;
   /** While reading from disk: the file's length at the start, and the bytes sent since (T6). */
   #reading: { length: number | null; bytes: number } | null = null;
 
@@ -275,6 +289,7 @@ export class FileSender {
     // entries can be read from disk only once durable
     if (this.#sent >= file.durableIndex) await file.whenDurable();
     try {
+      if (await this.#reuse(file)) return;
       for await (const entries of this.#batches(file.rawEntries(this.#sent, { signal }))) {
         if (this.#over || this.#acked < 0) return;
         await this.#paced(entries);
@@ -290,6 +305,45 @@ export class FileSender {
     } catch (error) {
       if (!isFault(error, 'LOG_TRIMMED')) throw error;
       await this.#tooOld();
+    }
+  }
+
+  /** Offers the next run by its digest. False if the entries have to be sent (T7). */
+  async #reuse(file: StoredFile): Promise<boolean> {
+    if (this.counts) return false;
+    this.#retiredUntil ??= await this.#askRetired();
+    const until = Math.min(this.#retiredUntil, this.#limit);
+    if (this.#sent >= until) return false;
+    await this.#emptied();
+    const index = this.#sent;
+    const bytesMax = RUN_BATCHES * this.#context.limits.batchBytes;
+    const entries = file.rawEntries(index, { signal: this.#session.signal });
+    const { count, bytes, digest } = await readRun(entries, { until, bytesMax });
+    if (this.#over || this.#acked < 0 || count === 0) return false;
+    const params = { index, wholeAt: this.#wholeAt, count, bytes, digest };
+    const reply = await this.#ask(METHODS.reuse, params, []);
+    if (reply?.kind === 'done' && reply.next === index) {
+      this.#retiredUntil = 0;
+      return false;
+    }
+    this.#sent = index + count;
+    if (this.#reading !== null) this.#reading.bytes += bytes;
+    this.#answered(reply, this.#sent);
+    return true;
+  }
+
+  /** Where the store's retired copy ends, or 0 if that is of no use. */
+  async #askRetired(): Promise<number> {
+    const { store, signal } = this.#session;
+    const params = { point: this.#session.stamp().point, name: this.#file.name };
+    const request = { store, method: METHODS.retired, params, answer: retiredReplySchema, signal };
+    try {
+      const { from, until } = await this.#context.peers.call(request);
+      return from <= this.#sent ? until : 0;
+    } catch (error) {
+      const isEarlierRelease = isFault(error, 'REQUEST_UNKNOWN');
+      if (!isEarlierRelease && !this.#over) this.#session.failed(error);
+      return 0;
     }
   }
 

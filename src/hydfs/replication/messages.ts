@@ -5,6 +5,8 @@
  *   hydfs.copy     entries to append to a file, as bulk bytes
  *   hydfs.copies   the same for several small files of one point
  *   hydfs.piece    part of an entry that is too large for one request
+ *   hydfs.retired  which entries a store has in its retired copy of a file
+ *   hydfs.reuse    like `copy`, with a digest of entries in that copy instead of their bytes
  *   hydfs.fetch    entries of a file, as a stream of bulk items
  *   hydfs.remove   removes a file
  *   hydfs.trim     a hint that the beginning of a file is not needed
@@ -23,6 +25,8 @@ export const METHODS = {
   copy: 'hydfs.copy',
   copies: 'hydfs.copies',
   piece: 'hydfs.piece',
+  retired: 'hydfs.retired',
+  reuse: 'hydfs.reuse',
   fetch: 'hydfs.fetch',
   remove: 'hydfs.remove',
   trim: 'hydfs.trim',
@@ -89,6 +93,20 @@ const part = {
 };
 export const pieceSchema = z.object({ ...ofFile, ...part, wholeAt: count, crc });
 
+export const retiredSchema = z.object({ point, name });
+/** The indexes of the first entry and after the last; both 0 without a copy. */
+export const retiredReplySchema = z.object({ from: count, until: count });
+
+/** The reply has `next` equal to `index` if the retired copy has other entries. */
+export const reuseSchema = z.object({
+  ...ofFile,
+  index: count,
+  wholeAt: count,
+  count: count.max(BATCH_ENTRIES_MAX),
+  bytes: count,
+  digest: z.string().max(64),
+});
+
 /** `whole`: a snapshot comes before the entries, which begin with the first that is kept. */
 export const fetchSchema = z.object({ ...ofFile, from: count, whole: z.boolean() });
 export const removeSchema = z.object(ofFile);
@@ -147,6 +165,9 @@ export type FileCopy = Omit<CopyParams, keyof Stamp | 'sizes'> & {
   readonly sizes: readonly number[];
 };
 export type PieceParams = z.infer<typeof pieceSchema>;
+export type RetiredParams = z.infer<typeof retiredSchema>;
+export type RetiredReply = z.infer<typeof retiredReplySchema>;
+export type ReuseParams = z.infer<typeof reuseSchema>;
 export type FetchParams = z.infer<typeof fetchSchema>;
 export type RemoveParams = z.infer<typeof removeSchema>;
 export type TrimParams = z.infer<typeof trimSchema>;

@@ -20,6 +20,8 @@ import {
   PAGE_FILES_MAX,
   pieceSchema,
   removeSchema,
+  retiredSchema,
+  reuseSchema,
   type SumsParams,
   type SurveyItem,
   type SurveyParams,
@@ -49,8 +51,9 @@ function refuseUnlessKnown({ known }: MethodsOptions): void {
 /** Checksums in one item. */
 const SUMS_MAX = 1024;
 
-export function replicaMethods(options: MethodsOptions): RpcMethods {
-  const { backup, requests, limits } = options;
+/** Wrappers that log unary and streaming requests, and refuse them until the store is ready. */
+function wrappers(options: MethodsOptions) {
+  const { requests } = options;
   const noted = <P extends object, R>(
     method: string,
     run: (params: P, data: readonly Uint8Array[]) => R,
@@ -88,7 +91,14 @@ export function replicaMethods(options: MethodsOptions): RpcMethods {
       }
     };
   };
-  const { survey, copy, copies, piece, fetch, remove, trim, sums, damaged } = METHODS;
+  return { noted, items };
+}
+
+export function replicaMethods(options: MethodsOptions): RpcMethods {
+  const { backup, limits } = options;
+  const { noted, items } = wrappers(options);
+  const { survey, copy, copies, piece, retired, reuse, fetch, remove, trim, sums, damaged } =
+    METHODS;
   return {
     [survey]: streaming(
       surveySchema,
@@ -105,6 +115,14 @@ export function replicaMethods(options: MethodsOptions): RpcMethods {
     [piece]: unary(
       pieceSchema,
       noted(piece, (params, data) => backup.piece(params, data)),
+    ),
+    [retired]: unary(
+      retiredSchema,
+      noted(retired, (params) => backup.retired(params)),
+    ),
+    [reuse]: unary(
+      reuseSchema,
+      noted(reuse, (params) => backup.reuse(params)),
     ),
     [fetch]: streaming(
       fetchSchema,

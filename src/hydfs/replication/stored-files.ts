@@ -126,7 +126,7 @@ export interface StoredFiles {
   pointsWithFiles(): Promise<readonly number[]>;
   /** Removes every file of a point. */
   wipePoint(point: number): Promise<void>;
-  /** Finds the points that an earlier process has retired. Call it once, before the next three. */
+  /** Finds the points that an earlier process has retired. Call it once, before the next four. */
   loadRetired(): Promise<void>;
   /**
    * Like `wipePoint`, but keeps the files on disk until `discardRetired` (`retired-points.ts`).
@@ -134,6 +134,8 @@ export interface StoredFiles {
    */
   retirePoint(point: number): Promise<boolean>;
   isRetired(point: number): boolean;
+  /** Opens the retired copy of a file for the duration of `read`. Null if there is none. @throws LOG_CORRUPT */
+  readRetired<T>(name: string, read: (file: StoredFile) => Promise<T>): Promise<T | null>;
   discardRetired(point: number): Promise<void>;
   /**
    * Creates a file from `snapshot`, with a log that begins at `firstIndex`, replacing any existing

@@ -142,7 +142,7 @@ export class Site {
       },
       isFresh: (point) => keeper.fresh.has(point),
       lacksCopies: () => false,
-      hasAllCopies: () => true,
+      hasAllCopies: (point) => (keeper.configs.get(point)?.replicas.length ?? 0) >= keeper.copies,
       use: async (points) => {
         for (const { point, version } of points) {
           const right = keeper.configs.get(point)?.version === version;
@@ -241,6 +241,8 @@ export class Keeper {
   takesUses = true;
   /** When false, what has caught up stays as it is. */
   takesJoiners = true;
+  /** While a point has fewer replicas, outdated copies are retired and not deleted. */
+  copies = 0;
   readonly #notify: (points: readonly number[]) => void;
 
   constructor(notify: (points: readonly number[]) => void) {
