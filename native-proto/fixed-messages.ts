@@ -173,6 +173,10 @@ export const fixedMessages: ReadonlyArray<readonly [string, Message]> = [
     { kind: 'task-slots', term: 7, job: JOB, stage: 1, version: 2, table: new Uint8Array(2048) },
   ],
   [
+    'task-prepare',
+    { kind: 'task-prepare', term: 7, job: JOB, stage: 1, index: 2, epoch: 6, spec: { name: 'a' } },
+  ],
+  [
     'task-stop',
     { kind: 'task-stop', term: 7, job: JOB, stage: 1, index: 2, epoch: 5, mode: 'end' },
   ],

@@ -8,6 +8,7 @@ import shutil
 import signal
 import subprocess
 import time
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -19,22 +20,27 @@ REPLICAS = 3
 
 
 class Cluster:
-    """Restarts would add work, so tasks keep their nodes, the failure detector is patient, and there is one voter."""
+    """Restarts would add work, so tasks keep their nodes, the failure detector is patient, and there is one voter.
 
-    def __init__(self, executable: str, folder: Path, size: int, first_port: int) -> None:
+    `options` for the nodes replace those settings.
+    """
+
+    def __init__(self, executable: str, folder: Path, size: int, first_port: int, options: Sequence[str] = ()) -> None:
         self.executable = executable
         self.folder = folder / f'cluster-{size}'
         self.size = size
         self.addresses = [f'127.0.0.1:{first_port + n}' for n in range(size)]
+        self._options = list(options)
         self._nodes: list[subprocess.Popen[bytes]] = []
 
     def __enter__(self) -> Cluster:
         self.folder.mkdir()
         usage = subprocess.run([self.executable, 'node', '--help'], capture_output=True, text=True, check=True).stdout
         patience = ['--dead-after', '30s'] if '--dead-after' in usage else []
+        self._options = self._options or ['--voters', '1', '--keep-placement', *patience]
         try:
-            for address in self.addresses:
-                self._start(address, ['--keep-placement', *patience])
+            for n in range(self.size):
+                self._nodes.append(self._start(n, self.addresses[0] if n else None))
             self._wait_until_settled()
         except BaseException:
             self.__exit__()
@@ -42,12 +48,22 @@ class Cluster:
         return self
 
     def __exit__(self, *_: object) -> None:
-        for node in self._nodes:
-            for pid in process_tree(node.pid) if node.poll() is None else []:
-                with suppress(ProcessLookupError):
-                    os.kill(pid, signal.SIGKILL)
-            node.wait()
+        for address in self.addresses[: len(self._nodes)]:
+            self.kill(address)
         shutil.rmtree(self.folder)
+
+    def kill(self, address: str) -> None:
+        node = self._nodes[self.addresses.index(address)]
+        for pid in process_tree(node.pid) if node.poll() is None else []:
+            with suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+        node.wait()
+
+    def restart(self, address: str) -> None:
+        """Starts a killed node again, and waits until it has its replicas."""
+        n = self.addresses.index(address)
+        self._nodes[n] = self._start(n, self.addresses[n - 1])
+        self._wait_until_settled()
 
     @property
     def pids(self) -> list[int]:
@@ -63,6 +79,11 @@ class Cluster:
             raise SystemExit(done.stderr)
         return done.stdout
 
+    def try_ask(self, name: str, *words: str) -> str | None:
+        """The output of a command, or None if it fails."""
+        done = self._run(name, *words)
+        return None if done.returncode else done.stdout
+
     def tasks_of(self, job: str) -> list[dict[str, Any]]:
         """Empty until the job has been submitted."""
         done = self._run('tasks', job, '--json')
@@ -72,16 +93,15 @@ class Cluster:
         command = self.command(name, *words)
         return subprocess.run(command, cwd=self.folder, stdin=subprocess.DEVNULL, capture_output=True, text=True)
 
-    def _start(self, address: str, options: list[str]) -> None:
-        port = address.partition(':')[2]
-        command = [self.executable, 'node', '--voters', '1', '--port', port, '--data', f'node-{port}', *options]
-        if self._nodes:
-            command += ['--join', self.addresses[0]]
-        with open(self.folder / f'node-{len(self._nodes)}.log', 'wb') as log:
-            node = subprocess.Popen(
+    def _start(self, n: int, join: str | None) -> subprocess.Popen[bytes]:
+        port = self.addresses[n].partition(':')[2]
+        command = [self.executable, 'node', '--port', port, '--data', f'node-{port}', *self._options]
+        if join is not None:
+            command += ['--join', join]
+        with open(self.folder / f'node-{n}.log', 'ab') as log:
+            return subprocess.Popen(
                 command, cwd=self.folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
             )
-        self._nodes.append(node)
 
     def _wait_until_settled(self) -> None:
         replicated = f'points have {REPLICAS} copies' if self.size >= REPLICAS else 'too few nodes'

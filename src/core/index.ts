@@ -65,7 +65,13 @@ export {
   type RequestLogOptions,
   silentRequests,
 } from './request-log.ts';
-export { collectSeldom, type FullHeap, fullHeaps, tuneGarbageCollector } from './runtime.ts';
+export {
+  collectSeldom,
+  type FullHeap,
+  fullHeaps,
+  machineMemory,
+  tuneGarbageCollector,
+} from './runtime.ts';
 export { SpareBytes, spareBytes } from './spare-bytes.ts';
 export { truncate } from './truncate.ts';
 export { UncachedFile } from './uncached-file.ts';

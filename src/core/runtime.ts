@@ -1,4 +1,5 @@
 import { channel } from 'node:diagnostics_channel';
+import { totalmem } from 'node:os';
 import {
   constants,
   type NodeGCPerformanceDetail,
@@ -45,6 +46,14 @@ export interface FullHeap {
 
 /** Gets a `FullHeap`, once: when V8 finds no more memory, it ends the process with a stack of its own functions. */
 export const fullHeaps = channel('rainstorm.full-heap');
+
+/** Garbage may take this part of a small machine. */
+const ROOM_SHARE_MAX = 1 / 16;
+
+/** The memory of this machine, or the limit of this process's cgroup if that is lower. */
+export function machineMemory(): number {
+  return Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
+}
 
 let uncollectedBytes = 0;
 /** Milliseconds since the start of the process. */
@@ -112,7 +121,11 @@ function setGrowth(room: number): void {
     fullHeaps.publish(full);
   }
   const live = heap + external;
-  const percent = Math.ceil((100 * Math.max(room, uncollectedBytes - live)) / live);
+  const garbage = Math.min(
+    Math.max(room, uncollectedBytes - live),
+    ROOM_SHARE_MAX * machineMemory(),
+  );
+  const percent = Math.ceil((100 * garbage) / live);
   const growth = Math.min(GROWTH_MAX_PERCENT, Math.max(GROWTH_MIN_PERCENT, percent));
   setFlagsFromString(`--heap-growing-percent=${growth}`);
 }

@@ -43,6 +43,9 @@ export const BUNDLES_FEATURE = 'stages.part.bundled';
 /** A query without a shared key runs in several stages. A new job uses this only if every node supports it. */
 export const EXCHANGES_FEATURE = 'queries.exchanges';
 
+/** The node can load a task's state before the task moves there. Only that node needs it. */
+export const STANDBY_FEATURE = 'standbys';
+
 /** Features that may be used only when every node of the cluster supports them (F3). */
 const CLUSTER_FEATURES = [
   CONTROL_LOG_FEATURE,
@@ -119,6 +122,7 @@ export function supportedFeatures(): ReadonlySet<string> {
     ...schemaFeatures(z.toJSONSchema(jobSpecSchema, { io: 'input' }), ''),
     ...Object.keys(BEHAVIOURS),
     ...CLUSTER_FEATURES,
+    STANDBY_FEATURE,
     `sqlVersion=${SQL_VERSION}`,
   ]);
   return supported;

@@ -118,6 +118,7 @@ export {
   missingFeatures,
   PYTHON_API,
   SQL_VERSION,
+  STANDBY_FEATURE,
   supportedFeatures,
   TASK_LOG_FEATURE,
   UPDATE_FEATURE,

@@ -70,9 +70,9 @@ export class Leader {
     this.#driver.nodeLost(node);
   }
 
-  /** Moves all tasks off these nodes, which are draining or stopping, where others can run them. */
-  setWithdrawn(nodes: ReadonlySet<string>): void {
-    this.#driver.feed({ kind: 'withdrawn', nodes });
+  /** Moves all tasks off these nodes, which are draining or stopping, where others can run them. Only those that are `draining` wait for standbys. */
+  setWithdrawn(nodes: ReadonlySet<string>, draining: ReadonlySet<string>): void {
+    this.#driver.feed({ kind: 'withdrawn', nodes, draining });
   }
 
   /** From now on, jobs called `name` run only on `node`; null: on any node that is not a home. */

@@ -2,7 +2,7 @@
  * Moves running tasks to where they are less crowded: after restarts, when a node joins, and when loads have changed.
  *
  * A move is an ordinary assignment. The new attempt fences the old one and continues its log, as
- * after a failure, so results stay exactly-once.
+ * after a failure, so results stay exactly-once. A standby loads the task's state before that.
  *
  * 1. `scheduler.ts` chooses the move, among the tasks that `movable-tasks.ts` and `load-history.ts` allow.
  * 2. Moves begin once some move has been possible for `STABLE_MS`, with the same nodes.
@@ -15,9 +15,10 @@ import { type JobTurn, jobTurn, jobTurns } from './job-turn.ts';
 import { isCoolingDown, type Position, STEPS_PER_CORE, withMove } from './load-history.ts';
 import { movesFreely } from './movable-tasks.ts';
 import { chooseMove, type MovableTask, type Move } from './scheduler.ts';
+import { prepareMove } from './standbys.ts';
 import type { AttemptRecord, Balance } from './state.ts';
 import { crowdingOf, historyOf, loadOf, measureLoads, recoveryBytesOf } from './task-loads.ts';
-import { allAtWork, moveTask } from './tasks.ts';
+import { allAtWork, moveTask, TO_BALANCE } from './tasks.ts';
 import type { Turn } from './turn.ts';
 
 /** How often the leader of a cluster looks for tasks to move. */
@@ -50,13 +51,15 @@ export function rebalance(turn: Turn): void {
   if (balance.kind === 'uneven' && turn.at - balance.since < STABLE_MS) return;
   const { job, attempt } = move.task;
   recordMove(job, attempt, { at: turn.at, node: move.to, nodes });
-  moveTask(job, attempt, move.to, 'to even out the load');
+  const isPreparing = prepareMove(job, attempt, { node: move.to, cause: 'balance' });
+  if (!isPreparing) moveTask(job, attempt, move.to, TO_BALANCE);
   enter({ kind: 'moving', nodes, since: turn.at, job: job.id });
 }
 
 /** Whether the last move is still under way (3), or tasks are being placed. */
 function isMoving(turn: Turn): boolean {
-  const { balance, pending } = turn.state;
+  const { balance, pending, runs } = turn.state;
+  if ([...runs.values()].some(({ standbys }) => standbys.size > 0)) return true;
   if ([...pending.values()].some(({ kind }) => kind === 'assign')) return true;
   if (balance.kind !== 'moving' || turn.at - balance.since >= MOVE_MS_MAX) return false;
   const job = jobTurn(turn, balance.job);

@@ -9,6 +9,7 @@ import { taskKey } from '../control/index.ts';
 import type { Attempt } from '../job/index.ts';
 import type { TaskStop } from '../wire/index.ts';
 import { jobTurn } from './job-turn.ts';
+import { forgetStandbysOn } from './standbys.ts';
 import { type AttemptRecord, freshAttempt, type Input, type JobRun } from './state.ts';
 import type { Turn } from './turn.ts';
 
@@ -71,6 +72,7 @@ export function recordConnected(
 function keepRunningOnly(turn: Turn, run: JobRun, node: string, running: readonly Attempt[]): void {
   const job = jobTurn(turn, run.job);
   if (job === null) return;
+  forgetStandbysOn(job, node);
   for (const attempt of run.attempts.values()) {
     if (attempt.node !== node || attempt.phase === 'assigned') continue;
     if (running.some((other) => isSame(other, run.job, attempt))) {

@@ -7,6 +7,7 @@
  */
 import { stageSpecOf } from '../job/index.ts';
 import {
+  PREPARED,
   splitLag,
   splitMovable,
   splitViewRefreshes,
@@ -18,6 +19,7 @@ import { rejectionsOf, removeRejections } from './eligible-nodes.ts';
 import { measure } from './gauge.ts';
 import { type JobTurn, jobTurn } from './job-turn.ts';
 import { recordFailure, reschedule } from './record-failure.ts';
+import { recordPrepared } from './standbys.ts';
 import type { AttemptPhase, AttemptRecord, Rejection } from './state.ts';
 import type { Turn } from './turn.ts';
 import { watermarkView } from './watermarks.ts';
@@ -42,6 +44,7 @@ const PHASES: ReadonlySet<string> = new Set<AttemptPhase>([
 
 export function recordReport(turn: Turn, node: string, report: TaskReport): void {
   const job = jobTurn(turn, report.job);
+  if (job !== null && report.state === PREPARED) return recordPrepared(job, node, report);
   const attempt = job?.attempt(report);
   if (job === null || attempt === undefined) return;
   if (attempt.epoch !== report.epoch || attempt.node !== node) return;

@@ -43,7 +43,7 @@ export function record(turn: Turn, input: Input): void {
       rebalance(turn);
       break;
     case 'withdrawn':
-      turn.state = { ...turn.state, withdrawn: input.nodes };
+      turn.state = { ...turn.state, withdrawn: input.nodes, draining: input.draining ?? new Set() };
       break;
     case 'applied':
       recordApplied(turn, input.applied);
@@ -91,6 +91,7 @@ function openRun(turn: Turn, record: JobRecord, hold: boolean): void {
   const blank = {
     held,
     attempts: new Map(),
+    standbys: new Map(),
     past: new Map(),
     rejections: [],
     searches: new Map(),

@@ -9,7 +9,14 @@
 
 import type { Applied, Command, ControlState, Counts } from '../control/index.ts';
 import type { Attempt, DeadLetterLine, JobPlan, NodeVersion } from '../job/index.ts';
-import type { TaskReport, TaskRoutes, TaskSlots, TaskStart, TaskStop } from '../wire/index.ts';
+import type {
+  TaskPrepare,
+  TaskReport,
+  TaskRoutes,
+  TaskSlots,
+  TaskStart,
+  TaskStop,
+} from '../wire/index.ts';
 import type { Ending } from './causes.ts';
 import { type Gauge, newGauge } from './gauge.ts';
 import type { LoadHistory } from './load-history.ts';
@@ -50,6 +57,13 @@ export interface AttemptRecord {
   readonly logFile: string;
 }
 
+/** The next attempt of a task, whose node is loading the state while the present one runs (`standbys.ts`). */
+export interface StandbyRecord extends Omit<Attempt, 'job'> {
+  readonly node: string;
+  readonly cause: 'balance' | 'drain';
+  readonly isPrepared: boolean;
+}
+
 /** A line of the job log. */
 export interface JobEvent {
   /** Milliseconds since 1970. */
@@ -62,6 +76,7 @@ export interface JobEvent {
     | 'job-ended'
     | 'task-started'
     | 'task-restarted'
+    | 'task-preparing'
     | 'task-lost'
     | 'task-failed'
     | 'operator-restarted'
@@ -118,6 +133,8 @@ export interface JobRun {
   readonly held: boolean;
   /** By `taskKey`; tasks that are done have none. */
   readonly attempts: ReadonlyMap<string, AttemptRecord>;
+  /** By `taskKey`. */
+  readonly standbys: ReadonlyMap<string, StandbyRecord>;
   /** What is left of the attempts before the present one, by `taskKey`. */
   readonly past: ReadonlyMap<string, PastAttempts>;
   /** Each lasts until its node or the job restarts, or the task runs there after all. */
@@ -164,6 +181,8 @@ export interface LeaderState {
   readonly homes: ReadonlyMap<string, string>;
   /** The nodes that are draining or stopping. */
   readonly withdrawn: ReadonlySet<string>;
+  /** Those of them that are draining, and so have time for standbys. */
+  readonly draining: ReadonlySet<string>;
   readonly balance: Balance;
   readonly runs: ReadonlyMap<string, JobRun>;
   /** Commands proposed and not applied yet, by what they decide. */
@@ -198,7 +217,11 @@ export type Input = { readonly at: number } & (
   | { readonly kind: 'look' }
   /** It is time to look for tasks that should move. */
   | { readonly kind: 'balance' }
-  | { readonly kind: 'withdrawn'; readonly nodes: ReadonlySet<string> }
+  | {
+      readonly kind: 'withdrawn';
+      readonly nodes: ReadonlySet<string>;
+      readonly draining?: ReadonlySet<string>;
+    }
   | { readonly kind: 'applied'; readonly applied: Applied }
   /** `running`: the attempts that the node still runs; none for a fresh node. */
   | {
@@ -220,7 +243,7 @@ export type Input = { readonly at: number } & (
   | { readonly kind: 'sample-read'; readonly job: string; readonly sample: string | null }
 );
 
-export type Order = TaskStart | TaskRoutes | TaskSlots | TaskStop;
+export type Order = TaskPrepare | TaskStart | TaskRoutes | TaskSlots | TaskStop;
 
 /** What the driver has to do after a step, in the order in which the step lists it. */
 export type Effect =
@@ -245,6 +268,7 @@ export function initialState(
     homes,
     links: new Map(),
     withdrawn: new Set(),
+    draining: new Set(),
     balance: { kind: 'even' },
     runs: new Map(),
     pending: new Map(),

@@ -18,6 +18,7 @@ import { jobBehaviours } from './job-states/index.ts';
 import { type JobTurn, jobTurn } from './job-turn.ts';
 import { withOnlyFailed } from './only-failed.ts';
 import { record } from './record.ts';
+import { reviewStandbys } from './standbys.ts';
 import type { Effect, Input, LeaderState } from './state.ts';
 import { stopAll } from './tasks.ts';
 import { Turn } from './turn.ts';
@@ -52,6 +53,7 @@ function jobOf(input: Input): string | null {
 }
 
 function reconcile(job: JobTurn): void {
+  reviewStandbys(job);
   const { state } = job.record;
   const { held } = job.run;
   const fault = job.run.fault ?? (isLive(state) ? misplacedTasks(job) : null);

@@ -20,6 +20,7 @@
  * 7. A paused attempt never resumes. A running job may find one, if its node was unreachable while
  *    the job was suspended and resumed, and then replaces it.
  * 8. All tasks leave a node that is draining or stopping at once, so that the job pauses only once.
+ *    For a drain, they first wait until all their standbys are prepared.
  * 9. A task whose SQLite database is on none of the nodes waits until another node joins.
  */
 
@@ -55,6 +56,7 @@ import type { JobTurn, TaskPlace } from './job-turn.ts';
 import { usesLocalDatabase } from './movable-tasks.ts';
 import { decideSlots, sendSlots } from './rescale.ts';
 import { placeTasks } from './scheduler.ts';
+import { prepareMove, standbyOf } from './standbys.ts';
 import type { AttemptPhase, AttemptRecord } from './state.ts';
 import { crowdingOf, loadOf } from './task-loads.ts';
 
@@ -64,6 +66,9 @@ import { crowdingOf, loadOf } from './task-loads.ts';
  * leader's heartbeats.
  */
 export const ASSIGNMENTS_MAX = 64;
+
+/** The reason for a move of `rebalance.ts`, as the job's log gives it. */
+export const TO_BALANCE = 'to even out the load';
 
 /** The phases before an attempt's first report. */
 const SILENT: ReadonlySet<AttemptPhase> = new Set(['assigned', 'ordered']);
@@ -76,6 +81,7 @@ export function keepRunning(job: JobTurn): void {
   decideSlots(job);
   assignTasks(job);
   evictTasks(job);
+  movePrepared(job);
   startTasks(job);
   sendRoutes(job);
   sendSlots(job);
@@ -123,7 +129,7 @@ function assignTasks(job: JobTurn): void {
     const task = missing[i];
     const hasJustRejected = rejecting(task).includes(node) && job.unfitFor(task).includes(node);
     if (hasJustRejected && expectedNodes(state).length > 0) continue;
-    assign(job, task, node);
+    assign(job, task, standbyOf(job, task)?.node ?? node);
   }
 }
 
@@ -180,12 +186,33 @@ function evictTasks(job: JobTurn): void {
     if (usesLocalDatabase(job.plan, attempt)) return false;
     return !job.isBeingAssigned(attempt) && targetsFor(job, attempt).length > 0;
   });
-  if (evicted.length === 0) return;
+  const isLoading = (attempt: AttemptRecord): boolean =>
+    state.draining.has(attempt.node) && standbyOf(job, attempt)?.isPrepared === false;
+  const mayWait = evicted.every(({ node }) => state.draining.has(node));
+  if (evicted.length === 0 || (mayWait && evicted.some(isLoading))) return;
   const room = ASSIGNMENTS_MAX - pendingAssignments(job);
   if (room <= 0) return;
   const nodes = nodesFor(job, evicted, (task) => [avoidedFor(job, task)]);
+  for (const [i, node] of nodes.entries()) {
+    const needsStandby = state.draining.has(evicted[i].node) && !standbyOf(job, evicted[i]);
+    if (needsStandby) prepareMove(job, evicted[i], { node, cause: 'drain' });
+  }
+  const isWaiting = evicted.some(isLoading);
   for (const [i, node] of nodes.slice(0, room).entries()) {
-    moveTask(job, evicted[i], node, 'because its node is draining or stopping');
+    const attempt = evicted[i];
+    if (isWaiting && state.draining.has(attempt.node)) continue;
+    const to = standbyOf(job, attempt)?.node ?? node;
+    moveTask(job, attempt, to, 'because its node is draining or stopping');
+  }
+}
+
+/** Completes the moves of `rebalance.ts` whose standbys are prepared. */
+function movePrepared(job: JobTurn): void {
+  for (const standby of job.run.standbys.values()) {
+    const attempt = job.attempt(standby);
+    if (!standby.isPrepared || attempt?.epoch !== standby.epoch - 1) continue;
+    if (job.isBeingAssigned(attempt) || job.turn.state.withdrawn.has(attempt.node)) continue;
+    moveTask(job, attempt, standby.node, TO_BALANCE);
   }
 }
 

@@ -122,6 +122,7 @@ export type {
   LastAnswer,
   LastOutputs,
   LastWords,
+  MemoryLimits,
   NamedCount,
   Operator,
   OperatorCommand,
@@ -129,6 +130,7 @@ export type {
   OperatorPoolOptions,
   Preview,
   ReleasedStates,
+  RestoreItem,
   SnapshotPart,
   TaskLogSink,
 } from './types.ts';

@@ -32,6 +32,7 @@ import type {
   BatchAnswer,
   InputBatch,
   LastAnswer,
+  MemoryLimits,
   Operator,
   OperatorEvent,
   OperatorPoolOptions,
@@ -96,6 +97,7 @@ export class OperatorPool implements Operator {
   /** When the first batch became the first, or last delivered a part. */
   #partAt = 0;
   #preview: Preview | undefined;
+  #leaveBudget: (() => void) | undefined;
 
   constructor(options: OperatorPoolOptions, openProtocol: OpenProtocol) {
     const isStateful = (options.restore ?? options.rebuild) !== undefined;
@@ -131,6 +133,8 @@ export class OperatorPool implements Operator {
    * @throws OPERATOR_START_FAILED, OPERATOR_REBUILD_FAILED, OPERATOR_PROTOCOL
    */
   async start(): Promise<void> {
+    const limit = (limits: MemoryLimits): void => this.#protocol.limitMemory?.(limits);
+    if (this.#state.kind === 'open') this.#leaveBudget = this.#options.joinBudget?.(limit);
     await Promise.all(this.#supervisors.map((supervisor) => supervisor.start()));
   }
 
@@ -213,6 +217,7 @@ export class OperatorPool implements Operator {
     const gone = Promise.allSettled(this.#supervisors.map((supervisor) => supervisor.kill()));
     this.#rejectAll();
     await gone;
+    this.#leaveBudget?.();
     this.#ownLog?.close();
   }
 

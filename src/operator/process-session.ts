@@ -1,14 +1,7 @@
 import { hasGoneOn } from '../job/index.ts';
 import type { BatchTags } from './batch-tags.ts';
 import type { ProcessInput, Protocol, ProtocolSession, TakenAnswers } from './protocol.ts';
-import type {
-  DeadInput,
-  InputBatch,
-  KeptState,
-  LastWords,
-  ReleasedStates,
-  SnapshotPart,
-} from './types.ts';
+import type { DeadInput, LastWords, ReleasedStates, RestoreItem, SnapshotPart } from './types.ts';
 
 /**
  * The answers of a replay are thrown away, and a script may write them late: with so much input ahead it
@@ -142,7 +135,7 @@ export class ProcessSession<Process extends SessionProcess> {
    * them are unanswered at any time. Stops when `isWanted` turns false (after a `wake`).
    */
   async replay(
-    batches: AsyncIterable<InputBatch | KeptState>,
+    batches: AsyncIterable<RestoreItem>,
     isWanted: () => boolean,
     onSend: () => void,
   ): Promise<void> {
@@ -163,6 +156,11 @@ export class ProcessSession<Process extends SessionProcess> {
       return this.outstanding === 0;
     };
     for await (const batch of batches) {
+      if ('barrier' in batch) {
+        if (isWanted()) await this.#confirm(false);
+        if (!isWanted()) return;
+        continue;
+      }
       if ('state' in batch) {
         if (unconfirmed >= REPLAY_BYTES) {
           await confirmed;

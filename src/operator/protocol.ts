@@ -15,6 +15,7 @@ import type {
   DetachedFailure,
   InputBatch,
   LastWords,
+  MemoryLimits,
   NamedCount,
   OperatorCommand,
   ReleasedStates,
@@ -22,6 +23,8 @@ import type {
 } from './types.ts';
 
 export interface Protocol {
+  /** Changes the limits of the running process, and of later ones. */
+  limitMemory?(limits: MemoryLimits): void;
   /** Starts a process that speaks this protocol. */
   readonly command: OperatorCommand;
   /** How the texts of inputs and answers are written. */

@@ -2,7 +2,7 @@ import type { Clock, Fault } from '../core/index.ts';
 import type { OperatorProcess } from './operator-process.ts';
 import type { GroupsFile } from './process-groups.ts';
 import type { Protocol } from './protocol.ts';
-import type { CodeCheck, InputBatch, KeptState, OperatorEvent, TaskLogSink } from './types.ts';
+import type { CodeCheck, OperatorEvent, RestoreItem, TaskLogSink } from './types.ts';
 
 /** Settings of a supervisor, and its callbacks. */
 export interface SupervisorOptions {
@@ -14,7 +14,7 @@ export interface SupervisorOptions {
   readonly startDeadlineMs: number;
   readonly maxInFlightBytes: number;
   readonly crashLimit: number;
-  readonly rebuild: (() => AsyncIterable<InputBatch | KeptState>) | null;
+  readonly rebuild: (() => AsyncIterable<RestoreItem>) | null;
   readonly checkLoaded?: CodeCheck | undefined;
   /** Takes over a process that waits to run the code after `run()`. */
   readonly keep: (process: OperatorProcess) => void;

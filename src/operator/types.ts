@@ -45,6 +45,9 @@ export interface KeptState {
   readonly state: Uint8Array;
 }
 
+/** What a new process is given. At a `barrier`, the next item is requested only once it has applied the earlier ones. */
+export type RestoreItem = KeptState | InputBatch | { readonly barrier: true };
+
 /** Where a record from another part was in its source. `line` is as in `BatchTags`. */
 export interface SourcePosition {
   readonly input: number;
@@ -234,6 +237,20 @@ export type OperatorEvent =
   | { readonly kind: 'dead-input'; readonly reason: string; readonly trace: string }
   | { readonly kind: 'failed'; readonly fault: Fault };
 
+/** What one process may use, in bytes. */
+export interface MemoryLimits {
+  /** For the keys of Python steps. */
+  readonly memory: number;
+  readonly query?: {
+    /** For DuckDB; a statement that exceeds it is repeated with `ceiling`. */
+    readonly limit: number;
+    readonly ceiling: number;
+    /** For an error message: the node's memory, and how much of that a query never gets. */
+    readonly node: number;
+    readonly reserved: number;
+  };
+}
+
 export interface OperatorPoolOptions {
   readonly command: OperatorCommand;
   /** How the records of a `batch` operator are written. Default: lines. */
@@ -247,12 +264,13 @@ export interface OperatorPoolOptions {
   /** Whether windows wait for the end of the input, where nothing is said about late records. */
   readonly anyOrder?: boolean;
   /** Keys that take more than `memory` bytes spill to nameless files in `folder`. With `restore`. */
-  readonly spill?: {
-    readonly memory: number;
+  readonly spill?: MemoryLimits & {
     readonly folder: string;
     /** The job may move to a node of an earlier release, which cannot read spilled joins. */
     readonly keepsJoins?: true;
   };
+  /** Called at the start. `limit` replaces the limits in `spill`, and the result is called at the end. */
+  readonly joinBudget?: (limit: (limits: MemoryLimits) => void) => () => void;
   /** How many processes. An operator with state has one. Default 1. */
   readonly processes?: number;
   /** Longest time without a new complete answer while inputs wait. Default 60 s. */
@@ -271,7 +289,7 @@ export interface OperatorPoolOptions {
    * The same for an operator that says with each answer what has changed in its state: the parts of a snapshot, and
    * all changes since it was begun.
    */
-  readonly restore?: () => AsyncIterable<KeptState | InputBatch>;
+  readonly restore?: () => AsyncIterable<RestoreItem>;
   /** Awaited whenever a process has loaded its script, before it gets any input. */
   readonly checkLoaded?: CodeCheck | undefined;
   /** Why state in a process's own variables must fail the operator; absent if it can be recovered. */

@@ -63,6 +63,7 @@ export type { Request } from './messages/request.ts';
 export type { RequestData } from './messages/request-data.ts';
 export type { Response } from './messages/response.ts';
 export type { ResponseData } from './messages/response-data.ts';
+export { PREPARED, type TaskPrepare } from './messages/task-prepare.ts';
 export type { TaskReport } from './messages/task-report.ts';
 export type { TaskRoutes } from './messages/task-routes.ts';
 export type { TaskSlots } from './messages/task-slots.ts';

@@ -30,8 +30,9 @@ export const ITEMS_MAX = 65_536;
  * `channel-hint`: only nodes that have sent split notices are sent it, and those speak it. Version 4 has
  * `channel-caught-up`: only nodes that can read a job with `isReread` are sent it, and those speak it.
  * Version 5 has `channel-range` and its reply, for nodes with the feature `source-ranges`.
+ * Version 6 has `task-prepare`, for nodes with the feature `standbys`.
  */
-export const PROTOCOL_VERSIONS: readonly [number, number] = [1, 5];
+export const PROTOCOL_VERSIONS: readonly [number, number] = [1, 6];
 
 assert(HANDSHAKE_FRAME_BYTES_MAX < CONTROL_FRAME_BYTES_MAX, 'a stranger gets less than a peer');
 assert(CONTROL_FRAME_BYTES_MAX < DATA_FRAME_BYTES_MAX, 'blocks are the largest payload');

@@ -2,10 +2,10 @@
 import type { Fault } from '../core/index.ts';
 import { type Attempt, type JobPlan, stageOf } from '../job/index.ts';
 import type { TaskCounts } from './counts.ts';
-import type { IdleReports } from './idle-reports.ts';
+import { IdleReports } from './idle-reports.ts';
 import type { Task, TaskState } from './tasks/task-context.ts';
 import type { TaskDiagnostics } from './tasks/task-diagnostics.ts';
-import type { TupleRates } from './tuple-rates.ts';
+import { TupleRates } from './tuple-rates.ts';
 
 export interface Running {
   readonly attempt: Attempt;
@@ -26,6 +26,21 @@ export interface Running {
   readonly rates: TupleRates;
   /** The counts already added to this node's totals; null before the attempt runs. */
   totalled: TaskCounts | null;
+}
+
+export function newRunning(
+  parts: Pick<Running, 'attempt' | 'plan' | 'task' | 'diagnostics'>,
+  now: number,
+): Running {
+  return {
+    ...parts,
+    noted: null,
+    outage: null,
+    reportDue: false,
+    idleReports: new IdleReports(),
+    rates: new TupleRates(now),
+    totalled: null,
+  };
 }
 
 export function placeOf({ plan, attempt }: Pick<Running, 'plan' | 'attempt'>) {

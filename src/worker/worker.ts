@@ -18,6 +18,7 @@ import {
   type Clock,
   fault,
   type Logger,
+  machineMemory,
   type Random,
   reasonOf,
   type Timer,
@@ -48,12 +49,13 @@ import { decodeSlots } from '../tuples/index.ts';
 import type {
   ChannelOpen,
   Message,
+  TaskPrepare,
   TaskRoutes,
   TaskSlots,
   TaskStart,
   TaskStop,
 } from '../wire/index.ts';
-import { stopModeFromWire, type TaskWatermark } from '../wire/index.ts';
+import { PREPARED, stopModeFromWire, type TaskWatermark } from '../wire/index.ts';
 import { openDiagnostics, reportOf } from './attempt-reports.ts';
 import { ChannelHub, type Consumer, isChannelMessage } from './channels/channel-hub.ts';
 import type { ChannelPort } from './channels/output-port.ts';
@@ -61,10 +63,11 @@ import { Peers } from './channels/peers.ts';
 import { connectOrEnd } from './channels/removed-consumers.ts';
 import { Routes } from './channels/routes.ts';
 import type { TaskCounts } from './counts.ts';
-import { IdleReports } from './idle-reports.ts';
-import { hasEnded, keyOf, placeOf, type Running } from './running.ts';
+import { PreparedAttempts } from './prepared-attempts.ts';
+import { hasEnded, keyOf, newRunning, placeOf, type Running } from './running.ts';
 import { RemovedSource } from './sources/removed-source.ts';
 import { SourceTask } from './sources/source-task.ts';
+import { MemoryBudget } from './state/memory-budget.ts';
 import { type StageGauges, sumGauges } from './task-gauges.ts';
 import type { HotKey } from './tasks/hot-keys.ts';
 import type { OutputSample } from './tasks/output-samples.ts';
@@ -73,7 +76,6 @@ import type { QueryFigures } from './tasks/query-meter.ts';
 import { StageTask } from './tasks/stage-task.ts';
 import type { Task, TaskContext, TaskServices } from './tasks/task-context.ts';
 import type { TaskDiagnostics } from './tasks/task-diagnostics.ts';
-import { TupleRates } from './tuple-rates.ts';
 import { type StageTotals, WorkTotals } from './work-totals.ts';
 
 /** How often counts and rates of running attempts are reported. */
@@ -107,6 +109,7 @@ export class Worker {
   readonly #hub: ChannelHub;
   readonly #routes = new Routes();
   readonly #running = new Map<string, Running>();
+  readonly #prepared = new PreparedAttempts((running) => void this.#release(running));
   /** by task, removed attempts that are still releasing their resources */
   readonly #stopping = new Map<string, Promise<void>>();
   #leader: Connection | null = null;
@@ -116,7 +119,7 @@ export class Worker {
   #closed = false;
 
   constructor(options: WorkerOptions) {
-    this.#options = options;
+    this.#options = { memoryBudget: new MemoryBudget(machineMemory()), ...options };
     this.#peers = new Peers({
       transport: options.transport,
       receiver: (connection) => this.receiverFor(connection),
@@ -224,6 +227,7 @@ export class Worker {
       const reason = `term ${order.term} is stale; the current term is ${this.#term}`;
       throw fault('CONTROL_UNAVAILABLE', { reason });
     }
+    this.#prepared.clear();
     return [...this.#running.values()].map(({ attempt }) => attempt);
   }
 
@@ -235,6 +239,9 @@ export class Worker {
     switch (message.kind) {
       case 'task-start':
         if (this.#obeys(connection, message)) this.#start(message);
+        return true;
+      case 'task-prepare':
+        if (this.#obeys(connection, message)) this.#prepare(message);
         return true;
       case 'task-routes':
         if (this.#obeys(connection, message)) this.#reroute(message);
@@ -252,13 +259,16 @@ export class Worker {
 
   #lost(connection: Connection): void {
     this.#hub.lost(connection);
-    if (this.#leader === connection) this.#leader = null;
+    if (this.#leader !== connection) return;
+    this.#leader = null;
+    this.#prepared.clear();
   }
 
   /** Stops every attempt and closes every connection. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#timer?.cancel();
+    this.#prepared.clear();
     for (const key of [...this.#running.keys()]) this.#drop(key);
     await Promise.all(this.#stopping.values());
     await this.#peers.close();
@@ -280,34 +290,38 @@ export class Worker {
     return true;
   }
 
+  #newAttempt({ job, stage, index, epoch, spec }: TaskStart | TaskPrepare): Running {
+    const attempt = { job, stage, index, epoch };
+    const plan = planJob(job, decodeJobSpec(spec));
+    const diagnostics = openDiagnostics(this.#options, this.#options.log, plan, attempt);
+    const task = this.#createTask(plan, attempt, diagnostics);
+    return newRunning({ attempt, plan, task, diagnostics }, this.#options.clock.now());
+  }
+
+  #prepare(order: TaskPrepare): void {
+    const running = this.#newAttempt(order);
+    this.#prepared.add(order, running);
+    void running.task.prepare?.().then(() => {
+      if (!this.#prepared.has(running)) return;
+      this.#leader?.send({ ...reportOf(running, running.task.counts, ''), state: PREPARED });
+    });
+  }
+
   #start(order: TaskStart): void {
-    const { job, stage, index, epoch } = order;
+    const { job, stage, epoch } = order;
     const key = keyOf(order);
     const existing = this.#running.get(key);
     if (existing !== undefined && existing.attempt.epoch >= epoch)
       return this.#reportSoon(existing);
+    const running = this.#prepared.claim(order) ?? this.#newAttempt(order);
+    const { plan, attempt } = running;
     const previousStopped = this.#drop(key);
-    const attempt = { job, stage, index, epoch };
-    const plan = planJob(job, decodeJobSpec(order.spec));
     const consumers = consumerTasks(plan, stage);
     const routes = new Map(order.routes);
     for (const [port, to] of consumers.entries()) {
       const address = routes.get(port);
       if (address !== undefined) this.#routes.update(job, to.stage, [[to.index, address]]);
     }
-    const diagnostics = openDiagnostics(this.#options, this.#options.log, plan, attempt);
-    const running: Running = {
-      attempt,
-      plan,
-      task: this.#createTask(plan, attempt, diagnostics),
-      diagnostics,
-      noted: null,
-      outage: null,
-      reportDue: false,
-      idleReports: new IdleReports(),
-      rates: new TupleRates(this.#options.clock.now()),
-      totalled: null,
-    };
     this.#running.set(key, running);
     this.#reportSoon(running);
     this.#keepReporting();
@@ -389,9 +403,10 @@ export class Worker {
 
   #stop(order: TaskStop): void {
     const key = keyOf(order);
+    const mode = stopModeFromWire(order.mode);
+    if (mode === 'now') this.#prepared.drop(key, order.epoch);
     const running = this.#running.get(key);
     if (running === undefined || running.attempt.epoch > order.epoch) return;
-    const mode = stopModeFromWire(order.mode);
     if (mode === 'pause') return running.task.pause();
     if (mode === 'drain') return running.task.drain();
     if (mode !== 'now') return running.task.hold(mode === 'hold');
@@ -401,12 +416,16 @@ export class Worker {
 
   /** Removes the attempt; resolves when its resources are released. */
   #drop(key: string): Promise<void> {
-    const before = this.#stopping.get(key) ?? Promise.resolve();
     const running = this.#running.get(key);
-    if (running === undefined) return before;
+    if (running === undefined) return this.#stopping.get(key) ?? Promise.resolve();
     this.#addToTotals(running);
     this.#running.delete(key);
-    const stopped = Promise.all([before, running.task.stop()]).then(() => {
+    return this.#release(running);
+  }
+
+  #release(running: Running): Promise<void> {
+    const key = keyOf(running.attempt);
+    const stopped = Promise.all([this.#stopping.get(key), running.task.stop()]).then(() => {
       if (running.task.state === 'stopped') running.diagnostics.ended('stopped');
       running.diagnostics.close();
       if (this.#stopping.get(key) === stopped) this.#stopping.delete(key);

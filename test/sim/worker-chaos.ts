@@ -40,12 +40,13 @@ export interface ChaosOptions {
 
 /** A job that nothing disturbs any more has ended by then. */
 const CONVERGE_MS = 60_000;
+const DRAINS = 12;
 
 /** Lives through `seed`: every third one in a storm, the others with a single fault. @throws Broken */
 export async function chaos(seed: number, options: ChaosOptions = {}): Promise<Outcome> {
   const { plant, hasSlowKernels = false, hasRetryFaults = false, log = () => silentLog } = options;
   const random = seededRandom(seed);
-  const nodes = [0, 2, 0, 3][seed % 4];
+  const nodes = (options.wish?.isDrained ? [3, 2, 2, 3] : [0, 2, 0, 3])[seed % 4];
   const job = jobOf(random, options.wish);
   const program = (name: string) => programOf(name, user.hasMended);
   const site = new Site({
@@ -65,6 +66,7 @@ export async function chaos(seed: number, options: ChaosOptions = {}): Promise<O
   const hasEnded = (): boolean => user.done && stateOf(site) !== 'live';
   try {
     if (system !== undefined) breakLater(site, random);
+    if (options.wish?.isDrained) keepDraining(site, random, DRAINS);
     if (unit(random) < 0.4) breakSoon(site, random);
     if (seed % 3 === 0) await storm(site, random, hasEnded);
     else await site.time.run(between(random, 1, 200));
@@ -79,6 +81,16 @@ export async function chaos(seed: number, options: ChaosOptions = {}): Promise<O
     unregister?.();
     ranges?.close();
   }
+}
+
+/** Drains one node at a time, for so long that some moves complete and others are cancelled. */
+function keepDraining(site: Site, random: Random, times: number): void {
+  site.time.events.plan(between(random, 20, 400), () => {
+    const node = times === 0 ? undefined : site.nodes.get(anyNode(site, random));
+    const ids = new Set(node === undefined ? [] : [node.id]);
+    site.server?.leadership.setWithdrawn(ids, ids);
+    if (times > 0) keepDraining(site, random, times - 1);
+  });
 }
 
 /** Some connections break while tuples are on their way. */

@@ -209,6 +209,8 @@ export interface Wish {
   readonly logsState?: boolean;
   /** How likely a process of an operator dies after a batch, before anything else is wrong. */
   readonly deaths?: number;
+  /** One node after another is drained. */
+  readonly isDrained?: boolean;
   readonly isMended?: boolean;
   readonly graph?: GraphShape | 'readers';
   /** The parts of the graph exchange lines, as in a job that an earlier release started. */
@@ -249,6 +251,13 @@ export const moving: readonly Wish[] = [
   { ...elastic, logsState: true, stages: ['count', 'total'], isRestless: true },
   { ...elastic, logsState: true, stages: ['spread', 'count', 'pass'], lines: [40, 5, 60] },
 ];
+
+/** States that go to other nodes with their tasks. */
+export const drained: readonly Wish[] = [
+  { logsState: true, lines: [90, 90], rate: 60, stages: ['spread', 'draw'], deaths: 0.1 },
+  { logsState: true, lines: [200, 150], rate: 150, stages: ['count', 'total'] },
+  { ...moving[1], lines: [120, 90], rate: 100 },
+].map((wish) => ({ ...wish, isDrained: true }));
 
 /** Windows that do so, behind the one task that has the times of all lines. */
 export const windows: Wish = {

@@ -245,8 +245,9 @@ export class SimOperator implements Operator {
     const { open, random, pool } = this.#options;
     this.#program = open(random, pool.opening);
     const { rebuild, restore } = pool;
-    for await (const { state } of restore?.() ?? []) {
-      this.#program.state?.restore(Buffer.from(state).toString());
+    for await (const item of restore?.() ?? []) {
+      if ('barrier' in item) await this.#pause(START_MS_MAX);
+      else this.#program.state?.restore(Buffer.from(item.state).toString());
     }
     if (rebuild === undefined || 'batch' in this.#program) return;
     for await (const batch of rebuild()) {

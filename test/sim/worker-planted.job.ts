@@ -7,6 +7,7 @@ import { rangeBugs } from './range-bugs.ts';
 import { readerBugs } from './reader-bugs.ts';
 import { retryBugs } from './retry-bugs.ts';
 import { slotBugs } from './slot-bugs.ts';
+import { standbyBugs } from './standby-bugs.ts';
 import { stateBugs } from './state-bugs.ts';
 import { type Bug, bugs } from './worker-bugs.ts';
 import { type ChaosOptions, chaos } from './worker-chaos.ts';
@@ -27,6 +28,7 @@ const planted = {
   ...slotBugs,
   ...stateBugs,
   ...moveBugs,
+  ...standbyBugs,
   ...retryBugs,
   ...graphBugs,
   ...readerBugs,

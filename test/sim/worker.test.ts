@@ -3,9 +3,12 @@
  * power cuts, deaths, pauses and lost frames; `npm run soak -- worker` lives through more of them.
  */
 import test from 'ava';
+import { Standby } from '../../src/worker/state/standby.ts';
 import { scaled } from '../helpers/soak.ts';
+import { patched } from './patched.ts';
 import { chaos, type Outcome } from './worker-chaos.ts';
 import {
+  drained,
   elastic,
   graphs,
   moving,
@@ -25,6 +28,7 @@ const GRAPH_SEEDS = 4;
 const ELASTIC_SEEDS = 5;
 const STATE_SEEDS = 2;
 const MOVING_SEEDS = 3;
+const DRAINED_SEEDS = scaled(3, 300);
 const WINDOW_SEEDS = 2;
 const PART_SEEDS = 5;
 const READER_SEEDS = scaled(4, 400);
@@ -96,6 +100,24 @@ test.serial('it does so while states go to other tasks with their keys', async (
     tables += counted.tables;
   }
   t.true(tables >= MOVING_SEEDS, `keys have moved ${tables} times`);
+});
+
+test.serial('it does so while standbys take over from drained nodes', async (t) => {
+  t.timeout(TEST_MS);
+  let takeovers = 0;
+  const counting = (takeOver: Standby['takeOver']): Standby['takeOver'] =>
+    async function (this: Standby, recovery) {
+      const operator = await takeOver.call(this, recovery);
+      if (operator !== null) takeovers += 1;
+      return operator;
+    };
+  t.teardown(patched(Standby, 'takeOver', counting));
+  for (let seed = 1; seed <= DRAINED_SEEDS; seed++) {
+    const wish = drained[(seed + Math.floor(seed / 3)) % drained.length];
+    await t.notThrowsAsync(chaos(seed, { wish }), `seed ${seed}`);
+  }
+  t.log(`${takeovers} takeovers`);
+  t.true(takeovers >= DRAINED_SEEDS);
 });
 
 test.serial('it does so, in the order of each key, while several tasks deliver', async (t) => {

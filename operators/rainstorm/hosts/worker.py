@@ -107,7 +107,7 @@ class Worker(Answering):
         handle = getattr(self, f'on_{head["kind"]}', None)
         if handle is None:
             raise ValueError(f'the engine sent a frame of unknown kind {head["kind"]!r}')
-        if self._is_restoring and head['kind'] not in ('restore', 'check', 'confirm'):
+        if self._is_restoring and head['kind'] not in ('restore', 'check', 'confirm', 'memory'):
             self.finish_restore()
         self._await_turn = await_turn
         if head['kind'] in ('batch', 'end'):
@@ -152,7 +152,7 @@ class Worker(Answering):
         self.context.undo = head.get('undo') if is_current else None
         self.store = store = self.context.store
         if is_current and store.is_logged and 'spill' in head:
-            store.memory = head['spill']['memory']
+            store.limit_memory(head['spill'])
             store.folder = head['spill']['folder']
         formats = [(given or {}).get('records', {'format': 'lines'}) for given in head.get('inputs', [head])]
         self._unread = {index for index, given in enumerate(head.get('inputs', ())) if given is None}
@@ -188,6 +188,10 @@ class Worker(Answering):
             return worker is not None and not worker.may_continue
 
         PinnedModules(head['modules'], self.connection).watch(is_at_work)
+
+    def on_memory(self, head: Head, _: bytes) -> None:
+        if self.context.store.memory is not None:
+            self.context.store.limit_memory(head)
 
     def on_take(self, head: Head, _: bytes) -> None:
         from .functions import GeneratorServer

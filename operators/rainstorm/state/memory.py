@@ -26,7 +26,7 @@ TIME_SHARE = 0.01
 
 class MemoryLimit:
     def __init__(self, limit: int) -> None:
-        self._limit = limit
+        self.bytes = limit
         self._batch_bytes: float | None = 0  # what the first batch after a spill loaded; None before that batch
         self._key_bytes = 0.0
         self._next_sample = 0.0
@@ -46,7 +46,7 @@ class MemoryLimit:
             self._next_sample = now + (monotonic() - now) / TIME_SHARE
         if self._batch_bytes is None:
             self._batch_bytes = keys * self._key_bytes
-        if keys * self._key_bytes <= max(self._limit, 2 * self._batch_bytes):
+        if keys * self._key_bytes <= max(self.bytes, 2 * self._batch_bytes):
             return False
         self._batch_bytes = None
         return True

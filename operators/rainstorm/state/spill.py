@@ -96,7 +96,7 @@ class Buckets(Operation):
 class Spiller:
     def __init__(self, store: Store) -> None:
         self._store = store
-        self._limit = MemoryLimit(store.memory or 0)
+        self.limit = MemoryLimit(store.memory or 0)
         self.disk: Disk | None = None  # until the first spill
         self.closed: list[ColdTable] = []  # their values may be read until the end of the batch
         self.chain_bytes = 0  # of the last complete snapshot and its increments
@@ -120,7 +120,7 @@ class Spiller:
             self.closed.pop().drop()
 
     def relieve(self, steps: list[StepState]) -> None:
-        if self._limit.is_exceeded([table for _, _, table in self._tables(steps)]):
+        if self.limit.is_exceeded([table for _, _, table in self._tables(steps)]):
             self.spill(steps)
 
     def spill(self, steps: list[StepState]) -> None:

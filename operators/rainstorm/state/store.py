@@ -19,7 +19,7 @@ from .table import ENTRY_KEY, ENTRY_TABLES, TASK, DeleteAll, Operation, Table
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
     from typing import Any
 
     from .cold import ColdTable
@@ -138,6 +138,9 @@ class StepState:
         if table.cold is not None and (block := table.cold.first_block()) is not None and block.low <= now:
             table.cold.load_block(block)
 
+    def limit_memory(self) -> None:
+        """The store's limits have changed. Only a step with state outside its tables has to act."""
+
     def parts(self, name: Any) -> Iterator[dict[Any, Any]]:
         table = self.tables.get(name)
         if table is not None and table.cold is not None:
@@ -196,6 +199,7 @@ class Store:
         self.is_stale = False
         self.memory: int | None = None  # bytes of keys and values beyond which they spill
         self.folder = environ.get('TMPDIR') or '/var/tmp'
+        self.query_memory: Mapping[str, int] | None = None  # the `query` limits of the batch protocol
         self.spill: Spiller | None = None
         self.has_ended = False  # no further changes are logged
         self.may_compact = True  # otherwise spilled blocks keep their serials
@@ -235,6 +239,15 @@ class Store:
         for name, (_, tables) in changes.items():
             self.steps[name].apply(tables)
         self.is_stale = True
+
+    def limit_memory(self, limits: Mapping[str, Any]) -> None:
+        """Takes the process's share of its node. Keys beyond it spill after the next batch."""
+        self.memory = limits['memory']
+        self.query_memory = limits.get('query')
+        if self.spill is not None:
+            self.spill.limit.bytes = limits['memory']
+        for step in self.steps.values():
+            step.limit_memory()
 
     def spiller(self) -> Spiller:
         if self.spill is None:

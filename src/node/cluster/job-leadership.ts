@@ -48,6 +48,7 @@ export class JobLeadership {
   readonly #unsubscribe: () => void;
   #phase: Phase = { kind: 'following' };
   #withdrawn: ReadonlySet<string> = new Set();
+  #draining: ReadonlySet<string> = new Set();
 
   constructor(options: JobLeadershipOptions) {
     this.#options = options;
@@ -61,9 +62,10 @@ export class JobLeadership {
   }
 
   /** As `Leader.setWithdrawn`, also for the later leaders on this node. */
-  setWithdrawn(nodes: ReadonlySet<string>): void {
+  setWithdrawn(nodes: ReadonlySet<string>, draining: ReadonlySet<string>): void {
     this.#withdrawn = nodes;
-    this.leader?.setWithdrawn(nodes);
+    this.#draining = draining;
+    this.leader?.setWithdrawn(nodes, draining);
   }
 
   /** Leads no more, whatever the control log says. */
@@ -93,7 +95,7 @@ export class JobLeadership {
       ...(noted === undefined ? {} : { noted }),
       ended: () => this.#ended(leader),
     });
-    leader.setWithdrawn(this.#withdrawn);
+    leader.setWithdrawn(this.#withdrawn, this.#draining);
     const { term } = control;
     const nodes = new JobNodes({ leader, control, term, transport, clock, random, log });
     const endBeside = this.#options.beside?.(leader) ?? (() => undefined);

@@ -213,8 +213,8 @@ export class JobParts {
   }
 
   /** As `Leader.setWithdrawn`. */
-  setWithdrawn(nodes: ReadonlySet<string>): void {
-    this.#leadership.setWithdrawn(nodes);
+  setWithdrawn(nodes: ReadonlySet<string>, draining: ReadonlySet<string>): void {
+    this.#leadership.setWithdrawn(nodes, draining);
   }
 
   figures(): Promise<NodeFigures> {

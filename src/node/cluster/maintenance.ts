@@ -182,8 +182,9 @@ export class Maintenance {
     const { jobs, files } = this.#options;
     const withdrawn = this.#withdrawals.nodes('draining', 'drained', 'stopping');
     if (this.#keepsOwnTasks) withdrawn.delete(this.#id);
-    jobs.setWithdrawn(withdrawn);
-    files.setDraining(this.#withdrawals.nodes('draining', 'drained'));
+    const draining = this.#withdrawals.nodes('draining', 'drained');
+    jobs.setWithdrawn(withdrawn, draining);
+    files.setDraining(draining);
   }
 
   #keepDraining(): void {

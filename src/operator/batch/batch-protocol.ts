@@ -17,6 +17,7 @@
  *       most twice. A replicated part also asks once if it finds state that its processes cannot
  *       share.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { cutRows, Messages, rowsAsJson } from '../../tuples/index.ts';
 import type { BatchTags } from '../batch-tags.ts';
 import { boundToParent } from '../launch.ts';
@@ -57,6 +58,7 @@ export function batchProtocol(options: OperatorPoolOptions, preview?: Preview): 
     spill: options.spill,
     replicas,
   };
+  let session: BatchSession | null = null;
   const recordText = (record: Buffer, tags: BatchTags = {}): string | null => {
     const hasNoText = opening && (isOpaque(opening, tags) || tags.ended || tags.restored);
     if (hasNoText) return null;
@@ -96,7 +98,16 @@ export function batchProtocol(options: OperatorPoolOptions, preview?: Preview): 
     answersIn: () => null,
     start: (process) =>
       startStream(command, { ...process, owner: withSpillCleanup(process.owner) }),
-    open: (process) =>
-      new BatchSession(process, { open, isSectioned, blame, refusesOwnState, mayKeep, preview }),
+    open: (process) => {
+      const shared = { open, isSectioned, blame, refusesOwnState, mayKeep, preview };
+      session = new BatchSession(process, shared);
+      return session;
+    },
+    limitMemory: (limits) => {
+      const spill = open.spill && { ...open.spill, ...limits };
+      if (isDeepStrictEqual(spill, open.spill)) return;
+      open.spill = spill;
+      session?.limitMemory(limits);
+    },
   };
 }

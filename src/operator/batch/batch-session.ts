@@ -23,6 +23,7 @@ import type {
   DetachedFailure,
   LastOutputs,
   LastWords,
+  MemoryLimits,
   NamedCount,
   Preview,
   ReleasedStates,
@@ -106,6 +107,12 @@ export class BatchSession implements ProtocolSession {
     this.#reportLoaded = report;
     const modules = files.map(({ name, path, sha256 }) => [name, path, sha256]);
     this.#process.write(frameHead({ kind: 'pin', modules }));
+  }
+
+  /** A process that has not begun gets the limits in its `open` frame. */
+  limitMemory(limits: MemoryLimits): void {
+    if (this.hasBegun && !this.#isEnding)
+      this.#process.write(frameHead({ kind: 'memory', ...limits }));
   }
 
   restore(state: Buffer): void {

@@ -40,6 +40,7 @@ import { request } from './request.ts';
 import { requestData } from './request-data.ts';
 import { response } from './response.ts';
 import { responseData } from './response-data.ts';
+import { taskPrepare } from './task-prepare.ts';
 import { taskReport } from './task-report.ts';
 import { taskRoutes } from './task-routes.ts';
 import { taskSlots } from './task-slots.ts';
@@ -84,6 +85,7 @@ export const definitions = [
   taskSlots,
   taskStop,
   taskReport,
+  taskPrepare,
   voteRequest,
   vote,
   logAppend,

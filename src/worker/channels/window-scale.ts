@@ -1,13 +1,20 @@
+import { machineMemory } from '../../core/index.ts';
 import { isBundled, type JobPlan, queriesOf, stageOf, stageSpecOf } from '../../job/index.ts';
 
 /** A query absorbs up to 28 MiB at once (`hosts/combining.py`), and the next 28 must be waiting by then. */
 const QUERY_SCALE = 9;
+/** Each step of that scale holds about 40 MiB in the source, the inbox and the process, so a small machine has fewer. */
+const MACHINE_BYTES_PER_STEP = 384 * 2 ** 20;
+
+function queryScale(): number {
+  return Math.max(1, Math.min(QUERY_SCALE, Math.floor(machineMemory() / MACHINE_BYTES_PER_STEP)));
+}
 
 /** How many times the usual number of bytes may be on their way to the operator of `stage`. */
 export function windowScale(plan: JobPlan, stage: number): number {
   const spec = stageSpecOf(plan, stage);
   if (spec.part?.mode === 'replicated') return spec.processes; // each works on one batch, and needs the next
-  return queriesOf(plan.spec, spec).length > 0 ? QUERY_SCALE : 1;
+  return queriesOf(plan.spec, spec).length > 0 ? queryScale() : 1;
 }
 
 /** The same for all that a source has on its way to `stage`. Each task of a bundled stage needs work of its own. */

@@ -1,8 +1,8 @@
 /** Chooses what a new operator process is given to rebuild the state of the process before it. */
 
 import { openSource, type Source } from '../../connectors/index.ts';
-import { processEnvironment } from '../../core/index.ts';
-import { isStateful, type JobPlan, stageOf, stageSpecOf } from '../../job/index.ts';
+import { machineMemory, processEnvironment } from '../../core/index.ts';
+import { isStateful, type JobPlan, queriesOf, stageOf, stageSpecOf } from '../../job/index.ts';
 import { replaySource } from '../../old-formats/index.ts';
 import type {
   InputBatch,
@@ -15,15 +15,18 @@ import { beginningOf } from '../sources/source-state.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import type { TaskOutputs } from '../tasks/task-outputs.ts';
 import { InputLog } from './input-log.ts';
+import { divideMemory, type MemoryUser, parseStateMemory } from './memory-budget.ts';
 import { startsWithOneReader } from './reader-claim.ts';
 import { rebuildingFrom } from './rebuilding-from.ts';
 import { replayInputs } from './replay-inputs.ts';
-import { stateMemory } from './state-memory.ts';
 
 export type OperatorRecovery = Pick<
   OperatorPoolOptions,
-  'rebuild' | 'restore' | 'spill' | 'refusesOwnState' | 'checkLoaded'
->;
+  'rebuild' | 'restore' | 'spill' | 'joinBudget' | 'refusesOwnState' | 'checkLoaded'
+> & {
+  /** The end of what `restore` yields: the input that follows the snapshot and its changes. */
+  readonly loggedInput?: () => AsyncIterable<InputBatch>;
+};
 
 export interface RecoverySources {
   readonly outputs: TaskOutputs;
@@ -71,20 +74,26 @@ function replaysAllInput(plan: JobPlan, stage: number): boolean {
 /** The first `pythonApi` whose nodes can read the spilled records of joins. */
 const SPILLS_JOINS_API = 4;
 
+function memoryUserOf(plan: JobPlan, stage: number): MemoryUser {
+  return {
+    processes: processesOf(plan, stage),
+    hasQuery: queriesOf(plan.spec, stageSpecOf(plan, stage)).length > 0,
+    setting: parseStateMemory(processEnvironment().RAINSTORM_STATE_MEMORY),
+  };
+}
+
+/** Its limits are those of a task that has the node to itself. */
 export function spillOf(
   plan: JobPlan,
   stage: number,
   folder?: string,
   isInCluster = false,
 ): Pick<OperatorRecovery, 'spill'> {
-  const memory = stateMemory(
-    processEnvironment().RAINSTORM_STATE_MEMORY,
-    stageOf(plan, stage).tasks * processesOf(plan, stage),
-  );
+  const [limits] = divideMemory(machineMemory(), [memoryUserOf(plan, stage)]);
   const keepsJoins = isInCluster && (plan.spec.pythonApi ?? 0) < SPILLS_JOINS_API;
   return folder === undefined
     ? {}
-    : { spill: { memory, folder, ...(keepsJoins && { keepsJoins }) } };
+    : { spill: { ...limits, folder, ...(keepsJoins && { keepsJoins }) } };
 }
 
 /** The job's first source as its only consumer has received it. */
@@ -104,20 +113,36 @@ async function openFromBeginning({ plan, services, log }: TaskContext): Promise<
   });
 }
 
+/** The part of an operator's recovery that does not depend on the task's log. */
+export function processSettings(
+  context: TaskContext,
+  broken: (error: unknown) => void,
+): OperatorRecovery {
+  const { plan, attempt, services } = context;
+  const obstacle = obstacleToOwnState(context);
+  const check = services.loadedCodeCheck?.(plan, broken);
+  const fail = (error: unknown): never => {
+    broken(error);
+    throw error;
+  };
+  const { memoryBudget } = services;
+  const spills = plan.spec.exactlyOnce && rebuildingFrom(plan, attempt.stage) === 'states';
+  return {
+    ...(obstacle !== null && { refusesOwnState: obstacle }),
+    ...(check && { checkLoaded: () => check().catch(fail) }),
+    ...(spills && spillOf(plan, attempt.stage, services.spillFolder, services.isInCluster)),
+    ...(spills &&
+      memoryBudget && {
+        joinBudget: (limit) => memoryBudget.join(memoryUserOf(plan, attempt.stage), limit),
+      }),
+  };
+}
+
 export function operatorRecovery(context: TaskContext, sources: RecoverySources): OperatorRecovery {
   const { outputs, inputLog, committed } = sources;
   const { rebuildsFrom, states } = outputs;
-  const obstacle = obstacleToOwnState(context);
-  const check = context.services.loadedCodeCheck?.(context.plan, (error) => sources.broken(error));
-  const fail = (error: unknown): never => {
-    sources.broken(error);
-    throw error;
-  };
-  const refusal = {
-    ...(obstacle !== null && { refusesOwnState: obstacle }),
-    ...(check && { checkLoaded: () => check().catch(fail) }),
-  };
-  if (rebuildsFrom === null && inputLog === null) return refusal;
+  const settings = processSettings(context, sources.broken);
+  if (rebuildsFrom === null && inputLog === null) return settings;
 
   async function* thenLoggedInput<T>(
     earlier: () => AsyncIterable<T> | Iterable<T>,
@@ -128,15 +153,15 @@ export function operatorRecovery(context: TaskContext, sources: RecoverySources)
       if (inputLog === null || inputLog.length === 0) return;
       yield* inputLog.replay(await sources.retriedIds());
     } catch (error) {
-      fail(error);
+      sources.broken(error);
+      throw error;
     }
   }
 
   if (states !== null) {
-    const { spillFolder, isInCluster } = context.services;
     return {
-      ...refusal,
-      ...spillOf(context.plan, context.attempt.stage, spillFolder, isInCluster),
+      ...settings,
+      loggedInput: () => thenLoggedInput<never>(() => []),
       restore: () => thenLoggedInput<KeptState>(() => states.read(committed)),
     };
   }
@@ -156,7 +181,7 @@ export function operatorRecovery(context: TaskContext, sources: RecoverySources)
           open: () => openFromBeginning(context),
         });
   };
-  return { ...refusal, rebuild: () => thenLoggedInput(earlier) };
+  return { ...settings, rebuild: () => thenLoggedInput(earlier) };
 }
 
 /** Null unless the stage is a Python stream that can recover state of its own. */

@@ -1,6 +1,12 @@
 /** Creates the operator of a stage task; its processes start with `start`. */
 
-import { type InheritedOutliers, producersOf, stageOf, stageSpecOf } from '../../job/index.ts';
+import {
+  type InheritedOutliers,
+  producersOf,
+  readInheritedOutliers,
+  stageOf,
+  stageSpecOf,
+} from '../../job/index.ts';
 import { formerOpening } from '../../old-formats/index.ts';
 import {
   type Continuation,
@@ -22,20 +28,25 @@ export interface StageOperatorOptions {
   readonly isFresh: boolean;
   /** restores the state of a new process; empty for a stateless operator */
   readonly memory: OperatorRecovery;
-  readonly outliers: InheritedOutliers;
 }
 
 /** A task that gets keys only when its stage scales out starts no processes until then. */
-export function makeStageOperator(context: TaskContext, options: StageOperatorOptions): Operator {
-  const { plan, attempt } = context;
-  const operator = makeOperator(context, options);
+export async function makeStageOperator(
+  context: TaskContext,
+  options: StageOperatorOptions,
+): Promise<Operator> {
+  const { plan, attempt, services } = context;
+  const hasSteps = stageSpecOf(plan, attempt.stage).part !== undefined;
+  const outliers = hasSteps ? await readInheritedOutliers(services.fs, plan.id) : {};
+  const operator = makeOperator(context, options, outliers);
   const hasKeys = attempt.index < stageOf(plan, attempt.stage).tasksAtFirst;
   return hasKeys || !options.isFresh ? operator : new LateOperator(operator);
 }
 
 function makeOperator(
   context: TaskContext,
-  { command, memory, outliers }: StageOperatorOptions,
+  { command, memory }: StageOperatorOptions,
+  outliers: InheritedOutliers,
 ): Operator {
   const { plan, attempt, services, diagnostics, log, changed } = context;
   const stage = stageSpecOf(plan, attempt.stage);

@@ -29,7 +29,7 @@
  *     and a move of its state wait. The same holds for the history of a `timed` step.
  */
 import { type Fault, failpoint } from '../../core/index.ts';
-import { readInheritedOutliers, stageSpecOf, type TaskRetries } from '../../job/index.ts';
+import { stageSpecOf, type TaskRetries } from '../../job/index.ts';
 import type { InputFeedback, Operator, OperatorCommand, Watermark } from '../../operator/index.ts';
 import type { TaskLag } from '../../wire/index.ts';
 import type { Inbox } from '../channels/inbox.ts';
@@ -40,6 +40,7 @@ import { StageNotes } from '../delivered/stage-notes.ts';
 import type { TaskSink } from '../delivery/external-sink.ts';
 import { openTaskSink } from '../delivery/removed-sink.ts';
 import { openInputLog, operatorRecovery, processesOf } from '../state/operator-recovery.ts';
+import { Standby } from '../state/standby.ts';
 import type { StateMoves } from '../state/state-moves.ts';
 import { Backpressure } from './backpressure.ts';
 import { BatchWork } from './batch-work.ts';
@@ -90,6 +91,7 @@ export class StageTask implements Task {
   #lag: StageLag | null = null;
   /** Null unless a source tracks its delivered position. */
   #notes: StageNotes | null = null;
+  #standby: Standby | null = null;
   readonly queries: QueryMeter;
   operator = '';
   isMovable = false;
@@ -151,6 +153,13 @@ export class StageTask implements Task {
 
   samples(): readonly OutputSample[] {
     return this.#meter.samples.request();
+  }
+
+  prepare(): Promise<void> {
+    const standby = new Standby(this.#context, (error) => this.#fail(error));
+    this.#standby = standby;
+    this.#life.own(() => standby.close());
+    return standby.prepared;
   }
 
   async start(): Promise<void> {
@@ -264,22 +273,22 @@ export class StageTask implements Task {
     this.isMovable = isMovableScript(command, recovered);
     const inputLog = await openInputLog(this.#context, outputs, command);
     const hasSteps = stageSpecOf(plan, attempt.stage).part !== undefined;
-    const operator: Operator = makeStageOperator(this.#context, {
-      command,
-      outliers: hasSteps ? await readInheritedOutliers(services.fs, plan.id) : {},
-      isFresh: recovered.isFresh && moves?.hasTaken !== true,
-      memory: operatorRecovery(this.#context, {
-        outputs,
-        inputLog,
-        form: () => operator.form,
-        committed: async () => pipeline?.whenGivenIsDurable(),
-        committedSeq: () => inbox?.committedSeq(0) ?? recovered.committedSeqs[0],
-        retriedIds: () => retriedIds(this.#context, this.#retries),
-        broken: (error) => this.#fail(error),
-      }),
+    const memory = operatorRecovery(this.#context, {
+      outputs,
+      inputLog,
+      form: () => operator.form,
+      committed: async () => pipeline?.whenGivenIsDurable(),
+      committedSeq: () => inbox?.committedSeq(0) ?? recovered.committedSeqs[0],
+      retriedIds: () => retriedIds(this.#context, this.#retries),
+      broken: (error) => this.#fail(error),
     });
+    const isFresh = recovered.isFresh && moves?.hasTaken !== true;
+    if (isFresh) await this.#standby?.close(); // the task may need no process yet
+    const loaded = isFresh ? null : await this.#standby?.takeOver(memory);
+    const operator: Operator =
+      loaded ?? (await makeStageOperator(this.#context, { command, isFresh, memory }));
     this.#life.own(() => operator.kill());
-    await operator.start();
+    if (operator !== loaded) await operator.start();
     moves?.use(operator);
     if (needsMarkers(plan, attempt.stage))
       this.#markers = new QueryMarkers(operator, recovered.isFresh && !plan.spec.savepoint);

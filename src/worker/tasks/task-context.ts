@@ -17,6 +17,7 @@ import type { Inbox } from '../channels/inbox.ts';
 import type { ChannelPort } from '../channels/output-port.ts';
 import type { SlotChange } from '../channels/output-slots.ts';
 import type { TaskCounts } from '../counts.ts';
+import type { MemoryBudget } from '../state/memory-budget.ts';
 import type { Continuations } from './continuations.ts';
 import type { HotKey } from './hot-keys.ts';
 import type { OutputSample } from './output-samples.ts';
@@ -63,6 +64,8 @@ export interface TaskServices {
   readonly groupsFile: string;
   /** Where state spills to disk; without it, state stays in memory. */
   readonly spillFolder?: string;
+  /** Without it, each task has the limits of the only one on its node. */
+  readonly memoryBudget?: MemoryBudget;
   /** Tasks can move to other nodes, which may run an earlier release. */
   readonly isInCluster?: boolean;
   /** The node that runs the tasks, for their logs. */
@@ -108,6 +111,8 @@ export interface Task {
   /** Its latest outputs. A call starts or extends sampling. */
   samples?(): readonly OutputSample[];
   readonly queries?: QueryMeter;
+  /** Loads its state before `start`, while an earlier attempt runs. Resolves when it has nearly caught up, or cannot. */
+  prepare?(): Promise<void>;
   /** Recovers and runs; never rejects: a failure is a state. */
   start(): Promise<void>;
   /** Stops taking input; the state becomes `drained` when nothing is pending (see each task). */

@@ -2,7 +2,7 @@
 import { apply, emptyState } from '../../../src/control/index.ts';
 import { type Effect, initialState, step, viewJob } from '../../../src/leader/index.ts';
 import { BALANCE_MS } from '../../../src/leader/rebalance.ts';
-import { type TaskReport, type TaskStart, withMovable } from '../../../src/wire/index.ts';
+import { PREPARED, type TaskReport, type TaskStart, withMovable } from '../../../src/wire/index.ts';
 
 /** Much longer than in a real cluster, to keep long simulations cheap. */
 const REPORT_MS = 10_000;
@@ -29,6 +29,9 @@ export class Fleet {
   usage: ((task: Place, at: number) => { busy?: number; stateBytes?: number }) | null = null;
   /** The assignments so far. */
   assigned = 0;
+  /** Whether a node answers `task-prepare` without the test. */
+  preparesAtOnce = true;
+  readonly orders: Extract<Effect, { kind: 'order' }>[] = [];
   #now = 0;
   #state = initialState(0, emptyState);
   readonly #effects: Effect[] = [];
@@ -124,8 +127,12 @@ export class Fleet {
       if (command.kind === 'assign') this.assigned += 1;
       this.feed({ kind: 'applied', applied: { command, ...apply(this.#state.control, command) } });
     }
-    if (effect.kind !== 'order' || effect.message.kind !== 'task-start') return;
+    if (effect.kind !== 'order') return;
+    this.orders.push(effect);
     const { node, message } = effect;
+    if (message.kind === 'task-prepare' && this.preparesAtOnce)
+      this.feed({ kind: 'report', node, report: { ...message, state: PREPARED } });
+    if (message.kind !== 'task-start') return;
     this.feed({
       kind: 'report',
       node,

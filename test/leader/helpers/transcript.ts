@@ -194,6 +194,7 @@ function ordered(order: Order): string {
   if (order.kind === 'task-routes') return `routes of ${order.stage}: ${routes(order.routes)}`;
   if (order.kind === 'task-slots') return `slots ${order.version} of ${order.stage}`;
   const task = `${order.stage}/${order.index}#${order.epoch}`;
+  if (order.kind === 'task-prepare') return `prepare ${task}`;
   if (order.kind === 'task-stop') return `stop ${task} ${order.mode}`;
   return order.routes.length === 0 ? `start ${task}` : `start ${task} to ${routes(order.routes)}`;
 }

@@ -59,7 +59,7 @@ if TYPE_CHECKING:
 
 # The name of the store's table under which those dictionaries are logged.
 VIEW = 'view'
-# DuckDB cannot spill what a single statement needs at once.
+# Where the engine has given no limit for a query. DuckDB cannot spill what a single statement needs at once.
 MEMORY_BYTES_MIN = 256 * 1024 * 1024
 # Counting the stored rows reads all of them.
 COUNT_SECONDS = 5.0
@@ -116,11 +116,17 @@ class ViewState(StepState):
             kind = PartView if self.binding.plan.exchanges is None else _exchange_view()
             self._view = kind(self.binding.plan, self.role, self._threads, memory, folder, **options)
             self._close_view = weakref.finalize(self, self._view.close)
+            self.limit_memory()
         if self._unrestored:
             entries = bytes(self._unrestored)
             self._unrestored = bytearray()
             self._view.restore(entries)
         return self._view
+
+    def limit_memory(self) -> None:
+        limits = self.store.query_memory
+        if self._view is not None and self.store.memory is not None and limits is not None:
+            self._view.limit_memory(limits['limit'], limits['ceiling'], _shortage(limits))
 
     @property
     def exchange_view(self) -> ExchangeView:
@@ -388,6 +394,15 @@ def _exchange_view() -> type[ExchangeView]:
     from ...sql.api import ExchangeView
 
     return ExchangeView
+
+
+def _shortage(limits: Mapping[str, int]) -> str:
+    """What to tell the user if a statement does not fit even within the ceiling."""
+    ceiling, node, reserved = (limits[name] >> 20 for name in ('ceiling', 'node', 'reserved'))
+    need = f'One step needs more than {ceiling:,} MiB at once'
+    if ceiling + reserved < node:
+        return f'{need}. Set RAINSTORM_STATE_MEMORY to {ceiling}MB or more, and run the same command again.'
+    return f'{need}, so the query needs a node with more than {ceiling + reserved:,} MiB. This one has {node:,} MiB.'
 
 
 def _spill_order(table: Any) -> Order | None:

@@ -34,6 +34,8 @@ if TYPE_CHECKING:
 
 # DuckDB cannot spill all that a statement works on. One that runs out of memory is repeated with this much more.
 _HEADROOM_BYTES = 1 << 30
+# With a lower limit, statements reach it often. Only a small node sets one.
+USUAL_BYTES_MIN = 256 << 20
 UTC = 'UTC'
 # Memory is ample while the limit is more than this many times what is in use.
 _AMPLE_FACTOR = 6
@@ -96,6 +98,8 @@ class Database:
         self._library = load_library()
         self.threads = threads
         self.memory_limit = memory_limit
+        self._memory_ceiling = (memory_limit or 0) + _HEADROOM_BYTES
+        self._shortage = DuckError.remedy
         self._spill_directory = spill_directory
         self._threads_min = threads
         self._has_extra_threads = False
@@ -165,6 +169,26 @@ class Database:
     def disconnect(self) -> None:
         self._statements.clear()
         self._library.duckdb_disconnect(byref(self._connection))
+
+    def limit_memory(self, limit: int, ceiling: int, shortage: str) -> None:
+        """A statement that exceeds `limit` is repeated with `ceiling`. If it fails again, `shortage` is the remedy.
+
+        The limit stays as it is if DuckDB holds more than the new one and cannot spill that.
+        """
+        self._memory_ceiling = ceiling
+        self._shortage = shortage
+        try:
+            self._rows(f"SET memory_limit = '{limit}B'")
+        except DuckError as error:
+            if error.is_about_disk or not error.is_about_memory:
+                raise
+        else:
+            self.memory_limit = limit
+
+    @property
+    def is_short_of_memory(self) -> bool:
+        """Whether the node is too small to give it the usual least limit."""
+        return self.memory_limit is not None and self.memory_limit < USUAL_BYTES_MIN
 
     @property
     def has_ample_memory(self) -> bool:
@@ -297,13 +321,20 @@ class Database:
     def rows(self, sql: str) -> list[tuple[Any, ...]]:
         """Runs SQL and returns its rows. If it runs out of memory, it is tried once more with a higher limit."""
         try:
+            return self._rows_within_ceiling(sql)
+        except DuckError as error:
+            error.remedy = self._shortage
+            raise
+
+    def _rows_within_ceiling(self, sql: str) -> list[tuple[Any, ...]]:
+        try:
             return self._rows(sql)
         except DuckError as error:
             # Only a single statement is undone completely, and only outside a transaction can it be repeated.
-            if self.memory_limit is None or not str(error).startswith('Out of Memory') or not self._is_single(sql):
+            if self.memory_limit is None or not error.is_about_memory or not self._is_single(sql):
                 raise
             try:
-                self._rows(f"SET memory_limit = '{self.memory_limit + _HEADROOM_BYTES}B'")
+                self._rows(f"SET memory_limit = '{max(self.memory_limit, self._memory_ceiling)}B'")
             except DuckError:
                 raise error from None
         rows = self._rows(sql)

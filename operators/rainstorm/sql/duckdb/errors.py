@@ -167,6 +167,12 @@ class UpgradeError(UnsupportedError):
 class DuckError(Exception):
     """DuckDB has refused or failed a statement."""
 
+    remedy = 'Allow the job more memory.'  # if it `is_about_memory`
+
+    @property
+    def is_about_memory(self) -> bool:
+        return str(self).startswith('Out of Memory')
+
     @property
     def is_about_data(self) -> bool:
         """Whether a value caused the error, as opposed to a lack of memory, a full disk or a bug."""

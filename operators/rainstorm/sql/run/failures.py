@@ -29,8 +29,8 @@ def reported(statement: int | None = None) -> Iterator[None]:
             remedy = ' A sum has too many digits. Cast its operand to DOUBLE, or to a DECIMAL with fewer places.'
         elif error.is_about_data:
             remedy = _USE_TRY
-        elif str(error).startswith('Out of Memory'):
-            remedy = ' Allow the job more memory.'
+        elif error.is_about_memory:
+            remedy = f' {error.remedy}'
         message = f'the query failed: {error.summary.rstrip(".")}.{remedy}'
         kind = DataError if error.is_about_data else RunError
         raise kind(message, error.summary, statement) from error

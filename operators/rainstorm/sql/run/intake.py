@@ -53,7 +53,7 @@ class Intake:
     def prepare(self, blocks: Blocks, threads: int, may_reorder: bool) -> bool:
         """Sets the threads until the next batch. True if one statement can read this batch and insert it."""
         spec = self._spec
-        if threads > 1:
+        if threads > 1 and not self._database.is_short_of_memory:
             reuse_freed_memory()
         # Rows that go straight to the result must keep the order of the input, which a parallel join would lose.
         has_results = any(store == RESULT for store, _ in spec.inserts)

@@ -91,6 +91,11 @@ class View(ViewInput):
         self._reader = ResultReader(database, state, plan, self._outputs)
         super().__init__(database, state, plan)
 
+    def limit_memory(self, limit: int, ceiling: int, shortage: str) -> None:
+        """See `Database.limit_memory`."""
+        with reported():
+            self._database.limit_memory(limit, ceiling, shortage)
+
     def close(self) -> None:
         try:
             self._state.cancel_compactions()

@@ -1,0 +1,61 @@
+/** Queries in a cgroup of 512 MiB. */
+import { spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ExecutionContext } from 'ava';
+import { memoryGroup, takeMemoryTurn, whyNoMemoryGroup } from '../helpers/memory-group.ts';
+import { oneLine } from '../helpers/one-line.ts';
+import { rainstormCommand } from '../helpers/processes.ts';
+import { testUnless } from '../helpers/skip.ts';
+import { scaled } from '../helpers/soak.ts';
+import { scratch } from '../operator/support.ts';
+
+const noMemoryGroup = await whyNoMemoryGroup();
+/** Of 430 bytes each. */
+const PROFILES = scaled(300_000, 750_000);
+const CLICK_EVERY = 1000;
+
+function profileOf(k: number): string {
+  return `x${createHash('shake128', { outputLength: 300 }).update(String(k)).digest('base64')}`;
+}
+
+testUnless(
+  noMemoryGroup,
+  'a large join spills, and a step that cannot is refused',
+  async (t: ExecutionContext) => {
+    t.timeout(900_000);
+    await takeMemoryTurn(t);
+    const cwd = scratch(t);
+    const group = memoryGroup(t, 512 * 2 ** 20);
+    const run = (name: string, query: string) => {
+      writeFileSync(join(cwd, `${name}.sql`), query);
+      const enter = ['-c', 'echo $$ > "$0/cgroup.procs" && exec "$@"', group];
+      const command = [...rainstormCommand(), 'run', `${name}.sql`, '-o', `${name}.jsonl`];
+      return spawnSync('sh', [...enter, ...command], { cwd, encoding: 'utf8' });
+    };
+    const clicks = Array.from({ length: PROFILES / CLICK_EVERY }, (_, i) => i * CLICK_EVERY);
+    const lineOf = (k: number): string => `${JSON.stringify({ k, profile: profileOf(k) })}\n`;
+    writeFileSync(join(cwd, 'clicks.jsonl'), clicks.map((k) => `{"k":${k}}\n`).join(''));
+    for (const first of clicks) {
+      const lines = Array.from({ length: CLICK_EVERY }, (_, i) => lineOf(first + i));
+      appendFileSync(join(cwd, 'profiles.jsonl'), lines.join(''));
+    }
+
+    const joined = run(
+      'joined',
+      "SELECT k, profile FROM 'clicks.jsonl' JOIN 'profiles.jsonl' USING (k)",
+    );
+    t.is(joined.status, 0, joined.stderr);
+    t.notRegex(joined.stderr, /operator restart/);
+    const results = readFileSync(join(cwd, 'joined.jsonl'), 'utf8').split(/(?<=\n)/);
+    t.deepEqual(results.sort(), clicks.map(lineOf).sort());
+
+    const refused = run(
+      'refused',
+      "SELECT length(range(count(*) * 1000000)) AS n FROM 'clicks.jsonl'",
+    );
+    t.is(refused.status, 1, refused.stderr);
+    t.regex(oneLine(refused.stderr), /needs a node with more than 640 MiB. This one has 512 MiB/);
+  },
+);
