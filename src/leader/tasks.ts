@@ -186,8 +186,12 @@ function evictTasks(job: JobTurn): void {
     if (usesLocalDatabase(job.plan, attempt)) return false;
     return !job.isBeingAssigned(attempt) && targetsFor(job, attempt).length > 0;
   });
-  const isLoading = (attempt: AttemptRecord): boolean =>
-    state.draining.has(attempt.node) && standbyOf(job, attempt)?.isPrepared === false;
+  const isLoading = (attempt: AttemptRecord): boolean => {
+    // A draining leader has just handed over, and only a report shows whether the task has state.
+    const isUnknown = attempt.isAdopted === true && attempt.phase === 'ordered';
+    const isPreparing = standbyOf(job, attempt)?.isPrepared === false;
+    return state.draining.has(attempt.node) && (isUnknown || isPreparing);
+  };
   const mayWait = evicted.every(({ node }) => state.draining.has(node));
   if (evicted.length === 0 || (mayWait && evicted.some(isLoading))) return;
   const room = ASSIGNMENTS_MAX - pendingAssignments(job);

@@ -109,6 +109,8 @@ export interface TaskView {
   readonly index: number;
   /** Address of the node; null before the first assignment. */
   readonly vm: string | null;
+  /** The address of a node that is loading its state, to take it over. */
+  readonly movingTo?: string;
   readonly pids: readonly number[];
   readonly operator: string;
   /** `ended` means that its job ended before the task was done. */

@@ -312,6 +312,8 @@ function viewAttempts(state: LeaderState, { record, run, task }: TaskFacts): Tas
     done === null
       ? taskCounts(past?.counts, attempt?.gauge.counts ?? {})
       : { ...past?.counts, ...done };
+  const standby = run.standbys.get(key);
+  const movingTo = standby && state.links.get(standby.node)?.address;
   return {
     job: record.job,
     name: taskName(run.plan, task),
@@ -319,6 +321,7 @@ function viewAttempts(state: LeaderState, { record, run, task }: TaskFacts): Tas
     stageName: stageOf(run.plan, task.stage).name,
     index: task.index,
     vm: address ?? null,
+    ...(movingTo !== undefined && { movingTo }),
     pids: attempt?.pids ?? [],
     operator: plannedOperator(run, task),
     state: done === null ? taskStateToWire(attempt?.phase ?? stateWithoutAttempt) : 'done',

@@ -43,6 +43,7 @@ test('the tasks of a draining node leave together, once all their standbys are p
   prepared(fleet, 1, { node: 'a' });
   prepared(fleet, 1, { epoch: 1 });
   t.deepEqual(fleet.counts, [3, 0]);
+  t.is(fleet.tasks.at(-1).movingTo, 'b');
   prepared(fleet, 1);
   t.deepEqual(fleet.counts, [0, 3]);
   const expected = ['task-prepare 0#2', 'task-prepare 1#2', 'task-start 0#2', 'task-start 1#2'];
@@ -58,6 +59,16 @@ test('rebalancing waits for the standby, and begins no other move meanwhile', (t
   const { index } = waiting[0].message;
   prepared(fleet, index);
   t.is(fleet.nodesOf(1)[index], 'b');
+});
+
+test('a new leader orders the standby again before it moves the task', (t) => {
+  const fleet = fleetOf(1);
+  fleet.usage = ({ stage }) => ({ stateBytes: 1000 * stage });
+  drain(fleet, 'a');
+  fleet.replaceLeader();
+  t.deepEqual(ordersOf(fleet), ['task-prepare 0#2', 'task-prepare 0#2']);
+  prepared(fleet, 0);
+  t.deepEqual(fleet.counts, [0, 2]);
 });
 
 test('a stopping node has no time for standbys', (t) => {

@@ -11,7 +11,7 @@ import { ask, REACH_FLAGS } from './reach.ts';
 
 const POLL_MS = 500;
 const PROGRESS_MS = 5000;
-/** A task that can move is reassigned within a second. */
+/** A task that can move is reassigned, or gets a standby, within a second. */
 const STUCK_MS = 30_000;
 /** One large file, or one task with much state, can take this long. */
 const SLOW_MS = 600_000;
@@ -46,7 +46,8 @@ async function untilDrained(line: CommandLine, io: Io, address: string): Promise
     const row = await askNode(line, io, (cluster) => cluster.drain(address, 'check'));
     const tasks = await ask(line, io, (service) => service.tasks());
     const starting = tasks.filter(isStarting).length;
-    const isMoving = row.points > 0 || row.leads || starting > 0;
+    const isLoading = tasks.some(({ vm, movingTo }) => vm === address && movingTo !== undefined);
+    const isMoving = row.points > 0 || row.leads || starting > 0 || isLoading;
     if (!isMoving && row.tasks === 0) return row;
     const now = io.clock.now();
     const text = `tasks ${row.tasks + starting}, HyDFS points ${row.points}`;

@@ -2,6 +2,7 @@
 import { apply, emptyState } from '../../../src/control/index.ts';
 import { type Effect, initialState, step, viewJob } from '../../../src/leader/index.ts';
 import { BALANCE_MS } from '../../../src/leader/rebalance.ts';
+import { viewTasks } from '../../../src/leader/views.ts';
 import { PREPARED, type TaskReport, type TaskStart, withMovable } from '../../../src/wire/index.ts';
 
 /** Much longer than in a real cluster, to keep long simulations cheap. */
@@ -38,6 +39,10 @@ export class Fleet {
 
   get view() {
     return viewJob(this.#state, 'job');
+  }
+
+  get tasks() {
+    return viewTasks(this.#state, 'job');
   }
 
   /** The number of tasks on each node, in the order in which they joined. */
@@ -78,12 +83,13 @@ export class Fleet {
 
   /** Another leader takes over, and hears from the same nodes what they run. */
   replaceLeader() {
-    const { control, links, runs, term } = this.#state;
+    const { control, links, runs, term, withdrawn, draining } = this.#state;
     const attempts = [...runs].flatMap(([job, run]) =>
       [...run.attempts.values()].map((attempt) => ({ ...attempt, job })),
     );
     this.#state = initialState(term, control);
     this.feed({ kind: 'began', hold: false });
+    this.feed({ kind: 'withdrawn', nodes: withdrawn, draining });
     for (const facts of links.values()) {
       const running = attempts.filter(({ node }) => node === facts.node);
       this.feed({ kind: 'node-connected', facts, running });
