@@ -1,6 +1,7 @@
 /** A backlog that the readers of a source fetch themselves. */
 import { existsSync } from 'node:fs';
 import type { PartitionRange } from '../../../src/connectors/kafka/source/partition-range.ts';
+import { walFileName } from '../../../src/job/index.ts';
 import type { RangeReply } from '../../../src/worker/tasks/range-inputs.ts';
 import { command } from '../../cli/helpers.ts';
 import { range } from '../../e2e/helpers/place.ts';
@@ -16,8 +17,8 @@ const PADDING = 'x'.repeat(900);
 const SMALL_BATCHES = { 'batch.size': 50_000 };
 
 const PER_PARTITION = 20_000;
-/** The reader of this message of partition 1 waits until the test lets it go on. */
-const HELD_AT = 15_000;
+/** The reader of every such message of partition 1 waits until the test lets it go on. */
+const HELD_EVERY = 2500;
 
 /** Emits `[partition, previous, n]` for the last message of a partition, and for any that does not follow the previous. */
 function jumpsScript(folder: string): string {
@@ -30,11 +31,12 @@ messages = rainstorm.jsonl()
 
 @messages.transform
 def hold(message):
-    if (message['partition'], message['n']) == (1, ${HELD_AT}):
-        open('${folder}/held', 'w').close()
-        while not os.path.exists('${folder}/released'):
+    n = message['n']
+    if message['partition'] == 1 and n > 0 and n % ${HELD_EVERY} == 0:
+        open(f'${folder}/held-{n}', 'w').close()
+        while not any(os.path.exists(f'${folder}/released{which}') for which in ('', f'-{n}')):
             time.sleep(0.05)
-    return {'partition': message['partition'], 'n': message['n']}
+    return {'partition': message['partition'], 'n': n}
 
 @messages.process(key='partition')
 def jumps(message, last=-1):
@@ -44,6 +46,12 @@ def jumps(message, last=-1):
 
 messages.run()
 `;
+}
+
+/** Whether the log of a source task has a range of partition 1 with this offset. */
+function hasRangeWith(log: string, offset: number): boolean {
+  const ranges = log.matchAll(/"index":1,"leaderEpoch":\d+,"spans":\[(\d+),(\d+)\]/g);
+  return [...ranges].some(([, from, count]) => +from <= offset && offset < +from + +count);
 }
 
 /** Of about 1 kB each, in two partitions. Some are tombstones, and some are not JSON. */
@@ -231,13 +239,20 @@ kafkaTest(
     const first = await startNode();
     const source = `${url(name)}?onGap=skip`;
     await ask('run', '--detach', '--tasks', '2', 'jumps.py', source, '-o', 'hydfs:jumps.jsonl');
-    await until(() => existsSync(place.path('held')), {
-      what: 'the held reader',
-      deadlineMs: 200_000,
-    });
+    const [{ job }] = JSON.parse(await ask('jobs', '--json'));
+    const sourceLog = walFileName({ job, stage: 0, index: 0 });
+    // When ranges begin depends on how fast the readers are, and a message that came as bytes cannot be lost.
+    let held = HELD_EVERY;
+    for (; ; held += HELD_EVERY) {
+      t.true(held < PER_PARTITION, 'a held message has come in a range');
+      const what = `the reader of message ${held}`;
+      await until(() => existsSync(place.path(`held-${held}`)), { what, deadlineMs: 200_000 });
+      if (hasRangeWith(await ask('fs', 'cat', sourceLog), held)) break;
+      place.write(`released-${held}`, '');
+    }
     await first.kill('SIGKILL');
 
-    const kept = HELD_AT + 10;
+    const kept = held + 1;
     await client.call('truncate', name, 1, kept);
     place.write('released', '');
     await startNode();
@@ -245,12 +260,24 @@ kafkaTest(
     t.is(code, 0, stderr);
     t.regex(oneLine(stderr), /partition 1 of \S+ were deleted before a restarted task/);
     const lines = (await ask('fs', 'cat', 'jumps.jsonl')).trim().split('\n');
-    const [whole, jump, ...others] = lines
+    const [whole, ...jumps] = lines
       .map((line): number[] => JSON.parse(line))
       .sort((a, b) => a[0] - b[0] || a[2] - b[2]);
     const last = [PER_PARTITION - 2, PER_PARTITION - 1];
-    t.deepEqual([whole, others], [[0, ...last], [[1, ...last]]]);
-    t.like(jump, { 0: 1, 2: kept });
+    t.deepEqual(
+      [whole, jumps.pop()],
+      [
+        [0, ...last],
+        [1, ...last],
+      ],
+    );
+    // The other reader may have had an earlier range too, with committed ones between the two.
+    t.like(jumps.at(-1), { 2: kept });
+    for (const [, before, after] of jumps) {
+      t.true(before < after, 'no message comes twice');
+      t.regex(oneLine(stderr), new RegExp(`offsets ${before + 1} to \\d+ of partition 1`));
+      t.regex(oneLine(stderr), new RegExp(`offsets \\d+ to ${after - 1} of partition 1`));
+    }
     await ask('verify', 'jumps');
     t.regex(await ask('trace', 'jumps', `${url(name)}:25000`), /went to .*\[[01]\]/);
   },
