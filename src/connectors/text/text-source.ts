@@ -33,7 +33,7 @@ import { HYDFS_INODE, type SourceIdentity, type SourceInput } from '../source-in
 import { DecimalCheck } from './decimal-check.ts';
 import { warnOfColumns } from './file-columns.ts';
 import { countsRows, isCompressed, specOfFurtherFile, withDecompression } from './file-spec.ts';
-import { LentText, type TakenRange } from './lent-text.ts';
+import { type LentFile, LentText, type TakenRange } from './lent-text.ts';
 import { localFileOf } from './local-ranges.ts';
 import { ParquetRecords, withFieldChoice } from './parquet-records.ts';
 import { type CutRecords, RecordCutter, type RecordCutterOptions } from './record-cutter.ts';
@@ -210,10 +210,7 @@ export class TextSource implements Source {
         text,
         extent,
         records,
-        lent:
-          records instanceof RecordCutter && decimals === undefined
-            ? LentText.of(options, { input, size: identity.size, cutter: records, cutting })
-            : null,
+        lent: decimals ? null : lentText(options, records, { input, size: identity.size, cutting }),
         otherCutter: (withBlanks) => otherCutter(source, cutting, withBlanks),
         position,
         skipped: source.skip === 'auto' ? 0 : source.skip,
@@ -415,6 +412,14 @@ export class TextSource implements Source {
       throw fault('SOURCE_CHANGED', { source: this.#input.name, how });
     }
   }
+}
+
+function lentText(
+  options: SourceOptions,
+  cutter: Parts['records'],
+  file: Omit<LentFile, 'cutter'>,
+): LentText | null {
+  return cutter instanceof RecordCutter ? LentText.of(options, { ...file, cutter }) : null;
 }
 
 /** Null unless `cutting` is for a CSV file, and counts its blank rows the other way. */
