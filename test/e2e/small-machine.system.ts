@@ -8,12 +8,11 @@ import { memoryGroup, takeMemoryTurn, whyNoMemoryGroup } from '../helpers/memory
 import { oneLine } from '../helpers/one-line.ts';
 import { rainstormCommand } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
-import { scaled } from '../helpers/soak.ts';
 import { scratch } from '../operator/support.ts';
 
 const noMemoryGroup = await whyNoMemoryGroup();
 /** Of 430 bytes each. */
-const PROFILES = scaled(300_000, 750_000);
+const PROFILES = 750_000;
 const CLICK_EVERY = 1000;
 
 function profileOf(k: number): string {
@@ -53,7 +52,7 @@ testUnless(
 
     const refused = run(
       'refused',
-      "SELECT length(range(count(*) * 1000000)) AS n FROM 'clicks.jsonl'",
+      "SELECT length(string_agg(profile, '')) AS n FROM 'profiles.jsonl'",
     );
     t.is(refused.status, 1, refused.stderr);
     t.regex(oneLine(refused.stderr), /needs a node with more than 640 MiB. This one has 512 MiB/);

@@ -66,13 +66,6 @@ export function batchProtocol(options: OperatorPoolOptions, preview?: Preview): 
     const text = tags.columnar ? rowsAsJson(record, 1) : record;
     return text.toString('utf8').trimEnd().slice(0, SHOWN_MAX);
   };
-  const withSpillCleanup = (owner: ProcessOwner): ProcessOwner => ({
-    ...owner,
-    exited(exit) {
-      if (options.spill && opening?.queries) removeSpillFolders(options.spill.folder, exit.pid);
-      owner.exited(exit);
-    },
-  });
   return {
     command,
     form: 'records',
@@ -97,7 +90,7 @@ export function batchProtocol(options: OperatorPoolOptions, preview?: Preview): 
     },
     answersIn: () => null,
     start: (process) =>
-      startStream(command, { ...process, owner: withSpillCleanup(process.owner) }),
+      startStream(command, { ...process, owner: withSpillCleanup(process.owner, options) }),
     open: (process) => {
       const shared = { open, isSectioned, blame, refusesOwnState, mayKeep, preview };
       session = new BatchSession(process, shared);
@@ -108,6 +101,17 @@ export function batchProtocol(options: OperatorPoolOptions, preview?: Preview): 
       if (isDeepStrictEqual(spill, open.spill)) return;
       open.spill = spill;
       session?.limitMemory(limits);
+    },
+  };
+}
+
+function withSpillCleanup(owner: ProcessOwner, options: OperatorPoolOptions): ProcessOwner {
+  const { spill, opening } = options;
+  return {
+    ...owner,
+    exited(exit) {
+      if (spill && opening?.queries) removeSpillFolders(spill.folder, exit.pid);
+      owner.exited(exit);
     },
   };
 }
