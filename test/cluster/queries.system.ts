@@ -20,7 +20,7 @@ rainstorm.sql("SELECT shop, minus(sum(minus(price))) AS total FROM ${rows} GROUP
               follow=True, keys={'orders': 'id'}, functions=[minus]).run()
 `;
 /** The same orders, after a join by another key and a comparison with a single row. */
-const EXCHANGED = `(SELECT a.shop, b.price FROM 'orders.jsonl' a JOIN 'orders.jsonl' b USING (id) \
+const EXCHANGED = `(SELECT /*+ EXCHANGE */ a.shop, b.price FROM 'orders.jsonl' a JOIN 'orders.jsonl' b USING (id) \
   WHERE b.price >= (SELECT min(price) FROM 'orders.jsonl'))`;
 const JOB = {
   name: 'totals',

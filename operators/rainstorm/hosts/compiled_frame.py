@@ -119,13 +119,15 @@ def _partitioning(graph: Graph, node: Query, binding: Binding) -> Head:
     if obstacle := _obstacle_in_file(graph, node, binding):
         return {'obstacle': obstacle}
     assert binding.plan is not None
+    if binding.plan.exchanges and binding.plan.exchanges.needs_hint:
+        return {'obstacle': f'{binding.plan.obstacle}, and a followed query has exchanges only with /*+ EXCHANGE */'}
     found = binding.plan.partitioning
     return {'obstacle': binding.plan.obstacle} if found is None else {'key': found.key}
 
 
 def _exchanges(binding: Binding) -> Head | None:
     """The parts of a query that has no such key. The digest tells whether its rows would be in the same tasks."""
-    if binding.plan is None or (exchanges := binding.plan.exchanges) is None:
+    if binding.plan is None or (exchanges := binding.plan.exchanges) is None or exchanges.needs_hint:
         return None
     parts = []
     for part in exchanges.parts:

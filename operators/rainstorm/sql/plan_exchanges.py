@@ -73,6 +73,9 @@ class Exchanges:
     replicated: list[str]
     # Inner ones come first.
     cuts: list[Cut]
+    # The query is followed, and has no hint that asks for exchanges. Earlier releases ran it in one task, where more
+    # bad rows become dead letters and more edits are possible.
+    needs_hint: bool = False
 
     @property
     def digest(self) -> str:
@@ -87,4 +90,4 @@ class Exchanges:
         for part in data['parts']:
             parts.append(QueryPart(**{**part, 'inputs': [Exchange(**exchange) for exchange in part['inputs']]}))
         cuts = [Cut(**{**cut, 'terms': [*map(tuple, cut['terms'])]}) for cut in data['cuts']]
-        return Exchanges(parts, data['slots'], data['replicated'], cuts)
+        return Exchanges(parts, data['slots'], data['replicated'], cuts, data['needs_hint'])

@@ -177,7 +177,17 @@ class Edits(unittest.TestCase):
 class Exchanges(unittest.TestCase):
     """The inner grouping is by `id`, and the outer one by `k`."""
 
-    QUERY = 'SELECT k, {} FROM (SELECT id, max(k) AS k, sum(v) AS v FROM events GROUP BY id) GROUP BY k'
+    QUERY = (
+        'SELECT /*+ EXCHANGE */ k, {} FROM (SELECT id, max(k) AS k, sum(v) AS v FROM events GROUP BY id) GROUP BY k'
+    )
+
+    def test_a_followed_query_keeps_its_one_task_without_the_hint(self):
+        tasks = EditedTasks(self.QUERY.format('sum(v) AS s'))
+        for hint in ('', "'/*+ EXCHANGE */' AS hint,"):
+            _, members = tasks._compile(self.QUERY.format('sum(v) AS s').replace('/*+ EXCHANGE */', hint), {})
+            (query,) = members['queries'].values()
+            self.assertNotIn('exchanges', query)
+            self.assertIn('only with /*+ EXCHANGE */', query['partitioning']['obstacle'])
 
     def test_totals_are_corrected_and_then_move_to_a_task_that_has_missed_the_edit(self):
         tasks = EditedTasks(self.QUERY.format('sum(v) AS t'))

@@ -39,7 +39,7 @@ from .clock import check_no_marker
 from .clock_calls import CLOCK_WORDS, MARKER, clock_calls, with_clock_time, with_markers
 from .clock_pins import with_pinned_markers
 from .doubts import cast_warnings, list_warnings, text_order_warnings
-from .exchanges import broadcast_tables, decide_exchanges
+from .exchanges import asks_for_exchanges, broadcast_tables, decide_exchanges
 from .first_arrivals import remove_fences, with_fences
 from .folded_columns import folded_columns
 from .inputs import inputs_of
@@ -426,6 +426,8 @@ class _Compiler(BoundQuery):
         if isinstance(decision, str) and not (outputs or self.has_clock):
             found = decide_exchanges(builder, self._table_stores, small_tables, name_of)
             exchanges, decision = (None, found) if isinstance(found, str) else (found, decision)
+        if exchanges and self.is_followed and not asks_for_exchanges(self.query.sql):
+            exchanges = replace(exchanges, needs_hint=True)
         return Plan(
             version=library_version(),
             columns=dict(zip(whole.names, types)),

@@ -31,7 +31,9 @@ from .cuts import cut_statements, with_cuts
 from .placement import Place, Placement, is_keyed
 
 # Quoted text and line comments come first, so that neither is taken for a hint.
-_HINT = lazy_pattern(r"""'[^']*'|"[^"]*"|--[^\n]*|/\*\+\s*BROADCAST\s*\(([^)]*)\)\s*\*/""", re.IGNORECASE)
+_NO_HINT = r"""'[^']*'|"[^"]*"|--[^\n]*"""
+_HINT = lazy_pattern(rf'{_NO_HINT}|/\*\+\s*BROADCAST\s*\(([^)]*)\)\s*\*/', re.IGNORECASE)
+_ANY_HINT = lazy_pattern(rf'{_NO_HINT}|/\*\+\s*(EXCHANGE|BROADCAST\s*\([^)]*\))\s*\*/', re.IGNORECASE)
 # Each task of each part is a process, with a DuckDB of its own.
 KEYED_PARTS_MAX = 12
 _IN_READER = Place(0, -1)
@@ -45,6 +47,11 @@ def broadcast_tables(sql: str, tables: Sequence[str]) -> tuple[set[int], list[st
     unknown = [name for name in named if name.lower() not in aliases]
     warnings = [f'the hint BROADCAST({name}) has no effect, because the tables are called {known}' for name in unknown]
     return {number for number, alias in enumerate(aliases) if alias in map(str.lower, named)}, warnings
+
+
+def asks_for_exchanges(sql: str) -> bool:
+    """Whether a query has the hint `/*+ EXCHANGE */`, or a broadcast, which implies it."""
+    return any(_ANY_HINT.findall(sql))
 
 
 def decide_exchanges(
