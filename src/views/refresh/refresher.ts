@@ -48,6 +48,11 @@ interface View {
   reported: string;
 }
 
+interface Started {
+  readonly view: View;
+  readonly refresh: Omit<Refresh, 'onWritten'>;
+}
+
 export class Refresher {
   readonly #options: RefreshOptions;
   readonly #pool: SessionPool;
@@ -300,13 +305,18 @@ export class Refresher {
     return due.length > 0;
   }
 
-  async #runLane(lane: Lane, started: readonly { view: View; refresh: Refresh }[]): Promise<void> {
+  async #runLane(lane: Lane, started: readonly Started[]): Promise<void> {
     this.#busyLanes.add(lane);
     for (const { view, refresh } of started) {
       const beganAt = this.#now;
-      const outcome = await view.writer.refresh(refresh);
+      // The commit may wait for a synchronous standby, which is no load on the server.
+      let workMs = 0;
+      const onWritten = (): void => {
+        workMs = this.#now - beganAt;
+      };
+      const outcome = await view.writer.refresh({ ...refresh, onWritten });
       const now = this.#now;
-      if (outcome.kind === 'written') view.state.succeed(outcome.rows, now - beganAt, now);
+      if (outcome.kind === 'written') view.state.succeed(outcome.rows, workMs, now);
       else if (outcome.kind === 'canceled') view.state.cancel(now - beganAt);
       else view.state.fail(outcome, now - beganAt, now);
       if (view.writer.definition.kind === 'conflict') view.isOutdated = true;

@@ -36,6 +36,8 @@ export interface Refresh {
   readonly pinRequest: string | undefined;
   /** A statement that takes longer cancels the refresh. */
   readonly limitMs: number | null;
+  /** Called when only the commit is left. */
+  onWritten(): void;
 }
 
 export class ViewWriter {
@@ -87,7 +89,7 @@ export class ViewWriter {
     }
   }
 
-  async refresh({ keys, snapshot, pinRequest, limitMs }: Refresh): Promise<Outcome> {
+  async refresh({ keys, snapshot, pinRequest, limitMs, onWritten }: Refresh): Promise<Outcome> {
     const { definition } = this;
     if (definition.kind !== 'prepared') {
       await snapshot?.release();
@@ -101,6 +103,7 @@ export class ViewWriter {
         throw new Conflict('the job has yet to take the table over');
       await session.query(timeoutSql(limitMs) + definition.view.searchPath);
       const rows = await this.#write(session, definition.view, keys);
+      onWritten();
       await this.#commit(session, pinRequest);
       this.#pool.give(session);
       return { kind: 'written', rows };

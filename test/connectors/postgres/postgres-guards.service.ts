@@ -158,6 +158,26 @@ serialTest('a refreshed view confirms no commit, and its slot still advances', a
   t.is(shop.status('totals').method?.kind, 'key');
 });
 
+serialTest('the wait of a commit for a standby does not count as load', async (t) => {
+  const shop = await shopFor(t, 'waited');
+  const waitMs = 1_800_000;
+  let waitedMs = 0;
+  const clock: Clock = Object.create(systemClock);
+  clock.now = () => systemClock.now() + waitedMs;
+  const connect = async (): Promise<Connection> => {
+    const connection = await Connection.open(shop.context());
+    const query = connection.query.bind(connection);
+    connection.query = (sql, values) => {
+      if (sql === 'COMMIT') waitedMs += waitMs;
+      return query(sql, values);
+    };
+    return connection;
+  };
+  await shop.start(['totals'], { clock, connect });
+  t.deepEqual(await shop.differences('totals'), []);
+  t.true(waitedMs > 0 && Number(shop.status('totals').costMs) < waitMs);
+});
+
 serialTest('a long transaction does not hold a slot back beside named standbys', async (t) => {
   const shop = await shopFor(t, 'held');
   const context = { ...shop.context(), clock: hurriedClock() };
