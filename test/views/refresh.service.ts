@@ -291,6 +291,26 @@ serialTest('changed schemas, search configurations and row types reach the table
   }
 });
 
+serialTest('a rename that overtakes a refresh does not make the view stale', async (t) => {
+  const shop = await shopFor(t, 'overtaken');
+  const problems: string[] = [];
+  const migrations: string[] = [];
+  await shop.start(['totals'], {
+    // It is called between the snapshot of a refresh and its statements.
+    async mayWrite() {
+      for (const migration of migrations.splice(0)) await shop.sql(migration);
+      return true;
+    },
+    async onStatus(_, { problem }) {
+      if (problem !== null) problems.push(problem);
+    },
+  });
+  migrations.push('ALTER TABLE sales RENAME TO orders');
+  await shop.change('DELETE FROM sales WHERE id = 1');
+  t.deepEqual(await shop.differences('totals'), []);
+  t.deepEqual([migrations, problems], [[], []]);
+});
+
 serialTest("a view's own lost connection does not stop the others", async (t) => {
   const shop = await shopFor(
     t,

@@ -5,6 +5,7 @@
  *    an outdated version, and the definition is read again.
  * 2. A statement uses the present catalog, whatever its snapshot. So a refresh by key commits only
  *    if the version is still the same, while it holds the locks that keep migrations out.
+ * 3. A refresh that fails after a migration may have used old names, so it says nothing about the view.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { present } from '../../core/index.ts';
@@ -112,7 +113,9 @@ export class ViewWriter {
       await this.#pool.rollBack(session);
       await this.keepPinFor(undefined);
       const isCanceled = limitMs !== null && session.serverError(error)?.code === QUERY_CANCELED;
-      return isCanceled ? { kind: 'canceled' } : failure;
+      if (isCanceled) return { kind: 'canceled' };
+      const isOvertaken = failure.kind === 'problem' && (await this.#isRedefined()); // (3)
+      return isOvertaken ? { ...failure, kind: 'conflict' } : failure;
     }
   }
 
@@ -122,6 +125,11 @@ export class ViewWriter {
     if (pin === null || (pin.request === request && !pin.session.isLost)) return;
     await this.#pool.rollBack(pin.session);
     this.#pin = null;
+  }
+
+  async #isRedefined(): Promise<boolean> {
+    const [now] = await this.#pool.use((session) => readViewVersions(session, [this.dependencies]));
+    return now.definition !== this.definitionVersion;
   }
 
   async #write(session: Session, view: PreparedView, keys: Keys): Promise<number> {
