@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { OpenAgain } from '../../../src/connectors/external/errors.ts';
 import { Connection } from '../../../src/connectors/postgres/client/connection.ts';
-import { requireSessions } from '../../../src/connectors/postgres/client/pool-room.ts';
+import { lackOfSessions } from '../../../src/connectors/postgres/client/pool-room.ts';
 import {
+  feedObstacles,
   openChangeFeed,
   replicationObstacle,
 } from '../../../src/connectors/postgres/refresh/change-feed.ts';
@@ -20,6 +21,7 @@ import { until } from '../../helpers/poll.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { Refreshing } from '../../views/refreshing.ts';
 import { serialTest } from './followed-run.ts';
+import { startReplicationBypass } from './relay.ts';
 import { PostgresServer, poolerMissing, postgresMissing } from './server.ts';
 import { ids, insert, submitSource } from './source-reader.ts';
 import { ViewShop } from './view-shop.ts';
@@ -282,10 +284,33 @@ testUnless(
     t.deepEqual(await server.sql("SELECT 1 FROM pg_publication WHERE pubname = 'pooled'"), []);
     const feed = { epoch: 0, publication: 'pooled', onChange: () => t.fail() };
     t.is(await openChangeFeed(context, feed), 'an ordinary session was opened instead');
-    await t.throwsAsync(requireSessions(context, 2, Error), {
-      message: /needs 2 sessions at once/,
-    });
+    t.regex(String(await lackOfSessions(context, 2)), /needs 2 sessions at once/);
     t.deepEqual(await settings(), before);
+  },
+  { isSerial: true },
+);
+
+testUnless(
+  poolerMissing,
+  'behind a pooler that passes replication on, views are refreshed by key only if it has room',
+  async (t) => {
+    const shop = await shopFor(t, 'crowded');
+    for (const [size, method] of [
+      [2, 'timer'],
+      [6, 'key'],
+    ] as const) {
+      await server.replacePooler(`default_pool_size = ${size}`);
+      const url = await startReplicationBypass(t, server.pooledUrl('unused'), server.port);
+      const context = { ...shop.context(), url };
+      await shop.start(['totals'], {
+        connect: () => Connection.open(context),
+        replicationObstacle: feedObstacles(context),
+      });
+      await shop.change(`INSERT INTO sales VALUES (${size}, 'b')`);
+      t.deepEqual(await shop.differences('totals'), []);
+      t.is(shop.status('totals').method?.kind, method);
+      shop.stop();
+    }
   },
   { isSerial: true },
 );

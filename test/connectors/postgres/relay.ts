@@ -3,6 +3,8 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import type { ExecutionContext } from 'ava';
 
+const TLS_REQUEST_BYTES = 8;
+
 export interface Link {
   isCut: boolean;
   isClosed: boolean;
@@ -62,4 +64,34 @@ export class Relay {
     client.on('error', close).on('close', close);
     server.on('error', close).on('end', () => client.end());
   }
+}
+
+/** Returns the URL of a pooler that passes replication connections on to the server, as later PgBouncers do. */
+export async function startReplicationBypass(
+  t: ExecutionContext,
+  pooledUrl: string,
+  serverPort: number,
+): Promise<string> {
+  const url = new URL(pooledUrl);
+  const poolerPort = Number(url.port);
+  const listener = createServer((client) => {
+    const route = (message: Buffer): void => {
+      if (message.length === TLS_REQUEST_BYTES) {
+        client.once('data', route).write('N');
+        return;
+      }
+      const next = connect(
+        message.includes('replication\0') ? serverPort : poolerPort,
+        '127.0.0.1',
+      );
+      next.on('error', () => client.destroy()).write(message);
+      client.on('close', () => next.destroy());
+      client.pipe(next).pipe(client);
+    };
+    client.on('error', () => client.destroy()).once('data', route);
+  });
+  await once(listener.listen(0, '127.0.0.1'), 'listening');
+  t.teardown(() => void listener.close());
+  url.port = String((listener.address() as AddressInfo).port);
+  return url.href;
 }

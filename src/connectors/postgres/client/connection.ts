@@ -267,6 +267,12 @@ export class Connection {
     stream.destroy();
   }
 
+  /** A pooler makes up the process id that it reports at the login. */
+  async isPooled(): Promise<boolean> {
+    const [{ pid }] = await this.query('SELECT pg_catalog.pg_backend_pid() AS pid');
+    return Number(pid) !== this.#processId;
+  }
+
   get #wire(): Wire {
     return this.#client.connection as Client['connection'] & Wire;
   }

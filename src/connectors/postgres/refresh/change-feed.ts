@@ -13,8 +13,9 @@ import type { ChangedRow, ChangeFeed, Session } from '../../../views/index.ts';
 import { temporary } from '../../external/errors.ts';
 import { quoteName } from '../../sql/statements.ts';
 import { holds } from '../client/catalog.ts';
-import { type Connection, serverError } from '../client/connection.ts';
+import { Connection, serverError } from '../client/connection.ts';
 import type { PostgresContext } from '../client/connection-options.ts';
+import { lackOfSessions } from '../client/pool-room.ts';
 import { poolerRefusal } from '../client/replication.ts';
 import { checkReplication } from '../client/shared-sessions.ts';
 import {
@@ -32,6 +33,8 @@ import { openForReading } from '../source/source-sessions.ts';
 
 const STATUS_INTERVAL_MS = 1000;
 const TRANSACTION_POLL_MS = 100;
+/** With a slot, three snapshots and two refreshes may each hold a session while they wait for one more. */
+const SESSIONS = 6;
 
 export interface FeedOptions {
   readonly epoch: number;
@@ -55,6 +58,27 @@ export async function replicationObstacle(context: PostgresContext): Promise<str
   } catch (error) {
     return `the job gets no replication connection (${refusalOf(error)})`;
   }
+}
+
+/**
+ * Returns a running job's `replicationObstacle`, for which a pool that is too small counts too. It tries the pool only
+ * once, because the application may have to wait meanwhile.
+ */
+export function feedObstacles(context: PostgresContext): () => Promise<string | null> {
+  let ofPool: string | null | undefined;
+  return async () => {
+    const obstacle = await replicationObstacle(context);
+    if (obstacle !== null) return obstacle;
+    if (ofPool === undefined) ofPool = await poolObstacle(context);
+    return ofPool;
+  };
+}
+
+async function poolObstacle(context: PostgresContext): Promise<string | null> {
+  const connection = await Connection.open(context);
+  const isPooled = await connection.isPooled().finally(() => connection.close());
+  const lack = isPooled ? await lackOfSessions(context, SESSIONS) : null;
+  return lack && `the job cannot follow changes through this pooler (${lack})`;
 }
 
 /** A string is the server's reason for refusing. */

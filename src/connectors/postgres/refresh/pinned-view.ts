@@ -18,7 +18,7 @@ import { quoteName } from '../../sql/statements.ts';
 import { quoteTable } from '../client/address.ts';
 import { holds } from '../client/catalog.ts';
 import { Connection } from '../client/connection.ts';
-import { requireSessions } from '../client/pool-room.ts';
+import { lackOfSessions } from '../client/pool-room.ts';
 import { tableOf } from '../client/sink-table.ts';
 import { whenUnlocked } from '../client/when-unlocked.ts';
 import type { SourceContext } from '../source/source-options.ts';
@@ -41,9 +41,8 @@ export async function pinView(
   wanted: ViewToPin,
 ): Promise<PinnedView | string> {
   const table = tableOf(wanted.output);
-  await requireSessions(context, SESSIONS, (problem) =>
-    fault('VERIFY_REFUSED', { name: context.jobName, problem }),
-  );
+  const problem = await lackOfSessions(context, SESSIONS);
+  if (problem !== null) throw fault('VERIFY_REFUSED', { name: context.jobName, problem });
   const asking = await Connection.open(context);
   const patient = withoutTimeouts('LOCAL', await serverVersion(asking));
   await asking.query(`BEGIN; ${patient}`);

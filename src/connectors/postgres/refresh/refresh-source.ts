@@ -14,7 +14,7 @@ import { joinRecords, type Source, type SourceStep, type TableRecords } from '..
 import { Connection } from '../client/connection.ts';
 import { publicationName } from '../source/slot-names.ts';
 import type { SourceContext } from '../source/source-options.ts';
-import { openChangeFeed, replicationObstacle } from './change-feed.ts';
+import { feedObstacles, openChangeFeed } from './change-feed.ts';
 import {
   type FencedTable,
   fencedTables,
@@ -72,7 +72,7 @@ export class RefreshSource implements Source {
       clock: context.clock,
       freshnessMs: () => this.#freshnessMs,
       connect: () => Connection.open(context, { epoch }),
-      replicationObstacle: () => replicationObstacle(context),
+      replicationObstacle: feedObstacles(context),
       openFeed: (onChange) =>
         openChangeFeed(context, {
           epoch,
