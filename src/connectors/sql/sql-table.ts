@@ -118,6 +118,8 @@ export interface SqlTable {
   describe(): Promise<void>;
   /** Call it after `describe`. @throws CONNECTOR_FAILED if the table now has a trigger or the like that would spoil the results */
   inspect?(): Promise<void>;
+  /** Whether the database has refused a statement because the user lacks a privilege. */
+  isDenial?(error: unknown): boolean;
   /** Whether the field has a column, or can get one. The value of a generated column is accepted and not written. */
   accepts(field: string): boolean;
   /**

@@ -125,7 +125,7 @@ class TableDestination implements Destination {
     const table = this.#table;
     const isLarge = batch.parts !== undefined;
     await this.#begin(batch);
-    const rejections = await this.#writer.write(batch);
+    const rejections = await this.#writer.blaming(batch, () => this.#writer.write(batch));
     if (rejections.length > 0) {
       const references = await table.selfReferences();
       await table.query('ROLLBACK');
@@ -134,7 +134,7 @@ class TableDestination implements Destination {
       return found.length > 0 ? found : rejections;
     }
     try {
-      await this.#finishDeletions();
+      await this.#writer.blaming(batch, () => this.#finishDeletions());
       await (ending === 'commit' ? table.commit() : table.rehearseCommit([table.id]));
     } catch (error) {
       if (!(error instanceof RowRejected)) throw error;
@@ -169,7 +169,7 @@ class TableDestination implements Destination {
     await this.#table.begin();
     await TableWriter.fence([{ writer: this.#writer, batch }]);
     await this.#table.locks?.takeNeeded();
-    await this.#writer.prepare(batch);
+    await this.#writer.blaming(batch, () => this.#writer.prepare(batch));
   }
 }
 

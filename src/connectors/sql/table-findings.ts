@@ -43,7 +43,7 @@ export interface TableFindings {
   readonly cascades?: readonly ForeignKey[];
   /** The table's id, if a foreign key refers to it. */
   readonly parentId?: string;
-  /** It is RainStorm's own table for a view of the same database, so the server could write it too. */
+  /** It holds a view of the same database, and has columns that the server could write too. */
   readonly fitsServer?: true;
 }
 

@@ -59,15 +59,21 @@ class TableGroup implements GroupDestination {
     await lead.table.begin();
     await TableWriter.fence(tables);
     await lead.table.locks?.takeNeeded();
-    for (const { writer, batch } of tables) await writer.prepare(batch);
+    for (const { writer, batch } of tables)
+      await writer.blaming(batch, () => writer.prepare(batch));
     const steps = await inForeignKeyOrder(tables);
     for (const { writer, batch } of steps) {
-      const rejections = await writer.write(batch).catch(failingJob({ writer, batch }));
+      const rejections = await writer
+        .blaming(batch, () => writer.write(batch))
+        .catch(failingJob({ writer, batch }));
       if (rejections.length > 0) throw writer.failureOf(batch, rejections);
     }
     const childrenFirst = new Set(steps.map((step) => step.writer).reverse());
     for (const writer of childrenFirst) {
-      await writer.deletions.finish().catch(failingJob({ writer, batch: tables[0].batch }));
+      const { batch } = tables[0];
+      await writer
+        .blaming(batch, () => writer.deletions.finish())
+        .catch(failingJob({ writer, batch }));
     }
     if (ending === 'rehearse') {
       const replaced = tables.map(({ writer }) => writer.table.id);

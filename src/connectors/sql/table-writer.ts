@@ -4,6 +4,7 @@
  *
  * The numbers in parentheses refer to the protocol in `table-destination.ts`.
  */
+import { isFault } from '../../core/index.ts';
 import { ALL_ROWS, type SinkSpec } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import type { DeliveryBatch, Rejection } from '../destination.ts';
@@ -203,6 +204,18 @@ export class TableWriter {
   /** The error with which a sink that `rejectsNothing` fails the job. */
   failureOf(batch: DeliveryBatch, rejections: readonly Rejection[]): Error {
     return withViewMoved(changeRejected(this.context, batch, rejections), this.context, batch.from);
+  }
+
+  /** Runs statements over this table alone, so that a missing privilege is blamed on it. */
+  async blaming<T>({ from }: Pick<DeliveryBatch, 'from'>, work: () => Promise<T>): Promise<T> {
+    try {
+      return await work();
+    } catch (error) {
+      if (!isFault(error, 'CONNECTOR_FAILED') || !this.table.isDenial?.(error)) throw error;
+      // A connection that several tables share has the URL of the first.
+      const denial = failed(this.context, String(error.parameters.problem), error.cause);
+      throw withViewMoved(denial, this.context, from);
+    }
   }
 
   /** Call it after each commit. */

@@ -1,9 +1,9 @@
 /**
- * Keeps the other results of a job current if the table of one view rejects a row or is gone.
+ * Keeps the other results of a job current if the table of one view rejects a row, is gone or may no longer be written.
  *
  * The engine's tables commit together, so none can be left out. The failure therefore asks for a rebuild
  * (`job/wider-types.ts`) that gives the view to the server. That creates a missing table, and reports one
- * that rejects rows as stale.
+ * that it cannot write as stale.
  */
 import { Fault } from '../../core/index.ts';
 import { ownsRows, type SinkSpec, sinkSpecs, viewsOf } from '../../job/index.ts';

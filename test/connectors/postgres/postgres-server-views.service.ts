@@ -243,6 +243,34 @@ serialTest('a job that fails during an update continues as the new version', asy
   await shop.place.done(t, ['stop', 'racing']);
 });
 
+serialTest("a revoked privilege, or a table of the user's, affects only its view", async (t) => {
+  const own = `CREATE TABLE live_sales (LIKE sales, PRIMARY KEY (city));
+    CREATE ROLE warden LOGIN REPLICATION PASSWORD '${PASSWORD}'; GRANT CREATE ON DATABASE postgres TO warden;
+    GRANT ALL ON SCHEMA revoked TO warden; GRANT ALL ON ALL TABLES IN SCHEMA revoked TO warden;
+    ALTER TABLE orders OWNER TO warden; ALTER TABLE stores OWNER TO warden`;
+  const shop = await ViewShop.create(t, server, 'revoked', own);
+  const url = (name: string) => `'${shop.url(name)}&user=warden'`;
+  const copies = ['baskets', 'sales', 'paid'].map(
+    (view) => `COPY (FROM ${url(view)}) TO ${url(`live_${view}`)};`,
+  );
+  const running = shop.start(shop.script(copies.join('\n')));
+  const baskets = 'SELECT status, total, items FROM orders';
+  await shop.untilEqual(running, 'live_baskets', baskets);
+
+  await shop.sql('REVOKE ALL ON live_paid FROM warden; UPDATE orders SET total = 7 WHERE id = 2');
+  await shop.untilSaid(running, /live_paid is stale.*permission denied/);
+  await shop.untilEqual(running, 'live_sales', 'TABLE sales');
+  await shop.sql(`ALTER TABLE live_sales ADD CONSTRAINT modest CHECK (revenue < 100);
+    GRANT ALL ON live_paid TO warden; UPDATE orders SET total = 500 WHERE id = 1`);
+  await shop.untilSaid(running, /live_sales is stale.*modest/);
+  await shop.untilEqual(running, 'live_baskets', baskets);
+
+  await shop.sql('ALTER TABLE live_sales DROP CONSTRAINT modest; DELETE FROM orders WHERE id = 4');
+  for (const view of ['sales', 'paid'])
+    await shop.untilEqual(running, `live_${view}`, `TABLE ${view}`);
+  t.deepEqual(announced(running.stderr()), ['paid', 'sales']);
+});
+
 serialTest('an update moves a view to the engine and back, until the table is taken', async (t) => {
   const shop = await ViewShop.create(t, server, 'edited');
   const running = shop.start(shop.copying(['sales'], '--refresh', 'server'));

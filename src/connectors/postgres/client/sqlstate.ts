@@ -9,6 +9,8 @@ export interface ServerError {
   readonly isOfValue: boolean;
 }
 
+export const INSUFFICIENT_PRIVILEGE = '42501';
+
 /** Connection exceptions, which is all that a pooler reports, and a server that is starting or stopping. */
 const DISCONNECTED = /^(?:08|57P0[1-3])/;
 /** A statement or a transaction was cancelled for taking too long. */

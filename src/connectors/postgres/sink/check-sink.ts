@@ -48,7 +48,7 @@ import { hasHashedKey } from './long-keys.ts';
 import { mirrorFacts } from './mirror-table.ts';
 import { isOwnTable, mayAlterOwn } from './own-table.ts';
 import { hasOwnKey } from './reshape-table.ts';
-import { inspectAtSubmission, isExact } from './table-inspection.ts';
+import { inspectAtSubmission, isExact, mayBeStale } from './table-inspection.ts';
 import { viewTypeProblems } from './view-types.ts';
 
 type Context = CheckContext<SinkOptions, SinkSpec>;
@@ -88,11 +88,13 @@ export async function checkSink(context: Context): Promise<CheckedTarget> {
     const system = await systemIdentity(connection);
     if (context.spec.isServerView) return { ...target, database, system };
     const { resultView } = context.spec;
-    const isOwn = isOwnTable(found.table);
+    const fitsServer =
+      resultView?.database === database &&
+      (await problemForServer(context, connection, found.table)) === null;
     const ofView = resultView && {
       viewTypes: typesOfView(resultView, database),
       portableViewTypes: portableTypesOfView(resultView),
-      ...(resultView.database === database && isOwn && { fitsServer: true as const }),
+      ...(fitsServer && { fitsServer: true as const }),
     };
     const ofKey = hasNullableKey(context) && { hasNullableKey: true as const };
     return { ...target, ...declaredColumns(context.spec), ...ofView, ...ofKey, database, system };
@@ -134,14 +136,16 @@ async function checkTarget(
   const may = (privilege: string): Promise<boolean> =>
     holds(connection, 'has_table_privilege($1::oid, $2)', [table.oid, privilege]);
   const deletesRows = isExact(context.spec);
-  if (deletesRows && !(await may('DELETE'))) {
+  if (deletesRows && !mayBeStale(context) && !(await may('DELETE'))) {
     throw failed(context, 'the user lacks the DELETE privilege on the table; grant it');
   }
   // The present rows, and the job that wrote them, matter only to a sink that may replace or repeat them.
   const mayRepeat = context.takesQueryResults || isTemporaryNode(context.env);
   const checksRows = deletesRows || (mayRepeat && (await may('SELECT')));
   if (!checksRows) return { schema, ...findings };
-  const hasRows = await rowsSatisfy(connection, `EXISTS (SELECT FROM ${quoteTable(table)})`);
+  const isHidden = mayBeStale(context) && !(await may('SELECT'));
+  const hasRows =
+    isHidden || (await rowsSatisfy(connection, `EXISTS (SELECT FROM ${quoteTable(table)})`));
   if (progress === null) return { schema, hasRows, ...findings };
   const names = { id: quoteTable(table), progress: quoteTable(progress) };
   const owner = await findOwner(names, connection);
@@ -212,8 +216,12 @@ async function findingsAbout(
   connection: Connection,
   table: TableDefinition,
 ): Promise<Findings> {
-  await checkWritePrivileges(context, connection, table);
-  if (context.spec.isServerView) return findingsForServer(context, connection, table);
+  if (!mayBeStale(context)) await checkWritePrivileges(context, connection, table);
+  if (context.spec.isServerView) {
+    const problem = await problemForServer(context, connection, table);
+    if (problem !== null) throw failed(context, problem);
+    return inspectAtSubmission(context, connection, table);
+  }
   const shape = await checkShape(context, connection, table);
   const inspected = await inspectAtSubmission(context, connection, table);
   const { resultView } = context.spec;
@@ -226,18 +234,15 @@ async function findingsAbout(
 }
 
 /** The refresh gives the job's own table the view's shape, so only a table of the user's has to fit. */
-async function findingsForServer(
+async function problemForServer(
   context: Context,
   connection: Connection,
-  table: TableDefinition,
-): Promise<Findings> {
+  table: TableDefinition | null,
+): Promise<string | null> {
+  if (table === null || isOwnTable(table)) return null;
   const { schema, name } = present(context.spec.resultView, 'the table of a view knows that view');
   const view = await findDefinition(connection, { schema, table: name });
-  if (view !== null && !isOwnTable(table)) {
-    const problem = await tableProblem(connection, view.oid, table);
-    if (problem !== null) throw failed(context, problem);
-  }
-  return inspectAtSubmission(context, connection, table);
+  return view === null ? null : tableProblem(connection, view.oid, table);
 }
 
 function repeatGuardOf(

@@ -22,6 +22,7 @@ import { PROGRESS_TABLE } from '../../sql/table-settings.ts';
 import type { Row } from '../../types/row.ts';
 import { quoteTable } from '../client/address.ts';
 import { type Connection, serverError } from '../client/connection.ts';
+import { INSUFFICIENT_PRIVILEGE } from '../client/sqlstate.ts';
 import { advanceProgress } from './advance-progress.ts';
 import type { Alterations } from './alterations.ts';
 import { changesFor } from './column-changes.ts';
@@ -124,6 +125,10 @@ export class PostgresTable implements SqlTable {
       throwRejection(error);
     });
     await this.query('ROLLBACK');
+  }
+
+  isDenial(error: unknown): boolean {
+    return serverError(error)?.code === INSUFFICIENT_PRIVILEGE;
   }
 
   async inspect(): Promise<void> {

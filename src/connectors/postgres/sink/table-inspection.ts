@@ -32,6 +32,11 @@ export function isExact({ apply, isMaintained }: SinkSpec): boolean {
   return apply === true || isMaintained === true;
 }
 
+/** A rebuild accepts a table that the server may not write. The job reports it as stale, and its other views continue. */
+export function mayBeStale({ spec, isRebuild }: CheckContext<unknown, SinkSpec>): boolean {
+  return spec.isServerView === true && isRebuild === true;
+}
+
 export async function inspectAtSubmission(
   context: CheckContext<unknown, SinkSpec>,
   connection: Connection,
@@ -47,7 +52,7 @@ export async function inspectAtSubmission(
   const notes = writing.isExact ? [] : objectNotes(objects);
   for (const note of notes) context.note(`warning: in ${context.url}, ${note}`);
   const undeletable =
-    obstacles.length === 0 ? await whyUndeletable(connection, table, objects) : null;
+    obstacles.length === 0 ? await whyUndeletable(context, connection, table, objects) : null;
   return {
     ...(obstacles.length > 0 && { obstacles }),
     ...(undeletable !== null && { deletionProblem: undeletable }),
@@ -85,11 +90,13 @@ function writingOf(context: Context, others: readonly TableName[]): Writing {
 
 /** Why the table's rows cannot be replaced; null if nothing shows that. */
 async function whyUndeletable(
+  context: CheckContext<unknown, SinkSpec>,
   connection: Connection,
   table: TableDefinition,
   objects: TableObjects,
 ): Promise<string | null> {
-  if (!(await holds(connection, "has_table_privilege($1::oid, 'DELETE')", [table.oid])))
+  const mayDelete = await holds(connection, "has_table_privilege($1::oid, 'DELETE')", [table.oid]);
+  if (!mayDelete && !mayBeStale(context))
     return 'the user lacks the DELETE privilege on the table; grant it';
   const mayRead = await holds(connection, "has_table_privilege($1::oid, 'SELECT')", [table.oid]);
   return deletionProblem(objects) ?? (mayRead ? inheritedRowsProblem(connection, table) : null);
