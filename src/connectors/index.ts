@@ -32,6 +32,7 @@ export {
   textWithoutAccess,
   withAccessOf,
   withoutAccess,
+  withUnaddressedVariables,
 } from './endpoints/access.ts';
 export {
   acknowledge,

@@ -3,7 +3,11 @@ import test from 'ava';
 import { tagConnectors, withoutAccess } from '../../src/connectors/index.ts';
 import { fault } from '../../src/core/index.ts';
 import { INLINE_QUERY, type JobSpec, parseJobFile, specFingerprint } from '../../src/job/index.ts';
-import { findMoves, type Moves } from '../../src/job-manager/update/moved-endpoints.ts';
+import {
+  findMoves,
+  type Moves,
+  strangeVariables,
+} from '../../src/job-manager/update/moved-endpoints.ts';
 
 function jobOf(sources: readonly string[], sink = 'kafka://a/out'): JobSpec {
   const job = {
@@ -135,4 +139,19 @@ test('an update refuses a login that does not work, unless the server is down', 
     t.not((await update(url, login, [down, down])).spec, null);
   }
   t.not((await update('kafka://a/t', 'onGap=skip', [rejected])).spec, null);
+});
+
+test("a script's variable may change only together with a source or sink", (t) => {
+  const isStrange = (values: [string, string], urls: [string, string]): boolean => {
+    const [before, now] = values.map((KAFKA, i) => {
+      const job = jobOf([urls[i]], 'out.jsonl');
+      return { ...job, stages: [{ ...job.stages[0], run: 'job.py', env: { KAFKA } }] };
+    });
+    return strangeVariables([before, now], [before, now]).length > 0;
+  };
+  t.false(isStrange(['kafka://a', 'kafka://b'], ['kafka://a/t', 'kafka://b/t']));
+  t.false(isStrange(['kafka://a/t', 'kafka://b/t?tls=true'], ['kafka://a/t', 'kafka://b/t']));
+  t.false(isStrange(['kafka://c', 'kafka://c'], ['kafka://a/t', 'kafka://b/t']));
+  t.true(isStrange(['kafka://a', 'kafka://b'], ['kafka://a/t', 'kafka://a/t']));
+  t.true(isStrange(['kafka://a', 'kafka://b'], ['kafka://aa/t', 'kafka://bb/t']));
 });

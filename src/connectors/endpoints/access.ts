@@ -164,12 +164,17 @@ function endpointWithoutAccess<Spec extends Endpoint>(role: EndpointRole, endpoi
 }
 
 function queryWithoutAccess(stage: StageSpec): StageSpec {
+  return { ...withUnaddressedVariables(stage), args: stage.args.map(textWithoutAccess) };
+}
+
+/** The stage without the access in the URLs that its variables hold. */
+export function withUnaddressedVariables(stage: StageSpec): StageSpec {
   const variables = Object.entries(stage.env).map(([name, value]) => [
     name,
     // A URL that ends with its hosts would have them as its subject.
     textWithoutAccess(URL_WITHOUT_PATH.test(value) ? `${value}/` : value),
   ]);
-  return { ...stage, args: stage.args.map(textWithoutAccess), env: Object.fromEntries(variables) };
+  return { ...stage, env: Object.fromEntries(variables) };
 }
 
 /** Text, such as a script, without the access in the URLs that it spells out. */

@@ -1,5 +1,9 @@
 /** Finds out which sources and sinks a command reaches differently than its job does (`update/moved-endpoints.ts`). */
-import { recognizeEndpoint, withoutAccess } from '../../connectors/index.ts';
+import {
+  recognizeEndpoint,
+  withoutAccess,
+  withUnaddressedVariables,
+} from '../../connectors/index.ts';
 import { Fault, isFault } from '../../core/index.ts';
 import {
   type JobPlan,
@@ -12,20 +16,50 @@ import type { Command } from '../decide/command.ts';
 import { copyPackage } from '../package/job-package.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
 import { openJob } from '../resolve/resolve-job.ts';
-import { findMoves, type Moves, NO_MOVES, type Recognize } from '../update/moved-endpoints.ts';
+import {
+  findMoves,
+  type Moves,
+  NO_MOVES,
+  type Recognize,
+  strangeVariables,
+} from '../update/moved-endpoints.ts';
+import { readWritten } from '../update/written-job.ts';
 import type { InspectOptions } from './options.ts';
 import { stageUploadedFiles } from './staged-files.ts';
 
-/** Whether two written jobs differ at most in how they reach their sources and sinks. */
+/** Whether two written jobs may differ only in how they reach their sources and sinks. `inspectMoves` confirms that. */
 export function differInAccess(spec: JobSpec, other: JobSpec): boolean {
-  return specFingerprint(withoutAccess(spec)) === specFingerprint(withoutAccess(other));
+  const fingerprintOf = (job: JobSpec): string =>
+    specFingerprint(withoutAccess({ ...job, stages: job.stages.map(withUnaddressedVariables) }));
+  return fingerprintOf(spec) === fingerprintOf(other);
 }
 
-/** Loads the code, because a script may compute its URLs. @throws what a connector's check throws */
+interface Edited {
+  readonly plan: JobPlan;
+  readonly written: JobSpec;
+}
+
+/** @throws what a connector's check throws */
 export async function inspectMoves(
   options: InspectOptions,
   command: Command,
-  { plan, written }: { readonly plan: JobPlan; readonly written: JobSpec },
+  { plan, written }: Edited,
+): Promise<Moves> {
+  const moves = await movesOfEndpoints(options, command, { plan, written });
+  // Only an update may give a script any other variable.
+  if (command.verb !== 'run') return moves;
+  const before = await readWritten(options.fs, options.known.find(plan.id));
+  if (before === null) return moves;
+  const moved = moves.spec ?? plan.spec;
+  const variables = strangeVariables([before.spec, written], [plan.spec, moved]);
+  return { ...moves, strangers: [...moves.strangers, ...variables] };
+}
+
+/** Loads the code, because a script may compute its URLs. */
+async function movesOfEndpoints(
+  options: InspectOptions,
+  command: Command,
+  { plan, written }: Edited,
 ): Promise<Moves> {
   const { id, spec: stored } = plan;
   const { dataFormat, uploads } = stored;

@@ -10,6 +10,7 @@
  * 2. Other options need no connection, so they can be edited while the server is down. But a wrong
  *    login would end a running job, so an update tries a new one if the server is up.
  * 3. A followed view moves together with all of its base tables. If that fails, nothing moves.
+ * 4. A script may use a variable for anything, so a run may change one only together with a source or sink.
  */
 import {
   addressOf,
@@ -21,6 +22,7 @@ import {
 } from '../../connectors/index.ts';
 import { isFault } from '../../core/index.ts';
 import {
+  isQuery,
   isReadInTwoWays,
   type JobSpec,
   type SinkSpec,
@@ -77,6 +79,38 @@ export async function findMoves(
   );
   if (spec === null || !(sources.hasMoved || sinks.hasMoved)) return { ...NO_MOVES, strangers };
   return { spec, strangers, notes: [...new Set([...sources.notes, ...sinks.notes])] };
+}
+
+/**
+ * A clause for each changed variable of a script that is not the start of a moved URL (4).
+ * @param written the job as the user wrote it, before and now
+ * @param stored the stored job, before and after its moves
+ */
+export function strangeVariables(
+  [before, now]: readonly [JobSpec, JobSpec],
+  stored: readonly [JobSpec, JobSpec],
+): string[] {
+  const [oldUrls, newUrls] = stored.map((spec) =>
+    [...spec.sources, ...sinkSpecs(spec)].map(({ file }) => file),
+  );
+  const hasMoved = (from: string, to: string): boolean =>
+    oldUrls.some((url, i) => isBelow(url, from) && isBelow(newUrls[i], to));
+  const clauses: string[] = [];
+  for (const [i, { run, env }] of now.stages.entries()) {
+    for (const [name, value] of isQuery(run) ? [] : Object.entries(env)) {
+      const old = before.stages.at(i)?.env[name] ?? value;
+      if (old !== value && !hasMoved(old, value))
+        clauses.push(
+          `the variable ${name} is not the address of a source or sink, so only \`rainstorm update\` can change it`,
+        );
+    }
+  }
+  return clauses;
+}
+
+function isBelow(url: string, start: string): boolean {
+  const [base] = start.split('?');
+  return `${url}/`.startsWith(base.endsWith('/') ? base : `${base}/`);
 }
 
 interface Moved<Spec> {

@@ -24,6 +24,8 @@ import { withWrittenArguments } from '../package/default-arguments.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
 import { readingSources } from '../streams/source-readers.ts';
 
+const UPDATABLE = 'a change that `rainstorm update` can apply';
+
 /** `url` has the settings of files that a URL declares, such as `?delimiter=;`. Earlier releases did not store it. */
 type Parsing = DescribedSource['options'] & { readonly url?: object | undefined };
 
@@ -76,8 +78,11 @@ export async function readWritten(
 /** The first parameter in which two written jobs differ, or else their first such setting. */
 export function differenceOfJobs(before: JobSpec, now: JobSpec): string | null {
   const parameter = differingSetting(parametersOf(before), parametersOf(now));
-  if (parameter === null) return differingSetting(before, now);
-  return `--param ${parameter}, a change that \`rainstorm update\` can apply`;
+  if (parameter !== null) return `--param ${parameter}, ${UPDATABLE}`;
+  const setting = differingSetting(before, now);
+  const stages = before.stages.map((stage, i) => ({ ...stage, env: now.stages.at(i)?.env }));
+  const isOfVariables = setting !== null && differingSetting({ ...before, stages }, now) === null;
+  return isOfVariables ? `${setting}, ${UPDATABLE}` : setting;
 }
 
 function parametersOf({ stages }: JobSpec): object {

@@ -125,6 +125,35 @@ kafkaTest('an update gives a query another address in a variable', async (t, kaf
   t.like(JSON.parse(place.lines('variable.jsonl')[1]), { after: { n: 3 } });
 });
 
+kafkaTest('a script resumes with another address in a variable', async (t, kafka) => {
+  const { broker, client, place } = kafka;
+  await client.create('scripted', 1);
+  place.write(
+    'scripted.py',
+    `import os, rainstorm
+orders = rainstorm.jsonl(os.environ['KAFKA'] + '/scripted', follow=True)
+@orders.aggregate(emit='each')
+def count(order, n=0):
+    return n + 1
+orders.to('scripted.jsonl')
+rainstorm.run()
+`,
+  );
+  const jobAt = (host: string, other = 'a'): string[] => [
+    ...['run', 'scripted.py', '--env', `KAFKA=kafka://${host}:${broker.port}`],
+    ...['--env', `OTHER=kafka://${other}`],
+  ];
+  for (const [i, host] of ['127.0.0.1', 'localhost'].entries()) {
+    await client.produce('scripted', [{ value: '{}' }]);
+    const running = follow(t, place, jobAt(host));
+    await place.untilLines(i + 1, 'scripted.jsonl');
+    await running.suspend();
+  }
+  t.deepEqual(place.lines('scripted.jsonl'), ['{"count": 1}', '{"count": 2}']);
+  const { stderr } = await place.run(jobAt('localhost', 'b'));
+  t.regex(oneLine(stderr), /the variable OTHER is not the address of a source or sink/);
+});
+
 kafkaTest('a wider pattern gets no advice that would read a topic twice', async (t, kafka) => {
   const { client, place, url } = kafka;
   await client.create('twice', 1);
