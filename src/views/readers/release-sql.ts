@@ -193,7 +193,7 @@ const CONVERT_TABLES = `-- Convert the columns. The rows stay, and so do the rea
   END LOOP;`;
 
 /** The catalog does not show which tables a function reads, so it may be any. */
-const DROP_PUBLICATIONS = `-- Drop the publications of the jobs that compute views from these views' tables.
+const DROP_PUBLICATIONS = `-- Drop the publications of the jobs that compute views or queries from these views' tables.
   FOR result IN WITH RECURSIVE used (catalog, id) AS (
       SELECT 'pg_class'::regclass::oid, unnest(views)
       UNION SELECT found.* FROM used, LATERAL (
@@ -205,7 +205,7 @@ const DROP_PUBLICATIONS = `-- Drop the publications of the jobs that compute vie
     SELECT pubname, pg_has_role(pubowner, 'USAGE') AS is_ours, pubowner::regrole AS owner, pubupdate,
       claim, coalesce(${IS_LOCAL}, false) AS is_local
     FROM pg_publication p, LATERAL (SELECT ${PUBLICATION_CLAIM}) AS found (claim)
-    WHERE puballtables OR EXISTS (SELECT FROM pg_publication_rel, used WHERE prpubid = p.oid
+    WHERE puballtables OR (releases_all AND claim IS NOT NULL) OR EXISTS (SELECT FROM pg_publication_rel, used WHERE prpubid = p.oid
       AND (catalog = 'pg_proc'::regclass OR id = prrelid
         OR id IN (SELECT inhrelid FROM pg_inherits WHERE inhparent = prrelid)))
     ORDER BY is_local DESC
@@ -228,12 +228,13 @@ const DROP_PUBLICATIONS = `-- Drop the publications of the jobs that compute vie
     END IF;
   END LOOP;`;
 
-/** Without names, it releases all views that the database has when it runs. */
+/** Without names, it releases all views that the database has when it runs, and the queries over any tables. */
 export function releaseSql(views: readonly RelationName[]): string {
   return `-- Releases views from RainStorm until this transaction commits. It does nothing in a database without a job.
 DO $rainstorm$
 DECLARE
   views oid[] := ${views.length === 0 ? ALL_VIEWS : namedViews(views)};
+  releases_all boolean := ${views.length === 0};
   old_path text := current_setting('search_path');
   old_jit text := current_setting('jit');
   releases_copies boolean := coalesce(nullif(current_setting('${COPIES_SETTING}', true), ''), 'off');

@@ -32,6 +32,7 @@ import { ChangeStream } from './change-stream.ts';
 import { withRebuildRequest } from './lost-tables.ts';
 import { dueCopy, MigrationGap } from './migration-gap.ts';
 import { parseLsn } from './pgoutput.ts';
+import { asRelease } from './release-watch.ts';
 import { checkSlot, enableFailover, unpublishOthers, whenSlotIsFree } from './replication-slot.ts';
 import { takeSavedSlot } from './slot-handover.ts';
 import {
@@ -172,8 +173,10 @@ export class DatabaseSource implements Source {
     }
   }
 
-  #withRebuildRequest(error: unknown): Promise<unknown> {
-    return withRebuildRequest(error, this.#first, { hasStreamed: this.#hasStreamed });
+  async #withRebuildRequest(error: unknown): Promise<unknown> {
+    const { context, task } = this.#first;
+    const cause = await asRelease(error, context, task.plan);
+    return withRebuildRequest(cause, this.#first, { hasStreamed: this.#hasStreamed });
   }
 
   async #takeStep(first: number, most: number): Promise<SourceStep> {

@@ -4,7 +4,10 @@
  * A release drops the job's own publication, so the changes from then on are lost. If the user has named
  * the publication, it only converts the views' tables. Either calls for a rebuild, so a job refuses a
  * release unless a rebuild makes up for all changes.
+ *
+ * A query over plain tables takes part only if it loses nothing. Otherwise it makes no claim, and keeps its publication.
  */
+import { isFault } from '../../../core/index.ts';
 import {
   isPipe,
   isRepeatable,
@@ -23,18 +26,21 @@ import {
   type RelationName,
 } from '../../../views/index.ts';
 import { holds } from '../client/catalog.ts';
-import type { Connection } from '../client/connection.ts';
+import { Connection, serverError } from '../client/connection.ts';
 import { tableOf } from '../client/sink-table.ts';
 import { needsOnlyCurrentRows } from './need-of-history.ts';
 import { needsRebuild } from './queried-columns.ts';
 import { ownPublication, slotNamesOf } from './slot-names.ts';
+import type { SourceContext } from './source-options.ts';
 import type { SourceTable } from './source-table.ts';
 import { followedViews } from './view-watch.ts';
 
 type Job = Pick<JobPlan, 'id' | 'spec'>;
 
+const UNDEFINED_OBJECT = '42704';
+
 export class ReleaseWatch {
-  /** Null if the source serves no view. */
+  /** Null if a release must leave the source alone. */
   readonly claim: Claim | null;
   readonly #table: SourceTable;
   /** The URL of a followed view. */
@@ -45,7 +51,7 @@ export class ReleaseWatch {
   constructor(tables: readonly SourceTable[]) {
     const [table] = tables;
     const paths = followedViews(tables).map(({ view }) => view.path);
-    this.claim = paths.length === 0 ? null : claimOf(table.plan);
+    this.claim = paths.length === 0 ? claimOfQueries(table.plan) : claimOf(table.plan);
     this.#table = table;
     this.#url = paths.at(0)?.split('?')[0] ?? table.context.url;
     this.#resultTables = sinksOf(table.plan)
@@ -72,12 +78,8 @@ export class ReleaseWatch {
     // The publication may be that of an earlier release, or of the job before an edit.
     if (!this.#hasClaimed) await claimPublication(connection, publication, this.claim);
     this.#hasClaimed = true;
-    if (!this.#isReleasable) return;
-    const exists = 'EXISTS (SELECT FROM pg_publication WHERE pubname = $1)';
-    if (await holds(connection, exists, [publication])) return;
-    const problem =
-      "the job's publication has been dropped, as a migration does to release the view";
-    throw needsRebuild({ url: this.#url }, [[publication, 'dropped']], problem);
+    if (!this.#isReleasable || (await hasPublication(connection, publication))) return;
+    throw released(this.#url, publication);
   }
 
   async #checkResultTables(connection: Connection): Promise<void> {
@@ -86,6 +88,37 @@ export class ReleaseWatch {
     if (!(await hasReleasedTable(connection, this.#resultTables, id))) return;
     throw needsRebuild({ url: this.#url }, [[id, 'released']], 'a migration has released the view');
   }
+}
+
+/** The error to fail a query's source with. Its stream may miss the publication before the next check does. */
+export async function asRelease(
+  error: unknown,
+  context: SourceContext,
+  job: Job,
+): Promise<unknown> {
+  if (!isFault(error, 'CONNECTOR_FAILED') || serverError(error)?.code !== UNDEFINED_OBJECT)
+    return error;
+  if (context.options.publication !== undefined || claimOfQueries(job) === null) return error;
+  const publication = ownPublication(context);
+  const connection = await Connection.open(context);
+  const exists = await hasPublication(connection, publication).finally(() => connection.close());
+  return exists ? error : released(context.url, publication);
+}
+
+function hasPublication(connection: Connection, name: string): Promise<boolean> {
+  return holds(connection, 'EXISTS (SELECT FROM pg_publication WHERE pubname = $1)', [name]);
+}
+
+function released(url: string, publication: string): Error {
+  const problem = "the job's publication has been dropped, as a migration does to release it";
+  return needsRebuild({ url }, [[publication, 'dropped']], problem);
+}
+
+/** A file may have changed since the job read it, which would keep it from being rebuilt. */
+function claimOfQueries(job: Job): Claim | null {
+  const { queries, sources } = job.spec;
+  const readsOnlyTables = sources.every(({ connector }) => connector?.kind === 'postgres');
+  return queries !== undefined && readsOnlyTables && losesNothing(job) ? {} : null;
 }
 
 /** What a job tells a release about the views that the engine computes. */

@@ -96,7 +96,8 @@ export class DatabaseWatch {
       return await this.#checkTables(connection, before);
     } catch (error) {
       // The migration may have committed between the two checks.
-      if (isFault(error, 'CONNECTOR_FAILED')) await this.#checkViews(connection);
+      const hasUnpublished = this.#watches.some(([, watch]) => watch.hasUnpublished);
+      if (isFault(error, 'CONNECTOR_FAILED') && !hasUnpublished) await this.#checkViews(connection);
       throw error;
     }
   }
@@ -139,6 +140,8 @@ export class DatabaseWatch {
 }
 
 class TableWatch {
+  /** It has dropped the publication itself (3), which is no release. */
+  hasUnpublished = false;
   readonly #context: CheckedSource;
   readonly #watched: WatchedTable;
   readonly #warn: Warn;
@@ -293,6 +296,7 @@ class TableWatch {
     this.#brokenChecks += 1;
     if (this.#brokenChecks < BROKEN_CHECKS_MAX) return;
     await dropSlotAndPublication(this.#context, connection);
+    this.hasUnpublished = true;
     throw failed(this.#context, `stopped following, because ${found.problem}; then ${START_OVER}`);
   }
 }
