@@ -15,7 +15,6 @@ import {
   publishedName,
   publishedWarnings,
   type ResultWriter,
-  typesToRebuildWith,
   withObstacle,
 } from '../job-manager/index.ts';
 import { isResting, type JobView } from '../leader/index.ts';
@@ -32,7 +31,7 @@ import { type CopyNames, copyNames, earlierCopy, LocalCopy, withCopiedSink } fro
 import type { Flags } from './options.ts';
 import { Printer } from './printed-results.ts';
 import { commandAt } from './reach-words.ts';
-import { nextVersion, notesOf, obstacleOf, rebuild } from './rebuilding.ts';
+import { nextVersion, notesOf, obstacleOf, rebuild, rebuildInCluster } from './rebuilding.ts';
 import { type Retry, reportRetry, retriedText } from './retried.ts';
 
 const RETRY_MS = 500;
@@ -146,6 +145,13 @@ export async function followInCluster(followed: Followed, first: string): Promis
   };
   const printer = new Printer(io, flags.format);
   const shownNotes = new Set(followed.notes);
+  let ownFingerprint: string | undefined;
+  const rebuildOf: Progressed['rebuildOf'] = (service, { first, view }, signal) => {
+    ownFingerprint ??= first.fingerprint;
+    const maySubmit = resubmit !== undefined && view.fingerprint === ownFingerprint;
+    const mayWait = !isResting(first.state) && obstacle === undefined;
+    return rebuildInCluster(service, view, { io, signal, maySubmit, mayWait });
+  };
   for (;;) {
     const since = io.clock.now();
     try {
@@ -153,6 +159,7 @@ export async function followInCluster(followed: Followed, first: string): Promis
         startedAt,
         meet,
         printer,
+        rebuildOf,
       });
       if (typeof outcome === 'number') return outcome;
       if ('state' in outcome) {
@@ -191,6 +198,12 @@ function isLoss(error: unknown): boolean {
 interface Progressed {
   readonly startedAt: number;
   readonly printer: Printer;
+  /** What follows a job that has ended, given how the command first and last saw it. */
+  readonly rebuildOf: (
+    service: Service,
+    seen: { readonly first: JobView; readonly view: JobView },
+    signal: AbortSignal,
+  ) => Promise<WiderTypes | JobView | undefined>;
   /** Takes the addresses of other nodes, any of which can go on when this one dies. */
   readonly meet: (members: readonly string[]) => void;
 }
@@ -201,9 +214,9 @@ async function livingMembers(cluster: ClusterService): Promise<string[]> {
 }
 
 async function followOnce(
-  { target, io, flags, copy = null, resubmit, obstacle }: Followed,
+  { target, io, flags, copy = null, obstacle }: Followed,
   job: string,
-  { startedAt, meet, printer }: Progressed,
+  { startedAt, meet, printer, rebuildOf }: Progressed,
 ): Promise<ExitCode | WiderTypes | JobView> {
   const reached = await reachNode(target);
   const { service, cluster, close } = reached;
@@ -235,7 +248,7 @@ async function followOnce(
     if (isPrinted) io.closed.addEventListener('abort', () => left.abort(), { once: true });
     const view = await Promise.race([following.watch(first.job, left.signal), broken.promise]);
     const version = following.isOutdated(view) ? view : await nextVersion(service, view, io);
-    const next = version ?? (resubmit && (await typesToRebuildWith(fs, plan, view)));
+    const next = version ?? (await rebuildOf(service, { first, view }, left.signal));
     if (next) return next;
     const hasEnded = view.state === 'finished' || view.state === 'stopped';
     if (!left.signal.aborted) await printing?.finish(hasEnded);

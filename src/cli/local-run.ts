@@ -7,6 +7,7 @@
  * L4  A query that needs wider types is submitted again, which rebuilds it, and the run continues
  *     with the new job. That has the settings which `rainstorm update` has given the old one.
  * L5  It also continues with a new version that `rainstorm update` has started, or with other sinks.
+ * L6  If an update overtakes a request for a rebuild, the job is resumed, and its new code may ask again.
  */
 
 import { fstatSync } from 'node:fs';
@@ -41,6 +42,7 @@ import {
   acknowledgeJob,
   describeClient,
   type FileDestination,
+  hasOvertakenRequest,
   openResults,
   type ResultWriter,
   readWritten,
@@ -82,10 +84,11 @@ interface Place {
   readonly following: Following;
 }
 
-/** The end of the run, or how it continues (L4, L5). */
+/** The end of the run, or how it continues (L4, L5, L6). */
 type Outcome =
   | { readonly kind: 'exit'; readonly code: ExitCode }
   | { readonly kind: 'rebuild'; readonly types: WiderTypes }
+  | { readonly kind: 'resume' }
   | { readonly kind: 'new-version'; readonly job: string };
 
 export class LocalRun {
@@ -139,11 +142,16 @@ export class LocalRun {
         this.#mayRebuild = this.#retry === null;
         continue;
       }
-      const { job } = submitted;
-      const submit = () => this.#submitAgain(service, job, fingerprint);
+      const job: string = submitted.job;
+      const submit = (): Promise<Submitted> => this.#submitAgain(service, job, fingerprint);
+      if (outcome.kind === 'resume') {
+        submitted = await submit();
+        continue;
+      }
       const next = await rebuild(submit, outcome.types, this.#printer, this.#io, shownNotes);
       submitted = next.submitted;
-      this.#mayRebuild = next.isRebuilt;
+      const { code } = await service.spec(submitted.job);
+      this.#mayRebuild = next.isRebuilt || code?.id !== this.#stored.code?.id; // (L6)
     }
   }
 
@@ -236,6 +244,8 @@ export class LocalRun {
     const plan = planJob(job, this.#stored);
     const wider = mayRebuild ? await typesToRebuildWith(service.fs, plan, view) : null;
     if (wider !== null) return { kind: 'rebuild', types: wider };
+    if (mayRebuild && (await hasOvertakenRequest(service.fs, plan, view)))
+      return { kind: 'resume' };
     await results.finish(view.state === 'finished' || view.state === 'stopped');
     const { env, clock } = this.#io;
     await acknowledgeJob({ fs: service.fs, plan, view }, { env, clock, log: silentLog });

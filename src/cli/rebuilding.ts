@@ -1,9 +1,16 @@
 import type { Service, Submitted } from '../api/index.ts';
-import type { WiderTypes } from '../job/index.ts';
+import { sleep } from '../core/index.ts';
+import { planJob, type WiderTypes } from '../job/index.ts';
+import { hasOvertakenRequest, typesToRebuildWith } from '../job-manager/index.ts';
 import { isResting, type JobView } from '../leader/index.ts';
+import { clusterFiles } from './cluster-files.ts';
 import { visible, visibleLines } from './format/index.ts';
 import { type Io, inform, write } from './io.ts';
 import type { Printer } from './printed-results.ts';
+
+/** How long a command waits for a cluster to begin a rebuild, which it may refuse. */
+const REBUILD_WAIT_MS = 30_000;
+const REBUILD_POLL_MS = 200;
 
 /**
  * Submits a job again that has asked for wider types.
@@ -35,6 +42,42 @@ export async function rebuild(
     await write(io.stderr, `${visibleLines(note)}\n`);
   }
   return { submitted, isRebuilt };
+}
+
+interface Watcher {
+  readonly io: Io;
+  readonly signal: AbortSignal;
+  /** The command has submitted the job, whose settings are still the same. */
+  readonly maySubmit: boolean;
+  /** The job has just failed, and no rebuild has been refused. */
+  readonly mayWait: boolean;
+}
+
+/**
+ * What follows a cluster's job that has ended: the types with which the command submits it again, or the version
+ * with which the cluster rebuilds it. After an update, only the cluster is sure to have the job's code and settings.
+ */
+export async function rebuildInCluster(
+  service: Service,
+  ended: JobView,
+  { io, signal, maySubmit, mayWait }: Watcher,
+): Promise<WiderTypes | JobView | undefined> {
+  if (ended.state !== 'failed') return undefined;
+  const spec = await service.spec(ended.job);
+  const [fs, plan] = [clusterFiles(service), planJob(ended.job, spec)];
+  const wider = await typesToRebuildWith(fs, plan, ended);
+  if (wider === null && !(await hasOvertakenRequest(fs, plan, ended))) return undefined;
+  const isFollowed = spec.sources.some(({ follow }) => follow);
+  if (wider !== null && maySubmit && (spec.code === undefined || !isFollowed)) return wider;
+  const until = io.clock.now() + REBUILD_WAIT_MS;
+  while (isFollowed && mayWait && !signal.aborted && io.clock.now() < until) {
+    const version = await nextVersion(service, ended, io);
+    if (version !== undefined) return version;
+    const now = await service.job(ended.job);
+    if (now.endedAt !== ended.endedAt) return now; // the cluster has resumed it
+    await sleep(io.clock, REBUILD_POLL_MS, signal);
+  }
+  return undefined;
 }
 
 export function notesOf(submitted: Submitted): readonly string[] {

@@ -26,6 +26,7 @@ export { CLUSTER_SPEC_BYTES_MAX } from './resolve/check-spec.ts';
 export { FileDestination, type OutputFile, type ResultWriter } from './results/file-destination.ts';
 export { publishedName } from './results/hydfs-file.ts';
 export { openResults, publishedWarnings } from './results/open-results.ts';
+export { hasOvertakenRequest } from './runs/awaited-types.ts';
 export { typesToRebuildWith, withObstacle } from './runs/narrow-types.ts';
 export { checkSavepoint, savepointHeader } from './savepoints/savepoint-file.ts';
 export { acknowledgeJob } from './stored/acknowledge.ts';

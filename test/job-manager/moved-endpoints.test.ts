@@ -144,7 +144,7 @@ test('an update refuses a login that does not work, unless the server is down', 
 test("a script's variable may change only together with a source or sink", (t) => {
   const isStrange = (values: [string, string], urls: [string, string]): boolean => {
     const [before, now] = values.map((KAFKA, i) => {
-      const job = jobOf([urls[i]], 'out.jsonl');
+      const job = jobOf([urls[i]], 'kafka://z/out');
       return { ...job, stages: [{ ...job.stages[0], run: 'job.py', env: { KAFKA } }] };
     });
     return strangeVariables([before, now], [before, now]).length > 0;

@@ -1,7 +1,7 @@
 import test, { type ExecutionContext } from 'ava';
 import { restore, snapshot } from '../../src/control/snapshot.ts';
 import { supportedFeatures } from '../../src/job/index.ts';
-import { awaitedTypes } from '../../src/job-manager/runs/awaited-types.ts';
+import { awaitedTypes, hasOvertakenRequest } from '../../src/job-manager/runs/awaited-types.ts';
 import { AT_SAVEPOINT, endedAtSavepoint, wasReplaced } from '../../src/leader/index.ts';
 import { Cluster } from './helpers/cluster.ts';
 import { specOf } from './helpers/specs.ts';
@@ -60,4 +60,11 @@ test('a job awaits wider types by its cause, or by its reason if an earlier rele
   t.is(await awaited(request.problem, false), null);
   t.deepEqual(await awaited(request.problem), request);
   t.is(await awaited('the disk is full'), null);
+
+  const updated = { id: 'j', spec: { ...plan.spec, code: { id: 'new', revision: 2 } } };
+  const failure = (needsTypes: boolean) =>
+    ({ reason: '', cause: { kind: 'task-failed', needsTypes } }) as const;
+  t.true(await hasOvertakenRequest(files, updated, failure(true)));
+  t.false(await hasOvertakenRequest(files, updated, failure(false)));
+  t.false(await hasOvertakenRequest(files, plan, failure(true)));
 });

@@ -15,3 +15,18 @@ export async function awaitedTypes(
   if (last?.job !== id || last.code !== spec.code?.id) return null;
   return (cause.needsTypes ?? quotesRequest(job.reason, last)) ? last : null;
 }
+
+/**
+ * Whether a job has failed with a request that an update has overtaken. Only its new code can tell whether it
+ * still needs a rebuild, so it must be resumed.
+ */
+export async function hasOvertakenRequest(
+  fs: Pick<FileSystem, 'read'>,
+  { id, spec }: Pick<JobPlan, 'id' | 'spec'>,
+  job: EndedJob,
+): Promise<boolean> {
+  const cause = jobCause(job);
+  if (cause?.kind !== 'task-failed' || !cause.needsTypes) return false;
+  const last = (await readWiderTypes(fs, id)).at(-1);
+  return last?.job === id && last.code !== spec.code?.id;
+}

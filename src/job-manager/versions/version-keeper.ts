@@ -10,7 +10,8 @@
  * 3. A version that fails before that is never resumed, and one whose job has ended is cancelled.
  * 4. The replication slot of a replaced job or an abandoned version is dropped at once. Its record stays until the
  *    next edit or run.
- * 5. In a cluster, a followed query that needs wider types gets a new version of the same code.
+ * 5. In a cluster, a followed query that needs wider types gets a new version of the same code. If an update has overtaken
+ *    that request, the job is resumed instead.
  * 6. Cancelling cannot undo a transaction that has been sent. So `stop` waits until such a version has switched or
  *    failed, and then stops the job that has the tables. `stop --now` only warns.
  */
@@ -32,6 +33,7 @@ import { storeWarnings } from '../../worker/index.ts';
 import { readManifest } from '../package/job-package.ts';
 import { connectorHost, releaseJob } from '../resolve/external-systems.ts';
 import { isFollowed } from '../results/open-results.ts';
+import { hasOvertakenRequest } from '../runs/awaited-types.ts';
 import { forgetJob } from '../runs/forget-job.ts';
 import type { KnownJobs } from '../runs/known-jobs.ts';
 import { typesToRebuildWith } from '../runs/narrow-types.ts';
@@ -45,6 +47,8 @@ import { switchedTables, switchingVersion, switchProgress } from './switch-progr
 const POLL_MS = 100;
 /** The delay after a check has failed. */
 const RETRY_MS = 2000;
+/** A job whose failure is older was updated afterwards, and waits for the user to start it. */
+const OVERTAKEN_MS_MAX = 60_000;
 
 type InTurn = <T>(work: () => Promise<T>) => Promise<T>;
 
@@ -280,13 +284,16 @@ export class VersionKeeper {
 
   /** Starts a version with wider types, if `failed` has asked for them and no later version supersedes it. */
   async #widenIfNeeded(failed: JobView, plan: JobPlan): Promise<void> {
-    const { fs, known, widen } = this.#options;
+    const { fs, known, leader, clock, widen } = this.#options;
     const old = failed.isPending ? known.find(failed.replaces ?? '') : failed;
     const last = known.pending(old.job).at(-1);
     if (last !== undefined) {
       const isSuperseded = failed.isPending ? last.job !== failed.job : last.state !== 'failed';
       if (isSuperseded) return;
     }
+    const isRecent = clock.wall() - (failed.endedAt ?? 0) < OVERTAKEN_MS_MAX;
+    if (isRecent && !failed.isPending && (await hasOvertakenRequest(fs, plan, failed)))
+      return leader.resume(failed.job);
     if ((await typesToRebuildWith(fs, plan, failed)) === null) return;
     const written = await readWritten(fs, failed);
     if (!written) return;

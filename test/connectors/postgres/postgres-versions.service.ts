@@ -127,6 +127,9 @@ serialTest('a cluster rebuilds a query for wider types, attached or not', async 
   await until(() => /continues as|rebuilding/.test(attached.stderr()), {
     what: 'the run to follow',
   });
+  // The attached command knows neither the updated job's code nor its variables.
+  await place.done(t, ['update', 'most', '--env', 'REGION=eu', '--cluster', address]);
+  await widen('numeric(20)', '20000000000');
   await place.done(t, ['stop', 'most', '--cluster', address]);
   const { code, stderr } = await attached.ended;
   t.is(code, 0, stderr);

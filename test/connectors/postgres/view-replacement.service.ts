@@ -285,3 +285,59 @@ serialTest('a release is refused for a job that cannot be rebuilt', async (t) =>
   t.like(await views('nothing', '--release'), { code: 2, stdout: '' });
   t.like(await views('empty', '--script'), { code: 2, stdout: '' });
 });
+
+serialTest('a release lets a migration replace a key under a query over tables', async (t) => {
+  const shop = await ViewShop.create(t, server, 'queried', 'DROP VIEW paid CASCADE');
+  const query = (from: string) => `SELECT city, count(*) AS n FROM ${from} GROUP BY 1`;
+  const words = shop.script(`COPY (${query('@stores')}) TO @cities`);
+  const newKey = (before: string, key: string) =>
+    shop.sql(`${releaseSql([])}; ALTER TABLE stores DROP ${before}, ADD ${key} uuid;
+      UPDATE stores SET ${key} = gen_random_uuid(), city = city || '!';
+      ALTER TABLE stores ADD PRIMARY KEY (${key})`);
+  const running = shop.start(words);
+  await shop.untilEqual(running, 'cities', query('stores'));
+  await newKey('id', 'uid');
+  await shop.untilEqual(running, 'cities', query('stores'));
+
+  running.interrupt();
+  await running.ended;
+  await newKey('uid', 'code');
+  const resumed = shop.start(words);
+  await shop.untilEqual(resumed, 'cities', query('stores'));
+  await shop.sql("DELETE FROM stores WHERE city = 'Oslo!!'");
+  await shop.untilEqual(resumed, 'cities', query('stores'));
+  t.deepEqual(await shop.sql('TABLE cities'), ['Rome!!|1']);
+});
+
+serialTest('a release keeps the publication of a query that needs every change', async (t) => {
+  const shop = await ViewShop.create(t, server, 'logged');
+  const running = shop.start(
+    shop.script("COPY (FROM @stores) TO @copied; COPY (FROM @stores) TO 'changes.jsonl'"),
+  );
+  await shop.untilEqual(running, 'copied', 'TABLE stores');
+  await shop.sql(releaseSql([]));
+  const published = "SELECT 1 FROM pg_publication WHERE pubname LIKE 'rainstorm_logged%'";
+  t.deepEqual(await shop.sql(published), ['1']);
+});
+
+serialTest('a job that asks for a rebuild during an update continues', async (t) => {
+  const shop = await ViewShop.create(t, server, 'overtaken');
+  const running = shop.start(shop.copying(['sales', 'paid']));
+  await shop.untilEqual(running, 'live_sales', 'TABLE sales');
+  const commit = await server.begin('ALTER TABLE overtaken.live_sales ADD CHECK (revenue < 100)');
+  await shop.sql('UPDATE orders SET total = 500 WHERE id = 1');
+  const waits = "SELECT pid FROM pg_locks WHERE relation = 'live_sales'::regclass AND NOT granted";
+  await until(async () => (await shop.sql(waits)).length > 0, { what: 'the sink to wait' });
+  let isUpdated = false;
+  const updating = shop.place.run(['update', 'overtaken', '--env', 'REGION=eu']).then(() => {
+    isUpdated = true;
+  });
+  const status = async () => (await shop.place.run(['status', 'overtaken', '--json'])).stdout;
+  await until(async () => isUpdated || (await status()).includes('updating'), {
+    what: 'the update',
+  });
+  await commit();
+  await updating;
+  await shop.untilEqual(running, 'live_paid', 'TABLE paid');
+  t.regex(running.stderr(), /rebuilding/);
+});
