@@ -19,7 +19,8 @@ LAYERS = """
     graph agg runtime old_formats hosts _connection spark api __init__
 """.split()
 SQL_LAYERS = """
-    __init__ duckdb script meaning plan_inputs plan read translate uses compile infer declaring edit run parts api
+    __init__ duckdb script meaning plan_inputs plan_exchanges plan
+    read translate uses compile infer declaring edit run parts api
 """.split()
 
 

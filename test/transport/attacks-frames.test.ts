@@ -70,7 +70,7 @@ for (const [kind, factory] of factories) {
     const door = await openDoor(t, { secure: factory() });
     const ranges = [
       [0, 0],
-      [6, 9],
+      [90, 99],
       [9, 2],
       [2, 0],
       [0xffff, 0xffff],

@@ -107,11 +107,11 @@ test('one address of another machine cannot take every place', (t) => {
 test('another protocol version is refused with both ranges and both names', async (t) => {
   const { listener } = await door(t);
   const peer = await RawPeer.to(t, listener.address);
-  peer.say({ ...hello, versions: [6, 7] });
+  peer.say({ ...hello, versions: [90, 91] });
   const [goodbye] = await peer.until(1);
   t.like(goodbye, { kind: 'goodbye', fault: { code: 'PROTOCOL_VERSION' } });
   const said = goodbye.kind === 'goodbye' ? goodbye.fault?.message : '';
-  t.regex(said ?? '', /near supports 6 to 7 and .*far supports 1 to 5; run the same/);
+  t.regex(said ?? '', /near supports 90 to 91 and .*far supports 1 to 6; run the same/);
   const parameters = { release: '0.2.0+abc' };
   peer.say({ kind: 'goodbye', fault: { code: 'PROTOCOL_VERSION', message: '', parameters } });
   await peer.ended;
