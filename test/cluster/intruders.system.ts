@@ -93,7 +93,7 @@ test.serial('no handshake but the right one is answered by a running node', asyn
   }
   for (const versions of [
     [0, 0],
-    [6, 9],
+    [90, 99],
     [9, 3],
   ] as const) {
     const peer = await speaker(t, door, keyed());
