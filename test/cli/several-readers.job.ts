@@ -9,8 +9,8 @@ const USERS = 7;
 const PORTION = 400;
 /** So long that four lines make a range. The source task reads the start of each portion, and its readers the rest. */
 const LINE_BYTES = 17_000;
-/** The lines on which the first version of the script fails. */
-const BAD = [5, 250];
+/** The lines on which the first version of the script fails. Two readers retry them in any order, so their users differ. */
+const BAD = [5, 251];
 
 const JOB = `name: orders
 stages: [{ name: count, type: aggregate, run: orders.py, tasks: 2, tasksMax: 3 }]
