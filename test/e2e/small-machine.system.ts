@@ -1,10 +1,16 @@
 /** Queries in a cgroup of 512 MiB. */
-import { spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { memoryGroup, takeMemoryTurn, whyNoMemoryGroup } from '../helpers/memory-group.ts';
+import {
+  memoryGroup,
+  raiseMemoryLimit,
+  takeMemoryTurn,
+  whyNoMemoryGroup,
+} from '../helpers/memory-group.ts';
 import { oneLine } from '../helpers/one-line.ts';
 import { rainstormCommand } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
@@ -27,11 +33,21 @@ testUnless(
     await takeMemoryTurn(t);
     const cwd = scratch(t);
     const group = memoryGroup(t, 512 * 2 ** 20);
-    const run = (name: string, query: string) => {
+    const run = async (name: string, query: string, onOutput = (_: string): void => {}) => {
       writeFileSync(join(cwd, `${name}.sql`), query);
       const enter = ['-c', 'echo $$ > "$0/cgroup.procs" && exec "$@"', group];
       const command = [...rainstormCommand(), 'run', `${name}.sql`, '-o', `${name}.jsonl`];
-      return spawnSync('sh', [...enter, ...command], { cwd, encoding: 'utf8' });
+      const child = spawn('sh', [...enter, ...command], {
+        cwd,
+        stdio: ['ignore', 'ignore', 'pipe'],
+      });
+      let stderr = '';
+      child.stderr.on('data', (chunk) => {
+        stderr += chunk;
+        onOutput(stderr);
+      });
+      const [status] = await once(child, 'close');
+      return { status, stderr };
     };
     const clicks = Array.from({ length: PROFILES / CLICK_EVERY }, (_, i) => i * CLICK_EVERY);
     const lineOf = (k: number): string => `${JSON.stringify({ k, profile: profileOf(k) })}\n`;
@@ -41,7 +57,7 @@ testUnless(
       appendFileSync(join(cwd, 'profiles.jsonl'), lines.join(''));
     }
 
-    const joined = run(
+    const joined = await run(
       'joined',
       "SELECT k, profile FROM 'clicks.jsonl' JOIN 'profiles.jsonl' USING (k)",
     );
@@ -50,9 +66,14 @@ testUnless(
     const results = readFileSync(join(cwd, 'joined.jsonl'), 'utf8').split(/(?<=\n)/);
     t.deepEqual(results.sort(), clicks.map(lineOf).sort());
 
-    const refused = run(
+    // This query uses all that its node can spare, and the engine may exceed its own share meanwhile. The node
+    // reads its limit once, so the limit is raised after that, and only the refusal is tested.
+    const refused = await run(
       'refused',
       "SELECT length(string_agg(profile, '')) AS n FROM 'profiles.jsonl'",
+      (stderr) => {
+        if (stderr.includes('refused: ')) raiseMemoryLimit(group, 2 ** 30);
+      },
     );
     t.is(refused.status, 1, refused.stderr);
     t.regex(oneLine(refused.stderr), /needs a node with more than 640 MiB. This one has 512 MiB/);

@@ -75,3 +75,10 @@ export function memoryGroup(t: ExecutionContext, bytes: number): string {
   t.teardown(() => rmdirSync(group));
   return group;
 }
+
+/** Raises the limit of a group. That of memory with swap comes first, because it may not be the lower one. */
+export function raiseMemoryLimit(group: string, bytes: number): void {
+  for (const name of ['memory.memsw.limit_in_bytes', 'memory.limit_in_bytes', 'memory.max']) {
+    if (existsSync(join(group, name))) writeFileSync(join(group, name), String(bytes));
+  }
+}
