@@ -10,6 +10,11 @@ function queryScale(): number {
   return Math.max(1, Math.min(QUERY_SCALE, Math.floor(machineMemory() / MACHINE_BYTES_PER_STEP)));
 }
 
+/** A small machine has no room for large ranges, nor for the buffers that a source discards while it scans them. */
+export function hasRoomForRanges(): boolean {
+  return queryScale() > 1;
+}
+
 /** How many times the usual number of bytes may be on their way to the operator of `stage`. */
 export function windowScale(plan: JobPlan, stage: number): number {
   const spec = stageSpecOf(plan, stage);

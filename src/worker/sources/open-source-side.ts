@@ -26,6 +26,7 @@ import {
 import type { WalOutput } from '../../kernels/index.ts';
 import { ChannelPort, type PortEvents } from '../channels/output-port.ts';
 import { OutputSlots } from '../channels/output-slots.ts';
+import { hasRoomForRanges } from '../channels/window-scale.ts';
 import { decodeLogMeta } from '../commits/log-meta.ts';
 import { readAcknowledgement, storeAcknowledgement } from '../delivered/acknowledgement.ts';
 import { DeliveredWatch } from '../delivered/delivered-watch.ts';
@@ -227,7 +228,7 @@ async function openSourceAt(
     startScript: scriptStarter(context),
     warn,
     readers,
-    sendsLocalRanges: sendsLocalRanges(plan.spec, attempt.index),
+    sendsLocalRanges: sendsLocalRanges(plan.spec, attempt.index) && hasRoomForRanges(),
   });
   events.own(() => source.close());
   return { source, routes, outages, signal };
