@@ -1,7 +1,7 @@
 """Runs the TPC-H queries in five tasks while their tables change, and counts those whose state is spread.
 
 The tasks are real, but a model stands for the engine (`sql_model`), which kills them and moves their slots at random.
-DuckDB judges every committed result. Afterwards the slots are dealt evenly, and task N of each part counts as node N.
+DuckDB judges every committed result. Afterwards the slots are spread evenly, and task N of each part counts as node N.
 A query is *spread* if no node has more than 40% of the rows that its operators keep, and *small* if those are fewer
 than one for every hundred line items. The current rows of changing tables stay in the reading task, and do not count.
 """

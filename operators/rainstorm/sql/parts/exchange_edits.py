@@ -16,7 +16,7 @@ from .exchange_plans import ExchangePlans
 
 
 def problem_in_exchanges(running: Plan, transition: Transition) -> str | None:
-    """The end of a sentence about the query. None if the edit is possible."""
+    """Why the edit is refused, as a clause about the query. None if the edit is possible."""
     handover = transition.handover
     if not handover.is_over:
         return 'its old windows would have to finish in several stages'
