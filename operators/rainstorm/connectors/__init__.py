@@ -1,0 +1,55 @@
+"""Write a source or a sink that queries and jobs name by its URL.
+
+A connector is a module with a subclass of `Source`, of `Sink`, or of both, and a variable `connector` that lists them.
+Its name is the URL's scheme. This one, saved as `connectors/count.py` beside a job, serves `FROM 'count://3'`:
+
+    from rainstorm.connectors import Connector, Records, Source
+
+    class Count(Source):
+        def guarantee(self):
+            return 'exactly-once'
+
+        def read(self, position):
+            for n in range(position or 0, int(self.context.address.netloc)):
+                yield Records([{'n': n}], position=n + 1)
+
+    connector = Connector(source=Count)
+
+See `rainstorm help write-a-connector` for the guide.
+"""
+
+from __future__ import annotations
+
+from .batch import Batch
+from .columns import arrow_type, parse_type
+from .connector import Connector
+from .endpoint import Context, Option, Secret
+from .errors import ConfigError, ConnectorError, Fenced, RejectedRows, TemporaryError, Unavailable
+from .sink import BatchLimits, Sink, SinkInfo
+from .source import BadRecord, Change, Idle, Records, Source, SourceInfo, SplitEnd
+
+__all__ = [
+    'BadRecord',
+    'Batch',
+    'BatchLimits',
+    'Change',
+    'ConfigError',
+    'Connector',
+    'ConnectorError',
+    'Context',
+    'Fenced',
+    'Idle',
+    'Option',
+    'Records',
+    'RejectedRows',
+    'Secret',
+    'Sink',
+    'SinkInfo',
+    'Source',
+    'SourceInfo',
+    'SplitEnd',
+    'TemporaryError',
+    'Unavailable',
+    'arrow_type',
+    'parse_type',
+]

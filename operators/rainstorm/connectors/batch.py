@@ -1,0 +1,68 @@
+"""The results that a sink writes at once."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import cached_property
+from typing import Any
+
+from ..formats.values import JsonWriter
+from .columns import arrow_table, completed_columns
+
+
+class Batch:
+    """The net effect of some results. Apply `truncates`, then `deletes`, then `rows`, all in one transaction.
+
+    With a key, each key occurs at most once in `deletes` and `rows` together. A batch is never empty. RainStorm makes
+    the batches of a job, and the constructor is for tests.
+
+    Args:
+        number: 1 for the first batch of the writer `context.id`, and then one more each time.
+        rows: The rows to append or upsert, as dictionaries of Python values such as `Decimal` and `datetime`.
+        deletes: The keys to delete, as dictionaries of the key's columns. A key may be absent from the table.
+        truncates: Whether to delete all rows first.
+        columns: The types that the job declares.
+
+    Example:
+        >>> from rainstorm.connectors import Batch
+        >>> batch = Batch(1, [{'id': 7, 'name': 'tea'}], deletes=[{'id': 3}])
+        >>> batch.columns, batch.lines
+        ({'id': 'int64', 'name': 'string'}, [b'{"id": 7, "name": "tea"}'])
+    """
+
+    def __init__(
+        self,
+        number: int,
+        rows: Sequence[Any] = (),
+        deletes: Sequence[Mapping[str, Any]] = (),
+        truncates: bool = False,
+        columns: Mapping[str, str] | None = None,
+    ) -> None:
+        self.number = number
+        self.deletes = list(deletes)
+        self.truncates = truncates
+        self._rows = rows
+        self._declared = columns or {}
+
+    @cached_property
+    def rows(self) -> list[Any]:
+        """The rows as dictionaries. A row may lack a column, which is then null."""
+        return list(self._rows)
+
+    @cached_property
+    def lines(self) -> list[bytes]:
+        """The same rows as JSON. A sink of messages saves time by using only these."""
+        return [JsonWriter().text(row).encode() for row in self.rows]
+
+    @cached_property
+    def columns(self) -> dict[str, str]:
+        """The type of each column, in order. A later batch may have further columns, or wider types.
+
+        A column that the job does not declare is `boolean`, `int64`, `double`, `string` or `json` by its values in this
+        batch, or `null` if it has none.
+        """
+        return completed_columns(self._declared, [*self.rows, *self.deletes])
+
+    def arrow(self) -> Any:
+        """Return `rows` as a `pyarrow.Table`, with the `arrow_type` of each column."""
+        return arrow_table(self.columns, self.rows)

@@ -1,0 +1,93 @@
+"""The interface of a sink."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable
+from dataclasses import dataclass
+from typing import Any, ClassVar
+
+from .batch import Batch
+from .endpoint import Endpoint
+
+
+@dataclass(frozen=True)
+class BatchLimits:
+    """How large a sink wants its batches. A batch exceeds the limits rather than split a transaction.
+
+    Args:
+        rows: The most rows.
+        bytes: The most bytes of JSON.
+        seconds: How long a batch that is not full waits for more. The last batch of a job does not wait.
+
+    Example:
+        >>> from rainstorm.connectors import BatchLimits
+        >>> limits = BatchLimits(rows=500_000, bytes=64 << 20, seconds=10)
+    """
+
+    rows: int = 10_000
+    bytes: int = 4 << 20
+    seconds: float = 0
+
+
+@dataclass(frozen=True)
+class SinkInfo:
+    """What the check of a sink has found.
+
+    Args:
+        has_rows: Whether the table has rows. A job that would delete them then needs `--overwrite`.
+        stored: Any JSON value, which every attempt gets as `context.stored`. It must hold no secret.
+
+    Example:
+        >>> from rainstorm.connectors import SinkInfo
+        >>> info = SinkInfo(has_rows=True)
+    """
+
+    has_rows: bool = False
+    stored: Any = None
+
+
+class Sink(Endpoint):
+    """Writes numbered batches to an external system. A subclass defines `guarantee` and `write`.
+
+    After any failure, the batch that was being written comes again with the same number and content. A sink is
+    therefore exactly-once if `write` stores the number atomically with the rows, and `open` returns it.
+
+    Attributes:
+        is_table: It can upsert and delete by `context.key` and delete all rows, so that it can hold a mirror or the
+            result of a changing query. Any other sink only gets rows to append.
+
+    Example:
+        >>> from rainstorm.connectors import Batch, Context, Sink
+        >>> class Console(Sink):
+        ...     def guarantee(self):
+        ...         return 'at-least-once'
+        ...     def write(self, batch):
+        ...         print(batch.number, batch.rows)
+        >>> Console(Context('console://')).write(Batch(1, [{'id': 7}]))
+        1 [{'id': 7}]
+    """
+
+    is_table: ClassVar[bool] = False
+
+    def limits(self) -> BatchLimits:
+        """Return the size of batch that suits the system. Like `guarantee`, it gets no secrets and must do no I/O."""
+        return BatchLimits()
+
+    def check(self) -> SinkInfo | Awaitable[SinkInfo]:
+        """Connect once when the job is submitted, to fail early. Leave nothing behind."""
+        return SinkInfo()
+
+    def open(self) -> int | None | Awaitable[int | None]:
+        """Connect, and return the number of the last batch that the writer `context.id` has written, or 0.
+
+        Return None if the system does not store it. The last batch may then come again.
+
+        An earlier attempt may still be running on a node that was paused. To fence it, store `context.epoch` here, and
+        raise `Fenced` here and in `write` if a higher one is stored. It can only repeat a batch, so it is also enough
+        that `write` atomically skips a number that is stored already.
+        """
+        return None
+
+    def write(self, batch: Batch) -> Awaitable[None] | None:
+        """Write the batch, and return when it is durable. Raise `RejectedRows` to refuse some of its rows."""
+        raise NotImplementedError(f'{type(self).__name__} must define write()')
