@@ -6,6 +6,7 @@
  */
 import type { FieldTypes } from './data-types.ts';
 import type { RemovedSink } from './edited-graph.ts';
+import type { StoredTraits } from './endpoint-traits.ts';
 import type { QuerySink } from './query-sink.ts';
 import type { SlotOwner } from './slot-owner.ts';
 import type { TextOptions } from './text-options.ts';
@@ -77,6 +78,8 @@ export interface ConnectorSpec {
   readonly kind: string;
   /** As the user wrote them. Secrets are references. */
   readonly options: Readonly<Record<string, unknown>>;
+  /** Only for a plug-in (`endpoint-traits.ts`). */
+  readonly traits?: StoredTraits | undefined;
   /** What the connector found at submission. */
   readonly checked?: unknown;
   readonly owner?: SlotOwner | undefined;

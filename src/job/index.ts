@@ -91,6 +91,14 @@ export {
   type SourceFormat,
   type SourceSpec,
 } from './endpoint-specs.ts';
+export {
+  BUILT_IN,
+  DEFAULT_TRAITS,
+  isTable,
+  type StoredTraits,
+  type Traits,
+  traitsOf,
+} from './endpoint-traits.ts';
 export { headlineOf } from './exception-line.ts';
 export type { Guarantees } from './explain-plan.ts';
 export {

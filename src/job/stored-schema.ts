@@ -10,6 +10,7 @@ import { FRESHNESS_MS_MAX } from './duration.ts';
 import { editedGraphSchema, removedSinkSchema } from './edited-graph.ts';
 import { SKIP_MAX, sink, sourceList } from './endpoint-schemas.ts';
 import { FOUND_SETTINGS } from './endpoint-specs.ts';
+import { storedTraits } from './endpoint-traits.ts';
 import { jobCodeSchema } from './job-code.ts';
 import { isGraph, readsEachSource } from './job-graph.ts';
 import {
@@ -58,6 +59,7 @@ const connector = z
   .strictObject({
     kind: name,
     options: z.record(z.string(), z.unknown()),
+    traits: storedTraits.optional(),
     checked: z.unknown().optional(),
     owner: sourceName.extend({ takesOver: handover.optional() }).optional(),
     formerUrls: z.array(z.string()).readonly().optional(),

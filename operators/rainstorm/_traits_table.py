@@ -1,0 +1,75 @@
+"""The traits of the built-in connectors. `npm run traits` writes this file from src/job/endpoint-traits.ts."""
+
+from __future__ import annotations
+
+DEFAULTS: dict[str, object] = {
+    'holds': 'other',
+    'types': 'none',
+    'changes': 'none',
+    'upserts': False,
+    'allowsEqualRows': False,
+    'isRepeatable': False,
+    'canFollow': True,
+    'isLocal': False,
+    'hasIdentity': False,
+    'dialect': None,
+}
+
+KIND_OF_SCHEME = {
+    's3': 's3',
+    'http': 'http',
+    'https': 'http',
+    'kafka': 'kafka',
+    'postgres': 'postgres',
+    'postgresql': 'postgres',
+    'sqlite': 'sqlite',
+    'python': 'python',
+}
+
+BUILT_IN: dict[str, dict[str, object]] = {
+    'file': {
+        'holds': 'files',
+        'isRepeatable': True,
+    },
+    'folder': {
+        'holds': 'files',
+        'isRepeatable': True,
+    },
+    's3': {
+        'holds': 'files',
+        'isRepeatable': True,
+    },
+    'http': {
+        'holds': 'requests',
+        'isRepeatable': True,
+    },
+    'kafka': {
+        'holds': 'messages',
+        'types': 'schema',
+        'changes': 'tombstones',
+        'upserts': True,
+        'isRepeatable': True,
+        'hasIdentity': True,
+    },
+    'postgres': {
+        'holds': 'rows',
+        'types': 'enforced',
+        'changes': 'events',
+        'upserts': True,
+        'allowsEqualRows': True,
+        'isRepeatable': True,
+        'hasIdentity': True,
+        'dialect': 'postgres',
+    },
+    'sqlite': {
+        'holds': 'rows',
+        'types': 'loose',
+        'upserts': True,
+        'isRepeatable': True,
+        'canFollow': False,
+        'isLocal': True,
+    },
+    'python': {
+        'holds': 'calls',
+    },
+}

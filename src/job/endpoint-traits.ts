@@ -1,0 +1,150 @@
+/**
+ * The *traits* of a source or sink: what it can do. Code outside a connector's folder asks for a
+ * trait, and never for the name of a product (`test/helpers/tidy/products.ts`).
+ *
+ * T1. The traits of a built-in connector follow from its URL's scheme, and are never stored. A
+ *     later release may therefore correct them.
+ * T2. The traits of a plug-in are stored with its source or sink, since a node may lack the
+ *     plug-in. Only those that differ from `DEFAULT_TRAITS` need be, so no default may change.
+ * T3. The Python package has a copy of this table, which `npm run traits` writes.
+ */
+import * as z from 'zod';
+import { urlScheme } from './location.ts';
+
+const traits = z.strictObject({
+  /**
+   * `messages`: a topic. `rows`: a table. `requests`: an HTTP endpoint. `calls`: a function in
+   * the job's own Python file.
+   */
+  holds: z.enum(['files', 'messages', 'rows', 'requests', 'calls', 'other']),
+  /**
+   * `schema`: its messages may have a schema. `loose`: its columns declare types, but a value may
+   * have another. `enforced`: the declared types and key hold for every row.
+   */
+  types: z.enum(['none', 'schema', 'loose', 'enforced']),
+  /**
+   * How a source reports updates and deletions. `events`: if followed, as change events with the
+   * old and the new row. `tombstones`: as later messages with the same key.
+   */
+  changes: z.enum(['none', 'events', 'tombstones']),
+  /** A sink replaces and deletes results by key, so it can hold the results of a changing query. */
+  upserts: z.boolean(),
+  /** A sink without a key can delete one of several equal rows. */
+  allowsEqualRows: z.boolean(),
+  /** A source that is not followed may be read a second time without being asked. */
+  isRepeatable: z.boolean(),
+  /** A source may have more records later. */
+  canFollow: z.boolean(),
+  /** It is on one machine, where its task must stay. */
+  isLocal: z.boolean(),
+  /** Its server can say what it is, so an edit may change the address in its URL. */
+  hasIdentity: z.boolean(),
+  /** The SQL dialect whose values, views and bulk format the engine shares with it. */
+  dialect: z.enum(['postgres']).nullable(),
+});
+
+export type Traits = Readonly<z.infer<typeof traits>>;
+
+/** The schema of a plug-in's stored traits (T2). */
+export const storedTraits = traits.partial();
+export type StoredTraits = Readonly<z.infer<typeof storedTraits>>;
+
+/** Those of an unknown scheme, and of a plug-in that declares none. */
+export const DEFAULT_TRAITS: Traits = {
+  holds: 'other',
+  types: 'none',
+  changes: 'none',
+  upserts: false,
+  allowsEqualRows: false,
+  isRepeatable: false,
+  canFollow: true,
+  isLocal: false,
+  hasIdentity: false,
+  dialect: null,
+};
+
+export interface BuiltIn {
+  /** The schemes of its URLs, without the colon. */
+  readonly schemes: readonly string[];
+  readonly traits: Partial<Traits>;
+}
+
+const FILES = { holds: 'files', isRepeatable: true } as const;
+
+/** By the `kind` of each connector. `file` stands for whatever has none. */
+export const BUILT_IN = {
+  file: { schemes: [], traits: FILES },
+  folder: { schemes: [], traits: FILES },
+  s3: { schemes: ['s3'], traits: FILES },
+  http: {
+    schemes: ['http', 'https'],
+    traits: { holds: 'requests', isRepeatable: true },
+  },
+  kafka: {
+    schemes: ['kafka'],
+    traits: {
+      holds: 'messages',
+      types: 'schema',
+      changes: 'tombstones',
+      upserts: true,
+      isRepeatable: true,
+      hasIdentity: true,
+    },
+  },
+  postgres: {
+    schemes: ['postgres', 'postgresql'],
+    traits: {
+      holds: 'rows',
+      types: 'enforced',
+      changes: 'events',
+      upserts: true,
+      allowsEqualRows: true,
+      isRepeatable: true,
+      hasIdentity: true,
+      dialect: 'postgres',
+    },
+  },
+  sqlite: {
+    schemes: ['sqlite'],
+    traits: {
+      holds: 'rows',
+      types: 'loose',
+      upserts: true,
+      isRepeatable: true,
+      canFollow: false,
+      isLocal: true,
+    },
+  },
+  python: { schemes: ['python'], traits: { holds: 'calls' } },
+} as const satisfies Record<string, BuiltIn>;
+
+const OF_PATH: Traits = { ...DEFAULT_TRAITS, ...BUILT_IN.file.traits };
+const BY_SCHEME = new Map<string, Traits>(
+  Object.values<BuiltIn>(BUILT_IN).flatMap(({ schemes, traits }) =>
+    schemes.map((scheme) => [scheme, { ...DEFAULT_TRAITS, ...traits }]),
+  ),
+);
+
+/** A source or a sink, or only its path or URL. A plug-in's URL alone has the default traits. */
+export type HasTraits =
+  | string
+  | {
+      readonly file: string;
+      readonly connector?: { readonly traits?: StoredTraits | undefined } | undefined;
+    };
+
+export function traitsOf(endpoint: HasTraits): Traits {
+  if (typeof endpoint !== 'string') {
+    const stored = endpoint.connector?.traits;
+    if (stored === undefined) return traitsOf(endpoint.file);
+    const declared = Object.entries(stored).filter(([, value]) => value !== undefined);
+    return { ...DEFAULT_TRAITS, ...Object.fromEntries(declared) };
+  }
+  const scheme = urlScheme(endpoint);
+  return scheme === null ? OF_PATH : (BY_SCHEME.get(scheme) ?? DEFAULT_TRAITS);
+}
+
+/** Whether it is a table. The `columns` of such a sink select fields without implying CSV. */
+export function isTable(endpoint: HasTraits): boolean {
+  return traitsOf(endpoint).holds === 'rows';
+}
