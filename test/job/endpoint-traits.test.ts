@@ -22,7 +22,8 @@ test('the table of traits has the schemes and the identity of each built-in conn
     t.deepEqual(connector?.schemes, schemes, kind);
     t.is(connector?.identity !== undefined, 'hasIdentity' in traits, kind);
   }
-  for (const { kind, schemes } of connectors) t.true(schemes.length === 0 || kind in BUILT_IN, kind);
+  for (const { kind, schemes } of connectors)
+    t.true(schemes.length === 0 || kind in BUILT_IN, kind);
 });
 
 test("the Python package's copy of the traits is current", (t) => {

@@ -30,7 +30,7 @@ import { resolveMirror } from '../../../src/job-manager/resolve/resolve-mirror.t
 import { resolveParquetSinks } from '../../../src/job-manager/resolve/resolve-parquet.ts';
 import { withSourceTypes } from '../../../src/job-manager/resolve/source-types.ts';
 import { isListener } from '../../../src/job-manager/runs/consumed-input.ts';
-import { obstaclesInFolders, obstaclesInPlan } from '../../../src/job-manager/runs/obstacles.ts';
+import { obstaclesInFolders } from '../../../src/job-manager/runs/obstacles.ts';
 import { usesLocalDatabase } from '../../../src/leader/movable-tasks.ts';
 import { specOf } from '../../leader/helpers/specs.ts';
 
@@ -118,14 +118,17 @@ function decideSink(file: string, complete: (spec: JobSpec) => SinkSpec): object
     fingerprint: specFingerprint(spec).slice(0, 12),
     plan: explainPlan(spec, guaranteesOf(spec)).sinks,
     feed: sinkFeeds(spec, 1).output,
-    obstacles: [...obstaclesInPlan(plan), ...obstaclesInFolders(spec, spec)],
+    obstacles: obstaclesInFolders(spec, spec),
     namesFiles: namesFiles(file),
     isLocal: usesLocalDatabase(plan, { stage: 1, index: 0 }),
   };
 }
 
 function decideSource(file: string, follow: boolean): object {
-  const given = job({ file, follow, types: { ...TYPES, b: 'binary(hex)' } }, { file: 'sqlite:a.db/t' });
+  const given = job(
+    { file, follow, types: { ...TYPES, b: 'binary(hex)' } },
+    { file: 'sqlite:a.db/t' },
+  );
   const { spec } = withSourceTypes(given, [null]);
   const [source] = spec.sources;
   return {
