@@ -5,6 +5,7 @@ import { checkLinks } from './helpers/tidy/docs.ts';
 import { checkFaultCodes, checkFaultSentences, checkRemedies } from './helpers/tidy/faults.ts';
 import { checkCycles, checkInnerLayers, checkLayers } from './helpers/tidy/layers.ts';
 import { checkOldFormats } from './helpers/tidy/old-formats.ts';
+import { checkProducts } from './helpers/tidy/products.ts';
 import { checkSeeds } from './helpers/tidy/seeds.ts';
 import {
   checkFileLength,
@@ -314,6 +315,19 @@ test('an old format outside its folder is noticed, and so is a stale exception',
     problems.map((problem) => problem.split(' ')[0]),
     ['src/job/a.ts', 'src/job/gone.ts'],
   );
+});
+
+test('the rules detect the name of a product outside its folder', (t) => {
+  const files = [
+    sourceOf('src/job/a.ts', "const isTable = ['postgres', 'x'].includes(scheme);"),
+    sourceOf('src/job/b.ts', "const isCall = connector?.kind === 'python';"),
+    sourceOf('operators/rainstorm/c.py', "is_topic = path.startswith('kafka://')"),
+    sourceOf('operators/rainstorm/d.py', "TABLE = r'(postgres|sqlite)[:+]'"),
+    sourceOf('src/connectors/kafka/e.ts', "const kind = 'kafka';"),
+    sourceOf('src/job/f.ts', "const canCopy = dialect === 'postgres'; // as in 'kafka://host/t'"),
+  ];
+  const named = [/a.ts:1/, /b.ts:1/, /c.py:1/, /d.py:1/];
+  problemsOf(t, checkProducts(files, ['src/job/gone.ts']), ...named, /gone.ts no longer/);
 });
 
 test('the rules detect tests that no tier loads', (t) => {

@@ -60,5 +60,11 @@ def traits_in(facts: Mapping[str, Any]) -> Traits:
     return traits_of(facts.get('path'))
 
 
+def traits_by_kind(feed: Mapping[str, Any]) -> dict[str, Traits]:
+    """The traits of the sinks that an output feeds (`SinkFeed` in src/job/sink-feeds.ts)."""
+    stored = feed.get('traits', {})
+    return {kind: traits_of_kind(kind, stored.get(kind)) for kind in feed.get('connectors', ['file'])}
+
+
 def _of_unknown(scheme: str) -> Traits:
     return Traits({})

@@ -8,12 +8,12 @@ import {
   isColumnType,
   isParquetName,
   isPipe,
+  isTable,
   JOB_SOURCES_MAX,
   type JobSpec,
   locationKey,
   nameFrom,
   namesFiles,
-  namesTable,
   OUTPUT_NAMES,
   parseLocation,
   refuseForeignName,
@@ -106,7 +106,7 @@ function formatOf(options: StreamJobOptions): 'json' | 'csv' | 'parquet' {
   if (types !== undefined) {
     throw fault('USAGE', { problem: '--types needs Parquet output, as in -o out.parquet' });
   }
-  const hasCsvColumns = columns !== undefined && !namesTable(to);
+  const hasCsvColumns = columns !== undefined && !isTable(to);
   const csvOption = hasCsvColumns ? '--columns' : spreadsheet ? '--spreadsheet' : null;
   if (format === undefined) {
     refuseForeignName(to, `-o with ${OUTPUT_NAMES}, or pass --format json or --format csv`);

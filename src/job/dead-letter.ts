@@ -7,9 +7,11 @@
  * The trace is what the operator wrote to stderr before it failed. Messages show its end, which has the error, and
  * leave out the stack frames of libraries.
  */
+
 import * as z from 'zod';
 import { truncate } from '../core/index.ts';
 import type { SourceSpec } from './endpoint-specs.ts';
+import { traitsOf } from './endpoint-traits.ts';
 import { exceptionLineIn, headlineOf } from './exception-line.ts';
 import { inputsOf, isBehindStream } from './job-graph.ts';
 import type { StageSpec } from './job-spec.ts';
@@ -206,8 +208,8 @@ export interface InputNaming {
 }
 
 /** Whether the records of a source may be called lines. A topic has none, whatever its format. */
-export function hasLines(source: Partial<Pick<SourceSpec, 'connector'>> | undefined): boolean {
-  return source?.connector?.kind !== 'kafka';
+export function hasLines(source: Pick<SourceSpec, 'file' | 'connector'> | undefined): boolean {
+  return source === undefined || traitsOf(source).holds !== 'messages';
 }
 
 /** Names an input that cannot be traced to a source record, such as `a result of parse`. Null for any other. */

@@ -270,6 +270,7 @@ export {
   sinkSpecs,
   sinksOf,
   withSinks,
+  writesParts,
 } from './job-sinks.ts';
 export {
   type AutoscaleSpec,
@@ -325,7 +326,6 @@ export {
   misplacedOptions,
   namesFiles,
   namesLocalFolder,
-  namesTable,
   OUTPUT_NAMES,
   refuseDatabaseName,
   refuseForeignName,

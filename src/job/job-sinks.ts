@@ -1,6 +1,8 @@
 /** The sinks of a job, one at a time: code that reads or writes results is given a `JobSink`. */
+
 import { present } from '../core/index.ts';
 import type { SinkSpec } from './endpoint-specs.ts';
+import { traitsOf } from './endpoint-traits.ts';
 import type { JobSpec } from './job-spec.ts';
 
 /** What the names of a sink's files in HyDFS are made of. */
@@ -75,6 +77,11 @@ export const FOLDER_CONNECTOR = 'folder';
 
 export function isFolderSink({ connector }: SinkSpec): boolean {
   return connector?.kind === FOLDER_CONNECTOR;
+}
+
+/** Whether the sink adds finished files to a folder, which is local or in an object store. */
+export function writesParts(sink: SinkSpec): boolean {
+  return sink.connector !== undefined && traitsOf(sink).holds === 'files';
 }
 
 /** As `SinkSpec.replacesRows`: the job may delete any number of rows. */

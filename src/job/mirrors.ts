@@ -1,9 +1,9 @@
 /** Traces a sink back to the sources and steps that feed it, and finds the sinks that take whole transactions. */
 
+import { isTable } from './endpoint-traits.ts';
 import { inputsOf, sourcesReaching } from './job-graph.ts';
 import { type JobSink, sinksOf } from './job-sinks.ts';
 import type { JobSpec } from './job-spec.ts';
-import { namesTable } from './output-name.ts';
 import type { StagePart } from './stage-part.ts';
 
 interface Job {
@@ -16,9 +16,7 @@ export function transactionalOutputs(job: Job, stage: number): ReadonlyMap<strin
   const { stages, dataFormat, sources } = job.spec;
   const isPlain = sources.every(({ connector }) => connector === undefined);
   if (isPlain && job.spec.queries === undefined) return new Map();
-  const sinks = sinksOf(job).filter(
-    ({ sink }) => sink.apply || sink.isMaintained || namesTable(sink.file),
-  );
+  const sinks = sinksOf(job).filter(({ sink }) => sink.apply || sink.isMaintained || isTable(sink));
   const outputs = dataFormat === undefined ? [] : (stages[stage - 1].part?.outputs ?? []);
   return new Map(
     outputs.flatMap(({ kind, name, stages: readers }) => {

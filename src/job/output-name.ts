@@ -2,6 +2,7 @@
 
 import { basename } from 'node:path';
 import { fault } from '../core/index.ts';
+import { traitsOf } from './endpoint-traits.ts';
 import { storedName, urlScheme } from './location.ts';
 import type { SinkCompression, TextOptions } from './text-options.ts';
 
@@ -111,18 +112,13 @@ export function foreignFormat(file: string): string | null {
 
 /** False for a topic, table or webhook, whose name has no extension even if it has a dot. */
 export function namesFiles(output: string): boolean {
-  return [null, 's3'].includes(urlScheme(output));
+  return traitsOf(output).holds === 'files';
 }
 
 /** Whether an output is a local folder: a path that ends with a slash, which options may follow as in a URL. */
 export function namesLocalFolder(output: string): boolean {
   const isPath = urlScheme(output) === null && storedName(output) === output;
   return isPath && /\/(?:\?[A-Za-z][\w.-]*=[^/]*)?$/.test(output);
-}
-
-/** Whether an output is a database table, whose `columns` select fields without implying CSV. */
-export function namesTable(output: string): boolean {
-  return ['postgres', 'postgresql', 'sqlite'].includes(urlScheme(output) ?? '');
 }
 
 /** Whether the name of an output chooses Parquet. It may be a folder or a URL with options. */

@@ -17,10 +17,11 @@
  */
 
 import { type FieldRef, NO_FIELD } from './endpoint-specs.ts';
+import type { StoredTraits } from './endpoint-traits.ts';
+import { isTable, traitsOf } from './endpoint-traits.ts';
 import { inputsOf } from './job-graph.ts';
 import { isUpsert, type JobSink, logFormat, matchesKeysByValue, sinksOf } from './job-sinks.ts';
 import type { JobSpec } from './job-spec.ts';
-import { namesTable } from './output-name.ts';
 
 /** A form other than JSON in which results may be logged; see `kernels/encodings.ts`. */
 export type ResultEncoding = 'copy' | 'parquet';
@@ -45,6 +46,8 @@ export interface SinkFeed {
   readonly partitionBy?: readonly string[];
   /** The kinds of the sinks, such as `kafka` or `file`. */
   readonly connectors: readonly string[];
+  /** The traits of those that are plug-ins. */
+  readonly traits?: Readonly<Record<string, StoredTraits>>;
   /** The lines cross a pass-through stage, which may cut and interleave them anywhere. */
   readonly forwarded: boolean;
   /** The sinks have no key, so a deletion removes one copy of a whole row. */
@@ -88,6 +91,9 @@ function feedOf(spec: JobSpec, { stage, sinks }: Output): SinkFeed {
   const keepsJson = typed && sinks.every(copiesJson);
   const isBag = sinks.every(({ sink }) => sink.isBag);
   const connectors = new Set(sinks.map(({ sink }) => sink.connector?.kind ?? 'file'));
+  const plugIns = sinks.flatMap(({ sink: { connector } }) =>
+    connector?.traits ? [[connector.kind, connector.traits] as const] : [],
+  );
   return {
     controls,
     typed,
@@ -97,6 +103,7 @@ function feedOf(spec: JobSpec, { stage, sinks }: Output): SinkFeed {
     ...(encoding && { encoding }),
     ...(encoding && partitionBy && { partitionBy }),
     connectors: [...connectors],
+    ...(plugIns.length > 0 && { traits: Object.fromEntries(plugIns) }),
     forwarded: first.stage !== stage,
     key: deletionKey(spec, sinks, controls),
   };
@@ -128,7 +135,8 @@ export function sinksOfOutput(
 function settingsOf({ sink }: JobSink): object {
   const { file, format, columns, keep, keyBy, ofQuery } = sink;
   const hasRegistry = sink.connector?.options.registry === undefined ? undefined : true;
-  return { path: file, format, columns, keep, keyBy, ofQuery, hasRegistry };
+  const traits = sink.connector?.traits;
+  return { path: file, format, columns, keep, keyBy, ofQuery, hasRegistry, traits };
 }
 
 /**
@@ -174,11 +182,11 @@ function encodingOf({ sink }: JobSink): ResultEncoding | undefined {
   const keepsColumns = sink.columns.length === 0 && sink.types === undefined;
   // Unless it applies changes or is fed by a query, an upsert sink logs keys, which are read from the JSON.
   const needsKeys = isUpsert(sink) && !sink.apply && !sink.ofQuery;
-  return sink.connector?.kind === 'postgres' && keepsColumns && !needsKeys ? 'copy' : undefined;
+  return traitsOf(sink).dialect === 'postgres' && keepsColumns && !needsKeys ? 'copy' : undefined;
 }
 
 function hasColumns({ sink }: JobSink): boolean {
-  return sink.format === 'parquet' || namesTable(sink.file);
+  return sink.format === 'parquet' || isTable(sink);
 }
 
 function copiesJson(target: JobSink): boolean {
@@ -188,9 +196,9 @@ function copiesJson(target: JobSink): boolean {
 }
 
 function hasNativeTypes(target: JobSink): boolean {
-  const { connector } = target.sink;
-  const isTypedFunction = connector?.kind === 'python' && connector.options.typed === true;
-  return hasColumns(target) || connector?.kind === 'kafka' || isTypedFunction;
+  const { holds, types } = traitsOf(target.sink);
+  const isTypedFunction = holds === 'calls' && target.sink.connector?.options.typed === true;
+  return hasColumns(target) || types !== 'none' || isTypedFunction;
 }
 
 function usesTypes(target: JobSink): boolean {

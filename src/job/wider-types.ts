@@ -4,12 +4,13 @@
  * So does the table of a followed view, when a label of its enum has been renamed, or its domain rejects a value.
  * The task appends a request to a file of the job, and fails. A job that rebuilds it inherits that file.
  */
+
 import { isFault } from '../core/index.ts';
 import { jsonLines } from './dead-letter.ts';
 import type { SinkSpec, SourceSpec } from './endpoint-specs.ts';
+import { isTable, traitsOf } from './endpoint-traits.ts';
 import { isUpsert, sinkSpecs } from './job-sinks.ts';
 import type { JobSpec } from './job-spec.ts';
-import { namesTable } from './output-name.ts';
 
 export interface WiderTypes {
   readonly job: string;
@@ -57,8 +58,8 @@ export function canRebuild(spec: JobSpec): boolean {
 }
 
 /** Only files can be proven to be unchanged. A followed topic or listener may lose its records, and a Python function need not repeat its own. */
-export function isRepeatable({ follow, connector }: SourceSpec): boolean {
-  return follow ? connector === undefined : connector?.kind !== 'python';
+export function isRepeatable(source: SourceSpec): boolean {
+  return source.follow ? source.connector === undefined : traitsOf(source).isRepeatable;
 }
 
 /** What a followed job appends is read while it grows, so it is never rewritten unasked. */
@@ -69,7 +70,7 @@ export function isReplaceable({ sources, savepoint }: JobSpec, sink: SinkSpec): 
 }
 
 /** Whether the job, or one that it rebuilds, creates the table of a query. */
-export function isNewTable({ file, connector, replacesRows }: SinkSpec): boolean {
-  const checked = connector?.checked as { readonly isNew?: boolean } | undefined;
-  return namesTable(file) && (checked?.isNew === true || replacesRows !== undefined);
+export function isNewTable(sink: SinkSpec): boolean {
+  const checked = sink.connector?.checked as { readonly isNew?: boolean } | undefined;
+  return isTable(sink) && (checked?.isNew === true || sink.replacesRows !== undefined);
 }

@@ -1,14 +1,12 @@
 /** Which tasks can leave a healthy node without harm. */
-import { allSinksOf, isStateful, type JobPlan, stageSpecOf } from '../job/index.ts';
+import { allSinksOf, isStateful, type JobPlan, stageSpecOf, traitsOf } from '../job/index.ts';
 import type { TaskPlace } from './job-turn.ts';
 import type { AttemptRecord } from './state.ts';
 
-/** A SQLite database is a file on one machine. A file with its path on another one may have other rows. */
+/** A database such as SQLite's is a file on one machine. A file with its path on another one may have other rows. */
 export function usesLocalDatabase(plan: JobPlan, { stage, index }: TaskPlace): boolean {
-  if (stage === 0) return plan.spec.sources[index].connector?.kind === 'sqlite';
-  return allSinksOf(plan).some(
-    (each) => each.stage === stage && each.sink.connector?.kind === 'sqlite',
-  );
+  if (stage === 0) return traitsOf(plan.spec.sources[index]).isLocal;
+  return allSinksOf(plan).some((each) => each.stage === stage && traitsOf(each.sink).isLocal);
 }
 
 /** Whether a task depends on its machine: by a database file, or as an HTTP listener by its address. */

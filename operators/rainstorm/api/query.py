@@ -11,6 +11,7 @@ import sys
 
 from .._bytecode import kept_bytecode
 from .._dataclass import replace
+from .._traits import scheme_of, traits_of
 from ..graph.nodes import GraphError, Node, Source
 from ..graph.query import CHANGES, MESSAGES, OPTIONS, ROWS, Query, TableClock, TableInput
 from ..graph.query_files import QueryFile
@@ -19,7 +20,7 @@ from ..graph.time import microseconds
 from ..sql.declaring import SqlError, at_place, default_alias, outline_of, time_zone_named
 from .arguments import names_in, require
 from .functions import source
-from .query_sources import declare_source, is_file, may_grow, scheme_of
+from .query_sources import declare_source, is_file, may_grow
 from .stream import Stream, node_of
 from .table_options import apply_csv_options, not_overridden
 
@@ -348,7 +349,7 @@ def _settle_form(table: TableInput) -> None:
     """Decides whether the records are rows, changes or messages, and tells the source how they are read."""
     origin = table.origin
     if table.form == ROWS and isinstance(origin, Source) and origin.envelope:
-        if scheme_of(origin.path) != 'kafka':
+        if traits_of(origin.path).changes != 'tombstones':
             table.form = CHANGES
         elif table.key:
             table.form = MESSAGES
@@ -391,7 +392,7 @@ def _add_clock(table: TableInput, reference: Reference, history: Node | None) ->
             remedy = f'call timed({option}=) on the stream, and read it without timed() in the query'
             raise GraphError(f'{problem}; {remedy}')
         return
-    is_topic = scheme_of(origin.path) == 'kafka'
+    is_topic = traits_of(origin.path).holds == 'messages'
     if table.form != ROWS and not is_topic and reference.idle is None:
         return  # these changes have one order, and so one watermark
     table.node = table.clock = TableClock(table.node, reference)

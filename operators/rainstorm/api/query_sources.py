@@ -11,6 +11,7 @@ import os
 from .._bytecode import IS_STARTED
 from .._files import Format
 from .._table import Dialect
+from .._traits import scheme_of, traits_of
 from .._warnings import warn
 from ..graph.nodes import GraphError, Source
 from ..graph.refusals import not_parquet
@@ -23,15 +24,8 @@ if TYPE_CHECKING:
 
     from ..sql.api import Reference
 
-POSTGRES = ('postgres', 'postgresql')
-HTTP = ('http', 'https')
 JSON_EXTENSIONS = ('json', 'jsonl', 'ndjson')
 COMPRESSED = ('gz', 'gzip', 'zst', 'zstd', 'bz2', 'xz', 'zip')
-
-
-def scheme_of(path: str | None) -> str:
-    scheme, colon, _ = (path or '').partition(':')
-    return scheme.lower().partition('+')[0] if colon else ''
 
 
 def is_file(path: str) -> bool:
@@ -39,22 +33,22 @@ def is_file(path: str) -> bool:
 
 
 def _is_listener(path: str) -> bool:
-    return scheme_of(path) in HTTP and 'listen=true' in path.partition('?')[2].split('&')
+    return traits_of(path).holds == 'requests' and 'listen=true' in path.partition('?')[2].split('&')
 
 
 def may_grow(path: str) -> bool:
     """False for a download and a SQLite table. Only the engine knows whether a path names a Parquet file."""
-    scheme = scheme_of(path)
-    return _is_listener(path) if scheme in HTTP else scheme != 'sqlite'
+    traits = traits_of(path)
+    return _is_listener(path) if traits.holds == 'requests' else traits.can_follow
 
 
 def declare_source(
     reference: Reference, path: str, follow: bool, has_tombstones: bool, columns: Sequence[str]
 ) -> Source:
     """`columns` are the names that the query uses, which help to recognize a header."""
-    scheme = scheme_of(path)
-    is_messages = scheme == 'kafka' and has_tombstones
-    envelope = is_messages or (scheme in POSTGRES and follow)
+    traits = traits_of(path)
+    is_messages = traits.changes == 'tombstones' and has_tombstones
+    envelope = is_messages or (traits.changes == 'events' and follow)
     if reference.is_parquet and _is_plain_python() and _is_other_than_parquet(path):
         raise GraphError(not_parquet(reference.name))
     if reference.lines is not None:
@@ -69,7 +63,7 @@ def declare_source(
     node.is_quoted = True
     node.csv_options = dict(reference.csv or {})
     node.queried_columns = columns if form.is_detected else ()
-    node.may_be_view = scheme in POSTGRES and follow
+    node.may_be_view = traits.dialect == 'postgres' and follow
     declare(node)
     return node
 
@@ -96,10 +90,9 @@ def _is_other_than_parquet(path: str) -> bool:
 
 def _format_of(path: str, columns: Sequence[str], declares_json: bool) -> Format:
     """The format of a source that is not declared as CSV or lines."""
-    scheme = scheme_of(path)
     extensions = [part for part in path.partition('?')[0].lower().split('.')[1:] if part not in COMPRESSED]
     is_json = declares_json or (bool(extensions) and extensions[-1] in JSON_EXTENSIONS)
-    if scheme in (*POSTGRES, 'sqlite', 'kafka') or _is_listener(path):
+    if traits_of(path).has_records or _is_listener(path):
         return Format('jsonl')
     kind = 'jsonl' if is_json else 'csv'
     has_values = False

@@ -9,13 +9,13 @@ from __future__ import annotations
 import re
 
 from .._patterns import lazy_pattern
+from .._traits import traits_of
 from ..graph.own_history import OWN_HISTORY, is_within
 from ..graph.query import Query, QueryOutput
 from ..graph.query_files import QueryFile
 from ..graph.refusals import declaring, locating_in, mention_at
 from ..sql.declaring import at_place, outline_of
 from .query import query_node
-from .query_sources import scheme_of
 from .stream import Stream
 
 TYPE_CHECKING = False
@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from ..sql.declaring import Outline
 
 _VARIABLE = lazy_pattern(r'\$\{([A-Za-z_]\w*)\}', re.ASCII)
-_DATABASES = ('postgres', 'postgresql', 'sqlite')
 # Removing these from a table's URL leaves its name, without its schema or any unusual characters.
 _AROUND_TABLE_NAME = r'.*[/.]|[^\w-]'
 
@@ -127,6 +126,6 @@ def _declare_outputs(
         with declaring(text, destination.place, file):
             sink = stream.to(url, **destination.options)._node.readers[-1]
         sink.mention = mention_at(text, destination.place, file)
-        if scheme_of(url) in _DATABASES:
+        if traits_of(url).holds == 'rows':
             sink.label = re.sub(_AROUND_TABLE_NAME, '', url.partition('?')[0], flags=re.ASCII) or sink.label
     return final

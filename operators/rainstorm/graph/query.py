@@ -10,6 +10,7 @@ The job stores a *digest* of the query, by which it notices an edit. So what goe
 
 from __future__ import annotations
 
+from .._traits import traits_of
 from .nodes import Map, Node, Source, keeps_records
 from .time import Timed
 
@@ -136,7 +137,7 @@ class TableInput:
     def time_field(self) -> str | None:
         """The field to which a Kafka source writes the timestamp of each message."""
         path = getattr(self.origin, 'path', None) or ''
-        if not path.lower().startswith('kafka') or 'timeField=' not in path:
+        if 'timeField=' not in path or traits_of(path).holds != 'messages':
             return None
         from urllib.parse import parse_qsl
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 
+from .._traits import traits_of
 from ..sql.declaring import default_alias
 from .nodes import Source
 from .query import Query
@@ -32,7 +33,7 @@ def tables_by_origin(graph: Graph) -> dict[Node, list[tuple[Query, TableInput]]]
 
 def _declares_types(origin: Node) -> bool:
     if isinstance(origin, Source):
-        return (origin.path or '').lower().startswith(('postgres://', 'postgresql://'))
+        return traits_of(origin.path).types == 'enforced'
     return isinstance(origin, Query)
 
 

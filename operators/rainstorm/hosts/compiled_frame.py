@@ -6,6 +6,7 @@ can skip the others. A *binding* has the schemas of a query's tables, and its pl
 
 from __future__ import annotations
 
+from .._traits import traits_in
 from ..formats.data_types import parse_type
 from ..graph.nodes import Map, Source
 from ..graph.query import CHANGES, MESSAGES, ROWS, Query, QueryOutput
@@ -250,7 +251,7 @@ def _changing_topics(graph: Graph, node: Query, head: Head, form: str) -> list[s
     """The topics behind its changing tables of this form. Their records lack the partition and time of a message."""
     tables = [table for table in node.tables if table.form == form and (form == CHANGES or table.key)]
     names = {graph.names[step] for table in tables for step in graph.upstream(table.node) if isinstance(step, Source)}
-    return sorted(name for name in names if head['sources'].get(name, {}).get('connector') == 'kafka')
+    return sorted(name for name in names if traits_in(head['sources'].get(name, {})).holds == 'messages')
 
 
 def _projections(graph: Graph, node: Query, binding: Binding) -> dict[str, list[str]]:

@@ -15,6 +15,7 @@ from .._encoding import Unreadable
 from .._files import Format, line_end_problem, pieces_of
 from .._patterns import lazy_pattern
 from .._table import Dialect, TableReader
+from .._traits import traits_in
 from ..graph.nodes import Source
 from ..graph.query import CHANGES, OPTIONS, ROWS, Query
 from ..graph.refusals import about_table
@@ -84,9 +85,10 @@ def _schema(
     if not isinstance(origin, Source):
         return schema
     facts = sources.get(graph.names[origin], {})
-    if facts.get('connector') == 'postgres' and facts['follow'] and not facts['envelope']:
+    traits = traits_in(facts)
+    if traits.changes == 'events' and facts['follow'] and not facts['envelope']:
         raise SqlError(f'{table.name} would miss the deletions of its table. Read it with rainstorm.changes().')
-    if facts.get('connector') == 'postgres' and facts['envelope']:
+    if traits.changes == 'events' and facts['envelope']:
         schema.form = CHANGES
     schema.take_dialect(is_csv='csv' in facts)
     schema.is_partitioned = facts.get('isPartitioned', False)
@@ -99,7 +101,7 @@ def _schema(
     if table.has_lines:
         _check_line_ends(table, facts, samples)
         schema.take_columns({'line': 'string'})
-    elif declared and facts.get('connector') != 'sqlite':  # in which a column need not have a type
+    elif declared and traits.types != 'loose':  # in which a column need not have a type
         _take_declared(table, schema, facts, declared)
     elif 'sample' in facts and table.listed_columns:
         _, types = _sample(table, schema, facts, samples, fields)
@@ -111,7 +113,7 @@ def _schema(
             fields.clear()
         has_all = all(file.get('isAll') for file in _files(facts))
         is_whole = has_all and not facts['follow'] and len(data) < SAMPLE_BYTES
-        schema.take_dialect(is_sqlite=facts.get('connector') == 'sqlite')
+        schema.take_dialect(is_sqlite=traits.types == 'loose')
         schema.sample(data, declared or types, table.spelling, node.text, is_whole=is_whole)
         if schema.columns is None and schema.is_csv and not facts['follow']:
             schema.take_header(facts['csv']['names'])
@@ -134,10 +136,10 @@ def _check_line_ends(table: TableInput, facts: Head, samples: bytes) -> None:
 
 
 def _take_declared(table: TableInput, schema: Schema, facts: Head, declared: dict[str, str]) -> None:
-    connector = facts.get('connector')
+    traits = traits_in(facts)
     schema.take_columns(declared)
     schema.meanings = facts.get('meanings', {})
-    if connector != 'postgres':
+    if traits.types != 'enforced':
         too_large = [name for name, kind in declared.items() if _EXCEEDS_DUCKDB.search(kind)]
         schema.types = with_guessed(schema.types, too_large)
     elif facts['isSole']:
@@ -146,7 +148,7 @@ def _take_declared(table: TableInput, schema: Schema, facts: Head, declared: dic
         return
     if facts.get('isFolder'):
         unite_schemas(schema, facts)
-    is_parquet = connector not in ('postgres', 'kafka')
+    is_parquet = not traits.has_records
     if is_parquet:
         schema.meanings = {name: asdict(meaning) for name, meaning in json_meanings(schema.types.kinds).items()}
 

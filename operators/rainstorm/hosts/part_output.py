@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from .._traits import traits_by_kind
 from ..graph.planner import Part
 
 TYPE_CHECKING = False
@@ -42,7 +43,7 @@ class PartOutput:
             sink.is_bag = feed.get('isBag', False)
             sink.encoding = feed.get('encoding', '')
             sink.partition_by = feed.get('partitionBy', ())
-            sink.connectors = feed.get('connectors', sink.connectors)
+            sink.connectors = traits_by_kind(feed)
         return sink
 
     def take(self, built: Builder) -> tuple[list[bytes], dict[str, Any]]:

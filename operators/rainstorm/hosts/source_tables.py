@@ -20,6 +20,7 @@ from __future__ import annotations
 
 from .._dataclass import replace
 from .._patterns import lazy_pattern
+from .._traits import traits_in
 from ..formats.data_types import format_type, parse_type
 from ..graph.nodes import Source
 from ..graph.query import CHANGES, MESSAGES, ROWS, Query, TableClock
@@ -54,7 +55,7 @@ _NUMBER = lazy_pattern(r'u?int\d+|integer|float|double|decimal.*')
 def row_types(facts: Facts, member: str, form: str) -> dict[str, str]:
     """The column types of a table of this `form`, from the types that `facts[member]` has for its source."""
     types = dict(facts.get(member, ()))
-    if not types or facts.get('connector') == 'postgres':
+    if not types or traits_in(facts).changes == 'events':
         return types
     # The types of a topic describe the whole value of a message.
     form_of_values = MESSAGES if facts['envelope'] else ROWS
@@ -218,12 +219,12 @@ def source_tables(graph: Graph, node: Query, binding: Binding, sources: Facts) -
     for table, schema in zip(node.tables, binding.schemas):
         name = graph.names[table.origin] if isinstance(table.origin, Source) else ''
         facts = sources.get(name, {})
-        is_sqlite = facts.get('connector') == 'sqlite'
+        is_loose = traits_in(facts).types == 'loose'
         is_registered = schema.schema_id is not None
-        if schema.columns is None or not (is_sqlite or is_registered):
+        if schema.columns is None or not (is_loose or is_registered):
             continue
         types = dict(schema.columns)
-        if is_sqlite:
+        if is_loose:
             types.update(declared_types(node, table, schema))
         used = binding.plan.used[table.name] if binding.plan else types
         used_here = {column: types[column] for column in used if column in types}
@@ -233,6 +234,6 @@ def source_tables(graph: Graph, node: Query, binding: Binding, sources: Facts) -
             'isChanges': schema.form == CHANGES,
             'isShared': tables_reading(graph, table.origin, sources) is None,
         }
-        if not is_sqlite:
+        if not is_loose:
             found[name]['schemaId'] = schema.schema_id
     return {'sourceTables': found} if found else {}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from .._traits import traits_in
 from ..graph.refusals import not_parquet
 from ..runtime.query.closed_tables import foreign_header
 from ..sql.api import SqlError, unlisted_field
@@ -20,18 +21,18 @@ _REMEDY = 'correct the schema file, or write it again with `rainstorm plan --wri
 
 def typed_format(facts: Facts) -> str | None:
     """The format, as a schema file calls it, of a source that is not text."""
-    connector = facts.get('connector')
-    if connector == 'sqlite':
+    traits = traits_in(facts)
+    if traits.types == 'loose':
         return 'sqlite'
     if not (facts.get('types') or facts.get('registered')):
         return None
-    return 'native' if connector in ('postgres', 'kafka') else 'parquet'
+    return 'native' if traits.has_records else 'parquet'
 
 
 def check_parquet(table: TableInput, facts: Facts) -> None:
     """Raises SqlError if the source of `read_parquet()` is something else. It may have no files yet."""
     is_text = typed_format(facts) is None and bool(_files_with_rows(facts))
-    if is_text or facts.get('connector') in ('sqlite', 'postgres', 'kafka'):
+    if is_text or traits_in(facts).has_records:
         raise SqlError(not_parquet(table.name))
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from .._traits import traits_in
 from ..graph.query import ROWS
 from ..sql.api import find_tables
 
@@ -25,7 +26,7 @@ def add_order_facts(graph: Graph, node: Query, schemas: Sequence[Schema], source
             continue
         if not facts.get('isStage') and any(one.time and one.name == table.name for one in find_tables(node.text)):
             is_own = graph.sole_consumer(table.origin) in (node, table.node)  # another reader would see the commits
-            if facts.get('connector') != 'postgres' or (is_own and facts['isSole'] and 'database' in facts):
+            if traits_in(facts).changes != 'events' or (is_own and facts['isSole'] and 'database' in facts):
                 schema.is_sequential, schema.database = True, facts.get('database')
 
 

@@ -21,6 +21,7 @@ from time import monotonic
 from .._batch import Batch, WholeBatch
 from .._bytecode import kept_bytecode
 from .._report import silent_steps
+from .._traits import traits_by_kind
 from ..graph.aggregate import Aggregate
 from ..graph.description import describe
 from ..runtime.context import Failure
@@ -165,11 +166,12 @@ class Worker(Answering):
         self.runner = Runner(builder)
         for clock in builder.histories:
             clock.paused_inputs = self._paused_inputs
+        sinks = [traits for feed in head.get('sinks', {}).values() for traits in traits_by_kind(feed).values()]
         self._combination = Combination(
             is_allowed=bool(builder.queries) and not graph.user_steps(),
             may_absorb=bool(builder.queries) and _has_steps_only_after_queries(graph),
             memory=head.get('spill', {}).get('memory'),
-            feeds_server=any('postgres' in feed.get('connectors', ()) for feed in head.get('sinks', {}).values()),
+            feeds_server=any(traits.holds == 'rows' and not traits.is_local for traits in sinks),
         )
         self.context.commits_parts = store.is_logged and bool(builder.queries or builder.histories)
         self._migration = Migration(self.runner)

@@ -21,6 +21,7 @@ from .._changes import BEGIN, END, TRUNCATE, Delete, Moved, OldRow, Signal
 from .._pieces import SourceValueError
 from .._report import Place, cause_of, shown
 from .._results import text_of
+from .._traits import traits_of
 from ..formats.exact_json import record
 from ..formats.values import Digits
 from .chunk import TOGETHER, Chunk
@@ -117,7 +118,7 @@ class Mirror(Transactions):
 
     def take_text(self, source: Source, data: bytes, count: int) -> bool:
         """Cuts the envelopes off a batch of whole new rows, without parsing it (5)."""
-        is_postgres = (source.path or '').startswith(('postgres://', 'postgresql://'))
+        is_postgres = traits_of(source.path).dialect == 'postgres'
         is_keyed_table = self._is_table and self.sink.key and self.sink.is_typed
         needs_records = self._is_typed or self.context.tap is not None
         if not is_postgres or not is_keyed_table or needs_records:

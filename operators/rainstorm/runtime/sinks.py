@@ -10,6 +10,7 @@ import sys
 from operator import countOf
 
 from .._results import lines_of, typed_lines_of
+from .._traits import traits_of
 from .operator import Operator
 
 TYPE_CHECKING = False
@@ -55,7 +56,7 @@ class LineSink(Operator):
     def __init__(self, context: Context, node: Sink, write: Callable[[int, bytes], None]) -> None:
         super().__init__(context, node)
         self.key: Sequence[str | int] | str = APPENDS_ONLY
-        self.connectors: Sequence[str] = ('file',)
+        self.connectors = {'file': traits_of(None)}
         self.has_controls = False
         self.is_typed = False
         self.keeps_infinity = False

@@ -11,6 +11,7 @@ import os
 import re
 
 from .._memory import memory_of
+from .._traits import scheme_of, traits_of
 from ..graph.planner import Part, connect, place_steps
 from ..graph.query import Query
 from ..graph.routes import is_direct
@@ -25,8 +26,6 @@ if TYPE_CHECKING:
     from ..graph.graph import Graph
     from ..graph.nodes import Node, Sink, Source
 
-# Any other scheme is left to Hadoop's file systems.
-CONNECTORS = ('http', 'https', 'hydfs', 'kafka', 'postgres', 'postgresql', 'python', 'sqlite')
 OTHER_FORMATS = ('.bz2', '.gz', '.tsv', '.xlsx', '.xz', '.zip', '.zst')
 EXTENSIONS = {'.csv': 'csv', '.parq': 'parquet', '.parquet': 'parquet', '.pq': 'parquet'}
 URL_PARAMETER = re.compile(r'\?\w+=')
@@ -139,5 +138,5 @@ def check_selected_columns(sink: Sink, result_columns: Mapping[str, str]) -> Non
 
 
 def _is_connector(path: str) -> bool:
-    scheme, colon, _ = path.partition(':')
-    return bool(colon) and scheme.lower().partition('+')[0] in CONNECTORS
+    """Any other scheme is left to Hadoop's file systems."""
+    return scheme_of(path) == 'hydfs' or traits_of(path).holds not in ('files', 'other')

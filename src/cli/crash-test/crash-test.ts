@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { locate } from '../../connectors/index.ts';
 import { assert, fault, present } from '../../core/index.ts';
-import { type ExplainedPlan, isPipe, type JobSpec } from '../../job/index.ts';
+import { type ExplainedPlan, isPipe, type JobSpec, traitsOf } from '../../job/index.ts';
 import type { StreamDescription } from '../../operator/index.ts';
 import type { ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
@@ -140,7 +140,7 @@ class CrashTest {
     for (const { name, file, follow } of sources) {
       if (isPipe(file)) throw this.#refusal('stdin can be read only once; name the input files');
       const isLocal = locate(this.#options.spec, file).kind === 'local';
-      if (isLocal || (file.startsWith('python://') && !follow)) continue;
+      if (isLocal || (traitsOf(file).holds === 'calls' && !follow)) continue;
       const remedy = name === null ? 'name that file' : `pass --source ${name}=FILE`;
       throw this.#refusal(
         `every run needs the same input, which ${file} may not give; save a sample in a local file and ${remedy}`,

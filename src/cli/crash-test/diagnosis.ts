@@ -1,4 +1,5 @@
 /** Decides which step caused a difference between two runs, and why. These functions are pure. */
+import { traitsOf } from '../../job/index.ts';
 import type { DescribedSource, DescribedStep } from '../../operator/index.ts';
 
 export interface Outline {
@@ -52,7 +53,7 @@ export function causeOf({ graph, step, calls, isRepeatable }: Evidence): Cause {
     return { kind: call.kind, text };
   }
   const source = graph.sources.find(
-    (each) => inputs.includes(each.name) && each.path?.startsWith('python://'),
+    (each) => inputs.includes(each.name) && traitsOf(each.path ?? '-').holds === 'calls',
   );
   if (source !== undefined) {
     const text = `the source function of ${source.name}, or state in ${name}. A position must always resume at the same record; replace the source with --source ${source.name}=FILE to test ${name} alone`;

@@ -7,9 +7,9 @@
  */
 import * as z from 'zod';
 import {
+  isTable,
   type JobSpec,
   namesLocalFolder,
-  namesTable,
   refusePassword,
   type SinkSpec,
   type SourceSpec,
@@ -49,8 +49,8 @@ export function tagConnectors(spec: JobSpec): JobSpec {
   return withSinks({ ...spec, sources }, sinks);
 }
 
-function isDeclaredTable({ declaredBy, file }: SourceSpec): boolean {
-  return declaredBy !== undefined && namesTable(file);
+function isDeclaredTable(source: SourceSpec): boolean {
+  return source.declaredBy !== undefined && isTable(source);
 }
 
 export function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Role): Spec {

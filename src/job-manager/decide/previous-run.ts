@@ -13,9 +13,9 @@
 import { type Fault, fault } from '../../core/index.ts';
 import {
   isPipe,
+  isTable,
   isUpsert,
   type JobSpec,
-  namesTable,
   ownsRows,
   readsNewFiles,
   type SinkSpec,
@@ -61,10 +61,10 @@ export function judgePreviousRun(
     if (reloaded !== null && isAddedTo) {
       // `again: new-files` never adds a file to a table twice (3).
       if (findingsOf(sink).hasRows) {
-        verdict.obstacles.push(refusedReload(spec, previous, { file: reloaded, url: file }));
+        verdict.obstacles.push(refusedReload(spec, previous, { file: reloaded, sink }));
         continue;
       }
-      if (!namesTable(file)) verdict.warnings.push(warningOfReload(reloaded, sink));
+      if (!isTable(sink)) verdict.warnings.push(warningOfReload(reloaded, sink));
     } else if (isAddedTo && previous.loaded === 'unknown' && role.rebuilt === null) {
       verdict.warnings.push(
         `warning: the previous run was not completed, and the results that it has sent stay in ${file}`,
@@ -139,11 +139,12 @@ function refusedRestart(previous: PreviousRun, url: string): Fault {
 function refusedReload(
   spec: JobSpec,
   previous: PreviousRun,
-  { file, url }: { readonly file: string; readonly url: string },
+  { file, sink }: { readonly file: string; readonly sink: SinkSpec },
 ): Fault {
+  const url = sink.file;
   let option = isReloadable(spec)
     ? '--replace-rows once, which first deletes the rows of the table, and keep again=new-files'
-    : `--overwrite after emptying the ${namesTable(url) ? 'table' : 'folder'}`;
+    : `--overwrite after emptying the ${isTable(sink) ? 'table' : 'folder'}`;
   if (canResume(previous))
     option += '; to resume the unfinished run instead, repeat its command without --restart';
   return fault('FILE_LOADED_TWICE', { name: spec.name, file, url, option });

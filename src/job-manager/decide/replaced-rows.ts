@@ -15,11 +15,11 @@ import { boundSink, type TableFindings } from '../../connectors/index.ts';
 import { type Fault, fault } from '../../core/index.ts';
 import {
   ALL_ROWS,
+  isTable,
   isUpsert,
   type JobPlan,
   type JobSink,
   type JobSpec,
-  namesTable,
   ownsRows,
   readsNewFiles,
   type SinkSpec,
@@ -55,7 +55,7 @@ export function replacingSinks(spec: JobSpec, role: Role, permissions: Permissio
       ...sink,
       ...(replacesRows !== undefined && { replacesRows }),
       ...(owners && { previousOwners: owners }),
-      ...(writers.length > 0 && namesTable(sink.file) && { previousWriters: writers }),
+      ...(writers.length > 0 && isTable(sink) && { previousWriters: writers }),
     };
   });
   const replacing = withSinks(spec, sinks);

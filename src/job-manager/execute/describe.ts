@@ -11,17 +11,18 @@ import { isFault, present } from '../../core/index.ts';
 import {
   formatFreshness,
   isPipe,
+  isTable,
   isUpsert,
   type JobPlan,
   type JobSink,
   type JobSpec,
-  namesTable,
   ownsRows,
   readFreshness,
   type SinkSpec,
   type SourceSpec,
   sinkSpecs,
   sinksOf,
+  traitsOf,
 } from '../../job/index.ts';
 import { isResting, type JobView } from '../../leader/index.ts';
 import { readDelivery } from '../../worker/index.ts';
@@ -311,10 +312,10 @@ function sinkEffect({ sink }: JobSink, action: string, text: string): Effect {
   return { kind: kindOfSink(sink), name: sink.file, action, text };
 }
 
-function kindOfSink({ file, connector }: SinkSpec): string {
-  if (connector === undefined) return 'file';
-  if (namesTable(file)) return 'table';
-  return connector.kind === 'kafka' ? 'topic' : 'sink';
+function kindOfSink(sink: SinkSpec): string {
+  if (sink.connector === undefined) return 'file';
+  if (isTable(sink)) return 'table';
+  return traitsOf(sink).holds === 'messages' ? 'topic' : 'sink';
 }
 
 function rowsText(rows: number | null): string {

@@ -7,8 +7,8 @@ import {
   lostRecords,
 } from '../../connectors/index.ts';
 import {
+  isTable,
   type JobPlan,
-  namesTable,
   ownsRows,
   type RebuiltJob,
   sinkSpecs,
@@ -58,7 +58,7 @@ function withVersionsAsOwners(rebuilt: RebuiltJob, discarded: readonly JobPlan[]
 /** What a new version of `old` inherits. */
 function inheritedByVersion(rebuilt: RebuiltJob, old: JobPlan): RebuiltJob {
   // A change of a table's owner would not stop the sinks that only add rows to it.
-  const adding = sinksOf(old).filter(({ sink }) => namesTable(sink.file) && !ownsRows(sink));
+  const adding = sinksOf(old).filter(({ sink }) => isTable(sink) && !ownsRows(sink));
   return {
     ...rebuilt,
     writers: adding.flatMap(writersOf).flatMap((output) => boundSink(output)?.id ?? []),

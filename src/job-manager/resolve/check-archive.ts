@@ -3,14 +3,14 @@
  * partition columns must be fields of the results.
  */
 import { fault } from '../../core/index.ts';
-import { isFolderSink, type SinkSpec, suggest } from '../../job/index.ts';
+import { isFolderSink, type SinkSpec, suggest, writesParts } from '../../job/index.ts';
 
 /**
  * Whether the sink refuses the results of a query that may retract them. S3 without partitions takes them as a log of
  * changes, as it always has.
  */
 export function refusesChanges(sink: SinkSpec): boolean {
-  return isFolderSink(sink) || (sink.connector?.kind === 's3' && sink.partitionBy !== undefined);
+  return isFolderSink(sink) || (writesParts(sink) && sink.partitionBy !== undefined);
 }
 
 /** @throws CONNECTOR_INVALID */

@@ -5,8 +5,13 @@
  * is written as `auto`, with a warning.
  */
 
-import type { DraftEntry, SchemaDraft, SourceSpec, TableDraft } from '../../job/index.ts';
-import { namesTable } from '../../job/index.ts';
+import {
+  type DraftEntry,
+  type SchemaDraft,
+  type SourceSpec,
+  type TableDraft,
+  traitsOf,
+} from '../../job/index.ts';
 import type { DescribedSource } from '../../operator/index.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
 import { readingSources, type SourceReader } from '../streams/source-readers.ts';
@@ -51,7 +56,7 @@ async function readingOf(
   const numbers = [...spec.sources.keys()].filter(readerOf);
   const described = numbers.length === 0 ? undefined : readerOf(numbers[0]);
   const source = spec.sources[numbers[0]];
-  if (described === undefined || source.connector?.kind === 'python') return { options: {} };
+  if (described === undefined || traitsOf(source).holds === 'calls') return { options: {} };
   const typed = tables.at(0)?.format ?? typedFormat(source);
   if (typed !== null) return { format: typed, options: {} };
 
@@ -68,10 +73,11 @@ async function readingOf(
   return { format: 'csv', options, isDecimalOpen };
 }
 
-function typedFormat({ file, connector, types }: SourceSpec): TableDraft['format'] {
-  if (namesTable(file)) return connector?.kind === 'sqlite' ? 'sqlite' : 'native';
-  if (types === undefined) return null;
-  return connector?.kind === 'kafka' ? 'native' : 'parquet';
+function typedFormat(source: SourceSpec): TableDraft['format'] {
+  const { holds, types } = traitsOf(source);
+  if (holds === 'rows') return types === 'loose' ? 'sqlite' : 'native';
+  if (source.types === undefined) return null;
+  return holds === 'messages' ? 'native' : 'parquet';
 }
 
 /** If several queries read a source, a column gets its type from the first that relies on it. */

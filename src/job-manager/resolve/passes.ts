@@ -20,8 +20,8 @@ import type { FileSystem } from '../../hydfs/index.ts';
 import {
   checkStorable,
   draftsSchema,
+  isTable,
   type JobSpec,
-  namesTable,
   notesOnLostTypes,
   notesOnServerViews,
   resolveDelivery,
@@ -260,7 +260,7 @@ function checkWhatIsRead({ spec, input }: Reading): Change {
 
 function checkSinksOfQueries({ spec, job, input }: Reading): Change {
   // A schema file must have the types that a run would take from the table that it loads.
-  const needsSinkTypes = draftsSchema(spec) && isLoad(spec) && namesTable(sinkSpecs(spec)[0].file);
+  const needsSinkTypes = draftsSchema(spec) && isLoad(spec) && isTable(sinkSpecs(spec)[0]);
   const opensSinks = isQueried(job) && (!input.isPreview || needsSinkTypes);
   return opensSinks ? checkSystems(spec, job.streams, input, 'sinks') : {};
 }

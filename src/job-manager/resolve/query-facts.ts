@@ -252,6 +252,7 @@ function declaredFacts(spec: JobSpec, index: number): object {
   const envelope = connector?.options.envelope === true;
   return {
     connector: connector?.kind,
+    traits: connector?.traits,
     envelope,
     types: Object.entries(types ?? {}),
     key,

@@ -10,12 +10,13 @@
 import { about, fault } from '../../core/index.ts';
 import {
   isQueryJob,
+  isTable,
   isUpsert,
   type JobSpec,
   NO_FIELD,
-  namesTable,
   type QueryResults,
   type SinkSpec,
+  traitsOf,
   viewsOf,
 } from '../../job/index.ts';
 import { checkArchivedQuery, refusesChanges } from './check-archive.ts';
@@ -37,11 +38,10 @@ function resultShape(spec: JobSpec, sink: SinkSpec, plan: QueryResults) {
 /** Completes a sink that gets the results of a query directly. @throws GRAPH_UNSUPPORTED */
 export function sinkOfQuery(spec: JobSpec, given: SinkSpec, plan: QueryResults): SinkSpec {
   checkArchivedQuery(given, plan);
-  const isTable = namesTable(given.file);
-  const sink = isTable ? { ...given, ...resultShape(spec, given, plan) } : given;
+  const { upserts, allowsEqualRows } = traitsOf(given);
+  const sink = isTable(given) ? { ...given, ...resultShape(spec, given, plan) } : given;
   const takesQueryKey = plan.key !== null && (plan.isKeyOptional !== true || isUpsert(sink));
-  const isKeyedTopic = sink.connector?.kind === 'kafka' && (takesQueryKey || sink.keyBy.length > 0);
-  const canBeMaintained = isTable || isKeyedTopic;
+  const canBeMaintained = upserts && (isTable(sink) || takesQueryKey || sink.keyBy.length > 0);
   const hasKey = plan.key !== null || sink.keyBy.length > 0;
   const needsUpserts = !plan.appendOnly || (plan.isMaintained === true && hasKey);
   const keepsLatest = isUpsert(sink) || (needsUpserts && canBeMaintained);
@@ -61,7 +61,7 @@ export function sinkOfQuery(spec: JobSpec, given: SinkSpec, plan: QueryResults):
     ofQuery: true,
     ...(isMaintained && { isMaintained }),
   };
-  const isBag = plan.isBag && sink.connector?.kind === 'postgres' && sink.again !== 'append';
+  const isBag = plan.isBag && allowsEqualRows && sink.again !== 'append';
   if (isBag && namesNoKey) return { ...kept, keyBy: [NO_FIELD], isBag };
   if (sink.keyBy.length > 0) return kept;
   if (plan.key !== null) {
@@ -80,7 +80,7 @@ export function sinkOfQuery(spec: JobSpec, given: SinkSpec, plan: QueryResults):
  * @throws GRAPH_UNSUPPORTED
  */
 export function sinkAfterQuery(spec: JobSpec, sink: SinkSpec, plan: QueryResults | null): SinkSpec {
-  const isMaintained = namesTable(sink.file) || sink.connector?.kind === 'kafka';
+  const isMaintained = traitsOf(sink).upserts;
   const kept = { ...sink, ...(isMaintained && { isMaintained }) };
   if (sink.keyBy.length > 0) return kept;
   if (plan?.key) return { ...kept, keyBy: plan.key.length > 0 ? plan.key : [NO_FIELD] };
@@ -100,7 +100,7 @@ export function sinkAfterQuery(spec: JobSpec, sink: SinkSpec, plan: QueryResults
  * @throws GRAPH_UNSUPPORTED
  */
 export function checkSinkWithoutPlan(spec: JobSpec, sink: SinkSpec): void {
-  const isByKey = namesTable(sink.file) || sink.connector?.kind === 'kafka';
+  const isByKey = traitsOf(sink).upserts;
   if (isUpsert(sink) || !(isByKey || refusesChanges(sink))) return;
   const need = isByKey ? "the key of the query's results" : 'results that never change';
   const option = isQueryJob(spec) ? '--types' : 'types=';

@@ -14,6 +14,7 @@ import {
   originOf,
   type SinkSpec,
   sinksOf,
+  traitsOf,
 } from '../../job/index.ts';
 import { unsupported } from '../streams/connect-streams.ts';
 
@@ -50,7 +51,7 @@ export function resolveMirror(spec: JobSpec, sink: SinkSpec, input: MirrorInput)
   const canMatchWholeRows =
     facts.identity === null &&
     input.keepsRows &&
-    sink.connector?.kind === 'postgres' &&
+    traitsOf(sink).allowsEqualRows &&
     sink.again !== 'append';
   const isKeyless = canMatchWholeRows && key.every((name) => name === NO_FIELD);
   const keyBy = isKeyless ? [NO_FIELD] : key;

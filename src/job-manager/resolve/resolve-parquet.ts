@@ -1,6 +1,13 @@
 /** Completes and checks the sinks that write Parquet. */
 import { about, fault } from '../../core/index.ts';
-import { isPipe, type JobSpec, type SinkSpec, sinkSpecs, withSinks } from '../../job/index.ts';
+import {
+  isPipe,
+  type JobSpec,
+  type SinkSpec,
+  sinkSpecs,
+  traitsOf,
+  withSinks,
+} from '../../job/index.ts';
 
 const FORMAT_3_TYPE =
   /^(?:boolean|int32|int64|double|string|binary|json|date|time|timestamp(?:tz)?(?:_ns)?|decimal\(\d+, ?\d+\))$/;
@@ -25,10 +32,11 @@ export function resolveParquetSinks(spec: JobSpec): JobSpec {
   return withSinks(spec, sinks);
 }
 
-/** Whether only the values of the results would decide the columns of a new PostgreSQL table. */
-function createsColumns(spec: JobSpec, { connector, apply }: SinkSpec): boolean {
+/** Whether only the values of the results would decide the columns of a new table. */
+function createsColumns(spec: JobSpec, sink: SinkSpec): boolean {
   const hasQuery = (spec.queries?.length ?? 0) > 0;
-  return connector?.kind === 'postgres' && !apply && !hasQuery && spec.dataFormat !== undefined;
+  const hasTypes = traitsOf(sink).types === 'enforced';
+  return hasTypes && !sink.apply && !hasQuery && spec.dataFormat !== undefined;
 }
 
 function checkSink({ file, again, connector }: SinkSpec): void {

@@ -12,8 +12,8 @@ import {
   type FieldTypes,
   isPipe,
   isQueryJob,
+  isTable,
   type JobSpec,
-  namesTable,
   readWiderTypes,
   refusingViews,
   type SinkSpec,
@@ -199,7 +199,7 @@ function notNullOf({ connector, keyBy }: SinkSpec): string[] {
 export function isLoad(spec: JobSpec): boolean {
   if (sinkSpecs(spec).length !== 1 || spec.queries?.length !== 1) return false;
   if (!spec.queries[0].plan?.operators.every(({ state }) => state === 'none')) return false;
-  return !spec.sources.some(({ file }) => namesTable(file));
+  return !spec.sources.some(isTable);
 }
 
 /** The column types of the table that such a job loads. They are more reliable than those from samples. */

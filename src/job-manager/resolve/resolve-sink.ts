@@ -12,11 +12,11 @@ import {
   inputsOf,
   isElastic,
   isPipe,
+  isTable,
   isUpsert,
   type JobSink,
   type JobSpec,
   NO_FIELD,
-  namesTable,
   planJob,
   queriesOf,
   type SinkHeader,
@@ -181,7 +181,7 @@ function withHeaderAndKey(
   isShared: boolean,
 ): SinkSpec {
   const hasColumns = sink.format === 'parquet' || (stream !== null && sink.format === 'csv');
-  if (sink.columns.length > 0 && !hasColumns && !namesTable(sink.file)) {
+  if (sink.columns.length > 0 && !hasColumns && !isTable(sink)) {
     throw about(sink.file, fault('COLUMNS_WITHOUT_RECORDS', {}));
   }
   if (stream === null) return sink;

@@ -4,9 +4,9 @@
  */
 import type { TableFindings } from '../../connectors/index.ts';
 import {
+  isTable,
   isTextColumn,
   type JobSpec,
-  namesTable,
   parseType,
   type SinkSpec,
   type SourceSpec,
@@ -79,9 +79,9 @@ function withKnownNumbers(spec: JobSpec): JobSpec {
   return withSinks(spec, sinks);
 }
 
-function hasUnknownNumbers({ file, connector }: SinkSpec): boolean {
-  const { numbers, isNew } = (connector?.checked ?? {}) as TableFindings;
-  return namesTable(file) && numbers === undefined && !isNew;
+function hasUnknownNumbers(sink: SinkSpec): boolean {
+  const { numbers, isNew } = (sink.connector?.checked ?? {}) as TableFindings;
+  return isTable(sink) && numbers === undefined && !isNew;
 }
 
 /** Those that are declared as text, and those that had mostly words. */

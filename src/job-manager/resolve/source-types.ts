@@ -11,14 +11,15 @@ import {
   type DataType,
   DECIMAL_DIGITS_MAX,
   formatType,
+  isTable,
   type JobSink,
   type JobSpec,
-  namesTable,
   originOf,
   parseType,
   type SinkSpec,
   type SourceSpec,
   sinksOf,
+  traitsOf,
   upstreamOf,
   withSinks,
 } from '../../job/index.ts';
@@ -44,8 +45,8 @@ export function withSourceTypes(
   const notes = new Set<string>();
   const sinks = sinksOf({ id: '', spec }).map((output): SinkSpec => {
     const { sink } = output;
-    const isTable = sink.format === 'parquet' || namesTable(sink.file);
-    if (!isTable && sink.connector?.kind !== 'kafka') return sink;
+    const hasColumns = sink.format === 'parquet' || isTable(sink);
+    if (!hasColumns && traitsOf(sink).types === 'none') return sink;
     if (sink.sourceTypes !== undefined && spec.queries?.length) return sink; // its query has set them
     const sources = originOf(output).sources.map((i) => spec.sources[i]);
     const types = commonTypes(sources);
@@ -61,7 +62,7 @@ export function withSourceTypes(
     if (hasOnlyRows && keepsRecords(output, bundled)) {
       return { ...sink, sourceTypes: formatted(types), keepsRecords: true };
     }
-    const note = isTable && !spec.queries?.length ? noteOnAmbiguous(sink, sources) : null;
+    const note = hasColumns && !spec.queries?.length ? noteOnAmbiguous(sink, sources) : null;
     if (note !== null) notes.add(note);
     // A step may compute larger numbers later, when the files that are already written cannot be widened.
     const writesManyFiles = sink.format === 'parquet' && sink.connector !== undefined;
@@ -85,12 +86,12 @@ function withBoundColumns(spec: JobSpec): JobSpec {
   if (spec.dataFormat === undefined) return spec;
   const outputs = sinksOf({ id: '', spec });
   const sources = spec.sources.map((source, i) => {
-    const isSqlite = source.connector?.kind === 'sqlite';
-    if (!isSqlite && source.pattern !== true && source.reload === undefined) return source;
+    const isLoose = traitsOf(source).types === 'loose';
+    if (!isLoose && source.pattern !== true && source.reload === undefined) return source;
     const sinks = outputs.filter((output) => originOf(output).sources.includes(i));
     const boundColumns: string[] = [];
     for (const [name, type] of Object.entries(source.types ?? {}).slice(0, SOURCE_TYPES_MAX)) {
-      if (isSqlite && type !== HEX) continue;
+      if (isLoose && type !== HEX) continue;
       const isReliedOn = spec.queries?.length || sinks.some(({ sink }) => decodes(sink, name));
       if (isReliedOn) boundColumns.push(name);
     }

@@ -30,7 +30,7 @@ import {
   type RebuiltJob,
   readerOfSource,
   readRebuilt,
-  urlScheme,
+  traitsOf,
   walFileName,
 } from '../../job/index.ts';
 import { KernelPool } from '../../kernels/index.ts';
@@ -167,5 +167,5 @@ async function locateLogs(
 
 /** Whether a source receives HTTP requests, which cannot be read again. */
 export function isListener(file: string): boolean {
-  return urlScheme(file)?.startsWith('http') === true;
+  return traitsOf(file).holds === 'requests';
 }

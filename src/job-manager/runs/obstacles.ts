@@ -14,18 +14,18 @@ import {
   subjectOf,
 } from '../../connectors/index.ts';
 import {
-  isFolderSink,
   isPipe,
   isReplaceable,
+  isTable,
   type JobPlan,
   type JobSpec,
-  namesTable,
   obstacleInLookups,
   ownsRows,
   type RebuiltJob,
   type SinkSpec,
   type SourceSpec,
   sinkSpecs,
+  writesParts,
 } from '../../job/index.ts';
 import { isFollowed } from '../results/open-results.ts';
 import { isAppendedTo, sinksWithoutPlan, withSwitchedFiles } from './row-holders.ts';
@@ -94,7 +94,7 @@ export function obstaclesToRebuild(job: JobPlan, input: InputFacts | null): stri
 
   const spec = withSwitchedFiles(job.spec);
   // A query without a plan only upserts into its tables, so it cannot tell its own rows from those of others.
-  const shared = sinksWithoutPlan(spec).filter(({ file }) => namesTable(file));
+  const shared = sinksWithoutPlan(spec).filter(isTable);
   const others = sinkSpecs(spec).filter((sink) => !shared.some(({ file }) => file === sink.file));
   const obstacles = [
     ...obstaclesInPlan({ id: job.id, spec }, others),
@@ -156,10 +156,6 @@ export function obstaclesInFolders(stored: JobSpec, next: JobSpec): string[] {
   return mergedClauses(folders, obstacleInSink);
 }
 
-function writesParts(sink: SinkSpec): boolean {
-  return isFolderSink(sink) || sink.connector?.kind === 's3';
-}
-
 function obstacleInSource(job: Job, index: number, name: string): string | null {
   const source = job.spec.sources[index];
   if (canRebuildFrom(job, index) || knowsLosses(source)) return null;
@@ -171,10 +167,10 @@ function obstacleInSource(job: Job, index: number, name: string): string | null 
 function obstacleInSink(sink: SinkSpec, name: string): string | null {
   const { file, connector, again } = sink;
   if (isPipe(file)) return 'results on stdout cannot be taken back';
-  if (connector !== undefined && !namesTable(file))
+  if (connector !== undefined && !isTable(sink))
     return `the results in ${name} cannot be replaced at once, as those in a table can`;
   if (ownsRows(sink) && again !== 'new-files') return null;
-  if (namesTable(file) && !isAppendedTo(sink))
+  if (isTable(sink) && !isAppendedTo(sink))
     return `results are only added to ${name}, unless you pass --replace-rows to replace all of its rows`;
   return `results are only added to ${name}, so the new ones cannot replace them`;
 }

@@ -18,11 +18,11 @@ import {
   isPipe,
   isQuery,
   isReplaceable,
+  isTable,
   isUpsert,
   type JobPlan,
   type JobSink,
   type JobSpec,
-  namesTable,
   outliersToInherit,
   ownsRows,
   pipedEndFileName,
@@ -75,7 +75,7 @@ async function replacedSinks(fs: FileSystem, plan: JobPlan): Promise<RebuiltJob[
   const sinks: RebuiltJob['sinks'][number][] = [];
   for (const output of sinksOf(plan)) {
     const { file, connector, previousOwners } = output.sink;
-    const isOwned = namesTable(file) && (ownsRows(output.sink) || previousOwners !== undefined);
+    const isOwned = isTable(output.sink) && (ownsRows(output.sink) || previousOwners !== undefined);
     const owned = isOwned && { owners: await ownersOf(fs, output) };
     const earlier = await rowsToDelete(fs, output);
     if (earlier === ALL_ROWS) sinks.push({ file, rows: ALL_ROWS, ...owned });

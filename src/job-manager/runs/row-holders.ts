@@ -9,10 +9,10 @@
 import type { TableFindings } from '../../connectors/index.ts';
 import {
   isQueryJob,
+  isTable,
   isUpsert,
   type JobSink,
   type JobSpec,
-  namesTable,
   ownsRows,
   queryBefore,
   readsNewFiles,
@@ -89,7 +89,7 @@ export function keepsRows(query: StoredQuery): boolean {
 /** Whether a query writes the table directly, from a SQL file or from a Python file. */
 export function isQueryTable(output: JobSink): boolean {
   const isOfQuery = isQueryJob(output.spec) || queryBefore(output)?.isDirect === true;
-  return isOfQuery && namesTable(output.sink.file);
+  return isOfQuery && isTable(output.sink);
 }
 
 /** Whether a query adds its rows to a table, and the user has not said that it should. */

@@ -11,10 +11,10 @@
  */
 import type { SubmitRequest } from '../../api/index.ts';
 import {
+  isTable,
   isUpsert,
   type JobPlan,
   type JobSink,
-  namesTable,
   type SinkSpec,
   sinkSpecs,
   sinksOf,
@@ -38,7 +38,7 @@ export function changingTables(plan: JobPlan): SinkSpec[] {
 }
 
 function isChangingTable(sink: SinkSpec): boolean {
-  return sink.ofQuery === true && namesTable(sink.file) && maintainsRows(sink);
+  return sink.ofQuery === true && isTable(sink) && maintainsRows(sink);
 }
 
 /** The sinks in which a followed query keeps its current results. */
@@ -71,7 +71,7 @@ async function differenceOf(options: Options, output: JobSink): Promise<Differen
   if (before === undefined) return { change: `${file} ${LACKS_ROWS}`, isAllowed: true };
   const change = await changeOf(options, { before, output });
   if (change !== null) return { change: `${file} ${change}`, isAllowed: false };
-  if (sameTarget === undefined || !namesTable(file) || isAccountedFor(options)) return null;
+  if (sameTarget === undefined || !isTable(output.sink) || isAccountedFor(options)) return null;
   return { change: `${file} may still be written by the saved job`, isAllowed: true };
 }
 

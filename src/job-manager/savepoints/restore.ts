@@ -21,11 +21,11 @@ import { closingAfter, Fault, fault, silentLog } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   earlierTableFileName,
+  isTable,
   type JobPlan,
   type JobSink,
   type JobSpec,
   matchesKeysByValue,
-  namesTable,
   ownsRows,
   planJob,
   readerOfSource,
@@ -265,7 +265,7 @@ export class Restore {
 
     // A table or a HyDFS file is marked with the job that made it, so the new job has to know that job.
     const before = sinkSpecs(saved.spec).find(({ file }) => file === sink.file);
-    const continuesTable = before !== undefined && namesTable(sink.file) && ownsRows(sink);
+    const continuesTable = before !== undefined && isTable(sink) && ownsRows(sink);
     if (continuesTable) continued = { ...continued, ownedBy: before.ownedBy ?? saved.id };
     if (createdBy) continued = { ...continued, createdBy };
 

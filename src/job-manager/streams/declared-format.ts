@@ -8,9 +8,9 @@ import { about, fault } from '../../core/index.ts';
 import {
   impliedByName,
   isParquetName,
+  isTable,
   namesFiles,
   namesLocalFolder,
-  namesTable,
   OUTPUT_NAMES,
   refuseForeignName,
   SINK_FORMATS,
@@ -80,7 +80,7 @@ function refusal(file: string, problem: string): Error {
 function formatOf(file: string, { format, columns }: Options): SinkFormat {
   if (typeof format !== 'string' && isParquetName(file)) return 'parquet';
   const extension = namesFiles(file) ? /\.(\w+)$/.exec(file)?.[1].toLowerCase() : undefined;
-  const impliesCsv = columns?.length && !namesTable(file);
+  const impliesCsv = columns?.length && !isTable(file);
   const wanted = format ?? (impliesCsv ? 'csv' : extension);
   // The results of a Python file are JSON lines already; `json` and `kv` would wrap them.
   const known = SINK_FORMATS.find((name) => name === wanted && name !== 'json' && name !== 'kv');

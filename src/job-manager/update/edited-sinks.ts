@@ -16,9 +16,9 @@ import type { FileSystem } from '../../hydfs/index.ts';
 import {
   type EditObstacle,
   isPipe,
+  isTable,
   type JobSink,
   type JobSpec,
-  namesTable,
   type QueryEdit,
   queryBefore,
   type SinkSpec,
@@ -49,7 +49,7 @@ export async function obstaclesInSinks(
   const obstacles = outputs.flatMap(({ sink }, i) => obstaclesInFormat(sink, changes[i]));
   const isReshaped = outputs.map(({ sink }, i) => {
     const { added, removed } = changes[i];
-    return namesTable(sink.file) && added.length + removed.length > 0;
+    return isTable(sink) && added.length + removed.length > 0;
   });
   if (!isReshaped.includes(true)) return obstacles;
 
@@ -140,7 +140,7 @@ function obstaclesInFormat(
       remedy: 'keep the columns of the results, or write JSON Lines in a new job',
     });
   }
-  if ((namesTable(file) || format === 'parquet') && retyped.length > 0) {
+  if ((isTable(sink) || format === 'parquet') && retyped.length > 0) {
     obstacles.push({
       problem: `${file} holds ${retyped.join(', ')} in another type`,
       remedy: 'cast the column to the type that it had, or give it another name',

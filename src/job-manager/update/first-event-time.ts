@@ -3,7 +3,7 @@
  * partition. The earlier ones do not, so their readers must have processed them (`stranded-records.ts`). Pure.
  */
 import { isFollowedLog } from '../../connectors/index.ts';
-import { type JobSpec, sourceReaders } from '../../job/index.ts';
+import { type JobSpec, sourceReaders, traitsOf } from '../../job/index.ts';
 
 /** The numbers of the stages that read such a source. */
 export function newlyTimedStages(stored: JobSpec, edited: JobSpec): number[] {
@@ -30,8 +30,10 @@ function newlyTimed(stored: JobSpec, edited: JobSpec): number[] {
 
 /** Followed logs and topics have the same position and the same log either way, unlike other sets of files. */
 function canGainTime(spec: JobSpec, source: number): boolean {
-  const { follow, connector } = spec.sources[source];
+  const read = spec.sources[source];
   const readers = sourceReaders(spec.stages, source).map((stage) => spec.stages[stage - 1]);
   if (readers.some(({ part }) => part?.plan.parallel)) return false;
-  return isFollowedLog({ id: '', spec }, source) || (follow && connector?.kind === 'kafka');
+  return (
+    isFollowedLog({ id: '', spec }, source) || (read.follow && traitsOf(read).holds === 'messages')
+  );
 }

@@ -19,6 +19,7 @@ import {
   sourcesOfStage,
   sourcesReaching,
   tasksOf,
+  traitsOf,
   writtenBy,
 } from '../../job/index.ts';
 import { findDestination } from '../resolve/checks.ts';
@@ -152,7 +153,7 @@ export function notesOnDatabases(stored: JobSpec, job: Pick<JobPlan, 'id' | 'spe
 }
 
 function obstaclesToRemoving({ name, sink }: JobSink): EditObstacle[] {
-  if (sink.connector?.kind !== 'python' || sink.removed?.isAbandoned) return [];
+  if (traitsOf(sink).holds !== 'calls' || sink.removed?.isAbandoned) return [];
   const problem = `the edited file cannot deliver the results that may be waiting for ${sink.file}`;
   return [{ problem, remedy: `pass --drop-state ${name} to give them up` }];
 }

@@ -15,8 +15,8 @@ import {
   isBundled,
   isHeldBehindStage,
   isPipe,
+  isTable,
   type JobPlan,
-  namesTable,
   obstacleInLookups,
   partStages,
   queriesOf,
@@ -90,7 +90,7 @@ function transactionsOf(plan: JobPlan, stage: number): Pick<PartOpening, 'transa
     name,
     {
       replaces: sink.again !== 'append',
-      isTable: namesTable(sink.file),
+      isTable: isTable(sink),
       isMaintained: sink.isMaintained,
       ...(isFollowed && sink.replacesRows === ALL_ROWS && { isOverwritten: true as const }),
       ...(sink.committedBy !== undefined && {

@@ -13,9 +13,9 @@ import {
   isLastStage,
   isRemovedStage,
   isStateful,
+  isTable,
   logFormat,
   matchesKeysByValue,
-  namesTable,
   replayFileName,
   sinkAt,
   stageOf,
@@ -330,13 +330,13 @@ function withoutInput(recovered: RecoveredInputs): RecoveredInputs {
 
 function sinkShape({ plan, attempt }: TaskContext): OutputShape {
   const output = sinkAt(plan, attempt.stage);
-  const { format, columns, header, keyBy, file, apply, ofQuery } = output.sink;
+  const { format, columns, header, keyBy, apply, ofQuery } = output.sink;
   const controls = takesControlLines(output);
   const { exactlyOnce, dataFormat } = plan.spec;
   const compressesCopy = exactlyOnce && isStateful(plan, attempt.stage) && dataFormat !== undefined;
   const keys = { log: logFormat(output), keyBy, keysByValue: matchesKeysByValue(output) };
   // Other sinks of tables need the keys, to count the results that lack one.
-  const omitsKeys = namesTable(file) && Boolean(apply || ofQuery);
+  const omitsKeys = isTable(output.sink) && Boolean(apply || ofQuery);
   const lines = { kind: 'lines', controls, compressesCopy, omitsKeys, ...keys } as const;
   if (header === undefined) return { ...lines, format, columns };
   return { ...lines, format: 'value', columns: [], objectsOnly: true };

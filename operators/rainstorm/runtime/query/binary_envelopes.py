@@ -11,6 +11,7 @@ from __future__ import annotations
 from contextlib import suppress
 
 from ..._patterns import lazy_pattern
+from ..._traits import traits_of
 from ...formats.connect import decode_exactly
 from ...graph.nodes import Source
 
@@ -32,7 +33,8 @@ def has_envelopes(table: TableInput) -> bool:
     if not isinstance(origin, Source) or table.has_lines:
         return False
     address, _, options = (origin.path or '').partition('?')
-    return address.lower().startswith('kafka:') and (origin.envelope or 'envelope=true' in options.split('&'))
+    has_envelopes = origin.envelope or 'envelope=true' in options.split('&')
+    return has_envelopes and traits_of(address).changes == 'tombstones'
 
 
 def may_have_binary(data: bytes, table: TableInput) -> bool:

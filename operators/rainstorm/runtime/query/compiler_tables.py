@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ..._traits import traits_of
 from ...formats.data_types import parse_type
 from ...graph.nodes import Source
 from ...graph.query import CHANGES, OPTIONS, ROWS
@@ -73,7 +74,7 @@ def _table(node: Query, table: TableInput, schema: Schema, extra: dict[str, str]
         database=schema.database,
         has_commits=schema.database is not None and table.is_direct,
         is_sequential=schema.is_sequential,
-        is_postgres=str(getattr(table.origin, 'path', '')).startswith(('postgres://', 'postgresql://')),
+        is_postgres=traits_of(getattr(table.origin, 'path', None)).dialect == 'postgres',
         not_null=table.not_null,
         floors=passed_floors(node, table, schema, columns),
         mixable=tuple(filter(schema.types.mixable.__contains__, guessed)),

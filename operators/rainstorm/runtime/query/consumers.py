@@ -61,7 +61,8 @@ def keeps_arrays(query: Operator) -> bool:
     """Whether the results reach PostgreSQL or another query, where an array is more than a list."""
     if queries_after(query, query.node):
         return True
-    return any('postgres' in sink.connectors for sink in transactional_sinks(query))
+    sinks = transactional_sinks(query)
+    return any(traits.dialect == 'postgres' for sink in sinks for traits in sink.connectors.values())
 
 
 def event_times(operator: Operator, plan: Plan) -> list[str]:

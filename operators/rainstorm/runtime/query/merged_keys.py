@@ -26,22 +26,23 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from typing import Any
 
+    from ..._traits import Traits
     from ...sql.api import Plan
     from ..sinks import LineSink
     from .state import ViewState
 
 
-def _in_kafka(value: Any) -> str:
+def _in_topic(value: Any) -> str:
     return str(value) if isinstance(value, str) else compact(value)
 
 
 def _in_file(value: Any) -> str | None:
     if value is None:
         return None
-    return plain_number(value) if type(value) is Number else _in_kafka(value)
+    return plain_number(value) if type(value) is Number else _in_topic(value)
 
 
-def _in_sqlite(value: Any) -> Any:
+def _in_loose_table(value: Any) -> Any:
     if type(value) is bool:
         value = Number(int(value))
     return _by_value(value) if type(value) is Number else _in_file(value)
@@ -56,13 +57,13 @@ def _by_value(value: Any) -> Any:
     return ('number', plain_number(value)) if type(value) is Number else value
 
 
-# For each connector, a function that gives equal results for the values that the sink takes for one key.
-_FORMS: dict[str, Callable[[Any], Any]] = {
-    'file': _in_file,
-    'kafka': _in_kafka,
-    'sqlite': _in_sqlite,
-    'postgres': _by_value,
-}
+def _key_form(connector: str, traits: Traits) -> Callable[[Any], Any] | None:
+    """A function that gives equal results for the values that such a sink takes for one key."""
+    if not traits.upserts:
+        return _in_file if connector == 'file' else None
+    if traits.holds == 'messages':
+        return _in_topic
+    return _in_loose_table if traits.types == 'loose' else _by_value
 
 
 class MergedKeys:
@@ -74,18 +75,22 @@ class MergedKeys:
         self._plan = plan
         self._connector = connector
         self._sink = sink.context.graph.names[sink.node]
-        is_known = connector in _FORMS and not isinstance(sink.key, str) and set(sink.key) <= set(plan.columns)
+        traits = sink.connectors[connector]
+        form = _key_form(connector, traits)
+        self._form = form or _in_file
+        self._has_jsonb = traits.dialect == 'postgres'
+        is_known = form is not None and not isinstance(sink.key, str) and set(sink.key) <= set(plan.columns)
         self._key = [name for name in plan.columns if name in sink.key] if is_known else []
         # The columns of the key that can collide: those with JSON, and for Kafka those with text.
         self._json = list(json_meanings({name: plan.columns[name] for name in self._key}))
-        self._texts = [name for name in self._key if connector == 'kafka' and plan.columns[name] == 'string']
+        self._texts = [name for name in self._key if form is _in_topic and plan.columns[name] == 'string']
         self._nulls: list[bytes] = []  # how NULL and the text 'null' look in a line of results
         for name in self._texts:
             label = json.dumps(name, ensure_ascii=False)
             self._nulls += [f'{label}:null'.encode(), f'{label}:"null"'.encode()]
         # If the key is not unique, a result is meant to replace an earlier one whose key has the same value.
         self._is_unique = not plan.append_only or is_proven(self._key, plan)
-        self.is_needed = bool(self._json or self._texts) and (self._is_unique or connector != 'postgres')
+        self.is_needed = bool(self._json or self._texts) and (self._is_unique or not self._has_jsonb)
 
     def may_be_in(self, lines: bytes) -> bool:
         """A quick test of whether these lines of results have a key that needs the check."""
@@ -121,8 +126,8 @@ class MergedKeys:
     def _forms(self, key: bytes, spelling: bytes) -> tuple[str, str]:
         """The key as the sink compares it, and as the query does."""
         fields = fields_of(key) or {'': key.decode()}  # a key that is too deep to parse is compared as text
-        in_sink = list(map(_FORMS[self._connector], fields.values()))
-        if self._connector == 'postgres':  # PostgreSQL distinguishes NULL from JSON's null, which a tab marks
+        in_sink = list(map(self._form, fields.values()))
+        if self._has_jsonb:  # PostgreSQL distinguishes NULL from JSON's null, which a tab marks
             in_sink.append(re.findall(rb'null\t?', key))
         if self._is_unique:
             return repr(in_sink), spelling.decode()

@@ -15,6 +15,7 @@ from __future__ import annotations
 import re
 
 from ..._patterns import lazy_pattern
+from ..._traits import traits_in
 from ...graph.nodes import Sink, keeps_records
 from ...graph.query import CHANGES, OPTIONS, ROWS, Query, QueryOutput
 from ...sql.api import TYPED, SqlError, outline_of
@@ -33,7 +34,6 @@ if TYPE_CHECKING:
 
 _UNKNOWN = 'unknown'
 _CHANGE_FIELDS = frozenset(('op', 'before', 'after'))
-_TABLE = lazy_pattern(r'(postgres|postgresql|sqlite)[:+]', re.IGNORECASE)
 _GROUPS = lazy_pattern(r'\bGROUP\s+BY\b', re.IGNORECASE)
 _WINDOW_CALL = lazy_pattern(r'\b(FROM|JOIN)\s+(tumble|hop|session)\s*\(', re.IGNORECASE)
 
@@ -146,7 +146,7 @@ class ResultReaders:
         return {node.position: node for node in nodes}
 
     def _is_table(self, node: Node) -> bool:
-        return isinstance(node, Sink) and all(_TABLE.match(sink['path']) for sink in self._facts(node))
+        return isinstance(node, Sink) and all(traits_in(sink).holds == 'rows' for sink in self._facts(node))
 
     def need_floats(self, plan: Plan) -> bool:
         """Whether a step that gets the results would fail on a Decimal, because it combines one with a float."""
@@ -193,7 +193,7 @@ class ResultReaders:
 
 
 def _format_of(sink: Mapping[str, Any]) -> str:
-    has_columns = sink.get('format') == 'parquet' or _TABLE.match(sink['path']) or sink.get('hasRegistry')
+    has_columns = sink.get('format') == 'parquet' or traits_in(sink).holds == 'rows' or sink.get('hasRegistry')
     return TYPED if has_columns else sink.get('format') or ''
 
 
@@ -227,7 +227,8 @@ def _form_for(names: Collection[str], columns: Collection[str]) -> str | None:
 def _forms_of_sink(sink: Mapping[str, Any], columns: Collection[str], plan: Plan | None) -> Iterator[str]:
     """Yields the form that a sink needs, or nothing if both forms suit it (4)."""
     key = sink.get('keyBy') or ()
-    is_table = bool(_TABLE.match(sink['path']))
+    traits = traits_in(sink)
+    is_table = traits.holds == 'rows'
     if sink.get('ofQuery'):
         yield ROWS  # (2)
     elif plan is None:
@@ -237,5 +238,5 @@ def _forms_of_sink(sink: Mapping[str, Any], columns: Collection[str], plan: Plan
             yield ROWS  # changes would need a key
     else:
         has_key = key or (plan.key is not None and not plan.is_key_optional)
-        if not (has_key and sink['path'].lower().startswith('kafka')):
+        if not (has_key and traits.upserts):
             yield _form_for(sink.get('columns', ()), columns) or _UNKNOWN

@@ -6,6 +6,7 @@ A quoted table is named by its URL, so `kafka://other/topic?onGap=skip` would be
 
 from __future__ import annotations
 
+from ..._traits import traits_of
 from ...graph.urls import MOVABLE_SCHEMES, without_addresses
 
 TYPE_CHECKING = False
@@ -30,7 +31,7 @@ def with_present_urls(data: Any, stored: Collection[str], present: Collection[st
 def _address(name: str) -> str:
     """The parameters of a download may choose its data."""
     address, _, options = name.partition('?')
-    is_download = address.lower().startswith('http') and 'listen=true' not in options.split('&')
+    is_download = traits_of(address).holds == 'requests' and 'listen=true' not in options.split('&')
     return address if '://' in address and not is_download else name
 
 
