@@ -11,6 +11,7 @@ when idle. A few cores cannot show a speed-up, so the script reports the most th
 Bytes written are what Linux counts for the disks of all nodes, with their replicas.
 With --wait, the first step of a Python job sleeps for each record, as if it ran on a core of its own. The gain in wall
 time then shows whether the tasks really work side by side.
+With --baseline, the script instead compares one node of two executables, which take turns.
 Not measured: a network, TLS, more than one voter, the broker, and the `run` command itself.
 """
 
@@ -20,6 +21,7 @@ import argparse
 import os
 from contextlib import ExitStack
 from pathlib import Path
+from statistics import median
 from tempfile import TemporaryDirectory
 
 from scale.jobs import JOBS, Site
@@ -42,6 +44,8 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument('--records', type=int, default=1_000_000)
     parser.add_argument('--wait', type=int, default=0, metavar='MICROSECONDS', help='sleep so long for each record')
     parser.add_argument('--small', action='store_true', help=f'{SMALL_RECORDS} records, without warming up')
+    parser.add_argument('--baseline', type=Path, metavar='EXECUTABLE', help='compare one node with this executable')
+    parser.add_argument('--rounds', type=int, default=3, help='how often each job runs with --baseline')
     parser.add_argument('--broker', metavar='HOST:PORT', help='use a running broker, and reuse its input topics')
     parser.add_argument('--topic-prefix', default='scale', help='the start of the name of every topic')
     parser.add_argument('--port', type=int, default=7300, help='the first of the ports for the broker and the nodes')
@@ -97,24 +101,49 @@ def print_table(options: argparse.Namespace, usages: dict[tuple[str, int], Usage
             print(f'{job:14}', *(cell.rjust(max(9, len(head))) for cell, head in zip(cells, heads)), *remark)
 
 
+def compare_with_baseline(options: argparse.Namespace, broker: Broker, folder: Path) -> None:
+    seconds: dict[tuple[str, str], list[float]] = {}
+    executables = {'new': options.executable, 'old': options.baseline.resolve()}
+    for number in range(options.rounds):
+        for side, executable in executables.items():
+            home = folder / f'{side}-{number}'
+            home.mkdir()
+            with Cluster(executable, home, 1, options.port + KAFKA_PORTS) as cluster:
+                for job in options.jobs:
+                    name = f'{job}-{side}-{number}'
+                    run_job(cluster, broker, job, f'warm-{name}', min(WARM_UP_RECORDS, options.records))
+                    usage = run_job(cluster, broker, job, name, options.records)
+                    seconds.setdefault((job, side), []).append(usage.total_seconds)
+    print(f'{"CPU seconds":14} {"one node":>9} {"baseline":>9} {"ratio":>9}')
+    for job in options.jobs:
+        new, old = seconds[job, 'new'], seconds[job, 'old']
+        ratio = median(ours / theirs for ours, theirs in zip(new, old))
+        print(f'{job:14} {median(new):9.1f} {median(old):9.1f} {ratio:9.2f}')
+
+
+def compare_sizes(options: argparse.Namespace, broker: Broker, folder: Path) -> None:
+    usages = {}
+    for size in [1, *options.nodes]:
+        with Cluster(options.executable, folder, size, options.port + KAFKA_PORTS) as cluster:
+            for job in options.jobs:
+                if not options.small:
+                    run_job(cluster, broker, job, f'warm-{job}-{size}', min(WARM_UP_RECORDS, options.records))
+                name = f'{job}-{size}'
+                usages[job, size] = run_job(cluster, broker, job, name, options.records, options.wait / 1e6)
+                print_nodes(f'{job}: {options.records:,} records, {size} node(s)', usages[job, size])
+    print_table(options, usages)
+
+
 def main() -> None:
     options = parse_options()
     for variable in IGNORED_VARIABLES:
         os.environ.pop(variable, None)
-    usages = {}
     with ExitStack() as stack:
         folder = Path(stack.enter_context(TemporaryDirectory(prefix='rainstorm-scale-')))
         address = options.broker or stack.enter_context(started_broker(options.port, folder / 'kafka'))
         broker = Broker(address, options.topic_prefix)
-        for size in [1, *options.nodes]:
-            with Cluster(options.executable, folder, size, options.port + KAFKA_PORTS) as cluster:
-                for job in options.jobs:
-                    if not options.small:
-                        run_job(cluster, broker, job, f'warm-{job}-{size}', min(WARM_UP_RECORDS, options.records))
-                    name = f'{job}-{size}'
-                    usages[job, size] = run_job(cluster, broker, job, name, options.records, options.wait / 1e6)
-                    print_nodes(f'{job}: {options.records:,} records, {size} node(s)', usages[job, size])
-    print_table(options, usages)
+        compare = compare_with_baseline if options.baseline else compare_sizes
+        compare(options, broker, folder)
 
 
 if __name__ == '__main__':

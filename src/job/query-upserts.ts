@@ -1,3 +1,4 @@
+import { asOfJoinFollowsSource, sinkFollowsSource } from './arrival-order.ts';
 import { sourceReaders } from './job-graph.ts';
 import { isUpsert, type JobSink, sinksOf } from './job-sinks.ts';
 import type { JobSpec } from './job-spec.ts';
@@ -14,15 +15,18 @@ export function isReadAsUpserts(spec: JobSpec, source: number): boolean {
 }
 
 /**
- * Whether the records of source number `source` replace or delete rows in the order in which they are read: those of
- * a query over changes, of a mirror, or of a sink that upserts them. A query over upserts keeps its rows right in any
- * order, so it leaves the order to event time.
+ * Whether the records of source number `source` replace or delete rows in the order in which they are read: those of a
+ * query over changes, of a mirror, of a sink that upserts, or of an as-of join. A query over upserts keeps its rows
+ * right in any order.
  */
 export function needsKeyOrder(spec: JobSpec, source: number): boolean {
   if (isListed(spec, source, 'changeTopics') || isListed(spec, source, 'keyedTopics')) return true;
-  if (spec.sources[source].splits !== undefined) return false;
-  const isCopied = sinksOf({ id: '', spec }).some((output) => copiesByKey(output, source));
-  return isCopied || isReadAsUpserts(spec, source);
+  if (isReadAsUpserts(spec, source)) return false;
+  const replacesRows = (output: JobSink): boolean =>
+    output.sink.ofQuery
+      ? spec.sources[source].splits === undefined && copiesByKey(output, source)
+      : (output.sink.apply || isUpsert(output.sink)) && sinkFollowsSource(output, source);
+  return sinksOf({ id: '', spec }).some(replacesRows) || asOfJoinFollowsSource(spec, source);
 }
 
 /** Whether the records of source number `source` replace rows by key, and are no changes that could delete one. */

@@ -68,6 +68,12 @@ export interface PartStep {
   readonly handlesLate?: boolean | undefined;
   /** It is a `timed` step that sorts an archive, and emits that over several commits. */
   readonly hasHistory?: boolean | undefined;
+  /** It is a `timed` step whose times are those of arrival. */
+  readonly byArrival?: boolean | undefined;
+  /** It is an aggregate without event time, whose totals are the same in any order. */
+  readonly ignoresOrder?: boolean | undefined;
+  /** It is a join that keeps the latest record of each key of its second input. */
+  readonly isAsOf?: boolean | undefined;
   /** The user has declared that its function keeps state of its own. */
   readonly stateful?: boolean | undefined;
 }
@@ -120,6 +126,9 @@ export const stagePartSchema = z.strictObject({
         inputs: names,
         handlesLate: z.boolean().optional(),
         hasHistory: z.boolean().optional(),
+        byArrival: z.boolean().optional(),
+        ignoresOrder: z.boolean().optional(),
+        isAsOf: z.boolean().optional(),
         stateful: z.boolean().optional(),
       }),
     )

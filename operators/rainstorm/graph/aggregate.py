@@ -254,6 +254,7 @@ class Aggregate(Node):
             'session': self.gap,
             'running': self.is_running or self.period,
             'handlesLate': self.on_late,
+            'ignoresOrder': self.reducer.ignores_order and not (self.size or self.uses_time),
             'total': not (self.is_running or self.uses_time or self.size),
         }
         return {

@@ -296,6 +296,7 @@ class BuiltinReducer(Reducer):
             isinstance(part, Count) or part.field is not None and not isinstance(part, Top) for part in self.parts
         )
         self.compares = any(isinstance(part, Extreme) for part in self.parts)  # a record can fail on some states only
+        self.ignores_order = not any(type(part) in (FirstOrLast, Collect) for part in self.parts)
         self._node = node
         self._fold: Callable[[Any, Any], None] | None = None
 

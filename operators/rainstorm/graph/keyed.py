@@ -92,6 +92,9 @@ class Join(Node):
     def uses_time(self) -> bool:
         return self.method != 'lookup'
 
+    def described(self) -> dict[str, Any]:
+        return {**super().described(), **({'isAsOf': True} if self.method == 'latest' else {})}
+
     def functions(self) -> list[Callable[..., Any]]:
         return [self.step.fn, *super().functions()]
 

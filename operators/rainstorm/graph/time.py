@@ -113,7 +113,8 @@ class Timed(Node):
         return f'a history with the key ({", ".join(self.history_key)})' if self.history_key else 'a history'
 
     def described(self) -> dict[str, Any]:
-        return {**super().described(), **({'hasHistory': True} if self.history else {})}
+        flags = {'hasHistory': self.history, 'byArrival': self.time is ARRIVAL}
+        return {**super().described(), **{flag: True for flag, value in flags.items() if value}}
 
     @property
     def follows_wall_clock(self) -> bool:

@@ -98,7 +98,7 @@ class Clock(SplitTracker):
         split_id, split = self._current_split()
         events = chunk.events or ()
         if self.node.time is ARRIVAL:
-            events = [max(context.now or time_ns() // 1000, split[NEWEST], self.watermark)] * len(events)
+            events = [self._arrival_time(split_id, split)] * len(events)
         chunk.events = events
         self.count(self.node, len(events), 0)
         outliers: set[int] = set()
@@ -113,6 +113,18 @@ class Clock(SplitTracker):
                 self._take_aside(run, split, self.sorts)
             else:
                 self._take(run, split_id, split)
+
+    def _arrival_time(self, split_id: SplitId, split: list[Any]) -> int:
+        """The source's clock counts milliseconds, so a tie between its splits is broken in the order of reading."""
+        time: int = max(self.context.now or time_ns() // 1000, split[NEWEST], self.watermark)
+        if self.context.now is None:
+            return time
+        name = f'last arrival {split_id[0]}'
+        last_split, last_time = self.state.task.data.get(name, (None, NEVER))
+        if last_split != split_id[1] and 0 <= last_time - time < 1000:
+            time = last_time + 1
+        self.state.task.put(name, (split_id[1], time))
+        return time
 
     def _take(self, chunk: Chunk, split_id: SplitId, split: list[Any]) -> None:
         """Advances the split's watermark, and passes its records on or sorts them in."""

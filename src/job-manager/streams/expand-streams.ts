@@ -45,6 +45,15 @@ import { partSettings } from './part-settings.ts';
 
 /** The name of a written sink that has none, once the job has others. */
 const ONLY_SINK = 'output';
+/** The flags of a described step that are stored with the job. */
+const STEP_FLAGS = [
+  'handlesLate',
+  'hasHistory',
+  'byArrival',
+  'ignoresOrder',
+  'isAsOf',
+  'stateful',
+] as const;
 
 export interface StreamPlan {
   readonly stream: StreamDescription;
@@ -267,22 +276,10 @@ function hasOutput({ outputs }: PlannedPart, kind: PartOutput['kind'], name: str
   return outputs.some((output) => output.kind === kind && output.name === name);
 }
 
-function detailsOf({
-  name,
-  kind,
-  inputs = [],
-  handlesLate,
-  hasHistory,
-  stateful,
-}: DescribedStep): PartStep {
-  return {
-    name,
-    kind,
-    inputs,
-    ...(handlesLate === true && { handlesLate }),
-    ...(hasHistory === true && { hasHistory }),
-    ...(stateful && { stateful }),
-  };
+function detailsOf(step: DescribedStep): PartStep {
+  const { name, kind, inputs = [] } = step;
+  const flags = STEP_FLAGS.filter((flag) => step[flag] === true).map((flag) => [flag, true]);
+  return { name, kind, inputs, ...Object.fromEntries(flags) };
 }
 
 /** A Python name as a part of the name of a stage or a sink. */

@@ -20,6 +20,7 @@ import './from-now-cases.ts';
 import './letter-cases.ts';
 import './freshness-cases.ts';
 import './mirror-cases.ts';
+import './key-order-cases.ts';
 import './writer-cases.ts';
 import '../contract/kafka-cases.ts';
 import './leader-cases.ts';

@@ -3,31 +3,43 @@ import test from 'ava';
 import { encodeBatch, splitBatches } from '../../../src/connectors/kafka/client/record-batch.ts';
 import { KeyOrder } from '../../../src/connectors/kafka/source/key-order.ts';
 import { PartitionQueue } from '../../../src/connectors/kafka/source/partition-queue.ts';
+import { RecentKeys } from '../../../src/connectors/kafka/source/recent-keys.ts';
 
 const PRODUCER = { producerId: 7n, producerEpoch: 1, sequence: 0, compression: 'none' } as const;
 const NOW = 60_000;
 
-function topicOf(partitions: number, end = Number.POSITIVE_INFINITY) {
+/** A message such as `a5` has the key `a` and the time 5. */
+function batchOf(names: string[], offset: number): Buffer {
+  const messages = names.map((name) => ({
+    key: Buffer.from(name[0]),
+    value: Buffer.from(name),
+    headers: [],
+    time: Number(name.slice(1)),
+  }));
+  const bytes = encodeBatch(messages, PRODUCER);
+  bytes.writeBigInt64BE(BigInt(offset));
+  return bytes;
+}
+
+function topicOf(partitions: number, end = Number.POSITIVE_INFINITY, recent = new RecentKeys()) {
   const queues = Array.from(
     { length: partitions },
     (_, index) => new PartitionQueue('t', index, { offset: 0, end }),
   );
-  const order = new KeyOrder({ wall: () => NOW });
+  const clock = { time: NOW, wall: () => clock.time };
+  const order = new KeyOrder(clock, recent);
   return {
     queues,
-    /** A message such as `a5` has the key `a` and the time 5. */
+    clock,
+    disorders: () => order.takeDisorders().map(({ kind, message }) => `${kind} ${message.value}`),
+    withhold(index: number, names: string[]): void {
+      queues[index].withheld.add({ records: batchOf(names, queues[index].fetchOffset) });
+    },
     fetch(index: number, names: string[], { unread = 0, at = NOW } = {}): void {
       const queue = queues[index];
-      const messages = names.map((name) => ({
-        key: Buffer.from(name[0]),
-        value: Buffer.from(name),
-        headers: [],
-        time: Number(name.slice(1)),
-      }));
-      if (messages.length > 0) {
-        const bytes = encodeBatch(messages, PRODUCER);
-        bytes.writeBigInt64BE(BigInt(queue.fetchOffset));
-        queue.add(splitBatches(bytes), queue.fetchOffset + messages.length);
+      if (names.length > 0) {
+        const batches = splitBatches(batchOf(names, queue.fetchOffset));
+        queue.add(batches, queue.fetchOffset + names.length);
       }
       queue.stableOffset = queue.fetchOffset + unread;
       queue.fetchedAt = at;
@@ -50,6 +62,7 @@ test('partitions alternate only where a key has moved', (t) => {
   topic.fetch(0, ['a1', 'b3', 'c7']);
   topic.fetch(1, ['c2', 'd4', 'a5', 'd6']);
   t.deepEqual(topic.read(), ['c2 d4 a1 b3', 'a5 d6 c7']);
+  t.deepEqual(topic.disorders(), []);
 });
 
 test('a partition keeps its order when its timestamps go backwards', (t) => {
@@ -89,4 +102,55 @@ test('a bounded read waits for the messages behind an open transaction', (t) => 
   t.deepEqual(topic.read(), []);
   topic.fetch(0, ['a1']);
   t.deepEqual(topic.read(), ['a1', 'a5']);
+});
+
+test('an open transaction delays only newer messages of its keys, and a long wait is reported', (t) => {
+  const topic = topicOf(2);
+  topic.fetch(0, []);
+  topic.withhold(0, ['a2', 'b9']);
+  topic.fetch(1, ['a1', 'b3', 'c4', 'a5']);
+  t.deepEqual(topic.read(), ['a1 b3 c4']);
+  t.deepEqual(topic.disorders(), []);
+  topic.clock.time += 60_000;
+  t.deepEqual(topic.read(), []);
+  t.deepEqual(topic.disorders(), ['waiting a5']);
+  topic.fetch(0, ['a2', 'b9']);
+  t.deepEqual(topic.read(), ['a2', 'a5 b9']);
+  t.deepEqual(topic.disorders(), []);
+});
+
+test('a message no longer waits once the transaction is aborted', (t) => {
+  const topic = topicOf(2);
+  topic.fetch(0, []);
+  topic.withhold(0, ['a2']);
+  topic.fetch(1, ['a5']);
+  t.deepEqual(topic.read(), []);
+  topic.queues[0].add([], 2);
+  t.deepEqual(topic.read(), ['a5']);
+});
+
+for (const [problem, first] of [
+  ['a timestamp that is too high', ['x99', 'a1']],
+  ['equal timestamps', ['x9', 'a5']],
+] as const) {
+  test(`a key whose order is lost to ${problem} is reported`, (t) => {
+    const topic = topicOf(2);
+    topic.fetch(0, [...first]);
+    topic.fetch(1, ['a5']);
+    topic.read();
+    t.deepEqual(topic.disorders(), [`outdated ${first[1]}`]);
+  });
+}
+
+test('a delayed message is reported if its key may have left the memory', (t) => {
+  const topic = topicOf(2, Number.POSITIVE_INFINITY, new RecentKeys(1));
+  topic.fetch(0, []);
+  for (const name of ['a5', 'b6', 'c7']) {
+    topic.fetch(1, [name]);
+    topic.read();
+  }
+  t.deepEqual(topic.disorders(), []);
+  topic.fetch(0, ['a1']);
+  topic.read();
+  t.deepEqual(topic.disorders(), ['unchecked a1']);
 });

@@ -203,6 +203,13 @@ class FollowedFiles(Quiet):
         self.assertEqual(feed(process, {'now': 159_000}, []), [])
         self.assertEqual(feed(process, {'now': 160_000}, []), [[54, '0.54'], [57, '0.57']])
 
+    def test_records_that_arrive_in_one_millisecond_keep_the_order_of_reading(self):
+        process = opened(TIMED.replace("'t', time_format='%s'", 'rainstorm.ARRIVAL'), ['scans'])
+        results = feed(process, {'split': 'b', 'now': 100_000}, SCANS[1][:1], opened=['a', 'b'])
+        results += feed(process, {'split': 'a', 'now': 100_000}, SCANS[0][-1:], drained=['a', 'b'])
+        results += feed(process, {'now': 101_000}, [])
+        self.assertEqual(results, [[1, '1.1'], [57, '0.57']])
+
     def test_silence_counts_only_until_the_source_last_checked(self):
         process = opened(IDLE, ['scans'])
         feed(process, {'split': 'a', 'now': 100_000}, SCANS[0][-1:], opened=['a', 'b'], drained=['a', 'b'])

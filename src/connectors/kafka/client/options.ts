@@ -79,6 +79,7 @@ export const sourceOptions = z.strictObject({
   timeField: text.optional(),
   onGap: z.enum(['fail', 'skip']).optional(),
   onDelete: z.enum(['fail', 'skip']).optional(),
+  keyOrder: z.boolean().optional(),
   group: z
     .union([z.literal(false), text.refine((name) => name !== 'false')])
     .optional()

@@ -31,6 +31,7 @@ import { GroupPublisher } from './group-publisher.ts';
 import { KeyOrder } from './key-order.ts';
 import { LentPartitions } from './lent-partitions.ts';
 import { type Decoded, MessageDecoder } from './message-decoder.ts';
+import { orderWarning } from './order-warnings.ts';
 import type { PartitionQueue } from './partition-queue.ts';
 import { readRange } from './read-range.ts';
 import { routeDecoded } from './route-decoded.ts';
@@ -69,6 +70,7 @@ export class KafkaSource implements Source {
   readonly #absent: readonly TopicOffsets[];
   readonly #reader: TopicReader;
   readonly #decoder: MessageDecoder;
+  readonly #needsOrder: boolean;
   readonly #keyOrder: KeyOrder | null;
   /** Null unless other tasks may fetch the backlog. */
   readonly #lent: LentPartitions | null;
@@ -120,14 +122,19 @@ export class KafkaSource implements Source {
     this.position = storePosition(context, from);
     this.#offsets = new Map(ranges.map(({ topic, offsets }) => [topic.name, offsets]));
     this.#decoder = new MessageDecoder(context, sourceTableOf(task.plan.spec, task.index));
-    this.#keyOrder = needsKeyOrder(task.plan.spec, task.index) ? new KeyOrder(context.clock) : null;
+    this.#needsOrder = context.options.keyOrder ?? needsKeyOrder(task.plan.spec, task.index);
+    // A query over upserts does not need the order, but has fewer results to retract with it.
+    const prefersOrder = isReadAsUpserts(task.plan.spec, task.index) && spec.splits === undefined;
+    const keepsOrder = this.#needsOrder || (prefersOrder && context.options.keyOrder !== false);
+    this.#keyOrder = keepsOrder ? new KeyOrder(context.clock) : null;
     const changed = (): void => {
       if (!this.#isWaiting) return;
       this.#isWaiting = false;
       task.arrived();
     };
     const fetched = (queue: PartitionQueue): void => this.#lent?.fetched(queue);
-    this.#reader = new TopicReader({ ...opened, context, changed, fetched });
+    const scansWithheld = this.#needsOrder && spec.follow;
+    this.#reader = new TopicReader({ ...opened, context, scansWithheld, changed, fetched });
     const { readers } = task;
     // Ordering by key needs the keys here, and a range has one layout.
     const mayLend = readers !== undefined && this.#keyOrder === null && spec.typed !== true;
@@ -184,6 +191,7 @@ export class KafkaSource implements Source {
     const reader = this.#reader;
     reader.throwIfFailed();
     this.#lent?.throwIfFailed();
+    await this.#reportDisorders();
     const step = this.#read(first, Math.min(most, STEP_RECORDS));
     if (step !== null) return step.finally(() => this.#lent?.ask(most));
     this.#lent?.ask(most);
@@ -296,6 +304,7 @@ export class KafkaSource implements Source {
   async #step(first: number, decoded: Decoded): Promise<SourceRecords> {
     this.#reader.resume();
     await this.#reportTombstones(this.#decoder.hasSkippedTombstones);
+    await this.#reportDisorders();
     const step = await routeDecoded(this.#task, first, { ...decoded, text: decoded.text.take() });
     return this.#advance({ ...step, rejected: decoded.rejected });
   }
@@ -324,6 +333,12 @@ export class KafkaSource implements Source {
       'to apply them, name the topic in a query and declare its key, or read it with envelope=True';
     const message = `${this.name} has tombstones, which are skipped, so their rows are not deleted; ${remedy}`;
     await this.#task.warn?.({ topic: `tombstones of ${this.name}`, message });
+  }
+
+  async #reportDisorders(): Promise<void> {
+    if (!this.#needsOrder) return;
+    for (const disorder of this.#keyOrder?.takeDisorders() ?? [])
+      await this.#task.warn?.(orderWarning(this.name, disorder));
   }
 
   #updateSplits(): void {

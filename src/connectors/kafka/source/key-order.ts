@@ -9,18 +9,23 @@
  * 2. A message waits until no other partition can have an older one that has not been looked at.
  * 3. Messages are released in groups in which no key is in two partitions. A group can be read in
  *    any order, so there is no need to alternate between partitions while no key has moved.
- * 4. A partition that is caught up holds nothing back, even behind an open transaction, because a
- *    busy producer nearly always has one.
+ * 4. A partition that is caught up holds back only the keys that its open transaction withholds,
+ *    because a busy producer nearly always has one.
+ * 5. Wrong timestamps can defeat (2): one that is too high delays the rest of its partition. So each
+ *    message is checked against the last one of its key, and a wrong order is reported.
  */
 import type { Clock } from '../../../core/index.ts';
 import type { StoredMessage } from '../client/record-batch.ts';
 import type { PartitionQueue } from './partition-queue.ts';
+import { type LastMessage, RecentKeys } from './recent-keys.ts';
 
 /** How far it looks into all partitions together. Each has at least one message. */
 const AHEAD_MESSAGES = 32_768;
 const AHEAD_BYTES = 8 * 1024 * 1024;
 /** A full queue is not fetched, so after this time it may no longer be caught up. */
 const CAUGHT_UP_MS = 2000;
+/** A longer wait for a transaction is reported. Most producers commit sooner. */
+const PATIENCE_MS = 15_000;
 
 interface Waiting {
   readonly queue: PartitionQueue;
@@ -28,15 +33,38 @@ interface Waiting {
   readonly time: number;
 }
 
+/**
+ * - `outdated`: a message of the same key from the partition `other` was read first, and is not older.
+ * - `unchecked`: such a message may be among the keys that are no longer in memory.
+ * - `waiting`: the message has waited long for the open transaction in `other`.
+ */
+export type Disorder = Pick<Waiting, 'queue' | 'message'> &
+  (
+    | { readonly kind: 'outdated' | 'waiting'; readonly other: PartitionQueue }
+    | { readonly kind: 'unchecked' }
+  );
+
 export class KeyOrder {
   readonly #clock: Pick<Clock, 'wall'>;
+  readonly #recent: RecentKeys;
+  readonly #seenKinds = new Set<Disorder['kind']>();
+  #disorders: Disorder[] = [];
+  #group = 0;
   /** The messages that need not wait (2), oldest first, and the first that is not released. */
   #due: Waiting[] = [];
   #next = 0;
   #waitingSince = Number.POSITIVE_INFINITY;
 
-  constructor(clock: Pick<Clock, 'wall'>) {
+  constructor(clock: Pick<Clock, 'wall'>, recent = new RecentKeys()) {
     this.#clock = clock;
+    this.#recent = recent;
+  }
+
+  /** The first disorder of each kind, once. Report them before the released messages are logged. */
+  takeDisorders(): Disorder[] {
+    const disorders = this.#disorders;
+    this.#disorders = [];
+    return disorders;
   }
 
   /** Releases the next group, if the last one has been taken. Call it before each `take`. */
@@ -47,16 +75,40 @@ export class KeyOrder {
       this.#due = this.#findDue(queues);
       this.#next = 0;
     }
-    const partitionOfKey = new Map<string, PartitionQueue>();
+    this.#group += 1;
+    this.#recent.trim();
     for (; this.#next < this.#due.length; this.#next++) {
       const { queue, message } = this.#due[this.#next];
       if (message.key !== null) {
         const key = message.key.toString('latin1');
-        if ((partitionOfKey.get(key) ?? queue) !== queue) return; // it begins the next group (3)
-        partitionOfKey.set(key, queue);
+        const last = this.#recent.get(key);
+        if (last?.group === this.#group && last.queue !== queue) return; // it begins the next group (3)
+        if (last === undefined) this.#addKey(key, queue, message);
+        else this.#updateKey(last, queue, message);
       }
       queue.released = (queue.released ?? 0) + 1;
     }
+  }
+
+  #addKey(key: string, queue: PartitionQueue, message: StoredMessage): void {
+    if (message.time < this.#recent.droppedTime) this.#note({ kind: 'unchecked', queue, message });
+    this.#recent.add(key, { queue, time: message.time, group: this.#group });
+  }
+
+  #updateKey(last: LastMessage, queue: PartitionQueue, message: StoredMessage): void {
+    const hasMoved = last.queue !== queue && last.queue.topic === queue.topic;
+    if (hasMoved && message.time <= last.time) {
+      this.#note({ kind: 'outdated', queue, message, other: last.queue }); // (5)
+    }
+    last.time = last.queue === queue ? Math.max(last.time, message.time) : message.time;
+    last.queue = queue;
+    last.group = this.#group;
+  }
+
+  #note(disorder: Disorder): void {
+    if (this.#seenKinds.has(disorder.kind)) return;
+    this.#seenKinds.add(disorder.kind);
+    this.#disorders.push(disorder);
   }
 
   #findDue(queues: readonly PartitionQueue[]): Waiting[] {
@@ -73,9 +125,30 @@ export class KeyOrder {
       }
       if (this.#mayHaveMore(queue)) horizon = Math.min(horizon, time);
     }
-    const due = all.filter(({ time }) => time <= horizon);
+    const sorted = all.filter(({ time }) => time <= horizon).sort((a, b) => a.time - b.time);
+    const due = this.#beforeWithheld(sorted, queues);
     if (due.length > 0) this.#waitingSince = Number.POSITIVE_INFINITY;
-    return due.sort((a, b) => a.time - b.time);
+    return due;
+  }
+
+  /** The messages before the first one that has an older version behind an open transaction (4). */
+  #beforeWithheld(sorted: Waiting[], queues: readonly PartitionQueue[]): Waiting[] {
+    const oldest = new Map<string, Pick<Waiting, 'queue' | 'time'>>();
+    for (const queue of queues) {
+      for (const { key, time } of queue.withheld.messages) {
+        if (time < (oldest.get(key)?.time ?? Number.POSITIVE_INFINITY))
+          oldest.set(key, { queue, time });
+      }
+    }
+    if (oldest.size === 0) return sorted;
+    for (const [place, { queue, message }] of sorted.entries()) {
+      const withheld = message.key && oldest.get(message.key.toString('latin1'));
+      if (!withheld || withheld.queue === queue || withheld.time >= message.time) continue;
+      if (place === 0 && this.#clock.wall() - this.#waitingSince > PATIENCE_MS)
+        this.#note({ kind: 'waiting', queue, message, other: withheld.queue });
+      return sorted.slice(0, place);
+    }
+    return sorted;
   }
 
   #mayHaveMore(queue: PartitionQueue): boolean {

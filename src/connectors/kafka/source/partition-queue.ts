@@ -3,6 +3,7 @@
  * adds batches, and the source takes messages, which are decoded only then.
  */
 import { type Batch, BatchReader, type StoredMessage } from '../client/record-batch.ts';
+import { WithheldKeys } from './withheld-keys.ts';
 
 export class PartitionQueue {
   readonly topic: string;
@@ -21,6 +22,8 @@ export class PartitionQueue {
    * The last fetch found an open transaction, which withholds its own messages and all later ones.
    */
   hasOpenTransaction = false;
+  /** Empty unless the source keeps the order of keys. */
+  withheld = new WithheldKeys();
   /** The end of the partition when it was last looked up without a fetch. Only `lag` uses it. */
   listedOffset = 0;
   bufferedBytes = 0;
@@ -103,6 +106,7 @@ export class PartitionQueue {
       this.bufferedBytes += batch.bytes.length;
     }
     this.fetchOffset = Math.max(this.fetchOffset, endOffset);
+    this.withheld.dropBefore(this.fetchOffset);
   }
 
   /** Removes up to `most` messages, and stops after the one that reaches `bytes`. */

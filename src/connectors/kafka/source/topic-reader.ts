@@ -26,6 +26,7 @@ import { blockedAt, type ReadRange } from './read-range.ts';
 import type { TopicOffsets } from './source-position.ts';
 import { checkPartitions, currentTopics, isSameId, type SourceContext } from './source-topics.ts';
 import { leaderEpochs } from './truncation.ts';
+import { WithheldKeys } from './withheld-keys.ts';
 
 const BUFFER_BYTES = 32 * 1024 * 1024;
 const PARTITION_BYTES_MIN = 16 * 1024;
@@ -53,6 +54,8 @@ export interface TopicReaderOptions {
   /** Topics that were deleted. */
   readonly absent: readonly TopicOffsets[];
   readonly gaps: Gaps;
+  /** Also fetch the keys that open transactions withhold. */
+  readonly scansWithheld?: boolean | undefined;
   /** A queue has changed, or reading has failed. */
   readonly changed: () => void;
   /** A queue has been fetched, and no other fetch of it is pending. */
@@ -319,6 +322,7 @@ export class TopicReader {
       isolation: 'committed',
     });
     if (responses.some(({ records }) => records.length > 0)) await this.addNewPartitions();
+    if (this.#options.scansWithheld && this.queues.length > 1) await this.#scanWithheld(responses);
     const served = new Set<PartitionQueue>();
     for (const response of responses) {
       const queue = this.queue(response.topic, response.index);
@@ -334,6 +338,28 @@ export class TopicReader {
     leader.queues = [...leader.queues.filter((queue) => !served.has(queue)), ...served];
     changed();
     return served.size > 0;
+  }
+
+  /** This precedes the update of the queues, so that none looks caught up without its withheld keys. */
+  async #scanWithheld(responses: readonly Fetched[]): Promise<void> {
+    const partitions = responses.flatMap(({ topic, index, stableOffset, highWatermark, error }) => {
+      if (error !== null) return [];
+      const { withheld } = this.queue(topic, index);
+      const offset = Math.max(stableOffset, withheld.scannedTo);
+      const isWanted = offset < highWatermark && withheld.bytes < this.#partitionBytes;
+      return isWanted ? [{ topic: this.#topicNamed(topic).topic, index, offset }] : [];
+    });
+    if (partitions.length === 0) return;
+    const scanned = await fetchPartitions(this.#options.cluster, {
+      partitions,
+      partitionBytes: this.#partitionBytes,
+      waitMs: 0,
+      isolation: 'uncommitted',
+    });
+    for (const response of scanned) {
+      if (response.error !== null) throw response.error;
+      this.queue(response.topic, response.index).withheld.add(response);
+    }
   }
 
   /**
@@ -380,6 +406,7 @@ export class TopicReader {
         : `${partition} ends at offset ${last}, before the next offset to read, ${fetchOffset}`;
     await gaps.pass(gap);
     queue.fetchOffset = fetchOffset < first ? first : last;
+    queue.withheld = new WithheldKeys();
   }
 }
 

@@ -1,0 +1,114 @@
+/** Python jobs that keep the last record of a key which has moved. `key-order.test.ts` has the rules of the order. */
+import { existsSync } from 'node:fs';
+import { oneLine } from '../../helpers/one-line.ts';
+import { until } from '../../helpers/poll.ts';
+import { follow } from './jobs.ts';
+import { kafkaTest } from './shared-broker.ts';
+
+const START = Date.now();
+const STEPS = ['process', 'builtin', 'function', 'arrival', 'join', 'timed'];
+
+/** Version `n` of the row `id`. */
+function version(id: number, n: number, partition: number, time = START + n) {
+  return { key: `item-${id}`, value: JSON.stringify({ id, n }), partition, time };
+}
+
+/** Each partition has an old and a new version, so neither may be read before the other. */
+const CROSSED = [version(0, 1, 0), version(1, 1, 1), version(0, 2, 1), version(1, 2, 0)];
+
+const versionsIn = (lines: string[]): number[] => lines.map((line) => JSON.parse(line).n);
+
+kafkaTest(
+  'keep=last gets the newest message of a moved key after any step that passes the order on',
+  async (t, { client, url, place }) => {
+    for (const step of STEPS) {
+      await client.create(`crossed-${step}`, 2);
+      await client.produce(`crossed-${step}`, CROSSED);
+    }
+    place.write('ids.csv', 'id\n0\n1\n');
+    const script = `import rainstorm
+from rainstorm import agg
+
+names = ${JSON.stringify(STEPS)}
+streams = {name: rainstorm.jsonl('${url('crossed-')}' + name) for name in names}
+
+@streams['process'].process(key='id')
+def passed(row, seen=0):
+    yield row
+    return seen + 1
+
+@streams['function'].aggregate(key='id')
+def n(row, last=0):
+    return row['n']
+
+@streams['join'].join(rainstorm.csv('ids.csv'), key='id')
+def joined(row, other):
+    return row
+
+streams['builtin'].aggregate({'n': agg.last('n')}, key='id')
+streams['arrival'].timed(rainstorm.ARRIVAL)
+streams['timed'].timed('n', late='1h', time_format='%s')
+for name, stream in streams.items():
+    stream.to(f'{name}.jsonl', keep='last', key='id')
+rainstorm.run()
+`;
+    const stderr = await place.done(t, ['run', place.write('crossed.py', script)]);
+    for (const name of STEPS) t.deepEqual(versionsIn(place.lines(`${name}.jsonl`)), [2, 2], name);
+    t.notRegex(stderr, /warning/i);
+  },
+);
+
+kafkaTest(
+  'an as-of join by arrival gets the newest message of a key that moves behind an open transaction',
+  async (t, { client, url, place }) => {
+    await client.create('asof-prices', 2);
+    await client.create('asof-orders', 1);
+    await client.call('transact', 'pricing', 'asof-prices', [version(0, 1, 0)]);
+    await client.produce('asof-prices', [version(1, 1, 1), version(0, 2, 1)]);
+    const script = `import rainstorm
+prices = rainstorm.jsonl('${url('asof-prices')}', follow=True)
+prices.to('prices.jsonl')
+prices.timed(rainstorm.ARRIVAL)
+orders = rainstorm.jsonl('${url('asof-orders')}', follow=True).timed(rainstorm.ARRIVAL)
+
+@orders.join(prices, key='id', latest=True)
+def priced(order, price):
+    return price
+
+orders.to('priced.jsonl')
+rainstorm.run()
+`;
+    follow(t, place, ['run', place.write('asof.py', script)]);
+    const untilLines = (file: string, count: number) =>
+      until(() => existsSync(place.path(file)) && place.lines(file).length >= count, {
+        what: `${count} lines in ${file}`,
+      });
+    await untilLines('prices.jsonl', 1);
+    await client.call('end', 'pricing', true);
+    await untilLines('prices.jsonl', 3);
+    await client.produce('asof-orders', [version(0, 3, 0)]);
+    await untilLines('priced.jsonl', 1);
+    t.deepEqual(versionsIn(place.lines('priced.jsonl')), [2]);
+  },
+);
+
+kafkaTest(
+  'a job warns if a timestamp that is too high lets an older message win, unless order is not wanted',
+  async (t, { client, url, place }) => {
+    await client.create('misdated', 2);
+    const misdated = version(9, 1, 0, START + 600_000);
+    await client.produce('misdated', [misdated, version(0, 1, 0), version(0, 2, 1)]);
+    const run = async (name: string, options: string): Promise<string> => {
+      const script = `import rainstorm
+rainstorm.jsonl('${url('misdated')}${options}').to('${name}.jsonl', keep='last', key='id')
+rainstorm.run()
+`;
+      return oneLine(await place.done(t, ['run', place.write(`${name}.py`, script)]));
+    };
+    t.regex(
+      await run('ordered', ''),
+      /key "item-0" at offset 1 of partition 0 is no newer than one in partition 1/,
+    );
+    t.notRegex(await run('unordered', '?keyOrder=false'), /item-0/);
+  },
+);
