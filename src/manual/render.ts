@@ -2,7 +2,7 @@
 import { posix } from 'node:path';
 import { unreachable } from '../core/index.ts';
 import { type Block, parseBlocks } from './markdown.ts';
-import { isTopic } from './topics.ts';
+import { helpNameOf, isTopic } from './topics.ts';
 
 const COLUMN_GAP = '  ';
 const SPAN_LENGTH_MAX = 36;
@@ -41,10 +41,10 @@ function renderBlock(block: Block, width: number): string[] {
 function plain(text: string): string {
   return text.replace(INLINE, (span, bold?: string, label?: string, target?: string) => {
     if (label === undefined || target === undefined) return bold ?? span;
-    const [file] = target.split('#');
+    const [file, anchor] = target.split('#');
     const topic = file.replace(/\.md$/, '');
     if (file === '') return label;
-    if (isTopic(topic)) return `${label} (\`rainstorm help ${topic}\`)`;
+    if (isTopic(topic)) return `${label} (\`rainstorm help ${helpNameOf(topic, anchor)}\`)`;
     if (/^https?:/.test(target)) return `${label} (${target})`;
     return `${label} (${posix.join('src/manual', file)} in the source tree)`;
   });

@@ -10,85 +10,67 @@ const MANUAL = 'manual.json';
 export const groups = {
   Start: {
     install: 'requirements, the wheel, the executable and containers',
+    'python-tutorial': 'a streaming job with windows in Python, in ten minutes',
     tutorial: 'from a file to a live dashboard in SQL, in ten minutes',
     'cheat-sheet': 'everyday tasks in Python, SQL and the shell',
     concepts: 'terms and guarantees; a table for Flink users',
-    cookbook: 'short recipes',
-    comparison: 'features, and when to choose another system',
   },
-  'SQL guides': {
-    sql: 'query files, folders and logs, and write the results',
-    'live-tables': 'keep a table current as the input changes',
-    'materialized-views': 'keep a view or materialized view of PostgreSQL current',
-    freshness: 'trade the age of results for processor time',
-    'sql-kafka': 'read and write Kafka topics',
-    'sql-time': 'windows, deduplication, now() and lookup joins',
-    backfills: 'start a new metric from an archive',
-    telemetry: 'wrong clocks, bad values and late readings from devices',
-    'column-types': 'see, declare and widen the types of columns',
-    'schema-files': 'fix the formats and types of a job that runs unattended',
-    'sql-python': 'Python functions and steps around a query',
-  },
-  'Python guides': {
+  Build: {
     python: 'steps, aggregates, graphs, async calls and DataFrames',
-    'event-time': 'watermarks, late records and windows',
-    'keyed-state': 'keyed state, timers, deduplication and joins',
-    projects: 'project layout, dependencies, arguments and variables',
-    notebooks: 'tests, notebooks and starting jobs from Python',
+    'event-time': 'watermarks, windows, state, timers and joins in Python',
+    sql: 'query files, folders and logs, and write the results',
+    'sql-time': 'windows, deduplication, now() and lookup joins',
+    'live-tables': 'keep a table current as the input changes; freshness',
+    'materialized-views': 'keep a view or materialized view of PostgreSQL current',
+    'sql-python': 'Python functions and steps around a query',
+    'column-types': 'see, declare and widen column types; schema files',
+    projects: 'tests, projects, dependencies and notebooks',
+    cookbook: 'recipes for time in SQL, and for readings from devices',
   },
-  Connectors: {
-    files: 'read files, folders and stdin; Parquet',
-    'log-files': 'follow a log as it grows and is rotated',
-    'output-files': 'write JSON Lines or CSV; keep the latest result per key',
-    archives: 'folders that grow by finished files; Hive partitions',
+  Connect: {
     connectors: 'options, secrets, failures and proxies of all connectors',
+    files: 'read files, folders and stdin; follow logs; write files',
+    archives: 'folders that grow by finished files; Hive partitions',
     kafka: 'read and write topics; keys and headers',
+    'sql-kafka': 'read and write Kafka topics',
     'kafka-hosted': 'TLS, SASL and ACLs; Confluent, MSK and Event Hubs',
     'kafka-groups': 'load new messages on a schedule; consumer lag',
     'kafka-schemas': 'Avro, Protobuf and schema registries',
-    postgres: 'connect to PostgreSQL, and read and write tables',
-    'postgres-changes': "follow a table's changes; the replication slot",
-    'postgres-mirror': 'keep a copy of a table current',
+    'kafka-failures': 'what a job does when a broker, topic or transaction fails',
+    postgres: 'read, write and mirror tables; change data capture',
     sqlite: 'SQLite tables as sinks and sources',
     s3: 'objects in Amazon S3 and compatible stores',
     http: 'downloads, listeners and webhooks',
   },
-  Operations: {
-    operations: 'suspend, resume and stop a job; services and disk space',
+  Operate: {
+    production: 'a checklist; services, disk space and personal data',
+    'change-a-job': 'reruns, and edits of running queries and Python jobs',
+    'nightly-loads': 'scheduled loads, corrected files and backfills',
     'dead-letters': 'inspect and retry failed records; strict jobs',
-    scaling: 'change the number of tasks of a running job',
-    'change-a-job': 'which command applies an edit, a rerun or a move',
-    'running-again': 'what a repeated command does to state, files and tables',
-    'nightly-loads': 'load new files on a schedule; backfills',
-    'repair-loads': 'bad rows, corrected files and failed runs of a load',
-    'code-changes': 'edit a running Python job, and keep its state',
-    'edit-queries': 'edit a running query while its table stays readable',
-    'edit-from-now': 'edit a query whose old input is gone',
     savepoints: 'back up, restore and move a job',
-    production: 'what to decide before a job runs unattended',
-    upgrading: 'move a job or a cluster to a new release',
+    monitoring: 'the web UI, metrics, debugging and troubleshooting',
     clusters: 'start a cluster; fault tolerance and security',
+    scaling: 'change the number of tasks of a running job',
     'positional-jobs': 'the positional command line on a cluster, with failures',
     'cluster-operations': 'reboot, drain, add, repair and recover nodes',
     spark: 'run a query or a Python job on Apache Spark',
-    monitoring: 'the web UI, Prometheus metrics and alerts',
-    debugging: 'find bugs; crash tests, verification and troubleshooting',
+    upgrading: 'move to a new release; what to check afterwards',
   },
   Reference: {
     'sql-reference': 'statements, table functions, type inference and limits',
-    'postgres-reference': 'options, requirements, transactions, migrations, mirrors',
-    'postgres-views': 'the views that the engine computes, and their digits',
-    'server-views': 'the views that PostgreSQL computes, and their load',
-    'changes-reference': 'every rule for reruns, dry runs and edits',
-    'release-changes': 'programs that releases read differently; corrected results',
-    'cluster-reference': 'hosts files, SSH, size limits, HyDFS and mixed versions',
-    'kafka-failures': 'what a job does when a broker, topic or transaction fails',
     api: 'the Python package, with every parameter',
     commands: 'commands, options, environment variables and exit codes',
-    errors: 'how to read an error, and what each code means',
-    'job-files': 'YAML job files, and operators in any language',
+    'job-files': 'job files, operators in any language, positional jobs',
     formats: 'format detection, time formats and column types',
+    'postgres-reference': 'options, requirements, transactions, migrations, mirrors',
+    'postgres-views': 'how the engine or the server computes a followed view',
+    'changes-reference': 'every rule for reruns, dry runs and edits',
+    'cluster-reference': 'hosts files, SSH, size limits, HyDFS and mixed versions',
     semantics: 'keys, order, failed calls, retries and state in Python',
+    errors: 'how to read an error, and what each code means',
+  },
+  About: {
+    comparison: 'features, and when to choose another system',
   },
 } as const;
 
@@ -97,22 +79,43 @@ export type Topic = { [G in Group]: keyof (typeof groups)[G] }[Group];
 
 export const topics = Object.values(groups).flatMap((group) => Object.keys(group) as Topic[]);
 
-/** Further names that `help` accepts, each for a section of a page. Earlier releases had them as pages. */
+type Alias = readonly [page: Topic, section?: string];
+
+/** Further names that `help` accepts, each for a page or one of its sections. Earlier releases had them as pages. */
 const aliases = {
   aggregations: ['python', 'Built-in aggregations'],
+  backfills: ['nightly-loads', 'Start a stream from its archive'],
+  'code-changes': ['change-a-job', 'Edit a Python job'],
+  debugging: ['monitoring', 'Debugging'],
+  'edit-from-now': ['change-a-job', 'Edit a query from now on'],
+  'edit-queries': ['change-a-job', 'Edit a running query'],
+  freshness: ['live-tables', 'Freshness'],
   graphs: ['python', 'Graphs'],
   guarantees: ['concepts', 'Guarantees'],
-  joins: ['keyed-state', 'Joins'],
+  joins: ['event-time', 'Joins'],
+  'keyed-state': ['event-time', 'Keyed state'],
+  'log-files': ['files', 'Follow a log file'],
+  notebooks: ['projects'],
+  operations: ['production'],
   operators: ['job-files', 'Operators'],
+  'output-files': ['files', 'Sinks'],
   parquet: ['files', 'Parquet'],
-  positional: ['commands', 'Positional command line'],
+  positional: ['job-files', 'Positional command line'],
+  'postgres-changes': ['postgres', 'Change data capture'],
+  'postgres-mirror': ['postgres', 'Mirror a table'],
   'python-io': ['python', 'Calling other systems'],
-  sinks: ['output-files', 'Sinks'],
+  'release-changes': ['upgrading', 'Changes between releases'],
+  'repair-loads': ['nightly-loads', 'Repair a load'],
+  'running-again': ['change-a-job', 'Run a job again'],
+  'schema-files': ['column-types', 'Schema files'],
+  'server-views': ['postgres-views', 'Views that the server refreshes'],
+  sinks: ['files', 'Sinks'],
   sources: ['files', 'Sources'],
   'spark-reference': ['spark', 'Reference'],
-  troubleshooting: ['debugging', 'Troubleshooting'],
+  telemetry: ['cookbook', 'Readings from real devices'],
+  troubleshooting: ['monitoring', 'Troubleshooting'],
   types: ['formats', 'Types'],
-} as const satisfies Record<string, readonly [page: Topic, section: string]>;
+} as const satisfies Record<string, Alias>;
 
 export type HelpName = Topic | keyof typeof aliases;
 
@@ -126,10 +129,24 @@ export function isHelpName(word: string): word is HelpName {
   return helpNames.includes(word as HelpName);
 }
 
+/** The name under which `help` prints the section with this anchor, or else its whole page. */
+export function helpNameOf(topic: Topic, anchor: string | undefined): string {
+  for (const [name, [page, section]] of Object.entries<Alias>(aliases)) {
+    if (page === topic && section !== undefined && anchorOf(section) === anchor) return name;
+  }
+  return topic;
+}
+
+function anchorOf(heading: string): string {
+  const words = heading.toLowerCase().replace(/[^\w -]/g, '');
+  return words.replaceAll(' ', '-');
+}
+
 /** The Markdown source of a page, or of the section that an alias stands for. */
 export function readPage(name: HelpName): string {
   if (!isTopic(name)) {
-    const [topic, title] = aliases[name];
+    const [topic, title]: Alias = aliases[name];
+    if (title === undefined) return readPage(topic);
     const sections = readPage(topic).split(/^(?=## )/m);
     const section = sections.find((text) => text.startsWith(`## ${title}\n`));
     assert(section !== undefined, `the page ${topic} has the section ${title}`);

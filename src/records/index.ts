@@ -1,6 +1,6 @@
 /**
  * records: detects a source's format from its first bytes, and decodes its content to UTF-8 text.
- * See `src/manual/formats.md` for the formats.
+ * See `src/manual/formats.md` for the formats, and `decimal-commas.md` for the check of decimal commas.
  *
  *   const encoding = encodingOf(sample);                        // 'windows-1252'
  *   const decoder = new Decoder({ source, encoding, skip: 0, isCrEnough: true });

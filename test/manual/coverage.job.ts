@@ -110,7 +110,7 @@ test('the API reference is current; `npm run docs:api` generates it', async (t) 
 });
 
 test('every check of verify is described', (t) => {
-  const tables = parseBlocks(readPage('debugging')).filter((block) => block.kind === 'table');
+  const tables = parseBlocks(readPage('monitoring')).filter((block) => block.kind === 'table');
   const [, ...rows] = tables.find(({ rows }) => rows[0][0] === 'Check')?.rows ?? [];
   t.deepEqual(
     rows.flatMap(([first]) => codeSpans(first)),

@@ -34,6 +34,18 @@ test('an example with wrong output or a failing command is reported', async (t) 
   ]);
 });
 
+test('an example can omit lines, wait for a result, and show an error', async (t) => {
+  const problems = (...session: string[]) =>
+    problemsOf(t, stepsOf(['```console', ...session, '```'].join('\n')));
+  const count = '$ echo [$((++n))]; seq 3  # after a moment';
+  const error = '$ (echo no >&2; exit 2)  # exits with';
+  t.deepEqual(await problems(count, '[2...', '...', '3', `${error} 2`, 'no'), []);
+  t.deepEqual(await problems('$ seq 3', '...', '2', `${error} 1`, 'no'), [
+    '$ seq 3\nexit code 0, stdout:\n1\n2\n3\nstderr:\n',
+    `${error} 1\nexit code 2, stdout:\nno\nstderr:\n`,
+  ]);
+});
+
 test('a code fragment that no test would run is refused', (t) => {
   t.throws(() => stepsOf('For example:\n\n```python\nx = 1\n```\n'), { message: /not tested/ });
 });

@@ -2,10 +2,11 @@
  * Runs the examples of a Markdown page in one empty folder and one shell, as a reader would.
  *
  * 1. A code block is a file if the paragraph before it ends with the file's name in backticks and a colon.
- * 2. A `console` block holds commands after `$ `, each followed by its stdout, in which `...` matches any
- *    part of a line. A command continues after a trailing backslash. Each must exit with 0. One that ends with
- *    `# after a moment` (in the manuals of releases, `# live`) reads the results of a running job, and is repeated
- *    until it prints exactly what is shown.
+ * 2. A `console` block holds commands after `$ `, each followed by its stdout. There, `...` matches any part of a
+ *    line, and a line of only `...` matches any number of lines. A command continues after a trailing backslash.
+ *    Each must exit with 0, unless it ends with `# exits with N`: then its stderr is shown too.
+ *    One that ends with `# after a moment` (in the manuals of releases, `# live`) reads the results of a running
+ *    job, and is repeated until it prints what is shown.
  * 3. An `sh` block is not run, because it needs other machines, changes this one or does not end.
  *    `shell-blocks.test.ts` checks its commands instead.
  * 4. `text` blocks are diagrams and fragments. Any other block is an error: examples are complete.
@@ -26,6 +27,7 @@ export type Step =
 const FILE_NAME = /`([\w.-]+\.\w+)`:$/;
 const NOT_RUN = ['sh', 'text'];
 export const LIVE = / +# (?:after a moment|live)$/;
+const FAILING = / +# exits with (\d+)$/;
 /** Only a failing example waits this long. The page then ends, because later commands could wait for ever. */
 const LIVE_SECONDS = 120;
 /** A repeated command is often a whole query, which competes with the job that it waits for. */
@@ -70,10 +72,12 @@ export async function problemsOf(
     const [stdout, stderr, code] = ['stdout', 'stderr', 'code'].map((p) => quote([pathOf(i, p)]));
     if (step.kind === 'file')
       return `cat > ${step.name} <<'END_OF_EXAMPLE'\n${step.text}END_OF_EXAMPLE`;
-    const once = `{\n${step.line}\n} > ${stdout} 2> ${stderr}; echo $? > ${code}`;
+    const merge = FAILING.test(step.line) ? ' 2>&1' : '';
+    const once = `{\n${step.line}\n} > ${stdout} 2> ${stderr}${merge}; echo $? > ${code}`;
     if (!LIVE.test(step.line)) return once;
-    writeFileSync(pathOf(i, 'expected'), step.expected);
-    const differs = `! cmp -s ${stdout} ${quote([pathOf(i, 'expected')])}`;
+    writeFileSync(pathOf(i, 'pattern'), patternOf(step.expected));
+    // The dot preserves the last line end, which the shell would drop.
+    const differs = `! [[ $(cat ${stdout}; echo .) =~ ^$(cat ${quote([pathOf(i, 'pattern')])}; echo '[.]')$ ]]`;
     const giveUp = `{ echo ${quote([step.line])}; cat ${stdout} ${quote([dir])}/*.stderr; } >&2; exit 1`;
     return `SECONDS=0; while ${once}; ${differs}; do ((SECONDS < ${LIVE_SECONDS})) || { ${giveUp}; }; sleep ${LIVE_PAUSE_SECONDS}; done`;
   });
@@ -91,12 +95,19 @@ export async function problemsOf(
     if (step.kind === 'file') return [];
     const read = (part: string): string => readFileSync(pathOf(i, part), 'utf8');
     const [code, stdout] = [Number(read('code')), read('stdout')];
-    if (code === 0 && matches(stdout, step.expected)) return [];
+    const expectedCode = Number(FAILING.exec(step.line)?.[1] ?? 0);
+    const isShown = new RegExp(`^${patternOf(step.expected)}$`).test(stdout);
+    if (code === expectedCode && isShown) return [];
     return [`$ ${step.line}\nexit code ${code}, stdout:\n${stdout}stderr:\n${read('stderr')}`];
   });
 }
 
-function matches(actual: string, expected: string): boolean {
-  const parts = expected.split('...').map((part) => part.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'));
-  return new RegExp(`^${parts.join('.*')}$`).test(actual);
+/** A regular expression that both JavaScript and Bash can read. */
+function patternOf(expected: string): string {
+  const patterns = expected.split(/(?<=\n)/).map((line) => {
+    if (line === '...\n') return '([^\n]*\n)*';
+    const parts = line.split('...').map((part) => part.replace(/[\\^$.*+?()[{|]/g, '\\$&'));
+    return parts.join('[^\n]*');
+  });
+  return patterns.join('');
 }

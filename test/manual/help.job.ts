@@ -22,7 +22,10 @@ test('every topic of the last release still prints a page or a section', async (
   const released = `tutorial concepts python cookbook aggregations python-io graphs event-time joins
     keyed-state job-files sources sinks connectors postgres sqlite kafka http s3 parquet operators
     clusters spark operations code-changes monitoring savepoints guarantees commands troubleshooting
-    positional spark-reference`;
+    positional spark-reference backfills debugging edit-from-now edit-queries freshness kafka-groups
+    kafka-hosted kafka-schemas log-files notebooks output-files positional-jobs postgres-changes
+    postgres-mirror release-changes repair-loads running-again scaling schema-files server-views
+    sql-kafka telemetry`;
   const dir = tmpDir(t);
   for (const name of released.split(/\s+/))
     t.regex((await command(dir, ['help', name])).stdout, /^.+\n[=-]+\n\n./, name);
@@ -58,7 +61,7 @@ test('help finds an option, a term, a setting and the answer to a question', asy
     '--types': /`--types LIST`/,
     dateformat: /`dateformat`[ -]+A `strptime` pattern/,
     backpressure: /This \*backpressure\*/,
-    max_slot_wal_keep_size: /`rainstorm help postgres-changes`/,
+    max_slot_wal_keep_size: /`rainstorm help postgres`/,
     'kafka retention': /^Mind the retention/m,
     'how do I rotate a secret?': /^Secrets \(`rainstorm help connectors`\)/m,
   };
@@ -71,13 +74,13 @@ test('help finds an option, a term, a setting and the answer to a question', asy
 test("a question in a newcomer's words leads to the guide that answers it", async (t) => {
   const dir = tmpDir(t);
   const guides = {
-    'what happens to my table if I run this again?': 'running-again',
+    'what happens to my table if I run this again?': 'change-a-job',
     'is it exactly once': 'concepts',
     'late data': 'sql-time',
-    'unit test': 'notebooks',
-    'how do I pause a job': 'operations',
+    'unit test': 'projects',
+    'how do I pause a job': 'production',
     nightly: 'nightly-loads',
-    rollback: 'edit-queries',
+    rollback: 'change-a-job',
     udf: 'sql-python',
     'cron overlap': 'nightly-loads',
     'delete processed files': 'nightly-loads',
@@ -85,17 +88,17 @@ test("a question in a newcomer's words leads to the guide that answers it", asyn
     'move project folder': 'savepoints',
     permissions: 'postgres',
     'already running': 'nightly-loads',
-    GDPR: 'operations',
-    'encryption at rest': 'operations',
-    pg_upgrade: 'postgres-changes',
+    GDPR: 'production',
+    'encryption at rest': 'production',
+    pg_upgrade: 'postgres-reference',
     uninstall: 'upgrading',
     'permission denied': 'postgres',
     docker: 'install',
     'python version': 'install',
     units: 'commands',
     KMS: 's3',
-    RDS: 'postgres-changes',
-    'stuck step': 'debugging',
+    RDS: 'postgres',
+    'stuck step': 'monitoring',
     'change a job': 'change-a-job',
   };
   for (const [query, guide] of Object.entries(guides)) {

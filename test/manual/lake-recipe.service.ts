@@ -20,9 +20,8 @@ const missing =
 const bin = execFileSync(installer, ['bin']).toString().trim();
 const env = { PATH: [bin, process.env.PATH].join(delimiter), PYTHON: join(bin, 'python3') };
 
-const cookbook = readPage('cookbook');
-const [events] = stepsOf(cookbook);
-const steps = stepsOf(present(LAKE_RECIPE.exec(cookbook), 'the cookbook has the recipe')[0]);
+const [section] = present(LAKE_RECIPE.exec(readPage('cookbook')), 'the cookbook has the recipe');
+const [events, ...steps] = stepsOf(section);
 const [recipe] = steps.flatMap((step) => (step.kind === 'file' ? [step.text] : []));
 
 /** A float cannot hold this price. */

@@ -95,3 +95,7 @@ test('any heading, paragraph, list or table fits the width and keeps its words w
   );
   t.notThrows(() => fc.assert(fits, { seed: 80, numRuns: 300 }));
 });
+
+test('a link to a section that has a name of its own prints that name', (t) => {
+  t.is(renderPage('[Parquet](files.md#parquet)\n', 80), 'Parquet (`rainstorm help parquet`)\n');
+});

@@ -95,7 +95,7 @@ async function startDatabase(t: ExecutionContext): Promise<string> {
   t.teardown(() => server.remove());
   await server.start();
   // A superuser would hide a privilege that the manual forgets, so the user gets only what the guide grants.
-  const grants = readPage('postgres-changes').match(GRANTS)?.[0];
+  const grants = readPage('postgres').match(GRANTS)?.[0];
   await server.sql(`CREATE ROLE app LOGIN PASSWORD '${PASSWORD}'`);
   await server.sql(
     present(grants, 'the guide has grants').replace('DATABASE shop', 'DATABASE postgres'),

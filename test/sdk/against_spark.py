@@ -373,8 +373,8 @@ def check_cookbook(comparison):
     files = dict(re.findall(r'`([\w.]+)`:\n\n```\w+\n(.*?)```', pages, re.S))
     for name, text in files.items():
         Path(name).write_text(text)
-    # The reader of live results is no job, and Spark has no function sinks for the lake recipe.
-    recipes = [name for name in files if name.endswith('.py') and name not in ('app.py', 'lake.py')]
+    # The telemetry recipe is SQL over Kafka, and Spark has no function sinks for the lake recipe.
+    recipes = [name for name in files if name.endswith('.py') and name not in ('devices.py', 'send.py', 'lake.py')]
     assert len(recipes) >= 8, recipes
     for name in recipes:
         outputs = tuple(re.findall(r"\.to\('([^']+)'", files[name])) or ('out',)

@@ -1,4 +1,4 @@
-"""The application of src/manual/telemetry.md follows faulty readings, while the job and the broker are killed.
+"""The telemetry job of src/manual/cookbook.md follows faulty readings, while the job and the broker are killed.
 
 Each message must become a result, a late row or a dead letter, as `readings.py` says. A second job then reads the whole
 topic as a backlog, and must have the same outcome. One partition is always silent, and another for a third of the time.
@@ -33,7 +33,7 @@ print(pyarrow.dataset.dataset(sys.argv[1], partitioning='hive').to_table(['id'])
 class Application(Job):
     def __init__(self, executable, folder, address):
         folder.mkdir()
-        guide = (ROOT / 'src/manual/telemetry.md').read_text()
+        guide = (ROOT / 'src/manual/cookbook.md').read_text()
         for name in ('devices.py', 'telemetry.sql'):
             (folder / name).write_text(re.search(rf'`{name}`:\n\n```\w+\n(.*?)```', guide, re.DOTALL)[1])
         options = ['--env', f'KAFKA=kafka://{address}']
