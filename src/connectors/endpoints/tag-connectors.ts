@@ -113,11 +113,22 @@ function without(options: Options, names: readonly string[]): Options {
   return Object.fromEntries(Object.entries(options).filter(([name]) => !names.includes(name)));
 }
 
+const GOOGLE_REMEDY =
+  'reach Google Cloud Storage as s3://BUCKET/KEY?endpoint=https://storage.googleapis.com, with an HMAC key';
+/** For the schemes of other tools whose stores have the API of S3. */
+const S3_REMEDIES: ReadonlyMap<string, string> = new Map([
+  ['gs', GOOGLE_REMEDY],
+  ['gcs', GOOGLE_REMEDY],
+  ['r2', 'write s3://BUCKET/KEY?endpoint=https://ACCOUNT.r2.cloudflarestorage.com'],
+  ['s3a', 'write s3://BUCKET/KEY'],
+]);
+
 function connectorFor(text: string, scheme: string, role: Role): Connector {
   const usable = connectors.filter((connector) => connector[role] !== undefined);
   const found = usable.find(({ schemes }) => schemes.includes(scheme));
   if (found !== undefined) return found;
   const known = usable.flatMap(({ schemes }) => schemes).join(', ');
   const [url] = text.split('?');
-  throw invalid({ url }, `${scheme} is not supported as a ${role}; use a file, or one of ${known}`);
+  const remedy = S3_REMEDIES.get(scheme) ?? `use a file, or one of ${known}`;
+  throw invalid({ url }, `${scheme} is not supported as a ${role}; ${remedy}`);
 }

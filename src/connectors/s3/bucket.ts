@@ -7,7 +7,7 @@ import { awsLibrary, REGION } from '../aws/profile.ts';
 import { asRetryable, failed, temporary } from '../external/errors.ts';
 import { retrying } from '../external/outage.ts';
 import { HttpConnections, type HttpResponse } from './http-exchange.ts';
-import { keyProblem, parseS3Url } from './options.ts';
+import { keyProblem, parseS3Url, type S3SinkOptions } from './options.ts';
 import {
   errorCode,
   errorOf,
@@ -36,6 +36,12 @@ interface Request {
   readonly body?: Uint8Array<ArrayBuffer>;
   /** The length of the expected content. */
   readonly bytes?: number;
+}
+
+export type Encryption = Pick<S3SinkOptions, 'encryption' | 'kmsKey'>;
+
+interface Upload extends Encryption {
+  readonly contentType: string;
 }
 
 export interface Listing {
@@ -144,8 +150,8 @@ export class Bucket {
   }
 
   /** Stores an object, unless it exists. */
-  async create(key: string, body: Uint8Array<ArrayBuffer>, contentType: string): Promise<void> {
-    const headers = await createHeaders(body, contentType);
+  async create(key: string, body: Uint8Array<ArrayBuffer>, upload: Upload): Promise<void> {
+    const headers = await createHeaders(body, upload);
     await this.#request({ method: 'PUT', key, headers, body }, (response) => {
       if (response.status === 200 && response.headers.etag === undefined) throw this.#notS3();
       if (response.status !== 200 && response.status !== 412) {
@@ -155,14 +161,21 @@ export class Bucket {
   }
 
   /**
-   * Sends the request of `create` with a wrong checksum. A server checks the permission first, and then
-   * stores nothing.
+   * Sends the request of `create` with a wrong checksum. A server checks the permission and the headers
+   * first, and then stores nothing.
    */
-  async checkWritable(key: string): Promise<void> {
+  async checkWritable(key: string, encryption: Encryption): Promise<void> {
     const body = Buffer.from('RainStorm checks that it may write here.\n');
-    const headers = { ...(await createHeaders(body, 'text/plain')), 'content-md5': WRONG_MD5 };
+    const upload = { ...encryption, contentType: 'text/plain' };
+    const headers = { ...(await createHeaders(body, upload)), 'content-md5': WRONG_MD5 };
     await this.#request({ method: 'PUT', key, headers, body }, (response) => {
+      const isUnsupported = response.status === 501 || errorCode(response) === 'NotImplemented';
       if (response.status === 403) throw errorOf(this.#context, 'write an object', response);
+      if (!isUnsupported) return;
+      const sent = `If-None-Match${encryption.encryption ? ' or x-amz-server-side-encryption' : ''}`;
+      const remedy =
+        'exactly-once delivery needs conditional writes, so use a server that has them';
+      throw failed(this.#context, `the server does not support the header ${sent}; ${remedy}`);
     });
   }
 
@@ -276,13 +289,15 @@ export function bucketUrl(bucket: string, { endpoint, region }: Server): string 
 
 async function createHeaders(
   body: Uint8Array<ArrayBuffer>,
-  contentType: string,
+  { contentType, encryption, kmsKey }: Upload,
 ): Promise<Record<string, string>> {
   const digest = Buffer.from(await crypto.subtle.digest('SHA-256', body)).toString('hex');
   return {
     'if-none-match': '*',
     'content-type': contentType,
     'x-amz-content-sha256': digest,
+    ...(encryption && { 'x-amz-server-side-encryption': encryption }),
+    ...(kmsKey && { 'x-amz-server-side-encryption-aws-kms-key-id': kmsKey }),
     // Buckets with Object Lock require a checksum, and this is the one that every store knows.
     'content-md5': await md5Of(body),
   };

@@ -7,7 +7,7 @@ import { PART_PREFIX, type PartStore, type StoredFile } from '../parts/part-stor
 import { PartWriter } from '../parts/part-writer.ts';
 import { hasRowsOfOtherRun } from '../parts/stored-parts.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
-import { Bucket } from './bucket.ts';
+import { Bucket, type Encryption } from './bucket.ts';
 import { keyMatcher, prefixOf, selectedObjects } from './find-objects.ts';
 import { ObjectInput } from './object-input.ts';
 import type { CheckedSource } from './object-list.ts';
@@ -19,7 +19,7 @@ const NAME_BYTES = 80;
 
 export const s3Sink: SinkConnector<S3SinkOptions, Server & EarlierParts> = {
   options: sinkOptions,
-  editableOptions: ['roll', 'keyId', 'secret', 'token'],
+  editableOptions: ['roll', 'keyId', 'secret', 'token', 'encryption', 'kmsKey'],
   writesFiles: true,
   batch: rollLimits,
 
@@ -27,6 +27,9 @@ export const s3Sink: SinkConnector<S3SinkOptions, Server & EarlierParts> = {
     const problem = keyProblem(folderOf(endpoint.url) + PART_PREFIX + 'x'.repeat(NAME_BYTES));
     if (problem !== null)
       throw invalid(endpoint, `the key of an object in it ${problem}; shorten it`);
+    const { encryption, kmsKey } = endpoint.options;
+    if (kmsKey !== undefined && !encryption?.startsWith('aws:kms'))
+      throw invalid(endpoint, 'kmsKey applies only to encryption with KMS; add encryption=aws:kms');
     checkPartSettings(endpoint, 'object');
     return 'exactly-once';
   },
@@ -42,9 +45,9 @@ export const s3Sink: SinkConnector<S3SinkOptions, Server & EarlierParts> = {
   async check(context) {
     const { url } = context;
     const bucket = await Bucket.find(context);
-    const earlier = await checkEarlierParts(context, new ObjectFolder(bucket, url));
+    const earlier = await checkEarlierParts(context, new ObjectFolder(bucket, context));
     // Readers of a folder skip this name, in case a server does store it.
-    await bucket.checkWritable(`${folderOf(url)}_write-check`);
+    await bucket.checkWritable(`${folderOf(url)}_write-check`, context.options);
     return { ...bucket.server, ...earlier };
   },
 
@@ -60,7 +63,7 @@ export const s3Sink: SinkConnector<S3SinkOptions, Server & EarlierParts> = {
     const prefix = isSingle ? selection.object.key : prefixOf(selection);
     if (!folder.startsWith(prefix) && !prefix.startsWith(folder)) return null;
     const isRead = isSingle ? (key: string) => key === prefix : keyMatcher(selection);
-    for await (const file of new ObjectFolder(new Bucket(context, checked), url).list()) {
+    for await (const file of new ObjectFolder(new Bucket(context, checked), context).list()) {
       if (hasRowsOfOtherRun(context, file) && isRead(folder + file.path)) return file.shown;
     }
     return null;
@@ -68,7 +71,7 @@ export const s3Sink: SinkConnector<S3SinkOptions, Server & EarlierParts> = {
 
   async open(context, writer) {
     const bucket = new Bucket(context, context.checked);
-    return new PartWriter(context, writer, new ObjectFolder(bucket, context.url));
+    return new PartWriter(context, writer, new ObjectFolder(bucket, context));
   },
 };
 
@@ -82,8 +85,10 @@ class ObjectFolder implements PartStore {
   readonly noun = 'object';
   readonly #bucket: Bucket;
   readonly #folder: string;
+  readonly #encryption: Encryption;
 
-  constructor(bucket: Bucket, url: string) {
+  constructor(bucket: Bucket, { url, options }: { url: string; options: Encryption }) {
+    this.#encryption = options;
     this.#bucket = bucket;
     this.#folder = folderOf(url);
   }
@@ -110,7 +115,7 @@ class ObjectFolder implements PartStore {
   }
 
   create(path: string, content: Buffer<ArrayBuffer>, contentType: string): Promise<void> {
-    return this.#bucket.create(this.#folder + path, content, contentType);
+    return this.#bucket.create(this.#folder + path, content, { ...this.#encryption, contentType });
   }
 
   /** An object is durable once the server has answered. */

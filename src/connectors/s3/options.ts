@@ -32,6 +32,12 @@ export const sinkOptions = z.strictObject({
   ...partOptions('60s'),
   /** Each task of a cluster may write objects of its own. */
   parallel: z.boolean().optional(),
+  encryption: z.enum(['AES256', 'aws:kms', 'aws:kms:dsse']).optional(),
+  kmsKey: z
+    .string()
+    .regex(/^[!-~]+$/)
+    .optional()
+    .describe('the id, alias or ARN of a KMS key'),
 });
 
 export type ConnectionOptions = z.output<z.ZodObject<typeof connection>>;

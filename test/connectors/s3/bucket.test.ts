@@ -9,6 +9,7 @@ import { Bucket, bucketUrl } from '../../../src/connectors/s3/bucket.ts';
 import { selectedObjects } from '../../../src/connectors/s3/find-objects.ts';
 import { contextOf, KEYS } from './context.ts';
 
+const TEXT = { contentType: 'text/plain' };
 const OBJECT = { key: 'a', size: 10, etag: '"1"' };
 
 async function scripted(t: ExecutionContext, answer: RequestListener): Promise<Bucket> {
@@ -72,7 +73,7 @@ test('a web server that is not S3 is not taken for an empty bucket or a stored o
   const bucket = await scripted(t, (_, response) => response.end('<html>Welcome</html>'));
   const refused = { code: 'CONNECTOR_FAILED', message: /does not answer like S3/ };
   await t.throwsAsync(keysIn(bucket), refused);
-  await t.throwsAsync(bucket.create('a', new Uint8Array(1), 'text/plain'), refused);
+  await t.throwsAsync(bucket.create('a', new Uint8Array(1), TEXT), refused);
 });
 
 test('a request is repeated after throttling, an incomplete response or an expired token', async (t) => {
@@ -127,7 +128,7 @@ test('an upload has a checksum, and is repeated if it arrives damaged', async (t
       response.writeHead(200, { etag: '"1"' }).end();
     else response.writeHead(400).end('<Error><Code>BadDigest</Code></Error>');
   });
-  await bucket.create('a', new Uint8Array(5_000_000).fill(7), 'text/plain');
+  await bucket.create('a', new Uint8Array(5_000_000).fill(7), TEXT);
   t.deepEqual(matches, [true, true]);
 });
 
@@ -142,7 +143,31 @@ test('an object is created only if it is absent, and one that exists counts as s
   const bucket = await scripted(t, ({ headers }, response) => {
     response.writeHead(headers['if-none-match'] === '*' ? 412 : 400).end();
   });
-  await t.notThrowsAsync(bucket.create('a', new Uint8Array(1), 'text/plain'));
+  await t.notThrowsAsync(bucket.create('a', new Uint8Array(1), TEXT));
+});
+
+test('a store that rejects If-None-Match fails the check at submission', async (t) => {
+  for (const status of [400, 501]) {
+    const bucket = await scripted(t, (_, response) =>
+      response.writeHead(status).end('<Error><Code>NotImplemented</Code></Error>'),
+    );
+    await t.throwsAsync(bucket.checkWritable('a', {}), { message: /header If-None-Match; / });
+  }
+});
+
+test('an upload and its check ask for server-side encryption, under the signature', async (t) => {
+  const asked: unknown[] = [];
+  const bucket = await scripted(t, ({ headers }, response) => {
+    const names = ['x-amz-server-side-encryption', 'x-amz-server-side-encryption-aws-kms-key-id'];
+    asked.push(names.map((name) => headers.authorization?.includes(name) && headers[name]));
+    response.writeHead(200, { etag: '"1"' }).end();
+  });
+  const encryption = { encryption: 'aws:kms', kmsKey: 'alias/lake' } as const;
+  await bucket.checkWritable('a', encryption);
+  await bucket.create('a', new Uint8Array(1), { ...TEXT, ...encryption });
+  await bucket.create('a', new Uint8Array(1), TEXT);
+  const sent = ['aws:kms', 'alias/lake'];
+  t.deepEqual(asked, [sent, sent, [false, false]]);
 });
 
 test('an AWS bucket is part of the host name unless it has a dot', (t) => {
