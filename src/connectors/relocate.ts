@@ -17,7 +17,7 @@ import { fileLocation, isFollowedLog, sourceLocation } from './locations.ts';
 import { openInput } from './open-input.ts';
 import { type ListedFile, readInputList, type SetPlace } from './sets/input-list.ts';
 import { jsonLines } from './sets/json-lines.ts';
-import { listFiles, tableFiles } from './sets/list-files.ts';
+import { currentFiles, listFiles } from './sets/list-files.ts';
 import { type LogSetPosition, storedLogs } from './sets/log-list.ts';
 import { storedCompactions } from './sets/stored-compactions.ts';
 import type { SourceOptions, SourcePosition } from './source.ts';
@@ -76,9 +76,11 @@ export async function changedFile(
     return (await unlessLost<unknown>(isSame)) ? null : source.file;
   }
   const listed = (await unlessLost(listFiles(plan.spec, source, fs))) ?? [];
-  const names = new Set(listed.length === 0 ? [] : await tableFiles(plan.spec, source, listed, fs));
-  for (const { name, identity } of await readInputList(plan, index, fs)) {
-    const input = names.has(name) && (await openInput(fileLocation(plan.spec, name), fs));
+  const current = await unlessLost(currentFiles(plan.spec, source, listed, fs));
+  const deletedIn = new Map(current?.map(({ name, deleted = '' }) => [name, deleted]));
+  for (const { name, identity, deleted = '' } of await readInputList(plan, index, fs)) {
+    const input =
+      deletedIn.get(name) === deleted && (await openInput(fileLocation(plan.spec, name), fs));
     if (!input || !(await beginsWith(input, identity))) return name;
   }
   return null;
@@ -98,6 +100,7 @@ function unlessLost<T>(found: Promise<T>): Promise<T | null> {
     'SOURCE_MISSING',
     'FILE_MISSING',
     'SOURCE_NO_MATCH',
+    'SOURCE_TABLE_EMPTY',
     'SAVEPOINT_SOURCE_DIFFERS',
   ] as const;
   return found.catch((error: unknown) => {

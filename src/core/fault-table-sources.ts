@@ -67,6 +67,11 @@ export const sourceFaults = {
     exit: 2,
     says: 'cannot detect the columns of {source}, because it has no lines yet; name them, such as `header: [time, level]`, or start the job once the first lines are there',
   },
+  SOURCE_TABLE_EMPTY: {
+    domain: 'user',
+    exit: 2,
+    says: 'cannot read {source}: the {format} table {table} has no current rows there; run again once it has some',
+  },
   SOURCE_TABLE_FORMAT: {
     domain: 'user',
     exit: 2,

@@ -96,6 +96,10 @@ const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
     sinkSpecs(spec).some(({ connector }) => connector?.options.transactions !== undefined),
   'parallel-sinks': (spec) =>
     sinkSpecs(spec).some(({ connector }) => connector?.options.parallel !== undefined),
+  'deleted-table-rows': ({ sources }) =>
+    sources.some(({ connector }) => Object.hasOwn(Object(connector?.checked), 'hasDeletedRows')),
+  's3-encryption': (spec) =>
+    sinkSpecs(spec).some(({ connector }) => connector?.options.encryption !== undefined),
   'kafka-sink-pattern': (spec) =>
     sinkSpecs(spec).some(
       ({ file, connector }) => connector?.kind === 'kafka' && /[*?{]/.test(file),

@@ -1,10 +1,9 @@
 /** Following tables by their logs, and the logs that the engine reads. */
 import { mkdirSync, rmSync } from 'node:fs';
-import zlib from 'node:zlib';
 import test from 'ava';
-import { AvroSchema } from '../../src/connectors/schemas/avro-schema.ts';
 import { Place } from '../e2e/helpers/place.ts';
 import { until } from '../helpers/poll.ts';
+import { avroFile, recordOf } from './avro-file.ts';
 import { committed, type Files, Follower, REFUSED, write } from './followed-tables.ts';
 import { storedParquet } from './parquet/stored-parquet.ts';
 
@@ -98,10 +97,12 @@ test('a Delta table that lacks a file of its last commit is refused at the start
   for (const log of [delta, spark]) {
     const allowed = [
       committed(log, ['t/k=1/a']),
-      committed({ ...log, 't/k=2/b': 'committed after the listing' }, ['t/k=1/a'], whole),
       committed(log, ['t/k=1/a'], { ...whole, isFollowed: true, known: [] }),
     ];
     for (const files of allowed) t.deepEqual(await files, ['t/k=1/a']);
+    const later = { ...log, 't/k=2/b': 'committed after the listing' };
+    const read = await committed(later, ['t/k=1/a'], whole);
+    t.deepEqual(read, log === delta ? ['t/k=1/a', 't/k=2/b'] : ['t/k=1/a']);
   }
 });
 
@@ -295,24 +296,6 @@ test("Spark's log may delete a file, and must have a known version", async (t) =
     message: /version v2/,
   });
 });
-
-function avroFile(fields: Record<string, unknown>, records: readonly object[]): Buffer {
-  const encoded = (type: unknown, value: unknown): Buffer =>
-    new AvroSchema(JSON.stringify(type)).fromJson(JSON.stringify(value));
-  const schema = recordOf('entry', fields);
-  const header = { 'avro.schema': JSON.stringify(schema), 'avro.codec': 'deflate' };
-  const block = zlib.deflateRawSync(Buffer.concat(records.map((one) => encoded(schema, one))));
-  const sync = Buffer.alloc(16, 7);
-  return Buffer.concat([
-    ...[Buffer.from('Obj\x01'), encoded({ type: 'map', values: 'string' }, header), sync],
-    ...[encoded('long', records.length), encoded('long', block.length), block, sync],
-  ]);
-}
-
-function recordOf(name: string, fields: Record<string, unknown>): object {
-  const list = Object.entries(fields).map(([field, type]) => ({ name: field, type }));
-  return { type: 'record', name, fields: list };
-}
 
 type IcebergEntry = [name: string, status: number, content: number];
 

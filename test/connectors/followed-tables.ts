@@ -76,6 +76,7 @@ export function committed(
     isFollowed?: boolean;
     isPattern?: boolean;
     known?: string[];
+    readsNewFiles?: boolean;
     note?: (text: string) => void;
   } = {},
 ): Promise<readonly string[]> {

@@ -181,7 +181,6 @@ test('a table with a log is refused by name, but its log and its neighbors can b
     await tableFiles(jobIn(place), { file }, files, NO_HYDFS);
   };
   const refused = {
-    'lake/delta/k=1': /delta\/ is a table in the Delta Lake format/,
     'lake/d*/**/*.json': /Delta Lake/,
     'lake/hudi': /Hudi/,
     'lake/ice': /Iceberg/,
@@ -191,6 +190,8 @@ test('a table with a log is refused by name, but its log and its neighbors can b
     await t.throwsAsync(check(file), { code: 'SOURCE_TABLE_FORMAT', message });
     t.regex(oneLine(plainPython(place, file).stderr), message);
   }
+  await t.throwsAsync(check('lake/delta/k=1'), { code: 'SOURCE_TABLE_EMPTY' });
+  t.regex(oneLine(plainPython(place, 'lake/delta/k=1').stderr), /whose log only the engine reads/);
   for (const file of ['lake/*/_delta_log/*.json', 'lake/plain/data']) {
     await t.notThrowsAsync(check(file));
     t.is(plainPython(place, file).stdout, '{}\n');

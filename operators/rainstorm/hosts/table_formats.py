@@ -90,7 +90,7 @@ def uncommitted_files(source: str, root: str, files: Sequence[str], is_pattern: 
                 selected = {file.removeprefix(prefix) for file in inside}
                 refusal = _delta_refusal(source, selected, log, names, folders)
             else:
-                refusal = HAS_OLD_ROWS
+                refusal = 'whose log only the engine reads, not plain Python or Spark'
         except (OSError, ValueError, LookupError) as error:
             raise Unreadable(f'cannot read {log}: {error}') from None
         if refusal:

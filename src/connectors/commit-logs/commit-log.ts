@@ -27,6 +27,11 @@ export interface Snapshot {
   readonly isPlainFolder: boolean;
   /** The table's current files, if the log lists them. */
   files?(): Iterable<string>;
+  /**
+   * For a log that lists the current files and their deleted rows: the numbers of those rows, by file. With them, a
+   * source can read the files that are `unsafe`.
+   */
+  deletedRows?(): Promise<ReadonlyMap<string, readonly number[]>>;
   /** For a log that records compactions: those that it still has, oldest first. */
   readonly compactions?: readonly Compaction[];
   /**
@@ -42,6 +47,8 @@ export interface Snapshot {
   readonly obstacle?: string;
   /** Like `obstacle`, but it says why `isPlainFolder` is false. */
   readonly folderObstacle?: string;
+  /** Like `obstacle`, but only for a source that names the folder of an Iceberg table. */
+  readonly rootObstacle?: string | undefined;
 }
 
 /** Rows that were moved from some files to others (`compactions.ts`). */

@@ -25,6 +25,7 @@ import {
   versionOf,
 } from './commit-log.ts';
 import { byPartition } from './compactions.ts';
+import { type DeltaVector, deltaVectorRows, fileReader } from './deletion-vectors.ts';
 import { featureObstacle, type MetaData, mapsColumns, type Protocol } from './delta-features.ts';
 import { LastCommit } from './last-commit.ts';
 
@@ -57,7 +58,7 @@ interface Added {
   /** A URI, which is usually relative to the table. */
   readonly path: string;
   readonly partitionValues?: Readonly<Record<string, string | null>> | null;
-  readonly deletionVector?: object | null;
+  readonly deletionVector?: DeltaVector | null;
   /** False if its rows were in the table before. */
   readonly dataChange?: boolean | null;
 }
@@ -81,6 +82,7 @@ interface DataFile {
   /** Whether a folder source finds it, and gives it the partition values that the log has. */
   readonly isPlain: boolean;
   readonly isAbsolute: boolean;
+  readonly vector: DeltaVector | null;
 }
 
 export class DeltaLog implements CommitLog {
@@ -143,7 +145,7 @@ export class DeltaLog implements CommitLog {
     if (newest > this.#version) await restore(newest);
     if (this.#start !== undefined && paths.some((path) => !this.#files.has(path)))
       return refused(`lacks version ${this.#start - 1} of its log`);
-    return this.#snapshot();
+    return this.#snapshot(open);
   }
 
   /** The schema as of the last `read`. It has no fields if the files use other names for them. */
@@ -156,7 +158,7 @@ export class DeltaLog implements CommitLog {
     };
   }
 
-  #snapshot(): Snapshot {
+  #snapshot(open: OpenFolder): Snapshot {
     const obstacle = this.#doubt ?? featureObstacle(this.#protocol, this.#metaData);
     if (obstacle !== undefined) return refused(obstacle);
     const files = [...this.#files.values()];
@@ -172,7 +174,16 @@ export class DeltaLog implements CommitLog {
       isPlainFolder: files.every(({ isPlain }) => isPlain),
       folderObstacle: 'has files whose folders do not show their partition values',
       files: () => this.#files.keys(),
+      deletedRows: () => this.#deletedRows(open),
     };
+  }
+
+  async #deletedRows(open: OpenFolder): Promise<Map<string, number[]>> {
+    const read = fileReader(open);
+    const deleted = new Map<string, number[]>();
+    for (const [path, { vector }] of this.#files)
+      if (vector !== null) deleted.set(path, await deltaVectorRows(vector, read));
+    return deleted;
   }
 
   #reset(): void {
@@ -259,6 +270,7 @@ export class DeltaLog implements CommitLog {
         state: add.deletionVector ? 'unsafe' : version,
         isPlain: isInPlainFolder(path) && showsPartition(path, add),
         isAbsolute: ABSOLUTE.test(add.path),
+        vector: add.deletionVector ?? null,
       });
     }
   }

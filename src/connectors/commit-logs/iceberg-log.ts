@@ -1,6 +1,6 @@
 /**
  * The metadata of an Iceberg table (https://iceberg.apache.org/spec/): the newest metadata file names the current
- * snapshot, whose manifest list names manifests, which list the data files.
+ * snapshot, whose manifest list names manifests, which list the data files and the delete files.
  */
 import { basename } from 'node:path';
 import { gunzipSync } from 'node:zlib';
@@ -13,7 +13,8 @@ import {
   refused,
   type Snapshot,
 } from './commit-log.ts';
-import { type SchemaHistory, schemaObstacle } from './iceberg-schemas.ts';
+import { deletedPositions, type IcebergFile } from './iceberg-deletes.ts';
+import { escapedNameObstacle, type SchemaHistory, schemaObstacle } from './iceberg-schemas.ts';
 
 export const ICEBERG_LOG = 'metadata/';
 const METADATA_FILE = /\.metadata\.json(?:\.gz)?$/;
@@ -22,11 +23,12 @@ const VERSION = /^(?![\da-f-]{36}\.)v?(\d+)[-.]/;
 const FORMAT_VERSION_MAX = 3;
 const STATUS_DELETED = 2;
 const GZIP_MAGIC = 0x1f;
-const UNKNOWN: Snapshot = { stateOf: () => 'unsafe', isPlainFolder: false };
+const CONTENTS = ['data', 'positions', 'equality'] as const;
 
 interface Metadata extends SchemaHistory {
   readonly 'format-version'?: number;
   readonly location?: string;
+  readonly 'partition-specs'?: readonly { readonly fields: readonly { transform: string }[] }[];
   readonly 'current-snapshot-id'?: number | null;
   readonly snapshots?: readonly {
     readonly 'snapshot-id': number;
@@ -42,19 +44,19 @@ interface Manifest {
 interface Entry {
   readonly status: number;
   readonly sequence_number?: number | null;
-  /** `content` is not 0 for a file of deleted rows. */
-  readonly data_file: { readonly file_path: string; readonly content?: number };
-}
-
-interface ListedFile {
-  readonly path: string;
-  readonly isData: boolean;
-  readonly sequence: number;
+  readonly data_file: {
+    readonly file_path: string;
+    /** An index of `CONTENTS`. */
+    readonly content?: number;
+    readonly file_format?: string;
+    readonly referenced_data_file?: string | null;
+    readonly content_offset?: number | null;
+  };
 }
 
 export class IcebergLog implements CommitLog {
   /** Those of the last snapshot that was read. A manifest never changes. */
-  #manifests = new Map<string, readonly ListedFile[]>();
+  #manifests = new Map<string, readonly IcebergFile[]>();
 
   async read(open: OpenFolder): Promise<Snapshot> {
     const log = await open(ICEBERG_LOG);
@@ -65,36 +67,45 @@ export class IcebergLog implements CommitLog {
     const assumption = isRenamed(name)
       ? undefined
       : `reading the Iceberg table as of its newest metadata file, ${name}; only the catalog knows whether that commit succeeded`;
-    return { ...(await this.#snapshotOf(log, metadata)), assumption };
+    return { ...(await this.#snapshotOf(open, log, metadata)), assumption };
   }
 
-  async #snapshotOf(log: Folder, metadata: Metadata): Promise<Snapshot> {
+  async #snapshotOf(open: OpenFolder, log: Folder, metadata: Metadata): Promise<Snapshot> {
     const version = metadata['format-version'] ?? 1;
     if (version > FORMAT_VERSION_MAX)
       return refused(`has the unsupported format version ${version}`);
-    if (metadata.location === undefined) return UNKNOWN;
+    if (metadata.location === undefined) return refused('has no location in its metadata');
     const current = metadata.snapshots?.find(
       (snapshot) => snapshot['snapshot-id'] === metadata['current-snapshot-id'],
     );
-    if (current === undefined) return { stateOf: () => 'absent', isPlainFolder: true };
-    if (current['manifest-list'] === undefined) return UNKNOWN;
-    const obstacle = schemaObstacle(metadata);
-    if (obstacle !== undefined) return refused(obstacle);
-    const files = await this.#filesIn(log, current['manifest-list']);
+    const list = current?.['manifest-list'];
+    if (current !== undefined && list === undefined) return refused('has no manifest list');
+    const files = list === undefined ? [] : await this.#filesIn(log, list);
     const root = metadata.location.replace(/\/*$/, '/');
-    if (!files.every(({ path, isData }) => isData && path.startsWith(root))) return UNKNOWN;
-    const sequences = new Map(files.map((file) => [file.path.slice(root.length), file.sequence]));
+    const obstacle = current && (schemaObstacle(metadata) ?? fileObstacle(files, root));
+    if (obstacle !== undefined) return refused(obstacle);
+    const data = files.filter(({ content }) => content === 'data');
+    const sequences = new Map(data.map((file) => [file.path.slice(root.length), file.sequence]));
+    // Only the delete files themselves say which data files they apply to.
+    const hasDeletes = data.length < files.length;
     return {
-      stateOf: (path) => sequences.get(path) ?? 'absent',
+      stateOf(path) {
+        const sequence = sequences.get(path);
+        if (sequence === undefined) return 'absent';
+        return hasDeletes ? 'unsafe' : sequence;
+      },
       files: () => sequences.keys(),
+      deletedRows: () => deletedPositions(files, root, open),
       isPlainFolder: [...sequences.keys()].every(
         (path) => path.startsWith('data/') && isInPlainFolder(path.slice('data/'.length)),
       ),
+      folderObstacle: "has files that only the table's own folder stands for",
+      rootObstacle: importObstacle(metadata) ?? escapedNameObstacle(metadata),
     };
   }
 
-  async #filesIn(log: Folder, list: string): Promise<ListedFile[]> {
-    const manifests = new Map<string, readonly ListedFile[]>();
+  async #filesIn(log: Folder, list: string): Promise<IcebergFile[]> {
+    const manifests = new Map<string, readonly IcebergFile[]>();
     for (const manifest of avroFileRecords<Manifest>(await log.read(basename(list)))) {
       const name = basename(manifest.manifest_path);
       manifests.set(name, this.#manifests.get(name) ?? filesOf(manifest, await log.read(name)));
@@ -126,12 +137,42 @@ function isRenamed(name: string): boolean {
   return name.startsWith('v');
 }
 
-function filesOf(manifest: Manifest, content: Buffer): ListedFile[] {
+function filesOf(manifest: Manifest, content: Buffer): IcebergFile[] {
   return avroFileRecords<Entry>(content)
     .filter(({ status }) => status !== STATUS_DELETED)
-    .map(({ data_file: file, sequence_number: own }) => ({
-      path: file.file_path,
-      isData: !file.content,
-      sequence: own ?? manifest.sequence_number ?? 0,
-    }));
+    .map(({ data_file: file, sequence_number: own }) => {
+      const format = (file.file_format ?? 'parquet').toUpperCase();
+      const vector = {
+        dataFile: file.referenced_data_file ?? '',
+        offset: file.content_offset ?? 0,
+      };
+      return {
+        path: file.file_path,
+        content: CONTENTS[file.content ?? 0],
+        format,
+        sequence: own ?? manifest.sequence_number ?? 0,
+        ...(format === 'PUFFIN' && { vector }),
+      };
+    });
+}
+
+/** As for `Snapshot.obstacle`. */
+function fileObstacle(files: readonly IcebergFile[], root: string): string | undefined {
+  for (const { path, content, format, vector } of files) {
+    if (content === 'equality') return 'has equality deletes that no compaction has applied yet';
+    if (!path.startsWith(root)) return `has files outside its folder, such as ${path}`;
+    if (format !== 'PARQUET' && vector === undefined) return `has files in the ${format} format`;
+  }
+  return undefined;
+}
+
+/** Only files without field ids need a name mapping. Those of Hive have their partition values only in their paths. */
+function importObstacle({
+  properties,
+  'partition-specs': specs = [],
+}: Metadata): string | undefined {
+  const fields = specs.flatMap((spec) => spec.fields);
+  const isImported = properties?.['schema.name-mapping.default'] !== undefined;
+  const mayLack = isImported && fields.some(({ transform }) => transform === 'identity');
+  return mayLack ? 'has imported files, which may lack their partition columns' : undefined;
 }

@@ -39,9 +39,8 @@ export interface SchemaHistory {
 
 /** Why files may not mean what they say, as for `Snapshot.obstacle`. */
 export function schemaObstacle(table: SchemaHistory): string | undefined {
-  const { schemas = [], schema } = table;
-  const current = schemas.find((one) => one['schema-id'] === table['current-schema-id']) ?? schema;
-  const fields = new Map(allFields(current?.fields ?? []).map((field) => [field.id, field]));
+  const { schemas = [] } = table;
+  const fields = new Map(currentFields(table).map((field) => [field.id, field]));
   // Ids count up from 0.
   if (schemas.some((one) => (one['schema-id'] ?? 0) >= schemas.length))
     return 'no longer lists its earlier schemas, so its columns may have been renamed';
@@ -63,6 +62,18 @@ export function schemaObstacle(table: SchemaHistory): string | undefined {
   );
   const [alias] = aliasesIn(mapping, fields);
   return alias === undefined ? undefined : `maps the column ${alias} to another name`;
+}
+
+/** In a file, writers escape the characters that Avro does not allow in a name, so that `a b` becomes `a_x20b`. */
+export function escapedNameObstacle(table: SchemaHistory): string | undefined {
+  const odd = currentFields(table).find(({ name }) => !/^[\p{L}_][\p{L}\p{N}_]*$/u.test(name));
+  return odd && `has the column ${odd.name} under another name in its files`;
+}
+
+function currentFields(table: SchemaHistory): Field[] {
+  const { schemas = [], schema } = table;
+  const current = schemas.find((one) => one['schema-id'] === table['current-schema-id']) ?? schema;
+  return allFields(current?.fields ?? []);
 }
 
 function aliasesIn(mapping: readonly MappedField[], fields: ReadonlyMap<number, Field>): string[] {

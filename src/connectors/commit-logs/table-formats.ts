@@ -3,10 +3,11 @@
  * Hudi, Iceberg, or the output of Spark. Only the log says which files are current, so reading all
  * of them would bring back deleted rows and repeat rewritten ones.
  *
- * 1. Only files whose rows are all in the table are read. A followed source gets them in the order
- *    of their commits.
+ * 1. A folder of Delta Lake or Iceberg that is read once stands for the current files of the log,
+ *    without their deleted rows. Any other source reads only files whose rows are all in the table.
+ *    A followed source gets them in the order of their commits.
  * 2. Other files are skipped in the output of Spark Structured Streaming and in a followed table,
- *    where they may be committed later. Otherwise they make the source fail.
+ *    where they may be committed later. They make any other source fail.
  * 3. A followed source fails if the table has replaced a file that it has listed, because the rows
  *    would be repeated. Delta Lake marks the commits that only move rows, and those are followed
  *    (`compactions.ts`).
@@ -21,6 +22,7 @@
  * (`operators/rainstorm/hosts/table_formats.py`).
  */
 import { fault, isFault, reasonOf } from '../../core/index.ts';
+import { encodeDeletedRows } from '../parquet/deleted-rows.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
 import type { CommitLog, OpenFolder, Snapshot } from './commit-log.ts';
 import { DELTA_LOG, DeltaLog } from './delta-log.ts';
@@ -51,6 +53,8 @@ const FORMATS: readonly TableFormat[] = [
   SPARK,
 ];
 const OUTDATED = 'whose files include deleted and outdated rows';
+const HAS_DELETED_ROWS =
+  'which marks rows of its files as deleted, and an upload to a cluster would lose those marks';
 /** A path whose last folder has the name of a log. */
 const LOG_FOLDER = /(?<=^|\/)(?:_delta_log|_spark_metadata|\.hoodie|metadata)\/(?!.*\/)/s;
 
@@ -67,6 +71,10 @@ export interface TableSearch {
   readonly isFollowed: boolean;
   /** The caller only looks at a followed source, and needs no order of its files. */
   readonly ignoresOrder?: boolean;
+  /** Each run reads only the files that are new, so a rewritten file would repeat its rows. */
+  readonly readsNewFiles?: boolean | undefined;
+  /** Receives the rows to skip in a file (`deleted-rows.ts`). Without it, a table that has some is refused. */
+  readonly onDeleted?: ((file: string, rows: string) => void) | undefined;
   /** Some names in a folder; null if it does not exist. */
   namesIn(folder: string): Promise<readonly string[] | null>;
   readonly open: OpenFolder;
@@ -104,55 +112,74 @@ export class TableLogs {
   }
 
   /**
-   * The files of `search` that may be read. A source that selects only the log itself is allowed.
-   * @throws SOURCE_TABLE_FORMAT, SOURCE_TABLE_INCOMPLETE, SOURCE_TABLE_REWRITTEN,
-   * SOURCE_TABLE_VACUUMED, SOURCE_UNREADABLE
+   * The files to read. They are those of `search`, and any others that a log lists in its folder. A
+   * source that selects only the log itself is allowed.
+   * @throws SOURCE_TABLE_EMPTY, SOURCE_TABLE_FORMAT, SOURCE_TABLE_INCOMPLETE,
+   * SOURCE_TABLE_REWRITTEN, SOURCE_TABLE_VACUUMED, SOURCE_UNREADABLE
    */
   async committed(search: TableSearch): Promise<readonly string[]> {
     const { source, files, known = [], isFollowed } = search;
-    const skipped = new Set<string>();
+    const kept = new Set(files);
     const order = new Map<string, number>();
     for (const [table, format] of await this.#tablesOf(search)) {
-      const paths = pathsIn(table, files);
+      const listed = pathsIn(table, files);
       const earlier = pathsIn(table, known);
-      const found = await this.#find(search, { table, format, paths }, earlier);
+      const found = await this.#find(search, { table, format, paths: listed }, earlier);
       const { snapshot } = found;
-      const about = faultDetails(search, found);
       checkLayout(search, found);
-
-      // A file's state is the number of its commit, as long as all its rows are in the table (3).
-      const followed = isFollowed
-        ? await this.#compactions.follow(table.slice(search.root.length), snapshot, earlier)
-        : undefined;
-      const { stateOf } = followed ?? snapshot;
-      const replaced =
-        earlier.find((path) => typeof stateOf(path) !== 'number') ??
-        followed?.changedCopies.find((path) => (table + path).startsWith(search.root));
-      if (replaced !== undefined && format !== SPARK)
-        throw fault('SOURCE_TABLE_REWRITTEN', { ...about, file: replaced });
-      const [vacuumed] = await goneFiles(search, table, followed?.unreadOriginals ?? []);
-      if (vacuumed !== undefined)
-        throw fault('SOURCE_TABLE_VACUUMED', { ...about, file: vacuumed });
-
-      for (const path of paths) {
-        const state = stateOf(path);
-        if (typeof state === 'number') order.set(table + path, state);
-        else if (state === 'unsafe' || !skipsOtherFiles(search, format))
-          throw fault('SOURCE_TABLE_FORMAT', about);
-        else skipped.add(table + path);
-      }
-
       const missing = await missingFiles(search, found);
-      if (missing.length > 0) reportMissing(search, found, missing);
-      if (snapshot.gap !== undefined && !search.known) {
-        const unknown = paths.filter((path) => stateOf(path) === 'absent').length;
-        if (unknown > 0) search.note?.(warningOfGap(source, snapshot.gap, unknown));
-      }
+      const paths = readsSnapshot(search, found)
+        ? await currentPaths(search, found, missing)
+        : await this.#wholePaths(search, withUnlisted(search, found, missing), order);
+      const chosen = new Set(paths);
+      for (const path of listed) if (!chosen.has(path)) kept.delete(table + path);
+      for (const path of paths) kept.add(table + path);
+
+      if (missing.length > 0) reportMissing(search, { ...found, paths }, missing);
+      const skipped = format === SPARK ? listed.length - paths.length : 0;
+      if (skipped > 0 && snapshot.gap !== undefined && !search.known)
+        search.note?.(warningOfGap(source, snapshot.gap, skipped));
+      if (skipped > 0 && !isFollowed) search.note?.(noteOnUncommitted(source, skipped));
       if (snapshot.assumption !== undefined)
         search.note?.(`warning: ${source}: ${snapshot.assumption}`);
     }
-    const kept = files.filter((file) => !skipped.has(file));
-    return isFollowed ? kept.sort((a, b) => (order.get(a) ?? 0) - (order.get(b) ?? 0)) : kept;
+    if (!isFollowed) return [...kept];
+    return [...kept].sort((a, b) => (order.get(a) ?? 0) - (order.get(b) ?? 0));
+  }
+
+  /** The selected paths whose rows are all in the table. Adds their commits to `order`. */
+  async #wholePaths(
+    search: TableSearch,
+    found: FoundTable,
+    order: Map<string, number>,
+  ): Promise<string[]> {
+    const { table, format, snapshot } = found;
+    const about = faultDetails(search, found);
+    const earlier = pathsIn(table, search.known ?? []);
+    // A file's state is the number of its commit, as long as all its rows are in the table (3).
+    const followed = search.isFollowed
+      ? await this.#compactions.follow(table.slice(search.root.length), snapshot, earlier)
+      : undefined;
+    const { stateOf } = followed ?? snapshot;
+    const replaced =
+      earlier.find((path) => typeof stateOf(path) !== 'number') ??
+      followed?.changedCopies.find((path) => (table + path).startsWith(search.root));
+    if (replaced !== undefined && format !== SPARK)
+      throw fault('SOURCE_TABLE_REWRITTEN', { ...about, file: replaced });
+    const [vacuumed] = await goneFiles(search, table, followed?.unreadOriginals ?? []);
+    if (vacuumed !== undefined) throw fault('SOURCE_TABLE_VACUUMED', { ...about, file: vacuumed });
+
+    const whole: string[] = [];
+    for (const path of found.paths) {
+      const state = stateOf(path);
+      if (typeof state === 'number') {
+        whole.push(path);
+        order.set(table + path, state);
+      } else if (state === 'unsafe' || !skipsOtherFiles(search, format)) {
+        throw fault('SOURCE_TABLE_FORMAT', about);
+      }
+    }
+    return whole;
   }
 
   async #tablesOf(search: TableSearch): Promise<ReadonlyMap<string, TableFormat>> {
@@ -210,15 +237,75 @@ export class TableLogs {
     const reader = this.#readers.get(source) ?? new format.Reader();
     // A reader that has failed halfway is not used again.
     this.#readers.delete(source);
-    try {
-      const snapshot = await reader.read((folder) => open(table + folder), paths, needsHistory);
-      this.#readers.set(source, reader);
-      return snapshot;
-    } catch (error) {
-      if (isFault(error)) throw error;
-      throw fault('SOURCE_UNREADABLE', { source, reason: reasonOf(error) }, error);
-    }
+    const snapshot = await reader
+      .read((folder) => open(table + folder), paths, needsHistory)
+      .catch(unreadable(source));
+    this.#readers.set(source, reader);
+    return snapshot;
   }
+}
+
+function unreadable(source: string): (error: unknown) => never {
+  return (error) => {
+    if (isFault(error)) throw error;
+    throw fault('SOURCE_UNREADABLE', { source, reason: reasonOf(error) }, error);
+  };
+}
+
+/** Whether the source stands for the current rows of the table, whatever the listing has (1). */
+function readsSnapshot(search: TableSearch, { snapshot }: FoundTable): boolean {
+  const { isFollowed, isPattern, readsNewFiles } = search;
+  return snapshot.deletedRows !== undefined && !isFollowed && !isPattern && !readsNewFiles;
+}
+
+/** The current files within the source. Reports their deleted rows. */
+async function currentPaths(
+  search: TableSearch,
+  found: FoundTable,
+  missing: readonly string[],
+): Promise<string[]> {
+  const { table, snapshot } = found;
+  const paths = loggedPaths(search, found, missing);
+  if (paths.length + missing.length === 0)
+    throw fault('SOURCE_TABLE_EMPTY', faultDetails(search, found));
+  const deleted = await snapshot.deletedRows?.().catch(unreadable(table || './'));
+  for (const path of paths) {
+    const rows = deleted?.get(path);
+    if (rows === undefined) continue;
+    const about = { ...faultDetails(search, found), reason: HAS_DELETED_ROWS };
+    if (search.onDeleted === undefined) throw fault('SOURCE_TABLE_FORMAT', about);
+    search.onDeleted(table + path, encodeDeletedRows(rows));
+  }
+  return paths;
+}
+
+/** The files of the log that lie within the source, and that it has not listed before. */
+function loggedPaths(
+  { root, known = [] }: TableSearch,
+  { table, snapshot }: FoundTable,
+  missing: readonly string[],
+): string[] {
+  const left = new Set([...missing, ...pathsIn(table, known)]);
+  const paths = [...(snapshot.files?.() ?? [])];
+  return paths.filter((path) => (table + path).startsWith(root) && !left.has(path)).sort();
+}
+
+/** Iceberg's files are all in subfolders, which a listing of its own folder does not enter. */
+function namesIcebergTable(search: TableSearch, { table, format }: FoundTable): boolean {
+  return format.log === ICEBERG_LOG && search.root === table && !search.isPattern;
+}
+
+function withUnlisted(
+  search: TableSearch,
+  found: FoundTable,
+  missing: readonly string[],
+): FoundTable {
+  if (!namesIcebergTable(search, found)) return found;
+  // Only a listing shows the files that an earlier run may have read, and that the table has replaced since.
+  const reason = 'whose new files are found only in its folder data/';
+  if (search.readsNewFiles)
+    throw fault('SOURCE_TABLE_FORMAT', { ...faultDetails(search, found), reason });
+  return { ...found, paths: loggedPaths(search, found, missing) };
 }
 
 function faultDetails({ source }: TableSearch, { table, format }: FoundTable) {
@@ -237,13 +324,16 @@ function skipsOtherFiles({ isFollowed }: TableSearch, format: TableFormat): bool
 function checkLayout(search: TableSearch, found: FoundTable): void {
   const { table, format, snapshot, paths } = found;
   const about = faultDetails(search, found);
-  const canBeListed = search.isPattern || snapshot.isPlainFolder;
-  const obstacle = snapshot.obstacle ?? (canBeListed ? undefined : snapshot.folderObstacle);
+  const isRoot = namesIcebergTable(search, found);
+  const canBeListed = search.isPattern || snapshot.isPlainFolder || isRoot;
+  const obstacle =
+    snapshot.obstacle ??
+    (isRoot ? snapshot.rootObstacle : undefined) ??
+    (canBeListed ? undefined : snapshot.folderObstacle);
   if (obstacle !== undefined)
     throw fault('SOURCE_TABLE_FORMAT', { ...about, reason: `which ${obstacle}` });
   const looksEmpty = !search.isPattern && search.root === table && paths.length === 0;
-  // Iceberg's files are all in a subfolder, so its own folder would always look empty.
-  const mayBeEmpty = skipsOtherFiles(search, format) && format.log !== ICEBERG_LOG;
+  const mayBeEmpty = skipsOtherFiles(search, format) || readsSnapshot(search, found) || isRoot;
   if (!canBeListed || (looksEmpty && !mayBeEmpty)) throw fault('SOURCE_TABLE_FORMAT', about);
 }
 
@@ -311,7 +401,7 @@ export async function isWithinTable(search: Omit<Detection, 'files'>): Promise<b
   return (await tablesOf({ ...search, files: [] }).next()).done !== true;
 }
 
-export function noteOnUncommitted(source: string, count: number): string {
+function noteOnUncommitted(source: string, count: number): string {
   return `${source}: skipping files that Spark has not committed in _spark_metadata (${count})`;
 }
 

@@ -80,9 +80,10 @@ async function readQuietFiles(options: ReadTableOptions): Promise<SourceRecords[
   const { plan, index, clock, signal } = options;
   const source = plan.spec.sources[index];
   for (let tries = 1; ; tries++) {
-    const names = await filesOfTable(options);
+    const current = await filesOfTable(options);
+    const names = current.map(({ name }) => name);
     const files: SetFile[] = [];
-    for (const name of names) files.push(await identified(name, options));
+    for (const file of current) files.push({ ...(await identified(file.name, options)), ...file });
     // An error counts only if the files turn out not to have changed meanwhile.
     const [read] = await Promise.allSettled([readFiles(files, options)]);
     const newest = files.reduce((most, { identity }) => Math.max(most, identity.modifiedMs), 0);

@@ -13,6 +13,7 @@ import type { Column } from '../../tuples/index.ts';
 import type { SourceInput } from '../source-input.ts';
 import type { ColumnBuilder } from './column-builder.ts';
 import type { ColumnCursor } from './column-cursor.ts';
+import type { DeletedRows } from './deleted-rows.ts';
 import { hyparquet } from './hyparquet.ts';
 import { appendAscii } from './json-values.ts';
 import { objectWriter, VariantColumn } from './row-writer.ts';
@@ -161,14 +162,16 @@ export class ParquetRows {
     }
   }
 
-  /** The next rows as JSON objects, each followed by a LF. */
-  async lines({ rows, bytes }: ReadLimits): Promise<Uint8Array> {
+  /** The next rows as JSON objects, each followed by a LF. The `deleted` ones count as read, but are left out. */
+  async lines({ rows, bytes }: ReadLimits, deleted?: DeletedRows): Promise<Uint8Array> {
     const out = new ByteSink(Math.min(2 * bytes, this.#file.size + 1024));
     await this.#read(rows, (most) => {
       let count = 0;
       for (; count < most && out.length < bytes; count++) {
+        const start = out.length;
         this.#writeRow(out);
         appendAscii(out, '\n');
+        if (deleted?.has(this.row + count)) out.length = start;
       }
       return count;
     });

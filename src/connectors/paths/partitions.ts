@@ -54,6 +54,8 @@ export function partitionValues(source: string, file: string): Values {
   const values = new Map<string, string | null>();
   if (!path.startsWith(folder)) return values;
   const folders = path.slice(folder.length).split('/').slice(0, -1);
+  // The files of an Iceberg table have all their columns. Its folders below `data/` show transforms, such as `id_bucket=3`.
+  if (folders[0] === 'data') return values;
   for (const name of folders.filter(isPartitionFolder)) {
     const at = name.indexOf('=');
     const value = name.slice(at + 1);

@@ -91,7 +91,7 @@ export function keyMatcher(selection: Several): (key: string) => boolean {
   return (key) => key.startsWith(root) && !key.endsWith('/') && matches(key.slice(root.length));
 }
 
-interface Selected extends Pick<TableSearch, 'note' | 'ignoresOrder'> {
+interface Selected extends Pick<TableSearch, 'note' | 'ignoresOrder' | 'onDeleted'> {
   readonly url: string;
   readonly selection: Selection;
   readonly keys: readonly string[];
@@ -108,6 +108,8 @@ export class ObjectTables {
   readonly #bucket: Bucket;
   readonly #logs: TableLogs;
   readonly #listed = new Map<string, Set<string>>();
+  /** The objects in the folders that the last call of `committed` has opened. */
+  #opened = new Map<string, S3Object>();
 
   constructor(bucket: Bucket, compactions?: CompactionStore) {
     this.#logs = new TableLogs(compactions);
@@ -125,6 +127,7 @@ export class ObjectTables {
   async committed({ url, selection, keys, ...rest }: Selected): Promise<readonly string[]> {
     if (selection.kind === 'object') return keys;
     const root = rootOf(selection);
+    this.#opened = new Map();
     const probed = tableCandidates(root, (keys.length > 0 ? keys : (rest.known ?? [])).slice(0, 1));
     return this.#logs.committed({
       ...rest,
@@ -137,8 +140,13 @@ export class ObjectTables {
         if (listed !== undefined) return [...listed];
         return probed.has(parentOf(folder)) ? this.#peek(folder) : null;
       },
-      open: (prefix) => openFolder(this.#bucket, prefix),
+      open: (prefix) => openFolder(this.#bucket, prefix, this.#opened),
     });
+  }
+
+  /** The object of a committed key that only the log has listed; null if it does not exist. */
+  async objectOf(key: string): Promise<S3Object | null> {
+    return this.#opened.get(key) ?? this.#bucket.stat(key);
   }
 
   /** The columns that the table of a folder declares. */
@@ -158,11 +166,17 @@ export class ObjectTables {
   }
 }
 
-async function openFolder(bucket: Bucket, prefix: string): Promise<Folder> {
+/** @param opened receives its objects by their keys */
+async function openFolder(
+  bucket: Bucket,
+  prefix: string,
+  opened?: Map<string, S3Object>,
+): Promise<Folder> {
   const found = new Map<string, S3Object>();
   for await (const { objects } of bucket.list({ prefix, isDeep: false })) {
     for (const object of objects) found.set(object.key.slice(prefix.length), object);
   }
+  for (const object of found.values()) opened?.set(object.key, object);
   const named = (name: string): S3Object => {
     const object = found.get(name);
     if (object === undefined) throw new Error(`${name} is missing`);

@@ -7,6 +7,7 @@ import { Bucket } from './bucket.ts';
 import { selectedObjects, selectionOf } from './find-objects.ts';
 import type { ListedObject, SourceContext } from './object-list.ts';
 import { parseS3Url } from './options.ts';
+import type { S3Object } from './responses.ts';
 
 /** Which of them is gone or has other content, or null. */
 export async function lostObjects(
@@ -23,11 +24,17 @@ export async function lostObjects(
       stored.kind === 'object'
         ? await selectionOf(bucket, parseS3Url(context.url).key, false) // it has a stored ETag
         : stored;
-    for await (const objects of selectedObjects(bucket, selection)) {
-      for (const { key, etag } of objects) {
-        if (missing.get(bucket.urlOf(key)) === etag) missing.delete(bucket.urlOf(key));
-      }
-    }
+    const note = ({ key, etag }: S3Object): void => {
+      if (missing.get(bucket.urlOf(key)) === etag) missing.delete(bucket.urlOf(key));
+    };
+    for await (const objects of selectedObjects(bucket, selection)) objects.forEach(note);
+    // The listing of an Iceberg table does not enter the folder of its data.
+    const prefix = selection.kind === 'folder' ? `${selection.prefix}data/` : null;
+    if (
+      prefix !== null &&
+      [...missing.keys()].some((name) => name.startsWith(bucket.urlOf(prefix)))
+    )
+      for await (const { objects } of bucket.list({ prefix, isDeep: true })) objects.forEach(note);
   } finally {
     bucket.close();
   }

@@ -2,7 +2,7 @@
  * The objects that a source reads, with their ETags. The list is stored in HyDFS like that of a folder, so
  * record ids name their object, and it only grows: a new key may sort anywhere, so no last key could stand for it.
  */
-import { present } from '../../core/index.ts';
+import { fault, present } from '../../core/index.ts';
 import { lengthOf } from '../../hydfs/index.ts';
 import {
   inputsFileName,
@@ -33,6 +33,8 @@ export interface CheckedSource {
   /** Absent in the jobs of releases that knew neither partitions nor table formats. */
   readonly partitions?: readonly PartitionColumn[];
   readonly logged?: readonly LoggedColumn[];
+  /** The log of its table marks rows as deleted, which an earlier release would read. */
+  readonly hasDeletedRows?: true;
 }
 
 export type SourceContext = CheckedContext<S3SourceOptions, SourceSpec, CheckedSource>;
@@ -118,22 +120,36 @@ export class ObjectList {
     }
     const isFirst = this.files.length === 0 && !Number.isFinite(this.#listedAt);
     this.#listedAt = this.#context.clock.now();
-    const keys = await this.#committed(inNaturalOrder([...found.keys()]), isFirst);
-    if (keys.length === 0) return;
-    const files = keys.map((key) => {
-      const object = present(found.get(key), 'a committed key was found');
-      return { name: this.#bucket.urlOf(key), identity: identityOf(object), etag: object.etag };
-    });
+    const files = await this.#committed(found, isFirst);
+    if (files.length === 0) return;
     const skipped = isFirst ? await readSkippedFolders(plan.id, index, fs) : [];
     this.#use(await addToInputList(plan, index, { files: withSkipped(files, skipped), fs }));
   }
 
-  async #committed(keys: readonly string[], isFirst: boolean): Promise<readonly string[]> {
+  /** The list's entries for the objects to read, given those that a listing has `found`. */
+  async #committed(
+    found: ReadonlyMap<string, S3Object>,
+    isFirst: boolean,
+  ): Promise<Omit<ListedObject, 'number'>[]> {
     const { url, checked, spec } = this.#context;
-    if (checked.partitions === undefined) return keys;
-    const known = isFirst ? undefined : this.files.map((file) => this.#keyOf(file));
-    const { selection } = checked;
-    return this.#tables.committed({ url, selection, keys, known, isFollowed: spec.follow });
+    const keys = inNaturalOrder([...found.keys()]);
+    const marks = new Map<string, { readonly deleted: string }>();
+    const search = {
+      url,
+      keys,
+      selection: checked.selection,
+      known: isFirst ? undefined : this.files.map((file) => this.#keyOf(file)),
+      isFollowed: spec.follow,
+      onDeleted: (key: string, deleted: string) => marks.set(key, { deleted }),
+    };
+    const files = [];
+    for (const key of checked.partitions ? await this.#tables.committed(search) : keys) {
+      const name = this.#bucket.urlOf(key);
+      const object = found.get(key) ?? (await this.#tables.objectOf(key));
+      if (object === null) throw fault('SOURCE_MISSING', { source: name });
+      files.push({ name, identity: identityOf(object), etag: object.etag, ...marks.get(key) });
+    }
+    return files;
   }
 
   #keyOf({ name }: SetFile): string {

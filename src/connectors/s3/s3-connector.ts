@@ -3,7 +3,6 @@
 import { fault } from '../../core/index.ts';
 import { AWS_SECRET_VARIABLES } from '../aws/credentials.ts';
 import { withLoggedTypes } from '../commit-logs/logged-columns.ts';
-import { noteOnUncommitted } from '../commit-logs/table-formats.ts';
 import type { Connector, SourceConnector } from '../connector.ts';
 import { failed } from '../external/errors.ts';
 import { noteOnUnderscores } from '../paths/bookkeeping.ts';
@@ -52,7 +51,7 @@ const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
       pages += 1;
       if (pages > SIZED_PAGES_MAX || !(await fits(bytes))) return null;
     }
-    return bytes;
+    return bytes > 0 ? bytes : null; // the objects of an Iceberg table are in subfolders
   },
 
   async check(context) {
@@ -64,22 +63,25 @@ const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
     const keys = filled.map(({ key }) => key);
     // Whether a table is complete shows only in the first whole listing.
     const selected = { url, selection, keys, known: [], isFollowed: spec.follow };
-    const committed = await new ObjectTables(bucket).committed({
+    const tables = new ObjectTables(bucket);
+    const withDeleted: string[] = [];
+    const committed = await tables.committed({
       ...selected,
       ignoresOrder: true,
       note: (text) => context.note(text),
+      onDeleted: (key) => withDeleted.push(key),
     });
-    const skipped = keys.length - committed.length;
-    if (skipped > 0 && !spec.follow) context.note(noteOnUncommitted(url, skipped));
     // Only the first pages were listed, so a bounded source may have committed files further on.
     const first = committed.at(0) ?? (spec.follow ? undefined : keys.at(0));
-    const sample = filled.find(({ key }) => key === first) ?? null;
-    const files = keys.map((key) => bucket.urlOf(key));
+    const listed = filled.find(({ key }) => key === first);
+    const sample = first === undefined ? null : (listed ?? (await tables.objectOf(first)));
+    const files = [...new Set([...keys, ...committed])].map((key) => bucket.urlOf(key));
     const note = noteOnUnderscores(url, files);
     if (note !== null) context.note(note);
-    const logged = await new ObjectTables(bucket).columns(selection);
+    const logged = await tables.columns(selection);
     const partitions = withLoggedTypes(partitionColumns(url, files), logged);
-    const checked = { server: bucket.server, selection, sample, partitions, logged };
+    const deletions = withDeleted.length > 0 && { hasDeletedRows: true as const };
+    const checked = { server: bucket.server, selection, sample, partitions, logged, ...deletions };
     if (sample !== null) return checked;
     if (!spec.follow && objects.length === 0 && !(await isEmptyTable(bucket, selection))) {
       throw fault('SOURCE_NO_MATCH', { source: url });

@@ -1,5 +1,7 @@
 /** Reads a small Avro container file (https://avro.apache.org/docs/current/specification/#object-container-files). */
 import zlib from 'node:zlib';
+import { crc32 } from '../../core/index.ts';
+import { hyparquet } from '../parquet/hyparquet.ts';
 import { AvroReader } from './avro-reader.ts';
 import { type AvroType, parseAvroType } from './avro-types.ts';
 import { BadData } from './bad-data.ts';
@@ -10,8 +12,19 @@ const SYNC_MARKER: AvroType = { kind: 'fixed', name: 'sync', size: 16 };
 const CODECS: ReadonlyMap<string, (block: Buffer) => Buffer> = new Map([
   ['null', (block: Buffer): Buffer => block],
   ['deflate', (block: Buffer): Buffer => zlib.inflateRawSync(block)],
+  ['snappy', decompressSnappy],
   ['zstandard', (block: Buffer): Buffer => zlib.zstdDecompressSync(block)],
 ]);
+
+/** A block begins with its decompressed length as a varint, and ends with the checksum of that content. */
+function decompressSnappy(block: Buffer): Buffer {
+  const digits = block.subarray(0, block.findIndex((byte) => byte < 0x80) + 1);
+  const length = digits.reduceRight((value, byte) => 128 * value + (byte & 0x7f), 0);
+  const content = Buffer.from(hyparquet().decompressSnappy(block.subarray(0, -4), length));
+  if (crc32(content) >>> 0 !== block.readUInt32BE(block.length - 4))
+    throw new BadData('has a wrong checksum');
+  return content;
+}
 
 /** Its records as `JSON.parse` gives them, so longs above 2^53 are rounded. @throws Error */
 export function avroFileRecords<T>(file: Buffer): T[] {

@@ -20,7 +20,6 @@ import {
   type SourceSpec,
 } from '../../job/index.ts';
 import { sourceFormat } from '../../kernels/index.ts';
-import { noteOnUncommitted } from '../commit-logs/table-formats.ts';
 import { findLogFiles, logFileAt } from '../files/log-folder.ts';
 import { readSmallFile } from '../local-input.ts';
 import { fileLocation, isFollowedLog, sourceLocation } from '../locations.ts';
@@ -31,7 +30,13 @@ import { HYDFS_INODE, type SourceIdentity, type SourceInput } from '../source-in
 import { identify, identifyByEnds } from '../text/text-identity.ts';
 import type { SetFile } from '../text/text-source.ts';
 import { jsonLines, readJsonLines } from './json-lines.ts';
-import { followsTable, listFiles, tableFiles } from './list-files.ts';
+import {
+  type CurrentFile,
+  currentFiles,
+  followsTable,
+  listFiles,
+  tableFiles,
+} from './list-files.ts';
 import { firstLogs, type LogLine } from './log-list.ts';
 import { allLogsOf, namesNow } from './log-names.ts';
 import { SMALL_BYTES } from './read-ahead.ts';
@@ -140,9 +145,10 @@ export async function resolveInputLists(
       (!isStored || 'identity' in (await readInputList({ id }, index, fs))[0]);
     sources.push({ ...source, pattern: !isAlone, ...(hasCommitLog && { hasCommitLog }) });
     if (isAlone || isStored) continue;
-    const committed =
-      listed && (await tableFiles(spec, source, listed, fs, { note: (text) => notes.push(text) }));
-    if (listed && committed) notes.push(...notesOnListing(source, listed, committed));
+    const options = { note: (text: string) => notes.push(text), readsNewFiles: seen !== null };
+    const current = listed && (await currentFiles(spec, source, listed, fs, options));
+    const committed = current?.map(({ name }) => name) ?? null;
+    if (committed !== null) notes.push(...notesOnListing(source, committed));
     const listAgain = async (): Promise<readonly string[]> => {
       const names = await namesNow(spec, source, fs);
       return names.length === 0 ? names : tableFiles(spec, source, names, fs);
@@ -150,10 +156,10 @@ export async function resolveInputLists(
     let files: readonly (ListedFile | LogLine)[];
     if (isFollowedLog({ id, spec }, index) && !hasCommitLog) {
       files = await firstLogs(spec, committed ?? [source.file], listAgain);
-    } else if (committed === null) {
+    } else if (current === null) {
       files = await lookAtLog({ spec, fs, seen }, source.file);
     } else {
-      files = await lookAt({ spec, fs, seen, source: source.file }, committed);
+      files = await lookAtCurrent({ spec, fs, seen, source: source.file }, current);
     }
     if (seen !== null)
       notes.push(...notesOnSeen(source.file, files as readonly ListedFile[], seen));
@@ -165,16 +171,10 @@ export async function resolveInputLists(
 }
 
 /**
- * @param committed the `listed` files that are left after applying the commit logs of their tables
+ * @param committed the files that are left after applying the commit logs of their tables
  */
-function notesOnListing(
-  { file, follow }: SourceSpec,
-  listed: readonly string[],
-  committed: readonly string[],
-): string[] {
+function notesOnListing({ file }: SourceSpec, committed: readonly string[]): string[] {
   const notes: string[] = [];
-  const skipped = listed.length - committed.length;
-  if (skipped > 0 && !follow) notes.push(noteOnUncommitted(file, skipped));
   if (committed.length === 0)
     notes.push(`${file} has no committed files yet; the job waits for them`);
   const note = noteOnUnderscores(file, committed);
@@ -344,6 +344,15 @@ interface LookOptions {
   readonly seen?: SeenFiles | null;
   /** The folder or pattern that the files belong to. */
   readonly source?: string;
+}
+
+async function lookAtCurrent(
+  options: LookOptions,
+  current: readonly CurrentFile[],
+): Promise<readonly ListedFile[]> {
+  const byName = new Map(current.map((file) => [file.name, file]));
+  const files = await lookAt(options, [...byName.keys()]);
+  return files.map((file) => ({ ...file, ...byName.get(file.name) }));
 }
 
 /** Makes the list's entry for each file, and leaves out the files that have vanished meanwhile. */

@@ -33,6 +33,7 @@ import {
   matcherOf,
 } from '../paths/file-pattern.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
+import type { SetFile } from '../text/text-source.ts';
 
 /** The name of a file that a folder sink has written (`parts/part-writer.ts`). */
 const PART = /^part-(?:[\da-f]{32}_k|-schema-)/;
@@ -61,7 +62,9 @@ export async function listFiles(
   if (await followsTable(job, source, fs)) return found;
   const marker = await markerOfEmptyTable(job, file, fs);
   if (marker !== null) return [marker];
-  await tableFiles(job, { file }, found, fs); // may throw a more specific error
+  // A log may list files in subfolders, or explain why there are none.
+  const logged = await tableFiles(job, { file }, found, fs, { onDeleted: () => undefined });
+  if (logged.length > 0) return inNaturalOrder(logged);
   if (!(await isLocalFolder(job, file))) throw fault('SOURCE_NO_MATCH', { source: file });
   if (outputFolders(job).includes(`${resolve(job.baseDir, file)}/`))
     throw fault('SOURCE_IS_ARCHIVE', { source: file });
@@ -138,7 +141,7 @@ export interface EarlierListings {
 }
 
 /**
- * Filters the listed `files` of a source by the commit logs of the tables that they are in, if any.
+ * Corrects the listed `files` of a source by the commit logs of the tables that they are in, if any.
  * @throws SOURCE_NO_MATCH, and what `TableLogs` throws
  */
 export async function tableFiles(
@@ -149,24 +152,46 @@ export async function tableFiles(
   {
     logs = new TableLogs(),
     known,
-    note,
-  }: Partial<EarlierListings> & Pick<TableSearch, 'note'> = {},
+    onDeleted,
+    ...rest
+  }: Partial<EarlierListings> & Pick<TableSearch, 'note' | 'onDeleted' | 'readsNewFiles'> = {},
 ): Promise<readonly string[]> {
   if (uploadOf(job, file) !== undefined) return files; // the client has chosen them
   const { pathOf, ...search } = await searchIn(job, file, fs);
   const paths = files.map(pathOf);
   const names = new Map(paths.map((path, i) => [path, files[i]]));
+  // Only a folder gets files that were not listed.
+  const nameOf = (path: string): string =>
+    names.get(path) ?? withFinalSlash(file) + path.slice(search.root.length);
   const committed = await logs.committed({
     ...search,
+    ...rest,
     source: file,
     isFollowed: follow,
     files: paths,
     known: known?.map(pathOf),
-    note,
+    onDeleted: onDeleted && ((path, rows) => onDeleted(nameOf(path), rows)),
   });
   if (!follow && committed.length === 0 && files.length > 0)
     throw fault('SOURCE_NO_MATCH', { source: file });
-  return committed.map((path) => present(names.get(path), 'a committed file was listed'));
+  return committed.map(nameOf);
+}
+
+/** A file, with the rows that its table has deleted. */
+export type CurrentFile = Pick<SetFile, 'name' | 'deleted'>;
+
+/** Like `tableFiles`, for a caller that skips deleted rows. */
+export async function currentFiles(
+  job: Job,
+  source: Omit<Source, 'pattern'>,
+  files: readonly string[],
+  fs: Files,
+  options: Pick<TableSearch, 'note' | 'readsNewFiles'> = {},
+): Promise<readonly CurrentFile[]> {
+  const marks = new Map<string, { readonly deleted: string }>();
+  const onDeleted = (name: string, deleted: string): void => void marks.set(name, { deleted });
+  const names = await tableFiles(job, source, files, fs, { ...options, onDeleted });
+  return names.map((name) => ({ name, ...marks.get(name) }));
 }
 
 /** Whether a folder or pattern is followed, and lies within a table. */

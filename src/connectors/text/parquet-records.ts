@@ -1,6 +1,6 @@
 /**
  * Cuts a Parquet file into the records of a source. An offset is a number of rows. A Python stage that takes all rows
- * in one task gets row blocks; any other consumer gets a JSON object for each row.
+ * in one task gets row blocks; any other consumer gets a JSON object for each row, as all do if some rows are deleted.
  */
 import { assert, fault, spareBytes } from '../../core/index.ts';
 import { type FieldTypes, type JobSpec, type SourceSpec, sinkSpecs } from '../../job/index.ts';
@@ -15,6 +15,7 @@ import {
   sliceColumns,
   TEXT_TUPLES,
 } from '../../tuples/index.ts';
+import { DeletedRows } from '../parquet/deleted-rows.ts';
 import { checkBoundColumns } from '../parquet/folder-types.ts';
 import { type ParquetFile, ParquetRows } from '../parquet/read-parquet.ts';
 import type { FieldChoice } from '../parquet/source-fields.ts';
@@ -29,6 +30,7 @@ export interface ParquetRecordsOptions extends Omit<RecordCutterOptions, 'text'>
   readonly takesColumns: boolean;
   /** Whether only a query reads them, which decodes large row groups itself. */
   readonly isQueried: boolean;
+  readonly deleted?: string | undefined;
   /** Throws if a file with these types must not be read. */
   check(types: FieldTypes): Promise<void>;
 }
@@ -66,6 +68,7 @@ export class ParquetRecords {
   readonly #options: ParquetRecordsOptions;
   #rows: ParquetRows;
   readonly #format: RecordFormat;
+  readonly #deleted: DeletedRows | undefined;
   #readBytes: number;
   /** The rows from `readTo` on that are decoded already, because they did not fit into the last block. */
   #columns: readonly Column[] = [];
@@ -76,6 +79,7 @@ export class ParquetRecords {
     this.#options = options;
     this.#rows = rows;
     this.#format = { ...format, ...(layout && { layout }) };
+    if (options.deleted !== undefined) this.#deleted = new DeletedRows(options.deleted, rows.total);
     this.#readBytes = options.readBytes ?? BLOCK_BYTES;
     this.readTo = options.offset;
   }
@@ -112,12 +116,14 @@ export class ParquetRecords {
     if (rows <= 0) return null;
     await this.#rows.skipTo(this.readTo);
     await new Promise((resolve) => setImmediate(resolve));
-    const consumer = this.#options.takesColumns ? soleConsumer(this.#options.routes) : null;
+    const takesColumns = this.#options.takesColumns && this.#deleted === undefined;
+    const consumer = takesColumns ? soleConsumer(this.#options.routes) : null;
     const cut = await (consumer === null
       ? this.#takeLines(first, rows)
       : this.#takeColumns(first, rows, consumer));
-    this.readTo += cut.count;
-    return { ...cut, length: cut.count, text: NO_TEXT };
+    const length = this.#deleted === undefined ? cut.count : this.#rows.row - this.readTo;
+    this.readTo += length;
+    return { ...cut, length, text: NO_TEXT };
   }
 
   async #takeColumns(first: number, most: number, consumer: number): Promise<Cut> {
@@ -153,8 +159,10 @@ export class ParquetRecords {
     const { kernels, routes, scale = 1 } = this.#options;
     const reader = await this.#readerOfLines();
     const limits = { rows: Math.min(most, scale * BLOCK_TUPLES), bytes: this.#readBytes };
-    const chunk = await reader.lines(limits);
-    const count = reader.row - this.readTo;
+    const chunk = await reader.lines(limits, this.#deleted);
+    const deleted = this.#deleted?.countIn(this.readTo, reader.row) ?? 0;
+    const count = reader.row - this.readTo - deleted;
+    if (count === 0) return { count, bytes: 0, blocks: [], missing: [] };
     const args = { ...this.#numbering(first), ...routes, format: this.#format, final: true };
     const cut = await kernels.run('source', { ...args, chunk, maxTuples: count });
     if (cut.overlong !== null) throw this.#tooLong(cut.overlong);

@@ -90,6 +90,8 @@ export interface SetFile {
   readonly isSeen?: boolean;
   /** what another run has read of it */
   readonly seen?: Beginning;
+  /** the rows that its table has deleted (`parquet/deleted-rows.ts`) */
+  readonly deleted?: string;
   /** its bytes, when they were read already or the set opens them itself */
   readonly content?: SourceInput | null;
 }
@@ -198,6 +200,7 @@ export class TextSource implements Source {
             source: withFieldChoice(source, plan.spec, queried),
             input: parquetFile(input, await extent.findEnd()),
             takesColumns: asColumns,
+            deleted: file?.deleted,
             check: (types) => checkLateDurations(options, cutting.file, types),
             isQueried: queried !== undefined,
             readBytes: readBytesFor({ kind: asColumns ? 'text' : 'lines' }, options),
