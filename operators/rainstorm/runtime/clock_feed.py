@@ -14,16 +14,13 @@ The reader also reports each split's newest time to the source, which reads the 
 from __future__ import annotations
 
 import json
-import zlib
-from itertools import accumulate
-from operator import sub
-from struct import pack, unpack
 from time import time_ns
 
 from ..graph.time import AHEAD_MICROSECONDS, ARRIVAL
 from .chunk import CHUNK_RECORDS, NEVER
 from .messages import NOTICE, TIMES, TIMES_END, message
 from .operator import Operator
+from .sent_times import pack_times
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -34,18 +31,6 @@ if TYPE_CHECKING:
     from .chunk import Chunk
     from .context import Context
     from .exchange import Outlet
-
-
-def pack_times(received_at: int, times: Sequence[int]) -> bytes:
-    """Nearby times have small differences, which compress to a byte or two."""
-    differences = map(sub, times, [received_at, *times])
-    return zlib.compress(pack(f'<{len(times) + 1}q', received_at, *differences), 1)
-
-
-def unpack_times(payload: bytes) -> tuple[int, list[int]]:
-    data = zlib.decompress(payload)
-    times = list(accumulate(unpack(f'<{len(data) // 8}q', data)))
-    return times[0], times[1:]
 
 
 class ClockFeed(Operator):
@@ -79,7 +64,7 @@ class ClockFeed(Operator):
         received_at = context.received_at or time_ns() // 1000
         self._note_newest(events, received_at)
         if is_shared:
-            self._broadcast(TIMES, pack_times(received_at, events))
+            self._broadcast(TIMES, pack_times(received_at, events, self.clock.node.late))
         self.emit(chunk)
         if is_shared:
             self._broadcast(TIMES_END, b'')

@@ -6,17 +6,20 @@
 3. A record waits with its key, and moves with it. The splits are the same in every task, and never move.
 4. A commit may fall between the times of a chunk and its records, so the times that are left are part of the state.
 5. A record's rank is the order of its split and its position in the source, as if one clock had numbered them.
+6. Among punctual times, no record delays another. A clock that sorts then needs only the times of its own records, and
+   the highest of all. So a task's work does not grow with the records of other tasks.
 """
 
 from __future__ import annotations
 
 from itertools import compress, count, repeat
 
+from ..graph.time import ARRIVAL
 from .chunk import FOREVER, NEVER, Chunk, chunks_of, gather
-from .clock_feed import unpack_times
 from .exchange import have_keys
 from .messages import NOTICE, TIMES
 from .relayed_clock import RelayedClock
+from .sent_times import SentTimes
 from .split_times import ORDER
 
 TYPE_CHECKING = False
@@ -35,6 +38,8 @@ if TYPE_CHECKING:
 OPEN_TIMES = 'open times'
 # The latest time at which a record of any task leaves.
 LAST_TIME = 'last time'
+# Stands for a record of another task.
+NO_INDEX = -1
 # Takes the place of a key that could not be computed for a record of a savepoint.
 NO_KEY = '\0no key'
 
@@ -51,16 +56,16 @@ class SharedClock(RelayedClock):
     def rebuild(self) -> None:
         super().rebuild()
         payload, _ = self.state.task.data.get(OPEN_TIMES) or (None, 0)
-        self._received_at, self._times = unpack_times(payload) if payload else (0, [])
+        self._sent = SentTimes(payload) if payload else None
 
     def receive(self, signal: Signal) -> None:
         if signal.kind == NOTICE:
             super().receive(signal)
         elif signal.kind == TIMES:
-            self._received_at, self._times = unpack_times(signal.payload)
+            self._sent = SentTimes(signal.payload)
             self.state.task.put(OPEN_TIMES, (signal.payload, 0))
         else:
-            self._take_times(len(self._times), Chunk((), []))
+            self._take_times(None, Chunk((), []))
             self.state.task.put(OPEN_TIMES, None)
 
     def push(self, side: int, chunk: Chunk) -> None:
@@ -72,18 +77,31 @@ class SharedClock(RelayedClock):
         elif chunk.times:
             self._take_times(chunk.times[-1] + 1, chunk)
 
-    def _take_times(self, end: int, own: Chunk) -> None:
-        """Runs the clock over the open times before the index `end`."""
+    def _take_times(self, end: int | None, own: Chunk) -> None:
+        """Runs the clock over the open times before the index `end`, or over all that are left."""
+        sent = self._sent
+        assert sent is not None
         payload, start = self.state.task.data[OPEN_TIMES]
-        if start == end:
-            return
         self.state.task.put(OPEN_TIMES, (payload, end))
         context = self.context
-        own_wall_clock, context.received_at = context.received_at, self._received_at
-        self._run(range(start, end), self._times[start:end], own)
+        own_wall_clock, context.received_at = context.received_at, sent.received_at
+        if sent.peak is None or not self._needs_only_own_times(sent.peak):
+            times = sent.all()[start:end]
+            if times:
+                self._run(range(start, start + len(times)), times, own)
+        elif end is None:
+            self._run((NO_INDEX,), (sent.peak,), own)
+        else:
+            self._run(own.times or (), own.events or (), own)
         context.received_at = own_wall_clock
 
-    def _run(self, indexes: range, events: Sequence[int], own: Chunk) -> None:
+    def _needs_only_own_times(self, peak: int) -> bool:
+        """The rules for wrong clocks count times, so every task must see all while one of them may apply (6)."""
+        with self._at_source():
+            is_ordered = not self.context.is_unordered and self.node.time is not ARRIVAL
+            return self.sorts and is_ordered and self.outliers.wrong_clocks.accepts_all(peak)
+
+    def _run(self, indexes: Sequence[int], events: Sequence[int], own: Chunk) -> None:
         self._own = own
         self._own_places = dict(zip(own.times or (), count()))
         stand_ins = Chunk(indexes)

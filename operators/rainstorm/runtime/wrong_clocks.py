@@ -94,6 +94,11 @@ class WrongClocks:
             return True
         return self._is_too_far(highest, newest, self.limit) or split in self.unconfirmed
 
+    def accepts_all(self, highest: int) -> bool:
+        """Whether no rule looks at any time up to `highest`, whatever its split and the times before it."""
+        has_doubts = self._context.inherited_outliers or self.unconfirmed or self.assumes_simulation
+        return highest <= self.limit and not has_doubts
+
     def _runs(self, split: Hashable) -> OutlierRuns:
         return OutlierRuns(self._context, self._state, self._name_of(split), self._ahead)
 
