@@ -23,7 +23,7 @@ test('every topic of the last release still prints a page or a section', async (
     keyed-state job-files sources sinks connectors postgres sqlite kafka http s3 parquet operators
     clusters spark operations code-changes monitoring savepoints guarantees commands troubleshooting
     positional spark-reference backfills debugging edit-from-now edit-queries freshness kafka-groups
-    kafka-hosted kafka-schemas log-files notebooks output-files positional-jobs postgres-changes
+    kafka-failures kafka-hosted kafka-schemas log-files notebooks output-files positional-jobs postgres-changes
     postgres-mirror release-changes repair-loads running-again scaling schema-files server-views
     sql-kafka telemetry`;
   const dir = tmpDir(t);

@@ -18,7 +18,7 @@ export const pages = topics.map((topic) => readSource(projectRoot, `src/manual/$
 /** The options of a Python sink are parameters of `to()`, which the generated API reference covers. */
 export const CONNECTOR_PAGES: Record<string, HelpName[]> = {
   folder: ['archives'],
-  kafka: ['kafka', 'kafka-hosted', 'kafka-groups', 'kafka-schemas'],
+  kafka: ['kafka'],
   http: ['http'],
   postgres: ['postgres-reference'],
   s3: ['s3'],

@@ -77,8 +77,8 @@ testUnless(
 
     await page.locator('.md-search__button').click();
     await page.getByRole('combobox').fill('consumer lag');
-    await page.locator('[role="option"][href*="kafka-groups.html"]').first().click();
-    await page.waitForURL(/kafka-groups\.html/);
+    await page.locator('[role="option"][href*="kafka.html"]').first().click();
+    await page.waitForURL(/kafka\.html/);
     t.deepEqual(problems, []);
   },
 );
