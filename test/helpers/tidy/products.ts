@@ -17,6 +17,7 @@ export const namingProducts: Readonly<Record<string, string>> = {
   'src/job/features.ts':
     "features for the new options of one connector, which older nodes don't know",
   'src/manual/search-terms.ts': 'the words by which users search the manual',
+  'src/manual/topics.ts': 'the pages of the manual',
   'src/job/location.ts': 'the only scheme without slashes',
   'operators/rainstorm/hosts/inputs.py': 'that scheme',
   'src/job/schema-file.ts': 'a format in schema files',
