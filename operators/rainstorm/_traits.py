@@ -9,7 +9,7 @@ from ._traits_table import BUILT_IN, DEFAULTS, KIND_OF_SCHEME
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
     from typing import Any
 
 
@@ -45,7 +45,7 @@ def traits_of(path: str | None) -> Traits:
     scheme = scheme_of(path)
     if scheme in KIND_OF_SCHEME:
         return traits_of_kind(KIND_OF_SCHEME[scheme])
-    return _of_unknown(scheme) if '://' in (path or '') else traits_of_kind('file')
+    return Traits(of_plugin(scheme)) if '://' in (path or '') else traits_of_kind('file')
 
 
 def traits_of_kind(kind: str | None, stored: Mapping[str, Any] | None = None) -> Traits:
@@ -66,5 +66,9 @@ def traits_by_kind(feed: Mapping[str, Any]) -> dict[str, Traits]:
     return {kind: traits_of_kind(kind, stored.get(kind)) for kind in feed.get('connectors', ['file'])}
 
 
-def _of_unknown(scheme: str) -> Traits:
-    return Traits({})
+def _of_none(scheme: str) -> Mapping[str, Any]:
+    return {}
+
+
+# Asks the connector of a scheme that is not built in. `api/running.py` sets it, since connectors are a higher layer.
+of_plugin: Callable[[str], Mapping[str, Any]] = _of_none

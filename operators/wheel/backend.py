@@ -13,6 +13,8 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent.parent
 FILES = [*sorted(HERE.glob('rainstorm/**/*.py')), HERE / 'rainstorm/py.typed', HERE / 'rainstorm_fields.py']
+REQUIREMENTS = sorted(HERE.glob('connectors/*/requirements.txt'))
+CONNECTORS = [*sorted(HERE.glob('connectors/**/*.py')), *REQUIREMENTS]
 DYNAMIC_VERSION = 'dynamic = ["version"]'
 
 
@@ -43,7 +45,26 @@ def metadata():
     return (f"Metadata-Version: 2.1\nName: {setting('name')}\nVersion: {setting('version')}\n"
             f"Summary: {setting('description')}\nRequires-Python: {setting('requires-python')}\n"
             'License: Apache-2.0\nRequires-Dist: tzdata; sys_platform == "win32"\n'
-            f'Provides-Extra: sql\nRequires-Dist: duckdb~={sql_library_version()}; extra == "sql"\n')
+            f'Provides-Extra: sql\nRequires-Dist: duckdb~={sql_library_version()}; extra == "sql"\n'
+            + ''.join(map(connector_extra, REQUIREMENTS)))
+
+
+def connector_extra(requirements):
+    name = requirements.parent.name
+    text = f'Provides-Extra: {name}\n'
+    for line in requirements.read_text().splitlines():
+        requirement, _, marker = (part.strip() for part in line.partition('#')[0].partition(';'))
+        if requirement:
+            condition = f'({marker}) and ' if marker else ''
+            text += f'Requires-Dist: {requirement}; {condition}extra == "{name}"\n'
+    return text
+
+
+def package_contents():
+    """The bundled connectors are installed as the package `rainstorm_connectors`."""
+    contents = {path.relative_to(HERE).as_posix(): path.read_bytes() for path in FILES}
+    contents.update({f'rainstorm_{path.relative_to(HERE).as_posix()}': path.read_bytes() for path in CONNECTORS})
+    return contents
 
 
 def write_wheel(directory, contents, platform='any'):
@@ -66,7 +87,7 @@ def write_wheel(directory, contents, platform='any'):
 
 
 def build_wheel(wheel_directory, config_settings=None, metadata_directory=None):
-    return write_wheel(wheel_directory, {path.relative_to(HERE).as_posix(): path.read_bytes() for path in FILES})
+    return write_wheel(wheel_directory, package_contents())
 
 
 def build_editable(wheel_directory, config_settings=None, metadata_directory=None):
@@ -76,7 +97,7 @@ def build_editable(wheel_directory, config_settings=None, metadata_directory=Non
 def build_sdist(sdist_directory, config_settings=None):
     name = folder('.tar.gz')
     with tarfile.open(Path(sdist_directory) / name, 'w:gz') as archive:
-        for path in [*FILES, HERE / 'wheel/backend.py']:
+        for path in [*FILES, *CONNECTORS, HERE / 'wheel/backend.py']:
             archive.add(path, f"{folder('')}/{path.relative_to(HERE)}")
         for path, text in {'pyproject.toml': project_file(), 'PKG-INFO': metadata()}.items():
             info = tarfile.TarInfo(f"{folder('')}/{path}")

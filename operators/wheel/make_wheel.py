@@ -12,7 +12,7 @@ PLATFORMS = {'x64': 'manylinux_2_28_x86_64', 'arm64': 'manylinux_2_28_aarch64'}
 
 def with_executable(folder: str, executable: str, processor: str) -> str:
     backend = import_module('backend')
-    contents = {str(path.relative_to(backend.HERE)): path.read_bytes() for path in backend.FILES}
+    contents = backend.package_contents()
     contents[f'{backend.folder(".data")}/scripts/rainstorm'] = Path(executable).read_bytes()
     name: str = backend.write_wheel(folder, contents, PLATFORMS[processor])
     return name

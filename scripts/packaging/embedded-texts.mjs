@@ -55,11 +55,11 @@ function commit() {
   return asked.status === 0 ? asked.stdout.trim() : '';
 }
 
-/** The bundled operators, and the package that users import. */
+/** The bundled operators, the package that users import, and the bundled connectors with their requirements. */
 function pythonFiles() {
-  return ['operators', 'operators/rainstorm'].flatMap((folder) => {
+  return ['operators', 'operators/rainstorm', 'operators/connectors'].flatMap((folder) => {
     const all = readdirSync(join(root, folder), { recursive: folder !== 'operators' });
-    const names = all.filter((name) => name.endsWith('.py'));
+    const names = all.filter((name) => name.endsWith('.py') || name.endsWith('/requirements.txt'));
     return names.sort().map((name) => `${folder}/${name}`);
   });
 }

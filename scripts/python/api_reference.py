@@ -1,5 +1,7 @@
 """Print the manual's API reference, made from the docstrings. `npm run docs:api` writes it to src/manual/api.md.
 
+With the argument `connectors`, it prints src/manual/connector-api.md instead.
+
 It exits with an error if a public name has no docstring, or if a parameter is not described.
 """
 
@@ -7,16 +9,26 @@ from __future__ import annotations
 
 import inspect
 import re
+import sys
 import textwrap
+from functools import cached_property
 from typing import Any
 
 import rainstorm
+from rainstorm import connectors
+from rainstorm.connectors import testing
+from rainstorm.connectors.endpoint import Endpoint
 from rainstorm.graph.aggregate import Aggregate
 
 INTRODUCTION = """# Python API reference
 
 This page is generated from the docstrings, which `help(rainstorm.csv)` and your editor show too. To print one entry,
 pass its name, as in `rainstorm help aggregate`. The [guide](python.md) explains how the parts fit together."""
+
+CONNECTOR_INTRODUCTION = """# Connector API reference
+
+These are the names of `rainstorm.connectors`, and of its test kit `rainstorm.connectors.testing`. The
+[guide](write-a-connector.md) shows how to use them. This page is generated from the docstrings."""
 
 # Objects have no docstring of their own.
 OBJECTS = {
@@ -68,8 +80,11 @@ def signature_block(title: str, function: Any, arguments: str | None) -> str:
     return f'```text\n{textwrap.fill(call, CODE_COLUMNS, subsequent_indent="    ")}\n```'
 
 
-def entry(heading: str, title: str, value: Any) -> str:
-    """A section with the signature, the description, a table of the parameters, and the example."""
+def entry(heading: str, title: str, value: Any, is_overridden: bool = False) -> str:
+    """A section with the signature, the description, a table of the parameters, and the example.
+
+    A method that `is_overridden` explains its parameters in its description.
+    """
     documentation = OBJECTS.get(title.split('.')[-1]) or inspect.getdoc(value)
     if not documentation:
         raise SystemExit(f'{title} is public and has no docstring')
@@ -77,7 +92,9 @@ def entry(heading: str, title: str, value: Any) -> str:
     sections = {name: textwrap.dedent(text).strip() for name, text in zip(titled[::2], titled[1::2])}
 
     blocks = [f'{heading} {title}']
-    if inspect.isfunction(value):
+    if inspect.isfunction(value) and is_overridden:
+        blocks[0] += str(inspect.Signature(parameters(value)))
+    elif inspect.isfunction(value):
         blocks.append(signature_block(title, value, sections.get('Args')))
     blocks.append(description.strip())
     for name, text in sections.items():
@@ -115,5 +132,19 @@ def page() -> str:
     return '\n\n'.join(entries)
 
 
+def connector_page() -> str:
+    first = ['Connector', 'Source', 'Sink', 'Context', 'Option', 'Secret']
+    named = {name: getattr(connectors, name) for name in (*first, *connectors.__all__)}
+    entries = [CONNECTOR_INTRODUCTION]
+    for name, value in {'Endpoint': Endpoint, **named, **members(testing)}.items():
+        entries.append(entry('##', name, value))
+        for member_name, member in [*vars(value).items()] if inspect.isclass(value) else ():
+            is_member = inspect.isfunction(member) or isinstance(member, (property, cached_property))
+            is_field = member_name in getattr(value, '__annotations__', ())
+            if is_member and not is_field and not member_name.startswith('_'):
+                entries.append(entry('###', f'{name}.{member_name}', member, is_overridden=True))
+    return '\n\n'.join(entries)
+
+
 if __name__ == '__main__':
-    print(page())
+    print(connector_page() if sys.argv[1:] == ['connectors'] else page())

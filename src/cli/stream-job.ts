@@ -14,6 +14,7 @@ import {
   locationKey,
   nameFrom,
   namesFiles,
+  namesPlugin,
   OUTPUT_NAMES,
   parseLocation,
   refuseForeignName,
@@ -106,7 +107,7 @@ function formatOf(options: StreamJobOptions): 'json' | 'csv' | 'parquet' {
   if (types !== undefined) {
     throw fault('USAGE', { problem: '--types needs Parquet output, as in -o out.parquet' });
   }
-  const hasCsvColumns = columns !== undefined && !isTable(to);
+  const hasCsvColumns = columns !== undefined && !isTable(to) && !namesPlugin(to);
   const csvOption = hasCsvColumns ? '--columns' : spreadsheet ? '--spreadsheet' : null;
   if (format === undefined) {
     refuseForeignName(to, `-o with ${OUTPUT_NAMES}, or pass --format json or --format csv`);

@@ -142,6 +142,8 @@ export interface ConnectorContext<Options, Spec> extends Endpoint<Options, Spec>
   readonly kernels?: KernelPool | undefined;
   /** Starts the Python file that declares this source or sink. Only tasks can do that. */
   readonly startScript?: (() => Promise<FunctionProcess>) | undefined;
+  /** Starts a process for a plug-in, in the Python environment of this source or sink. */
+  readonly startPlugin?: (() => Promise<FunctionProcess>) | undefined;
 }
 
 export interface CheckContext<Options, Spec> extends ConnectorContext<Options, Spec> {
@@ -216,6 +218,8 @@ export interface MirrorFacts extends MirroredColumns {
    * transaction.
    */
   readonly uniqueKeys: readonly UniqueKey[];
+  /** Its `columns` have the engine's types, and not those of PostgreSQL. */
+  readonly hasOwnTypes?: boolean;
 }
 
 interface UniqueKey {

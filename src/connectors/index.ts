@@ -64,6 +64,11 @@ export {
   sizeOfExternal,
 } from './endpoints/check-connectors.ts';
 export {
+  describePlugins,
+  type PluginDescriptions,
+  withPlugins,
+} from './endpoints/describe-plugins.ts';
+export {
   type BoundSink,
   boundReader,
   boundSink,

@@ -5,7 +5,7 @@ import { httpConnector } from './http/http-connector.ts';
 import { kafkaConnector } from './kafka/kafka-connector.ts';
 import { folderConnector } from './parts/folder-connector.ts';
 import { postgresConnector } from './postgres/postgres-connector.ts';
-import { pythonConnector } from './python/python-connector.ts';
+import { functionConnector } from './python/function-connector.ts';
 import { s3Connector } from './s3/s3-connector.ts';
 import { sqliteConnector } from './sqlite/sqlite-connector.ts';
 
@@ -15,6 +15,6 @@ export const connectors: readonly Connector[] = [
   postgresConnector,
   s3Connector,
   sqliteConnector,
-  pythonConnector,
+  functionConnector,
   folderConnector,
 ];

@@ -152,6 +152,8 @@ export interface Source {
   readonly splits?: Splits | undefined;
   /** False while its server cannot be reached: no split counts as idle then. */
   readonly isReachable?: boolean;
+  /** True while a source that connects only as it reads has yet to hear from its server. */
+  readonly isConnecting?: boolean;
   /**
    * The wall time at which it last asked for new splits and for more of the drained ones, and got
    * an answer; 0 before that. Silence is measured only up to this time. Absent if each `take`
@@ -249,6 +251,12 @@ export interface OfferedRange {
   step(first: number, source?: number): SourceRecords;
 }
 
+/** Starts a process for a plug-in, in the Python environment of a stage. */
+export type PluginStarter = (
+  job: Pick<JobPlan, 'id' | 'spec'>,
+  stage: number,
+) => Promise<FunctionProcess>;
+
 export interface SourceOptions {
   readonly plan: Pick<JobPlan, 'id' | 'spec'>;
   /** Which source of the job. */
@@ -281,6 +289,7 @@ export interface SourceOptions {
   /** The environment that holds their secrets; by default, that of this process. */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined;
   readonly startScript?: ((stage: number) => Promise<FunctionProcess>) | undefined;
+  readonly startPlugin?: PluginStarter | undefined;
   /** Aborts when the attempt is over. */
   readonly signal?: AbortSignal;
   /** Shows why the source is waiting; null: it no longer is. */

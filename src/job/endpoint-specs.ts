@@ -7,6 +7,7 @@
 import type { FieldTypes } from './data-types.ts';
 import type { RemovedSink } from './edited-graph.ts';
 import type { StoredTraits } from './endpoint-traits.ts';
+import type { PluginSpec } from './plugin-spec.ts';
 import type { QuerySink } from './query-sink.ts';
 import type { SlotOwner } from './slot-owner.ts';
 import type { TextOptions } from './text-options.ts';
@@ -82,6 +83,7 @@ export interface ConnectorSpec {
   readonly traits?: StoredTraits | undefined;
   /** What the connector found at submission. */
   readonly checked?: unknown;
+  readonly plugin?: PluginSpec | undefined;
   readonly owner?: SlotOwner | undefined;
   /** Its URLs before edits gave it another address. The ids of earlier records and dead letters have them. */
   readonly formerUrls?: readonly string[] | undefined;

@@ -80,6 +80,11 @@ const BEHAVIOURS: Readonly<Record<string, (spec: JobSpec) => boolean>> = {
     sinkSpecs(spec).some(
       ({ connector }) => connector?.kind === 'python' && Object.keys(connector.options).length > 0,
     ),
+  'function-source-options': ({ sources }) =>
+    sources.some(
+      ({ connector }) =>
+        (connector?.options.declared ?? connector?.options.acknowledges) !== undefined,
+    ),
   'csv-spaces-before-quotes': ({ sources }) =>
     sources.some(({ delimiter }) => delimiter.endsWith(BEFORE_QUOTES)),
   'source-ranges': (spec) => spec.sources.some((_, index) => sendsRanges(spec, index)),

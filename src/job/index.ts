@@ -68,6 +68,7 @@ export {
   SINK_KEEP,
   SOURCE_FORMATS,
 } from './endpoint-schemas.ts';
+export type { ConnectorSpec } from './endpoint-specs.ts';
 export {
   type ColumnUses,
   type CsvOptions,
@@ -96,6 +97,7 @@ export {
   DEFAULT_TRAITS,
   isTable,
   type StoredTraits,
+  storedTraits,
   type Traits,
   traitsOf,
 } from './endpoint-traits.ts';
@@ -331,6 +333,13 @@ export {
   refuseForeignName,
   STDOUT_PATHS,
 } from './output-name.ts';
+export {
+  namesPlugin,
+  PLUGIN_CONNECTOR,
+  type PluginOption,
+  type PluginSpec,
+  pluginSpec,
+} from './plugin-spec.ts';
 export {
   formatPositional,
   formerPositionals,

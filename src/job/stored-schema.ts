@@ -24,6 +24,7 @@ import {
 } from './job-schema.ts';
 import { variableNames } from './job-settings.ts';
 import type { JobSpec } from './job-spec.ts';
+import { pluginSpec } from './plugin-spec.ts';
 import { storedQuery } from './queries.ts';
 import { NAME_FORM, nulFree } from './schema-fields.ts';
 import { stageSchema } from './schema-file.ts';
@@ -61,6 +62,7 @@ const connector = z
     options: z.record(z.string(), z.unknown()),
     traits: storedTraits.optional(),
     checked: z.unknown().optional(),
+    plugin: pluginSpec.optional(),
     owner: sourceName.extend({ takesOver: handover.optional() }).optional(),
     formerUrls: z.array(z.string()).readonly().optional(),
   })

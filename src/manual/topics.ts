@@ -36,6 +36,7 @@ export const groups = {
     sqlite: 'SQLite tables as sinks and sources',
     s3: 'objects in Amazon S3 and compatible stores',
     http: 'downloads, listeners and webhooks',
+    'write-a-connector': 'connect any other system, in Python',
   },
   Operate: {
     production: 'a checklist; services, disk space and personal data',
@@ -52,6 +53,7 @@ export const groups = {
   Reference: {
     'sql-reference': 'statements, table functions, type inference and limits',
     api: 'the Python package, with every parameter',
+    'connector-api': 'the classes for writing and testing a connector',
     commands: 'commands, options, environment variables and exit codes',
     'job-files': 'job files, operators in any language, positional jobs',
     formats: 'format detection, time formats and column types',

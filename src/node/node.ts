@@ -200,6 +200,7 @@ async function openParts(
     random,
     log,
     resolveOperator,
+    resolvePlugin: (job, stage) => operators.pluginOf(job, stage),
     loadedCodeCheck: (plan, broken) => loadedCodeCheck(fs, plan, broken),
     environmentOf: (job) => operators.environmentOf(job),
     taskLogPath: (attempt) => dir.taskLog(attempt),

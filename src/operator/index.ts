@@ -83,6 +83,7 @@ export {
   ownEnvironment,
 } from './command/environment.ts';
 export { followImports, importedModules, pythonEntries } from './command/imported-modules.ts';
+export { pluginCommand } from './command/plugin-command.ts';
 export {
   importFolders,
   isDeclaredProject,

@@ -107,6 +107,8 @@ test('the API reference is current; `npm run docs:api` generates it', async (t) 
   const { stdout, stderr } = await startProcess(t, ['python3', '-B', script], { env }).ended;
   t.regex(stdout, /^Stream\.timed\(time, late=None, [^)]*\)\n[^#]*^\| `late` \| \w/m, stderr);
   t.is(readPage('api'), stdout);
+  const ofConnectors = startProcess(t, ['python3', '-B', script, 'connectors'], { env });
+  t.is(readPage('connector-api'), (await ofConnectors.ended).stdout);
 });
 
 test('every check of verify is described', (t) => {

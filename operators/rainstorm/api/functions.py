@@ -15,7 +15,7 @@ from .stream import Stream, node_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import AsyncIterable, Callable, Iterable, Mapping, Sequence
     from os import PathLike
     from typing import Any, Optional
     from typing import Union as Either
@@ -166,17 +166,35 @@ def changes(path: Path = None, *, follow: bool = False, typed: bool = False, nam
     return jsonl(path, follow=follow, envelope=True, typed=typed, name=name)
 
 
+class _SourceFunction(Step):
+    allows_async = True
+
+
 @checks_options
-def source(fn: Callable[..., Iterable[Any]], *, bounded: bool = False, name: str | None = None) -> Stream:
+def source(
+    fn: Callable[..., Iterable[Any] | AsyncIterable[Any]],
+    *,
+    bounded: bool = False,
+    name: str | None = None,
+    types: Mapping[str, str] | None = None,
+    splits: Sequence[str] = (),
+    committed: Callable[[Any], object] | None = None,
+) -> Stream:
     """Return a stream whose records come from a generator, for systems that have no connector.
 
     Each position is committed with its record. After a crash, `fn` is called with the last one, so the source is
     exactly-once if a position always resumes at the same record. Records must have a JSON form.
 
     Args:
-        fn: `fn(position=start)` yields `(record, next_position)`, or None while it has nothing yet.
+        fn: `fn(position=start)` yields `(record, next_position)`, or None while it has nothing yet. It may be `async`.
+            Like a connector, it may also yield the `Records`, `Idle` and `SplitEnd` of `rainstorm.connectors`, and
+            raise its errors.
         bounded: True if it ends by itself, so that a lookup join may wait for its end.
         name: The name for `test`. By default, that of the stream's variable.
+        types: The types of all fields, as in `{'id': 'int64', 'price': 'decimal(9,2)'}`, for queries and tables. A
+            step then gets a decimal as a string, and bytes as base64.
+        splits: The names of its parts that each have their own order of event time. Each `Records` names one.
+        committed: `committed(position)` is called once the records up to a position are durable, to acknowledge them.
 
     Returns:
         A new stream.
@@ -189,13 +207,20 @@ def source(fn: Callable[..., Iterable[Any]], *, bounded: bool = False, name: str
         >>> rainstorm.source(numbers, bounded=True).collect()
         [{'n': 0}, {'n': 1}, {'n': 2}]
     """
-    found = Inspection(Step(fn).fn)
+    found = Inspection(_SourceFunction(fn).fn)
     if 0 not in found.defaults:
         raise TypeError(
             f'{found.name} needs a parameter with a default, where it starts, as in def {found.name}(position=0)'
         )
-    node = Source(Format('jsonl'), function_path(label_of(fn, name)), not bounded, name)
-    node.function = fn
+    options = [] if committed is None else ['acknowledges=true']
+    if types:
+        from json import dumps
+        from urllib.parse import quote
+
+        options.append(f'declared={quote(dumps(list(dict(types).items())), safe="")}')
+    path = function_path(label_of(fn, name)) + ('?' + '&'.join(options) if options else '')
+    node = Source(Format('jsonl'), path, not bounded, name)
+    node.function, node.has_types, node.splits, node.committed = fn, bool(types), splits, committed
     return _stream(node)
 
 

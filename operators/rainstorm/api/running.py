@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import sys
 
+from .. import _traits
 from .._bytecode import IS_STARTED, kept_bytecode
 from ..graph.graph import Graph, reachable
 from ..graph.nodes import GraphError, Sink
@@ -27,6 +28,16 @@ declared: list[Node] = []
 _completed: set[Node] = set()  # the sinks that a run in this process has written
 # The sinks that were written along with a named output, each with the files of that call.
 _written_along: set[tuple[Node, tuple[str, ...]]] = set()
+
+
+def _plugin_traits(scheme: str) -> dict[str, object]:
+    with kept_bytecode():
+        from ..connectors.traits import traits_of_scheme
+
+    return traits_of_scheme(scheme)
+
+
+_traits.of_plugin = _plugin_traits
 
 
 def is_on_spark() -> bool:

@@ -7,7 +7,7 @@ from functools import cached_property
 from typing import Any
 
 from ..formats.values import JsonWriter
-from .columns import arrow_table, completed_columns
+from .columns import arrow_table, column_names, completed_columns
 
 
 class Batch:
@@ -61,7 +61,8 @@ class Batch:
         A column that the job does not declare is `boolean`, `int64`, `double`, `string` or `json` by its values in this
         batch, or `null` if it has none.
         """
-        return completed_columns(self._declared, [*self.rows, *self.deletes])
+        rows = [*self.rows, *self.deletes]
+        return completed_columns([*column_names(rows), *self._declared], self._declared, rows)
 
     def arrow(self) -> Any:
         """Return `rows` as a `pyarrow.Table`, with the `arrow_type` of each column."""

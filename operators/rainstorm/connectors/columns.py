@@ -130,13 +130,17 @@ def _same(value: Any) -> Any:
     return value
 
 
-def completed_columns(declared: Mapping[str, str], rows: Sequence[Any]) -> dict[str, str]:
-    """The columns of `rows` in order, and then the other declared ones. Raises RejectedRows for a row without any."""
+def column_names(rows: Sequence[Any]) -> list[str]:
+    """The columns of `rows` in order. Raises RejectedRows for a row without any."""
     reason = 'the result is not an object, so it has no columns'
     if others := {index: reason for index, row in enumerate(rows) if not isinstance(row, dict)}:
         raise RejectedRows(others)
     shapes = dict.fromkeys(map(tuple, rows))
-    names = dict.fromkeys(name for shape in (*shapes, declared) for name in shape)
+    return list(dict.fromkeys(name for shape in shapes for name in shape))
+
+
+def completed_columns(names: Sequence[str], declared: Mapping[str, str], rows: Sequence[Any]) -> dict[str, str]:
+    """The type of each named column, by its values unless it is declared."""
     return {name: declared.get(name) or _type_of([row.get(name) for row in rows]) for name in names}
 
 

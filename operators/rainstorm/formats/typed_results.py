@@ -45,8 +45,12 @@ class TypedResults:
 
     def records(self, lines: Sequence[str]) -> list[Record]:
         """Each line must be one JSON object. Raises UnrepresentableError."""
+        return list(map(Record, self.dictionaries(lines)))
+
+    def dictionaries(self, lines: Sequence[str]) -> list[dict[str, Any]]:
+        """As `records`."""
         plain, exact = self._parsed(lines)
-        return list(map(self._typed, plain, exact) if self._needs_digits or self._converters else map(Record, plain))
+        return list(map(self._fields, plain, exact)) if self._needs_digits or self._converters else plain
 
     def changes(self, lines: Sequence[str]) -> list[Record]:
         """For changes whose `before` and `after` have these types. Raises UnrepresentableError."""
@@ -62,6 +66,9 @@ class TypedResults:
         return Record(op=change['op'], **rows)
 
     def _typed(self, fields: dict[str, Any], exact: Any) -> Record:
+        return Record(self._fields(fields, exact))
+
+    def _fields(self, fields: dict[str, Any], exact: Any) -> dict[str, Any]:
         if self._needs_digits:
             fields = _with_digits(self._type, fields, exact)
         for name, convert in self._converters.items():
@@ -70,7 +77,7 @@ class TypedResults:
                     fields[name] = convert(value)
                 except MISFITS as error:
                     raise UnrepresentableError(name, value, error) from None
-        return Record(fields)
+        return fields
 
 
 def _with_digits(data_type: DataType, plain: Any, exact: Any) -> Any:

@@ -106,8 +106,9 @@ class Graph:
         if len(unnamed) > 1:
             raise unnamed[1].error('only one source can read the files on the command line; give this one a path')
         functions = [source for source in self.sources if source.function is not None]
+        addresses = [str(source.path).partition('?')[0] for source in functions]
         for place, source in enumerate(functions):
-            if any(source.path == other.path for other in functions[:place]):
+            if addresses[place] in addresses[:place]:
                 raise source.error('two source functions have the same name; give one of them name=')
         paths = [sink.path for sink in self.sinks]
         for place, sink in enumerate(self.sinks):

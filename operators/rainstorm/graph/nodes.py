@@ -153,6 +153,10 @@ class Source(Node):
     is_server_view = False  # it only stands for a view that PostgreSQL computes, and has no records
     keeps_digits = False  # it is parsed by formats/exact_json.py
     function: Callable[..., Any] | None = None  # a generator, which the engine knows as python://NAME
+    # The other arguments of source().
+    has_types = False
+    splits: Sequence[str] = ()
+    committed: Callable[[Any], object] | None = None
     frame_rows: list[Any] | None = None  # those of a frame that was passed to sql()
 
     def __init__(

@@ -195,15 +195,15 @@ class Worker(Answering):
         if self.context.store.memory is not None:
             self.context.store.limit_memory(head)
 
-    def on_take(self, head: Head, _: bytes) -> None:
-        from .functions import GeneratorServer
+    def on_read(self, head: Head, _: bytes) -> None:
+        from .functions import serve_source_function
 
-        GeneratorServer(self.graph, self.connection).serve(head)
+        serve_source_function(self.graph, self.connection, head)
 
-    def on_deliver(self, head: Head, data: bytes) -> None:
-        from .functions import deliver
+    def on_connect(self, head: Head, _: bytes) -> None:
+        from .functions import serve_sink_function
 
-        deliver(self.graph, self.connection, head, data)
+        serve_sink_function(self.graph, self.connection, head)
 
     def on_check(self, head: Head, data: bytes) -> None:
         if 'open' in head:

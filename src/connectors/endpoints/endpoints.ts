@@ -14,6 +14,7 @@ import {
   type JobPlan,
   type JobSink,
   type JobWarning,
+  PLUGIN_CONNECTOR,
   queryBefore,
   readerOfSource,
   type SinkSpec,
@@ -32,7 +33,9 @@ import type {
   SourceConnector,
 } from '../connector.ts';
 import { invalid } from '../external/errors.ts';
+import { pluginConnector } from '../python/plugin-connector.ts';
 import { connectors } from '../registry.ts';
+import type { PluginStarter } from '../source.ts';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -54,6 +57,7 @@ export interface ConnectorHost {
   readonly kernels?: KernelPool | undefined;
   /** Starts the Python file of a stage. */
   readonly startScript?: ((stage: number) => Promise<FunctionProcess>) | undefined;
+  readonly startPlugin?: PluginStarter | undefined;
 }
 
 /** One source or sink of a job, with its connector. */
@@ -74,6 +78,7 @@ type Job = Pick<JobPlan, 'id' | 'spec'>;
 /** @throws CONNECTOR_INVALID for a job of a release that has more connectors */
 export function connectorOf({ file, connector }: SourceSpec | SinkSpec): Connector | null {
   if (connector === undefined) return null;
+  if (connector.kind === PLUGIN_CONNECTOR) return pluginConnector(connector);
   const found = connectors.find(({ kind }) => kind === connector.kind);
   if (found !== undefined) return found;
   throw invalid({ url: file }, `this release has no ${connector.kind} connector; upgrade it`);
@@ -99,17 +104,19 @@ export function boundReader(job: Job, index: number): BoundSource | null {
 export function boundSink(output: JobSink): BoundSink | null {
   const side = connectorOf(output.sink)?.sink;
   if (side === undefined) return null;
-  const { stages } = output.spec;
-  // A stage that only passes records on has no Python file, so use the stage before it.
-  const isPassThrough = stages[output.stage - 1].protocol === 'none';
-  const stage = isPassThrough ? inputsOf(stages, output.stage)[0] : output.stage;
   return bind(output, {
     side,
     spec: output.sink,
-    stage,
+    stage: scriptStageOf(output),
     followsQuery: queryBefore(output)?.isDirect === true,
     id: sinkId(output),
   });
+}
+
+/** The stage whose Python runs a sink. One that only passes records on has none, so it is the stage before. */
+export function scriptStageOf({ spec: { stages }, stage }: JobSink): number {
+  const isPassThrough = stages[stage - 1].protocol === 'none';
+  return (isPassThrough && inputsOf(stages, stage)[0]) || stage;
 }
 
 /**
@@ -118,6 +125,7 @@ export function boundSink(output: JobSink): BoundSink | null {
  */
 export function isExternal(source: SourceSpec): boolean {
   const side = connectorOf(source)?.source;
+  if (source.connector?.kind === PLUGIN_CONNECTOR) return true;
   return side !== undefined && !side.isDownload?.(side.options.parse(source.connector?.options));
 }
 
@@ -266,7 +274,12 @@ function bind<Side extends SourceConnector | SinkConnector, Spec extends SourceS
       kernels,
     };
     const startOwnScript = startScript && (() => startScript(stage));
-    return { ...endpoint, ...ofHost, startScript: startOwnScript, ...ofJob, id, checked };
+    const { startPlugin } = host;
+    const starters = {
+      startScript: startOwnScript,
+      startPlugin: startPlugin && (() => startPlugin(ofJob.job, stage)),
+    };
+    return { ...endpoint, ...ofHost, ...starters, ...ofJob, id, checked };
   }
   return { side, endpoint, id, context };
 }

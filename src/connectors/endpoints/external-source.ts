@@ -101,7 +101,8 @@ export class ExternalSource implements Source {
       task.waitsFor?.(reason);
     };
     this.#task = { ...task, warn, waitsFor };
-    this.#host = { env, clock, log, waitsFor, startScript: task.startScript };
+    const { startScript, startPlugin } = task;
+    this.#host = { env, clock, log, waitsFor, startScript, startPlugin };
     this.#signal = AbortSignal.any([this.#stop.signal, task.signal ?? this.#stop.signal]);
     this.#outage = new Outage({ ...this.#host, url: this.name, signal: this.#signal });
     const { id } = bound;
@@ -257,7 +258,7 @@ export class ExternalSource implements Source {
   #noteProgress(step: SourceStep): void {
     const hasRead = step.kind === 'records' && step.count + (step.rejected?.length ?? 0) > 0;
     if (hasRead) this.#outage.end();
-    else this.#outage.clearReason();
+    else if (!this.#connection?.opened.isConnecting) this.#outage.clearReason();
     if (this.isReachable) this.#reachableSince ??= this.#task.clock.now();
     else this.#reachableSince = null;
   }

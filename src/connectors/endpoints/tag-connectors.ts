@@ -10,6 +10,8 @@ import {
   isTable,
   type JobSpec,
   namesLocalFolder,
+  namesPlugin,
+  PLUGIN_CONNECTOR,
   refusePassword,
   type SinkSpec,
   type SourceSpec,
@@ -22,6 +24,7 @@ import {
 import type { Connector } from '../connector.ts';
 import { invalid } from '../external/errors.ts';
 import { folderConnector } from '../parts/folder-connector.ts';
+import { pluginConnector } from '../python/plugin-connector.ts';
 import { connectors } from '../registry.ts';
 import { checkOptions, type Options, refuseUnknown, splitUrl } from './url-options.ts';
 
@@ -49,8 +52,11 @@ export function tagConnectors(spec: JobSpec): JobSpec {
   return withSinks({ ...spec, sources }, sinks);
 }
 
+/** A plug-in may be a table until it has described itself. */
 function isDeclaredTable(source: SourceSpec): boolean {
-  return source.declaredBy !== undefined && isTable(source);
+  const { declaredBy, file, connector } = source;
+  const mayBeTable = namesPlugin(file) && connector?.plugin === undefined;
+  return declaredBy !== undefined && (mayBeTable || isTable(source));
 }
 
 export function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Role): Spec {
@@ -60,13 +66,12 @@ export function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Rol
   if (scheme === null && !isFolder)
     return spec.connector ? { ...spec, connector: undefined } : spec;
   refusePassword(spec.file);
-  const connector = scheme === null ? folderConnector : connectorFor(spec.file, scheme, role);
-  const schema = connector[role]?.options ?? z.strictObject({});
-  const own = Object.keys(schema.shape);
+  const connector = scheme === null ? folderConnector : connectorFor(spec, scheme);
+  const declared = connector[role]?.options;
   const text = scheme === null ? spec.file : scheme + spec.file.slice(scheme.length);
   // In HTTP, the parameters that are not ours stay in the URL.
   const isOption = (name: string): boolean =>
-    connector.keepsQuery !== true || own.includes(name) || name === 'again';
+    connector.keepsQuery !== true || name in (declared?.shape ?? {}) || name === 'again';
   const { url, options: query } = splitUrl(text, isOption);
   const written = spec.connector?.options ?? {};
   const twice = Object.keys(query).find((name) => Object.hasOwn(written, name));
@@ -75,6 +80,8 @@ export function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Rol
   }
   const given = { ...written, ...query, ...keyFields(query) };
   const common = role === 'source' ? sourceSettings : sinkSettings;
+  const schema = declared ?? uncheckedOptions(without(given, Object.keys(common.shape)));
+  const own = Object.keys(schema.shape);
   refuseUnknown(url, given, [...new Set([...own, ...Object.keys(common.shape)])]);
   const options = checkOptions(url, schema, only(given, own));
   const settings = checkOptions(url, common, without(given, own));
@@ -113,22 +120,13 @@ function without(options: Options, names: readonly string[]): Options {
   return Object.fromEntries(Object.entries(options).filter(([name]) => !names.includes(name)));
 }
 
-const GOOGLE_REMEDY =
-  'reach Google Cloud Storage as s3://BUCKET/KEY?endpoint=https://storage.googleapis.com, with an HMAC key';
-/** For the schemes of other tools whose stores have the API of S3. */
-const S3_REMEDIES: ReadonlyMap<string, string> = new Map([
-  ['gs', GOOGLE_REMEDY],
-  ['gcs', GOOGLE_REMEDY],
-  ['r2', 'write s3://BUCKET/KEY?endpoint=https://ACCOUNT.r2.cloudflarestorage.com'],
-  ['s3a', 'write s3://BUCKET/KEY'],
-]);
+function connectorFor({ connector }: SourceSpec | SinkSpec, scheme: string): Connector {
+  const builtIn = connectors.find(({ schemes }) => schemes.includes(scheme));
+  return builtIn ?? pluginConnector(connector ?? { kind: PLUGIN_CONNECTOR, options: {} });
+}
 
-function connectorFor(text: string, scheme: string, role: Role): Connector {
-  const usable = connectors.filter((connector) => connector[role] !== undefined);
-  const found = usable.find(({ schemes }) => schemes.includes(scheme));
-  if (found !== undefined) return found;
-  const known = usable.flatMap(({ schemes }) => schemes).join(', ');
-  const [url] = text.split('?');
-  const remedy = S3_REMEDIES.get(scheme) ?? `use a file, or one of ${known}`;
-  throw invalid({ url }, `${scheme} is not supported as a ${role}; ${remedy}`);
+/** Takes these options as they are, until their plug-in has described itself (`describe-plugins.ts`). */
+function uncheckedOptions(options: Options): z.ZodObject {
+  const shape = Object.keys(options).map((name) => [name, z.unknown()]);
+  return z.strictObject(Object.fromEntries(shape));
 }

@@ -66,7 +66,13 @@ export async function previewJob(
       for (const i of spec.stages.keys())
         commands.push(await operators.of({ id: ID, spec }, i + 1));
       const host = connectorHost({ operators, clock }, ID);
-      return describeJob(spec, commands, { clock }, { kind: 'database', id: ID, host });
+      return describeJob(
+        spec,
+        commands,
+        { clock },
+        { kind: 'database', id: ID, host },
+        { id: ID, host },
+      );
     });
     const isSampled = isQueried(described) || draftsSchema(spec);
     const job: DescribedJob = isSampled

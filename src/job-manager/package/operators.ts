@@ -35,6 +35,7 @@ import {
   PROJECT_FILE,
   type Python,
   PythonEnvironments,
+  pluginCommand,
   projectRoot,
   type Requirements,
   resolveOperator,
@@ -52,6 +53,8 @@ import { variablesOf, withDependencies } from './python-setup.ts';
 export interface JobOperators {
   /** The command of stage `stage`. @throws OPERATOR_NOT_FOUND, PYTHON_MISSING, ... */
   of(plan: Pick<JobPlan, 'id' | 'spec'>, stage: number): Promise<OperatorCommand>;
+  /** The command of the plug-ins that stage `stage` reads or writes. @throws as `of` */
+  pluginOf(plan: Pick<JobPlan, 'id' | 'spec'>, stage: number): Promise<OperatorCommand>;
   /** Starts the Python processes of an accepted job while its tasks open their logs, if all of them run here. */
   startProcesses?(plan: Pick<JobPlan, 'id' | 'spec'>): void;
   /** Drops the cached commands of `job`, and ends its unused processes. */
@@ -102,6 +105,12 @@ export class OperatorCommands implements JobOperators {
     this.#made.set(key, made);
     made.catch(() => this.#made.delete(key));
     return made;
+  }
+
+  async pluginOf(plan: Pick<JobPlan, 'id' | 'spec'>, stage: number): Promise<OperatorCommand> {
+    const host = this.#hosts.get(plan.id) ?? process.env;
+    const place = { home: plan.spec.baseDir, bundled: this.#bundled, host };
+    return pluginCommand(await this.of(plan, stage), place);
   }
 
   /**

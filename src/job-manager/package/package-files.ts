@@ -10,7 +10,8 @@
  * 6. Outside a project, what a script or its arguments name comes too, if it is small and there is room: a script may
  *    name a file without opening it. Hidden files stay, since they often hold secrets.
  * 7. The secret files of connectors never come along.
- * 8. If an undeclared project (4) or whole packages (5) cannot be uploaded, the job gets a warning and goes without.
+ * 8. The job's own connectors come along: the entries of `connectors/` that import `rainstorm.connectors`.
+ * 9. If an undeclared project (4) or whole packages (5) cannot be uploaded, the job gets a warning and goes without.
  */
 
 import { readFile, stat } from 'node:fs/promises';
@@ -30,6 +31,7 @@ import {
 } from '../../operator/index.ts';
 import { digestOf, type LocalPackage } from './job-package.ts';
 import { fitting } from './omitted-files.ts';
+import { ownConnectorFiles } from './own-connectors.ts';
 import { PackageBuilder, smallEntry } from './package-builder.ts';
 import { projectFiles } from './project-files.ts';
 
@@ -53,7 +55,7 @@ export async function collectPackage(spec: JobSpec, submitter?: Submitter): Prom
   const root = streams.map(projectRoot).find((folder) => folder !== null) ?? null;
   const warnings: string[] = [];
   const scope = { streams, root: null, hasWholePackages: submitter !== undefined };
-  // Each attempt uploads less than the one before it (8).
+  // Each attempt uploads less than the one before it (9).
   if (root !== null) {
     try {
       return await collect(spec, submitter, { ...scope, root });
@@ -96,6 +98,10 @@ async function collect(
       if (!projectScripts.includes(script)) await collected.addImports(script, hasWholePackages);
     }
     for (const listed of stage.files) await collected.addListed(listed, `stage ${stage.name}`);
+  }
+  for (const path of await ownConnectorFiles(spec.baseDir, streams)) {
+    await collected.add(path);
+    if (path.endsWith('.py')) await collected.addImports(path, hasWholePackages);
   }
   for (const listed of spec.files) await collected.addListed(listed, 'the job');
   const { requirements } = spec;

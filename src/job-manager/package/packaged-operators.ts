@@ -27,6 +27,7 @@ import {
   isInside,
   type OperatorCommand,
   type PythonEnvironments,
+  pluginCommand,
   resolveOperator,
   runsPythonStream,
 } from '../../operator/index.ts';
@@ -73,12 +74,9 @@ export class PackagedOperators implements JobOperators {
    *   OPERATOR_NOT_FOUND, OPERATOR_NOT_EXECUTABLE, PYTHON_MISSING, PYTHON_TOO_OLD
    */
   async of({ id, spec }: Pick<JobPlan, 'id' | 'spec'>, stage: number): Promise<OperatorCommand> {
-    const { fs, bundled, environments } = this.#options;
-    const stored = await readManifest(fs, id, spec.code?.id);
-    const manifest: PackageManifest = stored ?? { files: [], scripts: {} };
+    const { bundled, environments } = this.#options;
+    const { manifest, folder, home } = await this.#package({ id, spec });
     const { python } = manifest;
-    const folder = await this.#folder(id, manifest);
-    const home = join(folder, python?.project?.home ?? '');
     const { run, args, shim, protocol, type } = spec.stages[stage - 1];
     const env = variablesOf(spec, spec.stages[stage - 1], environments.host);
     const place = manifest.scripts[String(writtenStage(spec.stages, stage))];
@@ -126,6 +124,12 @@ export class PackagedOperators implements JobOperators {
     return { ...command, env: commandEnv, isBrought: true };
   }
 
+  async pluginOf(plan: Pick<JobPlan, 'id' | 'spec'>, stage: number): Promise<OperatorCommand> {
+    const { bundled, environments } = this.#options;
+    const { home } = await this.#package(plan);
+    return pluginCommand(await this.of(plan, stage), { home, bundled, host: environments.host });
+  }
+
   /** Removes the local copies of a job's packages (O3). */
   async forget(job: string): Promise<void> {
     for (const [key, fetched] of this.#fetched) {
@@ -155,6 +159,14 @@ export class PackagedOperators implements JobOperators {
       this.#uninstalled.set(script, `the job has only the node's own packages: ${reasonOf(error)}`);
       return environments.host;
     }
+  }
+
+  /** The job's package on this node. `home` is the folder of its job file. */
+  async #package({ id, spec }: Pick<JobPlan, 'id' | 'spec'>) {
+    const stored = await readManifest(this.#options.fs, id, spec.code?.id);
+    const manifest: PackageManifest = stored ?? { files: [], scripts: {} };
+    const folder = await this.#folder(id, manifest);
+    return { manifest, folder, home: join(folder, manifest.python?.project?.home ?? '') };
   }
 
   /** Fetches and verifies a package once per process, however many tasks need it (O1). */

@@ -15,6 +15,7 @@ import {
   leftFileName,
   writersOf,
 } from '../../job/index.ts';
+import { FunctionProcess } from '../../operator/index.ts';
 import { readDelivery } from '../../worker/index.ts';
 import type { JobOperators } from '../package/operators.ts';
 import { readLeft } from '../results/left-results.ts';
@@ -38,7 +39,9 @@ export function connectorHost(
   job: string,
 ): ConnectorHost {
   const env = operators.environmentOf?.(job) ?? processEnvironment();
-  return { env, clock, log: silentLog, isDryRun, isRebuild };
+  const startPlugin = async (plan: Job, stage: number): Promise<FunctionProcess> =>
+    new FunctionProcess({ command: await operators.pluginOf(plan, stage), clock, log: null });
+  return { env, clock, log: silentLog, isDryRun, isRebuild, startPlugin };
 }
 
 /** The URLs that `job`, or an earlier run of its name, may have delivered results to. */

@@ -74,7 +74,8 @@ async function open(
     const isStream = readers.some(({ protocol }) => protocol === 'batch');
     return isStream ? lookAhead({ id, spec: written, fs }, i) : null;
   });
-  const describing = describeJob(written, commands, options, views);
+  const host = connectorHost(options, id);
+  const describing = describeJob(written, commands, options, views, { id, host });
   const [described] = await Promise.all([describing, preloadConnectors(written)]);
   return { ...described, ahead };
 }

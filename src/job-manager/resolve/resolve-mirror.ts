@@ -60,7 +60,7 @@ export function resolveMirror(spec: JobSpec, sink: SinkSpec, input: MirrorInput)
   const isSelected = ([name]: readonly string[]): boolean =>
     sink.columns.length === 0 || sink.columns.includes(name);
   const mirrored = { columns: facts.columns.filter(isSelected) };
-  return { ...sink, keyBy, ...(input.keepsRows && { mirrored }) };
+  return { ...sink, keyBy, ...(input.keepsRows && !facts.hasOwnTypes && { mirrored }) };
 }
 
 /** Why `key` cannot identify the rows of a mirror, with a remedy. Null if it can. */

@@ -60,7 +60,10 @@ export async function withServerFallback<Job extends DescribedJob, Result>(
       chosen,
       followed: chosen,
     } as const;
-    const { streams, spec } = await describeJob(job.written, job.commands, { clock }, origin);
+    const { streams, spec } = await describeJob(job.written, job.commands, { clock }, origin, {
+      id,
+      host,
+    });
     const next = { ...job, streams, spec: { ...job.spec, ...spec } };
     return withServerFallback(id, next, { ...options, drawbacks }, resolve);
   }

@@ -12,10 +12,11 @@ import { relative, resolve } from 'node:path';
 import type { PackageManifest } from '../../api/index.ts';
 import { textWithoutAccess } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
-import { type JobSpec, sinkSpecs, writtenStage } from '../../job/index.ts';
+import { type JobSpec, namesPlugin, sinkSpecs, writtenStage } from '../../job/index.ts';
 import { importedModules, namedEntries } from '../../operator/index.ts';
 import { packagedBytes, sha256Of } from '../package/job-package.ts';
-import { scriptOf } from '../package/package-files.ts';
+import { ownConnectorFiles } from '../package/own-connectors.ts';
+import { scriptOf, streamsOf } from '../package/package-files.ts';
 import { ARCHIVE } from '../package/project-archive.ts';
 
 /** A larger file is assumed to be data, and is not hashed. */
@@ -139,6 +140,13 @@ async function localDependencyDigests(spec: JobSpec): Promise<Version> {
       const digest = await digestOfDependency(path).catch(() => null);
       if (digest !== null) version[relative(spec.baseDir, path)] = digest;
     }
+  }
+  const usesPlugin = [...spec.sources, ...sinkSpecs(spec)].some(({ file }) => namesPlugin(file));
+  for (const path of usesPlugin
+    ? await ownConnectorFiles(spec.baseDir, await streamsOf(spec))
+    : []) {
+    const digest = await digestOfDependency(path);
+    if (digest !== null) version[relative(spec.baseDir, path)] = digest;
   }
   return version;
 }

@@ -11,6 +11,7 @@ import {
   isTable,
   namesFiles,
   namesLocalFolder,
+  namesPlugin,
   OUTPUT_NAMES,
   refuseForeignName,
   SINK_FORMATS,
@@ -80,7 +81,7 @@ function refusal(file: string, problem: string): Error {
 function formatOf(file: string, { format, columns }: Options): SinkFormat {
   if (typeof format !== 'string' && isParquetName(file)) return 'parquet';
   const extension = namesFiles(file) ? /\.(\w+)$/.exec(file)?.[1].toLowerCase() : undefined;
-  const impliesCsv = columns?.length && !isTable(file);
+  const impliesCsv = columns?.length && !isTable(file) && !namesPlugin(file);
   const wanted = format ?? (impliesCsv ? 'csv' : extension);
   // The results of a Python file are JSON lines already; `json` and `kv` would wrap them.
   const known = SINK_FORMATS.find((name) => name === wanted && name !== 'json' && name !== 'kv');

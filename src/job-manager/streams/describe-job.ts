@@ -1,4 +1,10 @@
 /** Asks the Python files of a written job what they read, do and write. Each is started once for that. */
+import {
+  type ConnectorHost,
+  describePlugins,
+  type PluginDescriptions,
+  withPlugins,
+} from '../../connectors/index.ts';
 import { about, type Clock } from '../../core/index.ts';
 import {
   type JobSpec,
@@ -32,6 +38,13 @@ export interface DescribeOptions {
   readonly editedAt?: number | undefined;
 }
 
+/** How the plug-ins of a job are started. `code` is that of an edit, which the job does not have yet. */
+export interface PluginAccess {
+  readonly id: string;
+  readonly host: ConnectorHost;
+  readonly code?: JobSpec['code'];
+}
+
 export interface DescribedJob {
   readonly written: JobSpec;
   /** By written stage. */
@@ -40,6 +53,7 @@ export interface DescribedJob {
   readonly streams: readonly (InspectedStream | null)[];
   /** The job with all of its sources and sinks. Its stages are not planned yet. */
   readonly spec: JobSpec;
+  readonly plugins: PluginDescriptions;
   /** The paths of the engine's views that the caller would give to the server if they had a drawback. */
   readonly movableViews?: readonly string[];
 }
@@ -50,6 +64,7 @@ export async function describeJob(
   commands: readonly OperatorCommand[],
   { clock, describedCommands, editedAt }: DescribeOptions,
   origin: ViewOrigin,
+  { id, host, code }: PluginAccess,
 ): Promise<DescribedJob> {
   const declared = await Promise.all(
     commands.map(async (command, i) => {
@@ -70,14 +85,18 @@ export async function describeJob(
       );
     }),
   );
-  const expanded = await withFilePositions({ written, streams }, () => expand(written, streams));
+  const { expanded, plugins } = await withFilePositions({ written, streams }, async () => {
+    const spec = expand(written, streams);
+    const plugins = await describePlugins({ id, spec: { ...spec, ...(code && { code }) } }, host);
+    return { expanded: withPlugins(spec, plugins), plugins };
+  });
   const spec = withLookupTables(expanded, streams);
   const followed = spec.sources.find(({ follow }) => follow);
   if (followed !== undefined && readsNewFiles(spec)) {
     const problem = `\`again: new-files\` cannot be used while ${followed.file} is followed; remove it, because a job that follows its sources already reads new files`;
     throw located(about(followed.file, unsupported(spec, problem)), { written, streams });
   }
-  return { written, commands, streams, spec };
+  return { written, commands, streams, spec, plugins };
 }
 
 function expand(written: JobSpec, streams: DescribedJob['streams']): JobSpec {

@@ -6,7 +6,7 @@
  * stage. The file's own process proposes those parts. A *split* is a file or partition of a source that
  * has its own event-time watermark.
  */
-import { isDivisible, isExternal } from '../../connectors/index.ts';
+import { isDivisible, isExternal, withPlugins } from '../../connectors/index.ts';
 import type { Clock } from '../../core/index.ts';
 import {
   isPipe,
@@ -97,7 +97,7 @@ export async function planStreams(
   const plans = await Promise.all(
     job.streams.map((_, i) => planOf({ ...job, written: limited }, i, facts, clock)),
   );
-  const expanded = expandStreams(limited, plans);
+  const expanded = withPlugins(expandStreams(limited, plans), job.plugins);
   const scaled = withSeveralReaders(
     { ...expanded, sources: facts.sources },
     { ...job, written: limited },

@@ -210,9 +210,16 @@ export async function planCode(
       staged: [],
     };
   }
+  const host = connectorHost(options, id);
   const opened = await withDefaultArguments(written.spec, async (spec) => {
     const describe = async () =>
-      describeJob(spec, await load(spec), options, { kind: 'job', spec: stored });
+      describeJob(
+        spec,
+        await load(spec),
+        options,
+        { kind: 'job', spec: stored },
+        { id, host, code: code ?? undefined },
+      );
     const first = await describe();
     // A file that was saved while it was being loaded is loaded again.
     return (await isStale(first, options.clock)) ? describe() : first;
@@ -220,7 +227,7 @@ export async function planCode(
   const described = await withCompleteFiles(opened, options.fs, stored);
   const parsing = hasSameParsing === true ? null : written.parsing;
   const { baseDir, files, requirements, envFrom } = written.spec;
-  const job = { id, spec: stored, fs: options.fs, host: connectorHost(options, id) };
+  const job = { id, spec: stored, fs: options.fs, host };
   const isDraining = options.control.state.jobs.get(id)?.draining === true;
   const replanned = await replan(job, described, {
     parsing,

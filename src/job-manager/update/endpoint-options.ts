@@ -44,7 +44,8 @@ export function withEditedOptions<Spec extends Endpoint>(
   { connector }: Endpoint,
 ): Spec {
   if (stored.connector === undefined || connector === undefined) return stored;
-  return { ...stored, connector: { ...stored.connector, options: connector.options } };
+  const { options, plugin } = connector;
+  return { ...stored, connector: { ...stored.connector, options, ...(plugin && { plugin }) } };
 }
 
 /** Tables that are read or committed together use the connection of the first, so their addresses and options must stay equal. */

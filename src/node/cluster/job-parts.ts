@@ -120,6 +120,7 @@ export class JobParts {
       random,
       log,
       resolveOperator: (plan, stage) => this.#operators.of(plan, stage),
+      resolvePlugin: (job, stage) => this.#operators.pluginOf(job, stage),
       taskLogPath: (attempt) => dir.taskLog(attempt),
       groupsFile: dir.groupsFile,
       spillFolder: dir.root,

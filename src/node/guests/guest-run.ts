@@ -116,6 +116,7 @@ async function openParts(
     random: systemRandom,
     log,
     resolveOperator: (plan, stage) => operators.of(plan, stage).then(commands.of),
+    resolvePlugin: (job, stage) => operators.pluginOf(job, stage),
     loadedCodeCheck: (plan, broken) => loadedCodeCheck(fs, plan, broken),
     taskLogPath: (attempt) => dir.taskLog(attempt),
     groupsFile: dir.groupsFile,

@@ -110,6 +110,7 @@ export class GuestHosts {
       forget: (job) => operators.forget(job),
       environmentOf: (job) => operators.environmentOf(job),
       runIn: (job, host) => operators.runIn(job, host),
+      pluginOf: (plan, stage) => operators.pluginOf(plan, stage),
       startProcesses: (plan) => {
         if (!this.#homes.has(plan.spec.name)) operators.startProcesses(plan);
       },

@@ -1,6 +1,6 @@
 /**
- * A process of a Python file that runs one of its source or sink functions (`native-proto/batch.md`).
- * It answers each request with one frame.
+ * A process that runs a source or a sink in Python: a function of a job's file, or a plug-in
+ * (`native-proto/batch.md`). It answers each request with one frame.
  */
 import type { Clock } from '../../core/index.ts';
 import { OperatorProcess } from '../operator-process.ts';
@@ -19,9 +19,12 @@ export interface FunctionProcessOptions {
 /** The process has ended without an answer. `hadLoaded` is false if the file never reached `run()`. */
 export class ProcessEnded extends Error {
   readonly hadLoaded: boolean;
+  /** Null after a signal. */
+  readonly code: number | null;
 
-  constructor(message: string, hadLoaded: boolean) {
+  constructor(message: string, hadLoaded: boolean, code: number | null) {
     super(message);
+    this.code = code;
     this.hadLoaded = hadLoaded;
   }
 }
@@ -47,12 +50,12 @@ export class FunctionProcess {
         output: (chunk) => {
           for (const frame of frames.push(chunk)) {
             if (this.#hasLoaded) this.#answer.resolve(frame);
-            this.#hasLoaded = true; // the first frame describes the graph
+            this.#hasLoaded = true; // the first frame only says that
           }
         },
-        exited: ({ how }) => {
+        exited: ({ how, code }) => {
           const said = this.#hasLoaded ? '' : `\n${this.#process.stderr.all()}`.trimEnd();
-          const ended = new ProcessEnded(`its process ${how}${said}`, this.#hasLoaded);
+          const ended = new ProcessEnded(`its process ${how}${said}`, this.#hasLoaded, code);
           this.#ended.resolve(ended);
           this.#answer.reject(ended);
         },
@@ -67,6 +70,15 @@ export class FunctionProcess {
     this.#answer = Promise.withResolvers();
     this.#process.write(frameHead(head, data.length), data);
     return this.#answer.promise;
+  }
+
+  /** Sends a frame that gets no answer, unless the process has ended. */
+  send(head: object): void {
+    if (!this.#process.hasEnded) this.#process.write(frameHead(head, 0), Buffer.alloc(0));
+  }
+
+  get ended(): Promise<ProcessEnded> {
+    return this.#ended.promise;
   }
 
   /** The end of its stderr, for a message. */

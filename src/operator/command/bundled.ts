@@ -28,6 +28,9 @@ const PREFIX = 'operators/';
 /** The program's own Python files: what they are for is not for operators to run. */
 const OWN = /^rainstorm(?:_\w+)?\.py$/;
 
+/** The Python files, and the requirements of the bundled connectors. */
+const EXTRACTED = /\.py$|\/requirements\.txt$/;
+
 /** What makes a wheel of the package. */
 const WHEEL = 'operators/wheel/';
 
@@ -153,7 +156,7 @@ function writingTo(directory: string, write: () => void): void {
 /** The paths that `writtenOperators` writes. It reads none of the texts. */
 export function operatorFiles(texts: Readonly<Record<string, string>>): string[] {
   return Object.keys(texts)
-    .filter((name) => name.startsWith(PREFIX) && name.endsWith('.py') && !name.startsWith(WHEEL))
+    .filter((name) => name.startsWith(PREFIX) && EXTRACTED.test(name) && !name.startsWith(WHEEL))
     .map((name) => name.slice(PREFIX.length));
 }
 

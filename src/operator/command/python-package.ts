@@ -11,7 +11,7 @@ const PROJECT = 'pyproject.toml';
 /** In the source tree, the build backend reads the version from package.json, which a copy lacks. */
 const DYNAMIC_VERSION = 'dynamic = ["version"]';
 const PARTS =
-  /^(?:pyproject\.toml|wheel\/backend\.py|rainstorm_fields\.py|rainstorm(?:\/\w+)+\.(?:py|typed))$/;
+  /^(?:pyproject\.toml|wheel\/backend\.py|rainstorm_fields\.py|(?:rainstorm|connectors)(?:\/\w+)+\.(?:py|typed|txt))$/;
 
 /** Its texts by their paths in its folder. */
 export function pythonPackage(): ReadonlyMap<string, string> {

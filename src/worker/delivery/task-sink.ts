@@ -7,7 +7,7 @@ import {
 } from '../../connectors/index.ts';
 import { processEnvironment } from '../../core/index.ts';
 import { isPipe, type JobPlan, type JobWarning } from '../../job/index.ts';
-import { scriptStarter } from '../tasks/start-script.ts';
+import { pythonStarters } from '../tasks/start-script.ts';
 import { storeWarnings } from '../tasks/store-warnings.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 
@@ -68,5 +68,5 @@ export function deliveryHost(context: TaskContext, sink: TaskSink): ConnectorHos
     await storeWarnings(fs, attempt.job, [warning]);
     sink.warnings += 1;
   };
-  return { env, clock, log, waitsFor, warn, kernels, startScript: scriptStarter(context) };
+  return { env, clock, log, waitsFor, warn, kernels, ...pythonStarters(context) };
 }

@@ -33,7 +33,7 @@ import { DeliveredWatch } from '../delivered/delivered-watch.ts';
 import { tracksDelivery } from '../delivered/stage-notes.ts';
 import { claimReaders } from '../state/reader-claim.ts';
 import { rebuildingFrom } from '../state/rebuilding-from.ts';
-import { scriptStarter } from '../tasks/start-script.ts';
+import { pythonStarters } from '../tasks/start-script.ts';
 import { storeWarnings } from '../tasks/store-warnings.ts';
 import type { TaskContext } from '../tasks/task-context.ts';
 import { Bundles } from './bundles.ts';
@@ -225,7 +225,7 @@ async function openSourceAt(
     signal,
     waitsFor: (reason) => outages.waitsFor(reason),
     env: services.environmentOf?.(plan.id),
-    startScript: scriptStarter(context),
+    ...pythonStarters(context),
     warn,
     readers,
     sendsLocalRanges: sendsLocalRanges(plan.spec, attempt.index) && hasRoomForRanges(),

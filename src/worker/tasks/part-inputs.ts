@@ -90,7 +90,8 @@ function transactionsOf(plan: JobPlan, stage: number): Pick<PartOpening, 'transa
     name,
     {
       replaces: sink.again !== 'append',
-      isTable: isTable(sink),
+      // A plug-in gets whole rows, without the notes that only the engine's own tables read.
+      isTable: isTable(sink) && sink.connector?.plugin === undefined,
       isMaintained: sink.isMaintained,
       ...(isFollowed && sink.replacesRows === ALL_ROWS && { isOverwritten: true as const }),
       ...(sink.committedBy !== undefined && {

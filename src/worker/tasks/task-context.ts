@@ -44,6 +44,8 @@ export interface TaskServices {
   readonly log: Logger;
   /** Makes the operator command of a stage. */
   resolveOperator(plan: JobPlan, stage: number): Promise<OperatorCommand>;
+  /** The command of the plug-ins that a stage reads or writes. */
+  resolvePlugin?(job: Pick<JobPlan, 'id' | 'spec'>, stage: number): Promise<OperatorCommand>;
   /** Makes the check that a new process has loaded the job's code, and not a later edit of it. */
   loadedCodeCheck?(plan: JobPlan, broken: (error: unknown) => void): CodeCheck | undefined;
   /** The environment that holds a job's secrets, if it is not that of this process. */

@@ -338,7 +338,9 @@ function sinkShape({ plan, attempt }: TaskContext): OutputShape {
   // Other sinks of tables need the keys, to count the results that lack one.
   const omitsKeys = isTable(output.sink) && Boolean(apply || ofQuery);
   const lines = { kind: 'lines', controls, compressesCopy, omitsKeys, ...keys } as const;
-  if (header === undefined) return { ...lines, format, columns };
+  // A table selects its columns itself.
+  if (header === undefined)
+    return { ...lines, format, columns: isTable(output.sink) ? [] : columns };
   return { ...lines, format: 'value', columns: [], objectsOnly: true };
 }
 

@@ -73,6 +73,6 @@ export const pythonSource: Subject<Tools> = {
 
 export const pythonSink: Subject<Tools> = {
   ...troubleRules(SINK),
-  badRecords: 'a function cannot reject a record',
+  badRecords: 'python.job.ts has a function that rejects a record',
   hugeRecord: 'a result is never longer than a record',
 };

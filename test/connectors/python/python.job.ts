@@ -129,3 +129,35 @@ test('a typed function gets the same values under plain Python', async (t) => {
   t.deepEqual(await problemsOf(t, steps, { PYTHONPATH: join(projectRoot, 'operators') }), []);
   t.deepEqual(place.lines('typed.txt'), [TYPED_ROW]);
 });
+
+const CONNECTOR_LIKE = `import os, rainstorm
+from decimal import Decimal
+from rainstorm.connectors import Records, RejectedRows, Unavailable
+
+async def prices(position=0):
+    if position == 0:
+        yield Records([{'id': 1, 'price': Decimal('0.10')}], 1, in_transaction=True)
+        if not os.path.exists('outage'):
+            open('outage', 'w').close()
+            raise Unavailable('the server is restarting')
+    yield Records([{'id': 1, 'price': Decimal('0.20')}, {'id': 2, 'price': Decimal(9)}], 2)
+
+def store(records, number):
+    if refused := {index: 'it is too dear' for index, record in enumerate(records) if record.total > 1}:
+        raise RejectedRows(refused)
+    print(records, file=open('out.txt', 'a'))
+
+types = {'id': 'int64', 'price': 'decimal(9,2)'}
+source = rainstorm.source(prices, bounded=True, types=types, committed=lambda at: print(at, file=open('acks', 'a')))
+rainstorm.sql('SELECT id, sum(price) AS total FROM source GROUP BY id', source=source).to(store, typed=True)
+rainstorm.run()
+`;
+
+test('functions declare types, acknowledge, name their errors and reject records as connectors do', async (t) => {
+  const place = new Place(t);
+  place.write('job.py', CONNECTOR_LIKE);
+  await place.done(t, run);
+  t.deepEqual(place.lines(), ["[{'id': 1, 'total': Decimal('0.30')}]"]);
+  t.is(place.lines('acks').at(-1), '2');
+  t.regex((await place.run(['dlq', 'ls', 'job'])).stdout, /it is too dear/);
+});

@@ -6,6 +6,8 @@ import re
 import unittest
 
 import rainstorm
+from rainstorm import connectors
+from rainstorm.connectors import testing
 
 
 def public_functions():
@@ -19,10 +21,19 @@ class Docstrings(unittest.TestCase):
         self.assertGreater(len(public_functions()), 20)
         for fn in public_functions():
             with self.subTest(fn.__name__):
-                example = doctest.DocTestParser().get_doctest(fn.__doc__, {'__name__': 'example'}, fn.__name__, None, 0)
-                said = []
-                failed, tried = doctest.DocTestRunner().run(example, out=said.append)
-                self.assertEqual((failed, tried > 0), (0, True), ''.join(said))
+                self.check_example(fn)
+
+    def test_each_name_for_connectors_has_an_example_that_works(self):
+        kit = [testing.SourceContract, testing.SinkContract]
+        for value in (*map(vars(connectors).get, connectors.__all__), *kit):
+            with self.subTest(value.__name__):
+                self.check_example(value)
+
+    def check_example(self, value):
+        parser, said = doctest.DocTestParser(), []
+        example = parser.get_doctest(value.__doc__, {'__name__': 'example'}, value.__name__, None, 0)
+        failed, tried = doctest.DocTestRunner().run(example, out=said.append)
+        self.assertEqual((failed, tried > 0), (0, True), ''.join(said))
 
     def test_each_parameter_and_return_value_is_described(self):
         methods = [value for name, value in vars(rainstorm.Job).items() if not name.startswith('_')]

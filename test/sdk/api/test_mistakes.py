@@ -14,7 +14,7 @@ import rainstorm
 from rainstorm import agg
 from rainstorm._errors import UnsupportedError
 from rainstorm.graph.nodes import GraphError
-from rainstorm.hosts.functions import records_of
+from rainstorm.hosts.functions import batch_of
 
 TRIPS = [
     {'line': 'U1', 'at': '2026-03-01T10:00:00Z', 'riders': 2},
@@ -131,7 +131,7 @@ class UnfinishedResults(unittest.TestCase):
             stream.test('a')
 
     def test_a_sink_function_gets_a_string_as_it_is(self):
-        self.assertEqual(records_of(b'two words\n{"n": 1}\n'), ['two words', {'n': 1}])
+        self.assertEqual(batch_of(1, b'two words\n{"n": 1}\n', False).rows, ['two words', {'n': 1}])
 
     def test_a_sink_must_not_return_a_coroutine(self):
         code, said = run_script('async def save(rows): pass\ntrips.to(lambda rows, n: save(rows))\nrainstorm.run()')

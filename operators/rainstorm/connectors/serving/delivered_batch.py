@@ -1,0 +1,202 @@
+"""Makes a `Batch` of the results in a `deliver` frame. Rows that are only appended are parsed when the sink asks.
+
+A *result* is a line of the frame: a put, a deletion or a truncation. A *row* is a put that remains after netting.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping, Sequence
+from functools import cached_property
+from typing import Any
+
+from ...formats.data_types import parse_type
+from ...formats.typed_results import TypedResults, UnrepresentableError
+from ...formats.typed_values import MISFITS, converters
+from ...formats.values import JsonWriter
+from ..batch import Batch
+from ..columns import column_names, completed_columns
+from ..errors import RejectedRows
+from .session import Head
+
+# How the engine spells bytes and durations does not matter once they are Python's values.
+_SPELLING = re.compile(r'\b(binary|duration)\(\w+\)')
+_INTEGER = re.compile(r'u?int\d+|integer')
+_JSON_TYPES = {'string': str, 'boolean': bool}
+
+
+class RejectedResults(Exception):
+    """`reasons` are by the index of each result."""
+
+    def __init__(self, reasons: Mapping[int, str]) -> None:
+        self.reasons = reasons
+
+
+class DeliveredBatch(Batch):
+    """`settings` is the frame `connect`. Raises RejectedResults.
+
+    Attributes:
+        indexes: For each row, the index of its result.
+    """
+
+    def __init__(self, settings: Head, head: Head, data: bytes) -> None:
+        super().__init__(head['number'], truncates=head['truncates'])
+        self._settings = settings
+        self._runs: list[Head] = head['types']
+        self._results = data.split(b'\n')[:-1]
+        self._types: dict[str, str] = {}
+        self.indexes: Sequence[int] = range(len(self._results))
+        if settings['upserts']:
+            self._net(set(head['deletions']), set(head['truncations']), settings['key'])
+
+    @cached_property
+    def rows(self) -> list[Any]:
+        values = self._values
+        return values if len(self.indexes) == len(values) else [values[index] for index in self.indexes]
+
+    @cached_property
+    def lines(self) -> list[bytes]:
+        if self._settings['selected']:
+            return [JsonWriter().text(row).encode('utf-8', 'backslashreplace') for row in self.rows]
+        return [self._results[index] for index in self.indexes]
+
+    @cached_property
+    def columns(self) -> dict[str, str]:
+        rows = [*self.rows, *self.deletes]
+        names = [*(() if self.rows else self._settings['columns']), *column_names(rows)]
+        declared = {**self._settings['columns'], **self._types}
+        types = {name: _column_type(declared[name], name, rows) for name in names if name in declared}
+        return completed_columns(names, types, rows)
+
+    @cached_property
+    def _values(self) -> list[Any]:
+        values: list[Any] = []
+        for run in self._runs:
+            values += self._read_run(run)
+        if selected := self._settings['selected']:
+            values = [_selected(value, selected) if isinstance(value, dict) else value for value in values]
+        return values
+
+    def _read_run(self, run: Head) -> list[Any]:
+        lines = [line.decode('utf-8', 'surrogateescape') for line in self._results[run['from'] : run['to']]]
+        types = {**_likely_types(run['likely'], lines), **run['types']}
+        for name, text in types.items():
+            self._types[name] = _wider(self._types.get(name, text), text)
+        reader = TypedResults(types)
+        if all(line[:1] == '{' and line[-1] == '}' for line in lines):
+            try:
+                if len(records := reader.dictionaries(lines)) == len(lines):
+                    return records
+            except ValueError:
+                pass  # found again below, with its index
+        values, reasons = [], {}
+        for index, line in enumerate(lines, run['from']):
+            try:
+                values.append(_value(reader, line))
+            except UnrepresentableError as error:
+                reasons[index] = str(error)
+        if reasons:
+            raise RejectedResults(reasons)
+        return values
+
+    def _net(self, deletions: set[int], truncations: set[int], key: Sequence[str]) -> None:
+        """Keeps the last result of each key. Without a key, the table has one row, which each result replaces."""
+        first = max(truncations, default=-1) + 1
+        self.truncates = self.truncates or bool(truncations) or not key
+        values = self._values
+        last: dict[Any, int] = {}
+        reasons = {}
+        for index in range(first, len(values)):
+            row = values[index]
+            if not isinstance(row, dict):
+                reasons[index] = 'a table row must be a JSON object; return a dictionary'
+                continue
+            identity = tuple(map(row.get, key))
+            if None in identity and not self._settings['hasNullKeys']:
+                reasons[index] = f"the key '{key[identity.index(None)]}' is missing or null"
+                continue
+            try:
+                last[identity] = index
+            except TypeError:  # a list or a struct
+                last[JsonWriter().text(identity)] = index
+        if reasons:
+            raise RejectedResults(reasons)
+        kept = sorted(last.values())
+        self.indexes = [index for index in kept if index not in deletions]
+        if not self.truncates:
+            self.deletes = [{name: values[index].get(name) for name in key} for index in kept if index in deletions]
+
+    def rejected_results(self, error: RejectedRows) -> list[Head]:
+        if isinstance(error.reasons, str):
+            return [{'index': None, 'reason': error.reasons}]
+        if not error.reasons or not all(type(row) is int and 0 <= row < len(self.indexes) for row in error.reasons):
+            raise ValueError(f'RejectedRows must have indexes of batch.rows, not {list(error.reasons)}') from error
+        return [{'index': self.indexes[row], 'reason': str(reason)} for row, reason in error.reasons.items()]
+
+
+def _value(reader: TypedResults, line: str) -> Any:
+    try:
+        return dict(reader.record(line)) if line.startswith('{') else json.loads(line)
+    except json.JSONDecodeError:  # a string is written without quotes
+        return line
+
+
+def _likely_types(types: Mapping[str, str], lines: Sequence[str]) -> dict[str, str]:
+    """Those types of the source's columns that all values still have, although a step may have replaced them."""
+    if not types:
+        return {}
+    plain = TypedResults({})
+    rows = [row for row in (_value(plain, line) for line in lines) if isinstance(row, dict)]
+    return {name: text for name, text in types.items() if _all_fit(name, text, rows)}
+
+
+def _all_fit(name: str, text: str, rows: Sequence[Mapping[str, Any]]) -> bool:
+    values = [row[name] for row in rows if row.get(name) is not None]
+    exact = int if _INTEGER.fullmatch(text) else _JSON_TYPES.get(text)
+    if exact is not None:
+        return set(map(type, values)) <= {exact}
+    convert = converters({'types': {name: text}}).get(name)
+    try:
+        return text == 'json' or (convert is not None and all(convert(value) is not None for value in values))
+    except MISFITS:
+        return False
+
+
+def _wider(first: str, second: str) -> str:
+    """The type of a column that has both types within one batch."""
+    if first == second:
+        return first
+    if first.startswith('decimal') and second.startswith('decimal'):
+        scales = [parse_type(text)[2] for text in (first, second)]
+        return 'decimal' if None in scales else f'decimal(*,{max(scales)})'
+    return second
+
+
+def _column_type(text: str, name: str, rows: Sequence[Mapping[str, Any]]) -> str:
+    """`json` for a container whose type, as a Python step reports it, leaves out the members that are plain JSON."""
+    if '<' in text and not all(_is_covered(parse_type(text), row.get(name)) for row in rows):
+        return 'json'
+    return _SPELLING.sub(r'\1', text)
+
+
+def _is_covered(data_type: tuple[Any, ...], value: Any) -> bool:
+    kind, *arguments = data_type
+    if value is None:
+        return True
+    if kind == 'struct':
+        members = arguments[0]
+        return all(name in members and _is_covered(members[name], member) for name, member in value.items())
+    if kind in ('list', 'map'):
+        return all(_is_covered(arguments[-1], item) for item in (value if kind == 'list' else value.values()))
+    return bool(kind != 'null')
+
+
+def _selected(row: Mapping[str, Any], names: Sequence[str]) -> dict[str, Any]:
+    return {name: row[name] if name in row else _member(row, name.split('.')) for name in names}
+
+
+def _member(value: Any, path: Sequence[str]) -> Any:
+    for name in path:
+        value = value.get(name) if isinstance(value, dict) else None
+    return value

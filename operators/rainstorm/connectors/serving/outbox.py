@@ -1,0 +1,157 @@
+"""The queue between a source, which runs ahead in the main thread, and the thread that answers the engine.
+
+A *run* is one `Records`, as lines. A *notice* says that a split is idle or has ended.
+
+1. An answer has whole runs only, because only their ends have positions.
+2. An answer that could end between two transactions does. Otherwise a busy source might never seem to end one.
+3. A `wait` is answered as soon as a `take` would give anything new.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from threading import Condition
+from typing import Any, NamedTuple
+
+from ..source import BadRecord
+from .session import Head, Session
+
+QUEUED_RUNS = 10_000
+QUEUED_BYTES = 8 << 20
+ANSWER_BYTES = 2 << 20
+
+
+class Run(NamedTuple):
+    """`position` is frozen, since the source may change it in place later. `transaction` is `open`, `ended` or None."""
+
+    text: bytes
+    size: int
+    position: Any
+    split: str | None = None
+    transaction: str | None = None
+    is_snapshot: bool = False
+    lag: int | None = None
+    columns: Mapping[str, str] | None = None
+    bad: Sequence[BadRecord] = ()
+
+
+class Outbox:
+    """`saved` gives the text of a frozen position.
+
+    Attributes:
+        changed: Is notified when there is room again, a position is committed, or the source has to close.
+        on_change: Is called at those times too, in the answering thread.
+        is_closing: The engine will take nothing more.
+    """
+
+    def __init__(self, session: Session, saved: Callable[[Any], str]) -> None:
+        self.changed = Condition()
+        self.on_change: Callable[[], object] = lambda: None
+        self.is_closing = False
+        self._session = session
+        self._saved = saved
+        self._queue: deque[Run | Head] = deque()
+        self._bytes = 0
+        self._committed: str | None = None
+        self._is_awaited = False
+        self._has_ended = False
+        self._failure: Head | None = None
+
+    @property
+    def has_room(self) -> bool:
+        return len(self._queue) < QUEUED_RUNS and self._bytes < QUEUED_BYTES
+
+    @property
+    def has_commit(self) -> bool:
+        return self._committed is not None
+
+    def take_commit(self) -> str | None:
+        """The newest committed position, once."""
+        with self.changed:
+            committed, self._committed = self._committed, None
+        return committed
+
+    def put(self, item: Run | Head) -> None:
+        with self.changed:
+            self._queue.append(item)
+            if isinstance(item, Run):
+                self._bytes += len(item.text)
+            if self._is_awaited:
+                self._wake_engine()
+
+    def end(self, failure: Head | None = None) -> None:
+        """The engine gets this after the queued items."""
+        with self.changed:
+            self._has_ended, self._failure = True, failure
+            if self._is_awaited:
+                self._wake_engine()
+
+    def answer_all(self) -> None:
+        """The answering thread."""
+        while not self.is_closing:
+            frame = self._session.connection.read()
+            head: Head = {'kind': 'close'} if frame is None else frame[0]
+            with self.changed:
+                if head['kind'] == 'take':
+                    self._answer_take(head['most'])
+                elif head['kind'] == 'wait':
+                    self._is_awaited = True
+                    if self._queue or self._has_ended:
+                        self._wake_engine()
+                elif head['kind'] == 'committed':
+                    self._committed = head['position']
+                else:
+                    self.is_closing = True
+                self.changed.notify()
+            self.on_change()
+
+    def _wake_engine(self) -> None:
+        self._is_awaited = False
+        self._session.answer('ready')
+
+    def _answer_take(self, most: int) -> None:
+        notices = []
+        while self._queue and not isinstance(self._queue[0], Run):
+            notices.append(self._queue.popleft())
+        runs = self._take_runs(most)
+        if self._failure is not None and not runs:
+            return self._session.answer('raised', **self._failure)
+        if not runs:
+            return self._session.answer('taken', notices=notices, run=None, ended=self._has_ended)
+        text = b''.join([run.text for run in runs])
+        self._bytes -= len(text)
+        last = runs[-1]
+        taken = {
+            'count': sum([run.size for run in runs]),
+            'position': self._saved(last.position),
+            'split': last.split,
+            'transaction': last.transaction,
+            'isSnapshot': last.is_snapshot,
+            'lag': last.lag,
+            'columns': runs[0].columns,
+            'rejected': [record._asdict() for run in runs for record in run.bad],
+        }
+        self._session.answer('taken', text, notices=notices, run=taken, ended=False)
+
+    def _take_runs(self, most: int) -> list[Run]:
+        """The first run, and as many like it as fit (1, 2)."""
+        runs: list[Run] = []
+        count = size = whole = 0
+        for run in self._queue:
+            if not isinstance(run, Run):
+                break
+            count, size = count + run.size, size + len(run.text)
+            if runs and (count > most or size > ANSWER_BYTES or not _continues(runs[0], run)):
+                break
+            runs.append(run)
+            if run.transaction != 'open':
+                whole = len(runs)
+        del runs[whole or len(runs) :]
+        for _ in runs:
+            self._queue.popleft()
+        return runs
+
+
+def _continues(first: Run, run: Run) -> bool:
+    return run.split == first.split and run.is_snapshot == first.is_snapshot and run.columns is None

@@ -1,0 +1,118 @@
+"""Serves the connector of one URL: describes, checks or releases it, or runs it as a source or a sink."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from typing import Any, TypeVar
+
+from ..connector import Connector
+from ..discovery import bundled_names, find_connector
+from ..endpoint import Context, Endpoint, Secret
+from ..errors import ConnectorError
+from ..sink import Sink, SinkInfo
+from ..source import Source, SourceInfo
+from ..traits import described_options, sink_traits, source_traits
+from .runs import Runs
+from .session import Connection, Head, Session
+from .sink_server import serve_sink
+from .source_server import SourceServer
+
+E = TypeVar('E', bound=Endpoint)
+
+
+class PluginServer:
+    """`folders` are those of the job, which may have connectors of its own."""
+
+    def __init__(self, connection: Connection, folders: Sequence[str]) -> None:
+        self._session = Session(connection)
+        self._folders = folders
+
+    def serve(self) -> None:
+        session = self._session
+        session.connection.write('loaded')
+        while (frame := session.connection.read()) and frame[0]['kind'] != 'close':
+            head = frame[0]
+            try:
+                session.answer('answer', **getattr(self, f'_on_{head["kind"]}')(head))
+            except Exception as error:
+                session.answer('raised', **session.failure(error))
+        session.exit(lambda: session.endpoint and session.result(session.endpoint.close()))
+
+    def _on_describe(self, head: Head) -> Head:
+        connector = self._connector(head)
+        side: Any = getattr(connector, head['role'], None)
+        if side is None:
+            return {'found': None, 'hasOtherRole': connector is not None, 'bundled': bundled_names()}
+        found: Head = {'options': described_options(side), 'releases': side.release is not Endpoint.release}
+        if issubclass(side, Source):
+            found.update(traits=source_traits(side), isEndless=side.is_endless)
+        else:
+            found.update(traits=sink_traits(side))
+        return {'found': found}
+
+    def _on_promise(self, head: Head) -> Head:
+        endpoint = self._instance(head, Endpoint)
+        self._session.endpoint = None  # it has nothing to close
+        guarantee = endpoint.guarantee()
+        if not isinstance(guarantee, str) or not guarantee:
+            raise TypeError(f"guarantee() must return a string such as 'at-least-once', not {guarantee!r}")
+        if not isinstance(endpoint, Sink):
+            return {'guarantee': guarantee}
+        limits = endpoint.limits()
+        batch = {'records': limits.rows, 'bytes': limits.bytes, 'waitMs': limits.seconds * 1000}
+        return {'guarantee': guarantee, 'batch': batch}
+
+    def _on_check(self, head: Head) -> Head:
+        endpoint: Any = self._instance(head, Endpoint)
+        expected = SourceInfo if isinstance(endpoint, Source) else SinkInfo
+        info = self._session.result(endpoint.check()) or expected()
+        if not isinstance(info, expected):
+            raise TypeError(f'check() must return a {expected.__name__}, not {type(info).__name__}')
+        # As text, a large integer keeps its digits in the engine.
+        stored = json.dumps(info.stored)
+        if isinstance(info, SourceInfo):
+            return {'stored': stored, 'columns': list(info.columns.items()), 'key': list(info.key)}
+        return {'stored': stored, 'hasRows': bool(info.has_rows)}
+
+    def _on_release(self, head: Head) -> Head:
+        self._session.result(self._instance(head, Endpoint).release())
+        return {}
+
+    def _on_read(self, head: Head) -> Head:
+        source = self._instance(head, Source)
+        SourceServer(self._session, source, Runs(source, head)).serve(head)
+
+    def _on_connect(self, head: Head) -> Head:
+        serve_sink(self._session, self._instance(head, Sink), head)
+
+    def _connector(self, head: Head) -> Connector | None:
+        connector = find_connector(head['url'].partition(':')[0], self._folders)
+        self._session.install = None if connector is None else connector.install
+        return connector
+
+    def _instance(self, head: Head, kind: type[E]) -> E:
+        session, given = self._session, head['context']
+        connector = self._connector(head)
+        side: Any = getattr(connector, head['role'], None)
+        if side is None:
+            raise ConnectorError('its connector is no longer there; restore or install it, and run the job again')
+        options = {name: given['options'].get(name, option.default) for name, option in side.options.items()}
+        session.secrets = [options[name] for name, option in side.options.items() if option.type is Secret]
+        context = Context(
+            url=head['url'],
+            options=options,
+            id=given['id'],
+            epoch=given['epoch'],
+            stored=json.loads(given['stored']),
+            follow=given['follow'],
+            key=tuple(given['key']),
+            job_name=given['jobName'],
+            base_dir=given['baseDir'],
+            is_on_cluster=given['isOnCluster'],
+            warn=session.warn,
+        )
+        endpoint = session.endpoint = side(context)
+        if not isinstance(endpoint, kind):
+            raise TypeError(f'the {head["role"]} of a Connector must be a subclass of {kind.__name__}')
+        return endpoint

@@ -1,0 +1,179 @@
+"""Turns the rows that a source yields into lines of JSON.
+
+With declared columns, a value has the form in which the engine reads its type (`src/connectors/types/forms.ts`), so a
+`Decimal` is a string and `bytes` are base64. Without them, it has the form of any Python result.
+"""
+
+from __future__ import annotations
+
+import json
+from base64 import b64encode
+from collections.abc import Callable, Mapping, Sequence
+from decimal import Decimal
+from math import isfinite
+from typing import Any
+
+from ...formats.values import JsonWriter
+from ..errors import ConnectorError
+from ..source import BadRecord, Change
+
+_OPERATIONS = ('snapshot', 'insert', 'update', 'delete', 'truncate')
+_SHOWN_BYTES = 1024
+_SKIPS_DELETIONS = (
+    'it reports deletions, which this job skips; read it with rainstorm.changes(), or in a query with --follow'
+)
+_CANNOT_RESUME = 'it cannot continue where it was interrupted, and would repeat rows; start over with --restart'
+
+
+class RecordLines:
+    """`wants_changes`: each line is a change, in which a plain row is a snapshot. Otherwise each is a row."""
+
+    def __init__(self, *, is_typed: bool, wants_changes: bool, follow: bool, warn: Callable[[str], None]) -> None:
+        self.is_typed = is_typed
+        self._wants_changes = wants_changes
+        self._follow = follow
+        self._warn = warn
+        self._has_given_rows = False
+        # JSON escapes a line feed in a string, so this one marks the separators.
+        self._encode = json.JSONEncoder(
+            ensure_ascii=False, check_circular=False, allow_nan=False, separators=(',\n', ':'), default=self._default
+        ).encode
+
+    def resume(self) -> None:
+        """Says that an earlier attempt has given rows."""
+        self._has_given_rows = True
+
+    def lines(self, rows: Sequence[Any]) -> tuple[bytes, int, list[BadRecord]]:
+        """The lines, each with its line feed; their number; and the records that cannot be read."""
+        kinds = set(map(type, rows))
+        bad: list[BadRecord] = []
+        if BadRecord in kinds:
+            bad = [row for row in rows if type(row) is BadRecord]
+            rows = [row for row in rows if type(row) is not BadRecord]
+            kinds.remove(BadRecord)
+        if self._wants_changes:
+            rows, kinds = list(map(_envelope, rows)), {dict}
+        elif Change in kinds:
+            rows = self._new_rows(rows)
+            kinds = set(map(type, rows))
+        if not rows:
+            return b'', 0, bad
+        self._has_given_rows = True
+        text = self._objects(rows) if kinds == {dict} else _messages(rows) if kinds == {bytes} else None
+        if text is not None:
+            return text, len(rows), bad
+        lines = [self._line(row) for row in rows]
+        bad += [line for line in lines if isinstance(line, BadRecord)]
+        good = [line + b'\n' for line in lines if isinstance(line, bytes)]
+        return b''.join(good), len(good), bad
+
+    def _new_rows(self, rows: Sequence[Any]) -> list[Any]:
+        kept = []
+        for row in rows:
+            if type(row) is not Change:
+                kept.append(row)
+            elif _checked(row).after is not None:
+                kept.append(row.after)
+            elif row.op == 'truncate' and not (kept or self._has_given_rows):
+                continue
+            elif self._follow:
+                self._warn(_SKIPS_DELETIONS)
+            else:
+                raise ConnectorError(_CANNOT_RESUME)
+        return kept
+
+    def _objects(self, rows: Sequence[Any]) -> bytes | None:
+        """Encodes all rows in one call. None if they need more care."""
+        try:
+            text = self._encode(rows if type(rows) is list else list(rows))[1:-1].encode()
+        except (TypeError, ValueError):
+            return None
+        if text.count(b'},\n{') != len(rows) - 1:  # a row has a list of objects
+            return None
+        return text.replace(b'},\n{', b'}\0{').replace(b',\n', b',').replace(b'\0', b'\n') + b'\n'
+
+    def _default(self, value: Any) -> Any:
+        if self.is_typed and (text := _typed_text(value)) is not None:
+            return text
+        if hasattr(value, 'isoformat'):
+            return value.isoformat()
+        raise TypeError
+
+    def _line(self, row: Any) -> bytes | BadRecord:
+        if isinstance(row, (bytes, bytearray, memoryview)):
+            return _message(bytes(row))
+        return JsonWriter().text(_typed(row) if self.is_typed else row).encode('utf-8', 'backslashreplace')
+
+
+def as_list(rows: Any) -> Sequence[Any]:
+    """`Records.rows`, which may be Arrow's."""
+    if isinstance(rows, (list, tuple)):
+        return rows
+    if not hasattr(rows, 'to_pylist'):
+        raise TypeError(f'the rows of Records must be a list or an Arrow table, not {type(rows).__name__}')
+    has_maps = any('map<' in str(field.type) for field in rows.schema)
+    listed: list[Any] = rows.to_pylist(maps_as_pydicts='strict') if has_maps else rows.to_pylist()
+    return listed
+
+
+def _checked(change: Change) -> Change:
+    op, before, after = change
+    if op not in _OPERATIONS:
+        raise ValueError(f'the op of a Change must be one of {", ".join(_OPERATIONS)}, not {op!r}')
+    if (after is None) != (op in ('delete', 'truncate')) or (op == 'delete' and before is None):
+        raise ValueError(f'{change!r} is incomplete: a deletion has only `before`, and any new row needs `after`')
+    return change
+
+
+def _envelope(row: Any) -> dict[str, Any]:
+    if type(row) is Change:
+        op, before, after = _checked(row)
+        return {'op': op, 'before': before, 'after': after}
+    if not isinstance(row, Mapping):
+        raise TypeError(f'a source with has_changes must yield dictionaries and changes, not {type(row).__name__}')
+    return {'op': 'snapshot', 'before': None, 'after': row}
+
+
+def _messages(messages: Sequence[bytes]) -> bytes | None:
+    """Joins all messages at once. None if one of them is no line of UTF-8."""
+    text = b'\n'.join(messages) + b'\n'
+    return text if text.count(b'\n') == len(messages) and _is_utf8(text) else None
+
+
+def _message(message: bytes) -> bytes | BadRecord:
+    line = message.removesuffix(b'\n')
+    if not _is_utf8(line):
+        return BadRecord('', line[:_SHOWN_BYTES].decode(errors='backslashreplace'), 'the message is not UTF-8')
+    if b'\n' not in line:
+        return line
+    try:
+        json.loads(line)
+    except ValueError:
+        return BadRecord('', line.decode(), 'the message has several lines, and is not JSON')
+    return line.replace(b'\r', b' ').replace(b'\n', b' ')
+
+
+def _is_utf8(text: bytes) -> bool:
+    try:
+        return text.isascii() or bool(text.decode())
+    except UnicodeDecodeError:
+        return False
+
+
+def _typed_text(value: Any) -> str | None:
+    if isinstance(value, Decimal):
+        return format(value, 'f')
+    if isinstance(value, (bytes, bytearray, memoryview)):
+        return b64encode(value).decode()
+    if isinstance(value, float) and not isfinite(value):
+        return 'NaN' if value != value else 'Infinity' if value > 0 else '-Infinity'
+    return None
+
+
+def _typed(value: Any) -> Any:
+    if isinstance(value, Mapping):
+        return {name: _typed(member) for name, member in value.items()}
+    if type(value) in (list, tuple):
+        return list(map(_typed, value))
+    text = _typed_text(value)
+    return value if text is None else text

@@ -1,0 +1,232 @@
+"""Wraps the connector under test, in its own process, and kills that process or the engine at planned points.
+
+A source is killed where records have left it, but are not committed. A sink is killed inside `write`: the second batch
+is timed line by line, and each later batch dies after one of the slowest lines, which are those that talk to a server.
+"""
+
+from __future__ import annotations
+
+import inspect
+import json
+import os
+import signal
+import sys
+import time
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import suppress
+from dataclasses import replace
+from itertools import cycle, islice
+from pathlib import Path
+from types import FrameType
+from typing import Any
+
+from ..batch import Batch
+from ..connector import Connector
+from ..discovery import find_connector
+from ..endpoint import Context
+from ..errors import ConnectorError
+from ..serving.session import Awaiter
+from ..sink import BatchLimits, Sink
+from ..source import Records, Source
+
+BATCH_ROWS = 20
+SOURCE_POINTS = ('before its records are committed', 'before committed()', 'after committed()')
+# The first batch may create the table, so it is not typical.
+TIMED_BATCH = 2
+ASYNC_GRACE_SECONDS = 0.2
+
+
+class Markers:
+    """Small files, each with one JSON value."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+
+    def read(self, name: str) -> Any:
+        try:
+            return json.loads((self.folder / name).read_text())
+        except FileNotFoundError:
+            return None
+
+    def write(self, name: str, value: Any = True) -> None:
+        fresh = self.folder / f'{name}.{os.getpid()}'
+        fresh.write_text(json.dumps(value))
+        fresh.replace(self.folder / name)
+
+    def take(self, name: str) -> Any:
+        value = self.read(name)
+        if value is not None:
+            (self.folder / name).unlink()
+        return value
+
+    @property
+    def kills(self) -> list[str]:
+        return self.read('kills') or []
+
+    def kill(self, where: str) -> None:
+        """Every fourth time, the engine dies too."""
+        kills = self.kills
+        hits_engine = len(kills) % 4 == 3
+        self.write('kills', [*kills, f'{"the engine" if hits_engine else "the connector"}, {where}'])
+        if hits_engine:
+            self.write('engine-killed')
+            os.kill(os.getppid(), signal.SIGKILL)
+        os.kill(os.getpid(), signal.SIGKILL)
+
+
+def wrapped(name: str, folders: list[str], markers: str) -> Connector:
+    found = find_connector(name, folders)
+    if found is None:
+        raise ConnectorError(f'there is no connector {name}; install it, or run the tests beside its folder connectors')
+    source = found.source and _faulty_source(found.source, Markers(Path(markers)))
+    return replace(found, source=source, sink=found.sink and _faulty_sink(found.sink, Markers(Path(markers))))
+
+
+def _faulty_source(real: Any, markers: Markers) -> type[Source]:
+    def is_due(point: str) -> bool:
+        return bool(markers.read('point') == point and markers.take('point'))
+
+    def has_rows(item: Any) -> bool:
+        markers.write('reading')
+        return isinstance(item, Records) and len(item.rows) > 0
+
+    def plain(items: Iterator[Any]) -> Iterator[Any]:
+        for item in items:
+            if has_rows(item) and is_due(SOURCE_POINTS[0]):
+                next(items, None)  # a source runs ahead of the commits
+                markers.kill(SOURCE_POINTS[0])
+            yield item
+
+    async def awaited(items: AsyncIterator[Any]) -> AsyncIterator[Any]:
+        import asyncio
+
+        async for item in items:
+            if has_rows(item) and is_due(SOURCE_POINTS[0]):
+                await asyncio.wait([asyncio.ensure_future(items.__anext__())], timeout=ASYNC_GRACE_SECONDS)
+                markers.kill(SOURCE_POINTS[0])
+            yield item
+
+    def after_commit() -> None:
+        if is_due(SOURCE_POINTS[2]):
+            markers.kill(SOURCE_POINTS[2])
+
+    async def after_awaiting(acknowledging: Any) -> None:
+        await acknowledging
+        after_commit()
+
+    class Faulty(real):  # type: ignore[misc]
+        def guarantee(self) -> Any:
+            markers.write('guarantee', super().guarantee())
+            return super().guarantee()
+
+        def splits(self, position: Any) -> Any:
+            markers.write('process', os.getpid())
+            return super().splits(position)
+
+        def read(self, position: Any) -> Any:
+            items = super().read(position)
+            return awaited(items) if isinstance(items, AsyncIterator) else plain(iter(items))
+
+        def committed(self, position: Any) -> Any:
+            if is_due(SOURCE_POINTS[1]):
+                markers.kill(SOURCE_POINTS[1])
+            returned = super().committed(position)
+            return after_awaiting(returned) if inspect.isawaitable(returned) else after_commit()
+
+    return Faulty
+
+
+def _faulty_sink(real: Any, markers: Markers) -> type[Sink]:
+    awaiter = Awaiter()
+    tracer = _Tracer(real)
+
+    class Faulty(real):  # type: ignore[misc]
+        context: Context
+
+        def guarantee(self) -> Any:
+            markers.write('guarantee', super().guarantee())
+            return super().guarantee()
+
+        def limits(self) -> BatchLimits:
+            return BatchLimits(rows=BATCH_ROWS)
+
+        def open(self) -> Any:
+            markers.write('process', os.getpid())
+            self._paused_attempt = None
+            if markers.read('zombie'):
+                self._paused_attempt = real(self.context)
+                awaiter.result(self._paused_attempt.open())
+                self.context = replace(self.context, epoch=self.context.epoch + 1)
+            return awaiter.result(super().open())
+
+        def write(self, batch: Batch) -> None:
+            markers.write('progress', f'batch {batch.number}')
+            write = super().write
+            _write_with_kill(markers, tracer, batch.number, lambda: awaiter.result(write(batch)))
+            markers.write('written')
+            if self._paused_attempt is not None and batch.number == TIMED_BATCH:
+                markers.write('repeated')
+                with suppress(Exception):  # it may fail in any way, as long as it writes nothing
+                    awaiter.result(self._paused_attempt.write(batch))
+
+        def close(self) -> None:
+            awaiter.result(super().close())
+
+        def check(self) -> Any:
+            return awaiter.result(super().check())
+
+    return Faulty
+
+
+def _write_with_kill(markers: Markers, tracer: _Tracer, number: int, write: Callable[[], object]) -> None:
+    """Only the first try of a batch is killed, so the job makes progress."""
+    budget, plan = markers.read('budget'), markers.read('plan')
+    if budget and plan is None and number >= TIMED_BATCH:
+        points = [None, *tracer.slowest_lines(write)]
+        markers.write('plan', list(islice(cycle(points), budget)))
+        return
+    if not plan or markers.read('killed-batch') == number:
+        write()
+        return
+    line = plan[0]
+    markers.write('plan', plan[1:])
+    markers.write('killed-batch', number)
+    tracer.run(write, lambda reached: markers.kill(f'in batch {number}, before {line}') if reached == line else None)
+    markers.kill(f'after batch {number} was written')
+
+
+class _Tracer:
+    """Follows the lines of the module or package that defines a class."""
+
+    def __init__(self, defined: type) -> None:
+        path = inspect.getfile(defined)
+        is_in_package = os.path.exists(os.path.join(os.path.dirname(path), '__init__.py'))
+        self._prefix = os.path.dirname(path) + os.sep if is_in_package else path
+
+    def run(self, call: Callable[[], object], on_line: Callable[[str], None]) -> None:
+        def trace(frame: FrameType, event: str, _: Any) -> Any:
+            if not frame.f_code.co_filename.startswith(self._prefix):
+                return None
+            if event == 'line':
+                on_line(f'{frame.f_code.co_filename}:{frame.f_lineno}')
+            return trace
+
+        sys.settrace(trace)
+        try:
+            call()
+        finally:
+            sys.settrace(None)
+
+    def slowest_lines(self, call: Callable[[], object]) -> list[str]:
+        """The lines that `call` reaches, by how long it took to get there from the line before."""
+        waits: dict[str, float] = {}
+        last = time.perf_counter()
+
+        def on_line(line: str) -> None:
+            nonlocal last
+            now = time.perf_counter()
+            waits.setdefault(line, now - last)
+            last = now
+
+        self.run(call, on_line)
+        return sorted(waits, key=waits.__getitem__, reverse=True)

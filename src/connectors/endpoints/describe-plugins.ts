@@ -1,0 +1,143 @@
+/**
+ * Asks the plug-ins of a job what they are: their options, traits and guarantees. No server is
+ * contacted, and no secret is read.
+ *
+ * A job as the user wrote it only has the kind `plugin` and unchecked options, so its fingerprint
+ * does not depend on what is installed. `describePlugins` runs once its Python files have named all
+ * of its URLs, and `withPlugins` completes the tags of each spec that is expanded from it.
+ */
+import * as z from 'zod';
+import { present } from '../../core/index.ts';
+import {
+  type ConnectorSpec,
+  canonicalJson,
+  type JobPlan,
+  type JobSpec,
+  PLUGIN_CONNECTOR,
+  pluginSpec,
+  type SinkSpec,
+  type SourceSpec,
+  sinkSpecs,
+  sinksOf,
+  sourceReaders,
+  storedTraits,
+  urlScheme,
+  withSinks,
+} from '../../job/index.ts';
+import { failed, invalid } from '../external/errors.ts';
+import { withPatience } from '../external/patience.ts';
+import { withoutSecrets } from '../python/plugin-options.ts';
+import { type AnyContext, contextFrame, startProcess } from '../python/plugin-process.ts';
+import { connectors } from '../registry.ts';
+import type { EndpointRole } from './access.ts';
+import { type ConnectorHost, scriptStageOf } from './endpoints.ts';
+import { tagConnectors, tagged } from './tag-connectors.ts';
+
+type Job = Pick<JobPlan, 'id' | 'spec'>;
+type Endpoint = SourceSpec | SinkSpec;
+type Description = Pick<ConnectorSpec, 'plugin' | 'traits'>;
+
+/** By `keyOf` each source and sink. */
+export type PluginDescriptions = ReadonlyMap<string, Description>;
+
+const described = z.union([
+  z.object({ found: pluginSpec.extend({ traits: storedTraits }) }),
+  z.object({ found: z.null(), hasOtherRole: z.boolean(), bundled: z.array(z.string()) }),
+]);
+const promised = pluginSpec.pick({ guarantee: true, batch: true }).strip();
+
+/** @throws CONNECTOR_INVALID, CONNECTOR_FAILED, PYTHON_MISSING */
+export async function describePlugins(job: Job, host: ConnectorHost): Promise<PluginDescriptions> {
+  const { spec } = job;
+  const sources = spec.sources.map((endpoint, i) => {
+    return { role: 'source', endpoint, stage: () => sourceReaders(spec.stages, i)[0] } as const;
+  });
+  const sinks = sinksOf(job).map((output) => {
+    return { role: 'sink', endpoint: output.sink, stage: () => scriptStageOf(output) } as const;
+  });
+  const wanted = [...sources, ...sinks].filter(({ endpoint }) => isUndescribed(endpoint));
+  const found = wanted.map(async ({ role, endpoint, stage }) => {
+    const stop = new AbortController();
+    const context: AnyContext = {
+      ...host,
+      url: endpoint.file,
+      options: {},
+      spec: endpoint,
+      id: '',
+      jobName: spec.name,
+      baseDir: spec.baseDir,
+      isOnCluster: spec.names === 'hydfs',
+      signal: stop.signal,
+      startScript: undefined,
+      startPlugin: () => present(host.startPlugin, 'a submission starts plug-ins')(job, stage()),
+    };
+    const description = await withPatience(context, host.clock, (onAnswer) =>
+      describe(role, { ...context, onAnswer }),
+    ).finally(() => stop.abort());
+    return [keyOf(role, endpoint), description] as const;
+  });
+  return new Map(await Promise.all(found));
+}
+
+/** `spec` with the complete tags of its plug-ins. @throws CONNECTOR_INVALID */
+export function withPlugins(spec: JobSpec, descriptions: PluginDescriptions): JobSpec {
+  if (descriptions.size === 0) return spec;
+  const completed = <Spec extends Endpoint>(role: EndpointRole, endpoint: Spec): Spec => {
+    const description = isUndescribed(endpoint) && descriptions.get(keyOf(role, endpoint));
+    return description ? withDescription(endpoint, description) : endpoint;
+  };
+  const sources = spec.sources.map((source) => completed('source', source));
+  const sinks = sinkSpecs(spec).map((sink) => completed('sink', sink));
+  return tagConnectors(withSinks({ ...spec, sources }, sinks));
+}
+
+function isUndescribed({ connector }: Endpoint): boolean {
+  return connector?.kind === PLUGIN_CONNECTOR && connector.plugin === undefined;
+}
+
+function keyOf(role: EndpointRole, { file, connector }: Endpoint): string {
+  return canonicalJson([role, file, connector?.options]);
+}
+
+function withDescription<Spec extends Endpoint>(endpoint: Spec, description: Description): Spec {
+  return { ...endpoint, connector: { ...endpoint.connector, ...description } };
+}
+
+async function describe(role: EndpointRole, context: AnyContext): Promise<Description> {
+  const process = await startProcess(context, role, { warn: () => undefined });
+  const answer = described.parse((await process.call({ kind: 'describe' })).head);
+  if (answer.found === null) throw unknownScheme(context.url, role, answer);
+  const { traits, ...plugin } = answer.found;
+  // The engine checks the options, since the guarantee may depend on them.
+  const spec = tagged(withDescription(context.spec, { plugin, traits }), role);
+  const options = withoutSecrets(plugin, spec.connector?.options ?? {});
+  const request = { kind: 'promise', context: contextFrame({ ...context, spec }, options) };
+  const promise = promised.safeParse((await process.call(request)).head);
+  if (promise.success) return { traits, plugin: { ...plugin, ...promise.data } };
+  throw failed(context, 'its limits() must have positive whole numbers of rows and bytes');
+}
+
+const GOOGLE_REMEDY =
+  'reach Google Cloud Storage as s3://BUCKET/KEY?endpoint=https://storage.googleapis.com, with an HMAC key';
+/** For the schemes of other tools whose stores have the API of S3. */
+const S3_REMEDIES: ReadonlyMap<string, string> = new Map([
+  ['gs', GOOGLE_REMEDY],
+  ['gcs', GOOGLE_REMEDY],
+  ['r2', 'write s3://BUCKET/KEY?endpoint=https://ACCOUNT.r2.cloudflarestorage.com'],
+  ['s3a', 'write s3://BUCKET/KEY'],
+]);
+
+function unknownScheme(
+  url: string,
+  role: EndpointRole,
+  { hasOtherRole, bundled }: { readonly hasOtherRole: boolean; readonly bundled: string[] },
+): Error {
+  const scheme = urlScheme(url);
+  if (hasOtherRole) return invalid({ url }, `the connector for ${scheme} has no ${role}`);
+  const builtIn = connectors.flatMap((connector) => (connector[role] ? connector.schemes : []));
+  const known = [...builtIn, ...bundled].join(', ');
+  const remedy =
+    S3_REMEDIES.get(scheme ?? '') ??
+    `use a file, or one of ${known}, or add a connector (see \`rainstorm help write-a-connector\`)`;
+  return invalid({ url }, `${scheme} is not supported as a ${role}; ${remedy}`);
+}

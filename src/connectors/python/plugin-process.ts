@@ -1,0 +1,80 @@
+/** Starts the process of a plug-in, and builds the `Context` that it gets. */
+import { present } from '../../core/index.ts';
+import type { PluginSpec, SinkSpec, SourceSpec } from '../../job/index.ts';
+import type { CheckedContext } from '../connector.ts';
+import { type PluginOptions, withSecrets } from './plugin-options.ts';
+import { type ProcessOptions, PythonProcess } from './python-process.ts';
+
+/** How long a plug-in's `close` may take. */
+export const CLOSE_MS = 2000;
+
+export interface PluginChecked {
+  /** What its check has returned as `stored`, as JSON text. */
+  readonly stored: string;
+}
+
+export type PluginContext<Spec = SourceSpec | SinkSpec, Checked = PluginChecked> = CheckedContext<
+  PluginOptions,
+  Spec,
+  Checked
+>;
+
+/** A context in which the check may not have run yet. */
+export type AnyContext = Omit<PluginContext, 'checked'> & { readonly checked?: PluginChecked };
+
+export interface Plugin {
+  readonly role: 'source' | 'sink';
+  readonly described: PluginSpec;
+}
+
+export interface Start extends Omit<ProcessOptions, 'common'> {
+  readonly key?: readonly string[];
+}
+
+/** The member `context` of a request. */
+export function contextFrame(
+  { id, spec, checked, jobName, baseDir, isOnCluster = false }: AnyContext,
+  options: PluginOptions,
+  { epoch = 0, key = [] }: Pick<Start, 'epoch' | 'key'> = {},
+): object {
+  const follow = 'follow' in spec && spec.follow;
+  const stored = checked?.stored ?? 'null';
+  return { options, id, epoch, stored, follow, key, jobName, baseDir, isOnCluster };
+}
+
+/** Starts a process for the URL of `context`. It ends with the context's signal at the latest. */
+export async function startProcess(
+  context: AnyContext,
+  role: Plugin['role'],
+  options: Omit<ProcessOptions, 'common'>,
+): Promise<PythonProcess> {
+  // There may be packages to install and import, so the short wait for a server does not apply.
+  context.onAnswer?.();
+  const process = await present(context.startPlugin, 'a host of plug-ins can start them')();
+  return new PythonProcess(context, process, { ...options, common: { role } });
+}
+
+/** The process, and the members that its first request needs. @throws SECRET_MISSING */
+export async function startPlugin(
+  { role, described }: Plugin,
+  context: AnyContext,
+  start: Start,
+): Promise<{ readonly process: PythonProcess; readonly request: object }> {
+  const request = { context: contextFrame(context, await withSecrets(described, context), start) };
+  return { process: await startProcess(context, role, start), request };
+}
+
+/** Makes one request of a process of its own, and returns the answer. */
+export async function askPlugin(
+  plugin: Plugin,
+  context: AnyContext & { note?(text: string): void },
+  { kind, key }: { readonly kind: 'check' | 'release'; readonly key?: readonly string[] },
+): Promise<unknown> {
+  const warn = (message: string): void => context.note?.(`warning: ${message}`);
+  const { process, request } = await startPlugin(plugin, context, { warn, ...(key && { key }) });
+  try {
+    return (await process.call({ kind, ...request })).head;
+  } finally {
+    await process.close(CLOSE_MS);
+  }
+}

@@ -1,0 +1,109 @@
+/** The source of a plug-in, as a connector of the engine. */
+import * as z from 'zod';
+import { present } from '../../core/index.ts';
+import type { PluginSpec, SourceSpec, Traits } from '../../job/index.ts';
+import type { MirrorFacts, SourceConnector } from '../connector.ts';
+import { failed } from '../external/errors.ts';
+import { needOfHistory, needsOnlyCurrentRows } from '../postgres/source/need-of-history.ts';
+import { editableOptions, optionsSchema, type PluginOptions } from './plugin-options.ts';
+import {
+  askPlugin,
+  CLOSE_MS,
+  type Plugin,
+  type PluginContext,
+  startPlugin,
+} from './plugin-process.ts';
+import { checkedColumns, PythonSource, taken } from './python-source.ts';
+
+const sourceInfo = z.object({
+  stored: z.string(),
+  columns: z.array(z.tuple([z.string(), z.string()])),
+  key: z.array(z.string()),
+});
+type SourceInfo = z.output<typeof sourceInfo>;
+type PluginSource = SourceConnector<PluginOptions, SourceInfo>;
+
+export function pluginSource(described: PluginSpec, traits: Traits): PluginSource {
+  const plugin: Plugin = { role: 'source', described };
+  const hasChanges = traits.changes === 'events';
+  return {
+    options: optionsSchema(described, hasChanges ? { envelope: z.boolean().optional() } : {}),
+    editableOptions: editableOptions(described),
+    isEndless: () => described.isEndless === true,
+    guarantee: () => present(described.guarantee, 'a described plug-in has a guarantee'),
+    ...(hasChanges && { isTable: true, mirrorFacts }),
+    ...(traits.isRepeatable && rereading(plugin, hasChanges)),
+
+    async check(context) {
+      const info = sourceInfo.parse(await askPlugin(plugin, context, { kind: 'check' }));
+      const columns = checkedColumns(context.url, Object.fromEntries(info.columns));
+      const unknown = info.key.find((name) => !Object.hasOwn(columns, name));
+      if (unknown === undefined) return info;
+      throw failed(context, `its check() returns the key '${unknown}', which is no column`);
+    },
+
+    declare: async ({ checked: { columns, key } }) =>
+      columns.length === 0
+        ? null
+        : { types: Object.fromEntries(columns), ...(key.length > 0 && { key }) },
+
+    async open(context, task) {
+      const { process, request } = await startPlugin(plugin, context, {
+        epoch: task.epoch ?? 0,
+        warn: (message) => task.warn?.({ topic: message, message }),
+      });
+      return PythonSource.open(process, task, { request, hasLastCalls: true });
+    },
+
+    async release(context) {
+      if (described.releases) await askPlugin(plugin, context, { kind: 'release' });
+    },
+  };
+}
+
+/** What follows from `can_reread`. A table starts again with a snapshot, and any other source with all of its records. */
+function rereading(plugin: Plugin, hasChanges: boolean): Partial<PluginSource> {
+  return {
+    canReread: true,
+    peek: (context, bytes) => peek(plugin, context, bytes),
+    ...(hasChanges
+      ? { canRebuildFrom: needsOnlyCurrentRows, needOfHistory }
+      : { hasPresentEnd: true }),
+  };
+}
+
+/** A change has at least the old values of the key. */
+function mirrorFacts({ columns, key }: SourceInfo): MirrorFacts | undefined {
+  if (columns.length === 0) return undefined;
+  const uniqueKeys = key.length === 0 ? [] : [{ columns: key, isDeferrable: false }];
+  return { columns, omitted: [], identity: key, uniqueKeys, hasOwnTypes: true };
+}
+
+/** Reads from the start until it has `bytes`, or the source has no more for now. Nothing is committed. */
+async function peek(
+  plugin: Plugin,
+  context: PluginContext<SourceSpec, SourceInfo>,
+  bytes: number,
+): Promise<Uint8Array> {
+  const chunks: Buffer[] = [];
+  if (context.checked.columns.length > 0) return Buffer.concat(chunks);
+  const { process, request } = await startPlugin(plugin, context, { warn: () => undefined });
+  const wantsChanges = context.options.envelope === true;
+  const read = { kind: 'read', from: null, isTyped: false, wantsChanges, ...request };
+  const { head } = await process.call(read);
+  const busy = new Set<string | null>(z.object({ splits: z.array(z.string()) }).parse(head).splits);
+  for (let size = 0, isOver = false; size < bytes && !isOver; ) {
+    await process.call({ kind: 'wait' });
+    const { head, data } = await process.call({ kind: 'take', most: Number.MAX_SAFE_INTEGER });
+    const { notices, ended } = taken.parse(head);
+    for (const { split } of notices) {
+      busy.delete(split);
+      isOver ||= split === null || busy.size === 0;
+    }
+    chunks.push(data);
+    size += data.length;
+    isOver ||= ended;
+  }
+  await process.close(CLOSE_MS);
+  return Buffer.concat(chunks);
+}

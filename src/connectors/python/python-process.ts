@@ -1,0 +1,97 @@
+/**
+ * The process of a source or sink that is written in Python: a plug-in, or a function of the job's
+ * file. It turns the exceptions of that code into the errors of a connector.
+ */
+import * as z from 'zod';
+import { type Fault, present, sleep } from '../../core/index.ts';
+import { type FunctionProcess, ProcessEnded } from '../../operator/index.ts';
+import type { ConnectorContext } from '../connector.ts';
+import { failed, fenced, invalid, temporary, unavailable } from '../external/errors.ts';
+
+const answer = z.object({ kind: z.string(), warnings: z.array(z.string()) });
+
+const raised = z.object({
+  class: z.enum(['unavailable', 'temporary', 'invalid', 'fenced', 'failed', 'bug']),
+  reason: z.string(),
+  trace: z.string().default(''),
+  newest: z.number().nullish(),
+});
+
+export type ProcessContext = Pick<
+  ConnectorContext<unknown, unknown>,
+  'url' | 'id' | 'clock' | 'signal'
+>;
+
+export interface ProcessOptions {
+  /** Members of every request. */
+  readonly common?: object;
+  readonly epoch?: number;
+  warn(message: string): Promise<void> | void;
+}
+
+export class PythonProcess {
+  readonly url: string;
+  readonly #context: ProcessContext;
+  readonly #process: FunctionProcess;
+  readonly #options: ProcessOptions;
+
+  constructor(context: ProcessContext, process: FunctionProcess, options: ProcessOptions) {
+    const { url, signal } = context;
+    this.url = url;
+    this.#context = context;
+    this.#process = process;
+    this.#options = options;
+    if (signal.aborted) void process.kill();
+    signal.addEventListener('abort', () => void process.kill(), { once: true });
+  }
+
+  /** One call at a time. @throws CONNECTOR_UNAVAILABLE, CONNECTOR_FAILED, CONNECTOR_INVALID, FENCED */
+  async call(head: object, data?: Buffer): Promise<{ head: unknown; data: Buffer }> {
+    const request = { ...this.#options.common, url: this.url, ...head };
+    const frame = await this.#process.request(request, data).catch((error: unknown) => {
+      if (!(error instanceof ProcessEnded)) throw error;
+      if (error.hadLoaded) throw temporary(this, error.message, { cause: error });
+      throw failed(this, error.message, error);
+    });
+    const { kind, warnings } = answer.parse(frame.head);
+    for (const message of warnings) await this.#options.warn(`${this.url}: ${message}`);
+    if (kind === 'raised') throw this.#faultOf(raised.parse(frame.head));
+    return frame;
+  }
+
+  /** Sends a frame that gets no answer. */
+  send(head: object): void {
+    this.#process.send(head);
+  }
+
+  /**
+   * Gives the source or sink `graceMs` for its last calls, and then kills the process.
+   * @returns what has gone wrong with those calls; null if nothing has
+   */
+  async close(graceMs: number): Promise<string | null> {
+    const process = this.#process;
+    const over = new AbortController();
+    process.send({ kind: 'close' });
+    const late = sleep(this.#context.clock, graceMs, over.signal).then(
+      () => null,
+      () => null, // the process has ended first
+    );
+    const ended = await Promise.race([process.ended, late]);
+    over.abort();
+    await process.kill();
+    if (ended === null) return `it has not returned within ${graceMs / 1000} s`;
+    return ended.code === 0 ? null : `${ended.message}\n${process.trace()}`.trimEnd();
+  }
+
+  #faultOf({ class: kind, reason, trace, newest }: z.output<typeof raised>): Fault {
+    if (kind === 'unavailable') return unavailable(this, reason);
+    if (kind === 'temporary') return temporary(this, reason);
+    if (kind === 'invalid') return invalid(this, reason);
+    if (kind === 'failed') return failed(this, reason);
+    if (kind === 'fenced') {
+      const { epoch = 0 } = this.#options;
+      return fenced(this.#context, { epoch, newest: present(newest, 'Fenced has an epoch') });
+    }
+    return failed(this, `it raised ${reason}; fix it, and run the job again to resume\n${trace}`);
+  }
+}

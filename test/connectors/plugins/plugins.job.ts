@@ -1,0 +1,196 @@
+/** Connectors that are written in Python, in queries, Python jobs and job files. */
+import { isDeepStrictEqual } from 'node:util';
+import test from 'ava';
+import { range, same } from '../../e2e/helpers/place.ts';
+import { oneLine } from '../../helpers/one-line.ts';
+import { until } from '../../helpers/poll.ts';
+import { rainstorm } from '../../helpers/processes.ts';
+import { PluginPlace } from './plugin-place.ts';
+
+const TYPED_ROW = `{'id': 1, 'price': Decimal('123456789012345678.90'), 'ratio': float('inf'), 'day': date(2026, 3, 1),
+    'ts': datetime(2026, 3, 1, 10, 0, 0, 5, timezone.utc), 'raw': b'\\xff\\x00', 'uid': UUID(int=7),
+    'doc': {'a': [1, {'b': 2}, {'c': 'x\\ny'}]}, 'prices': [Decimal('0.10'), None], 'nothing': None}`;
+const TYPED_COLUMNS = `{'id': 'int32', 'price': 'decimal(20,2)', 'ratio': 'double', 'day': 'date', 'ts': 'timestamptz', 'raw': 'binary', 'uid': 'uuid', 'doc': 'json', 'prices': 'list<decimal(5,2)>', 'nothing': 'string'}`;
+const DELIVERED = `{'id': 1, 'price': Decimal('123456789012345678.90'), 'ratio': inf, 'day': datetime.date(2026, 3, 1), 'ts': datetime.datetime(2026, 3, 1, 10, 0, 0, 5, tzinfo=datetime.timezone.utc), 'raw': b'\\xff\\x00', 'uid': UUID('00000000-0000-0000-0000-000000000007'), 'doc': {'a': [1, {'b': 2}, {'c': 'x\\ny'}]}, 'prices': [Decimal('0.10'), None], 'nothing': None}`;
+
+function untilStored(place: PluginPlace, rows: readonly string[]): Promise<true> {
+  return until(() => isDeepStrictEqual(place.stored(), rows), { what: `the rows ${rows}` });
+}
+
+test('declared types reach a sink unchanged, through a query and through a Python job', async (t) => {
+  const place = new PluginPlace(t);
+  const members = `def check(self): return SourceInfo(${TYPED_COLUMNS})
+def read(self, position): yield Records([${TYPED_ROW}], 1)`;
+  place.connector('typed', 'source', members);
+  place.write('job.py', "import rainstorm\nrainstorm.jsonl('typed://').to('store://job.db').run()");
+  await place.done(t, ['sql', "COPY (FROM 'typed://') TO 'store://query.db'"]);
+  await place.done(t, ['run', 'job.py']);
+  for (const file of ['query.db', 'job.db'])
+    t.deepEqual(place.batches(file), [`(1, False, [], [${DELIVERED}], ${TYPED_COLUMNS})`], file);
+});
+
+test('a changing query keeps a table current, through a resume and an edit', async (t) => {
+  const place = new PluginPlace(t);
+  const query = (total: string): string =>
+    `COPY (SELECT city, ${total} AS total FROM 'ledger://shop.db' GROUP BY city) TO 'store://out.db'`;
+  const row = (city: string, total: string): string =>
+    `{"city": "${city}", "total": "Decimal('${total}')"}`;
+  const words = ['run', 'totals.sql', '--follow'];
+  place.write('totals.sql', query('sum(price)'));
+  place.ledger({ id: 1, city: 'Oslo', price: '0.10' }, { id: 2, city: 'Oslo', price: '0.20' });
+  place.ledger({ id: 3, city: 'Rome', price: '5.00' });
+  const first = place.start(words);
+  await untilStored(place, [row('Oslo', '0.30'), row('Rome', '5.00')]);
+  first.interrupt();
+  await first.ended;
+  place.ledger(3, { id: 2, city: 'Bern', price: '0.20' });
+  const second = place.start(words);
+  await untilStored(place, [row('Bern', '0.20'), row('Oslo', '0.10')]);
+  t.regex(place.batches().at(-1) ?? '', /^\(2, False, \[\{'city': 'Rome'\}\]/);
+  place.write('totals.sql', query('sum(2 * price)'));
+  await place.done(t, ['update', 'totals']);
+  await untilStored(place, [row('Bern', '0.40'), row('Oslo', '0.20')]);
+  place.ledger(1);
+  await untilStored(place, [row('Bern', '0.40')]);
+  await place.done(t, ['stop', 'totals']);
+  t.is((await second.ended).code, 0);
+});
+
+test('a query replaces the rows of another job only with --replace-rows', async (t) => {
+  const place = new PluginPlace(t);
+  place.write('in.csv', 'n,city\n1,Oslo\n2,Oslo\n');
+  const count = ['sql', "SELECT count(*) AS n FROM 'in.csv'", '-o', 'store://out.db'];
+  await place.done(t, ['sql', "FROM 'in.csv'", '-o', 'store://out.db', '--columns', 'city']);
+  t.regex((await place.run(count)).stderr, /--replace-rows/);
+  t.deepEqual(place.stored(), ['{"city": "Oslo"}', '{"city": "Oslo"}']);
+  await place.done(t, [...count, '--replace-rows']);
+  t.deepEqual(place.stored(), ['{"n": 2}']);
+});
+
+test('a job file gives a plug-in its options and secrets, which no message shows', async (t) => {
+  const place = new PluginPlace(t);
+  const members = `options = {'size': Option(int, required=True), 'mode': Option(str, 'a', choices=['a', 'b']), 'token': Option(Secret)}
+def check(self):
+    self.context.warn('it got ' + self.context.options['token'])
+    return SourceInfo(stored=2**63 + 1)
+def read(self, position):
+    yield Records([{**self.context.options, 'stored': self.context.stored}], 1)`;
+  place.connector('echo', 'source', members);
+  place.write('token.txt', 'hunter2\n');
+  const job = (options: object): string[] =>
+    place.job({
+      sources: [{ url: 'echo://x', ...options }],
+      stages: [same],
+      sink: { file: 'out.txt', format: 'value' },
+    });
+  const refusals = [
+    [{}, /the option size: it is required/],
+    [{ size: 'big' }, /the option size/],
+    [{ size: 1, mode: 'c' }, /the option mode/],
+    [{ size: 1, sise: 2 }, /sise is not a known option.*did you mean 'size'/],
+    [{ size: 1, token: 'hunter2' }, /a secret must be given by reference/],
+  ] as const;
+  for (const [options, problem] of refusals) {
+    const { code, stderr } = await place.run(job(options));
+    t.regex(oneLine(stderr), problem);
+    t.is(code, 2);
+  }
+  const said = await place.done(t, job({ url: 'echo://x?size=3', token: { file: 'token.txt' } }));
+  t.regex(said, /warning: echo:\/\/x: it got \*\*\*/);
+  t.is(place.text(), '{"size":3,"mode":"a","token":"hunter2","stored":9223372036854775809}\n');
+});
+
+test('a scheme is found by its entry point, and a missing client names its command', async (t) => {
+  const place = new PluginPlace(t);
+  place.write('site/feed-1.dist-info/METADATA', 'Metadata-Version: 2.1\nName: feed\nVersion: 1\n');
+  place.write('site/feed-1.dist-info/entry_points.txt', '[rainstorm.connectors]\nfeed = feeds\n');
+  place.write(
+    'site/feeds.py',
+    `from rainstorm.connectors import *
+class Feed(Source):
+    def guarantee(self): return 'at-most-once'
+    def check(self): import feed_client
+connector = Connector(source=Feed, install='pip install feed-client')`,
+  );
+  const options = { cwd: place.dir, env: { PYTHONPATH: place.path('site') } };
+  const { stderr } = await rainstorm(t, ['sql', "FROM 'feed+tls://x'"], options);
+  t.regex(oneLine(stderr), /needs the Python module feed_client.*pip install feed-client/);
+  const asSink = await rainstorm(t, ['sql', 'FROM range(1)', '-o', 'feed://x'], options);
+  t.regex(asSink.stderr, /the connector for feed has no sink/);
+});
+
+test('each split has its own watermark', async (t) => {
+  const place = new PluginPlace(t);
+  const members = `def splits(self, position): return ['a', 'b']
+def read(self, position):
+    for split in 'ab':
+        for minute in range(10):
+            yield Records([{'at': 1_800_000_000 + 60 * minute}], [split, minute], split)
+        yield SplitEnd(split)
+    while True:
+        yield Idle()`;
+  place.connector('shards', 'source', members);
+  place.write(
+    'job.py',
+    `import rainstorm
+events = rainstorm.jsonl('shards://', follow=True)
+@events.aggregate(time='at', every='1min', late='1s')
+def n(event, count=0): return count + 1
+events.transform(lambda window: window['n'])
+events.to('out.txt').run()`,
+  );
+  const running = place.start(['run', 'job.py']);
+  await place.untilLines(8);
+  await place.done(t, ['stop', 'job']);
+  await running.ended;
+  t.deepEqual(place.lines(), Array(10).fill('2'));
+});
+
+test('a record that a source cannot read, or that a sink refuses without naming it, is a dead letter', async (t) => {
+  const place = new PluginPlace(t);
+  const rows = `[b'{"n":\\n1}', b'\\xff', BadRecord('here', 'x', 'it is odd'), b'{"n":2}', {'n': 3}, {'n': 4}]`;
+  place.connector('mixed', 'source', `def read(self, position): yield Records(${rows}, 1)`);
+  const members = `def write(self, batch):
+    if {'n': 3} in batch.rows:
+        raise RejectedRows('three is refused')
+    print(batch.number, file=open('numbers.txt', 'a'))
+    print(*batch.rows, sep='\\n', file=open('out.txt', 'a'))`;
+  place.connector('picky', 'sink', members);
+  place.write('job.py', "import rainstorm\nrainstorm.jsonl('mixed://').to('picky://').run()");
+  await place.done(t, ['run', 'job.py']);
+  t.deepEqual(place.lines(), ["{'n': 1}", "{'n': 2}", "{'n': 4}"]);
+  const numbers = place.lines('numbers.txt').map(Number);
+  t.deepEqual(numbers, range(1, numbers.length + 1));
+  const { stdout } = await place.run(['dlq', 'ls', 'job', '--json']);
+  for (const reason of [/is not UTF-8/, /it is odd/, /three is refused/]) t.regex(stdout, reason);
+});
+
+test('a sink that has lost its progress fails the job', async (t) => {
+  const place = new PluginPlace(t);
+  place.write('in.jsonl', '{"n":1}\n');
+  const words = ['sql', "FROM 'in.jsonl'", '--follow', '-o', 'store://out.db'];
+  const first = place.start(words);
+  await untilStored(place, ['{"n": 1}']);
+  place.write('in.jsonl', '{"n":1}\n{"n":2}\n');
+  await untilStored(place, ['{"n": 1}', '{"n": 2}']);
+  first.interrupt();
+  await first.ended;
+  place.execute('out.db', 'DELETE FROM progress');
+  const { code, stderr } = await place.run(words);
+  t.regex(oneLine(stderr), /it records batch 0 as the last of this job/);
+  t.is(code, 1);
+});
+
+test('a bounded source that has to start over fails, rather than repeat rows', async (t) => {
+  const place = new PluginPlace(t);
+  const members = `has_changes = True
+def read(self, position):
+    yield Records([Change('truncate'), {'n': 1}], 1)
+    if position is None:
+        raise TemporaryError('the connection was lost')`;
+  place.connector('copy', 'source', members);
+  place.write('job.py', "import rainstorm\nrainstorm.jsonl('copy://').to('out.jsonl').run()");
+  const { code, stderr } = await place.run(['run', 'job.py']);
+  t.regex(oneLine(stderr), /cannot continue where it was interrupted/);
+  t.is(code, 1);
+});
