@@ -11,6 +11,7 @@ import { about, isFault, present, reasonOf } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   type Guarantees,
+  isTable,
   type JobPlan,
   type JobSink,
   type JobSpec,
@@ -21,6 +22,7 @@ import {
   sinkSpecs,
   sinksOf,
   withSinks,
+  writesParts,
 } from '../../job/index.ts';
 import type {
   CheckedContext,
@@ -77,7 +79,7 @@ export function guaranteesOf(spec: JobSpec): Guarantees {
 }
 
 function refuseSinkSettings({ side, endpoint }: BoundSink): void {
-  if (!side.writesFiles && endpoint.spec.format === 'parquet') {
+  if (!writesParts(endpoint.spec) && endpoint.spec.format === 'parquet') {
     throw invalid(
       endpoint,
       'it does not store files, so it cannot take Parquet; use another format',
@@ -91,7 +93,7 @@ function refuseSinkSettings({ side, endpoint }: BoundSink): void {
 
 function refuseFileSettings({ side, endpoint }: BoundSource, job: JobSpec): void {
   const { format, isReadWhole } = endpoint.spec;
-  if (side.sample === undefined && format !== 'lines' && format !== 'json') {
+  if (side.files === undefined && format !== 'lines' && format !== 'json') {
     const remedy = 'read it as JSON or lines, such as with rainstorm.jsonl()';
     throw invalid(endpoint, `its records cannot be read as ${format}; ${remedy}`);
   }
@@ -132,7 +134,7 @@ export async function checkConnectors(
     const fields = await limited(bound, host, async (context) => {
       return spec.dataFormat && bound.side.declare?.({ ...context, checked });
     });
-    const pattern = bound.side.size !== undefined; // only a source of several files has a size
+    const pattern = bound.side.files !== undefined;
     return withChecked({ ...source, ...declared, ...fields, pattern }, checked);
   };
   const checkedSink = async (output: JobSink): Promise<SinkSpec> => {
@@ -164,7 +166,7 @@ export async function checkConnectors(
 export function checkUseOfSources(job: Job): void {
   for (const [index, { connector }] of job.spec.sources.entries()) {
     const bound = boundSource(job, index);
-    bound?.side.checkUse?.({ ...bound.endpoint, checked: connector?.checked }, job, index);
+    bound?.side.table?.checkUse?.({ ...bound.endpoint, checked: connector?.checked }, job, index);
   }
 }
 
@@ -216,7 +218,7 @@ export async function findViews(
     const bound = present(boundSource(job, i), 'only a URL may name a view');
     const known = followed.find((view) => view.path === path);
     const methods = await limited(bound, host, async (context) =>
-      bound.side.view?.(context, known),
+      bound.side.views?.find?.(context, known),
     );
     if (!methods) return [];
     const options = path.slice(bound.endpoint.url.length);
@@ -235,7 +237,7 @@ export async function findViews(
 export async function sinkLogin(output: JobSink, host: ConnectorHost): Promise<Login | null> {
   const bound = boundSink(output);
   if (bound === null) return null;
-  return limited(bound, host, async (context) => bound.side.login?.(context) ?? null);
+  return limited(bound, host, async (context) => bound.side.views?.login(context) ?? null);
 }
 
 /** Repeats the check of an external source. @throws what `checkConnectors` throws */
@@ -290,8 +292,12 @@ export async function sizeOfExternal(
 ): Promise<number | null> {
   const bound = boundSource(job, index);
   if (bound === null) return null;
-  if (bound.side.isTable) return 0;
-  return limited(bound, host, async (context) => (await bound.side.size?.(context, fits)) ?? null);
+  if (isTable(bound.endpoint.spec)) return 0;
+  return limited(
+    bound,
+    host,
+    async (context) => (await bound.side.files?.size(context, fits)) ?? null,
+  );
 }
 
 /** The first file of an external source; null if its records are lines. */
@@ -301,11 +307,11 @@ export async function sampleOf(
   host: ConnectorHost,
 ): Promise<SourceInput | null> {
   const bound = boundSource(job, index);
-  if (bound?.side.sample === undefined) return null;
+  if (bound?.side.files === undefined) return null;
   const stop = new AbortController();
   try {
     return await withPatience(bound.endpoint, host.clock, async (onAnswer) => {
-      return bound.side.sample?.(bound.context({ ...host, onAnswer }, stop.signal)) ?? null;
+      return bound.side.files?.sample(bound.context({ ...host, onAnswer }, stop.signal)) ?? null;
     });
   } catch (error) {
     stop.abort(); // only now, because the caller reads the sample later
@@ -333,7 +339,7 @@ export async function partitionFoldersOf(
 ): Promise<string[]> {
   const bound = boundSource(job, index);
   if (bound === null) return [];
-  return limited(bound, host, async (context) => bound.side.partitionFolders?.(context) ?? []);
+  return limited(bound, host, async (context) => bound.side.files?.partitionFolders(context) ?? []);
 }
 
 /**
@@ -344,8 +350,12 @@ export async function lostRecords(
   host: ConnectorHost,
 ): Promise<string | null> {
   const bound = boundSource(history.plan, history.index);
-  if (bound?.side.lost === undefined) return null;
-  return limited(bound, host, async (context) => bound.side.lost?.(context, history) ?? null);
+  if (bound?.side.backlog?.lost === undefined) return null;
+  return limited(
+    bound,
+    host,
+    async (context) => bound.side.backlog?.lost?.(context, history) ?? null,
+  );
 }
 
 /** The columns that a query gets from the schema of a source; null if it has none in a registry. */
@@ -395,7 +405,7 @@ export async function compareSink(
 export function retainedBy(job: Job): string[] {
   return job.spec.sources.flatMap((_, i) => {
     const bound = boundReader(job, i);
-    return bound?.side.retains?.(named(job, bound)) ?? [];
+    return bound?.side.handover?.retains(named(job, bound)) ?? [];
   });
 }
 
@@ -407,15 +417,15 @@ export function savepointTerms(
 ): SavepointTerms {
   const bound = boundReader(job, index);
   const { at = null }: { readonly at?: SourcePosition | null } = position ?? {};
-  return bound?.side.savepoint?.(named(job, bound), at) ?? {};
+  return bound?.side.handover?.savepoint(named(job, bound), at) ?? {};
 }
 
 /** Why a restored job cannot take over what the saved sources have kept for it; null if it can. */
 export async function handoverProblem(job: Job, host: ConnectorHost): Promise<string | null> {
   for (const index of job.spec.sources.keys()) {
     const bound = boundReader(job, index);
-    if (bound?.side.handoverProblem === undefined) continue;
-    const problem = await limited(bound, host, bound.side.handoverProblem);
+    if (bound?.side.handover?.problem === undefined) continue;
+    const problem = await limited(bound, host, bound.side.handover?.problem);
     if (problem !== null) return problem;
   }
   return null;

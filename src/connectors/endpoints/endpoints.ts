@@ -126,7 +126,9 @@ export function scriptStageOf({ spec: { stages }, stage }: JobSink): number {
 export function isExternal(source: SourceSpec): boolean {
   const side = connectorOf(source)?.source;
   if (source.connector?.kind === PLUGIN_CONNECTOR) return true;
-  return side !== undefined && !side.isDownload?.(side.options.parse(source.connector?.options));
+  return (
+    side !== undefined && !side.downloads?.isWanted(side.options.parse(source.connector?.options))
+  );
 }
 
 /** Whether several tasks can share the records of `source`. */
@@ -140,24 +142,27 @@ export function isDivisible(source: SourceSpec): boolean {
  */
 export function canRebuildFrom(job: Pick<JobPlan, 'id' | 'spec'>, index: number): boolean {
   const source = job.spec.sources[index];
-  return isRepeatable(source) || connectorOf(source)?.source?.canRebuildFrom?.(job, index) === true;
+  return (
+    isRepeatable(source) ||
+    connectorOf(source)?.source?.table?.canRebuildFrom?.(job, index) === true
+  );
 }
 
 /** Whether a new job gets the current rows of `source` instead of its earlier changes. */
 export function startsWithSnapshot(source: SourceSpec): boolean {
-  return connectorOf(source)?.source?.needOfHistory !== undefined;
+  return connectorOf(source)?.source?.table?.needOfHistory !== undefined;
 }
 
 /**
  * Why the job needs the earlier changes of a source that `startsWithSnapshot`; null if it does not.
  */
 export function needOfHistory(job: Pick<JobPlan, 'id' | 'spec'>, index: number): string | null {
-  return connectorOf(job.spec.sources[index])?.source?.needOfHistory?.(job, index) ?? null;
+  return connectorOf(job.spec.sources[index])?.source?.table?.needOfHistory?.(job, index) ?? null;
 }
 
 /** Whether `lostRecords` can tell if a followed source still has what a job has read. */
 export function knowsLosses(source: SourceSpec): boolean {
-  return connectorOf(source)?.source?.lost !== undefined;
+  return connectorOf(source)?.source?.backlog?.lost !== undefined;
 }
 
 /** Whether `source` can be read again from its beginning, with its present content. */
@@ -169,7 +174,8 @@ export function canReread(source: SourceSpec): boolean {
 /** Whether a query can hold its results until it has read what a followed `source` has now. */
 export function canCatchUp(source: SourceSpec): boolean {
   const { follow, reload, connector, readBy } = source;
-  const hasEnd = readBy !== undefined || connectorOf(source)?.source?.hasPresentEnd === true;
+  const hasEnd =
+    readBy !== undefined || connectorOf(source)?.source?.backlog?.hasPresentEnd === true;
   return follow && reload === undefined && (connector === undefined || hasEnd);
 }
 

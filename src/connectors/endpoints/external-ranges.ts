@@ -59,7 +59,7 @@ export class ExternalRanges implements RangeReader {
   async #connected<T>(call: (reader: RangeReader) => Promise<T>): Promise<T> {
     const { side, context } = this.#bound;
     const open = (signal: AbortSignal): Promise<RangeReader> =>
-      present(side.openRanges, 'its source has sent a range')(
+      present(side.backlog?.openRanges, 'its source has sent a range')(
         context(this.#host, signal),
         this.#task,
       );

@@ -244,7 +244,9 @@ export class ExternalSource implements Source {
    */
   get #catchesUpInTransaction(): boolean {
     const { plan, index } = this.#task;
-    return plan.spec.sources[index].isReread === true && this.#bound.side.hasPresentEnd === true;
+    return (
+      plan.spec.sources[index].isReread === true && this.#bound.side.backlog?.hasPresentEnd === true
+    );
   }
 
   get #connected(): Source | null {

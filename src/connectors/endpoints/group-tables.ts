@@ -18,7 +18,7 @@ export function withDatabases(job: Pick<JobPlan, 'id' | 'spec'>): SourceSpec[] {
       const bound = connector?.kind === kind && canShare(job.spec, i) ? boundSource(job, i) : null;
       return bound === null ? [] : { ...bound.endpoint, checked: connector?.checked, i };
     });
-    for (const [at, key] of side?.groups?.(tables).entries() ?? []) {
+    for (const [at, key] of side?.table?.groups?.(tables).entries() ?? []) {
       keys[tables[at].i] = `${kind} ${key}`;
     }
   }

@@ -18,7 +18,7 @@ export async function storeDownload(
   { note, ...host }: ConnectorHost & { readonly note: (text: string) => void },
 ): Promise<Partial<Pick<SourceSpec, 'encoding'>>> {
   const bound = boundSource(job, index);
-  if (bound?.side.isDownload?.(bound.endpoint.options) !== true) return {};
+  if (bound?.side.downloads?.isWanted(bound.endpoint.options) !== true) return {};
   const name = pipedInputFileName(job.id, index);
   // A submission that is repeated after a lost answer may find part of the file.
   await fs.remove(name).catch((error: unknown) => {
@@ -31,7 +31,7 @@ export async function storeDownload(
     writer.append({ seq: ++seq, parts: [piece] });
   try {
     const context = { ...bound.context(host, stop.signal), note };
-    const download = present(await bound.side.download?.(context), 'it can download');
+    const download = present(await bound.side.downloads?.start(context), 'it can download');
     for await (const _ of mapConcurrent(download.chunks, APPENDS, append));
     const encoding = download.encoding();
     return encoding === null ? {} : { encoding };

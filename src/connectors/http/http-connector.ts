@@ -24,8 +24,7 @@ const source: SourceConnector<HttpSourceOptions, null> = {
   options: sourceOptions,
   editableOptions: ['maxBytes', 'cert', 'key', 'token', 'ca', 'timeout'],
   isEndless: ({ listen }) => listen,
-  isDownload: ({ listen }) => !listen,
-  download,
+  downloads: { isWanted: ({ listen }) => !listen, start: download },
   open: (context, task) => Listener.open(context, task),
   guarantee(endpoint) {
     const { options, spec } = endpoint;

@@ -67,14 +67,17 @@ export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedSource> = {
         ),
       ),
     ),
-  hasPresentEnd: true,
   acknowledgements: groupAcknowledgements,
-  lost: (context, history) =>
-    translating(context, () =>
-      withCluster(context, context.checked.cluster, (cluster) =>
-        lostMessages(context, cluster, history),
+  backlog: {
+    hasPresentEnd: true,
+    lost: (context, history) =>
+      translating(context, () =>
+        withCluster(context, context.checked.cluster, (cluster) =>
+          lostMessages(context, cluster, history),
+        ),
       ),
-    ),
+    openRanges: (context, task) => translating(context, () => KafkaRangeReader.open(context, task)),
+  },
   isDivisible: true,
   isPartitioned: (checked) => 'topics' in checked || checked.starts.length > 1,
   peek: (context, bytes) =>
@@ -84,7 +87,6 @@ export const kafkaSource: SourceConnector<KafkaSourceOptions, CheckedSource> = {
       ),
     ),
   open: (context, task) => translating(context, () => KafkaSource.open(context, task)),
-  openRanges: (context, task) => translating(context, () => KafkaRangeReader.open(context, task)),
 };
 
 export const kafkaSink: SinkConnector<KafkaSinkOptions, CheckedSink> = {

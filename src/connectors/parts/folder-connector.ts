@@ -11,7 +11,6 @@ const folderSink: SinkConnector<PartOptions, EarlierParts> = {
   // A local file costs no request, so it is written sooner than an object.
   options: z.strictObject(partOptions('10s')),
   editableOptions: ['roll'],
-  writesFiles: true,
   batch: rollLimits,
 
   guarantee(endpoint) {

@@ -4,6 +4,8 @@
  * `refresh/` and `verify/`.
  */
 
+import type { Handover } from '../capabilities/handover.ts';
+import type { SourceTable } from '../capabilities/tables.ts';
 import type { Connector, SourceConnector } from '../connector.ts';
 import { failed, invalid } from '../external/errors.ts';
 import { parseAddress, quoteTable, tableTarget } from './client/address.ts';
@@ -15,7 +17,7 @@ import { borrow, giveBack } from './client/shared-sessions.ts';
 import { findView } from './refresh/find-view.ts';
 import { serverViewConnector } from './refresh/server-view-connector.ts';
 import { mirrorFacts } from './sink/mirror-table.ts';
-import { postgresSink } from './sink/postgres-sink.ts';
+import { postgresSink, sinkLogin } from './sink/postgres-sink.ts';
 import { checkFollowing } from './source/check-following.ts';
 import { ungrantedColumns } from './source/column-access.ts';
 import { columnMeanings } from './source/column-meanings.ts';
@@ -36,14 +38,43 @@ import { checkTableUse } from './source/view-tables.ts';
 import { pinCommit } from './verify/pinned-commit.ts';
 import { pinTable } from './verify/pinned-table.ts';
 
+const sourceTable: SourceTable<PostgresSourceOptions, FoundTable> = {
+  mirrorFacts: ({ mirror }) => mirror,
+  meanings: ({ meanings }) => meanings,
+  notNull: ({ notNull }) => notNull,
+  checkUse: checkTableUse,
+  canRebuildFrom: needsOnlyCurrentRows,
+  needOfHistory,
+  groups: groupKeys,
+};
+
+const handover: Handover<PostgresSourceOptions, FoundTable> = {
+  retains: (context) => (context.spec.follow ? slotNote(context) : null),
+
+  savepoint(context, position) {
+    const at = position as TablePosition | null;
+    if (at !== null && needsSnapshotFile(at)) {
+      return {
+        problem: `it is still reading the snapshot of ${context.url}; try again after that`,
+      };
+    }
+    if (!context.spec.follow) return {};
+    // The job that restores the savepoint takes over the replication slot at this position.
+    const lsn = at?.kind === 'start' ? at.changes?.lsn : at?.lsn;
+    return { handsOver: { ...handedOverSlot(context), ...(lsn && { position: lsn }) } };
+  },
+
+  problem: handoverProblem,
+};
+
 const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
   options: sourceOptions,
   editableOptions: EDITABLE_OPTIONS,
-  isTable: true,
   target: tableTarget,
   canReread: true,
-  canRebuildFrom: needsOnlyCurrentRows,
-  needOfHistory,
+  table: sourceTable,
+  views: { find: findView, pinCommit },
+  handover,
 
   guarantee(endpoint) {
     parseAddress(endpoint);
@@ -90,18 +121,6 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
   recognize: (context, before) =>
     recognizeDatabase(context, before, { hasProof: (session) => hasSlot(context, session) }),
 
-  view: findView,
-
-  pinCommit,
-
-  checkUse: checkTableUse,
-
-  mirrorFacts: ({ mirror }) => mirror,
-
-  meanings: ({ meanings }) => meanings,
-
-  notNull: ({ notNull }) => notNull,
-
   async declare(context) {
     const connection = await borrow(context);
     return declaredFields(connection, context.checked.oid).finally(() =>
@@ -109,26 +128,7 @@ const source: SourceConnector<PostgresSourceOptions, FoundTable> = {
     );
   },
 
-  groups: groupKeys,
-
   open: (context, task, others = []) => DatabaseSource.open([{ context, task }, ...others]),
-
-  retains: (context) => (context.spec.follow ? slotNote(context) : null),
-
-  savepoint(context, position) {
-    const at = position as TablePosition | null;
-    if (at !== null && needsSnapshotFile(at)) {
-      return {
-        problem: `it is still reading the snapshot of ${context.url}; try again after that`,
-      };
-    }
-    if (!context.spec.follow) return {};
-    // The job that restores the savepoint takes over the replication slot at this position.
-    const lsn = at?.kind === 'start' ? at.changes?.lsn : at?.lsn;
-    return { handsOver: { ...handedOverSlot(context), ...(lsn && { position: lsn }) } };
-  },
-
-  handoverProblem,
 
   async release(context) {
     if (context.spec.follow || context.spec.isRemoved) await releaseSlot(context);
@@ -142,5 +142,5 @@ export const postgresConnector: Connector = {
   identity: postgresIdentity,
   source,
   serverView: serverViewConnector,
-  sink: { ...postgresSink, pinTable },
+  sink: { ...postgresSink, views: { pinTable, login: sinkLogin } },
 };

@@ -31,7 +31,7 @@ export function pluginSource(described: PluginSpec, traits: Traits): PluginSourc
     editableOptions: editableOptions(described),
     isEndless: () => described.isEndless === true,
     guarantee: () => present(described.guarantee, 'a described plug-in has a guarantee'),
-    ...(hasChanges && { isTable: true, mirrorFacts }),
+    ...(hasChanges && { table: { mirrorFacts } }),
     ...(traits.isRepeatable && rereading(plugin, hasChanges)),
 
     async check(context) {
@@ -67,8 +67,8 @@ function rereading(plugin: Plugin, hasChanges: boolean): Partial<PluginSource> {
     canReread: true,
     peek: (context, bytes) => peek(plugin, context, bytes),
     ...(hasChanges
-      ? { canRebuildFrom: needsOnlyCurrentRows, needOfHistory }
-      : { hasPresentEnd: true }),
+      ? { table: { mirrorFacts, canRebuildFrom: needsOnlyCurrentRows, needOfHistory } }
+      : { backlog: { hasPresentEnd: true } }),
   };
 }
 

@@ -20,7 +20,6 @@ const NAME_BYTES = 80;
 export const s3Sink: SinkConnector<S3SinkOptions, Server & EarlierParts> = {
   options: sinkOptions,
   editableOptions: ['roll', 'keyId', 'secret', 'token', 'encryption', 'kmsKey'],
-  writesFiles: true,
   batch: rollLimits,
 
   guarantee(endpoint) {

@@ -2,6 +2,7 @@
 
 import { fault } from '../../core/index.ts';
 import { AWS_SECRET_VARIABLES } from '../aws/credentials.ts';
+import type { SourceFiles } from '../capabilities/files.ts';
 import { withLoggedTypes } from '../commit-logs/logged-columns.ts';
 import type { Connector, SourceConnector } from '../connector.ts';
 import { failed } from '../external/errors.ts';
@@ -29,18 +30,8 @@ import type { S3Object } from './responses.ts';
 /** Pages of 1,000 keys that are listed to find out whether a source is short, and the types of its partitions. */
 const SIZED_PAGES_MAX = 10;
 
-const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
-  options: sourceOptions,
-  isDivisible: true,
-  editableOptions: ['poll', 'keyId', 'secret', 'token'],
-  hasPresentEnd: true,
-  lost: lostObjects,
+const objectFiles: SourceFiles<S3SourceOptions, CheckedSource> = {
   partitionFolders,
-
-  guarantee({ url }) {
-    parseS3Url(url);
-    return 'exactly-once';
-  },
 
   async size(context, fits) {
     const bucket = await Bucket.find(context);
@@ -52,6 +43,38 @@ const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
       if (pages > SIZED_PAGES_MAX || !(await fits(bytes))) return null;
     }
     return bytes > 0 ? bytes : null; // the objects of an Iceberg table are in subfolders
+  },
+
+  async sample(context) {
+    const { server, sample } = context.checked;
+    if (sample === null) return null;
+    const bucket = new Bucket(context, server);
+    const input = new ObjectInput(bucket, sample);
+    return {
+      name: input.name,
+      identity: () => input.identity(),
+      read: (into, offset) => input.read(into, offset),
+      close: async () => bucket.close(),
+    };
+  },
+};
+
+const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
+  options: sourceOptions,
+  isDivisible: true,
+  editableOptions: ['poll', 'keyId', 'secret', 'token'],
+  files: objectFiles,
+  backlog: {
+    hasPresentEnd: true,
+    lost: lostObjects,
+    async openRanges(context, task) {
+      return new FileRangeReader(task, sharedObjects(new Bucket(context, context.checked.server)));
+    },
+  },
+
+  guarantee({ url }) {
+    parseS3Url(url);
+    return 'exactly-once';
   },
 
   async check(context) {
@@ -97,19 +120,6 @@ const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
     return checked;
   },
 
-  async sample(context) {
-    const { server, sample } = context.checked;
-    if (sample === null) return null;
-    const bucket = new Bucket(context, server);
-    const input = new ObjectInput(bucket, sample);
-    return {
-      name: input.name,
-      identity: () => input.identity(),
-      read: (into, offset) => input.read(into, offset),
-      close: async () => bucket.close(),
-    };
-  },
-
   async open(context, task) {
     const list = await ObjectList.open(context, task);
     if (context.spec.splits === undefined) return new ObjectSource(task, list);
@@ -120,10 +130,6 @@ const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
         return list.completeAt;
       },
     });
-  },
-
-  async openRanges(context, task) {
-    return new FileRangeReader(task, sharedObjects(new Bucket(context, context.checked.server)));
   },
 };
 

@@ -41,7 +41,6 @@ interface RowPosition {
 
 export const sqliteSource: SourceConnector<object, { readonly host: string }> = {
   options: z.strictObject({}),
-  isTable: true,
   canReread: true,
 
   guarantee(endpoint) {

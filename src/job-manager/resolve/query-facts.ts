@@ -248,7 +248,7 @@ function declaredFacts(spec: JobSpec, index: number): object {
   const { isLog, hasValues, follow, readBy, reload } = spec.sources[index];
   const checked = connector?.checked;
   const side = checked === undefined ? undefined : boundSource({ id: '', spec }, index)?.side;
-  const table = side?.mirrorFacts?.(checked);
+  const table = side?.table?.mirrorFacts(checked);
   const envelope = connector?.options.envelope === true;
   return {
     connector: connector?.kind,
@@ -262,8 +262,8 @@ function declaredFacts(spec: JobSpec, index: number): object {
     path: pattern === true || (connector === undefined && !isPipe(file)) ? file : undefined,
     identity: table?.identity,
     uniqueKeys: table?.uniqueKeys,
-    meanings: side?.meanings?.(checked),
-    notNull: side?.notNull?.(checked),
+    meanings: side?.table?.meanings?.(checked),
+    notNull: side?.table?.notNull?.(checked),
     partitions,
     database: follow ? readBy : undefined,
     isReloaded: reload !== undefined,

@@ -39,12 +39,12 @@ export function resolveMirror(spec: JobSpec, sink: SinkSpec, input: MirrorInput)
   if (source.file === sink.file) throw refused('it is also the source');
   if (isPipe(sink.file)) throw refused('nothing can be deleted there; write to a file or a URL');
   const bound = boundSource({ id: '', spec }, input.sources[0]);
-  if (bound?.side.mirrorFacts === undefined) {
+  if (bound?.side.table === undefined) {
     if (sink.keyBy.length === 0) throw refused(`${source.file} has no key; name it with key=`);
     return sink;
   }
   const checked = source.connector?.checked;
-  const facts = checked === undefined ? undefined : bound.side.mirrorFacts(checked);
+  const facts = checked === undefined ? undefined : bound.side.table?.mirrorFacts(checked);
   if (facts === undefined) return sink;
   const key = sink.keyBy.length > 0 ? sink.keyBy : (facts.identity ?? source.key ?? []);
   // Without a key, a delete removes one row that equals the whole old row, so no step may change rows.
@@ -105,7 +105,7 @@ export function notesOnMirrors(spec: JobSpec): string[] {
   const mirrors = sinksOf({ id: '', spec }).filter(({ sink }) => sink.apply === true);
   if (mirrors.length === 0) return [];
   const factsOf = (i: number): MirrorFacts | undefined =>
-    boundSource({ id: '', spec }, i)?.side.mirrorFacts?.(spec.sources[i].connector?.checked);
+    boundSource({ id: '', spec }, i)?.side.table?.mirrorFacts(spec.sources[i].connector?.checked);
   const notes: string[] = [];
   for (const output of mirrors) {
     const facts = factsOf(originOf(output).sources[0]);

@@ -108,7 +108,7 @@ export async function resolveSource(
 ): Promise<ResolvedSource> {
   const written = options.spec.sources[index];
   checkFooter(written);
-  if (isExternal(written) && boundSource(options, index)?.side.sample === undefined) {
+  if (isExternal(written) && boundSource(options, index)?.side.files === undefined) {
     const format = options.readsJson ? 'json' : written.format;
     const source = { ...written, format, encoding: 'utf-8', skip: 0 };
     checkFieldOptions(options.spec, source, false);

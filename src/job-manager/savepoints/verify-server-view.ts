@@ -39,7 +39,7 @@ export async function verifyServerView(
   }
 
   const source = present(boundSource(output, reader), 'a view is in a database');
-  const pinView = present(source.side.pinView, 'a source that refreshes views can pin them');
+  const pinView = present(source.side.views?.pinView, 'a source that refreshes views can pin them');
   const ended = new AbortController();
   try {
     const context = source.context(connectorHost(options, output.id), ended.signal);

@@ -101,7 +101,7 @@ function pairOf({ spec }: JobPlan, output: JobSink): Pair | Skipped {
   const skipped = (reason: string) => ({ output, reason });
   const { view: path, columns, again } = output.sink;
   const view = viewsOf(spec.queries).find((known) => known.path === path);
-  if (view === undefined || boundSink(output)?.side.pinTable === undefined)
+  if (view === undefined || boundSink(output)?.side.views === undefined)
     return skipped("it is no PostgreSQL table that holds a followed view, as after FROM 'URL'");
   if (columns.length > 0 || again === 'append')
     return skipped('it has only some columns of its view, or other rows too');
@@ -154,7 +154,7 @@ class Comparison {
   async #compareAtNewCommit(reader: number, pairs: readonly Pair[]): Promise<TableCheck[]> {
     const host = connectorHost(this.#options, this.#plan.id);
     const source = present(boundSource(this.#plan, reader), 'a view is in a database');
-    const pinCommit = present(source.side.pinCommit, 'a source with views can pin a commit');
+    const pinCommit = present(source.side.views?.pinCommit, 'a source with views can pin a commit');
     const ended = new AbortController();
     await this.#until(() => this.#obstacleToStart(pairs));
     try {
@@ -166,7 +166,7 @@ class Comparison {
         const found: PinnedTable[] = [];
         for (const { output } of pairs) {
           const sink = present(boundSink(output), 'a table has a connector');
-          const pinTable = present(sink.side.pinTable, 'only such sinks are paired');
+          const pinTable = present(sink.side.views?.pinTable, 'only such sinks are paired');
           found.push(await pinTable(sink.context(host, ended.signal)));
         }
         return found;

@@ -6,12 +6,7 @@
  * has a remedy.
  */
 
-import {
-  type ConnectorHost,
-  checkConnectors,
-  connectorOf,
-  type TableFindings,
-} from '../../connectors/index.ts';
+import { type ConnectorHost, checkConnectors, type TableFindings } from '../../connectors/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   type EditObstacle,
@@ -24,6 +19,7 @@ import {
   type SinkSpec,
   sinksOf,
   withSinks,
+  writesParts,
 } from '../../job/index.ts';
 import { outputNameOf } from '../resolve/edit-facts.ts';
 
@@ -109,7 +105,7 @@ function columnsOf(output: JobSink, edits: readonly QueryEdit[]): ColumnChanges 
       .flatMap((candidate) => candidate[change])
       .filter((name) => columns.length === 0 || columns.includes(name));
   // Each part of an archive has a schema of its own.
-  const isArchive = connectorOf(output.sink)?.sink?.writesFiles === true;
+  const isArchive = writesParts(output.sink);
   return {
     added: written('added'),
     removed: written('removed'),

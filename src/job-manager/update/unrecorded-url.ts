@@ -46,7 +46,7 @@ function fitsOf(
   edited: SourceSpec,
   { options, hasListedDecimals }: Reading,
 ): [string, Fit][] {
-  const readsFiles = connectorOf(stored)?.source?.sample !== undefined;
+  const readsFiles = connectorOf(stored)?.source?.files !== undefined;
   if (!readsFiles || edited.declaredBy === undefined) return [];
   const wanted = readAs(edited, options, undefined);
   const isTable = stored.format === 'csv' || stored.format === 'tsv';

@@ -84,7 +84,7 @@ test.after.always(() => server.remove());
 async function readTable(t: ExecutionContext, table: string) {
   const { open, context } = await submitSource(t, server, table, { follow: false });
   const fields = await postgresConnector.source?.declare?.(context);
-  const meanings = postgresConnector.source?.meanings?.(context.checked) ?? {};
+  const meanings = postgresConnector.source?.table?.meanings?.(context.checked) ?? {};
   const padded = Object.keys(meanings).filter((name) => meanings[name].kind === 'char');
   const cells = new RegExp(`"(?:${padded.join('|')})":(?:"[^"]*"|\\[[^\\]]*\\])`, 'g');
   const rows = (await (await open()).read(100)).map((row) =>

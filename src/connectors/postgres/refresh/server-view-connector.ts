@@ -33,7 +33,6 @@ const WHILE_MISSING: PlannedRefresh = {
 
 export const serverViewConnector: SourceConnector<PostgresSourceOptions, CheckedView> = {
   options: sourceOptions,
-  isTable: true,
   target: tableTarget,
   guarantee: () => 'exactly-once',
 
@@ -65,7 +64,7 @@ export const serverViewConnector: SourceConnector<PostgresSourceOptions, Checked
 
   declare: async () => PLACEHOLDER_FIELDS,
 
-  pinView,
+  views: { pinView },
 
   open: (context, task, others = []) => RefreshSource.open([{ context, task }, ...others]),
 

@@ -1,7 +1,7 @@
 /** A PostgreSQL table as a sink. `sql/table-destination.ts` has the commit protocol. */
-import { canonicalJson, isUpsert } from '../../../job/index.ts';
+import { canonicalJson, isUpsert, type SinkSpec } from '../../../job/index.ts';
 import { claimTable } from '../../../views/index.ts';
-import type { OpeningSink, SinkConnector } from '../../connector.ts';
+import type { ConnectorContext, OpeningSink, SinkConnector } from '../../connector.ts';
 import { SinkMemory } from '../../sql/sink-memory.ts';
 import { tableContents } from '../../sql/table-contents.ts';
 import {
@@ -12,6 +12,7 @@ import {
 import { openTableGroup } from '../../sql/table-group.ts';
 import { checkTableSink, keyColumns, PROGRESS_TABLE } from '../../sql/table-settings.ts';
 import type { TableSink } from '../../sql/table-writer.ts';
+import type { Login } from '../../view-methods.ts';
 import {
   parseAddress,
   quoteTable,
@@ -65,16 +66,6 @@ export const postgresSink: SinkConnector<SinkOptions, CheckedTarget> = {
 
   recognize: (context, before) =>
     recognizeDatabase(context, before, { hasSign: (session) => hasProgress(context, session) }),
-
-  async login(context) {
-    const connection = await borrow(context);
-    try {
-      const table = await describeTable(connection, parseAddress(context));
-      return { ...(await loginOf(connection)), isUsersTable: !isOwnTable(table) };
-    } finally {
-      giveBack(context, connection);
-    }
-  },
 
   async open(context, writer) {
     const [sink] = await connectTables([{ context, writer }]);
@@ -171,4 +162,14 @@ function targetOf(context: Sink['context'], name: TableName, others: readonly Ta
     portableViewTypes: portableViewTypes && new Map(portableViewTypes),
     kernels: context.kernels,
   };
+}
+
+export async function sinkLogin(context: ConnectorContext<SinkOptions, SinkSpec>): Promise<Login> {
+  const connection = await borrow(context);
+  try {
+    const table = await describeTable(connection, parseAddress(context));
+    return { ...(await loginOf(connection)), isUsersTable: !isOwnTable(table) };
+  } finally {
+    giveBack(context, connection);
+  }
 }
