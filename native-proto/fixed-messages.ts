@@ -198,6 +198,24 @@ export const fixedMessages: ReadonlyArray<readonly [string, Message]> = [
     },
   ],
   [
+    'task-status',
+    {
+      kind: 'task-status',
+      job: JOB,
+      stage: 1,
+      index: 2,
+      epoch: 5,
+      state: 'running',
+      fault: null,
+      counts: { in: 12 },
+      pids: [4321],
+      operator: 'count_by_key.py',
+      logFile: '/var/lib/rainstorm/logs/count-2.log',
+      rate: 1234.5,
+      facts: { watermark: { at: 1_772_366_400_000_000, heldBy: 'orders' }, isMovable: true },
+    },
+  ],
+  [
     'vote-request',
     {
       kind: 'vote-request',

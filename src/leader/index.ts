@@ -9,7 +9,7 @@
  *
  * All of the leader's logic is in `step`, a pure function from a state and an event to the next
  * state and its effects. Each job state has a file in `job-states/`. The leader controls nodes only
- * through messages (`task-start`, `task-routes`, `task-stop`, answered by `task-report`). A node
+ * through messages (`task-start`, `task-routes`, `task-stop`, answered by `task-status`). A node
  * must keep to these rules:
  *
  * 1. It answers `task-start` with a `starting` report at once, before any recovery, because

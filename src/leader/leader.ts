@@ -10,7 +10,7 @@
 import type { ControlLog } from '../control/index.ts';
 import { fault } from '../core/index.ts';
 import { type Attempt, type ClusterFeature, checkControlLog, type JobSpec } from '../job/index.ts';
-import type { TaskReport } from '../wire/index.ts';
+import type { AnyReport } from '../wire/index.ts';
 import { requireFeature } from './capable-nodes.ts';
 import type { Ending } from './causes.ts';
 import { Requests, type StopMode, type SubmitOptions } from './requests.ts';
@@ -81,7 +81,7 @@ export class Leader {
   }
 
   /** Takes a node's report on one attempt of a task. */
-  report(node: string, report: TaskReport): void {
+  report(node: string, report: AnyReport): void {
     this.#driver.feed({ kind: 'report', node, report });
   }
 

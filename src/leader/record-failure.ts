@@ -3,7 +3,7 @@
  * or may lie with its node, the task is rescheduled. Any other failure fails the job.
  */
 import { sinksOf, taskName } from '../job/index.ts';
-import { type TaskReport, wireFaultMessage } from '../wire/index.ts';
+import { type AnyReport, wireFaultMessage } from '../wire/index.ts';
 import {
   addRejection,
   coresOf,
@@ -57,7 +57,7 @@ const NODE_FAULTS: ReadonlySet<string> = new Set([
   'SQL_LIBRARY_UNAVAILABLE',
 ]);
 
-export function recordFailure(job: JobTurn, attempt: AttemptRecord, { fault }: TaskReport): void {
+export function recordFailure(job: JobTurn, attempt: AttemptRecord, { fault }: AnyReport): void {
   if (fault?.code === 'FENCED') {
     reschedule(job, attempt, 'fenced');
     return;
@@ -114,7 +114,7 @@ export function recordFailure(job: JobTurn, attempt: AttemptRecord, { fault }: T
 }
 
 /** Names the host of a cluster job's SQLite database, if the attempt has failed on another one. */
-function databaseElsewhere(job: JobTurn, fault: TaskReport['fault']): string | null {
+function databaseElsewhere(job: JobTurn, fault: AnyReport['fault']): string | null {
   if (fault?.code !== 'DATABASE_ELSEWHERE' || job.plan.spec.names !== 'hydfs') return null;
   const { path, host, here } = fault.parameters;
   return host === here ? null : `the SQLite database ${path} needs a running node on ${host}`;

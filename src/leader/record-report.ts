@@ -6,15 +6,7 @@
  * until the leader releases it with `letGo`.
  */
 import { stageSpecOf } from '../job/index.ts';
-import {
-  PREPARED,
-  splitLag,
-  splitMovable,
-  splitViewRefreshes,
-  splitWatermark,
-  type TaskReport,
-  taskStateFromWire,
-} from '../wire/index.ts';
+import { type AnyReport, contentsOf, PREPARED, taskStateFromWire } from '../wire/index.ts';
 import { rejectionsOf, removeRejections } from './eligible-nodes.ts';
 import { measure } from './gauge.ts';
 import { type JobTurn, jobTurn } from './job-turn.ts';
@@ -42,7 +34,7 @@ const PHASES: ReadonlySet<string> = new Set<AttemptPhase>([
   'finished',
 ]);
 
-export function recordReport(turn: Turn, node: string, report: TaskReport): void {
+export function recordReport(turn: Turn, node: string, report: AnyReport): void {
   const job = jobTurn(turn, report.job);
   if (job !== null && report.state === PREPARED) return recordPrepared(job, node, report);
   const attempt = job?.attempt(report);
@@ -59,7 +51,7 @@ export function recordReport(turn: Turn, node: string, report: TaskReport): void
 function recordPhase(
   job: JobTurn,
   attempt: AttemptRecord,
-  report: TaskReport,
+  report: AnyReport,
   reported: AttemptPhase,
 ): void {
   const phase = attempt.phase === 'finished' ? attempt.phase : reported;
@@ -82,15 +74,9 @@ function isPhase(state: string): state is AttemptPhase {
 }
 
 /** Stores the figures of `report` in the gauge, which is changed in place. Returns the counts. */
-function updateGauge(
-  { gauge }: AttemptRecord,
-  report: TaskReport,
-  at: number,
-): TaskReport['counts'] {
-  const { counts: withLag, watermark } = splitWatermark(report.counts);
-  const { counts: withMovable, lag } = splitLag(withLag);
-  const { counts: withViews, isMovable } = splitMovable(withMovable);
-  const { counts, views } = splitViewRefreshes(withViews);
+function updateGauge({ gauge }: AttemptRecord, report: AnyReport, at: number): AnyReport['counts'] {
+  const { counts, facts } = contentsOf(report);
+  const { watermark = null, lag = null, isMovable = false, views = [] } = facts;
   // Until an attempt has recovered, its counts are zero, so keep the previous ones.
   const isCounted =
     RECOVERED_STATES.has(taskStateFromWire(report.state)) ||
@@ -114,7 +100,7 @@ function updateGauge(
 }
 
 /** Updates `attempt` from `report`. Returns the same object if only its gauge has changed. */
-function withReport(attempt: AttemptRecord, report: TaskReport, at: number): AttemptRecord {
+function withReport(attempt: AttemptRecord, report: AnyReport, at: number): AttemptRecord {
   const { pids, operator, logFile } = report;
   const counts = updateGauge(attempt, report, at);
   const completedSlots = completedSlotsIn(counts);
@@ -130,7 +116,7 @@ function withReport(attempt: AttemptRecord, report: TaskReport, at: number): Att
 }
 
 /** `slots2: 3` says that version 3 of the slots of stage 2 is in force. */
-function completedSlotsIn(counts: TaskReport['counts']): Map<number, number> {
+function completedSlotsIn(counts: AnyReport['counts']): Map<number, number> {
   const versions = Object.entries(counts).filter(([name]) => name.startsWith('slots'));
   return new Map(versions.map(([name, version]) => [Number(name.slice('slots'.length)), version]));
 }

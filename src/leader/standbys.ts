@@ -11,7 +11,7 @@
  */
 import { taskKey } from '../control/index.ts';
 import { STANDBY_FEATURE, storedSpec, supportsAll } from '../job/index.ts';
-import type { TaskReport } from '../wire/index.ts';
+import type { AnyReport } from '../wire/index.ts';
 import { targetsFor } from './eligible-nodes.ts';
 import type { JobTurn, TaskPlace } from './job-turn.ts';
 import type { AttemptRecord, StandbyRecord } from './state.ts';
@@ -43,7 +43,7 @@ export function prepareMove(
   return true;
 }
 
-export function recordPrepared(job: JobTurn, node: string, report: TaskReport): void {
+export function recordPrepared(job: JobTurn, node: string, report: AnyReport): void {
   const standby = standbyOf(job, report);
   if (standby?.node !== node || standby.epoch !== report.epoch) return;
   store(job, { ...standby, isPrepared: true });

@@ -8,6 +8,7 @@
  *   N4  A local node starts no job by itself: jobs that a crash interrupted rest until the same
  *       command comes again. A job whose run is still alive continues (`guests/README.md`).
  */
+
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, unlink } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
@@ -72,6 +73,7 @@ import {
   TcpTransport,
   type Transport,
 } from '../transport/index.ts';
+import { isReport } from '../wire/index.ts';
 import { Continuations, Worker } from '../worker/index.ts';
 import { AllTasks } from './hosting/all-tasks.ts';
 import { serveFiles } from './hosting/file-wire.ts';
@@ -378,7 +380,7 @@ async function joinLeader(
   const connection = await transport.connect(node.address);
   connection.serve({
     message: (message) => {
-      if (message.kind === 'task-report') leader.report(node.node, message);
+      if (isReport(message)) leader.report(node.node, message);
     },
     closed: (reason) => {
       if (reason !== null) log.warn('a node was lost', { reason: reason.message });

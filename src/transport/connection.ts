@@ -33,6 +33,8 @@ export interface Connection {
   /** Node id of the peer. */
   readonly peer: string;
   readonly remote: Peer;
+  /** The protocol version that both sides speak. */
+  readonly version: number;
   /**
    * Queues `message`; after the end of the connection it is dropped. Blocks are handed on, not
    * copied: they must not change any more.

@@ -85,11 +85,12 @@ abstract class Handshake implements CarrierEvents {
     this.#finish(reason);
   }
 
-  protected agree({ node, term }: Hello | Welcome, role: 'node' | 'client'): void {
+  protected agree({ node, term }: Hello | Welcome, role: 'node' | 'client', version: number): void {
     const { identity, clock, limits } = this.options;
     const link = new Link({
       carrier: this.carrier,
       remote: { node, role, term },
+      version,
       self: identity.node,
       clock,
       limits,
@@ -133,7 +134,7 @@ export class Answering extends Handshake {
     } else {
       const { node } = identity;
       this.carrier.send({ kind: 'welcome', version, node, term: identity.term() });
-      this.agree(hello, hello.role);
+      this.agree(hello, hello.role, version);
     }
   }
 
@@ -173,7 +174,7 @@ export class Calling extends Handshake {
 
   #welcomed(welcome: Welcome): void {
     const versions = [welcome.version, welcome.version] as const;
-    if (commonVersion(versions) !== null) this.agree(welcome, 'node');
+    if (commonVersion(versions) !== null) this.agree(welcome, 'node', welcome.version);
     else this.refuse(versionFault(welcome.node, versions, this.options.identity.node));
   }
 }

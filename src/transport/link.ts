@@ -12,7 +12,13 @@
  *   L5  A peer that does not read costs at most `queueBytesMax`, then its connection.
  */
 import { assert, type Clock, Fault, fault } from '../core/index.ts';
-import { fromWireFault, type Goodbye, type Message, toWireFault } from '../wire/index.ts';
+import {
+  fromWireFault,
+  type Goodbye,
+  type Message,
+  PROTOCOL_VERSIONS,
+  toWireFault,
+} from '../wire/index.ts';
 import type { Connection, ConnectionHandler, Peer } from './connection.ts';
 import { Keepalive } from './keepalive.ts';
 import type { TransportLimits } from './limits.ts';
@@ -60,6 +66,8 @@ const edges = {
 export interface LinkOptions {
   readonly carrier: Carrier;
   readonly remote: Peer;
+  /** Default: the newest. */
+  readonly version?: number;
   /** Node id of this side. */
   readonly self: string;
   readonly clock: Clock;
@@ -67,6 +75,7 @@ export interface LinkOptions {
 }
 
 export class Link implements Connection, CarrierEvents {
+  readonly version: number;
   readonly remote: Peer;
   readonly #carrier: Carrier;
   readonly #self: string;
@@ -78,6 +87,7 @@ export class Link implements Connection, CarrierEvents {
 
   constructor(options: LinkOptions) {
     this.remote = options.remote;
+    this.version = options.version ?? PROTOCOL_VERSIONS[1];
     this.#carrier = options.carrier;
     this.#self = options.self;
     this.#clock = options.clock;

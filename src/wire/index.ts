@@ -14,6 +14,7 @@
  */
 export { decodeCbor, encodeCbor } from './cbor.ts';
 export { decodeMessage, encodeMessage } from './codec.ts';
+export { type AnyReport, contentsOf, isReport, reportForVersion } from './counted-facts.ts';
 export { fromWireFault, toWireFault, wireFaultMessage, withReleases } from './faults.ts';
 export type { WireFault } from './fields.ts';
 export { FrameParser } from './frame-parser.ts';
@@ -68,15 +69,20 @@ export type { TaskReport } from './messages/task-report.ts';
 export type { TaskRoutes } from './messages/task-routes.ts';
 export type { TaskSlots } from './messages/task-slots.ts';
 export type { TaskStart } from './messages/task-start.ts';
+export type { TaskStatus } from './messages/task-status.ts';
 export type { TaskStop } from './messages/task-stop.ts';
 export type { TimeoutNow } from './messages/timeout-now.ts';
 export type { Vote } from './messages/vote.ts';
 export type { VoteRequest } from './messages/vote-request.ts';
 export type { Welcome } from './messages/welcome.ts';
-export { splitWatermark, type TaskWatermark, withWatermark } from './reported-watermark.ts';
 export { scanCbor } from './scan.ts';
-export { splitLag, type TaskLag, withLag } from './task-lag.ts';
-export { splitMovable, withMovable } from './task-movable.ts';
+export {
+  briefRefresh,
+  type TaskFacts,
+  type TaskLag,
+  type TaskWatermark,
+  type ViewRefresh,
+} from './task-facts.ts';
 export {
   type StopMode,
   stopModeFromWire,
@@ -84,4 +90,3 @@ export {
   taskStateFromWire,
   taskStateToWire,
 } from './task-words.ts';
-export { splitViewRefreshes, type ViewRefresh, withViewRefreshes } from './view-refreshes.ts';

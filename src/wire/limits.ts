@@ -31,8 +31,9 @@ export const ITEMS_MAX = 65_536;
  * `channel-caught-up`: only nodes that can read a job with `isReread` are sent it, and those speak it.
  * Version 5 has `channel-range` and its reply, for nodes with the feature `source-ranges`.
  * Version 6 has `task-prepare`, for nodes with the feature `standbys`.
+ * Version 7 has `task-status`, which a node sends to a leader that has negotiated it.
  */
-export const PROTOCOL_VERSIONS: readonly [number, number] = [1, 6];
+export const PROTOCOL_VERSIONS: readonly [number, number] = [1, 7];
 
 assert(HANDSHAKE_FRAME_BYTES_MAX < CONTROL_FRAME_BYTES_MAX, 'a stranger gets less than a peer');
 assert(CONTROL_FRAME_BYTES_MAX < DATA_FRAME_BYTES_MAX, 'blocks are the largest payload');

@@ -1,14 +1,14 @@
 /** Describes an attempt: to the leader in reports, and to the user in its diagnostic log. */
 import { type Logger, truncate } from '../core/index.ts';
 import { type Attempt, type JobPlan, taskName } from '../job/index.ts';
-import type { TaskReport } from '../wire/index.ts';
+import type { Connection } from '../transport/index.ts';
 import {
+  briefRefresh,
+  reportForVersion,
+  type TaskFacts,
+  type TaskStatus,
   taskStateToWire,
   toWireFault,
-  withLag,
-  withMovable,
-  withViewRefreshes,
-  withWatermark,
 } from '../wire/index.ts';
 import type { TaskCounts } from './counts.ts';
 import { hasEnded, type Running } from './running.ts';
@@ -22,25 +22,35 @@ export function reportOf(
   { attempt, task, rates, outage }: Running,
   counts: TaskCounts,
   logFile: string,
-): TaskReport {
+): TaskStatus {
   const problem = hasEnded(task) ? task.fault : outage;
-  const figures = withViewRefreshes({ ...counts }, task.views);
   const { job, stage, index, epoch } = attempt;
-  const declared = withMovable(figures, task.isMovable === true && !hasEnded(task));
+  const { watermark, lag, views } = task;
+  const facts: TaskFacts = {
+    ...(watermark && { watermark }),
+    ...(lag && { lag }),
+    ...(task.isMovable === true && !hasEnded(task) && { isMovable: true }),
+    ...(views && { views: views.map(briefRefresh) }),
+  };
   return {
-    kind: 'task-report',
+    kind: 'task-status',
     job,
     stage,
     index,
     epoch,
     state: taskStateToWire(task.state),
     fault: problem === null ? null : toWireFault(problem),
-    counts: withWatermark(withLag(declared, task.lag), task.watermark ?? null),
+    counts: { ...counts },
     pids: [...task.pids()],
     operator: truncate(task.operator, OPERATOR_CHARS_MAX),
     logFile,
     rate: rates.in,
+    facts,
   };
+}
+
+export function sendReport(leader: Connection | null, status: TaskStatus): void {
+  leader?.send(reportForVersion(status, leader.version));
 }
 
 export function openDiagnostics(

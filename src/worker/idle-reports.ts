@@ -2,7 +2,7 @@
  * Thins out the periodic reports of an attempt that only waits. Encoding and handling them is most
  * of an idle job's cost.
  */
-import type { TaskReport } from '../wire/index.ts';
+import type { TaskStatus } from '../wire/index.ts';
 
 /** The leader measures shares of time over a second, so it needs every fourth report even then. */
 const SKIPPED_MAX = 3;
@@ -12,7 +12,7 @@ export class IdleReports {
   #skipped = 0;
 
   /** Whether to send `report`. @param isPeriodic false for the report of an event, which is always sent */
-  admits(report: TaskReport, isPeriodic: boolean): boolean {
+  admits(report: TaskStatus, isPeriodic: boolean): boolean {
     // The time spent waiting always grows, so it is left out of the comparison.
     const content = JSON.stringify({ ...report, counts: { ...report.counts, waiting: 0 } });
     if (isPeriodic && content === this.#lastSent && this.#skipped < SKIPPED_MAX) {

@@ -56,7 +56,7 @@ import type {
   TaskStop,
 } from '../wire/index.ts';
 import { PREPARED, stopModeFromWire, type TaskWatermark } from '../wire/index.ts';
-import { openDiagnostics, reportOf } from './attempt-reports.ts';
+import { openDiagnostics, reportOf, sendReport } from './attempt-reports.ts';
 import { ChannelHub, type Consumer, isChannelMessage } from './channels/channel-hub.ts';
 import type { ChannelPort } from './channels/output-port.ts';
 import { Peers } from './channels/peers.ts';
@@ -303,7 +303,7 @@ export class Worker {
     this.#prepared.add(order, running);
     void running.task.prepare?.().then(() => {
       if (!this.#prepared.has(running)) return;
-      this.#leader?.send({ ...reportOf(running, running.task.counts, ''), state: PREPARED });
+      sendReport(this.#leader, { ...reportOf(running, running.task.counts, ''), state: PREPARED });
     });
   }
 
@@ -486,6 +486,6 @@ export class Worker {
   #sendReport(running: Running, counts: TaskCounts, { isPeriodic }: { isPeriodic: boolean }): void {
     if (this.#awaitsDiskCheck(running)) return;
     const report = reportOf(running, counts, this.#options.taskLogPath(running.attempt));
-    if (running.idleReports.admits(report, isPeriodic)) this.#leader?.send(report);
+    if (running.idleReports.admits(report, isPeriodic)) sendReport(this.#leader, report);
   }
 }

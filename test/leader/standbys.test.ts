@@ -1,7 +1,7 @@
 /** When the leader prepares a move, completes it, and cancels it. */
 import test from 'ava';
 import { STANDBY_FEATURE, supportedFeatures } from '../../src/job/index.ts';
-import { PREPARED, withMovable } from '../../src/wire/index.ts';
+import { PREPARED } from '../../src/wire/index.ts';
 import { Fleet } from './helpers/fleet.ts';
 import { specOf } from './helpers/specs.ts';
 
@@ -11,7 +11,7 @@ const LONG_MS = 60_000;
 function fleetOf(tasks: number, features?: readonly string[]): Fleet {
   const fleet = new Fleet();
   fleet.preparesAtOnce = false;
-  fleet.answer = (_, { stage }) => ({ counts: withMovable({ stateBytes: 1000 * stage }, true) });
+  fleet.answer = (_, { stage }) => ({ counts: { stateBytes: 1000 * stage, '@movable': 1 } });
   fleet.join('a');
   fleet.submit(specOf(1, [tasks]));
   const facts = { node: 'b', address: 'b', cores: 2, version: features && { features } };

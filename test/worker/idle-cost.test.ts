@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import test from 'ava';
-import type { TaskReport } from '../../src/wire/index.ts';
+import type { TaskStatus } from '../../src/wire/index.ts';
 import { BacklogLooks } from '../../src/worker/delivery/backlog-looks.ts';
 import { IdleReports } from '../../src/worker/idle-reports.ts';
 import { ManualClock } from '../leader/helpers/manual-clock.ts';
@@ -10,8 +10,8 @@ test('an attempt that only waits sends every fourth periodic report, and any new
   let waiting = 0;
   const admits = (records: number, isPeriodic = true): boolean => {
     waiting += 250;
-    const report: Partial<TaskReport> = { counts: { in: records, waiting } };
-    return reports.admits(report as TaskReport, isPeriodic);
+    const report: Partial<TaskStatus> = { counts: { in: records, waiting } };
+    return reports.admits(report as TaskStatus, isPeriodic);
   };
   const admitted = [1, 1, 1, 1, 1, 1, 2, 2].map((records) => admits(records));
   t.deepEqual(admitted, [true, false, false, false, true, false, true, false]);

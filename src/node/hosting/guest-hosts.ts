@@ -6,6 +6,7 @@
  * 3. The homes of an earlier owner stay homes for as long as they live, even before they have connected.
  * 4. The owner checks a guest's job in the guest's environment. The guest loads the Python files.
  */
+
 import type { Socket } from 'node:net';
 import {
   type GuestFacts,
@@ -29,6 +30,7 @@ import { isResting, type JobView, type Leader } from '../../leader/index.ts';
 import { type Inspector, inspectElsewhere, type OperatorCommand } from '../../operator/index.ts';
 import type { DataDir } from '../../storage/index.ts';
 import { type Connection, type Receiver, RpcClient } from '../../transport/index.ts';
+import { isReport } from '../../wire/index.ts';
 import { clearGuest, type GuestName, guestNode, guestOf, watchPresence } from './presence.ts';
 
 export interface GuestHostOptions {
@@ -142,7 +144,7 @@ export class GuestHosts {
     };
     const reports: Receiver = {
       receive: (message) => {
-        if (message.kind !== 'task-report' || guest === null) return false;
+        if (!isReport(message) || guest === null) return false;
         leader.report(guestNode(guest).node, message);
         return true;
       },

@@ -45,6 +45,7 @@ import { taskReport } from './task-report.ts';
 import { taskRoutes } from './task-routes.ts';
 import { taskSlots } from './task-slots.ts';
 import { taskStart } from './task-start.ts';
+import { taskStatus } from './task-status.ts';
 import { taskStop } from './task-stop.ts';
 import { timeoutNow } from './timeout-now.ts';
 import { vote } from './vote.ts';
@@ -86,6 +87,7 @@ export const definitions = [
   taskStop,
   taskReport,
   taskPrepare,
+  taskStatus,
   voteRequest,
   vote,
   logAppend,

@@ -3,7 +3,7 @@ import { anything, epoch, name, u16, u53 } from '../fields.ts';
 
 /**
  * The leader intends to start an attempt on this node, which should load the task's state meanwhile. The node answers
- * with a `task-report` in the state `prepared`.
+ * with a report in the state `prepared`.
  *
  * ```cddl
  * task-prepare = {

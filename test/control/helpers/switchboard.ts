@@ -46,6 +46,7 @@ function switched(connection: Connection, open: () => boolean, sent: () => void)
   return {
     peer: connection.peer,
     remote: connection.remote,
+    version: connection.version,
     get queuedBytes() {
       return connection.queuedBytes;
     },

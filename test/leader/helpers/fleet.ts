@@ -3,7 +3,7 @@ import { apply, emptyState } from '../../../src/control/index.ts';
 import { type Effect, initialState, step, viewJob } from '../../../src/leader/index.ts';
 import { BALANCE_MS } from '../../../src/leader/rebalance.ts';
 import { viewTasks } from '../../../src/leader/views.ts';
-import { PREPARED, type TaskReport, type TaskStart, withMovable } from '../../../src/wire/index.ts';
+import { PREPARED, type TaskReport, type TaskStart } from '../../../src/wire/index.ts';
 
 /** Much longer than in a real cluster, to keep long simulations cheap. */
 const REPORT_MS = 10_000;
@@ -11,7 +11,7 @@ const REPORT_MS = 10_000;
 const USUAL = {
   state: 'running',
   fault: null,
-  counts: withMovable({}, true),
+  counts: { '@movable': 1 },
   pids: [],
   operator: '',
   logFile: '',
@@ -115,7 +115,7 @@ export class Fleet {
     const { node, stage, index, epoch } = attempt;
     const { busy = 0, stateBytes = 0 } = this.usage(attempt, this.#now);
     const working = (counts.working ?? 0) + busy * ms;
-    const figures = withMovable({ working, stateBytes }, true);
+    const figures = { working, stateBytes, '@movable': 1 };
     const report = { ...USUAL, job, stage, index, epoch, counts: figures };
     this.feed({ kind: 'report', node, report });
   }

@@ -4,6 +4,8 @@ A `Binding` is stored as compressed JSON, which earlier releases must be able to
 inside a schema or a plan, but ignore one at the top. So the fields of each `Schema` are spread over three places:
 
     {"schemas": [<the original fields>], "guesses": [<later fields>], "plain": [<one of the newest fields>], ...}
+
+Anything new belongs in `facts`, a map that is stored at the top and whose unknown members are kept.
 """
 
 from __future__ import annotations
@@ -125,6 +127,8 @@ class Binding:
         correctable: How many of the revisions just before this one can take its plan at any time (`corrections.py`).
         corrected_by: The later revision whose plan this one has taken in that way, or 0.
         converted: The encoded binding for the last schema file, if the task converts its state to that.
+        facts: JSON values by name. A node of release 1.0.0 or earlier ignores them, and drops them if it converts the
+            state, so a fact that the results depend on also needs a feature (src/job/features.ts).
     """
 
     schemas: list[Schema]
@@ -143,6 +147,7 @@ class Binding:
     converted: str = ''
     lineage: Lineage = field(default_factory=Lineage)
     unaddressed: str = ''
+    facts: Mapping[str, Any] = field(default_factory=dict)
 
     @property
     def table_names(self) -> list[str]:
@@ -252,7 +257,7 @@ class Binding:
             data['duckdb'] = self.plan.version
             _set_version(data, FIRST_VERSION)
         # These are stored only if set.
-        for name in (*_EDIT_MEMBERS, 'origin', 'handover', 'edition', 'lineage', 'unaddressed'):
+        for name in (*_EDIT_MEMBERS, 'origin', 'handover', 'edition', 'lineage', 'unaddressed', 'facts'):
             if not data[name]:
                 del data[name]
         data.update((name, values) for name, values in separate.items() if any(values))
@@ -267,7 +272,7 @@ class Binding:
         if 'duckdb' in data:
             _set_version(data, data['duckdb'])
         schemas = _decode_schemas(data)
-        optional = ('untyped', 'unaddressed', 'generation', 'sinks', *_EDIT_MEMBERS)
+        optional = ('untyped', 'unaddressed', 'generation', 'sinks', 'facts', *_EDIT_MEMBERS)
         others = {name: data[name] for name in optional if name in data}
         if 'guesses' not in data and not data['plan']:
             others['sinks'] = {}  # the release without `guesses` gave changes; see `keeps_rows`
