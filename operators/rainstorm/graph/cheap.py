@@ -76,7 +76,7 @@ def _is_generated(method: Any) -> bool:
 
 def _is_cheap_function(fn: FunctionType, seen: set[int]) -> bool:
     names: set[str] = set()
-    for code in _codes_in(fn.__code__):
+    for code in codes_in(fn.__code__):
         steps = list(get_instructions(code))
         if 'sleep' in code.co_names or _has_while(steps) or any(step.opname == 'IMPORT_NAME' for step in steps):
             return False
@@ -120,8 +120,8 @@ def _has_while(steps: list[Instruction]) -> bool:
     )
 
 
-def _codes_in(code: CodeType) -> Iterator[CodeType]:
+def codes_in(code: CodeType) -> Iterator[CodeType]:
     yield code
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
-            yield from _codes_in(constant)
+            yield from codes_in(constant)

@@ -2,7 +2,7 @@
 
 views     What is the graph, given that these PostgreSQL sources are views?
 sources   What is the graph, given that these sources have several files or partitions?
-inspect   Which steps keep state in their own variables?
+inspect   Which steps keep state in their own variables, and which may?
 measure   Do files of these sizes count as a short input?
 plan      Into which parts, or stages, is the graph cut?
 keys      Which fields of a sink's results hold the key that chooses their task?
@@ -69,9 +69,11 @@ class Planning:
 
     def on_inspect(self, _: Head, __: bytes) -> None:
         from .._memory import memory_of
+        from ..graph.readers import doubts_by_source
 
         found = ((step, memory_of(step.fn, step.kind == 'aggregate')) for step in self.graph.user_steps())
-        self.connection.write('inspected', changes=[[step.name, variable] for step, variable in found if variable])
+        changes = [[step.name, variable] for step, variable in found if variable]
+        self.connection.write('inspected', changes=changes, doubts=doubts_by_source(self.graph))
 
     def on_measure(self, head: Head, _: bytes) -> None:
         self.connection.write('measured', short=is_short(head['sizes']))

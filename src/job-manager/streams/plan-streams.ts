@@ -23,7 +23,7 @@ import { expandStreams, type StreamPlan, singlePartPlan } from './expand-streams
 import { hasMirror, limitTasks, ownStateOf, statelessUpserting } from './limit-tasks.ts';
 import { type OrderedSinks, orderedSinksOf, storedOrderedSinks } from './ordered-sinks.ts';
 import { canHaveTasks, hasFixedTasks, isParallel } from './part-settings.ts';
-import { bundledSources, type ReaderChoice, withSeveralReaders } from './several-readers.ts';
+import { bundledSources, doubtAbout, type ReaderChoice, withSeveralReaders } from './several-readers.ts';
 import {
   checkStageInputs,
   queriedAs,
@@ -232,8 +232,9 @@ async function planOf(
     : [];
   const order = orderedSinks.length > 0 ? { orderedSinks } : {};
   const isRelayed = canHaveTasks(stage, written) && mayRelay(stage, stream, facts);
-  const relayedSources = isRelayed ? timedInputs(stream, inputs, facts) : [];
-  const relays = relayedSources.length > 0 ? { relayedSources } : {};
+  const timed = isRelayed ? timedInputs(stream, inputs, facts) : [];
+  const doubt = facts.readers === 'allowed' ? doubtAbout(stream, timed) : null;
+  const relays = timed.length > 0 && doubt === null ? { relayedSources: timed } : {};
   const queryParts = facts.queryParts?.get(stage.name);
   const cuts = { ...relays, ...perFile, ...order, ...(queryParts && { queryParts }) };
   const request = { parallel: true, splitSources, ...cuts };
@@ -247,7 +248,14 @@ async function planOf(
     views: stream.views,
   });
   const isReplicated = parts.some(({ mode }) => mode === 'replicated');
-  return { stream, request: { ...request, ...(isReplicated && { replicated: true }) }, parts };
+  return {
+    stream,
+    request: { ...request, ...(isReplicated && { replicated: true }) },
+    parts: parts.map((part) => {
+      const readsAlone = part.mode === 'serial' && part.sources.some((name) => timed.includes(name));
+      return readsAlone && doubt !== null ? { ...part, reason: doubt } : part;
+    }),
+  };
 }
 
 /** Whether the readers of a stage may feed its clocks. A stored job keeps its plan. */

@@ -13,7 +13,7 @@ import {
   supportsAll,
   type VersionedNode,
 } from '../../job/index.ts';
-import type { DescribedJob } from './describe-job.ts';
+import type { DescribedJob, InspectedStream } from './describe-job.ts';
 import { canHaveTasks } from './part-settings.ts';
 
 /** For a new job, whether its cluster allows several readers. For a stored one, the sources that have them. */
@@ -38,15 +38,35 @@ export function withSeveralReaders(spec: JobSpec, job: Written, choice: ReaderCh
     if (part?.mode !== 'ordered') return stage;
     const hadOneReader = typeof choice === 'object' && !choice.includes(sourcesOf(part)[0]);
     if (hadOneReader) return stage;
+    const mayKeepState = choice === 'allowed' && stage.processes === 1;
     const obstacle =
       choice === 'older-nodes'
         ? 'some nodes run an earlier release'
-        : (obstacleInFile(job, part) ?? obstacleInInput(spec, part) ?? obstacleAfter(spec, part));
+        : (obstacleInFile(job, part) ??
+          obstacleInInput(spec, part) ??
+          obstacleAfter(spec, part) ??
+          (mayKeepState ? obstacleInSteps(job, part) : null));
     if (obstacle !== null) return { ...stage, part: { ...part, reason: obstacle } };
     const { tasks, tasksMax } = job.written.stages[placeOfFile(job, part)];
     const processes = Math.ceil(stage.processes / tasks);
     return { ...stage, tasks, tasksMax, processes, part: { ...part, bundled: true } };
   });
+}
+
+/**
+ * Why the first steps of some Python sources may need one process, as a clause; null if they do not. A single process
+ * recovers state that turns up in its own variables, and several readers could only fail the job.
+ */
+export function doubtAbout({ doubts = {} }: InspectedStream, sources: readonly string[]): string | null {
+  const source = sources.find((name) => Object.hasOwn(doubts, name));
+  if (source === undefined) return null;
+  const [step, variable] = doubts[source];
+  return `${step} may change ${variable}; if no result depends on such a change, wrap it in rainstorm.unwatched()`;
+}
+
+function obstacleInSteps(job: Written, part: StagePart): string | null {
+  const stream = present(job.streams[placeOfFile(job, part)], 'a part belongs to a Python file');
+  return doubtAbout(stream, part.inputs.map(({ source }) => source));
 }
 
 function obstacleInFile(job: Written, part: StagePart): string | null {

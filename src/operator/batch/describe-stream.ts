@@ -25,7 +25,7 @@ import { OperatorProcess, type ProcessOptions } from '../operator-process.ts';
 import type { OperatorCommand } from '../types.ts';
 import type { PlannedPart, StreamDescription } from './description.ts';
 import { frameHead } from './frames.ts';
-import { type LoadedStream, loadStream, type SuspectedState } from './loaded-stream.ts';
+import { type Inspection, type LoadedStream, loadStream } from './loaded-stream.ts';
 import type { ProcessMessage } from './messages.ts';
 
 /** How long a process waits for a task (D1). */
@@ -100,8 +100,8 @@ type StreamRequest = Question | ({ readonly kind: 'describe' } & Describing);
 export type Inspector = (request: StreamRequest, data: Uint8Array) => Promise<unknown>;
 
 type Described = StreamDescription &
-  FollowedViews & {
-    readonly suspected: SuspectedState;
+  FollowedViews &
+  Inspection & {
     /** See `OperatorProcess.startedAt`. */
     readonly startedAt?: number;
   };
@@ -155,10 +155,10 @@ export async function describeStream(
     takeDescribed(command, described) ?? takeAhead(command) ?? loadStream(command, clock);
   const description = await started.description;
   if (inspects) started.process.write(frameHead({ kind: 'inspect' }));
-  const suspected = inspects ? await started.inspected : [];
+  const inspection = inspects ? await started.inspected : { suspected: [] };
   keepWaiting(command, started, clock);
   described?.set(commandKey(command), command);
-  return { ...description, suspected, startedAt: started.process.startedAt };
+  return { ...description, ...inspection, startedAt: started.process.startedAt };
 }
 
 /**

@@ -27,8 +27,15 @@ const LOAD_MS_MAX = 120_000;
 /** The kinds of message that answer a question. */
 const ANSWER_KINDS = ['described', 'planned', 'measured', 'keyed', 'compiled'];
 
-/** Steps, each with a variable that its source appears to change. */
-export type SuspectedState = readonly (readonly [step: string, variable: string])[];
+type Change = readonly [step: string, variable: string];
+
+/** What the code of a file shows about state in its own variables. */
+export interface Inspection {
+  /** Steps, each with a variable that its source appears to change. */
+  readonly suspected: readonly Change[];
+  /** By source, a step before a key and a variable that it may change. */
+  readonly doubts?: Readonly<Record<string, Change>>;
+}
 
 export interface LoadedStream {
   readonly process: OperatorProcess;
@@ -36,7 +43,7 @@ export interface LoadedStream {
   readonly output: readonly Buffer[];
   readonly description: Promise<StreamDescription>;
   /** Resolves with its answer to an `inspect` frame. */
-  readonly inspected: Promise<SuspectedState>;
+  readonly inspected: Promise<Inspection>;
   /** Sends a question and resolves with the answer. One request at a time. */
   ask(question: { readonly kind: string }, data: Buffer): Promise<ProcessMessage>;
   /** Kills the process: at first if it does not load in time, and later if no task takes it. */
@@ -49,7 +56,7 @@ export function loadStream(
   groupsFile?: string,
 ): LoadedStream {
   const described = Promise.withResolvers<StreamDescription>();
-  const inspected = Promise.withResolvers<SuspectedState>();
+  const inspected = Promise.withResolvers<Inspection>();
   inspected.promise.catch(() => {}); // most callers never ask
   let asked: PromiseWithResolvers<ProcessMessage> | null = null;
   const frames = new FrameReader();
@@ -59,7 +66,7 @@ export function loadStream(
     if (message.kind === 'stream') described.resolve(message);
     if (message.kind === 'refused')
       described.reject(refusedGraph(operatorName(command), message.reason));
-    if (message.kind === 'inspected') inspected.resolve(message.changes);
+    if (message.kind === 'inspected') inspected.resolve({ suspected: message.changes, doubts: message.doubts });
     if (ANSWER_KINDS.includes(message.kind)) asked?.resolve(message);
   };
   const fail = (exit: Pick<Exit, 'code' | 'how'>): void => {

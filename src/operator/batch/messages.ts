@@ -104,10 +104,12 @@ const results = z.object({
   state: count.default(0),
 });
 
-/** Steps, each with a variable that its source appears to change. */
 const inspected = z.object({
   kind: z.literal('inspected'),
+  /** Steps, each with a variable that its source appears to change. */
   changes: z.array(z.tuple([text, text])),
+  /** By source, a step before a key and a variable that it may change. */
+  doubts: z.record(text, z.tuple([text, text])).default({}),
 });
 
 /** One chunk of a snapshot of the state. A message without data ends the snapshot. */

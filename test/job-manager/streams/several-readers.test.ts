@@ -50,13 +50,13 @@ const stream = {
   }),
 };
 
-function planned(choice: ReaderChoice, { files = ['trips'], settings = 'tasks: 3' } = {}): JobSpec {
+function planned(choice: ReaderChoice, { files = ['trips'], settings = 'tasks: 3', doubts = {} } = {}): JobSpec {
   const sources = JSON.stringify(files.map((file) => ({ file })));
   const text = `{ sources: ${sources}, stages: [{ name: a, type: transform, run: a.py, ${settings} }], sink: { file: out } }`;
   const written = parseJobFile(text, '/jobs/job.yaml', '/jobs', () => true);
   const request = { parallel: true, splitSources: [] };
   const spec = expandStreams(written, [{ stream, request, parts }]);
-  return { ...spec, stages: withSeveralReaders(spec, { written, streams: [stream] }, choice) };
+  return { ...spec, stages: withSeveralReaders(spec, { written, streams: [{ ...stream, doubts }] }, choice) };
 }
 
 function readingOf({ stages: [{ tasks, tasksMax, processes, part }] }: JobSpec): string {
@@ -96,4 +96,12 @@ test('a part that keeps a single reader says why', (t) => {
     /^1 of .* not a file, folder, bucket or topic/,
   );
   t.regex(reasonOf({ settings: 'processes: 4' }), /^1 of 0 .* has one task/);
+});
+
+test('a sole process whose steps may change a variable stays alone, unless its job is stored', (t) => {
+  const doubts = { trips: ['parse', 'seen'] };
+  const growing = { settings: 'tasksMax: 4', doubts };
+  t.regex(readingOf(planned('allowed', growing)), /^1 of 0 tasks, 1 each; parse may change seen;/);
+  t.is(readingOf(planned([0], growing)), '1 of 4 tasks, 1 each; ');
+  t.is(readingOf(planned('allowed', { doubts })), '3 of 0 tasks, 1 each; ');
 });
