@@ -74,9 +74,17 @@ function areDistinctIndexes(numbers: readonly number[], stores: readonly string[
 
 export const stateSchema = z.enum(jobStates as [JobState, ...JobState[]]);
 
-/** Why a job has failed or was cancelled, as a code (`leader/causes.ts`). */
+/** Why a job has failed, was cancelled or is paused, as a code (`leader/causes.ts`). */
 export const causeSchema = z.strictObject({
-  kind: z.enum(['savepoint', 'replaced', 'started-over', 'discarded', 'task-failed', 'job-failed']),
+  kind: z.enum([
+    'savepoint',
+    'replaced',
+    'started-over',
+    'discarded',
+    'task-failed',
+    'job-failed',
+    'paused',
+  ]),
   /** The beginning of the id of the version that has replaced it. */
   by: id.optional(),
   /** The number of the source whose task has failed. */

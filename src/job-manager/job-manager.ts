@@ -53,6 +53,7 @@ import { jobAwaitingTypes, withStoredStageName } from './inspect/earlier-job.ts'
 import type { JobOperators } from './package/operators.ts';
 import { connectorHost, releaseJob } from './resolve/external-systems.ts';
 import { completeResults } from './results/open-results.ts';
+import { beginResuming, resumePaused } from './resume/paused-jobs.ts';
 import { LetterRetry } from './retry/letter-retry.ts';
 import { KnownJobs } from './runs/known-jobs.ts';
 import { withUploadedSavepoint } from './savepoints/restore.ts';
@@ -110,6 +111,11 @@ export class JobManager implements JobService {
     return this.#versions.begin();
   }
 
+  /** Resumes the jobs that an earlier leader had paused, until the returned function is called. */
+  resumePaused(): () => void {
+    return beginResuming(this.#parts, (work) => this.#inTurn(work));
+  }
+
   get #parts() {
     return { ...this.#options, known: this.#known, letters: this.#letters };
   }
@@ -148,6 +154,7 @@ export class JobManager implements JobService {
   savepoint(job: string, isFinal: boolean): Promise<TakenSavepoint> {
     return this.#inTurn(async () => {
       await confirmLeadership(this.#options);
+      await resumePaused(this.#parts); // a savepoint leaves a suspended job suspended
       await this.#versions.settle();
       const isSwitching = async (id: string): Promise<boolean> =>
         (await switchingVersion(this.#options.fs, this.#known, id)) !== null;

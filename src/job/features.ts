@@ -54,6 +54,7 @@ const CLUSTER_FEATURES = [
   'file-replacement',
   'job-versions',
   'job-causes',
+  'job-pauses',
   'edits-from-now',
   'edited-graphs',
 ] as const;

@@ -7,7 +7,7 @@
  * 2. A leader of an earlier release does not check that. If it gave a task to a node that ignores
  *    fields of the job, the output may be wrong already, so the job fails.
  */
-import type { ControlLog } from '../control/index.ts';
+import type { ControlLog, JobCause } from '../control/index.ts';
 import { fault } from '../core/index.ts';
 import {
   type ClusterFeature,
@@ -63,9 +63,11 @@ export function canRescale({ turn }: JobTurn): boolean {
 export function mayStoreCauses(
   { links, control }: LeaderState,
   { members }: Pick<ControlLog, 'members'>,
+  cause: JobCause | undefined,
 ): boolean {
   if (members === undefined) return true; // only this process reads a local log
-  const capable = [...links.values()].filter((node) => supportsAll(node, ['job-causes']));
+  const feature = cause?.kind === 'paused' ? 'job-pauses' : 'job-causes';
+  const capable = [...links.values()].filter((node) => supportsAll(node, [feature]));
   const addresses = new Set(capable.map(({ address }) => address));
   return [...control.nodes.values(), ...members].every(({ address }) => addresses.has(address));
 }

@@ -28,6 +28,16 @@ export const AT_SAVEPOINT: Ending = {
   cause: { kind: 'savepoint' },
 };
 
+/** The leader has suspended the job of a cluster for a moment. If it is lost, the next one resumes the job. */
+export const PAUSED: Ending = {
+  reason: 'paused for a moment',
+  cause: { kind: 'paused' },
+};
+
+export function isPaused(job: EndedJob | undefined): boolean {
+  return job !== undefined && jobCause(job)?.kind === 'paused';
+}
+
 /** A version is discarded, because a rebuild or `--restart` takes the place of its job. */
 export const STARTED_OVER: Ending = {
   reason: 'its job was started over',

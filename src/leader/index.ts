@@ -30,6 +30,7 @@ export {
   type EndedJob,
   type Ending,
   endedAtSavepoint,
+  isPaused,
   jobCause,
   replacedBy,
   STARTED_OVER,

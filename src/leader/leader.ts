@@ -12,7 +12,7 @@ import { fault } from '../core/index.ts';
 import { type Attempt, type ClusterFeature, checkControlLog, type JobSpec } from '../job/index.ts';
 import type { AnyReport } from '../wire/index.ts';
 import { requireFeature } from './capable-nodes.ts';
-import type { Ending } from './causes.ts';
+import { type Ending, PAUSED } from './causes.ts';
 import { Requests, type StopMode, type SubmitOptions } from './requests.ts';
 import type { NodeFacts } from './state.ts';
 import { type LeaderOptions, type NodeLink, StepDriver } from './step-driver.ts';
@@ -149,12 +149,15 @@ export class Leader {
   }
 
   /**
-   * Suspends a job while `work` runs, and resumes it. Watchers do not see the suspension.
+   * Suspends a job while `work` runs, and resumes it. Watchers do not see the suspension. If this
+   * leader is lost meanwhile, the job `isPaused` for the next one.
    * @throws Fault JOB_UNKNOWN, JOB_STATE_REFUSED; whatever `work` throws
    */
   whileResting<T>(job: string, work: () => Promise<T>): Promise<T> {
     return this.#watchers.hiding(job, async () => {
-      await this.#requests.suspend(job);
+      // A local job belongs to its command, and rests once that has died.
+      const isInCluster = this.#driver.state.runs.get(job)?.plan.spec.names === 'hydfs';
+      await this.#requests.suspend(job, isInCluster ? PAUSED : undefined);
       try {
         return await work();
       } finally {

@@ -117,10 +117,10 @@ export class Requests {
     if (state === 'failed') await this.#move(job, 'cancelled', 'cancelled', ending);
   }
 
-  async suspend(job: string): Promise<JobView> {
+  async suspend(job: string, ending?: Ending): Promise<JobView> {
     const { state } = this.#recordOf(job);
     if (state !== 'suspending' && !isResting(state)) {
-      await this.#move(job, 'suspending', 'suspended');
+      await this.#move(job, 'suspending', 'suspended', ending);
     }
     return this.#options.whenResting(job);
   }

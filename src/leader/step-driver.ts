@@ -259,7 +259,8 @@ export class StepDriver {
 
   /** Removes the `cause` from a command if a node of an earlier release might reject it. */
   decodable(command: Command): Command {
-    if (command.kind !== 'job-state' || mayStoreCauses(this.#state, this.#control)) return command;
+    if (command.kind !== 'job-state' || mayStoreCauses(this.#state, this.#control, command.cause))
+      return command;
     const { cause: _, ...withoutCause } = command;
     return withoutCause;
   }

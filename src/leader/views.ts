@@ -24,7 +24,7 @@ import {
   tasksOf,
 } from '../job/index.ts';
 import { taskStateToWire } from '../wire/index.ts';
-import { jobCause } from './causes.ts';
+import { isPaused, jobCause } from './causes.ts';
 import { sumCounts, taskCounts } from './counts.ts';
 import { type Gauge, meanShares } from './gauge.ts';
 import type { JobTurn } from './job-turn.ts';
@@ -64,9 +64,12 @@ export function viewJob(state: LeaderState, id: string): JobView | null {
   const record = state.control.jobs.get(id);
   if (record === undefined) return null;
   const run = state.runs.get(id);
-  const { job, name, reason, fingerprint, submittedAt, startedAt, endedAt } = record;
+  const { job, name, fingerprint, submittedAt, startedAt, endedAt } = record;
   const stages = run === undefined ? [] : viewStages(state, record, run);
-  const cause = jobCause(record);
+  // A pause is the leader's own affair, and earlier clients do not know its cause.
+  const { reason, cause } = isPaused(record)
+    ? { reason: null, cause: null }
+    : { ...record, cause: jobCause(record) };
   const isActive = run !== undefined && !isResting(record.state);
   return {
     job,

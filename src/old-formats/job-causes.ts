@@ -1,6 +1,6 @@
 /**
  * Releases up to fcae8d84 stored why a job ended only as a message. These are their exact words, so none may change.
- * A leader also stores only the message while its cluster has such a node.
+ * A leader also stores only the message while its cluster has a node that does not know the cause.
  */
 import type { JobCause } from '../control/index.ts';
 
@@ -9,17 +9,18 @@ const ONLY_FAILED = 'nothing got through: ';
 /** `job/stage[index]: ` */
 const FAILED_TASK = /^[\w.-]+\/(.+?)\[(\d+)\]: /;
 
-const CANCELLATIONS = new Map<string, JobCause['kind']>([
+const KINDS = new Map<string, JobCause['kind']>([
   ['stopped at a savepoint', 'savepoint'],
   ['its job was started over', 'started-over'],
   ['the job was edited again', 'discarded'],
   ['its job was removed', 'discarded'],
   ['its job was stopped', 'discarded'],
   ['its job has ended', 'discarded'],
+  ['paused for a moment', 'paused'],
 ]);
 
 export function causeInReason(reason: string): JobCause {
-  const kind = CANCELLATIONS.get(reason);
+  const kind = KINDS.get(reason);
   if (kind !== undefined) return { kind };
   const by = REPLACED.exec(reason)?.[1];
   if (by !== undefined) return { kind: 'replaced', by };

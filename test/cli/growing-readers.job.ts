@@ -83,16 +83,19 @@ test.serial('a reader with hidden state keeps all records when its stage is scal
   t.regex(await node.ask('verify orders'), /no violation|PROVED/);
 });
 
-test.serial('a step that may change a variable keeps one reader, and may change it later', async (t) => {
-  const { node, send } = await startGrowing(t, HIDDEN_STATE, 'plain\n');
-  await send('plain\n'.repeat(PORTION) + 'note\n'.repeat(PORTION));
-  const rows = await node.rows<{ notes: number }>('rows.jsonl', 2 * PORTION + 1);
-  t.deepEqual(
-    rows.slice(PORTION).map(({ notes }) => notes),
-    range(0, PORTION + 1),
-  );
-  t.regex(await node.ask('plan orders.yaml'), /read-lines: parse may change remember; if/);
-});
+test.serial(
+  'a step that may change a variable keeps one reader, and may change it later',
+  async (t) => {
+    const { node, send } = await startGrowing(t, HIDDEN_STATE, 'plain\n');
+    await send('plain\n'.repeat(PORTION) + 'note\n'.repeat(PORTION));
+    const rows = await node.rows<{ notes: number }>('rows.jsonl', 2 * PORTION + 1);
+    t.deepEqual(
+      rows.slice(PORTION).map(({ notes }) => notes),
+      range(0, PORTION + 1),
+    );
+    t.regex(await node.ask('plan orders.yaml'), /read-lines: parse may change remember; if/);
+  },
+);
 
 const WINDOWS = `import rainstorm
 
@@ -115,15 +118,21 @@ lines.to('rows.jsonl')
 rainstorm.run()
 `;
 
-test.serial('such a step before windows keeps one process, whatever the number of tasks', async (t) => {
-  t.timeout(600_000);
-  const node = new LoneNode(t);
-  await node.start();
-  node.write('windows.py', WINDOWS);
-  node.write('portion.txt', `${range(0, 2 * PORTION).join('\n')}\n`);
-  await node.ask('fs create lines/0.txt ./portion.txt');
-  t.regex(await node.ask('plan windows.py --tasks 2'), /read-lines: parse may change remember; if/);
-  await node.ask('run windows.py --tasks 2');
-  const [{ total }] = await node.rows<{ total: number }>('rows.jsonl', 1);
-  t.is(total, (PORTION * (PORTION + 1)) / 2);
-});
+test.serial(
+  'such a step before windows keeps one process, whatever the number of tasks',
+  async (t) => {
+    t.timeout(600_000);
+    const node = new LoneNode(t);
+    await node.start();
+    node.write('windows.py', WINDOWS);
+    node.write('portion.txt', `${range(0, 2 * PORTION).join('\n')}\n`);
+    await node.ask('fs create lines/0.txt ./portion.txt');
+    t.regex(
+      await node.ask('plan windows.py --tasks 2'),
+      /read-lines: parse may change remember; if/,
+    );
+    await node.ask('run windows.py --tasks 2');
+    const [{ total }] = await node.rows<{ total: number }>('rows.jsonl', 1);
+    t.is(total, (PORTION * (PORTION + 1)) / 2);
+  },
+);

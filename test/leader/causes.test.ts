@@ -2,22 +2,26 @@ import test, { type ExecutionContext } from 'ava';
 import { restore, snapshot } from '../../src/control/snapshot.ts';
 import { supportedFeatures } from '../../src/job/index.ts';
 import { awaitedTypes, hasOvertakenRequest } from '../../src/job-manager/runs/awaited-types.ts';
-import { AT_SAVEPOINT, endedAtSavepoint, wasReplaced } from '../../src/leader/index.ts';
+import { AT_SAVEPOINT, endedAtSavepoint, isPaused, wasReplaced } from '../../src/leader/index.ts';
 import { Cluster } from './helpers/cluster.ts';
 import { specOf } from './helpers/specs.ts';
 
 const CURRENT = [...supportedFeatures()];
 const EARLIER = CURRENT.filter((feature) => feature !== 'job-causes');
 
-/** Stops a job at a savepoint, with one connected node at a:1 and a log that `voters` replicate. */
-async function stopped(t: ExecutionContext, features: string[], voters: string[]) {
+/** Starts a job, with one connected node at a:1 and a log that `voters` replicate. */
+async function started(t: ExecutionContext, features: string[], voters: string[]) {
   const cluster = await Cluster.open();
   t.teardown(() => cluster.close());
   const { leader, control } = cluster;
   Object.assign(control, { members: voters.map((address) => ({ address })) });
   const version = { release: 'any', features };
   leader.nodeConnected({ node: 'a#1', address: 'a:1', cores: 1, version }, { send() {} });
-  const job = await leader.submit(specOf(1, [1]));
+  return { leader, control, job: await leader.submit({ ...specOf(1, [1]), names: 'hydfs' }) };
+}
+
+async function stopped(t: ExecutionContext, features: string[], voters: string[]) {
+  const { leader, control, job } = await started(t, features, voters);
   await leader.stop(job, 'now', AT_SAVEPOINT);
   const view = await leader.whenEnded(job);
   return { view, stored: restore(snapshot(control.state)).jobs.get(job)?.cause };
@@ -37,6 +41,20 @@ test('beside an older node only the reason is stored, and the view still has the
 
 test('no cause is stored while a voter of an unknown release is down', async (t) => {
   t.is((await stopped(t, CURRENT, ['a:1', 'b:1'])).stored, null);
+});
+
+test('a pause is stored as a cause only if every node knows it, and no view shows it', async (t) => {
+  const withoutPauses = CURRENT.filter((feature) => feature !== 'job-pauses');
+  for (const features of [CURRENT, withoutPauses]) {
+    const { leader, control, job } = await started(t, features, ['a:1']);
+    await leader.whileResting(job, async () => {
+      const record = control.state.jobs.get(job);
+      t.true(isPaused(record));
+      t.deepEqual(record?.cause, features === CURRENT ? { kind: 'paused' } : null);
+      t.like(leader.job(job), { reason: null, cause: undefined });
+    });
+    t.false(isPaused(control.state.jobs.get(job)));
+  }
 });
 
 test('a stored cause counts, whatever its reason says', (t) => {

@@ -318,7 +318,7 @@ class SavepointWriter {
       );
       notes.push(...problems.map((problem) => `warning: ${problem}`));
     }
-    // On a cluster, only a leader that was lost during a pause (6) or an earlier savepoint leaves a job suspended.
+    // On a cluster, a job is suspended only if it had failed, or an earlier release has left it so.
     if (plan.spec.names === 'hydfs' && this.#record.state === 'suspended')
       notes.push('warning: the job is suspended; repeat its `rainstorm run` command to resume it');
     const open = await this.#options.letters.countOpen(plan.id);

@@ -23,7 +23,12 @@ import { expandStreams, type StreamPlan, singlePartPlan } from './expand-streams
 import { hasMirror, limitTasks, ownStateOf, statelessUpserting } from './limit-tasks.ts';
 import { type OrderedSinks, orderedSinksOf, storedOrderedSinks } from './ordered-sinks.ts';
 import { canHaveTasks, hasFixedTasks, isParallel } from './part-settings.ts';
-import { bundledSources, doubtAbout, type ReaderChoice, withSeveralReaders } from './several-readers.ts';
+import {
+  bundledSources,
+  doubtAbout,
+  type ReaderChoice,
+  withSeveralReaders,
+} from './several-readers.ts';
 import {
   checkStageInputs,
   queriedAs,
@@ -252,7 +257,8 @@ async function planOf(
     stream,
     request: { ...request, ...(isReplicated && { replicated: true }) },
     parts: parts.map((part) => {
-      const readsAlone = part.mode === 'serial' && part.sources.some((name) => timed.includes(name));
+      const readsAlone =
+        part.mode === 'serial' && part.sources.some((name) => timed.includes(name));
       return readsAlone && doubt !== null ? { ...part, reason: doubt } : part;
     }),
   };

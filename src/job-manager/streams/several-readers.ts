@@ -57,7 +57,10 @@ export function withSeveralReaders(spec: JobSpec, job: Written, choice: ReaderCh
  * Why the first steps of some Python sources may need one process, as a clause; null if they do not. A single process
  * recovers state that turns up in its own variables, and several readers could only fail the job.
  */
-export function doubtAbout({ doubts = {} }: InspectedStream, sources: readonly string[]): string | null {
+export function doubtAbout(
+  { doubts = {} }: InspectedStream,
+  sources: readonly string[],
+): string | null {
   const source = sources.find((name) => Object.hasOwn(doubts, name));
   if (source === undefined) return null;
   const [step, variable] = doubts[source];
@@ -66,7 +69,10 @@ export function doubtAbout({ doubts = {} }: InspectedStream, sources: readonly s
 
 function obstacleInSteps(job: Written, part: StagePart): string | null {
   const stream = present(job.streams[placeOfFile(job, part)], 'a part belongs to a Python file');
-  return doubtAbout(stream, part.inputs.map(({ source }) => source));
+  return doubtAbout(
+    stream,
+    part.inputs.map(({ source }) => source),
+  );
 }
 
 function obstacleInFile(job: Written, part: StagePart): string | null {

@@ -1,3 +1,4 @@
+import { isPaused, PAUSED } from '../causes.ts';
 import { failWithoutResults } from '../only-failed.ts';
 import { allAtRest, isFarFromRest, pauseTasks, recordFinished, stopAll } from '../tasks.ts';
 import type { JobBehaviour } from './behaviour.ts';
@@ -14,6 +15,6 @@ export const suspending: JobBehaviour = {
     if (!isFarFromRest(turn) && !allAtRest(turn)) return pauseTasks(turn);
     if (allAtRest(turn) && failWithoutResults(turn)) return;
     stopAll(turn);
-    turn.moveTo('suspended');
+    turn.moveTo('suspended', isPaused(turn.record) ? PAUSED : undefined);
   },
 };

@@ -298,7 +298,12 @@ export class JobParts {
       (job) => this.#publisher?.failure(job) ?? null,
     );
     this.#jobsOf.set(leader, jobs);
-    return all.keepVersions();
+    const endResuming = all.resumePaused();
+    const endKeeping = all.keepVersions();
+    return () => {
+      endResuming();
+      return endKeeping();
+    };
   }
 
   /** Requests to the leader, which are answered only while this node leads the jobs (P2). */

@@ -66,7 +66,8 @@ export function loadStream(
     if (message.kind === 'stream') described.resolve(message);
     if (message.kind === 'refused')
       described.reject(refusedGraph(operatorName(command), message.reason));
-    if (message.kind === 'inspected') inspected.resolve({ suspected: message.changes, doubts: message.doubts });
+    if (message.kind === 'inspected')
+      inspected.resolve({ suspected: message.changes, doubts: message.doubts });
     if (ANSWER_KINDS.includes(message.kind)) asked?.resolve(message);
   };
   const fail = (exit: Pick<Exit, 'code' | 'how'>): void => {

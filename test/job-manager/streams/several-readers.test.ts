@@ -50,13 +50,19 @@ const stream = {
   }),
 };
 
-function planned(choice: ReaderChoice, { files = ['trips'], settings = 'tasks: 3', doubts = {} } = {}): JobSpec {
+function planned(
+  choice: ReaderChoice,
+  { files = ['trips'], settings = 'tasks: 3', doubts = {} } = {},
+): JobSpec {
   const sources = JSON.stringify(files.map((file) => ({ file })));
   const text = `{ sources: ${sources}, stages: [{ name: a, type: transform, run: a.py, ${settings} }], sink: { file: out } }`;
   const written = parseJobFile(text, '/jobs/job.yaml', '/jobs', () => true);
   const request = { parallel: true, splitSources: [] };
   const spec = expandStreams(written, [{ stream, request, parts }]);
-  return { ...spec, stages: withSeveralReaders(spec, { written, streams: [{ ...stream, doubts }] }, choice) };
+  return {
+    ...spec,
+    stages: withSeveralReaders(spec, { written, streams: [{ ...stream, doubts }] }, choice),
+  };
 }
 
 function readingOf({ stages: [{ tasks, tasksMax, processes, part }] }: JobSpec): string {
