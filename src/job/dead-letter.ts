@@ -53,6 +53,8 @@ export interface Resend {
   readonly line?: string | undefined;
   /** An opaque line that retries only what failed. */
   readonly payload?: string | undefined;
+  /** In a stage with several readers, its order among the letters of the others. */
+  readonly rank?: number | undefined;
   /** The field types of a result that a sink rejected. */
   readonly types?: string | undefined;
   /** For a source with `typed=True`: what its block declared about the value. */

@@ -6,7 +6,7 @@
  *   for (const stage of topologicalOrder(plan)) start(tasksOf(plan, stage));   // sources first
  */
 
-export { bundledStageOf, isBundled, relaysSlots } from './bundled-stages.ts';
+export { bundledStageOf, isBundled, relaysSlots, sourcesSharingReaders } from './bundled-stages.ts';
 export { canonicalJson } from './canonical-json.ts';
 export { clusterName, clusterSpec } from './cluster-spec.ts';
 export {
@@ -166,6 +166,7 @@ export {
 } from './job-file.ts';
 export {
   acknowledgementFileName,
+  bundleCountFileName,
   cleanedFileName,
   deadLettersFileName,
   deliveryFileName,
@@ -393,6 +394,7 @@ export {
   makeRetry,
   type NumberedLetter,
   type RetryEntry,
+  type RetryPlace,
   readRetries,
   rejectingSink,
   stageNamed,

@@ -38,6 +38,11 @@ export function readerClaimFileName(job: string, stage: number): string {
   return `jobs/${job}/reader-claim-${stage}`;
 }
 
+/** How many bundles a source has made in all, for the next source of its readers. */
+export function bundleCountFileName(job: string, source: number): string {
+  return `jobs/${job}/bundle-count-${source}`;
+}
+
 /** The snapshots that replace the older part of a stateful task's log. */
 export function statesFileName(task: TaskRef): string {
   return `jobs/${task.job}/states/${task.stage}-${task.index}`;

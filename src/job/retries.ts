@@ -6,6 +6,7 @@
  *               "of": n,                            ; the number of all dead letters at that time
  *               "stages": [+ stage],
  *               ? "resent": { + "stage": n },                   ; results that the sink of the stage rejected
+ *               ? "places": { + "stage": place },               ; for stages with several readers
  *               "tasks": { * "stage/index": [epoch, n] } }      ; newest attempt, letters for the task
  *
  * Invariants
@@ -22,6 +23,8 @@
  *   R5  A letter is in at most one entry. A record that fails again becomes a new letter.
  *   R6  A result that a sink rejected goes to no operator. The leader appends it to the sink's output log
  *       before the entry takes effect, and the tasks of that stage start again to deliver it.
+ *   R7  The first of several readers gets the letters of all, in the order of their source. Their results follow
+ *       those of the bundles that were made before the entry, and precede all others, as in a single task.
  */
 
 import { type DeadLetterLine, jsonLines } from './dead-letter.ts';
@@ -32,11 +35,22 @@ import { type JobSink, sinksOf } from './job-sinks.ts';
 /** Numbers of dead letters, rising. */
 export type LetterRanges = readonly (readonly [first: number, last: number])[];
 
+/** Where retried letters join the bundles of a stage (R7). */
+export interface RetryPlace {
+  /** The number of the first bundle after them. */
+  readonly bundle: number;
+  /** How many stages the job had for the bundle before them. */
+  readonly stages: number;
+  /** By source, the sequence number that they follow in its channel to the first reader. */
+  readonly after: Readonly<Record<number, number>>;
+}
+
 export interface RetryEntry {
   readonly letters: LetterRanges;
   readonly of: number;
   readonly stages: readonly number[];
   readonly resent?: Readonly<Record<string, number>>;
+  readonly places?: Readonly<Record<number, RetryPlace>>;
   readonly tasks: Readonly<Record<string, readonly [epoch: number, letters: number]>>;
 }
 
@@ -71,10 +85,12 @@ export interface RetryQuestion {
   readonly of: number;
   /** the newest attempt of a task; 0 when there was none */
   readonly epochOf: (task: TaskRef) => number;
+  /** For each stage with several readers. */
+  readonly places?: RetryEntry['places'];
 }
 
 /** Builds the entry that retries `letters`. */
-export function makeRetry({ plan, letters, of, epochOf }: RetryQuestion): RetryEntry {
+export function makeRetry({ plan, letters, of, epochOf, places = {} }: RetryQuestion): RetryEntry {
   const ranges: [number, number][] = [];
   const counts = new Map<string, number>();
   const failedStages = new Set<number>();
@@ -88,7 +104,7 @@ export function makeRetry({ plan, letters, of, epochOf }: RetryQuestion): RetryE
     }
     const stage = stageNamed(plan, letter.stage);
     failedStages.add(stage);
-    const key = keyOf({ stage, index: letter.task });
+    const key = keyOf({ stage, index: stage in places ? 0 : letter.task });
     counts.set(key, (counts.get(key) ?? 0) + 1);
   }
   const stages = withDownstream(plan, failedStages);
@@ -97,8 +113,14 @@ export function makeRetry({ plan, letters, of, epochOf }: RetryQuestion): RetryE
     .map((task): [string, readonly [number, number]] => {
       return [keyOf(task), [epochOf(task), counts.get(keyOf(task)) ?? 0]];
     });
-  const entry = { letters: ranges, of, stages, tasks: Object.fromEntries(tasks) };
-  return Object.keys(resent).length === 0 ? entry : { ...entry, resent };
+  return {
+    letters: ranges,
+    of,
+    stages,
+    tasks: Object.fromEntries(tasks),
+    ...(Object.keys(resent).length > 0 && { resent }),
+    ...(Object.keys(places).length > 0 && { places }),
+  };
 }
 
 /** The sink that rejected `letter`, whose id is a URL and a number; undefined if two sinks have that URL. */
@@ -146,10 +168,12 @@ export interface RetryShare {
 export class TaskRetries {
   readonly #own: readonly { readonly number: number; readonly entry: RetryEntry }[];
   readonly #key: string;
+  readonly #stage: number;
 
   /** @param entries all of the job */
   constructor(entries: readonly RetryEntry[], attempt: Omit<Attempt, 'job'>) {
     this.#key = keyOf(attempt);
+    this.#stage = attempt.stage;
     this.#own = entries
       .map((entry, i) => ({ number: i + 1, entry }))
       .filter(({ entry }) => {
@@ -177,6 +201,11 @@ export class TaskRetries {
       first += count;
       return count === 0 ? [] : [share];
     });
+  }
+
+  /** Where the letters that the task has yet to consume join its bundles; only for a first reader (R7). */
+  get place(): RetryPlace | undefined {
+    return this.shares.at(-1)?.entry.places?.[this.#stage];
   }
 
   /** Whether an entry after number `since` reopens `stage` (R3). */

@@ -28,6 +28,7 @@ export const recordHeader = z.object({
           input: uint,
           line: z.string().optional(),
           payload: z.string().optional(),
+          rank: uint.optional(),
           layout: declaredLayout.optional(),
         })
         .optional(),

@@ -43,6 +43,8 @@ export interface Bundle {
   readonly stages: readonly [before: number, now: number];
   /** Its source reads splits in rounds (`connectors/splits.ts`), and the round has further pieces. */
   readonly isMidRound?: true;
+  /** It stands for retried dead letters that precede bundle `number`, and has neither a `shift` nor a `lastSeq`. */
+  readonly isRetry?: true;
 }
 
 /** The bundle that a reader's output results from; `final` for what the reader emits at the end of its input. */
@@ -56,6 +58,7 @@ export type BundleShare =
       readonly isLast?: true;
       /** As in its `Bundle`. */
       readonly isMidRound?: true;
+      readonly isRetry?: true;
     };
 
 export interface SplitNotice {

@@ -22,6 +22,7 @@ import { inPresentLayout } from './commits/log-layout.ts';
 import { decodeLogMeta } from './commits/log-meta.ts';
 import { RecoveredTask } from './commits/recovered-task.ts';
 import { decodeSinkMeta } from './commits/sink-commit.ts';
+import type { BundleCount } from './sources/bundles.ts';
 import { readSourceLog } from './sources/source-state.ts';
 import type { MovedStates } from './state/moved-states.ts';
 import { producerTasks } from './tasks/producers.ts';
@@ -33,6 +34,8 @@ export interface SourceTaskProgress {
   readonly records: number;
   /** By consumer, the last sequence number before `position`. */
   readonly placed: readonly number[];
+  /** Only if a bundled stage reads the source. */
+  readonly bundles?: BundleCount;
 }
 
 export interface StageTaskProgress {
@@ -74,8 +77,8 @@ export async function sourceProgress(fs: FileSystem, task: TaskRef): Promise<Sou
   const name = walFileName(task);
   const from = await recoveryStart(fs, name);
   const { state = null } = from === null ? {} : await readSourceLog(fs, name, from);
-  const { position = null, line: records = 0, placed = [] } = state?.progress ?? {};
-  return { position, records, placed };
+  const { position = null, line: records = 0, placed = [], bundles } = state?.progress ?? {};
+  return { position, records, placed, ...(bundles && { bundles }) };
 }
 
 /**

@@ -90,10 +90,10 @@ test.serial(
     await send('plain\n'.repeat(PORTION) + 'note\n'.repeat(PORTION));
     const rows = await node.rows<{ notes: number }>('rows.jsonl', 2 * PORTION + 1);
     t.deepEqual(
-      rows.slice(PORTION).map(({ notes }) => notes),
-      range(0, PORTION + 1),
+      rows.map(({ notes }) => notes).filter((notes) => notes > 0),
+      range(1, PORTION + 1),
     );
-    t.regex(await node.ask('plan orders.yaml'), /read-lines: parse may change remember; if/);
+    t.regex(await node.plan('orders.yaml'), /read-lines: parse may change remember; if/);
   },
 );
 
@@ -102,15 +102,15 @@ const WINDOWS = `import rainstorm
 notes = []
 remember = notes.append
 
-lines = rainstorm.lines('lines/*.txt')
+lines = rainstorm.lines('lines/*.txt', follow=True)
 
 @lines.transform
 def parse(line):
     if int(line) >= ${PORTION}:
         remember(line)
-    return {'user': 'ada', 'at': 1_700_000_000 + int(line), 'notes': len(notes)}
+    return {'user': 'ada', 'at': 1_699_999_200 + int(line), 'notes': len(notes)}
 
-@lines.aggregate(key='user', time='at', every='1d', late='1s')
+@lines.aggregate(key='user', time='at', every='1h', late='1s')
 def total(row, notes=0):
     return notes + row['notes']
 
@@ -125,13 +125,11 @@ test.serial(
     const node = new LoneNode(t);
     await node.start();
     node.write('windows.py', WINDOWS);
-    node.write('portion.txt', `${range(0, 2 * PORTION).join('\n')}\n`);
+    // The last line closes the window of the others.
+    node.write('portion.txt', `${[...range(0, 2 * PORTION), 9000].join('\n')}\n`);
     await node.ask('fs create lines/0.txt ./portion.txt');
-    t.regex(
-      await node.ask('plan windows.py --tasks 2'),
-      /read-lines: parse may change remember; if/,
-    );
-    await node.ask('run windows.py --tasks 2');
+    t.regex(await node.plan('windows.py --tasks 2'), /read-lines: parse may change remember; if/);
+    await node.ask('run windows.py --tasks 2 --detach');
     const [{ total }] = await node.rows<{ total: number }>('rows.jsonl', 1);
     t.is(total, (PORTION * (PORTION + 1)) / 2);
   },

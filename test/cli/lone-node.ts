@@ -41,6 +41,11 @@ export class LoneNode {
     return stdout;
   }
 
+  /** What `rainstorm plan` shows for this cluster. */
+  plan(job: string): Promise<string> {
+    return this.ask(`plan ${job} --cluster 127.0.0.1:${this.#port}`);
+  }
+
   /** The results in a file of HyDFS, once there are at least `count`. */
   rows<Row>(file: string, count: number): Promise<Row[]> {
     const look = async () => {

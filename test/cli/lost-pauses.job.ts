@@ -9,7 +9,7 @@ import { LoneNode } from './lone-node.ts';
 const script = (number: string): string => `import rainstorm
 
 lines = rainstorm.lines('lines.txt', follow=True)
-lines.transform(lambda line: {'n': int(${number})}, name='parse')
+lines.transform(lambda line: {'n': int(${number})})
 lines.to('rows.jsonl')
 rainstorm.run()
 `;
@@ -21,12 +21,12 @@ async function startJob(t: ExecutionContext): Promise<LoneNode> {
   t.timeout(600_000);
   const node = new LoneNode(t);
   await node.start();
-  node.write('numbers.py', script('line'));
+  node.write('counts.py', script('line'));
   node.write('portion.txt', '2?\n1\n');
   await node.ask('fs create lines.txt ./portion.txt');
-  await node.ask('run numbers.py --detach');
+  await node.ask('run counts.py --detach');
   await node.rows('rows.jsonl', 1);
-  await until(async () => (await node.ask('dlq ls numbers')).includes('2?'), { what: 'a letter' });
+  await until(async () => (await node.ask('dlq ls counts')).includes('2?'), { what: 'a letter' });
   return node;
 }
 
@@ -47,13 +47,13 @@ test.serial('the next leader resumes a job that was paused for a savepoint', asy
       return cancelIf.call(this, job, ending, lost);
     };
   t.teardown(patched(Leader, 'cancelIf', losing));
-  await loseLeaderIn(t, node, 'savepoint numbers numbers.savepoint --stop');
+  await loseLeaderIn(t, node, 'savepoint counts counts.savepoint --stop');
   t.deepEqual(await node.rows('rows.jsonl', 2), [{ n: 1 }, { n: 3 }]);
 });
 
 test.serial('it first completes a retry that was recorded during the pause', async (t) => {
   const node = await startJob(t);
-  node.write('numbers.py', script("line.rstrip('?')"));
+  node.write('counts.py', script("line.rstrip('?')"));
   // The entries are read once more between the append and the decision.
   const losing = (entries: LetterRetry['entries']): LetterRetry['entries'] =>
     async function (this: LetterRetry, job) {
@@ -63,7 +63,7 @@ test.serial('it first completes a retry that was recorded during the pause', asy
       return lost();
     };
   const restore = patched(LetterRetry, 'entries', losing);
-  await loseLeaderIn(t, node, 'dlq retry numbers');
+  await loseLeaderIn(t, node, 'dlq retry counts');
   t.deepEqual(await node.rows('rows.jsonl', 3), [{ n: 1 }, { n: 2 }, { n: 3 }]);
   const [{ retried }]: JobView[] = JSON.parse(await node.ask('jobs --json'));
   t.is(retried, 1);

@@ -1,4 +1,5 @@
 /** Guards of sources with several readers, each with one of them missing; `worker-bugs.ts` has the others. */
+import { TaskRetries } from '../../src/job/index.ts';
 import type { RoutedBlock } from '../../src/kernels/index.ts';
 import { isMarker, noticeOf, withNotice } from '../../src/tuples/index.ts';
 import { BundleOrder } from '../../src/worker/channels/bundle-order.ts';
@@ -7,10 +8,11 @@ import { LogCommit } from '../../src/worker/commits/log-commit.ts';
 import { SinkCommit } from '../../src/worker/commits/sink-commit.ts';
 import type { StagedBatch } from '../../src/worker/commits/staged-batch.ts';
 import { Bundles } from '../../src/worker/sources/bundles.ts';
+import { SourceChain } from '../../src/worker/sources/source-chain.ts';
 import { BundleOutputs } from '../../src/worker/tasks/bundle-outputs.ts';
 import { patched } from './patched.ts';
 import type { Bug } from './worker-bugs.ts';
-import { readers } from './worker-jobs.ts';
+import { readers, withFileLists, withRetriedReaders } from './worker-jobs.ts';
 
 const [fixed, rescaled] = readers;
 
@@ -55,6 +57,18 @@ function delaySlotMarkers(): () => void {
     undoMarkers();
     undoAddress();
   };
+}
+
+/** A reader's `place` has nothing to be taken before the letters. */
+function retryAtOnce(): () => void {
+  const { prototype } = TaskRetries;
+  const before = Object.getOwnPropertyDescriptor(prototype, 'place') as PropertyDescriptor;
+  function get(this: TaskRetries): unknown {
+    const place = before.get?.call(this);
+    return place && { ...place, after: {} };
+  }
+  Object.defineProperty(prototype, 'place', { ...before, get });
+  return () => Object.defineProperty(prototype, 'place', before);
 }
 
 export const readerBugs = {
@@ -130,5 +144,42 @@ export const readerBugs = {
     from: 12,
     patch: () => patched(OutputSlots, 'holdsGaining', () => () => true),
     wish: rescaled,
+  },
+  'retried letters lose the order of their source': {
+    from: 2,
+    patch: () =>
+      patched(
+        BundleOutputs,
+        'labelled',
+        (labelled) =>
+          function (this: BundleOutputs, staged, bundle) {
+            return { ...labelled.call(this, staged, bundle), deaths: staged.deaths };
+          },
+      ),
+    wish: withRetriedReaders[0],
+  },
+  'retried letters overtake the earlier bundles of their own reader': {
+    from: 16,
+    patch: retryAtOnce,
+    wish: withRetriedReaders[0],
+  },
+  'a file does not wait for those before it': {
+    patch: () => patched(SourceChain, 'earlierTotals', () => async () => []),
+    wish: withFileLists[0],
+  },
+  'a file does not continue the positions of those before it': {
+    patch: () =>
+      patched(
+        Bundles,
+        'follow',
+        (follow) =>
+          function (this: Bundles, totals) {
+            follow.call(
+              this,
+              totals.map((total) => ({ ...total, placed: 0 })),
+            );
+          },
+      ),
+    wish: withFileLists[0],
   },
 } as const satisfies Record<string, Bug>;

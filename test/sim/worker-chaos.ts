@@ -8,14 +8,14 @@ import {
   unit,
 } from '../../src/core/index.ts';
 import type { FileSystem } from '../../src/hydfs/index.ts';
-import { deadLettersFileName } from '../../src/job/index.ts';
+import { deadLettersFileName, retriesFileName } from '../../src/job/index.ts';
 import { isResting } from '../../src/leader/index.ts';
 import { fair } from './hydfs-network.ts';
 import type { SimTime } from './hydfs-time.ts';
 import { Broken } from './raft-checks.ts';
 import { RangeFaults } from './range-faults.ts';
 import { RetryFaults } from './retry-faults.ts';
-import { judge } from './worker-checks.ts';
+import { type Ending, judge } from './worker-checks.ts';
 import { DESTINATION, JOB, jobOf, programOf, type Wish } from './worker-jobs.ts';
 import { type Plant, Site } from './worker-site.ts';
 import { SimSystem } from './worker-system.ts';
@@ -133,15 +133,19 @@ async function look(
   if (record.state !== (job.follow ? 'stopped' : 'finished')) {
     throw new Broken(`the job is ${record.state}: ${record.reason}`);
   }
-  let found: { lines: string[]; letters: string[] } | null = null;
+  let found: Omit<Ending, 'record'> | null = null;
   const read = async (): Promise<void> => {
     const lines = system?.lines ?? (await linesOf(server.files, DESTINATION));
-    found = { lines, letters: await linesOf(server.files, deadLettersFileName(JOB)) };
+    const letters = await linesOf(server.files, deadLettersFileName(JOB));
+    const retries = (await linesOf(server.files, retriesFileName(JOB))).map((line) =>
+      JSON.parse(line),
+    );
+    found = { lines, letters, retries };
   };
   read().catch((error: unknown) => site.time.broken(error));
   await site.time.until(() => found !== null, CONVERGE_MS);
-  const { lines, letters } = found ?? { lines: [], letters: [] };
-  judge(job, { record, lines, letters });
+  const { lines, letters, retries } = found ?? { lines: [], letters: [], retries: [] };
+  judge(job, { record, lines, letters, retries });
   const tables = [...record.slots.values()].reduce((sum, { version }) => sum + version - 1, 0);
   const writers = system?.writers.size ?? 0;
   return {

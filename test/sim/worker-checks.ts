@@ -10,15 +10,17 @@
  * J6 At least once: as J1 and J4, but for repeats.
  */
 import type { JobRecord } from '../../src/control/index.ts';
+import { isRetried, type RetryEntry } from '../../src/job/index.ts';
 import { graphResults } from './graph-jobs.ts';
 import { Broken } from './raft-checks.ts';
-import { checkCopies, readerResults } from './reader-jobs.ts';
+import { readerResults } from './reader-jobs.ts';
 import { type Expected, expected, type SimJob } from './worker-jobs.ts';
 
 export interface Ending {
   readonly record: JobRecord;
   readonly lines: readonly string[];
   readonly letters: readonly string[];
+  readonly retries: readonly RetryEntry[];
 }
 
 /** @throws Broken */
@@ -30,8 +32,12 @@ export function judge(job: SimJob, ending: Ending): void {
     if (String(read) !== String(whole)) throw new Broken(`read ${read} lines of ${whole}`);
   }
   if (job.graph === 'readers') {
-    compare('outputs', readerResults(job.sources[0].slice(0, read[0])), lines, true);
-    return checkCopies(lines);
+    const failed = ending.letters.map((line): string => JSON.parse(line).value);
+    const retried = failed.filter((_, i) => isRetried(ending.retries, i + 1));
+    const events = job.sources
+      .flatMap((all, i) => all.slice(0, read[i]))
+      .filter((event) => retried.includes(event) || !failed.includes(event));
+    return compare('outputs', readerResults(events, lines, retried), lines, true);
   }
   if (job.graph !== undefined) {
     const events = job.sources.map((all, i) => all.slice(0, read[i]));

@@ -160,6 +160,7 @@ const partPrograms = {
 };
 
 export function programOf(name: string, isMended = false): OpenProgram {
+  if (name === 'fussy-read') return (_, opening) => readPart(opening, !isMended);
   if (name in partPrograms)
     return (_, opening) => partPrograms[name as keyof typeof partPrograms](opening);
   return programs[isMended && name === 'fussy' ? 'pass' : (name as keyof typeof programs)];
@@ -219,6 +220,8 @@ export interface Wish {
   readonly writers?: 'kept' | 'edited';
   /** The readers fetch their records; `lossy`: some are gone when they do so again. */
   readonly ranges?: 'intact' | 'lossy';
+  /** The readers share so many sources. */
+  readonly files?: number;
 }
 
 /** Jobs whose dead letters are taken in again. */
@@ -295,6 +298,22 @@ export const withRanges: readonly Wish[] = [
   { ...readers[1], ranges: 'lossy' },
 ];
 
+/** The same for the files of a list, which are read in turn. */
+export const withFileLists: readonly Wish[] = [...readers, ...withRanges.slice(0, 2)].map(
+  (wish) => ({
+    ...wish,
+    files: 4,
+    follow: false,
+  }),
+);
+
+/** Readers whose dead letters are retried. */
+export const withRetriedReaders: readonly Wish[] = [
+  ...readers,
+  withRanges[1],
+  withFileLists[1],
+].map((wish) => ({ ...wish, isMended: true }));
+
 /**
  * The kind of job that `npm run soak -- worker` makes of a seed: stages of some grow and shrink or have several
  * consumers and producers, others tell their state, which may go with its keys, or take
@@ -317,7 +336,12 @@ export function jobOf(random: Random, wish: Wish = {}): SimJob {
     const options = { ...about, id: JOB, destination: DESTINATION };
     const made =
       shapeOfGraph === 'readers'
-        ? readerJob(random, { ...options, hasRanges: wish.ranges !== undefined })
+        ? readerJob(random, {
+            ...options,
+            hasRanges: wish.ranges !== undefined,
+            files: wish.files ?? 1,
+            isMended,
+          })
         : graphJob(random, { ...options, shape: shapeOfGraph, isFormat3: wish.isFormat3 ?? false });
     return {
       ...made,

@@ -48,7 +48,11 @@ export interface Program {
 
 /** One process of a part of a graph, which answers whole batches. */
 export interface PartProgram {
-  batch(lines: readonly string[], tags: BatchTags): Pick<BatchAnswer, 'answers' | 'feedback'>;
+  /** `failed` has the indexes of the lines that raised. */
+  batch(
+    lines: readonly string[],
+    tags: BatchTags,
+  ): Pick<BatchAnswer, 'answers' | 'feedback'> & { readonly failed?: readonly number[] };
   end(tags: BatchTags): LastAnswer['outputs'][number];
   readonly state?: ChangelogState;
 }
@@ -213,7 +217,8 @@ export class SimOperator implements Operator {
     const program = this.#program;
     if ('batch' in program) {
       const lines = inputs.slice(from, to).map(({ value }) => value);
-      const answer = program.batch(lines, tagsAfter(tags, from) ?? {});
+      const { failed = [], ...answer } = program.batch(lines, tagsAfter(tags, from) ?? {});
+      for (const i of failed) dead.push({ index: from + i, reason: 'raised', trace: '' });
       const changes = program.state && { changes: [Buffer.from(program.state.changes())] };
       return { ...answer, ...changes, count: to - from, dead };
     }

@@ -1,7 +1,8 @@
 /** Who has a job run, and asks again until he is answered. */
+import { isLive } from '../../src/control/index.ts';
 import { between, isFault, type Random, unit } from '../../src/core/index.ts';
 import type { FileSystem } from '../../src/hydfs/index.ts';
-import { isElastic } from '../../src/job/index.ts';
+import { deadLettersFileName, isElastic } from '../../src/job/index.ts';
 import { LetterRetry } from '../../src/job-manager/retry/letter-retry.ts';
 import type { Leader } from '../../src/leader/index.ts';
 import { SimProcess } from './hydfs-time.ts';
@@ -44,15 +45,28 @@ export class SimUser {
     if (follow) await this.#feed();
     await scaled;
     await mended;
-    if (this.#job.isMended) await this.#takeRest();
+    if (this.#job.isMended && this.#job.graph === undefined) await this.#takeRest();
     this.done = true;
   }
 
   /** Mends the script while the job runs, or later, and has what died taken in again. */
   async #mend(): Promise<void> {
+    if (this.#job.graph !== undefined) return this.#mendWhileRunning();
     await this.#pause(unit(this.#random) < 0.5 ? 300 : 3000);
     this.hasMended = true;
     if (unit(this.#random) < 0.7) await this.#retry();
+  }
+
+  /** The parts of a graph lose their state at the end, so this retries soon after the first dead letter. */
+  async #mendWhileRunning(): Promise<void> {
+    await this.#ask(async ({ control, files }) => {
+      const state = control.state.jobs.get(JOB)?.state;
+      if (state === undefined || isLive(state)) await files.stat(deadLettersFileName(JOB));
+    });
+    await this.#pause(200);
+    this.hasMended = true;
+    await this.#retry();
+    await this.#lead((leader) => leader.resume(JOB));
   }
 
   /** Asks until the job has ended and nothing is left to be taken in. */
@@ -77,7 +91,12 @@ export class SimUser {
         leader,
         fs: files,
       });
-      ({ kind } = await letters.take({ job: JOB, letters: null }));
+      ({ kind } = await letters.take({ job: JOB, letters: null }).catch((error: unknown) => {
+        // Asking again at once would pause the job before it can end.
+        if (this.#job.graph !== undefined && isFault(error, 'RETRY_LATER'))
+          return { kind: 'later' };
+        throw error;
+      }));
     });
     return kind;
   }

@@ -16,7 +16,9 @@ import {
   readers,
   windows,
   withChangelog,
+  withFileLists,
   withRanges,
+  withRetriedReaders,
   withRetries,
   withWriters,
 } from './worker-jobs.ts';
@@ -33,6 +35,8 @@ const WINDOW_SEEDS = 2;
 const PART_SEEDS = 5;
 const READER_SEEDS = scaled(4, 400);
 const RANGE_SEEDS = scaled(6, 400);
+const FILE_LIST_SEEDS = scaled(4, 400);
+const RETRIED_READER_SEEDS = scaled(4, 400);
 const WRITER_SEEDS = scaled(3, 300);
 const MENDED_SEEDS = 6;
 /** Of wall time; a busy machine takes its time. */
@@ -189,6 +193,27 @@ test.serial('they do so when they fetch their records themselves', async (t) => 
   }
   t.log(JSON.stringify(sums));
   for (const [name, sum] of Object.entries(sums)) t.true(sum >= RANGE_SEEDS / 10, `${name} ${sum}`);
+});
+
+test.serial('they do so when they read several files in turn', async (t) => {
+  t.timeout(TEST_MS);
+  for (let seed = 1; seed <= FILE_LIST_SEEDS; seed++) {
+    const wish = withFileLists[(seed + (seed >> 2)) % withFileLists.length];
+    await t.notThrowsAsync(chaos(seed, { wish }), `seed ${seed}`);
+  }
+});
+
+test.serial('they do so when their dead letters are retried', async (t) => {
+  t.timeout(TEST_MS);
+  let retries = 0;
+  for (let seed = 1; seed <= RETRIED_READER_SEEDS; seed++) {
+    const wish = withRetriedReaders[(seed + (seed >> 2)) % withRetriedReaders.length];
+    const { counted } = await chaos(seed, { wish }).catch((error: unknown) => {
+      throw new Error(`seed ${seed}: ${error}`, { cause: error });
+    });
+    retries += counted.retries;
+  }
+  t.true(retries >= RETRIED_READER_SEEDS / 2, `${retries} retries`);
 });
 
 test.serial('it does so when what died is taken in again by a mended script', async (t) => {

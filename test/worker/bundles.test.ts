@@ -14,7 +14,15 @@ import { BundleOutputs } from '../../src/worker/tasks/bundle-outputs.ts';
 import { readerJob } from '../sim/reader-jobs.ts';
 
 const PLAIN = new Uint8Array(10);
-const options = { id: 'job', destination: 'out', follow: false, tasksMax: 0 };
+const options = {
+  id: 'job',
+  destination: 'out',
+  follow: false,
+  tasksMax: 0,
+  hasRanges: false,
+  files: 1,
+  isMended: false,
+};
 const { plan } = readerJob(seededRandom(1), options);
 
 /** A source with two readers, which acknowledge only when they are told to. */
@@ -54,6 +62,13 @@ test('a reader that does not acknowledge gets no further bundle while another do
     acknowledge(1);
     t.is(send(), 1);
   }
+});
+
+test('the first bundle of an attempt goes to the first reader, whichever has fetched it', (t) => {
+  const { bundles } = source();
+  const readerOfRange = (): number =>
+    bundles.address([{ consumer: 0, count: 1, bytes: PLAIN }], 1, 1)[0].consumer;
+  t.deepEqual([readerOfRange(), readerOfRange()], [0, 1]);
 });
 
 test('a source waits once each reader has three bundles', (t) => {
@@ -157,12 +172,25 @@ test('a round is awaited until all of its bundles have arrived', (t) => {
   t.deepEqual(awaited, [false, true, true, false]);
 });
 
-test('the results of retried letters wait for no bundle, and share no batch', (t) => {
+test('the results of retried letters follow the earlier bundles, and share no batch', (t) => {
   const { queue, add } = consumer();
-  add(0);
-  add(1);
-  add(1, { number: 4 });
-  t.deepEqual(batchesOf(queue), ['0', '1', '1']);
+  add(0, { number: 5, isRetry: true });
+  add(0, { number: 5, isLast: true });
+  t.deepEqual(batchesOf(queue), []);
+  add(1, { number: 4, isLast: true });
+  t.deepEqual(batchesOf(queue), ['1', '0', '0']);
+});
+
+test('a reader takes retried letters after the bundles that preceded the retry', (t) => {
+  const queue = new InputQueue([false, false], { retryFeed: 1, beforeRetry: new Map([[0, 1]]) });
+  const add = (producer: number, seq: number): void => {
+    const seqs = { firstSeq: seq, takenSeq: seq - 1, lastSeq: seq };
+    queue.add({ kind: 'block', producer, fromEpoch: 1, ...seqs, bytes: PLAIN });
+  };
+  add(1, 1);
+  add(0, 1);
+  add(0, 2);
+  t.deepEqual(batchesOf(queue), ['0', '1']);
 });
 
 test('pausing the first reader pauses all', (t) => {

@@ -6,7 +6,7 @@ takes from outside must be one of these:
 
 1. A *constant*, which no use changes: an immutable or unwatched value, a part of a library, or a function or class of
    the user's that raises no doubt itself.
-2. Another value that the function only *reads*, until it gets a constant: `RATES[code]`, `word in WORDS`, `config.limit`.
+2. Another value that the function only *reads*, until it gets a constant: `RATES[code]` or `config.limit`.
 
 For example, `SEEN.add(key)` and `remember(SEEN)` both raise a doubt about `SEEN`, but `len(SEEN)` does not.
 """
@@ -78,7 +78,7 @@ class Doubts:
         return _first(self.of(value, name) for value in values if type(value) not in SCALARS)
 
     def _examine(self, value: Any, name: str, owner: Any) -> str | None:
-        kind = type(value)
+        kind: Any = type(value)
         if id(value) in UNWATCHED or str(kind.__module__).startswith('rainstorm.'):
             return None
         if is_immutable(kind) or any(is_subclass(kind, *base) for base in FIXED_CLASSES):
@@ -128,7 +128,7 @@ class Doubts:
         if not definitions:
             return _first(variables.values()) or f'the attributes that {fn.__name__} sets'
         for definition in definitions:
-            body = definition.body if isinstance(definition.body, list) else [definition.body]
+            body: list[Any] = definition.body if isinstance(definition.body, list) else [definition.body]
             nodes = [node for statement in body for node in ast.walk(statement)]
             parents = {child: node for node in nodes for child in ast.iter_child_nodes(node)}
             for node in nodes:

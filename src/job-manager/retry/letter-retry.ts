@@ -48,6 +48,7 @@ import { hasEnded, removeFile } from '../stored/job-disk.ts';
 import { isStranded } from '../update/stranded-letters.ts';
 import { hasWholeStream, reasonToRerun, refusedRetry } from './rerun.ts';
 import { resendRejected } from './resend-rejected.ts';
+import { retryPlaces } from './retry-places.ts';
 
 /** How many ranges of open letters an answer lists. */
 const RANGES_SHOWN = 5;
@@ -189,6 +190,7 @@ export class LetterRetry {
       plan,
       letters,
       of: total,
+      places: await retryPlaces(this.#options.fs, plan),
       epochOf: ({ stage, index }) => record.tasks.get(`${stage}/${index}`)?.epoch ?? 0,
     });
     await this.#append(job, record.retries + 1, entry);

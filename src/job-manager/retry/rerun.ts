@@ -76,13 +76,14 @@ export async function reasonToRerun(
     const hasNoState =
       replaysSource(plan, stage, isFollowedLog(plan, 0)) ||
       (isOver && stageSpecOf(plan, stage).logsState);
-    // A letter returns to the task in which it failed, but the state of its key may have moved.
-    const hasMoved = stageSpecOf(plan, stage).movesState && rescaled.has(stage);
-    const needsAll = hasNoState || hasMoved || (await hasEmittedAtEnd(fs, plan, stage, isDone));
-    if (needsAll) return needsInput(nameOf(stage));
     const own = letters
       .map(({ letter }) => letter)
       .filter((letter) => letter.stage === nameOf(stage));
+    // A letter returns to the task in which it failed, but the state of its key may have moved. The results of
+    // earlier stages go to the key's present task.
+    const hasMoved = own.length > 0 && stageSpecOf(plan, stage).movesState && rescaled.has(stage);
+    const needsAll = hasNoState || hasMoved || (await hasEmittedAtEnd(fs, plan, stage, isDone));
+    if (needsAll) return needsInput(nameOf(stage));
     if (await needsOwnStateAgain(fs, plan, stage, own)) return needsInput(nameOf(stage));
   }
   return null;

@@ -2,6 +2,7 @@
  * Decides which `ordered` parts are *bundled*: on a cluster, the steps before a key then run in several tasks
  * (`job/bundled-stages.ts`). Every other such part keeps one task with several processes, and its `reason` says why.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { isDivisible } from '../../connectors/index.ts';
 import { present } from '../../core/index.ts';
 import {
@@ -16,8 +17,8 @@ import {
 import type { DescribedJob, InspectedStream } from './describe-job.ts';
 import { canHaveTasks } from './part-settings.ts';
 
-/** For a new job, whether its cluster allows several readers. For a stored one, the sources that have them. */
-export type ReaderChoice = 'allowed' | 'older-nodes' | readonly number[];
+/** For a new job, whether its cluster allows several readers. For a stored one, the sources of each stage that has them. */
+export type ReaderChoice = 'allowed' | 'older-nodes' | readonly (readonly number[])[];
 
 type Written = Pick<DescribedJob, 'written' | 'streams'>;
 
@@ -27,8 +28,8 @@ export function chooseReaders({ names }: JobSpec, nodes: readonly VersionedNode[
   return nodes.every((node) => supportsAll(node, [BUNDLES_FEATURE])) ? 'allowed' : 'older-nodes';
 }
 
-export function bundledSources({ stages }: JobSpec): number[] {
-  return stages.flatMap(({ part }) => (part?.bundled ? sourcesOf(part) : []));
+export function bundledSources({ stages }: JobSpec): number[][] {
+  return stages.flatMap(({ part }) => (part?.bundled ? [sourcesOf(part)] : []));
 }
 
 /** The stages of `spec`, which `expandStreams` has made of `job`. */
@@ -36,7 +37,9 @@ export function withSeveralReaders(spec: JobSpec, job: Written, choice: ReaderCh
   return spec.stages.map((stage) => {
     const { part } = stage;
     if (part?.mode !== 'ordered') return stage;
-    const hadOneReader = typeof choice === 'object' && !choice.includes(sourcesOf(part)[0]);
+    const hadOneReader =
+      typeof choice === 'object' &&
+      !choice.some((sources) => isDeepStrictEqual(sources, sourcesOf(part)));
     if (hadOneReader) return stage;
     const mayKeepState = choice === 'allowed' && stage.processes === 1;
     const obstacle =
@@ -85,10 +88,13 @@ function obstacleInFile(job: Written, part: StagePart): string | null {
 
 function obstacleInInput({ sources, stages }: JobSpec, part: StagePart): string | null {
   if (part.inputs.some((input) => input.stages.length > 0)) return 'its input is another stage';
-  const [source, ...others] = sourcesOf(part);
-  if (others.length > 0) return 'it has several inputs; name their folder or a quoted pattern';
-  if (!isDivisible(sources[source])) return 'its source is not a file, folder, bucket or topic';
-  return sourceReaders(stages, source).length > 1 ? 'another stage reads the same source' : null;
+  const numbers = sourcesOf(part);
+  if (numbers.length > 1 && numbers.some((source) => sources[source].follow))
+    return 'it follows several inputs; name their folder or a quoted pattern';
+  if (!numbers.every((source) => isDivisible(sources[source])))
+    return 'its source is not a file, folder, bucket or topic';
+  const isShared = numbers.some((source) => sourceReaders(stages, source).length > 1);
+  return isShared ? 'another stage reads the same source' : null;
 }
 
 /** The results of readers are put in order by other parts, or by the pass-through stage of a sink. */

@@ -174,8 +174,9 @@ async function planEdited(
 ): Promise<JobSpec> {
   const { dataFormat, uploads } = stored;
   const written = keepingOneTask(job.written, stored);
-  const bundled = bundledSources(stored);
-  const readers = [...origins.sources.keys()].filter((i) => bundled.includes(origins.sources[i]));
+  const readers = bundledSources(stored).map((sources) =>
+    sources.map((source) => origins.sources.indexOf(source)),
+  );
   const ordersUpserts = dataFormat !== undefined;
   const facts = { ...storedFacts(stored), readers, ordersUpserts, dataFormat };
   const given = {

@@ -10,7 +10,7 @@
  *     waits for a reader that has no input.
  * M2  The number of the next bundle is logged with the input that completes the previous one.
  * M3  What readers emit at the end of their input follows all bundles.
- * M4  The results of retried dead letters belong to no bundle, and are due at once.
+ * M4  The results of retried dead letters are due once the bundles before them have been taken.
  */
 import type { BundleShare } from '../../tuples/index.ts';
 
@@ -54,7 +54,7 @@ export class BundleOrder {
     const readers = this.#readersOf.get(producer);
     if (readers === undefined || share === undefined) return true;
     if (share === 'final') return readers.producers.every(isPastBundles);
-    return share.isStart === true || share.number === this.#next[readers.stage];
+    return share.isStart === true || share.number <= this.#next[readers.stage];
   }
 
   /**

@@ -15,6 +15,7 @@
  *       waits for another one, and while backpressure on it cannot reach a producer that is
  *       awaited.
  *   Q5  Retried dead letters precede all other input, which could move the watermark past them.
+ *       Only the bundles that a reader was sent before the retry come first.
  *   Q6  The readers of a source count as one producer, whose blocks leave in the order of their
  *       bundles (`bundle-order.ts`). A reader's own batch is from one bundle.
  */
@@ -107,6 +108,8 @@ export interface InputRules {
   readonly sequences?: readonly (readonly number[])[];
   /** The producer of retried dead letters. It depends on no other task, and always ends (Q5). */
   readonly retryFeed?: number;
+  /** By producer, the sequence number up to which its blocks are taken before those letters (Q5). */
+  readonly beforeRetry?: ReadonlyMap<number, number>;
   /** Each batch has the records of one producer. */
   readonly separatesProducers?: boolean;
   /** The producers whose ends the operator is notified of, except for the last one to end. */
@@ -150,6 +153,8 @@ export class InputQueue {
   readonly #rules: InputRules;
   readonly #lanes: readonly Lane[];
   readonly #order: BundleOrder;
+  /** What is left of `InputRules.beforeRetry`. */
+  readonly #beforeRetry: Map<number, number>;
   #arrivals = 0;
   #paused: readonly number[] = [];
   /** The lanes that may be taken. */
@@ -158,6 +163,7 @@ export class InputQueue {
   constructor(ended: readonly boolean[], rules: InputRules = {}) {
     this.#rules = rules;
     this.#order = new BundleOrder(rules.readers, rules.nextBundles);
+    this.#beforeRetry = new Map(rules.beforeRetry);
     this.#lanes = ended.map((hasEnded) => ({ items: [], bytes: 0, hasEnded }));
     this.#open = this.#openLanes();
   }
@@ -258,13 +264,21 @@ export class InputQueue {
       this.#open = this.#openLanes();
     }
     lane.items.shift();
-    return !alone;
+    return !this.#reachesRetry(item) && !alone;
   }
 
-  /** What a reader makes of retried letters has no place among its bundles, so it is not joined with them. */
+  /** Notes that `item` has been taken. True if retried letters may now be next (Q5). */
+  #reachesRetry({ producer, lastSeq }: QueuedItem): boolean {
+    if (lastSeq < (this.#beforeRetry.get(producer) ?? Number.POSITIVE_INFINITY)) return false;
+    this.#beforeRetry.delete(producer);
+    this.#open = this.#openLanes();
+    return true;
+  }
+
+  /** What a reader makes of retried letters has no position in the source, so it is not joined with bundles. */
   #isAlone({ item, share }: LaneEntry): boolean {
     if (item.kind === 'end') return this.#needsMarker(item.producer);
-    const isRetriedByReader = share === undefined && this.#order.peersOf(item.producer).length > 1;
+    const isRetriedByReader = typeof share === 'object' && share.isRetry === true;
     return isRetriedByReader || isAlone(item);
   }
 
@@ -296,8 +310,11 @@ export class InputQueue {
   #openLanes(): readonly Lane[] {
     const { sequences = [], retryFeed } = this.#rules;
     const isLive = (producer: number): boolean => !this.#lanes[producer].hasEnded;
-    if (retryFeed !== undefined && isLive(retryFeed)) return [this.#lanes[retryFeed]];
     const later = new Set(sequences.flatMap((sequence) => sequence.filter(isLive).slice(1)));
+    if (retryFeed !== undefined && isLive(retryFeed)) {
+      if (this.#beforeRetry.size === 0) return [this.#lanes[retryFeed]];
+      later.add(retryFeed);
+    }
     const due = [...this.#lanes.keys()].filter((producer) => !later.has(producer));
     const paused = new Set(this.#paused);
     const awaited = due.filter((producer) => isLive(producer) && !paused.has(producer));

@@ -17,7 +17,10 @@
  *     have processed a later one than others.
  * B6  A stage that starts with one reader gets bundles at no other, whatever its slot table says, until the source has
  *     claimed it (`state/reader-claim.ts`).
+ * B7  The first bundle of an attempt goes to the first reader. So no new record overtakes retried dead letters there.
+ * B8  A source continues the numbers and positions of those that the stage reads before it (`source-chain.ts`).
  */
+import { present } from '../../core/index.ts';
 import { bundledStageOf, type JobPlan } from '../../job/index.ts';
 import type { RoutedBlock } from '../../kernels/index.ts';
 import { decodeSlots, markerBlock, withNotice } from '../../tuples/index.ts';
@@ -60,6 +63,12 @@ export interface BundleCount {
   readonly stages: number;
 }
 
+/** What a source has sent to the readers in all. */
+export interface BundleTotal extends BundleCount {
+  /** Its records and markers. */
+  readonly placed: number;
+}
+
 export interface BundlesOptions {
   readonly plan: JobPlan;
   /** The index of the source in the job. */
@@ -67,6 +76,8 @@ export interface BundlesOptions {
   readonly ports: readonly ReaderPort[];
   /** As earlier attempts have logged it. */
   readonly count: BundleCount | undefined;
+  /** Whether the stage reads other sources first, so that `follow` has to be called (B8). */
+  readonly hasEarlier?: boolean;
   readonly assigned: readonly SlotAssignment[];
   readonly now: () => number;
   /** Whether the source is in the middle of a round of its splits. */
@@ -84,6 +95,9 @@ export class Bundles {
   #active: Reader[] = [];
   #assigned: readonly SlotAssignment[] = [];
   #claim: 'none' | 'made' | 'granted';
+  /** The records and markers of earlier sources; null until those have ended (B8). */
+  #placedBefore: number | null;
+  #isFirstOfAttempt = true;
   #recordsMax = 1;
   #quickestMs = Number.POSITIVE_INFINITY;
 
@@ -97,6 +111,7 @@ export class Bundles {
     this.#options = options;
     this.#stage = stage;
     this.count = options.count ?? { made: 0, stages: 0 };
+    this.#placedBefore = options.hasEarlier ? null : 0;
     this.#readers = options.ports.flatMap((port, consumer) =>
       port.toStage === stage ? { consumer, port, unacked: [] } : [],
     );
@@ -119,6 +134,23 @@ export class Bundles {
     });
   }
 
+  /** Whether it may send bundles and slot tables. */
+  get hasBegun(): boolean {
+    return this.#placedBefore !== null;
+  }
+
+  /** The earlier sources of the stage have ended (B8). */
+  follow(totals: readonly BundleTotal[]): void {
+    this.#placedBefore = totals.reduce((sum, { placed }) => sum + placed, 0);
+    for (const { made, stages } of totals)
+      if (made > this.count.made) this.count = { made, stages };
+  }
+
+  get total(): BundleTotal {
+    const placed = this.#readers.reduce((sum, { port }) => sum + port.placedSeq, 0);
+    return { ...this.count, placed };
+  }
+
   /** The port of the first reader. */
   get first(): number {
     return this.#readers[0].consumer;
@@ -131,6 +163,7 @@ export class Bundles {
 
   /** How many records the next bundle may have; 0 while all readers have enough. */
   room(): number {
+    if (!this.hasBegun) return 0;
     return this.#leastBusy().unacked.length < UNACKED_MAX ? this.#recordsMax : 0;
   }
 
@@ -142,10 +175,13 @@ export class Bundles {
   address(blocks: readonly RoutedBlock[], records: number, holder?: number): RoutedBlock[] {
     const bundled = blocks.filter(({ consumer }) => consumer === this.first);
     if (bundled.length === 0) return [];
-    const reader = this.#active.find(({ consumer }) => consumer === holder) ?? this.#leastBusy();
+    const wanted = this.#isFirstOfAttempt ? this.first : holder;
+    this.#isFirstOfAttempt = false;
+    const reader = this.#active.find(({ consumer }) => consumer === wanted) ?? this.#leastBusy();
     this.#active = [...this.#active.filter((other) => other !== reader), reader];
 
-    const placedInAll = this.#readers.reduce((sum, { port }) => sum + port.placedSeq, 0);
+    const placedInAll =
+      present(this.#placedBefore, 'earlier sources have ended') + this.total.placed;
     const { placedSeq } = reader.port;
     const lastSeq = bundled.reduce((seq, { count }) => seq + count, placedSeq);
     const { made: number, stages: before } = this.count;

@@ -43,6 +43,7 @@ import { Pacer, sourceRates } from './pacer.ts';
 import { PositionLog } from './position-log.ts';
 import { ReaderPool } from './reader-pool.ts';
 import { RestGate } from './rest-gate.ts';
+import { SourceChain } from './source-chain.ts';
 import { clockReaders, SourceClock, SourceOutages } from './source-clock.ts';
 import { SourceLag } from './source-lag.ts';
 import type { SourceLog } from './source-log.ts';
@@ -125,17 +126,8 @@ export async function openSourceSide(
     for (const port of ports) port.close();
   });
 
-  const bundles = Bundles.of({
-    plan,
-    source: index,
-    ports,
-    count: start.state.progress.bundles,
-    assigned: slots.assigned,
-    now: () => services.clock.now(),
-    isMidRound: () => source.splits?.isMidRound === true,
-    claim: (stage, granted) =>
-      void claimStage(context, stage, granted, events).catch(events.broken),
-  });
+  const chain = new SourceChain(context);
+  const bundles = openBundles(context, { ...opened, chain, ports, slots }, start, events);
   if (bundles !== null) readers?.use(bundles, ports);
 
   const lookupTable = tableReader(plan, index);
@@ -158,6 +150,7 @@ export async function openSourceSide(
     slots,
     routes,
     bundles,
+    chain,
     pacer,
     transactions: new TransactionPace(queryPorts),
     resting,
@@ -166,6 +159,42 @@ export async function openSourceSide(
     outputs: recovered.outputs,
     broken: events.broken,
   });
+}
+
+/** Null unless a bundled stage reads the source. */
+function openBundles(
+  context: TaskContext,
+  {
+    source,
+    signal,
+    chain,
+    ports,
+    slots,
+  }: OpenedSource & Pick<SourceSide, 'ports' | 'slots'> & { readonly chain: SourceChain },
+  { state }: Start,
+  events: SourceSideEvents,
+): Bundles | null {
+  const hasEarlier = chain.earlier.length > 0;
+  const bundles = Bundles.of({
+    plan: context.plan,
+    source: context.attempt.index,
+    ports,
+    count: state.progress.bundles,
+    hasEarlier,
+    assigned: slots.assigned,
+    now: () => context.services.clock.now(),
+    isMidRound: () => source.splits?.isMidRound === true,
+    claim: (stage, granted) =>
+      void claimStage(context, stage, granted, events).catch(events.broken),
+  });
+  const follow = async (): Promise<void> => {
+    const totals = await chain.earlierTotals(signal);
+    if (totals === null) return;
+    bundles?.follow(totals);
+    events.progressed();
+  };
+  if (hasEarlier) follow().catch(events.broken);
+  return bundles;
 }
 
 /** Claims a stage that has had one reader for several, or warns that it keeps one. */

@@ -19,6 +19,7 @@ import type { Bundles } from './bundles.ts';
 import type { FreshnessWatch } from './freshness-watch.ts';
 import type { Pacer } from './pacer.ts';
 import type { RestGate } from './rest-gate.ts';
+import type { SourceChain } from './source-chain.ts';
 import type { SourceClock } from './source-clock.ts';
 import type { SourceLag } from './source-lag.ts';
 import type { SourceLog } from './source-log.ts';
@@ -50,6 +51,7 @@ interface SourceSideParts {
   readonly slots: OutputSlots;
   readonly routes: SourceRoutes;
   readonly bundles: Bundles | null;
+  readonly chain: SourceChain;
   readonly pacer: Pacer;
   readonly transactions: TransactionPace;
   readonly resting: Resting | null;
@@ -77,6 +79,7 @@ export class SourceSide {
   readonly lag: SourceLag | null;
   /** Null unless the source tracks its delivered position. */
   readonly #delivered: DeliveredWatch | null;
+  readonly #chain: SourceChain;
   readonly #index: number;
   readonly #routes: SourceRoutes;
   /** Null unless the source is a lookup table that can be reloaded. */
@@ -99,6 +102,7 @@ export class SourceSide {
     this.slots = slots;
     this.#routes = routes;
     this.bundles = parts.bundles;
+    this.#chain = parts.chain;
     this.pacer = pacer;
     this.transactions = parts.transactions;
     this.resting = parts.resting;
@@ -176,6 +180,11 @@ export class SourceSide {
   relaySlots(change: SlotChange): void {
     const { position } = this.log.current;
     this.#sendMarkers((line) => this.bundles?.slotMarkers(change, line) ?? [], position);
+  }
+
+  /** Lets the next source of its readers begin. Call it once the end is logged. */
+  async passOnReaders(): Promise<void> {
+    if (this.bundles !== null) await this.#chain.passOn(this.bundles.total);
   }
 
   sendClock(notice: ClockNotice | null | undefined): void {

@@ -238,7 +238,8 @@ export class SourceTask implements Task {
     gate?.progressed(this.#isHurried(live));
     if (this.#owesCatchUpReport && !this.#isReading) this.#reportIfCaughtUp(live);
     if (this.#isSwitchingTable || this.#switchSlotTable(live)) return;
-    for (const change of this.#unrelayed.splice(0)) live.relaySlots(change);
+    if (live.bundles?.hasBegun)
+      for (const change of this.#unrelayed.splice(0)) live.relaySlots(change);
     if (log.isStopping) return; // nothing is read beyond a stop that is being logged (F3)
     // Once no consumer needs more records, the source ends as it does for a stop (F10).
     if (this.#asked === 'nothing' && isSatisfied(ports)) this.#asked = 'drain';
@@ -306,7 +307,8 @@ export class SourceTask implements Task {
     for (const port of ports) port.catchUp();
   }
 
-  #doing({ log, resting }: SourceSide): Doing {
+  #doing({ log, resting, bundles }: SourceSide): Doing {
+    if (bundles?.hasBegun === false) return 'waiting';
     if (resting?.gate.owesRead && !this.#isReading) return 'waiting';
     if (this.#reads.mustWait || this.#reads.hasEnded) return 'waiting';
     if (this.#isReading) return 'working';
@@ -382,7 +384,8 @@ export class SourceTask implements Task {
       live.bundles !== null;
     if (mustLogEnd) pending.push(live.log.finish());
     this.#resumeAfter(
-      Promise.all(pending).then(() => {
+      Promise.all(pending).then(async () => {
+        await live.passOnReaders();
         for (const port of live.ports) port.end();
         this.#endsGiven = true;
       }),

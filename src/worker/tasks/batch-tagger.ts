@@ -101,7 +101,7 @@ export class BatchTagger {
   #positionInSource({ blocks }: InboxBatch, ownPosition: number): number {
     const first = blocks.at(0);
     const bundle = first && noticeOf(first.bytes)?.bundle;
-    if (first && bundle) return bundle.shift + first.takenSeq;
+    if (first && bundle && !bundle.isRetry) return bundle.shift + first.takenSeq;
     return ownPosition - (this.#options.index + 1) * UNBUNDLED_POSITIONS;
   }
 

@@ -7,7 +7,7 @@ import {
   markerBlock,
   withNotice,
 } from '../../tuples/index.ts';
-import type { StagedBatch, StagedOutput } from '../commits/staged-batch.ts';
+import type { StagedBatch, StagedDeath, StagedOutput } from '../commits/staged-batch.ts';
 
 /** Ends a bundle for a consumer that gets nothing else from its last records. No operator sees it. */
 const FILLER = markerBlock({}, { source: 0, line: 0 });
@@ -29,7 +29,8 @@ export class BundleOutputs {
    * a block that says so. A stage that is newer than the bundle gets nothing.
    */
   labelled(staged: StagedBatch, bundle: Bundle): StagedBatch {
-    const { number, lastSeq, isMidRound } = bundle;
+    const { number, lastSeq, isMidRound, isRetry } = bundle;
+    const deaths = staged.deaths.map((death) => ranked(death, bundle));
     const [before, now] = bundle.stages;
     const isComplete = staged.inputs.some((input) => input.tuples > 0 && input.lastSeq === lastSeq);
     const isWanted = ({ port }: StagedOutput): boolean => this.#stages[port] <= now;
@@ -43,17 +44,18 @@ export class BundleOutputs {
         ...(this.#stages[block.port] > before && { isStart: true as const }),
         ...(isComplete && lastOfPort.get(block.port) === block && { isLast: true as const }),
         ...(isMidRound && { isMidRound }),
+        ...(isRetry && { isRetry }),
       };
       return { ...block, bytes: withNotice(block.bytes, { ofBundle }) };
     });
-    if (fillers.length + dropped.length === 0) return { ...staged, outputs };
+    if (fillers.length + dropped.length === 0) return { ...staged, outputs, deaths };
 
     const tuplesOut = outputs.reduce((sum, { count }) => sum + count, 0);
     const answered = staged.tuplesIn - staged.deaths.length;
     const filtered = Math.max(staged.filtered, answered - tuplesOut);
     const marks = fillers.length - countControls(dropped);
     const counted = [...(staged.counted ?? []), ['sentMarks', marks] as const];
-    return { ...staged, outputs, tuplesOut, filtered, counted };
+    return { ...staged, outputs, deaths, tuplesOut, filtered, counted };
   }
 
   #fillersAfter(outputs: readonly StagedOutput[]): StagedOutput[] {
@@ -61,6 +63,12 @@ export class BundleOutputs {
     const unserved = this.#ports.filter((port) => !served.has(port));
     return unserved.map((port) => ({ port, count: 1, bytes: FILLER, isOpaque: true }));
   }
+}
+
+/** A letter that fails again comes between two bundles. */
+function ranked(death: StagedDeath, { number, isRetry }: Bundle): StagedDeath {
+  const rank = 2 * number + (isRetry ? 0 : 1);
+  return death.resend === undefined ? death : { ...death, resend: { ...death.resend, rank } };
 }
 
 /** Labels what a reader emits at the end of its input. */

@@ -27,7 +27,7 @@ export function inputRules(plan: JobPlan, stage: number): InputRules {
   return {
     sequences,
     separatesProducers: true,
-    marked: part.mode === 'stateless' ? [] : read,
+    marked: part.mode === 'stateless' || part.bundled ? [] : read,
     components: producerComponents(plan, stage),
     shared: sharedProducers(plan, stage),
     readers,
@@ -37,9 +37,10 @@ export function inputRules(plan: JobPlan, stage: number): InputRules {
 /**
  * The sources that are taken one after the other, as `python3 FILE.py a b c` reads them, because the results of a
  * stateful step depend on the order. Sources that may never end, or are merged by event time, are taken as they come.
- * So are all sources of a stage whose keys can move: a move needs input from each of them.
+ * So are all sources of a stage whose keys can move: a move needs input from each of them. Readers have no keys.
  */
 function sourceSequences(plan: JobPlan, stage: number, part: StagePart | undefined): number[][] {
+  if (part?.bundled) return [part.inputs.flatMap(({ numbers }) => numbers)];
   if (isElastic(plan, stage) || !reachesState(plan, stage)) return [];
   const { sources } = plan.spec;
   if (part !== undefined) {

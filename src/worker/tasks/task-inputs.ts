@@ -2,6 +2,7 @@
 
 import { isBundled, type TaskRetries } from '../../job/index.ts';
 import { Inbox } from '../channels/inbox.ts';
+import type { InputRules } from '../channels/input-queue.ts';
 import type { SlotChange } from '../channels/output-slots.ts';
 import { SlotDrain } from '../channels/slot-drain.ts';
 import { inboxScale } from '../channels/window-scale.ts';
@@ -40,7 +41,7 @@ export function openInputs(
     rules: {
       ...inputRules(context.plan, context.attempt.stage),
       nextBundles: outputs.recovered.nextBundles,
-      ...(retries && feedsLetters(context, retries) && { retryFeed: producerCount(context) }),
+      ...(retries && retryRules(context, retries, outputs.recovered.committedSeqs)),
     },
     windowScale: inboxScale(context.plan, context.attempt.stage),
     unread: unreadProducers(context.plan, context.attempt.stage),
@@ -72,4 +73,18 @@ export function openInputs(
       broken,
     }),
   };
+}
+
+function retryRules(
+  context: TaskContext,
+  retries: TaskRetries,
+  committedSeqs: readonly number[],
+): Pick<InputRules, 'retryFeed' | 'beforeRetry'> {
+  if (!feedsLetters(context, retries)) return {};
+  const beforeRetry = new Map<number, number>();
+  for (const [source, committed] of committedSeqs.entries()) {
+    const seq = retries.place?.after[source] ?? 0;
+    if (seq > committed) beforeRetry.set(source, seq);
+  }
+  return { retryFeed: producerCount(context), beforeRetry };
 }

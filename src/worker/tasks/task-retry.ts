@@ -13,13 +13,9 @@ import { InputNames } from '../../connectors/index.ts';
 import { assert, isFault } from '../../core/index.ts';
 import {
   type DeadLetterLine,
-  deadLettersFileName,
   isRemovedStage,
-  isRetried,
-  readDeadLetters,
   readRetries,
   retriesFileName,
-  stageOf,
   TaskRetries,
 } from '../../job/index.ts';
 import { bytesOfText } from '../../kernels/index.ts';
@@ -39,6 +35,7 @@ import type { InboundLink, Inbox } from '../channels/inbox.ts';
 import type { RetriedFrom } from '../channels/input-queue.ts';
 import type { SinkMeta } from '../commits/sink-commit.ts';
 import { producerTasks } from './producers.ts';
+import { retriedLetters } from './retried-letters.ts';
 import type { TaskContext } from './task-context.ts';
 
 /** All dead-letter retries that affect an attempt's stage; null if there are none. */
@@ -136,7 +133,12 @@ export class RetryFeed implements InboundLink {
       const firstSeq = last + 1;
       last += count;
       this.#underway.push({ lastSeq: last, bytes: block.length });
-      inbox.data(producer, this, { fromEpoch: epoch, firstSeq, count, block }, retried);
+      inbox.data(
+        producer,
+        this,
+        { fromEpoch: epoch, firstSeq, count, block: this.#placed(block) },
+        retried,
+      );
     }
     assert(last === this.#retries.letters, 'the dead letter file has the letters of its retries');
     inbox.end(producer, this, epoch, last);
@@ -166,6 +168,15 @@ export class RetryFeed implements InboundLink {
 
   reset(): void {
     assert(false, 'letters are fed in their order');
+  }
+
+  /** A first reader's letters are a bundle without an end, just before the next one of its source. */
+  #placed(block: Uint8Array): Uint8Array {
+    const { place } = this.#retries;
+    if (place === undefined) return block;
+    const stages = [place.stages, this.#context.plan.spec.stages.length] as const;
+    const bundle = { number: place.bundle, shift: 0, lastSeq: 0, stages, isRetry: true } as const;
+    return withNotice(block, { bundle });
   }
 
   /** Waits until the bytes in flight are below the inbox's credit (F2). */
@@ -205,29 +216,6 @@ export async function retriedIds(
   for await (const { id } of retries === null ? [] : retriedLetters(context, retries, 0))
     ids.add(id);
   return ids;
-}
-
-/** The task's retried letters after number `consumed`. */
-async function* retriedLetters(
-  { plan, attempt, services }: TaskContext,
-  retries: TaskRetries,
-  consumed: number,
-): AsyncGenerator<DeadLetterLine> {
-  const { name } = stageOf(plan, attempt.stage);
-  for (const { first, count, entry } of retries.shares) {
-    let number = 0;
-    let seq = first - 1;
-    if (first + count - 1 <= consumed) continue;
-    for await (const letter of readDeadLetters(
-      services.fs.read(deadLettersFileName(attempt.job)),
-    )) {
-      number += 1;
-      if (letter.stage !== name || letter.task !== attempt.index) continue;
-      if (!isRetried([entry], number)) continue;
-      seq += 1;
-      if (seq > consumed) yield letter;
-    }
-  }
 }
 
 /** A block under construction. */

@@ -52,9 +52,9 @@ const stream = {
 
 function planned(
   choice: ReaderChoice,
-  { files = ['trips'], settings = 'tasks: 3', doubts = {} } = {},
+  { files = ['trips'], settings = 'tasks: 3', doubts = {}, follow = false } = {},
 ): JobSpec {
-  const sources = JSON.stringify(files.map((file) => ({ file })));
+  const sources = JSON.stringify(files.map((file) => ({ file, follow })));
   const text = `{ sources: ${sources}, stages: [{ name: a, type: transform, run: a.py, ${settings} }], sink: { file: out } }`;
   const written = parseJobFile(text, '/jobs/job.yaml', '/jobs', () => true);
   const request = { parallel: true, splitSources: [] };
@@ -83,6 +83,14 @@ test('a local job and a stored one keep a single reader with several processes',
   t.deepEqual(planned(bundledSources(planned('allowed'))), planned('allowed'));
 });
 
+test('several bounded files share readers, as long as their list stays the same', (t) => {
+  const files = ['a', 'b'];
+  t.deepEqual(bundledSources(planned('allowed', { files })), [[0, 1]]);
+  t.deepEqual(bundledSources(planned([[0, 1]], { files })), [[0, 1]]);
+  t.deepEqual(bundledSources(planned([[1, 0]], { files })), []);
+  t.deepEqual(bundledSources(planned([[0]], { files })), []);
+});
+
 test('a cluster with an older node keeps a single reader', (t) => {
   const spec = { ...planned([]), names: 'hydfs' as const };
   const nodeWith = (features: string[]) => ({ address: 'a', version: { release: '1', features } });
@@ -96,7 +104,7 @@ test('a cluster with an older node keeps a single reader', (t) => {
 test('a part that keeps a single reader says why', (t) => {
   const reasonOf = (job: Parameters<typeof planned>[1]): string =>
     readingOf(planned('allowed', job));
-  t.regex(reasonOf({ files: ['a', 'b'] }), /^1 of .* it has several inputs/);
+  t.regex(reasonOf({ files: ['a', 'b'], follow: true }), /^1 of .* it follows several inputs/);
   t.regex(
     reasonOf({ files: ['sqlite:a.db/trips'] }),
     /^1 of .* not a file, folder, bucket or topic/,
@@ -108,6 +116,6 @@ test('a sole process whose steps may change a variable stays alone, unless its j
   const doubts = { trips: ['parse', 'seen'] };
   const growing = { settings: 'tasksMax: 4', doubts };
   t.regex(readingOf(planned('allowed', growing)), /^1 of 0 tasks, 1 each; parse may change seen;/);
-  t.is(readingOf(planned([0], growing)), '1 of 4 tasks, 1 each; ');
+  t.is(readingOf(planned([[0]], growing)), '1 of 4 tasks, 1 each; ');
   t.is(readingOf(planned('allowed', { doubts })), '3 of 0 tasks, 1 each; ');
 });

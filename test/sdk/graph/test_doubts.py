@@ -19,6 +19,7 @@ from rainstorm.variables.watch import Watch
 IMPORTS = """
 import collections, dataclasses, enum, functools, itertools, json, logging, random, re, sys, typing
 from datetime import datetime, timezone
+import random as chance
 import rainstorm
 """
 
@@ -58,7 +59,7 @@ CHANGING = [
 
 # The watch cannot see these changes, but results would depend on the number of processes.
 UNSEEN = [
-    ('random', 'random.seed(1)\ndef step(x): return random.random()'),
+    ('chance', 'def step(x): return chance.random()'),
     ('dice', 'dice = random.Random(1)\ndef step(x): return dice.random()'),
     ('pick', 'pick = random.choice\ndef step(x): return pick(x)'),
     ('helpers_of_the_job', 'def step(x):\n import helpers_of_the_job'),
@@ -75,7 +76,7 @@ STATELESS = [
     'def step(x, depth=2): return depth and step(x, depth - 1)',
     'def step(x):\n n = 0\n def add():\n  nonlocal n\n  n += 1\n add()',
     'memo = rainstorm.unwatched({})\ndef step(x): memo[x] = 1',
-    'rainstorm.unwatched(random)\ndef step(x): return random.random()',
+    'rainstorm.unwatched(chance)\ndef step(x): return chance.random()',
     '@functools.lru_cache\ndef upper(x): return x.upper()\ndef step(x): return upper(x)',
     '@dataclasses.dataclass\nclass Row:\n a: str\n b: int = 0\ndef step(x):\n row = Row(x)\n row.b += 1',
     'class Row(typing.NamedTuple):\n a: str\ndef step(x): return Row(x)',
@@ -128,7 +129,7 @@ class Doubting(unittest.TestCase):
                 self.assertEqual(self.judge(script), (None, False))
 
     def test_only_what_runs_before_a_key_counts(self) -> None:
-        module = self.load('seen = []\nnote = seen.append\ndef step(x, _=None): return note(x)\ndef plain(x, _=0): pass')
+        module = self.load('note = [].append\ndef step(x, _=None): return note(x)\ndef plain(x, _=0): pass')
 
         def doubts(declare: str) -> list[tuple[str, str]]:
             stream = module.rainstorm.jsonl()
