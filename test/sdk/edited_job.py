@@ -4,6 +4,8 @@ import json
 
 from channel import sections_in
 from local_process import LocalProcess
+from rainstorm._dataclass import replace
+from rainstorm.runtime.query.binding import Binding
 
 PLAN = {'parallel': False, 'splitSources': []}
 FOLLOW = {'follow': True}
@@ -138,6 +140,11 @@ class EditedJob:
         self.restart()
         self._send_table()
         return {part['name']: part['action'] for part in parts}
+
+    def forget_text(self):
+        """As a job of a release up to 1.0.0."""
+        for query in self._queries.values():
+            query['binding'] = replace(Binding.decode(query['binding']), text='').encode()
 
     @property
     def binding(self):

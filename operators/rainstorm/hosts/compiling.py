@@ -25,7 +25,7 @@ from ..runtime.query.binding import Binding, Lineage
 from ..runtime.query.closed_tables import continued_schemas
 from ..runtime.query.declarations import types_of_unguessed
 from ..runtime.query.later_queries import LaterQueries
-from ..runtime.query.other_library import as_compiled_here, library_problem
+from ..runtime.query.other_library import as_compiled_here, library_problem, zone_problem
 from ..runtime.query.planning import QueryQuestion, choose_types, tables_of
 from ..runtime.query.result_form import ResultReaders
 from ..runtime.query.schema import Schema
@@ -37,6 +37,7 @@ from ..sql.api import (
     can_convert,
     compile_query,
     index_of,
+    library_version,
     misreading_of_edit,
     stored_types,
     with_changes,
@@ -156,7 +157,7 @@ def _bind(
     if stored and 'edit' in head:
         lineage = next_lineage(graph, node, stored, head['edit'])
     may_stay = stored is not None and lineage == stored.lineage and not dropped
-    if stored and 'edit' in head and library_problem(node, stored):
+    if stored and 'edit' in head and (library_problem(node, stored) or zone_problem(stored)):
         may_stay = False
     is_unchanged = stored is not None and (stored_digest == node.digest or stored.is_of_moved(node, {}))
     if stored and may_stay and is_unchanged and stored.has_schemas(schemas) and not stored.converted:
@@ -165,11 +166,14 @@ def _bind(
         if stored.plan is None:
             stored.untyped = node.untyped_digest
             stored.unaddressed = node.unaddressed_digest({})  # which earlier releases did not store
+        elif stored.plan.version != library_version():
+            stored.text = node.text  # the same
         return stored, stored_digest
 
     lateness = {table.name: table.clock.late for table in node.tables if table.clock and table.has_own_clock}
     later = LaterQueries(graph, node, lambda reader: _schemas(graph, reader, None, head, samples)[0])
     binding = Binding(schemas, _compile(node, schemas, new_tables, later), node.untyped_digest, lateness=lateness)
+    binding.text = node.text
     if stored:
         binding.edition = stored.stored_edition
     if stored and 'edit' in head and binding.plan:
@@ -189,7 +193,7 @@ def _bind(
     if stored and ('edit' in head or is_same_edit(stored, binding)):
         binding = as_next_revision(stored, replace(binding, lineage=lineage), stored_digest, dropped)
         binding.repair = stored.repair if is_same_edit(stored, binding) and not repair else repair
-        binding.correctable = correctable_revisions(stored, binding, dropped)
+        binding.correctable = correctable_revisions(node, stored, binding, dropped)
     return binding, node.digest
 
 

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from .._dataclass import replace
 from ..runtime.query.binding import OLD_WINDOWS, Binding, Origin
+from ..runtime.query.other_library import compiles_alike
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
+
+    from ..graph.query import Query
 
 
 def as_next_revision(stored: Binding, edited: Binding, digest: str, dropped: Sequence[str]) -> Binding:
@@ -22,15 +25,15 @@ def as_next_revision(stored: Binding, edited: Binding, digest: str, dropped: Seq
     return replace(edited, revision=revision, origin=origin)
 
 
-def correctable_revisions(stored: Binding, edited: Binding, dropped: Sequence[str]) -> int:
+def correctable_revisions(node: Query, stored: Binding, edited: Binding, dropped: Sequence[str]) -> int:
     """The value of `Binding.correctable` for the revision after `stored`."""
     from ..sql.api import is_correction
 
     if stored.plan is None or edited.plan is None:
         return 0
     keeps_state = all(name.startswith(OLD_WINDOWS) for name in dropped)
-    is_alike = edited.has_plan_of(stored) or (keeps_state and is_correction(stored.plan, edited.plan, edited.repair))
-    return stored.correctable + 1 if is_alike else 0
+    corrects = keeps_state and is_correction(stored.plan, edited.plan, edited.repair) and compiles_alike(node, stored)
+    return stored.correctable + 1 if edited.has_plan_of(stored) or corrects else 0
 
 
 def is_same_edit(stored: Binding, compiled: Binding) -> bool:

@@ -88,10 +88,11 @@ if TYPE_CHECKING:
         uncompiled_views,
     )
     from .edit.gained_stores import recomputed_outputs, without_gained
+    from .edit.held_zones import changed_zones, zone_rules_of
     from .edit.kept_slots import IN_ONE_TASK, obstacles_in_slots, with_kept_slots
     from .edit.older_nodes import suits_older_nodes
-    from .edit.other_library import statement_problem, with_new_statements
-    from .edit.repair import as_repair, is_correction, misses_repair, repair_or_switch, repaired
+    from .edit.other_library import retracts_alike, statement_problem, with_new_statements
+    from .edit.repair import IF_POSSIBLE, as_repair, is_correction, misses_repair, repair_or_switch, repaired
     from .edit.replays import Seed, replays_for_gained
     from .edit.stored_columns import has_same_state, is_stored
     from .edit.transition import (
@@ -138,10 +139,11 @@ _IMPORTED_ON_USE = {
         'uncompiled_views',
     ],
     '.edit.gained_stores': ['recomputed_outputs', 'without_gained'],
+    '.edit.held_zones': ['changed_zones', 'zone_rules_of'],
     '.edit.kept_slots': ['IN_ONE_TASK', 'obstacles_in_slots', 'with_kept_slots'],
     '.edit.older_nodes': ['suits_older_nodes'],
-    '.edit.other_library': ['statement_problem', 'with_new_statements'],
-    '.edit.repair': ['as_repair', 'is_correction', 'misses_repair', 'repair_or_switch', 'repaired'],
+    '.edit.other_library': ['retracts_alike', 'statement_problem', 'with_new_statements'],
+    '.edit.repair': ['IF_POSSIBLE', 'as_repair', 'is_correction', 'misses_repair', 'repair_or_switch', 'repaired'],
     '.edit.replays': ['Seed', 'replays_for_gained'],
     '.edit.stored_columns': ['has_same_state', 'is_stored'],
     '.edit.transition': [
@@ -190,6 +192,7 @@ __all__ = [
     'GROUP_FILES',
     'GUARDED_ROWS',
     'JSON_LINES',
+    'IF_POSSIBLE',
     'IN_ONE_TASK',
     'KEEP_STATE',
     'KEYED',
@@ -199,6 +202,9 @@ __all__ = [
     'FIRST_VERSION',
     'UpgradeError',
     'library_version',
+    'changed_zones',
+    'zone_rules_of',
+    'retracts_alike',
     'statement_problem',
     'with_new_statements',
     'MERGE',

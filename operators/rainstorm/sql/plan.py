@@ -78,6 +78,7 @@ _OPTIONAL_OF_PLANS = (
     'late_counts',
     'has_clock',
     'time_zone',
+    'zone_rules',
     'edition',
     'floors',
     'exchanges',
@@ -224,6 +225,8 @@ class Plan:
     has_clock: bool = False
     # None for UTC.
     time_zone: str | None = None
+    # The digest of each time zone on which its state depends, where that is not as in 2.0.0 (`edit/held_zones.py`).
+    zone_rules: dict[str, str] = field(default_factory=dict)
     edition: int = FIRST_EDITION
     # The `Floor.bounds` of each result column that rises with event time, for a later query.
     floors: dict[str, list[tuple[int, str]]] = field(default_factory=dict, compare=False)

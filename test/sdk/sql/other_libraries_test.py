@@ -7,16 +7,19 @@ import json
 import os
 import random
 import unittest
+from collections import Counter
 from contextlib import closing
 from unittest import mock
 
-from edited_job import EditedJob
+from edited_job import EditedJob, Refused
 from local_process import LocalProcess
 from query_task import Task
 from rainstorm._errors import NarrowTypesError, UnsupportedError
 from rainstorm.sql.api import JSON_LINES, LIBRARY_VERSION, Table, UpgradeError, View, compile_query, library_version
 from rainstorm.sql.duckdb.database import Database
 from rainstorm.sql.duckdb.hashing import ORIGINAL, hashing_of
+from rainstorm.sql.duckdb.original_zones import ORIGINAL_DIGESTS
+from rainstorm.sql.duckdb.zone_rules import changed_digests
 from rainstorm.sql.parts import part_view
 from rainstorm.sql.run import rehashing
 from rainstorm.variables import watch
@@ -183,15 +186,6 @@ class OtherLibraries(unittest.TestCase):
             with self.assertRaisesRegex(UpgradeError, 'a later version has compiled it differently'):
                 task.restart()
 
-    def test_a_join_finds_its_rows_after_the_rules_of_a_time_zone_have_changed(self):
-        row = {'ts': '2027-01-03T04:30:00Z'}
-        days = [f"({side}.ts AT TIME ZONE 'America/Havana')::DATE" for side in 'ab']
-        task = Task(f'SELECT count(*) AS n FROM t a JOIN t b ON {" = ".join(days)}', [row]).send([row])
-        for library in (PATCH, BUNDLED):
-            use(library)
-            task.restart().send([row])
-        self.assertEqual(task.results, [("{'n': 9.0}", 1)])
-
     def test_a_function_in_a_key_may_have_been_edited_before_an_upgrade(self):
         job = JobWithFunction('def lowered(k: str) -> str: return k.lower()')
         job.send([{'k': 'a'}])
@@ -236,6 +230,175 @@ class OtherLibraries(unittest.TestCase):
                 entry = view.checkpoint()
             header = json.loads(entry[4 : 4 + int.from_bytes(entry[:4], 'little')])
             self.assertEqual(header['plan'] == plan.fingerprint, is_accepted)
+
+
+def rows_of(job):
+    """The present results. Each change must retract a row that the job has sent."""
+    rows = Counter()
+    (changes,) = job.results.values()
+    for change in changes:
+        if change['before']:
+            before = tuple(change['before'].values())
+            assert rows[before] > 0, f'{before} was never sent'
+            rows[before] -= 1
+        if change['after']:
+            rows[tuple(change['after'].values())] += 1
+    return sorted(rows.elements())
+
+
+def script(query):
+    return f"COPY ({query}) TO 'out'"
+
+
+@mock.patch.object(watch, 'is_user_module', is_job_module)
+class EditsAfterAnUpgrade(unittest.TestCase):
+    """`fmod(1, 0.1)` is 0 in DuckDB 2.0.0, and nearly 0.1 in 2.0.1."""
+
+    REST = 'round(fmod(sum(v), 0.1), 1)::DOUBLE'
+    TOTALS = f"SELECT k, sum(u) AS u, {REST} AS rest FROM 'in' GROUP BY 1"
+    ROWS = ({'k': 'a', 'v': 1, 'u': 1},)
+
+    def moved(self, query, first=BUNDLED, then=PATCH):
+        use(first)
+        job = EditedJob(script(query))
+        job.send(self.ROWS)
+        use(then)
+        return job
+
+    def test_results_that_compile_differently_are_retracted_as_they_were_sent(self):
+        job = self.moved(self.TOTALS)
+        job.edit(script(f'{self.TOTALS} HAVING true'), repair='if-possible')
+        job.send(self.ROWS)
+        self.assertEqual(rows_of(job), [('a', 2, 0.1)])
+
+    def test_a_correction_is_refused_if_it_would_change_an_unedited_expression(self):
+        for query in (
+            self.TOTALS,
+            f"SELECT max(u) AS u, rest FROM (SELECT sum(u) AS u, {self.REST} AS rest FROM 'in' GROUP BY k) GROUP BY 2",
+            "SELECT sum(u) AS u FROM 'in' GROUP BY fmod(v, 0.1)::DOUBLE",
+        ):
+            job = self.moved(query)
+            corrected = script(query.replace('sum(u)', 'sum(abs(u))'))
+            with self.subTest(query), self.assertRaisesRegex(Refused, r'2\.0\.1 compiles .* use DuckDB 2\.0\.0'):
+                job.edit(corrected, repair='if-refused')
+            use(BUNDLED)
+            job.edit(corrected, repair='if-refused')
+            job.send(self.ROWS)
+            use(PATCH)
+            job.restart()
+            job.send(self.ROWS)
+            self.assertEqual(len(rows_of(job)), 1)
+
+    def test_an_edit_that_spells_out_the_earlier_meaning_allows_further_ones(self):
+        query = "SELECT sum(u) AS u FROM 'in' GROUP BY fmod(v, 0.1)"
+        job = self.moved(query)
+        with self.assertRaisesRegex(Refused, 'could change.*spell out'):
+            job.edit(script(query.replace('sum(u)', 'sum(u) + 0')))
+        query = query.replace('fmod(v, 0.1)', 'v::DOUBLE - 0.1 * floor(v::DOUBLE / 0.1)')
+        job.edit(script(query))
+        job.send(self.ROWS)
+        job.edit(script(query.replace('sum(u)', 'sum(abs(u))')), repair='if-refused')
+        job.send(self.ROWS)
+        self.assertEqual(rows_of(job), [(3,)])
+
+    def test_a_query_that_compiles_alike_is_corrected_if_its_earlier_text_is_known(self):
+        query = "SELECT k, sum(u) AS u FROM 'in' GROUP BY 1"
+        corrected = script(query.replace('sum(u)', 'sum(abs(u))'))
+        self.moved(query).edit(corrected, repair='if-refused')
+        job = self.moved(query)
+        job.forget_text()
+        with self.assertRaisesRegex(Refused, 'may compile .* with the unedited query'):
+            job.edit(corrected, repair='if-refused')
+        job.edit(script(query), from_now=False)
+        job.edit(corrected, repair='if-refused')
+        job.send(self.ROWS)
+        self.assertEqual(rows_of(job), [('a', 2)])
+
+    def test_an_earlier_version_does_not_retract_results_that_it_cannot_repeat(self):
+        for repair in ('', 'if-refused', 'if-possible'):
+            job = self.moved(self.TOTALS, PATCH, BUNDLED)
+            with self.subTest(repair), self.assertRaisesRegex(Refused, r'cannot repeat .* with DuckDB 2\.0\.1'):
+                job.edit(script(self.TOTALS), repair=repair)
+
+    def test_an_earlier_version_takes_over_stored_values_on_request(self):
+        query = "SELECT k, min(round(fmod(v, 0.1), 1)::DOUBLE) AS rest FROM 'in' GROUP BY 1"
+        job = self.moved(query, PATCH, BUNDLED)
+        job.edit(script(query), repair='if-possible')
+        job.send(self.ROWS)
+        self.assertEqual(rows_of(job), [('a', 0)])
+
+
+class TaskInZone(Task):
+    def __init__(self, query, zone):
+        self._zone = zone
+        super().__init__(query, TimeZones.ROWS)
+
+    def script(self, types):
+        return super().script(types).replace('types=', f'time_zone={self._zone!r}, types=')
+
+
+@mock.patch.object(watch, 'is_user_module', is_job_module)
+class TimeZones(unittest.TestCase):
+    """Havana has other rules in DuckDB 2.0.1, by which this time is on the next day."""
+
+    ROWS = ({'ts': '2027-01-03T04:30:00Z', 'zone': 'America/Havana', 'text': '2027 America/Havana'},)
+    DAY = "(ts AT TIME ZONE 'America/Havana')::DATE"
+
+    def moved(self, query, zone='UTC', first=BUNDLED, then=PATCH):
+        use(first)
+        task = TaskInZone(query, zone).send(self.ROWS)
+        use(then)
+        return task
+
+    def test_the_stored_digests_are_those_of_the_bundled_library(self):
+        use(BUNDLED)
+        self.assertEqual(changed_digests(ORIGINAL_DIGESTS), {})
+
+    def test_state_that_depends_on_changed_rules_is_refused_and_stays_usable(self):
+        for key, zone in (
+            (self.DAY, 'UTC'),
+            ('ts::DATE', 'America/Havana'),
+            ("time_bucket(INTERVAL 1 DAY, ts, 'cuba')", 'UTC'),
+            ('timezone(zone, ts)', 'UTC'),
+            ("strptime(text, '%Y %Z')", 'UTC'),
+        ):
+            task = self.moved(f'SELECT count(*) AS n FROM t GROUP BY {key}', zone)
+            with self.subTest(key), self.assertRaisesRegex(UpgradeError, r'rules have changed \((America/Havana|Cuba)'):
+                task.restart()
+            use(BUNDLED)
+            self.assertEqual(task.restart().send(self.ROWS).results, [("{'n': 2.0}", 1)])
+
+    def test_a_return_to_the_earlier_rules_is_refused_too(self):
+        task = self.moved(f'SELECT count(*) AS n FROM t GROUP BY {self.DAY}', first=PATCH, then=BUNDLED)
+        with self.assertRaisesRegex(UpgradeError, r'America/Havana.*DuckDB 2\.0\.1'):
+            task.restart()
+
+    def test_other_queries_continue(self):
+        for query, zone in (
+            (f'SELECT count(*) FROM t GROUP BY {self.DAY.replace("Havana", "New_York")}', 'UTC'),
+            ('SELECT count(*) FROM t GROUP BY ts::DATE', 'Europe/Berlin'),
+            ("SELECT count(*) FROM t WHERE zone = 'America/Havana'", 'America/Havana'),
+            (f'SELECT {self.DAY} FROM t', 'UTC'),
+            ('SELECT ts::DATE FROM t', 'America/Havana'),
+        ):
+            with self.subTest(query):
+                self.moved(query, zone).restart().send(self.ROWS)
+
+    def test_keep_state_accepts_the_new_rules_and_a_join_still_finds_its_rows(self):
+        days = ' = '.join(self.DAY.replace('ts', f'{side}.ts::TIMESTAMPTZ') for side in 'ab')
+        text = script(f"SELECT count(*) AS n FROM 'in' a JOIN 'in' b ON {days}")
+        rows = [{'ts': '2026-01-03T04:30:00'}]
+        use(BUNDLED)
+        job = EditedJob(text)
+        job.send(rows)
+        use(PATCH)
+        with self.assertRaisesRegex(Refused, 'America/Havana.*pass --keep-state'):
+            job.edit(text)
+        job.edit(text, repair='if-refused')
+        job.send(rows)
+        job.restart()
+        job.send(rows)
+        self.assertEqual(rows_of(job), [(9,)])
 
 
 if __name__ == '__main__':

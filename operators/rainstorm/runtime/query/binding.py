@@ -129,6 +129,7 @@ class Binding:
         converted: The encoded binding for the last schema file, if the task converts its state to that.
         facts: JSON values by name. A node of release 1.0.0 or earlier ignores them, and drops them if it converts the
             state, so a fact that the results depend on also needs a feature (src/job/features.ts).
+        text: The query, by which an edit is told from a change in DuckDB (`library_edits.py`). 1.0.0 did not store it.
     """
 
     schemas: list[Schema]
@@ -148,6 +149,7 @@ class Binding:
     lineage: Lineage = field(default_factory=Lineage)
     unaddressed: str = ''
     facts: Mapping[str, Any] = field(default_factory=dict)
+    text: str = ''
 
     @property
     def table_names(self) -> list[str]:
@@ -257,7 +259,7 @@ class Binding:
             data['duckdb'] = self.plan.version
             _set_version(data, FIRST_VERSION)
         # These are stored only if set.
-        for name in (*_EDIT_MEMBERS, 'origin', 'handover', 'edition', 'lineage', 'unaddressed', 'facts'):
+        for name in (*_EDIT_MEMBERS, 'origin', 'handover', 'edition', 'lineage', 'unaddressed', 'facts', 'text'):
             if not data[name]:
                 del data[name]
         data.update((name, values) for name, values in separate.items() if any(values))
@@ -272,7 +274,7 @@ class Binding:
         if 'duckdb' in data:
             _set_version(data, data['duckdb'])
         schemas = _decode_schemas(data)
-        optional = ('untyped', 'unaddressed', 'generation', 'sinks', 'facts', *_EDIT_MEMBERS)
+        optional = ('untyped', 'unaddressed', 'generation', 'sinks', 'facts', 'text', *_EDIT_MEMBERS)
         others = {name: data[name] for name in optional if name in data}
         if 'guesses' not in data and not data['plan']:
             others['sinks'] = {}  # the release without `guesses` gave changes; see `keeps_rows`

@@ -16,6 +16,8 @@ if TYPE_CHECKING:
     from .schema import Schema
 
 _EDIT = '`rainstorm update JOB --from-now --keep-state` keeps the state if its values still mean the same.'
+_ZONE_EDIT = '`rainstorm update JOB --from-now --keep-state` keeps the state if the change affects none of its rows.'
+_SHOWN_ZONES_MAX = 5
 
 
 def as_compiled_here(node: Query, schemas: Sequence[Schema], plan: Plan) -> Plan:
@@ -35,6 +37,42 @@ def as_compiled_here(node: Query, schemas: Sequence[Schema], plan: Plan) -> Plan
     return replace(plan, version=library_version()) if is_alike else plan
 
 
+def before_edit(node: Query, running: Binding) -> Query | None:
+    """An edited query with the text of its `running` binding. None if that is unknown, or reads other tables."""
+    if running.untyped == node.untyped_digest:
+        return node
+    if not running.text or running.table_names != node.table_names:
+        return None
+    from copy import copy
+
+    earlier = copy(node)
+    earlier.text = running.text
+    return earlier
+
+
+def compiles_alike(node: Query, running: Binding) -> bool:
+    """Whether this library is known to compile the query before an edit to the plan that runs."""
+    assert running.plan is not None
+    if running.plan.version == library_version():
+        return True
+    own = running.handover.plan if running.handover else running.plan
+    earlier = before_edit(node, running)
+    return earlier is not None and as_compiled_here(earlier, running.schemas, own) is not own
+
+
+def zone_problem(binding: Binding) -> str | None:
+    """Names the time zones on which the state depends, and for which this library has other rules."""
+    plan = binding.handover.plan if binding.handover else binding.plan
+    if plan is None or plan.version == library_version():
+        return None
+    from ...sql.api import changed_zones
+
+    zones = [zone.title() for zone in changed_zones(plan)]
+    if len(zones) > _SHOWN_ZONES_MAX:
+        zones[_SHOWN_ZONES_MAX:] = [f'and {len(zones) - _SHOWN_ZONES_MAX} more']
+    return f'its state depends on time zones whose rules have changed ({", ".join(zones)})' if zones else None
+
+
 def library_problem(node: Query, binding: Binding) -> str | None:
     """Why this library cannot run the plan of a binding as it is."""
     plan = binding.plan
@@ -43,12 +81,12 @@ def library_problem(node: Query, binding: Binding) -> str | None:
     from ...sql.api import statement_problem
 
     own = binding.handover.plan if binding.handover else plan
-    if _is_later(own.version) and as_compiled_here(node, binding.schemas, own) is own:
+    if is_later(own.version) and as_compiled_here(node, binding.schemas, own) is own:
         return 'a later version has compiled it differently'
     return statement_problem(plan, node.python_functions)
 
 
-def _is_later(version: str) -> bool:
+def is_later(version: str) -> bool:
     return [*map(int, version.split('.'))] > [*map(int, library_version().split('.'))]
 
 
@@ -56,6 +94,8 @@ def runnable_plan(node: Query, binding: Binding) -> Plan:
     """The plan of a binding for the query's present text, or an equivalent one. Raises UpgradeError."""
     stored = binding.plan
     assert stored is not None
+    if problem := zone_problem(binding):
+        raise UpgradeError(stored.version, problem, _ZONE_EDIT)
     problem = library_problem(node, binding)
     if problem is None:
         return stored
@@ -67,7 +107,7 @@ def runnable_plan(node: Query, binding: Binding) -> Plan:
     except SqlError as error:
         problem = f'it no longer compiles ({error.problem})'
         raise UpgradeError(stored.version, problem, f'After you have corrected the query, {_EDIT}') from None
-    may_retract_others = _is_later(stored.version) and not stored.append_only
+    may_retract_others = is_later(stored.version) and not stored.append_only
     if plan is None or may_retract_others or statement_problem(plan, node.python_functions):
         raise UpgradeError(stored.version, f'{problem}, and a new plan may give other values', _EDIT)
     return plan

@@ -18,12 +18,10 @@ from ...sql.api import (
     Edit,
     Handover,
     Obstacle,
-    as_repair,
     describe_views,
     misses_repair,
     obstacles_in_slots,
     problem_in_exchanges,
-    repair_or_switch,
     suits_older_nodes,
 )
 from ..chunk import END, NEVER
@@ -33,6 +31,7 @@ from ..stamps import shown_time
 from ..wrong_clocks import highest_outlier
 from .binding import OLD_WINDOWS
 from .consumers import output_names
+from .library_edits import LibraryEdit
 from .planning import compile_final, tables_of
 
 TYPE_CHECKING = False
@@ -107,6 +106,7 @@ class PendingEdit:
             running,
             schemas=schemas,
             untyped=self._edited.untyped,
+            text=self._edited.text,
             revision=self._edited.revision,
             lateness=self._edited.lateness,
             lineage=self._edited.lineage,
@@ -146,7 +146,8 @@ class PendingEdit:
     def decide(self, binding: Binding, views: Sequence[ShownView]) -> Transition:
         """How each output would continue under `binding`. The `views` are needed only if state is dropped."""
         facts = self._facts(binding, views)
-        transition = as_repair(facts) if self._is_correction else repair_or_switch(facts, self._edited.repair)
+        edit = LibraryEdit(self._query.node, self._state, self._edited, facts)
+        transition = edit.transition(self._is_correction)
         if facts.given_up:
             transition = _giving_up(transition, facts.given_up)
         if self._query.role is None or transition.obstacles:

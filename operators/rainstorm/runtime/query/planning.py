@@ -14,6 +14,7 @@ from ...graph.nodes import Map
 from ...graph.query import OPTIONS
 from ...graph.refusals import located_warning
 from ...sql.api import (
+    FIRST_VERSION,
     LATEST_EDITION,
     Accepts,
     Place,
@@ -237,4 +238,8 @@ def _compile(node: Query, schemas: Sequence[Schema], tables: Mapping[str, Table]
     for table_input in plan.inputs:
         if table_input.name in clocked:
             table_input.late = None  # its clock supplies the watermark
+    if plan.version != FIRST_VERSION:
+        from ...sql.api import zone_rules_of
+
+        plan.zone_rules = zone_rules_of(plan)
     return plan

@@ -8,6 +8,7 @@ counts too, because it must give the same result again to retract a row. A *writ
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 
 from .handover import Handover
 from .store_graph import output_store
@@ -19,15 +20,13 @@ def calls(query: str, function: str) -> bool:
 
 
 def holds_calls(running: Handover) -> bool:
+    names = [*running.plan.functions, *running.functions]
+    return bool(names) and holds_results(running, lambda query: any(calls(query, name) for name in names))
+
+
+def holds_results(running: Handover, may_call: Callable[[str], bool]) -> bool:
     """False only if each call is on a path without state, from a new row to an output that never retracts."""
     plan = running.plan
-    names = [*plan.functions, *running.functions]
-    if not names:
-        return False
-
-    def may_call(query: str) -> bool:
-        return any(calls(query, name) for name in names)
-
     if plan.is_whole or any(spec.computed_time and may_call(spec.computed_time.query) for spec in plan.inputs):
         return True
     graph = running.graph()

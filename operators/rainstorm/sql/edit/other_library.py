@@ -23,6 +23,7 @@ from ..duckdb.text import bind
 from ..plan import Plan
 from .handover import Handover
 from .repair import has_same_stores
+from .store_graph import Writer, output_store, writers_of
 
 
 def statement_problem(plan: Plan, functions: Sequence[PythonFunction]) -> str | None:
@@ -66,6 +67,25 @@ def with_new_statements(stored: Plan, running: Handover, compiled: Plan) -> Plan
         return None
     combined = replace(running, plan=compiled).combined()
     return replace(stored, inputs=combined.inputs, statements=combined.statements)
+
+
+def retracts_alike(old: Plan, new: Plan) -> bool:
+    """Whether two plans with the same stores have the same statements wherever a row may be retracted.
+
+    A row is retracted by computing it again, so any other statement might take back a row that it has never sent.
+    """
+    outputs = enumerate(new.each_output())
+    append_only = {*new.insert_only, *(output_store(number) for number, output in outputs if output.append_only)}
+
+    def retracting(plan: Plan) -> list[Writer]:
+        found = []
+        for writer in writers_of(plan):
+            reads_new_rows = writer.table is not None and not plan.inputs[writer.table].changing
+            if not (reads_new_rows or writer.store in append_only):
+                found.append(writer)
+        return found
+
+    return retracting(old) == retracting(new)
 
 
 def _arrangement(plan: Plan) -> list[object]:

@@ -24,6 +24,14 @@ _CLAUSES = ('group_expressions', 'group_sets', 'having', 'qualify', 'modifiers',
 _UNNESTING = ('unnest', 'unlist')
 
 
+def statement_tree(syntax: Syntax, query: str) -> Tree:
+    """Parses a generated statement. Each parameter becomes a name that begins with $."""
+    # A parameter's name stands between two NUL characters, so every second part is one.
+    parts = with_retractions(query, are_possible=True).split('\0')
+    parts[1::2] = [identifier(f'${name}') for name in parts[1::2]]
+    return syntax.parse(''.join(parts))
+
+
 class QuerySignatures(ABC):
     """`functions` has the digest of each Python function."""
 
@@ -41,12 +49,8 @@ class QuerySignatures(ABC):
         return self._query(self._tree(query))
 
     def _tree(self, query: str) -> Tree:
-        """Parses a statement. Each parameter becomes a name that begins with $."""
         if query not in self._trees:
-            # A parameter's name stands between two NUL characters, so every second part is one.
-            parts = with_retractions(query, are_possible=True).split('\0')
-            parts[1::2] = [identifier(f'${name}') for name in parts[1::2]]
-            self._trees[query] = self._syntax.parse(''.join(parts))
+            self._trees[query] = statement_tree(self._syntax, query)
         return self._trees[query]
 
     def _query(self, node: Tree) -> Rows:
