@@ -24,3 +24,13 @@ test('only a job of 1.0.0 warns that a table may parse its unconverted text', (t
   t.deepEqual(warningsOfUnknownNumbers(storedLoad(['name'])), []);
   t.deepEqual(warningsOfUnknownNumbers(withSinkNumbers(storedLoad(['price']))), []);
 });
+
+test('such a job also warns if the types of its sink declare that text as a number', (t) => {
+  const job = storedLoad(['price']);
+  const warnings = (types: Record<string, string>): string[] => {
+    const sink = { ...job.sink, file: 'items/', connector: undefined, types };
+    return warningsOfUnknownNumbers({ ...job, sink } as JobSpec);
+  };
+  t.regex(warnings({ price: 'double' }).join(), /if items\/ stores/);
+  t.deepEqual(warnings({ price: 'string', n: 'double' }), []);
+});

@@ -57,11 +57,14 @@ export function withSinkNumbers(checked: JobSpec): JobSpec {
 
 /** Release 1.0.0 did not look for numeric columns, and its jobs keep reading their sources as they began. */
 export function warningsOfUnknownNumbers(spec: JobSpec): string[] {
-  const texts = spec.sources.flatMap(unconvertedColumns).join(', ');
-  if (texts === '') return [];
+  const columns = spec.sources.flatMap(unconvertedColumns);
+  if (columns.length === 0) return [];
+  const texts = columns.join(', ');
+  const parsesOne = (sink: SinkSpec): boolean =>
+    columns.some((name) => numbersOf(sink).includes(name.toLowerCase()));
   const problem = `${spec.name} began with release 1.0.0, and converts no decimal commas in ${texts}`;
   return sinkSpecs(spec)
-    .filter(hasUnknownNumbers)
+    .filter((sink) => hasUnknownNumbers(sink) || (sink.types !== undefined && parsesOne(sink)))
     .map(
       ({ file }) =>
         `warning: ${problem}; if ${file} stores such a column as a number, 1.200 becomes 1.2, so load the rows again with --restart`,

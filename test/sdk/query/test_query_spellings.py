@@ -1,14 +1,18 @@
 """A rare spelling neither changes a value without a warning, nor costs its column its type."""
 
+import io
 import json
 import unittest
+from contextlib import redirect_stderr
 from datetime import date
 from unittest import mock
 
+from query_task import Task
 from test_query_files import run
 from test_query_mixed import column, table_of
 from test_query_sample import rebuilt
 
+from rainstorm._errors import NarrowTypesError
 from rainstorm.runtime.query.result_form import TYPED, ResultReaders
 from rainstorm.sql.api import CSV_OBJECTS, infer_columns
 from rainstorm.sql.uses.column_uses import names_reaching
@@ -32,6 +36,19 @@ class Spellings(unittest.TestCase):
             first, second = table_of(usual, late, wrapper=wrapper)
             with self.subTest(late), mock.patch.object(ResultReaders, 'formats', return_value=[TYPED]):
                 self.assertEqual(column(rebuilt(f'SELECT g, {wrapper} AS r FROM t', [first], [second])), expected)
+
+    @mock.patch.object(ResultReaders, 'formats', return_value=[TYPED])
+    def test_a_job_of_1_0_0_that_cannot_be_rebuilt_still_casts_a_quoted_number_and_warns(self, _):
+        late = [{'price': '19.90'}]
+        with self.assertRaises(NarrowTypesError):
+            Task('FROM t', [{'price': 2.5}]).send(late)
+        task = Task('FROM t', [{'price': 2.5}]).without_text()
+        with redirect_stderr(io.StringIO()) as stderr:
+            self.assertEqual(task.send(late).results, [("{'price': 19.9}", 1)])
+        self.assertIn('"19.90" loses its spelling', stderr.getvalue())
+        task.can_rebuild = True
+        with self.assertRaises(NarrowTypesError):
+            task.restart().send(late)
 
     def test_only_text_keeps_a_late_space_in_a_fully_quoted_file(self):
         query = 'SELECT max(day), bool_or(paid), sum(n), min(city), max(due)::VARCHAR FROM FILE'

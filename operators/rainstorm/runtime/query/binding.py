@@ -61,6 +61,7 @@ _SEPARATE_MEMBERS = (
     *stored_types.SEPARATE_FIELDS,
     'copied',
     'sink_numbers',
+    'casts_quoted',
     'loaded',
     'quoted_nulls',
     'output_formats',
@@ -262,6 +263,8 @@ class Binding:
         for name in (*_EDIT_MEMBERS, 'origin', 'handover', 'edition', 'lineage', 'unaddressed', 'facts', 'text'):
             if not data[name]:
                 del data[name]
+        if not self.text:  # that implies it
+            del separate['casts_quoted']
         data.update((name, values) for name, values in separate.items() if any(values))
         return b64encode(zlib.compress(json.dumps(data).encode())).decode()
 
@@ -309,6 +312,7 @@ def _decode_schemas(data: Mapping[str, Any]) -> list[Schema]:
     for side, original in enumerate(data['schemas']):
         later = data['guesses'][side] if data.get('guesses') else {}
         fields = {**original, **later, **{name: data[name][side] for name in _SEPARATE_MEMBERS if name in data}}
+        fields.setdefault('casts_quoted', 'text' not in data)
         types = stored_types.decode_types(fields)
         schemas.append(Schema(types=types, **{name: value for name, value in fields.items() if name in own}))
     return schemas

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from .binding import Binding
     from .state import ViewState
 
-_REBUILD = 'run `rainstorm update JOB --rebuild`'
+_RESTART = 'run it with --restart to read the input again'
 
 
 class LibraryEdit:
@@ -55,7 +55,7 @@ class LibraryEdit:
         declared = self._edited.repair
         is_declared_here = declared and self._edited.plan and self._edited.plan.version == library_version()
         if not is_declared_here and (problem := zone_problem(self._running)):  # (5)
-            return self._refusal(problem, f'pass --keep-state if that affects none of its rows, or {_REBUILD}')
+            return self._refusal(problem, f'pass --keep-state if that affects none of its rows, or {_RESTART}')
         if is_correction:
             return as_repair(edit)
         if self._version == library_version():
@@ -125,7 +125,7 @@ class LibraryEdit:
         if is_exact:
             return transition
         problem = f'DuckDB {library_version()} cannot repeat the results of the running query, as this edit would need'
-        return self._refusal(problem, f'resume it with DuckDB {self._version}, or {_REBUILD}')
+        return self._refusal(problem, f'resume it with DuckDB {self._version}, or {_RESTART}')
 
     def _refusal(self, problem: str, remedy: str) -> Transition:
         return Transition(self._edit.running, obstacles=[Obstacle(problem, remedy)])

@@ -86,6 +86,7 @@ class QueryQuestion:
                 time=table.time,
                 output_formats=schema.output_formats,
                 sink_numbers=schema.sink_numbers,
+                casts_quoted=schema.casts_quoted,
             )
             for table, schema in zip(node.tables, schemas)
         ]

@@ -59,6 +59,7 @@ RULES = (
             kinds.MISFIT: widening.holding_misfits,
             kinds.ODD: widening.holding_odd_values,
             kinds.SIGNED_KEY: widening.warning_of_signs,
+            kinds.RESPELLED: widening.warning_of_respelling,
         },
     ),
     Rule(

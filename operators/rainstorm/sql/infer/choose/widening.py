@@ -22,7 +22,7 @@ from ...read.wider_types import common_type
 from ..column_types import Candidate
 from ..profile.misfits import has_possible_shape
 from ..profile.places import type_at, with_type_at
-from ..profiles import MISFIT, ODD, SIGNED_KEY, Reading, Value, having, path_of
+from ..profiles import MISFIT, ODD, RESPELLED, SIGNED_KEY, Reading, Value, having, path_of
 from ..running import Choice, RunningTable
 from .fields import shown_type
 from .shapes import preferring_text
@@ -63,6 +63,18 @@ def warning_of_signs(table: RunningTable) -> Choice:
         choice.warnings[f'{table.spec.name} {name} signs'] = (
             f'{table.spec.name}: {name} is read as a number, so the query groups {text} with {text[1:]}; '
             'declare VARCHAR to keep them apart, or a numeric type to confirm that'
+        )
+    return choice
+
+
+def warning_of_respelling(table: RunningTable) -> Choice:
+    choice = Choice()
+    for key, profile in having(table.profiles, RESPELLED):
+        name = '.'.join(path_of(key))
+        choice.warnings[f'{table.spec.name} {name} respelled'] = (
+            f'{table.spec.name}: {name} is read as a number, as when the job began, so '
+            f'"{profile.values_of(RESPELLED)[0].text}" loses its spelling; '
+            'declare VARCHAR to keep that, or a numeric type to confirm it'
         )
     return choice
 

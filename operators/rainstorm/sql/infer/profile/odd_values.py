@@ -17,7 +17,7 @@ from ...read.members import paths_to
 from ...read.plain_values import is_bare, is_plain_text, pattern_of
 from ...read.rejections import misfit_message
 from ...read.wider_types import is_number, wider_types
-from ..profiles import ODD, SIGNED, SIGNED_KEY, Place, Profiles, Reading, Value, key_of, seen
+from ..profiles import ODD, RESPELLED, SIGNED, SIGNED_KEY, Place, Profiles, Reading, Value, key_of, seen
 from ..question import TYPED
 from .empty_objects import parsed_lines, values_at
 from .orders import is_signed_number
@@ -64,7 +64,29 @@ def _is_odd(batch: RawBatch, name: str, value: Any, kind: DataType) -> bool:
         return False
     table = batch.table.query.table
     may_be_cast = name.lower() in table.sink_numbers or not is_number(kind) or _prints_alike(value, kind)
-    return not (may_be_cast and TYPED in table.output_formats)
+    return not (may_be_cast and TYPED in table.output_formats) and not _respells(batch)
+
+
+def _respells(batch: RawBatch) -> bool:
+    """Such a job does not know the numeric columns of its sinks, and would fail if it asked for text."""
+    table = batch.table
+    if table.judge is None or table.abilities.can_rebuild or not has_bare_values(batch.format):
+        return False
+    return table.query.table.casts_quoted and TYPED in table.query.table.output_formats
+
+
+def respelled_numbers(batch: RawBatch) -> Profiles:
+    found = {}
+    columns = batch.staged.odd_columns if _respells(batch) else {}
+    conditions = {name: f'problem IS NULL AND {odd} IS NOT NULL' for name, odd in columns.items()}
+    for name in batch.met(conditions):
+        distinct = f'SELECT DISTINCT {columns[name]} FROM staged WHERE {conditions[name]} ORDER BY 1'
+        column = parsed_lines(text for (text,) in batch.database.texts(distinct))
+        for place, kind, values in places(batch.table.type_of(name), list(enumerate(column))):
+            texts = [value for _, value in values if isinstance(value, str) and is_number(kind)]
+            if changed := [text for text in texts if is_plain_text(text, kind) and not _prints_alike(text, kind)]:
+                found[key_of(path_to(name, place))] = seen(RESPELLED, [Value(RESPELLED, text=changed[0])])
+    return found
 
 
 def _prints_alike(text: str, kind: DataType) -> bool:
