@@ -7,11 +7,11 @@ from contextlib import redirect_stderr
 from datetime import date
 from unittest import mock
 
-from query_task import Task
 from test_query_files import run
 from test_query_mixed import column, table_of
 from test_query_sample import rebuilt
 
+from query_task import Task
 from rainstorm._errors import NarrowTypesError
 from rainstorm.runtime.query.result_form import TYPED, ResultReaders
 from rainstorm.sql.api import CSV_OBJECTS, infer_columns

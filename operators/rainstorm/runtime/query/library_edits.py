@@ -1,7 +1,7 @@
 """Decides an edit of a query that another version of DuckDB may have compiled.
 
 With --keep-state, users vouch for the expressions that they have edited. But this library may compile the others
-differently too, as 2.0.1 does with `fmod()`. A group could then split, and a change could retract a row that was never sent.
+differently too, as 2.0.1 does with `fmod()`. A group could then split, or a change retract a row that was never sent.
 
 1. If this library compiles the earlier text to the running plan, the edit is decided as usual.
 2. Otherwise --keep-state does not count while the running plan still works here. The edit must be exact without it.
@@ -91,7 +91,7 @@ class LibraryEdit:
         if before_edit(self._node, self._running) is None:
             compiles = 'may compile'
             remedy = 'first run `rainstorm update JOB` with the unedited query'
-        problem = f'DuckDB {library_version()} {compiles} the running query differently, so unedited expressions could change'
+        problem = f'DuckDB {library_version()} {compiles} the running query differently, so unedited parts could change'
         return Obstacle(problem, f'use DuckDB {self._version} until the edited job has read a record, or {remedy}')
 
     def _with_substitute(self) -> Edit | None:

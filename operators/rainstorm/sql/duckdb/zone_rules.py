@@ -50,7 +50,7 @@ def _changes_of_offset(zones: Collection[str]) -> dict[str, str]:
             step //= 2
             database.run(f'UPDATE changes SET start = start + {step} WHERE {_offset(f"start + {step}")} = earlier')
         listed = "SELECT lower(name), string_agg(start || ' ' || later, ',' ORDER BY start) FROM changes GROUP BY 1"
-        return {zone: changes for zone, changes in database.texts(listed)}
+        return {row[0]: row[1] for row in database.texts(listed)}
 
 
 def _offset(second: str) -> str:

@@ -1,7 +1,7 @@
 """Finds the time zones on which the state of a query depends, and whether this library has other rules for them.
 
-With other rules, `GROUP BY (ts AT TIME ZONE 'America/Havana')::DATE` would put equal times into two groups, and a deleted
-row would be retracted from a group that has never had it. A plan depends on:
+With other rules, `GROUP BY (ts AT TIME ZONE 'America/Havana')::DATE` would put equal times into two groups, and a
+deleted row would be retracted from a group that has never had it. A plan depends on:
 
 1. The job's zone, if it has any value with a time zone.
 2. The zone that a call names, if state holds its results (`held_calls.py`).
