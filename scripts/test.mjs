@@ -19,7 +19,7 @@ import { packageIfOutdated } from './lib/packaged.mjs';
 import { filesToCheck, pythonChecks } from './lib/python-checks.mjs';
 import { environment, root, setUp, withComplaints } from './lib/setup.mjs';
 import { buildForTests } from './lib/test-build.mjs';
-import { reportCosts } from './lib/test-costs.mjs';
+import { machineSeconds, reportCosts } from './lib/test-costs.mjs';
 import { selectTests } from './lib/test-files.mjs';
 import { groupsOf } from './lib/test-groups.mjs';
 import { makePython } from './lib/test-python.mjs';
@@ -76,6 +76,7 @@ async function gate(name, command, args, env = SELDOM) {
 /** Runs the selected files. `built` has the environment variables of `buildForTests`. */
 async function ava({ files, isIsolated, avaFlags }, built) {
   const started = process.hrtime.bigint();
+  const machine = machineSeconds();
   const folder = mkdtempSync(join(tmpdir(), 'rainstorm-test-'));
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
   // A group changes the titles of its tests, and they wait for each other, so ava must not filter or reorder them.
@@ -101,7 +102,7 @@ async function ava({ files, isIsolated, avaFlags }, built) {
   total.passed += tally.passed;
   total.failures.push(...tally.failures);
   total.skips.push(...tally.skips);
-  reportCosts(events);
+  reportCosts(events, machine);
   show(`tests (${tally.summary})`, tally.failed === 0, seconds(started));
   reportLeftovers('tests', ended.leftovers);
 }

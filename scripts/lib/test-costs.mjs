@@ -1,5 +1,6 @@
 /** Reports what each test file has cost, from the events of a run (ava-config.mjs). */
 import { writeFileSync } from 'node:fs';
+import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { processOf } from './ava-tally.mjs';
 import { root } from './setup.mjs';
@@ -39,12 +40,23 @@ export function costLines(events) {
   return ['CPU s\tscaled\twall s\tstarts\tfile', ...rows];
 }
 
-/** Prints the costliest files, and writes all of them to a table. */
-export function reportCosts(events) {
+/** The seconds that the machine's processors have been busy and idle so far. */
+export function machineSeconds() {
+  const times = cpus().map((processor) => processor.times);
+  const busy = sum(times, 'user') + sum(times, 'nice') + sum(times, 'sys') + sum(times, 'irq');
+  return { busy: busy / 1000, idle: sum(times, 'idle') / 1000 };
+}
+
+/** Prints the costliest files, and writes all of them to a table. `before` is `machineSeconds` at the start. */
+export function reportCosts(events, before) {
   const lines = costLines(events);
   writeFileSync(join(root, TABLE), `${lines.join('\n')}\n`);
   console.log(lines.slice(0, PRINTED_FILES + 1).join('\n'));
   const total = sum(events, 'processorSeconds');
   const times = `${total.toFixed(1)}\t${(total / slownessOf(events)).toFixed(1)}`;
   console.log(`${times}\t\t${sum(events, 'starts')}\tin total; ${TABLE} lists every file`);
+  const { busy, idle } = machineSeconds();
+  const others = Math.max(0, busy - before.busy - total);
+  console.log(`${others.toFixed(1)}\t\t\t\tin servers, orphans and other programs`);
+  console.log(`${(idle - before.idle).toFixed(1)}\t\t\t\tidle`);
 }

@@ -33,6 +33,22 @@ const JOB_FILE_RUN = {
 };
 
 /**
+ * On a busy machine, even short runs would outlast the time for which they borrow the Python package, and copy its
+ * 700 files. Longer runs still do that, and so does the executable in the tests of releases.
+ */
+const borrowingLonger = {
+  name: 'borrowing-longer',
+  setup(build) {
+    build.onLoad({ filter: /[/]cached-package[.]ts$/, namespace: 'file' }, ({ path }) => {
+      const source = readFileSync(path, 'utf8');
+      const contents = source.replace(/(?<=const BORROWED_MS = )\d+/, '30_000');
+      if (contents === source) throw new Error(`${path} no longer defines BORROWED_MS`);
+      return { contents, loader: 'ts' };
+    });
+  },
+};
+
+/**
  * Writes it to the file `path`, and what it reads to files whose names begin like that. `plugins` of the
  * bundler may change it. It has to be started with the Node.js options `flags`.
  */
@@ -87,7 +103,7 @@ export async function textsInside(nodeMajor) {
 
 /** Writes the program to the file `path` as `writeProgram` does, and to `path`.blob as a heap that has it loaded. */
 export async function writeLoadedProgram(path, nodeMajor) {
-  await writeProgram(path, nodeMajor, [], PROGRAM_FLAGS);
+  await writeProgram(path, nodeMajor, [borrowingLonger], PROGRAM_FLAGS);
   const [text, compiled] = [`${path}.txt`, `${path}.loading.bin`];
   // V8 takes compiled code for a snapshot only from a process that did not start from one itself.
   const flags = [...PROGRAM_FLAGS, '--no-node-snapshot'];
