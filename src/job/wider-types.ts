@@ -72,5 +72,7 @@ export function isReplaceable({ sources, savepoint }: JobSpec, sink: SinkSpec): 
 /** Whether the job, or one that it rebuilds, creates the table of a query. */
 export function isNewTable(sink: SinkSpec): boolean {
   const checked = sink.connector?.checked as { readonly isNew?: boolean } | undefined;
+  // A plug-in cannot count its rows, to show that a rebuild would delete only those of the job.
+  if (sink.connector?.plugin !== undefined) return false;
   return isTable(sink) && (checked?.isNew === true || sink.replacesRows !== undefined);
 }

@@ -192,8 +192,10 @@ export class PythonSource implements Source {
   }
 
   async #step(first: number, run: Run, text: Buffer): Promise<SourceRecords> {
-    const { split, transaction, lag, count } = run;
+    const { split, lag, count } = run;
     const before = this.position;
+    // A function's plain records belong to no transaction, so they end an open one.
+    const transaction = run.transaction ?? (before.isInTransaction && 'ended');
     const columns = run.columns ? checkedColumns(this.name, run.columns) : before.columns;
     const records = await this.#route(first, run, { text, columns });
     // Records without rows may end a snapshot.
