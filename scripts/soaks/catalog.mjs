@@ -111,6 +111,12 @@ export const SOAKS = {
     needs: ['services'],
     steps: (args) => [withTools('lake-tools.sh', 'test/sdk/sql_soak/tpch.py', args)],
   },
+  'sql-tpch-cluster': {
+    usage: '[EXECUTABLE]',
+    about: 'Compares the TPC-H queries on five nodes with DuckDB, under changes and kills.',
+    needs: ['services'],
+    steps: (args) => [withTools('lake-tools.sh', 'test/sdk/sql_soak/tpch_cluster.py', args)],
+  },
   'sql-tpch-tasks': {
     usage: '[QUERY...]',
     about: 'Runs the TPC-H queries in five tasks, and counts those whose state is spread.',

@@ -5,6 +5,8 @@
  */
 import { sourceReaders } from './job-graph.ts';
 import { consumersOf, type JobPlan, stageSpecOf, type TaskRef } from './job-plan.ts';
+import type { JobSpec } from './job-spec.ts';
+import { isScanningPart } from './queries.ts';
 
 export function isBundled(plan: JobPlan, stage: number): boolean {
   return stage > 0 && stageSpecOf(plan, stage).part?.bundled === true;
@@ -20,6 +22,11 @@ export function sourcesSharingReaders(plan: JobPlan, source: number): readonly n
   const stage = bundledStageOf(plan, source);
   const inputs = stage === null ? undefined : stageSpecOf(plan, stage).part?.inputs;
   return inputs?.flatMap(({ numbers }) => numbers) ?? [source];
+}
+
+/** Whether the readers of source number `source` scan it for a query. */
+export function isScanned({ stages }: JobSpec, source: number): boolean {
+  return sourceReaders(stages, source).some((stage) => isScanningPart(stages[stage - 1].part));
 }
 
 /** Whether `task` is a source that tells its readers when to route by a new slot table of `stage`. */

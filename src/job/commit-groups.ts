@@ -7,7 +7,7 @@
  * 3. They are mirrors and tables of changing queries, which have no dead letters.
  * 4. A mark has the revision of the job's graph. After an edit, the first commit ends at the first marks of that revision.
  */
-import { inputsOf, sourcesOfStage } from './job-graph.ts';
+import { inputsOf, sourcesOfStage, sourcesReaching } from './job-graph.ts';
 import { type JobSink, sinkSpecs, sinksOf, withSinks } from './job-sinks.ts';
 import type { JobSpec } from './job-spec.ts';
 
@@ -74,6 +74,8 @@ function markingStage({ spec, sink, stage: writer }: JobSink): number | string {
   if (tasksMax > 1 || processes > 1) return 'is written by a partitioned stage';
   if (output?.stages.length !== 1) return indirect;
   if (spec.replaces !== undefined) return inputs[0]; // a new version switches its tables at once
-  const read = sourcesOfStage(spec, inputs[0]);
+  // The last part of a query with exchanges flushes only between transactions.
+  const hasRounds = part?.plan.queryParts !== undefined;
+  const read = (hasRounds ? sourcesReaching : sourcesOfStage)(spec, inputs[0]);
   return read.some((source) => spec.sources[source].readBy !== undefined) ? inputs[0] : indirect;
 }

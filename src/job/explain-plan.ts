@@ -25,7 +25,10 @@ export interface ExplainedOperator extends StoredOperator {
 }
 
 export interface ExplainedQuery
-  extends Pick<StoredQuery, 'step' | 'partitioning' | 'exchanges' | 'guessedTypes' | 'typeRules'> {
+  extends Pick<
+    StoredQuery,
+    'step' | 'partitioning' | 'exchanges' | 'scans' | 'guessedTypes' | 'typeRules'
+  > {
   readonly plan:
     | (Omit<QueryPlan, 'operators'> & { readonly operators: readonly ExplainedOperator[] })
     | null;
@@ -174,6 +177,7 @@ function explainQuery(query: StoredQuery): ExplainedQuery {
     plan,
     partitioning,
     exchanges,
+    scans,
     guessedTypes,
     typeRules,
     operatorViews = [],
@@ -197,6 +201,7 @@ function explainQuery(query: StoredQuery): ExplainedQuery {
     plan: explained,
     partitioning,
     ...(exchanges && { exchanges }),
+    ...(scans && { scans }),
     ...(guessedTypes && { guessedTypes, typeRules }),
   };
 }

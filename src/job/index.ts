@@ -6,7 +6,7 @@
  *   for (const stage of topologicalOrder(plan)) start(tasksOf(plan, stage));   // sources first
  */
 
-export { bundledStageOf, isBundled, relaysSlots, sourcesSharingReaders } from './bundled-stages.ts';
+export { bundledStageOf, isBundled, isScanned, relaysSlots, sourcesSharingReaders } from './bundled-stages.ts';
 export { canonicalJson } from './canonical-json.ts';
 export { clusterName, clusterSpec } from './cluster-spec.ts';
 export {
@@ -353,6 +353,7 @@ export {
   type CompiledQuery,
   compiledQuery,
   isMainPart,
+  isScanningPart,
   type QueryResults,
   queriesOf,
   type SourceTable,

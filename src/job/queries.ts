@@ -155,6 +155,12 @@ export const compiledQuery = z.strictObject({
   partitioning: z.union([z.strictObject({ key: texts }), z.strictObject({ obstacle: z.string() })]),
   /** Its parts, if its operators share no key. A job stores them only if it runs them. */
   exchanges: queryExchanges.optional(),
+  /** For each table, its source, and why several tasks cannot scan it, if so. Stored only in a preview. */
+  scans: z
+    .array(
+      z.strictObject({ table: z.string(), source: z.string(), obstacle: z.string().optional() }),
+    )
+    .optional(),
   /** It has several statements, `source()` or variables, so only nodes that know this field can run it. */
   isScript: z.literal(true).optional(),
   /** It reads `now()` on followed input, so its sources report how far they have been read. */
@@ -187,8 +193,14 @@ export function queriesOf(
   return queries.filter(({ of }) => of === part?.of);
 }
 
+/** Whether the tasks of `part` scan a table for a query. They keep no state, and postpone no result. */
+export function isScanningPart(part: StagePart | undefined): boolean {
+  return part?.mode === 'ordered' && part.plan.scannedTables !== undefined;
+}
+
 /** Whether `part` is the first that runs the operators of the queries in its file, and not only their input. */
 export function isMainPart(part: StagePart | undefined): boolean {
+  if (isScanningPart(part)) return false;
   const first = part?.plan.queryParts?.find(({ mode }) => mode === 'keyed');
   if (first !== undefined) return first.name === part?.name;
   return part?.mode === 'keyed' || part?.plan.parallel === false;

@@ -29,6 +29,8 @@ export interface PlanRequest {
   readonly replicated?: boolean | undefined;
   /** The parts of a query with exchanges, senders first. Without them, a parallel query has three. */
   readonly queryParts?: readonly QueryPart[] | undefined;
+  /** The numbers of the query's tables that each have an `ordered` part before those. */
+  readonly scannedTables?: readonly number[] | undefined;
 }
 
 export interface QueryPart {
@@ -116,6 +118,7 @@ export const stagePartSchema = z.strictObject({
     queryParts: z
       .array(z.strictObject({ name: z.string(), mode: z.enum(['serial', 'keyed']), inputs: names }))
       .optional(),
+    scannedTables: z.array(z.int().min(0)).optional(),
   }),
   steps: names,
   details: z

@@ -168,7 +168,7 @@ testUnless(
     await sees(page, 'All input so far is processed');
     t.regex(program.stderr(), /despite its freshness of 5s, because .* prices\.csv in lookup\(\)/);
     const [job]: JobView[] = JSON.parse((await command(cwd, ['jobs', '--json'])).stdout);
-    t.is(job.stages[1].oneTaskReason, 'it has a lookup join');
+    t.regex(job.stages[1].oneTaskReason ?? '', /^it has a lookup join/);
     await page.getByRole('button', { name: 'shop', exact: true }).click();
     await page.getByRole('button', { name: 'Tasks', exact: true }).click();
     const serial = page.getByRole('region', { name: 'Work in one task' });

@@ -63,6 +63,7 @@ export const JOB_MODULES = {
   state: [
     'query/test_query_applied.py',
     'sql/test_sql_exchanges.py',
+    'sql/test_sql_scans.py',
     'sql/test_sql_inspection.py',
     'sql/test_sql_large_stores.py',
     'sql/test_sql_parts.py',

@@ -75,6 +75,7 @@ test('a source waits once each reader has three bundles', (t) => {
   const { bundles, send, acknowledge } = source();
   for (let i = 0; i < 6; i++) send();
   t.is(bundles.room(), 0);
+  t.true(bundles.room(true) > 0, 'unless it holds them back itself');
   acknowledge(0);
   t.true(bundles.room() > 0);
 });

@@ -40,14 +40,19 @@ def describe_parts(graph: Graph, parts: Sequence[Part]) -> list[dict[str, Any]]:
         {
             'name': part.name,
             'mode': part.mode,
-            'stateful': any(node.is_stateful for node in part.nodes) or bool(part.inputs),
+            'stateful': _is_stateful(part),
             'reason': part.reason,
             'steps': [graph.names[node] for node in part.nodes if not node.is_hidden],
-            'sources': [graph.names[node] for node in part.nodes if isinstance(node, Source)],
+            'sources': [graph.names[node] for node in part.nodes if isinstance(node, Source) and node not in part.scanned],
             'outputs': describe_outputs(graph, part),
         }
         for part in parts
     ]
+
+
+def _is_stateful(part: Part) -> bool:
+    """An `ordered` part may have a query, but then only scans a table for it."""
+    return part.mode != 'ordered' and (any(node.is_stateful for node in part.nodes) or bool(part.inputs))
 
 
 def describe_outputs(graph: Graph, part: Part) -> list[dict[str, str]]:

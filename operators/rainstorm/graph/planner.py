@@ -52,6 +52,7 @@ class Part:
         self.outputs: list[Part | Sink] = []
         self.inputs: list[Part] = []
         self.fed_clock: FedClock | None = None  # its first node, if that is one
+        self.scanned: list[Node] = []  # its sources that reach it through scanning parts
 
 
 def plan(
@@ -149,6 +150,21 @@ def cut_query(graph: Graph, described: Sequence[Mapping[str, Any]] = _THREE_PART
     merge.nodes += [node for node in graph.nodes if node not in read.nodes]
     merge.outputs = [*graph.sinks]
     return list(parts.values())
+
+
+def scanning_parts(first: Part, sides: Sequence[int]) -> list[Part]:
+    """A part for each of these tables of the query in `first`, which then gets their rows from those parts."""
+    scans = []
+    for side in sides:
+        query = next(node for node in first.nodes if node.kind == 'sql')
+        if side >= len(query.inputs) or not isinstance(query.inputs[side], Source):
+            continue  # the file has been edited, and the caller finds that it lacks this part
+        scan = Part(f'scan{side + 1}' if side else 'scan', 'ordered')
+        scan.nodes = [query.inputs[side], query]
+        scan.outputs = [first]
+        first.scanned.append(query.inputs[side])
+        scans.append(scan)
+    return scans
 
 
 def connect(graph: Graph, placed: dict[Node, Part]) -> list[Part]:

@@ -86,6 +86,8 @@ class Answering(StateFrames):
         """Marks the next `records` inputs as done."""
         context = self.context
         self.runner.refresh()
+        if self.built.scanner:
+            self.built.scanner.send_rows()
         for outlet in self.built.outlets:
             outlet.flush()
         data, members = self._output()

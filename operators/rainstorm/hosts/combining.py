@@ -25,6 +25,8 @@ SECONDS_MAX = 0.5
 # A batch of this size comes from a source that is behind, so the next one is worth a short wait.
 BACKLOG_BYTES = 256 << 10
 BACKLOG_SECONDS = 0.02
+# The blocks of scanning tasks are small, and come further apart.
+SCAN_BACKLOG_SECONDS = 0.2
 # A batch with one of these flags is not flushed, or not absorbed, together with the next.
 _FLUSHED_ALONE = ('partial', 'retry', 'retried', 'caughtUp')
 _ABSORBED_ALONE = ('partial', 'retry', 'retried', 'closing', 'ended')
@@ -71,8 +73,13 @@ class Combination:
         limit = min(self._bytes_max, self._range_bytes_max if is_range else INPUT_BYTES_MAX)
         return self._bytes < limit and monotonic() < self._since + SECONDS_MAX
 
-    def patience(self, is_in_transaction: bool) -> float:
-        """The seconds to wait for another batch. Within a transaction, an answer would only log unflushed rows."""
+    def patience(self, is_in_transaction: bool, scanned_bytes: int = 0) -> float:
+        """The seconds to wait for another batch. Within a transaction, an answer would only log unflushed rows.
+
+        `scanned_bytes` is the input from which scanning tasks have made the batches so far.
+        """
+        if scanned_bytes >= BACKLOG_BYTES:
+            return SCAN_BACKLOG_SECONDS
         return BACKLOG_SECONDS if is_in_transaction or self._bytes >= BACKLOG_BYTES else 0
 
     def answered(self, size: int, result_bytes: int) -> None:

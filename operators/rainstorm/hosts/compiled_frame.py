@@ -95,6 +95,8 @@ def _described(graph: Graph, node: Query, stored: Binding, digest: str, head: He
         'mayChange': binding.plan is None and _may_change(node, binding),
     }
     members.update((name, value) for name, value in optional.items() if value)
+    if head.get('mayPartition') or head.get('isPreview'):
+        members['scans'] = [] if _obstacle_in_file(graph, node, binding) else _scans(graph, node, binding)
     if head.get('isPreview'):
         from ..runtime.query.preview import preview_members
 
@@ -135,6 +137,12 @@ def _exchanges(binding: Binding) -> Head | None:
         inputs = [{'part': each.sender, 'route': each.route, 'key': each.key} for each in part.inputs]
         parts.append({'name': part.name, 'mode': 'keyed' if part.is_keyed else 'serial', 'inputs': inputs})
     return {'digest': exchanges.digest, 'parts': parts}
+
+
+def _scans(graph: Graph, node: Query, binding: Binding) -> list[Head]:
+    from .scan_obstacles import described_scans
+
+    return described_scans(graph, node, binding)
 
 
 def _obstacle_in_file(graph: Graph, node: Query, binding: Binding) -> str | None:

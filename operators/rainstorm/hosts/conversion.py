@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 
     from ..graph.graph import Graph
     from ..graph.nodes import Node
+    from ..runtime.query.state import ViewState
     from ..state.store import Store
     from .protocols import Answers, Head, OpenTask
 
@@ -81,6 +82,8 @@ class Conversion:
         """Takes a query out of the store, if either job runs it in several parts."""
         for step, operator in self._operators.items():
             state: Any = store.steps[step] if operator.node.kind == 'sql' else None
+            if state is not None and operator.state.is_shared and state.role is None:  # type: ignore[attr-defined]
+                _check_types(state)
             if state is not None and (state.role is not None or len(self._targets) > 1):
                 from .query_conversion import convert_query
 
@@ -192,6 +195,13 @@ class Conversion:
             has_ended.append(sources.issubset(self._exhausted))
         if any(has_ended) and not all(has_ended):
             raise IncompatibleStateError(step, 'it would start empty, and one of its inputs has been read to its end')
+
+
+def _check_types(state: ViewState) -> None:
+    """Other tasks would run the job's plan, and not one that a single task has widened. An edit is in both."""
+    binding = state.binding
+    if binding.generation > binding.revision:
+        raise IncompatibleStateError(state.name, 'its types were widened while it ran; restore it with one task')
 
 
 def _tables(store: Store) -> Iterator[tuple[str, Any, dict[Any, Any]]]:

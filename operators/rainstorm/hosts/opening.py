@@ -12,7 +12,7 @@ from .._warnings import warn
 from ..graph.description import describe_outputs
 from ..graph.keyed import Join
 from ..graph.lookups import reload_obstacle
-from ..graph.planner import Part, cut_query, plan
+from ..graph.planner import Part, cut_query, plan, scanning_parts
 from ..runtime.builder import Builder
 from ..runtime.context import Context, Input
 from ..state.store import IncompatibleJobError
@@ -47,7 +47,8 @@ def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], No
     graph.is_per_file = wanted['plan'].get('perFile', False)
     sources = _sources_by_name(graph, head)
     parts = _planned_again(graph, wanted, sources)
-    part = next((part for part in parts if part.name == wanted['name']), None)
+    scans = scanning_parts(parts[0], wanted['plan'].get('scannedTables', ()))
+    part = next((part for part in (*scans, *parts) if part.name == wanted['name']), None)
     outputs = [{'kind': output['kind'], 'name': output['name']} for output in wanted['outputs']]
     if part is None or describe_outputs(graph, part) != outputs:
         raise IncompatibleJobError(wanted['name'], 'the stages or sinks of the file have changed')
@@ -65,6 +66,10 @@ def open_part(graph: Graph, head: dict[str, Any], failed: Callable[[Failure], No
     _keep_copied_digits(graph, head.get('sinks', {}))
     context = _context(graph, head, inputs, sources, failed)
     make_builder = _builder_for_several_parts(head) if len(parts) > 1 else Builder
+    if part in scans:
+        from ..runtime.query.scanner import ScanBuilder
+
+        make_builder, parts = ScanBuilder, [part, *parts]
     return make_builder(context, parts, part, lambda node: sink(context, node))
 
 
@@ -165,7 +170,8 @@ def _keep_copied_digits(graph: Graph, feeds: dict[str, dict[str, Any]]) -> None:
 def _sources_by_name(graph: Graph, head: dict[str, Any]) -> dict[str, Source]:
     """By the names that the job has stored. The variable of one source may have been renamed since."""
     sources = {graph.names[source]: source for source in graph.sources}
-    stored = {described['source'] for described in head['inputs'] if described and 'source' in described}
+    inputs = [described.get('scans', described) for described in head['inputs'] if described]
+    stored = {described['source'] for described in inputs if 'source' in described}
     if len(sources) == 1:
         options = head['part']['plan']
         stored.update(options['splitSources'], options.get('relayedSources', ()), head.get('unbounded', ()))
@@ -177,6 +183,10 @@ def _sources_by_name(graph: Graph, head: dict[str, Any]) -> dict[str, Source]:
 
 
 def _input(described: dict[str, Any], sources: dict[str, Source]) -> Input:
+    if 'scans' in described:
+        found = _input(described['scans'], sources)
+        found.is_scanned = True
+        return found
     if 'source' not in described:
         return Input(part=described.get('part'))
     if described['source'] not in sources:

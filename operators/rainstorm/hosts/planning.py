@@ -14,7 +14,7 @@ from __future__ import annotations
 from .._bytecode import kept_bytecode
 from .._code_cache import Bundle
 from ..graph.description import describe, describe_parts
-from ..graph.planner import cut_query, plan, prefers_replicas
+from ..graph.planner import cut_query, plan, prefers_replicas, scanning_parts
 from ..graph.short_input import is_short
 from .table_clocks import choose_clocks, use_listed_clocks
 
@@ -98,7 +98,8 @@ class Planning:
             parts = cut_query(self.graph, head['queryParts'])
         else:
             parts = plan(self.graph, head['parallel'], head['splitSources'], ordered_sinks, is_replicated, relayed)
-        self.connection.write('planned', parts=describe_parts(self.graph, parts))
+        scans = scanning_parts(parts[0], head.get('scannedTables', ()))
+        self.connection.write('planned', parts=describe_parts(self.graph, [*scans, *parts]))
 
     def on_compile(self, head: Head, data: bytes) -> None:
         self._use_listed_steps(head)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..runtime.query.exchanges import ENDS, OWNED, is_end, slot_bits
+from ..runtime.query.exchanges import ENDS, OWNED, TRUNCATIONS, is_end, slot_bits
 from ..runtime.query.pinned_packages import PREFIX as PACKAGE_PREFIX
 from ..runtime.query.sink_keys import TABLE_PREFIX
 from ..runtime.query.topic_state import TOPIC_PREFIX, TOPICS
@@ -31,6 +31,13 @@ _OF_INPUT = (
     'highest outlier',
     'decimal tallies',
     TOPICS,
+    'arriving versions',
+    'complete versions',
+    'held versions',
+    'exhausted',
+    'clock start',
+    'clock runs',
+    'read until',
 )
 _OF_RESULTS = 'has flushed', 'null keys'
 
@@ -64,6 +71,8 @@ def convert_query(state: ViewState, targets: Sequence[Target], copied: set[str])
         yield parts[MERGE].answer(0, state.name, name, keys)
     for name in of_topics:
         yield from (parts[READ].answer(0, state.name, name, part) for part in state.parts(name))
+    if TRUNCATIONS in state.task.data:  # no round has had them yet
+        state.exchange_view.truncate_at(state.task.data[TRUNCATIONS])
     if state.role in (None, READ):
         yield from _answer(parts[READ], 0, state.name, {'positions': state.view.positions()})
     if binding.plan.partitioning is None:

@@ -167,9 +167,10 @@ class Worker(Answering):
         for clock in builder.histories:
             clock.paused_inputs = self._paused_inputs
         sinks = [traits for feed in head.get('sinks', {}).values() for traits in traits_by_kind(feed).values()]
+        combines = bool(builder.queries) and builder.scanner is None
         self._combination = Combination(
-            is_allowed=bool(builder.queries) and not graph.user_steps(),
-            may_absorb=bool(builder.queries) and _has_steps_only_after_queries(graph),
+            is_allowed=combines and not graph.user_steps(),
+            may_absorb=combines and _has_steps_only_after_queries(graph),
             memory=head.get('spill', {}).get('memory'),
             feeds_server=any(traits.holds == 'rows' and not traits.is_local for traits in sinks),
         )
@@ -307,7 +308,8 @@ class Worker(Answering):
         if self.runner.is_flush_overdue or head.get('closing'):
             return False
         is_in_transaction = any(query.has_open_transaction for query in self.built.queries)
-        return self.connection.has_batch(self._combination.patience(is_in_transaction), True)
+        scanned = sum(query.scanned.source_bytes for query in self.built.queries if query.scanned)
+        return self.connection.has_batch(self._combination.patience(is_in_transaction, scanned), True)
 
     def _is_absorbed_with_next(self, head: Head, size: int) -> bool:
         if not self._combination.absorbs(head, size) or self.runner.has_parts or self._guard.state():
@@ -374,6 +376,9 @@ class Worker(Answering):
     def _take(self, index: int, head: Head, data: bytes) -> None:
         producer = head.get('input', 0)
         records = head['records']
+        if index >= 0 and self.context.inputs[index].is_scanned:
+            self._marks += self.runner.take_scanned(index, data, records)
+            return
         self.context.origins_in = lambda piece: origins_in(head, piece)
         if copy := head.get('layout', {}).get('copy'):
             if self.runner.take_copy(index, data, records, copy):

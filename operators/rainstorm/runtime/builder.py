@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from .history_clock import HistoryClock
     from .merge import Merge
     from .mirror import Transactions
+    from .query.scanner import Scanner
     from .query.step import QueryOperator
     from .relayed_clock import RelayedClock
     from .reloaded_join import ReloadedJoin, TableVersions
@@ -61,6 +62,7 @@ class Builder(PartEdges):
         self.tables: list[TableVersions] = []
         self.transactions: list[Transactions] = []
         self.queries: list[QueryOperator] = []
+        self.scanner: Scanner | None = None  # the only query of a scanning part
         self.generations: dict[str, ReloadedJoin] = {}  # by the edge on which they learn of a new generation
         self.has_sections = len(part.outputs) > 1 or isinstance(part.outputs[0], Part)
         self.has_hints = True  # the engine understands pausing and watermark reports

@@ -78,6 +78,7 @@ class Input:
         self.has_snapshot = has_snapshot  # its first transaction holds the rows of a table, or all that a rebuild needs
         self.is_relayed = False  # it is another stage, and the engine reports when that has caught up
         self.is_awaited = False  # a lookup waits until it has caught up after a start or an outage
+        self.is_scanned = False  # it stands for the tasks that scan `source` for a query, and sends their messages
 
 
 class Context:

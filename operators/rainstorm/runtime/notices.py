@@ -26,6 +26,9 @@ class Notices:
 
     def deliver(self, index: int, notice: dict[str, Any], is_after: bool) -> None:
         """Each notice is delivered twice: before the records of its batch, and after them."""
+        if self._built.scanner:
+            self._built.scanner.pass_notice(notice, is_after)
+            return
         if 'clock' in notice:  # a notice of the time has no other members
             if is_after:
                 for query in self._built.queries:

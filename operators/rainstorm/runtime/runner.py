@@ -8,6 +8,7 @@ operator that can read them faster, and `receive` takes records from another par
 from __future__ import annotations
 
 import sys
+from functools import partial
 from operator import length_hint
 
 from .._bytecode import kept_bytecode
@@ -267,6 +268,13 @@ class Runner:
             inlet.receive(index, found, has_outdated_keys)
         self._park()
         return marks
+
+    def take_scanned(self, index: int, data: bytes, records: int) -> int:
+        """As `receive`, for a whole batch from the tasks that scan a table."""
+        self._prepare(index)
+        (query,) = self.built.queries
+        assert query.scanned is not None
+        return query.scanned.receive(self.context.inputs[index], data, records, partial(self.notify, index))
 
     def retry(self, saved: Sequence[tuple[str, int, Any]], origin: Any) -> bool:
         """Resume failed records at the steps where they failed. False if one of those steps no longer exists."""

@@ -19,6 +19,7 @@ from .compile.compiler import compile_query
 from .compile.conversions import can_convert, can_give_types, needed_spellings, needs_text, widens_numbers
 from .compile.copied_columns import copied_columns, loaded_columns
 from .compile.filenames import FILENAME, MissingFilename
+from .compile.hints import read_hints
 from .compile.outline import Outline, find_tables, is_row_by_row, outline_of
 from .compile.partitioning import SLOTS
 from .compile.references import Reference
@@ -46,6 +47,7 @@ from .infer.choose.columns import (
 )
 from .infer.choose.commas import comma_columns, is_last_resort
 from .infer.choose.misreadings import TextOrderError, misreading_of_edit
+from .infer.choose.numbers_in_text import check_number_lengths
 from .infer.choose.sampled import from_sample
 from .infer.column_types import DECLARED, Candidate, TableTypes
 from .infer.policies import NUMBER_TYPES
@@ -58,7 +60,7 @@ from .infer.running import Abilities, Choice, RunningTable
 from .infer.thresholds import NESTING_MAX, SAMPLE_BYTES
 from .meaning import LABELS_REQUEST, REQUEST, Meaning, json_meanings
 from .plan import FIRST_EDITION, FIRST_VERSION, GUARDED_ROWS, LATEST_EDITION, RESULT, SKIP, Input, Plan, Spelling, Table
-from .plan_exchanges import KEYED, MERGE, READ
+from .plan_exchanges import KEYED, MERGE, READ, SCAN
 from .read.decimal_commas import COMMAS_IN_TEXT
 from .read.empty_columns import with_nulls
 from .read.given_types import BYTES, DOUBLE, NOT_GIVEN, SECONDS, TEXT_BYTES, merged_given, rounds_given
@@ -111,6 +113,8 @@ if TYPE_CHECKING:
     from .parts.exchange_edits import problem_in_exchanges
     from .parts.exchange_view import ExchangeView
     from .parts.part_view import PartView
+    from .parts.scan_view import ScanView
+    from .parts.scans import scan_layout, scanned_input, scanned_stores, scans_alike
     from .read.column_blocks import ColumnBlocks
     from .read.row_groups import RowGroups
     from .run.deferred_rows import Admitted, DeferredBatch
@@ -162,6 +166,8 @@ _IMPORTED_ON_USE = {
     '.parts.exchange_edits': ['problem_in_exchanges'],
     '.parts.exchange_view': ['ExchangeView'],
     '.parts.part_view': ['PartView'],
+    '.parts.scan_view': ['ScanView'],
+    '.parts.scans': ['scan_layout', 'scanned_input', 'scanned_stores', 'scans_alike'],
     '.read.column_blocks': ['ColumnBlocks'],
     '.read.row_groups': ['RowGroups'],
     '.run.deferred_rows': ['Admitted', 'DeferredBatch'],
@@ -215,6 +221,14 @@ __all__ = [
     'NUMBER_TYPES',
     'PARQUET',
     'READ',
+    'SCAN',
+    'ScanView',
+    'read_hints',
+    'check_number_lengths',
+    'scan_layout',
+    'scanned_input',
+    'scanned_stores',
+    'scans_alike',
     'REFUSED',
     'RELAYED_CHANGES',
     'REQUEST',

@@ -14,7 +14,7 @@ from .._dataclass import dataclass
 from .._patterns import lazy_pattern
 from .._sha256 import sha256
 
-READ, KEYED, MERGE = 'read', 'keyed', 'merge'
+SCAN, READ, KEYED, MERGE = 'scan', 'read', 'keyed', 'merge'
 # How an exchange routes a row: to the owner of its slot, to every task, or to the only one.
 HASH, BROADCAST, GATHER = 'hash', 'broadcast', 'gather'
 # Finds the stores that a statement reads. Quoted text comes first, so that a user's string is never taken for one.
@@ -73,6 +73,8 @@ class Exchanges:
     replicated: list[str]
     # Inner ones come first.
     cuts: list[Cut]
+    # The numbers of the changing tables whose current rows are not in the reading part.
+    partitioned: list[int]
     # The query is followed, and has no hint that asks for exchanges. Earlier releases ran it in one task, where more
     # bad rows become dead letters and more edits are possible.
     needs_hint: bool = False
@@ -90,4 +92,4 @@ class Exchanges:
         for part in data['parts']:
             parts.append(QueryPart(**{**part, 'inputs': [Exchange(**exchange) for exchange in part['inputs']]}))
         cuts = [Cut(**{**cut, 'terms': [*map(tuple, cut['terms'])]}) for cut in data['cuts']]
-        return Exchanges(parts, data['slots'], data['replicated'], cuts, data['needs_hint'])
+        return Exchanges(parts, data['slots'], data['replicated'], cuts, data['partitioned'], data['needs_hint'])

@@ -152,7 +152,8 @@ class Input:
     checks: list[str] = field(default_factory=list)
     # Queries for the numbers of the rows that fail an expression.
     suspects: list[str] = field(default_factory=list)
-    # For a changing table, a query for what is known about the keys in the table `wanted`.
+    # For a changing table, a query for what is known about the keys in the table `wanted`. Empty if other tasks
+    # have its rows.
     known: str = ''
     # The type of every column, if the results would show a field that the sample lacked.
     known_fields: dict[str, str] = field(default_factory=dict)

@@ -214,10 +214,16 @@ function queryLines(explained: ExplainedQuery): string[] {
   else if ('key' in partitioning)
     lines.push(`  can be partitioned by ${partitioning.key.join(', ')}`);
   else lines.push(`  needs a single task, because ${partitioning.obstacle}`);
+  lines.push(...(explained.scans ?? []).map(scanLine));
   if (guessedTypes) lines.push(`  guessed   ${typesOption(guessedTypes)}`);
   lines.push(...ruleLines(typeRules));
   for (const output of outputs ?? []) lines.push(...resultLines(`output ${output.name}`, output));
   return lines;
+}
+
+function scanLine({ table, obstacle }: NonNullable<ExplainedQuery['scans']>[number]): string {
+  if (obstacle === undefined) return `  on a cluster, several tasks scan ${table}`;
+  return `  one task reads ${table}, because ${obstacle}`;
 }
 
 function exchangeLines({ parts }: NonNullable<ExplainedQuery['exchanges']>): string[] {

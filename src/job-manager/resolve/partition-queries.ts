@@ -12,39 +12,55 @@ import {
 } from '../../job/index.ts';
 import { bundledOf, type DescribedJob } from '../streams/describe-job.ts';
 import { ownStateOf } from '../streams/limit-tasks.ts';
+import { canHaveTasks } from '../streams/part-settings.ts';
 import { type InputFacts, planStreams } from '../streams/plan-streams.ts';
+import { decideScans, type ScanFacts } from './scanned-tables.ts';
 
 /** `spec` with the stages of its partitioned queries, and a note for each query that cannot have the tasks it asks for. */
 export async function withPartitionedQueries(
   spec: JobSpec,
   job: DescribedJob,
-  facts: InputFacts & { readonly isPreview: boolean },
+  facts: InputFacts & ScanFacts,
   clock: Clock,
 ): Promise<{ readonly spec: JobSpec; readonly notes: readonly string[] }> {
   const notes: string[] = [];
   const partitioned: string[] = [];
   const queryParts = new Map<string, QueryPart[]>();
-  const queries = (spec.queries ?? []).map((compiled): StoredQuery => {
+  const scannedTables: Record<string, number[]> = {};
+  const queries: StoredQuery[] = [];
+  for (const compiled of spec.queries ?? []) {
     const index = job.written.stages.findIndex(({ name }) => name === compiled.of);
     const stage = job.written.stages[index];
     const stream = job.streams[index];
     const hasTasks = wantsTasks(stage, job.written);
-    const obstacle = (stream && ownStateOf(stream)) || obstacleOfEdits(compiled, facts, hasTasks);
-    const { exchanges, ...plain } = compiled;
+    const ownState = stream && ownStateOf(stream);
+    const obstacle = ownState || obstacleOfEdits(compiled, facts, hasTasks);
+    const { exchanges, scans: _, ...plain } = compiled;
     let query: StoredQuery = obstacle ? { ...plain, partitioning: { obstacle } } : plain;
     if (exchanges && !obstacle) query = withExchanges(plain, exchanges, facts, hasTasks);
-    if (!hasTasks) return query;
-    if ('obstacle' in query.partitioning) {
-      notes.push(`${stage.name} runs as one task, because ${query.partitioning.obstacle}`);
-      return query;
+
+    const mayScan = !ownState && (facts.isPreview ? canHaveTasks(stage, job.written) : hasTasks);
+    const scans = mayScan ? await decideScans(spec, compiled, facts) : [];
+    const sides = [...scans.keys()].filter((side) => scans[side].obstacle === undefined);
+    if (facts.isPreview && scans.length > 0) query = { ...query, scans };
+    const isScanned = !facts.isPreview && sides.length > 0;
+    if (isScanned) scannedTables[stage.name] = sides;
+
+    if (hasTasks && 'obstacle' in query.partitioning) {
+      const subject = isScanned ? `after its scans, ${stage.name}` : stage.name;
+      notes.push(`${subject} runs as one task, because ${query.partitioning.obstacle}`);
+    } else if (hasTasks) {
+      partitioned.push(stage.name);
+      if (query.exchanges) queryParts.set(stage.name, partsOf(query.exchanges));
+      query = { ...query, threads: stage.processes };
     }
-    partitioned.push(stage.name);
-    if (query.exchanges) queryParts.set(stage.name, partsOf(query.exchanges));
-    return { ...query, threads: stage.processes };
-  });
+    queries.push(query);
+  }
   if (queries.length === 0) return { spec, notes };
-  if (partitioned.length === 0) return { spec: { ...spec, queries }, notes: [...new Set(notes)] };
-  const { spec: planned } = await planStreams(job, { ...facts, partitioned, queryParts }, clock);
+  if (partitioned.length + Object.keys(scannedTables).length === 0)
+    return { spec: { ...spec, queries }, notes: [...new Set(notes)] };
+  const decided = { ...facts, partitioned, queryParts, scannedTables };
+  const { spec: planned } = await planStreams(job, decided, clock);
   const { stages } = resolveKeys(planned, bundledOf(planned, job.commands));
   const sinks = planned.sinks && { sinks: planned.sinks };
   return { spec: { ...spec, stages, ...sinks, queries }, notes: [...new Set(notes)] };

@@ -136,8 +136,7 @@ const PASSES: readonly Pass[] = [
 
 const QUERY_PASSES: readonly Pass[] = [
   compileQueries,
-  ({ spec, job, facts, clock, input }) =>
-    withPartitionedQueries(spec, job, { ...facts, isPreview: input?.isPreview === true }, clock),
+  partitionQueries,
   reading(checkSinksOfQueries),
 ];
 
@@ -251,6 +250,12 @@ async function compileQueries(draft: Draft & Resolving): Promise<Partial<Draft>>
   const { spec, skipped } = await withQueries(draft.spec, job, options);
   const warnings = (spec.queries ?? []).flatMap(({ plan }) => plan?.warnings ?? []);
   return { spec, skipped, notes: warnings.map((text) => `warning: ${text}`) };
+}
+
+function partitionQueries({ spec, job, facts, clock, input }: Draft & Resolving): Change {
+  const isPreview = input?.isPreview === true;
+  const measuring = input && { fs: input.fs, host: input.host, clock };
+  return withPartitionedQueries(spec, job, { ...facts, isPreview, measuring }, clock);
 }
 
 function checkWhatIsRead({ spec, input }: Reading): Change {

@@ -83,6 +83,17 @@ async function replicationOf(
   return total >= LARGE_BYTES ? 'preferred' : [];
 }
 
+/** Whether a source is known to end before it has so many bytes. */
+export async function isSmallerThan(
+  bytes: number,
+  spec: JobSpec,
+  index: number,
+  options: MeasureOptions,
+): Promise<boolean> {
+  const size = await sizeOf(spec, index, { ...options, fits: async (soFar) => soFar < bytes });
+  return size !== null && size < bytes;
+}
+
 /**
  * The size of a source in bytes. Null if it is unknown, if the source is followed or throttled, or as soon
  * as `fits` rejects the size so far.

@@ -8,6 +8,7 @@
  */
 import {
   isQueryJob,
+  isScanningPart,
   isUpsert,
   type JobPlan,
   type JobSpec,
@@ -84,8 +85,8 @@ async function restartOption(fs: Files, plan: JobPlan): Promise<string> {
 
 /** Advises declaring the wider types, except for a partitioned query, which cannot convert its state. */
 function adviceToDeclare(spec: JobSpec, { declaration }: WiderTypes): string {
-  if (declaration === undefined || spec.stages.some(({ part }) => part?.mode === 'keyed'))
-    return '';
+  const isShared = spec.stages.some(({ part }) => part?.mode === 'keyed' || isScanningPart(part));
+  if (declaration === undefined || isShared) return '';
   // `declaration` is a list such as `a=double,b=text`. Other columns keep their earlier declarations.
   const earlier = Object.entries(declaredTypes(spec))
     .filter(([column]) => !`,${declaration}`.includes(`,${column}=`))

@@ -7,7 +7,7 @@
  * serves all parts of its file.
  */
 import type { Clock } from '../../core/index.ts';
-import { type JobPlan, stageSpecOf } from '../../job/index.ts';
+import { isScanningPart, type JobPlan, stageSpecOf } from '../../job/index.ts';
 import { FunctionProcess, type OpenedInput, ProcessEnded } from '../../operator/index.ts';
 import { partOpening } from '../../worker/index.ts';
 import type { JobOperators } from '../package/operators.ts';
@@ -95,8 +95,9 @@ export class StateProcess {
 export function beginningOf(plan: JobPlan, stage: number): object {
   const inputs: OpenedInput[] = [];
   for (const part of partsOf(plan, stageSpecOf(plan, stage).part?.of)) {
-    for (const [i, input] of (partOpening(plan, part)?.inputs ?? []).entries()) {
-      if (input === null || !('source' in input)) continue;
+    for (const [i, opened] of (partOpening(plan, part)?.inputs ?? []).entries()) {
+      const input = opened !== null && 'part' in opened ? (opened.scans ?? null) : opened;
+      if (input === null) continue;
       // An input keeps its index if that is free, because stored event-time clocks refer to it.
       while (inputs.length <= i) inputs.push(null);
       if (inputs[i] === null) inputs[i] = input;
@@ -109,7 +110,7 @@ export function beginningOf(plan: JobPlan, stage: number): object {
 /** The numbers of the stages into which the user's stage `written` has been split. */
 export function partsOf({ spec }: JobPlan, written: string | undefined): number[] {
   return spec.stages.flatMap(({ part }, i) =>
-    part !== undefined && part.of === written ? i + 1 : [],
+    part !== undefined && part.of === written && !isScanningPart(part) ? i + 1 : [],
   );
 }
 

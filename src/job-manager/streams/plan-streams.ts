@@ -71,6 +71,8 @@ export interface InputFacts {
   readonly partitioned?: readonly string[];
   /** For those whose query has exchanges, its parts. */
   readonly queryParts?: ReadonlyMap<string, NonNullable<PlanRequest['queryParts']>>;
+  /** By written stage, the tables of its query that several tasks scan (`scanned-tables.ts`). */
+  readonly scannedTables?: Readonly<Record<string, readonly number[]>>;
   /** For a new job, whether its nodes can run exchanges. A stored job has those of its `queries`. */
   readonly allowsExchanges?: boolean | undefined;
 }
@@ -85,6 +87,11 @@ export function storedFacts(stored: JobSpec): Omit<InputFacts, 'sources'> {
     readers: bundledSources(stored),
     relaying: stages.flatMap(({ part }) => (part?.plan.relayedSources ? part.of : [])),
     orderedSinks: storedOrderedSinks(stored),
+    scannedTables: Object.fromEntries(
+      stages.flatMap(({ part }) =>
+        part?.plan.scannedTables ? [[part.of, part.plan.scannedTables]] : [],
+      ),
+    ),
     ...(queries && { queries }),
   };
 }
@@ -98,7 +105,11 @@ export async function planStreams(
   const job = facts.perFile === false ? withDirectRoutes(described) : described;
   const notes: string[] = [];
   const upserting = facts.ordersUpserts === false ? [] : statelessUpserting(job.spec);
-  const limited = limitTasks(job, notes, upserting, facts.partitioned);
+  const shared = facts.partitioned && [
+    ...facts.partitioned,
+    ...Object.keys(facts.scannedTables ?? {}),
+  ];
+  const limited = limitTasks(job, notes, upserting, shared);
   const plans = await Promise.all(
     job.streams.map((_, i) => planOf({ ...job, written: limited }, i, facts, clock)),
   );
@@ -142,6 +153,7 @@ function notesOnParallelism(
   const notes: string[] = [];
   for (const [i, plan] of plans.entries()) {
     const { name, tasks, tasksMax } = written.stages[i];
+    if (plan?.request.scannedTables !== undefined) continue; // `partition-queries.ts` explains a query
     if (plan === null || plan.request.replicated || Math.max(tasks, tasksMax) === 1) continue;
     const pinned = keyedBeforeClock(plan);
     if (pinned.length > 0) {
@@ -241,8 +253,10 @@ async function planOf(
   const doubt = facts.readers === 'allowed' ? doubtAbout(stream, timed) : null;
   const relays = timed.length > 0 && doubt === null ? { relayedSources: timed } : {};
   const queryParts = facts.queryParts?.get(stage.name);
-  const cuts = { ...relays, ...perFile, ...order, ...(queryParts && { queryParts }) };
-  const request = { parallel: true, splitSources, ...cuts };
+  const scannedTables = facts.scannedTables?.[stage.name];
+  const ofQuery = { ...(queryParts && { queryParts }), ...(scannedTables && { scannedTables }) };
+  const parallel = scannedTables === undefined || facts.partitioned?.includes(stage.name) === true;
+  const request = { parallel, splitSources, ...relays, ...perFile, ...order, ...ofQuery };
   const mayReplicate = replicated === 'preferred' && hasFixedTasks(stage, written);
   const parts = await planStream(commands[i], clock, {
     ...request,

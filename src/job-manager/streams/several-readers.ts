@@ -7,6 +7,7 @@ import { isDivisible } from '../../connectors/index.ts';
 import { present } from '../../core/index.ts';
 import {
   BUNDLES_FEATURE,
+  isScanningPart,
   type JobSpec,
   type StagePart,
   type StageSpec,
@@ -51,7 +52,7 @@ export function withSeveralReaders(spec: JobSpec, job: Written, choice: ReaderCh
           (mayKeepState ? obstacleInSteps(job, part) : null));
     if (obstacle !== null) return { ...stage, part: { ...part, reason: obstacle } };
     const { tasks, tasksMax } = job.written.stages[placeOfFile(job, part)];
-    const processes = Math.ceil(stage.processes / tasks);
+    const processes = isScanningPart(part) ? 1 : Math.ceil(stage.processes / tasks);
     return { ...stage, tasks, tasksMax, processes, part: { ...part, bundled: true } };
   });
 }

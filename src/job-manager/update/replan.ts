@@ -275,7 +275,11 @@ function lostPartitioning(stored: JobSpec, planned: JobSpec): string | null {
       return `its query is partitioned among several tasks, and would need a single one, because ${partitioning.obstacle}`;
   }
   const partsOf = ({ stages }: JobSpec): string =>
-    JSON.stringify(stages.flatMap(({ part }) => part?.plan.queryParts ?? []));
+    JSON.stringify(
+      stages.flatMap(({ part }) =>
+        [part?.plan.queryParts ?? [], part?.plan.scannedTables ?? []].flat(),
+      ),
+    );
   if (partsOf(stored) === partsOf(planned)) return null;
   return 'its query is partitioned among several tasks, and would need other stages';
 }

@@ -108,8 +108,9 @@ export async function obstaclesInRounds(
   const plan = planJob(record.job, decodeJobSpec(record.spec));
   const stages = await stagesWithInput(fs, plan, record, (number) => {
     const stage = plan.spec.stages[number - 1];
-    const hasExchange =
-      stage?.part?.plan.queryParts !== undefined && stage.part.inputs.length === 0;
+    const { queryParts, scannedTables } = stage?.part?.plan ?? {};
+    if (scannedTables !== undefined) return stage.part?.mode !== 'ordered';
+    const hasExchange = queryParts !== undefined && stage.part?.inputs.length === 0;
     return (hasExchange || stage?.part?.mode === 'keyed') && queriesOf(plan.spec, stage).length > 0;
   });
   if (stages.length === 0 && !edits.some((edit) => edit.hasRowsLeft)) return [];

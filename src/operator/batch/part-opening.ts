@@ -39,7 +39,11 @@ export type OpenedInput =
        */
       readonly awaited?: true;
     }
-  | { readonly part: string }
+  | {
+      readonly part: string;
+      /** The tasks of that part scan this input for a query. */
+      readonly scans?: OpenedInput;
+    }
   | null;
 
 export interface PartOpening {

@@ -3,7 +3,7 @@
  * flush. While a few are unacknowledged, input therefore accumulates, and the next round is larger. The later
  * parts of a query with exchanges are paced too, so that the slowest of them sets the size of the rounds.
  */
-import { type JobPlan, queriesOf, stageSpecOf } from '../../job/index.ts';
+import { isScanningPart, type JobPlan, queriesOf, stageSpecOf } from '../../job/index.ts';
 import type { OutputPort } from './output-port.ts';
 
 /** One is being flushed, and the next is waiting. */
@@ -23,6 +23,7 @@ export class RoundPace {
   /** Null unless the stage reads for a partitioned query, or sends rows to an exchange. */
   static of(plan: JobPlan, stage: number): RoundPace | null {
     const spec = stageSpecOf(plan, stage);
+    if (isScanningPart(spec.part)) return null;
     const sendsRounds = spec.part?.mode === 'serial' || spec.part?.plan.queryParts !== undefined;
     const isSender = sendsRounds && spec.part?.outputs[0].kind === 'part';
     return isSender && queriesOf(plan.spec, spec).length > 0 ? new RoundPace() : null;

@@ -10,7 +10,7 @@
  *     reader depends on timing.
  * B2  A bundle goes to the reader with the fewest that are unacknowledged, so a slow reader gets fewer.
  * B3  Bundles start with one record, and grow while they are acknowledged quickly. Even a short input for a slow
- *     step therefore reaches all readers.
+ *     step therefore reaches all readers. Those of a query are always large.
  * B4  A new slot table of their consumers reaches all readers between the same two bundles. Otherwise a task that
  *     loses keys could wait for a bundle that is held back until it has handed them over.
  * B5  A consumer that an edit adds starts with the first bundle that is made after the edit. Some readers may already
@@ -21,7 +21,7 @@
  * B8  A source continues the numbers and positions of those that the stage reads before it (`source-chain.ts`).
  */
 import { present } from '../../core/index.ts';
-import { bundledStageOf, type JobPlan } from '../../job/index.ts';
+import { bundledStageOf, isScanned, type JobPlan } from '../../job/index.ts';
 import type { RoutedBlock } from '../../kernels/index.ts';
 import { decodeSlots, markerBlock, withNotice } from '../../tuples/index.ts';
 import type { ChannelPort } from '../channels/output-port.ts';
@@ -33,6 +33,8 @@ import { startsWithOneReader } from '../state/reader-claim.ts';
 const UNACKED_MAX = 3;
 /** A reader must be able to keep the results of a few bundles while the consumers take those of others. */
 const RECORDS_MAX = 16_384;
+/** A statement of a query costs much the same for few records as for many, so its bundles may have this many. */
+const SCANNED_RECORDS = 65_536;
 const GROWTH = 4;
 /** Bundles grow if one is acknowledged within this time, or within `GROWTH` times that of the quickest. */
 const QUICK_MS = 2000;
@@ -90,6 +92,7 @@ export class Bundles {
   count: BundleCount;
   readonly #options: BundlesOptions;
   readonly #stage: number;
+  readonly #isScanned: boolean;
   readonly #readers: readonly Reader[];
   /** The readers that have slots, beginning with the one that has waited longest for a bundle. */
   #active: Reader[] = [];
@@ -116,6 +119,8 @@ export class Bundles {
       port.toStage === stage ? { consumer, port, unacked: [] } : [],
     );
     this.#claim = startsWithOneReader(options.plan, stage) ? 'none' : 'granted';
+    this.#isScanned = isScanned(options.plan.spec, options.source);
+    if (this.#isScanned) this.#recordsMax = SCANNED_RECORDS;
     this.repartition(options.assigned);
   }
 
@@ -161,10 +166,14 @@ export class Bundles {
     return this.#active.map(({ consumer }) => consumer);
   }
 
-  /** How many records the next bundle may have; 0 while all readers have enough. */
-  room(): number {
+  /**
+   * How many records the next bundle may have; 0 while all readers have enough.
+   * @param isResting the source holds its bundles back (`rest-gate.ts`), so they do not show that a reader is busy
+   */
+  room(isResting = false): number {
     if (!this.hasBegun) return 0;
-    return this.#leastBusy().unacked.length < UNACKED_MAX ? this.#recordsMax : 0;
+    const hasRoom = this.#leastBusy().unacked.length < UNACKED_MAX;
+    return hasRoom || isResting ? this.#recordsMax : 0;
   }
 
   /**
@@ -217,7 +226,7 @@ export class Bundles {
 
   /** Adapts the size of bundles to the time that an acknowledged one has taken (B3). */
   #resize({ records, sentAt }: SentBundle): void {
-    if (records === 0) return;
+    if (records === 0 || this.#isScanned) return;
     const tookMs = this.#options.now() - sentAt;
     this.#quickestMs = Math.min(this.#quickestMs, tookMs);
     const quickMs = Math.max(QUICK_MS, GROWTH * this.#quickestMs);

@@ -13,6 +13,7 @@ import type { FileWriter } from '../../hydfs/index.ts';
 import {
   bundledStageOf,
   consumerTasks,
+  isScanned,
   type JobWarning,
   queriesOf,
   queryStagesOf,
@@ -103,7 +104,7 @@ export async function openSourceSide(
   const { index } = attempt;
   const recovered = await recoverLog(context);
   const readers = sendsRanges(spec, index)
-    ? new ReaderPool(services.clock, index, services.rangeBytesMin)
+    ? new ReaderPool(services.clock, index, services.rangeBytesMin, isScanned(spec, index))
     : undefined;
   const opened = await openSourceAt(context, { logged: recovered.state, readers }, events);
   const { source, routes, outages } = opened;

@@ -37,6 +37,7 @@ interface Request {
 
 export class ReaderPool implements RangeReaders {
   readonly rangeBytesMin: number;
+  readonly prefersLargeRanges: boolean;
   readonly #clock: Clock;
   readonly #source: number;
   readonly #requests = new Set<Request>();
@@ -45,7 +46,8 @@ export class ReaderPool implements RangeReaders {
   #ports: readonly ReaderPort[] = [];
   #readers: Readers = { active: [], first: 0 };
 
-  constructor(clock: Clock, source: number, rangeBytesMin = RANGE_BYTES_MIN) {
+  constructor(clock: Clock, source: number, rangeBytesMin = RANGE_BYTES_MIN, isScanned = false) {
+    this.prefersLargeRanges = isScanned;
     this.rangeBytesMin = rangeBytesMin;
     this.#clock = clock;
     this.#source = source;

@@ -277,7 +277,7 @@ export class SourceTask implements Task {
     if (isQueryBehind && !live.marks.isInTransaction) return;
     if (live.marks.notices.some(({ isBlocked }) => isBlocked)) return;
     const queueRoom = this.#pace?.room(sentTo(live.ports), now) ?? Number.MAX_SAFE_INTEGER;
-    const room = live.bundles?.room() ?? queueRoom;
+    const room = live.bundles?.room(gate?.isHolding) ?? queueRoom;
     if (room === 0) return; // enough work is queued downstream (F7)
     this.#isReading = true;
     this.#resumeAfter(

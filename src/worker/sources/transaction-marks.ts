@@ -3,10 +3,12 @@
  *
  * 1. Blocks say that a transaction is open, and only a marker says that it has ended. So a block may be cut anywhere.
  * 2. A marker is logged in the same entry as the position after the commit.
- * 3. Only a stage with one task gets the marks, because the results of several tasks are interleaved.
+ * 3. Only a stage with one task gets the marks, because the results of several tasks are interleaved. The tasks
+ *    that scan a table for a query get them too, and pass them on in the order of their bundles.
  */
 import type { SourceRecords } from '../../connectors/index.ts';
 import {
+  isScanningPart,
   type JobPlan,
   queriesOf,
   sourceReaders,
@@ -23,12 +25,12 @@ export class TransactionMarks {
   readonly #consumers: readonly number[];
 
   constructor(plan: JobPlan, source: number, ports: readonly Pick<ChannelPort, 'toStage'>[]) {
-    const stages = sourceReaders(plan.spec.stages, source).filter(
-      (stage) =>
-        stageOf(plan, stage).tasks === 1 &&
-        (transactionalOutputs(plan, stage).size > 0 ||
-          queriesOf(plan.spec, plan.spec.stages[stage - 1]).length > 0),
-    );
+    const stages = sourceReaders(plan.spec.stages, source).filter((stage) => {
+      const spec = plan.spec.stages[stage - 1];
+      const keepsOrder = stageOf(plan, stage).tasks === 1 || isScanningPart(spec.part);
+      const hasQuery = queriesOf(plan.spec, spec).length > 0;
+      return keepsOrder && (hasQuery || transactionalOutputs(plan, stage).size > 0);
+    });
     this.#source = source;
     this.#consumers = ports.flatMap(({ toStage }, port) => (stages.includes(toStage) ? port : []));
   }

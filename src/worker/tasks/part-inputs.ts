@@ -15,6 +15,7 @@ import {
   isBundled,
   isHeldBehindStage,
   isPipe,
+  isScanningPart,
   isTable,
   type JobPlan,
   obstacleInLookups,
@@ -144,7 +145,11 @@ function openedInput(
   const isBounded = (source: number): boolean => !isUnbounded(spec.sources[source]);
   const { name } = stageOf(plan, from.stage);
   const upstream = from.stage === 0 ? undefined : stageSpecOf(plan, from.stage).part;
-  if (upstream?.of === part.of) return { part: upstream.name };
+  if (upstream?.of === part.of) {
+    if (!isScanningPart(upstream)) return { part: upstream.name };
+    const source = { ...from, stage: 0, index: upstream.inputs[0].numbers[0] };
+    return { part: upstream.name, scans: openedInput(plan, { stage, part: upstream }, source) };
+  }
   const input = part.inputs.find(({ numbers, stages }) =>
     from.stage === 0 ? numbers.includes(from.index) : stages.includes(name),
   );

@@ -1,5 +1,11 @@
 /** The markers that let a query emit what it has postponed (T9 and T10 of `stage-task.ts`). */
-import { type JobPlan, queriesOf, stageSpecOf, transactionalOutputs } from '../../job/index.ts';
+import {
+  isScanningPart,
+  type JobPlan,
+  queriesOf,
+  stageSpecOf,
+  transactionalOutputs,
+} from '../../job/index.ts';
 import type { Operator } from '../../operator/index.ts';
 import { CAUGHT_UP, CLOSING, type InboxBatch, RESTORED } from '../channels/input-queue.ts';
 
@@ -9,6 +15,7 @@ import { CAUGHT_UP, CLOSING, type InboxBatch, RESTORED } from '../channels/input
  */
 export function needsMarkers(plan: JobPlan, stage: number): boolean {
   const spec = stageSpecOf(plan, stage);
+  if (isScanningPart(spec.part)) return false;
   const sinks = plan.spec.editedGraph ? [...transactionalOutputs(plan, stage).values()] : [];
   if (sinks.some(({ sink }) => sink.committedBy !== undefined)) return true;
   const steps = spec.part?.details ?? [];

@@ -7,6 +7,7 @@ import json
 import unittest
 from unittest import mock
 
+from rainstorm._errors import UnsupportedError
 from rainstorm.runtime.query import exchanges
 from rainstorm.runtime.query.binding import Binding
 from rainstorm.runtime.query.exchanges import ExchangeTask, RoundReceiver
@@ -14,6 +15,7 @@ from rainstorm.runtime.query.state import ViewState
 from rainstorm.sql.api import SLOTS, ExchangeView, compile_query
 from sql_model import trial
 from sql_model.job import MARKER
+from sql_model.shared_query import SharedQuery
 from sql_model.tasks_trial import TasksTrial
 
 SUMS = 'SELECT k, sum(v) AS s FROM a GROUP BY 1'
@@ -56,6 +58,16 @@ class Parts(unittest.TestCase):
     def test_an_unknown_table_in_a_hint_gets_a_warning(self):
         plan = compile_query(f'/*+ BROADCAST(c) */ {SUMS}', {'a': trial.table('appending')})
         self.assertEqual(plan.warnings, ['the hint BROADCAST(c) has no effect, because the tables are called a'])
+
+    def test_an_in_has_a_key_if_neither_side_can_be_null(self):
+        sql = 'SELECT id, {} IN (SELECT id FROM b) AS found FROM a'
+        self.assertEqual(routes(sql.format('id')), ['read -> keyed: id', 'keyed -> merge: gather'])
+        self.assertEqual(routes(sql.format('k')), 'its subquery join has no key')
+
+    def test_only_a_declared_table_leaves_the_reading_part(self):
+        self.assertEqual(routes(f'/*+ PARTITION(a) */ {SUMS}')[:2], ['read -> keyed: id', 'keyed -> keyed2: k'])
+        plan = compile_query(f'/*+ PARTITION(a) */ {SUMS}', {'a': trial.table('appending')})
+        self.assertRegex(plan.warnings[0], r'PARTITION\(a\) has no effect')
 
     def test_a_query_without_any_key_needs_one_task(self):
         self.assertEqual(routes('SELECT sum(v) FROM a'), 'its aggregate has no key')
@@ -183,6 +195,102 @@ BUGS = [
     ('a task hands over slots of another', bystander_is_asked, ExchangeTask, 'release', gives_any_slots),
     ('a restored query begins again', savepoints, ExchangeView, 'skip_to', lambda *_: None),
 ]
+
+
+TYPES = "follow := true, types := {id: 'BIGINT', k: 'BIGINT', ts: 'TIMESTAMPTZ'}"
+VIEWS = f"""/*+ EXCHANGE */
+CREATE VIEW a AS FROM source('a', {TYPES});
+CREATE VIEW c AS FROM source('c', key := 'id', changes := true, {TYPES});
+"""
+START = 1_767_225_600
+
+
+def row_of(number, k=0, second=0):
+    return {'id': number, 'k': k, 'ts': f'2026-01-01T00:00:{second:02}Z'}
+
+
+def put(number, k):
+    return {'op': 'u', 'after': row_of(number, k)}
+
+
+def several_outputs(query):
+    for step in range(3):
+        query.send('c', *(put(number, (number + step) % 3) for number in range(6 + step)))
+        yield
+
+
+def lookups(query):
+    for step in range(3):
+        query.send('c', *(put(number, number + step) for number in range(4)))
+        query.rows()
+        query.send('a', *(row_of(step, number) for number in range(5)))
+        yield
+
+
+def ticks(query):
+    query.notify('a', clock={'startedAt': START * 1000})
+    for second in (0, 7, 19):
+        query.send('a', *(row_of(number, number % 3 + second, second + number) for number in range(6)))
+        query.notify('a', clock={'readUntil': (START + second + 6) * 1000})
+        yield
+    query.notify('a', clock={'readUntil': (START + 32) * 1000})
+    yield
+
+
+def truncations(query):
+    query.send('c', *(put(number, number % 3) for number in range(6)))
+    yield
+    query.send('c', put(7, 1), {'op': 't'}, put(1, 5), put(8, 1))
+    yield
+    query.send('c', put(1, 1))
+    yield
+
+
+COUNTS = 'SELECT k, count(*) AS n FROM {} GROUP BY k'
+SHAPES = {
+    several_outputs: f"COPY ({COUNTS.format('c')}) TO 'x'; COPY (SELECT id, sum(k) FROM c GROUP BY id) TO 'y'",
+    lookups: 'SELECT a.id, a.k, c.k AS found FROM a LEFT JOIN lookup(c) ON a.k = c.id',
+    ticks: COUNTS.format('a WHERE ts > now() - INTERVAL 10 SECOND'),
+    truncations: f'/*+ PARTITION(c) */ {COUNTS.format("c")}',
+}
+
+
+class Shapes(unittest.TestCase):
+    """Each is compared with one task after every step, through kills, moves and savepoints."""
+
+    def results(self, steps, tasks):
+        found = []
+        with SharedQuery(VIEWS + SHAPES[steps], tasks[0], readers=tasks[0] - 1, fault_rate=0.05) as query:
+            self.assertIn('exchanges', query.query)
+            for number, _ in enumerate(steps(query), start=1):
+                found.append(query.rows())
+                if number < len(tasks):
+                    query.restore(tasks[number], readers=tasks[number] - 1)
+        return found
+
+    def test_results_equal_those_of_one_task(self):
+        for steps in SHAPES:
+            with self.subTest(steps.__name__):
+                expected = self.results(steps, [1])
+                self.assertEqual(len({tuple(rows) for rows in expected}), len(expected), 'each step changes them')
+                self.assertEqual(self.results(steps, [3, 2, 1]), expected)
+                self.assertEqual(self.results(steps, [1, 3]), expected)
+
+    def test_a_round_must_carry_the_time_and_the_truncations(self):
+        tick = ExchangeView.tick
+        only_in_reader = lambda view, time: tick(view, time if view._role == 'read' else START * 10**6)  # noqa: E731
+        for steps, name, bug in ((ticks, 'tick', only_in_reader), (truncations, 'truncate_at', lambda *_: None)):
+            expected = self.results(steps, [1])
+            with self.subTest(name), mock.patch.object(ExchangeView, name, bug):
+                self.assertNotEqual(self.results(steps, [2]), expected)
+
+    def test_a_change_that_omits_a_column_of_a_partitioned_table_fails_the_job(self):
+        with SharedQuery(VIEWS + SHAPES[truncations], tasks=2) as query:
+            query.send('c', put(1, 1))
+            query.rows()
+            query.send('c', {'op': 'u', 'before': {'id': 1}, 'after': {'id': 1}, 'unchanged': ['k']})
+            with self.assertRaisesRegex(UnsupportedError, 'omits the unchanged column k'):
+                query.rows()
 
 
 class Guards(unittest.TestCase):

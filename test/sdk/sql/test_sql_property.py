@@ -102,10 +102,24 @@ class RandomQueries(unittest.TestCase):
             rng, trial = random.Random(seed), None
             while trial is None or trial.plan.exchanges is None:
                 hint = rng.choice(['', '', '/*+ BROADCAST(a) */ ', '/*+ BROADCAST(b) */ '])
+                hint += rng.choice(['', '', '/*+ PARTITION(a) */ ', '/*+ PARTITION(a, b) */ '])
                 sql, modes = hint + random_query(rng, rng.choice([1, 2, 2])), rng.choices(MODES, k=2)
                 trial = TasksTrial(sql, modes if seed % 2 else [modes[0]] * 2, seed)
             with self.subTest(seed=seed, modes=trial.modes, sql=sql), reported(f'seed {seed}, {trial.modes}: {sql}'):
                 trial.run(tasks=rng.choice([2, 3, 4]))
+
+    def test_results_with_any_readers_tasks_and_exchanges_equal_the_batch_answer_after_a_transaction(self):
+        scans = 0
+        for seed in range(*map(int, (SEEDS or scaled('0:3', '0:16')).split(':'))):
+            rng = random.Random(seed)
+            sql = random_query(rng, rng.choice([0, 1, 2, 2]))
+            modes = [rng.choice(['appending', 'bounded']), rng.choice(MODES)]
+            rng.shuffle(modes)
+            with self.subTest(seed=seed, modes=modes, sql=sql), reported(f'seed {seed}, {modes}: {sql}'):
+                trial = TasksTrial(sql, modes, seed)
+                trial.reader_counts = (0, 1, 2, 3, 3)
+                scans += trial.run(tasks=rng.choice([1, 2, 3, 4])).events['scan']
+        self.assertGreater(scans, 0)
 
     def test_compaction_changes_no_result_and_leaves_no_history(self):
         for seed in range(*map(int, (SEEDS or scaled('0:1', '0:4')).split(':'))):

@@ -4,7 +4,6 @@ from collections import deque
 from itertools import zip_longest
 
 from channel import items_in, sections_in
-from local_process import LocalProcess
 from sql_model.job import SLOTS, Job, Task
 
 
@@ -30,18 +29,15 @@ class PartTask(Task):
 class ExchangeJob(Job):
     """`parts` is `plan.exchanges.parts`."""
 
-    def __init__(self, parts, script, members, tasks, rng, events, take_results):
+    def __init__(self, parts, script, members, tasks, rng, events, take_results, readers=None):
         self.script, self.members, self.rng, self.events, self.take_results = script, members, rng, events, take_results
         self.fault_rate = rng.choice([0.02, 0.08])
         modes = {True: 'keyed', False: 'serial'}
         wanted = [{'name': part.name, 'mode': modes[part.is_keyed], 'inputs': part.senders} for part in parts]
         self.request = {'parallel': True, 'splitSources': [], 'queryParts': wanted}
-        planned = LocalProcess(script).ask({'kind': 'plan', **self.request})[0][0]['parts']
-        self.sources = planned[0]['sources']
-        described = {'records': {'format': 'lines'}, 'bounded': False, 'splits': False}
-        self.reader = PartTask(self, planned[0], [{'source': name, 'name': name, **described} for name in self.sources])
+        later = self._plan_input(PartTask, readers or {})
         self.by_part, self.senders, self.tables = {'read': [self.reader]}, {}, {}
-        for part, plan in zip(parts[1:], planned[1:]):
+        for part, plan in zip(parts[1:], later):
             senders = self.senders[part.name] = [task for name in part.senders for task in self.by_part[name]]
             inputs = [{'part': sender.part['name']} for sender in senders]
             own = self.by_part[part.name] = [PartTask(self, plan, inputs) for _ in range(tasks if part.is_keyed else 1)]

@@ -2,9 +2,11 @@
 
 import json
 from collections import deque
+from itertools import islice, takewhile
 
-from channel import data_of, items_in, sections_in
+from channel import Item, data_of, items_in, sections_in
 from local_process import LocalProcess
+from sql_model.scans import Scan
 
 SLOTS, KILLS_MAX = 1024, 8
 MARKER = {'kind': 'batch', 'records': 1, 'marker': True}
@@ -60,11 +62,18 @@ class Task:
 
     def deliver(self, data):
         if not self.consumers:
-            self.job.take_results([json.loads(line) for line in data.splitlines()], is_complete=not self.has_parts)
+            self.job.take_results(self.results_in(data), is_complete=not self.has_parts)
         for _, task, count, section in sections_in(data) if self.consumers else ():
             items = items_in(section)
             assert len(items) == count
             self.consumers[task].extend(items)
+
+    def results_in(self, data):
+        """Those of a script with several outputs get the member `output`."""
+        if len(self.part['outputs']) == 1:
+            return [json.loads(line) for line in data.splitlines()]
+        sections = [(output, lines.splitlines()) for output, _, _, lines in sections_in(data)]
+        return [{'output': output, **json.loads(line)} for output, lines in sections for line in lines]
 
     @property
     def is_busy(self):
@@ -83,7 +92,8 @@ class Task:
             head, data = channel.popleft()
         else:
             size = size or self.rng.choice([2, 10, 1000, 1000])
-            items = [channel.popleft() for _ in range(min(len(channel), size))]
+            count = len(list(takewhile(lambda item: isinstance(item, Item), islice(channel, size))))
+            items = [channel.popleft() for _ in range(count)]
             head, data = {'kind': 'batch', 'records': len(items)}, data_of(items)
         self.run({**head, 'input': number}, data)
 
@@ -117,19 +127,18 @@ class Task:
 
 
 class Job:
-    """`members` are those of the `open` frame. With one task the query is not partitioned."""
+    """`members` are those of the `open` frame. With one task the query is not partitioned.
+
+    `readers` has the number of tasks for each table that is scanned, by its number.
+    """
 
     task_type = Task
 
-    def __init__(self, script, members, tasks, rng, events, take_results):
+    def __init__(self, script, members, tasks, rng, events, take_results, readers=None):
         self.script, self.members, self.rng, self.events, self.take_results = script, members, rng, events, take_results
         self.fault_rate = rng.choice([0.04, 0.12])
         self.request = {'parallel': tasks > 1, 'splitSources': []}
-        first, *later = LocalProcess(script).ask({'kind': 'plan', **self.request})[0][0]['parts']
-        self.sources = first['sources']
-        described = {'records': {'format': 'lines'}, 'bounded': False, 'splits': False}
-        inputs = [{'source': name, 'name': name, **described} for name in self.sources]
-        self.reader = self.task_type(self, first, inputs)
+        later = self._plan_input(self.task_type, readers or {})
         self.keyed = [Task(self, later[0], [{'part': 'read'}]) for _ in range(tasks if later else 0)]
         self.stages = [[self.reader]]
         if later:
@@ -139,6 +148,25 @@ class Job:
         for number, task in enumerate(self.keyed):
             task.consumers = [self.tasks[-1].channels[number]]
         self.table = self._random_table(tasks)
+
+    def _plan_input(self, task_type, readers):
+        """Makes the tasks up to the one that gets all input, and returns the later parts."""
+        if readers:
+            self.request['scannedTables'] = list(readers)
+        planned = LocalProcess(self.script).ask({'kind': 'plan', **self.request})[0][0]['parts']
+        first, *later = planned[len(readers) :]
+        self.sources = [*first['sources'], *(part['sources'][0] for part in planned[: len(readers)])]
+        described = {'records': {'format': 'lines'}, 'bounded': False, 'splits': False}
+        self.source_inputs = [{'source': name, 'name': name, **described} for name in self.sources]
+        inputs, self.scans = list(self.source_inputs), {}
+        for number, (part, tasks) in enumerate(zip(planned, readers.values()), len(first['sources'])):
+            self.scans[self.sources[number]] = Scan(self, part, inputs[number], tasks)
+            inputs[number] = {'part': part['name'], 'scans': inputs[number]}
+        self.reader = task_type(self, first, inputs)
+        for name, scan in self.scans.items():
+            scan.channel = self.reader.channels[self.sources.index(name)]
+        self.scanners = [task for scan in self.scans.values() for task in scan.tasks]
+        return later
 
     def _random_table(self, tasks):
         owners = self.rng.sample(range(tasks), self.rng.choice([1, tasks, tasks, max(1, tasks - 1)]))
@@ -150,17 +178,20 @@ class Job:
         return is_due
 
     def close(self):
-        for task in self.tasks:
+        for task in (*self.scanners, *self.tasks):
             task.kill()
 
     def send(self, source, head, data=b''):
-        self.reader.channels[self.sources.index(source)].append((head, data))
+        if source in self.scans:
+            self.scans[source].send(head, data)
+        else:
+            self.reader.channels[self.sources.index(source)].append((head, data))
 
     def run(self, until):
         """Takes random steps, in which some tasks are much faster than others, while `until` has a busy task."""
-        speeds = {task: self.rng.choice([1, 10]) for task in self.tasks}
-        while any(task.is_busy for task in until):
-            busy = [task for task in self.tasks if task.is_busy]
+        speeds = {task: self.rng.choice([1, 10]) for task in (*self.scanners, *self.tasks)}
+        while any(task.is_busy for task in (*self.scanners, *until)):
+            busy = [task for task in speeds if task.is_busy]
             self.rng.choices(busy, [speeds[task] for task in busy])[0].step()
             if self.keyed and self.rng.random() < self.fault_rate:
                 self.rescale_at_random()
@@ -187,6 +218,8 @@ class Job:
                 self.keyed[gainer].take(as_received(pieces))
 
     def finish(self):
+        if self.scans:
+            self.run(until=[self.reader])
         self.reader.run({**MARKER, 'restored': True, 'closing': True})
         for stage in self.stages:
             self.run(until=stage)
@@ -211,7 +244,7 @@ class Job:
         ]
         origins = list(range(len(self.sources)))
         target = {'parts': parts, 'renamed': [], 'generation': 1, 'exhausted': [], 'origins': origins}
-        ask('begin', opening=self.reader.opening(), inputs=self.reader.inputs, dropped={}, target=target)
+        ask('begin', opening=self.reader.opening(), inputs=self.source_inputs, dropped={}, target=target)
         for task in (task for task in saved.tasks if task.log):
             ask('task', part=task.part['name'], sides=2)
             for entry in task.log:

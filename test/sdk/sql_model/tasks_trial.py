@@ -11,6 +11,7 @@ from unittest import mock
 from harness import opens_many_workers
 from local_process import LocalProcess
 from rainstorm.api import query as api
+from rainstorm.hosts.scan_obstacles import described_scans
 from rainstorm.runtime.query.binding import Binding
 from rainstorm.runtime.query.schema import Schema
 from rainstorm.sql.api import TableTypes, from_source
@@ -30,6 +31,7 @@ rainstorm.sql({sql!r}, changes=changing, keys=dict.fromkeys(changing, 'id'), **t
 
 class TasksTrial(Trial):
     transactions = scaled(4, STEPS)
+    reader_counts = ()  # from which each job draws one for each table that can be scanned; 0 does not scan it
 
     def __init__(self, sql, modes, seed):
         super().__init__(sql, modes, seed)
@@ -41,12 +43,16 @@ class TasksTrial(Trial):
     def run(self, tasks=3):
         names = list(self.plan.used)
         changing = [name for name in names if self.modes[name] == 'changing']
-        self.script = SCRIPT.format(sql=self.sql, names=names, changing=changing)
-        [query] = LocalProcess(self.script).worker.graph.steps
+        self.script = SCRIPT.format(sql=f'/*+ EXCHANGE */ {self.sql}', names=names, changing=changing)
+        graph = LocalProcess(self.script).worker.graph
+        [query] = graph.steps
         followed = [name for name in names if self.modes[name] != 'bounded']
         types = from_source(TableTypes(), COLUMNS)
         schemas = [Schema(table.form, table.name in followed, types, ['id']) for table in query.tables]
-        stored = {'digest': query.digest, 'binding': Binding(schemas, self.plan).encode(), 'threads': 1}
+        binding = Binding(schemas, self.plan)
+        scans = described_scans(graph, query, binding)
+        self.scannable = [side for side, scan in enumerate(scans) if 'obstacle' not in scan]
+        stored = {'digest': query.digest, 'binding': binding.encode(), 'threads': 1}
         self.members = {'followed': followed, 'queries': {'sql': stored}}
         with ExitStack() as stack:
             stack.enter_context(mock.patch.object(view, 'SLACK_ROWS', self.rng.choice([0, 1000])))
@@ -62,10 +68,11 @@ class TasksTrial(Trial):
         return self.rng.random() < 0.4
 
     def new_job(self, tasks):
+        drawn = {side: self.rng.choice(self.reader_counts) for side in self.scannable if self.reader_counts}
+        common = self.rng, self.events, self.commit, {side: count for side, count in drawn.items() if count}
         if self.plan.exchanges and tasks > 1:
-            parts = self.plan.exchanges.parts
-            return ExchangeJob(parts, self.script, self.members, tasks, self.rng, self.events, self.commit)
-        return Job(self.script, self.members, tasks, self.rng, self.events, self.commit)
+            return ExchangeJob(self.plan.exchanges.parts, self.script, self.members, tasks, *common)
+        return Job(self.script, self.members, tasks if self.plan.partitioning else 1, *common)
 
     def steps(self):
         for step in range(self.transactions):
@@ -75,6 +82,7 @@ class TasksTrial(Trial):
                 job.restore(self.job)
                 self.job = job
         self.job.finish()
+        assert not any(scan.failed for scan in self.job.scans.values())
         self.ended = set(self.rows)
         self.check()
 

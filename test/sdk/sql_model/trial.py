@@ -84,6 +84,8 @@ class Trial:
                 old = rows.pop(rng.choice(sorted(rows)))
                 line.update(before={'id': old['id']}, unchanged=['v'])
                 row['v'] = old['v']
+                if 'PARTITION(' in self.sql:  # the hint declares that no change omits a column
+                    line.update(after=dict(row), unchanged=[])
                 if dice < 0.25:
                     line, row = {'op': 'd', 'before': line['before']}, None
             if row:

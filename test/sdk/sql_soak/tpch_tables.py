@@ -15,6 +15,7 @@ KEYS = {
     'orders': 'o_orderkey',
     'lineitem': 'l_orderkey, l_linenumber',
 }
+SMALL_TABLES = ('nation', 'region', 'supplier')
 # Several of these produce the rare values that the queries select, so that a small scale has results too.
 UPDATES = {
     'region': ["r_comment = r_comment || '.'"],
@@ -43,6 +44,14 @@ UPDATES = {
         'l_linenumber = l_linenumber + 1000',  # a new primary key
     ],
 }
+
+
+def with_hints(query, tables):
+    """The query with hints by which tasks copy its small tables, and divide the others."""
+    hinted = {'BROADCAST': [], 'PARTITION': []}
+    for table in tables:
+        hinted['BROADCAST' if table in SMALL_TABLES else 'PARTITION'].append(table)
+    return ''.join(f'/*+ {hint}({", ".join(names)}) */ ' for hint, names in hinted.items() if names) + query
 
 
 def create_statement(data, table):

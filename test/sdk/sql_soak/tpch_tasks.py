@@ -2,8 +2,8 @@
 
 The tasks are real, but a model stands for the engine (`sql_model`), which kills them and moves their slots at random.
 DuckDB judges every committed result. Afterwards the slots are spread evenly, and task N of each part counts as node N.
-A query is *spread* if no node has more than 40% of the rows that its operators keep, and *small* if those are fewer
-than one for every hundred line items. The current rows of changing tables stay in the reading task, and do not count.
+A query is *spread* if no node has more than 40% of the rows that its operators and its tables keep.
+The hints declare the small tables to be broadcast, and the others to be partitioned.
 """
 
 import argparse
@@ -19,7 +19,7 @@ ROOT = Path(__file__).resolve().parents[3]
 sys.path[:0] = [str(ROOT / 'operators'), str(ROOT / 'test/sdk')]
 
 import duckdb  # noqa: E402
-from tpch_tables import KEYS, create_statement, transactions  # noqa: E402
+from tpch_tables import KEYS, create_statement, transactions, with_hints  # noqa: E402
 
 from local_process import LocalProcess  # noqa: E402
 from rainstorm.runtime.query.binding import Binding  # noqa: E402
@@ -30,7 +30,6 @@ from sql_model.job import MARKER, Job  # noqa: E402
 from sql_model.tasks_trial import SCRIPT  # noqa: E402
 
 TASKS, SHARE_MAX = 5, 0.4
-SMALL_TABLES = ('nation', 'region', 'supplier')
 TYPES = {'BIGINT': 'int64', 'DECIMAL(15,2)': 'decimal(15,2)', 'DATE': 'date', 'VARCHAR': 'string'}
 
 
@@ -44,8 +43,7 @@ class Run:
         self.rng, self.duck = random.Random(seed), duckdb.connect(config={'threads': 1})
         self.sql = (data / f'{name}.sql').read_text().strip().rstrip(';')
         self.names = sorted(table.name for table in find_tables(self.sql))
-        if small := [table for table in SMALL_TABLES if table in self.names]:
-            self.sql = f'/*+ BROADCAST({", ".join(small)}) */ {self.sql}'
+        self.sql = with_hints(self.sql, self.names)
         for table in self.names:
             self.duck.execute(create_statement(data, table))
             for copy in ('deleted', 'sent'):
@@ -109,18 +107,17 @@ class Run:
             job.rescale(name, even)
         if self.plan.partitioning:
             job.rescale(even)
-        tables = 2 * len(self.names)  # each has a store of changes, and one of current rows
-        operators = {store.name for store in self.plan.stores[tables:-1]}
+        stores = {store.name for store in self.plan.stores[:-1]}
         rows = Counter()
         for stage in job.stages:
             for node, task in enumerate(stage):
                 task.ask({'kind': 'confirm', 'last': True})
                 state = task.process.worker.built.queries[0].state.view._state
-                for name in operators.intersection(state.stores):
+                for name in stores.intersection(state.stores):
                     rows[node] += state.stores[name].live_count(state.progress.parameters())
         return rows
 
-    def judge(self, line_items):
+    def judge(self):
         with closing(self.job):
             self.transaction([])
             changes = transactions(self.names, self.rng)
@@ -131,7 +128,7 @@ class Run:
             rows = self.rows_by_node()
         total = sum(rows.values())
         share = max(rows.values(), default=0) / max(total, 1)
-        return 'small' if 100 * total < line_items else 'spread' if share <= SHARE_MAX else 'not spread', total, share
+        return 'spread' if share <= SHARE_MAX else 'not spread', total, share
 
 
 def main():
@@ -141,11 +138,10 @@ def main():
     parser.add_argument('--seed', type=int, default=1)
     options = parser.parse_args()
     data = Path(subprocess.check_output([ROOT / 'test/servers/tpch.sh', options.scale], text=True).strip())
-    line_items = (data / 'lineitem.csv').read_bytes().count(b'\n')
     verdicts = Counter()
     for name in options.queries:
         run = Run(data, name, options.seed)
-        verdict, rows, share = run.judge(line_items)
+        verdict, rows, share = run.judge()
         verdicts[verdict] += 1
         faults = f'{run.events["kill"]} kills, {run.events["move"]} moves'
         results = f'{sum(run.result.values())} results'

@@ -18,6 +18,7 @@ several senders, and several tasks of each.
 6. A task with slots has a whole copy of each replicated store. A move replaces the new owner's copy.
 7. The end of a round may carry a switch to an edited plan, which each task makes before it takes the next round's rows.
    A task without slots gets the plan with a move. If the query is edited before it has begun, the first round has it.
+8. It also carries the time of `now()`, and the truncations of the tables whose rows are in a keyed part.
 """
 
 from __future__ import annotations
@@ -51,6 +52,8 @@ if TYPE_CHECKING:
 ALL_SLOTS = (1 << SLOTS) - 1
 # The tables of a receiving task. The slots that it owns are the union of the keys of the first.
 OWNED, ENDS, WAITING = 'owned slots', 'round ends', 'waiting rows'
+# What the reading part has flushed of those truncations (8), until the round ends.
+TRUNCATIONS = 'truncations'
 # In place of a sender, it marks the last round that this task has finished.
 _FINISHED = ''
 
@@ -111,6 +114,11 @@ class Sender:
 class ExchangeReader(Reader):
     sender: Sender
 
+    def _flush_view(self, in_parts: bool = True) -> None:
+        if truncations := self.state.exchange_view.truncations():
+            self.state.task.put(TRUNCATIONS, {**self.state.task.data.get(TRUNCATIONS, {}), **truncations})
+        super()._flush_view(in_parts)
+
     def _drain(self) -> None:
         self.sender.send_rows(self.state.task.data.get('round', 0) + 1)
         if not self.has_parts:
@@ -129,6 +137,9 @@ class ExchangeReader(Reader):
         number = self.state.task.data.get('round', 0) + 1
         self.state.task.put('round', number)
         end = {'round': number, 'clocks': clocks, 'errorIfLate': self._stray_refusal()}
+        end.update(now=self.state.exchange_view.flushed_time, truncations=self.state.task.data.get(TRUNCATIONS, {}))
+        if end['truncations']:  # (8)
+            self.state.task.delete(TRUNCATIONS)
         self.sender.send_end({**end, 'switch': switch and switch.to_json()}, ALL_SLOTS)
 
 
@@ -201,7 +212,11 @@ class RoundReceiver(Receiver):
     def _begin_round(self, end: Mapping[str, Any]) -> None:
         self._take_correction()
         self._error_if_late = end['errorIfLate']
-        self.state.view.follow(end['clocks'])
+        view = self.state.exchange_view
+        view.follow(end['clocks'])
+        view.truncate_at(end['truncations'])  # (8)
+        if end['now'] is not None:
+            view.tick(end['now'])
 
     def _finish_round(self, end: Mapping[str, Any]) -> None:
         """Forgets the round, and takes the rows that have waited for that."""
@@ -313,6 +328,11 @@ class ExchangeTask(RoundReceiver):
 class ExchangeMerger(RoundReceiver):
     def __init__(self, context: Context, node: Query) -> None:
         super().__init__(context, node, MERGE)
+
+    @property
+    def is_current(self) -> bool:
+        """Each round ends between two transactions."""
+        return not self.has_parts
 
     def settle(self, has_batch: Callable[[float], bool] | None = None) -> None:
         while self.watermark < FOREVER and (end := self._complete_end()) is not None:

@@ -80,17 +80,6 @@ class QueryPart(QueryOperator):
             with refusing():
                 correct(self.state, self._stored_binding)
 
-    @property
-    def _has_rows_left(self) -> bool:
-        """Whether it has committed rows that its plan has yet to compute."""
-        return False
-
-    def report_change(self, reports_edits: bool) -> dict[str, Any] | None:
-        report = super().report_change(reports_edits)
-        if not (reports_edits and self._has_rows_left):
-            return report
-        return {'step': self.name, 'views': [], 'outputs': [], 'obstacles': [], **(report or {}), 'hasRowsLeft': True}
-
 
 class Reader(QueryPart):
     role = READ
@@ -103,7 +92,8 @@ class Reader(QueryPart):
     @property
     def _has_rows_left(self) -> bool:
         plan = self.state.binding.plan
-        return plan is not None and self.state.view.has_new_rows([store.name for store in plan.stores])
+        has_new_rows = plan is not None and self.state.view.has_new_rows([store.name for store in plan.stores])
+        return has_new_rows or super()._has_rows_left
 
     def flush(self, in_parts: bool = True) -> None:
         self._take_correction()

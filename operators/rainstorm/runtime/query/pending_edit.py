@@ -55,6 +55,9 @@ WAITING_ROWS = Obstacle(
 _OTHER_ENDPOINTS = Obstacle(
     'its query is partitioned among several tasks, and would get other sources, outputs or event times', IN_ONE_TASK
 )
+_SCANS_OF_OLD_WINDOWS = Obstacle(
+    'several tasks scan a table of its query, and cannot do that for its old windows too', IN_ONE_TASK
+)
 
 
 class PendingEdit:
@@ -140,8 +143,13 @@ class PendingEdit:
     @property
     def follows_old_rows(self) -> bool:
         """Whether the rows on their way through a partitioned query would still run under another plan."""
-        is_other_plan = not (self._is_correction or self._edited.has_plan_of(self._state.binding))
-        return self._query.role is not None and is_other_plan
+        running = self._state.binding
+        if self._query.role is not None:
+            return not (self._is_correction or self._edited.has_plan_of(running))
+        if self._query.scanned is None:
+            return False
+        assert running.plan is not None and self._edited.plan is not None
+        return not self._query.scanned.are_alike(running.plan, self._edited.plan)
 
     def decide(self, binding: Binding, views: Sequence[ShownView]) -> Transition:
         """How each output would continue under `binding`. The `views` are needed only if state is dropped."""
@@ -150,14 +158,16 @@ class PendingEdit:
         transition = edit.transition(self._is_correction)
         if facts.given_up:
             transition = _giving_up(transition, facts.given_up)
-        if self._query.role is None or transition.obstacles:
-            return transition
-        if self.changes_tables or self.previous_outputs != [0]:
-            return replace(transition, obstacles=[_OTHER_ENDPOINTS])
-        if self._is_correction:
+        if not self._state.is_shared or transition.obstacles:
             return transition
         running = self._state.binding.plan
         assert running is not None
+        if self.changes_tables or self.previous_outputs != list(range(len(running.each_output()))):
+            return replace(transition, obstacles=[_OTHER_ENDPOINTS])
+        if self._query.scanned and not transition.handover.is_over:
+            return replace(transition, obstacles=[_SCANS_OF_OLD_WINDOWS])
+        if self._is_correction or self._query.role is None:
+            return transition
         in_layout = problem_in_exchanges if running.exchanges else None
         return replace(transition, obstacles=obstacles_in_slots(running, transition, in_layout))
 
@@ -165,7 +175,7 @@ class PendingEdit:
         return misses_repair(self._facts(binding, views), transition)
 
     def suits_older_nodes(self, binding: Binding, views: Sequence[ShownView], transition: Transition) -> bool:
-        if self.changes_tables or self._query.role is not None:
+        if self.changes_tables or self._state.is_shared:
             return False
         return suits_older_nodes(self._facts(binding, views), transition)
 

@@ -56,7 +56,7 @@ class SchemaChange:
         query = self._query
         if not self._has_other_columns:
             has_other_fields = listed_fields(self._old) != listed_fields(self._new)
-            is_alone = query.role is None and query.state.binding.handover is None
+            is_alone = not query.state.is_shared and query.state.binding.handover is None
             if not (has_other_fields and is_alone and self._old.fingerprint == self._new.fingerprint):
                 return
         query.drain_parts()
@@ -95,7 +95,7 @@ class SchemaChange:
 
     def _reason_in_task(self) -> str | None:
         state = self._query.state
-        if state.role is not None or not state.may_convert:
+        if state.is_shared or not state.may_convert:
             return 'the query is partitioned among several tasks'
         if state.binding.handover:
             return 'an earlier version of the query is still finishing its windows'

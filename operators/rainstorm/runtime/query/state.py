@@ -10,7 +10,7 @@ view are logged as dictionaries with some of these keys:
     reshaped   With `origins`, where the columns of some stores were before the edit.
     removed    The slots (ranges of keys) whose rows are deleted, because they move between tasks.
     unreplicated  The stores of which every task has a copy are emptied, for the same reason.
-    flushed    The watermarks at which the view that these rows come from has last flushed.
+    flushed    The watermarks and the time at which the view that these rows come from has last flushed.
     rows       Rows that have moved here from another task.
     positions  How far another task has read the tables, for continuing from there.
 """
@@ -77,6 +77,8 @@ class ViewState(StepState):
         self._node = node
         self._threads = threads
         self.role: str | None = None
+        self.own_table: str | None = None  # that of a scanning task
+        self.has_scanned_tables = False
         self.newest_revision = 0  # that of the job's binding
         self.table_names = node.table_names  # as the query spells them now
         self.functions = node.python_functions
@@ -113,8 +115,8 @@ class ViewState(StepState):
             options: dict[str, Any] = {'functions': self.functions, 'writes_lines': self.writes_lines}
             if self.binding.revision == self.newest_revision:  # an edit must be able to replace a plan that cannot run
                 options['runnable'] = runnable_plan(self._node, self.binding)
-            kind = PartView if self.binding.plan.exchanges is None else _exchange_view()
-            self._view = kind(self.binding.plan, self.role, self._threads, memory, folder, **options)
+            kind = _scan_view() if self.own_table else _exchange_view() if self.binding.plan.exchanges else PartView
+            self._view = kind(self.binding.plan, self.own_table or self.role, self._threads, memory, folder, **options)
             self._close_view = weakref.finalize(self, self._view.close)
             self.limit_memory()
         if self._unrestored:
@@ -122,6 +124,11 @@ class ViewState(StepState):
             self._unrestored = bytearray()
             self._view.restore(entries)
         return self._view
+
+    @property
+    def is_shared(self) -> bool:
+        """Whether other tasks run parts of the query, and so rely on its types."""
+        return self.role is not None or self.has_scanned_tables
 
     def limit_memory(self) -> None:
         limits = self.store.query_memory
@@ -383,7 +390,7 @@ class ViewState(StepState):
             self.exchange_view.remove_replicated()
             self._replicating_move = values.get('move')
         if values.get('flushed') is not None:
-            self.exchange_view.skip_to(values['flushed'])
+            self.exchange_view.skip_to(*values['flushed'])
         if 'rows' in values and not self._is_other_copy(values):
             self.view.adopt(*values['rows'])
         if 'positions' in values:
@@ -394,6 +401,12 @@ def _exchange_view() -> type[ExchangeView]:
     from ...sql.api import ExchangeView
 
     return ExchangeView
+
+
+def _scan_view() -> type[PartView]:
+    from ...sql.api import ScanView
+
+    return ScanView
 
 
 def _shortage(limits: Mapping[str, int]) -> str:

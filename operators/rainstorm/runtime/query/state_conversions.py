@@ -64,7 +64,7 @@ class StateConversions:
         graph = self._context.graph
         later = reachable([self._node], lambda node: [consumer for consumer, _ in graph.consumers[node]])
         readers = {node for node in later if isinstance(node, Query) and node is not self._node}
-        if self._state.role is not None:
+        if self._state.is_shared:
             return False
         if not readers or plan.columns == self._plan.columns:
             return True

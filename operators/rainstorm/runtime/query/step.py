@@ -47,6 +47,7 @@ if TYPE_CHECKING:
     from .applied import AppliedResults
     from .edits import Edits
     from .plan_switch import PlanSwitch
+    from .scanned_rows import ScannedRows
     from .schema_change import SchemaChange
     from .type_changes import TypeChanges
 
@@ -79,11 +80,22 @@ class QueryOperator(QueryTables):
         self._due_at = 0.0  # when the next flush is due
         self._due_with_backlog_at = 0.0
         self._is_behind = False  # at the last call of `settle`
+        self.scanned: ScannedRows | None = None  # if other tasks scan some of its tables
+        if any(origin.is_scanned for origin in own):
+            from . import scanned_rows
+
+            self.scanned = scanned_rows.ScannedRows(self)
+            self.state.has_scanned_tables = True
         self.edits: Edits | None = None  # if the job has been edited from now on
         if self._stored_binding.revision and self.role in (None, READ):
             from . import edits
 
             self.edits = edits.Edits(self, self._stored_binding)
+
+    def absorb_queues(self) -> None:
+        super().absorb_queues()
+        if self.scanned:
+            self._absorbed_bytes += self.scanned.absorb()
 
     def _fixed_columns(self, side: int) -> Collection[str]:
         return self.edits.fixed_columns(side) if self.edits else ()
@@ -110,6 +122,17 @@ class QueryOperator(QueryTables):
 
     def report_change(self, reports_edits: bool) -> dict[str, Any] | None:
         """How the restored state would continue under an edited query or schema file (`edit_report.py`)."""
+        report = self._report_change(reports_edits)
+        if not (reports_edits and self._has_rows_left):
+            return report
+        return {'step': self.name, 'views': [], 'outputs': [], 'obstacles': [], **(report or {}), 'hasRowsLeft': True}
+
+    @property
+    def _has_rows_left(self) -> bool:
+        """Whether it has committed work for its present plan, while other tasks may send rows for the next."""
+        return self.scanned is not None and self.state.has_view and (self.state.view.has_changed or self.has_parts)
+
+    def _report_change(self, reports_edits: bool) -> dict[str, Any] | None:
         if self.edits and self.edits.is_pending:
             return self.edits.report() if reports_edits or self._stored_binding.converted else None
         with refusing():
@@ -168,7 +191,7 @@ class QueryOperator(QueryTables):
         return len(self._task('ended')) == len(self.node.inputs)
 
     def _finish(self) -> None:
-        if self.role is None:
+        if self.role in (None, READ):
             self._versions.check_complete()
         self.clock.tick()
         if self.clock.is_starting:  # (5)

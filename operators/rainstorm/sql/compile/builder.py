@@ -306,12 +306,17 @@ class Builder:
         replicable: Sequence[int] = (),
     ) -> Relation:
         """Completes the operator that was described last; see `Partitioner.add`. Each input comes with its key."""
+        return self.partitioner.add(self.operator(inputs, len(key), replicable), output, key)
+
+    def operator(
+        self, inputs: Sequence[tuple[Relation, Sequence[str]]], key_length: int, replicable: Sequence[int] = ()
+    ) -> KeyedOperator:
+        """The operator that was described last."""
         described = self.operators[-1]
-        own = {name: store_key for name, store_key in self._store_keys.items() if len(store_key) == len(key)}
+        own = {name: store_key for name, store_key in self._store_keys.items() if len(store_key) == key_length}
         holds_only_sides = len(self.held) >= 2 and all(held in self.scratch for held in self.held[2:])
         sides = replicable if holds_only_sides else ()
-        operator = KeyedOperator(described.name, described.key, inputs, own, tuple(self.held), sides)
-        return self.partitioner.add(operator, output, key)
+        return KeyedOperator(described.name, described.key, inputs, own, tuple(self.held), sides)
 
     def once(self, relation: Relation, key: Sequence[str], merge: Merge | None = None, needs_merge: bool = True) -> str:
         """All rows of a static relation, for use in the first flush. They are stored only if they arrive in batches."""

@@ -25,6 +25,7 @@ from ..plan import CLOCK
 from .builder import Builder, Store
 from .clock_calls import CLOCK_WORDS, MARKER, ClockTest, at_clock, has_marker, is_marker
 from .event_time import BEFORE, NOW
+from .partitioning import KeyedOperator
 from .relation import Relation, Step, Term
 
 
@@ -109,7 +110,7 @@ def filtered(builder: Builder, relation: Relation, condition: Tree | None) -> Re
     )
     # Under a NOT, even a test that stays true could remove a row, so each marker must stand by itself.
     only_adds = len(required) == len(clock_conditions) and all(test.only_begins for test in required)
-    return _output(relation, terms, relation.append_only and only_adds)
+    return _placed(builder, store, rows, relation.width, _output(relation, terms, relation.append_only and only_adds))
 
 
 def _condition_on_outcomes(builder: Builder, conditions: list[Tree], markers: Sequence[str], first: int) -> str:
@@ -146,6 +147,7 @@ def with_outcomes(
     )
     labels = (*relation.labels, *(f'{label} by now()' for label in rows.labels[-len(tests) :]))
     output = replace(_output(relation, terms, append_only=False), labels=labels)
+    output = _placed(builder, store, rows, relation.width, output)
     return output, _markers_as_columns(builder, trees, markers, relation.width)
 
 
@@ -217,6 +219,13 @@ def _store(builder: Builder, rows: Relation, tests: Sequence[_Test], expiring: S
     have_expired = [test.is_final(BEFORE) for test in expiring]
     dead = ' OR '.join([are_all_final, *have_expired])
     return builder.store(rows, dead=f'({dead})')
+
+
+def _placed(builder: Builder, store: Store, rows: Relation, width: int, output: Relation) -> Relation:
+    """Each row is treated by itself, so tasks may divide them by any columns. The first `width` are passed on."""
+    operator = KeyedOperator('clock', rows.labels, [(rows, rows.columns)], {store.name: rows.columns}, [store.name])
+    key = [frozenset([n] if n < width else []) for n in range(rows.width)]
+    return builder.partitioner.place(operator, output, key)
 
 
 def _crossing(store: Store, tests: Sequence[_Test]) -> str:

@@ -39,9 +39,10 @@ from .clock import check_no_marker
 from .clock_calls import CLOCK_WORDS, MARKER, clock_calls, with_clock_time, with_markers
 from .clock_pins import with_pinned_markers
 from .doubts import cast_warnings, list_warnings, text_order_warnings
-from .exchanges import asks_for_exchanges, broadcast_tables, decide_exchanges
+from .exchanges import decide_exchanges
 from .first_arrivals import remove_fences, with_fences
 from .folded_columns import folded_columns
+from .hints import read_hints
 from .inputs import inputs_of
 from .join_order import is_lateral
 from .list_indexes import zero_index_warnings
@@ -419,14 +420,18 @@ class _Compiler(BoundQuery):
         if self.has_clock:
             check_no_marker(builder)
             decision = 'it reads the current time'
+        if self.is_followed and self.query.looked_up:
+            decision = 'it has a lookup join'
         types = (format_type(from_duck(parse_duck(kind))) for _, kind in self.described)
         name_of = builder.notes.naming({output_name(n): own for n, own in enumerate(self.names)})
-        small_tables, unknown_hints = broadcast_tables(self.query.sql, list(self.tables))
+        hints = read_hints(self.query.sql, builder.inputs)
+        if hints.partitioned and not isinstance(decision, str):
+            decision = 'it has a partitioned table'
         exchanges = None
-        if isinstance(decision, str) and not (outputs or self.has_clock):
-            found = decide_exchanges(builder, self._table_stores, small_tables, name_of)
+        if isinstance(decision, str):
+            found = decide_exchanges(builder, self._table_stores, hints, name_of)
             exchanges, decision = (None, found) if isinstance(found, str) else (found, decision)
-        if exchanges and self.is_followed and not asks_for_exchanges(self.query.sql):
+        if exchanges and self.is_followed and not hints.asks_for_exchanges:
             exchanges = replace(exchanges, needs_hint=True)
         return Plan(
             version=library_version(),
@@ -434,7 +439,7 @@ class _Compiler(BoundQuery):
             key=whole.key,
             append_only=result.append_only,
             operators=[replace(operator, key=tuple(map(name_of, operator.key))) for operator in builder.operators],
-            warnings=warnings + unknown_hints,
+            warnings=warnings + hints.warnings,
             inputs=builder.inputs,
             stores=builder.stores,
             statements=builder.statements,

@@ -6,12 +6,10 @@ exchanged. That is checked on the generated SQL, and a query that fails the chec
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 
-from ..._patterns import lazy_pattern
-from ..duckdb.text import default_alias, parameter
+from ..duckdb.text import parameter
 from ..plan import CLOCK, RESULT, START, TIME, Statement
 from ..plan_exchanges import (
     BROADCAST,
@@ -28,40 +26,24 @@ from ..plan_exchanges import (
 )
 from .builder import Builder
 from .cuts import cut_statements, with_cuts
+from .hints import Hints
 from .placement import Place, Placement, is_keyed
 
-# Quoted text and line comments come first, so that neither is taken for a hint.
-_NO_HINT = r"""'[^']*'|"[^"]*"|--[^\n]*"""
-_HINT = lazy_pattern(rf'{_NO_HINT}|/\*\+\s*BROADCAST\s*\(([^)]*)\)\s*\*/', re.IGNORECASE)
-_ANY_HINT = lazy_pattern(rf'{_NO_HINT}|/\*\+\s*(EXCHANGE|BROADCAST\s*\([^)]*\))\s*\*/', re.IGNORECASE)
 # Each task of each part is a process, with a DuckDB of its own.
 KEYED_PARTS_MAX = 12
 _IN_READER = Place(0, -1)
 
 
-def broadcast_tables(sql: str, tables: Sequence[str]) -> tuple[set[int], list[str]]:
-    """The numbers of the tables in the hints `/*+ BROADCAST(a, b) */`, and a warning for each unknown name."""
-    aliases = [default_alias(table).lower() for table in tables]
-    named = [name.strip() for names in _HINT.findall(sql) if names for name in names.split(',')]
-    known = ', '.join(dict.fromkeys(aliases))
-    unknown = [name for name in named if name.lower() not in aliases]
-    warnings = [f'the hint BROADCAST({name}) has no effect, because the tables are called {known}' for name in unknown]
-    return {number for number, alias in enumerate(aliases) if alias in map(str.lower, named)}, warnings
-
-
-def asks_for_exchanges(sql: str) -> bool:
-    """Whether a query has the hint `/*+ EXCHANGE */`, or a broadcast, which implies it."""
-    return any(_ANY_HINT.findall(sql))
-
-
 def decide_exchanges(
-    builder: Builder, table_stores: int, small_tables: set[int], name_of: Callable[[str], str]
+    builder: Builder, table_stores: int, hints: Hints, name_of: Callable[[str], str]
 ) -> Exchanges | str | None:
     """The parts, or why the query needs a single task. None if no operator could be divided among tasks.
 
     The first `table_stores` stores belong to changing tables.
     """
-    placement = Placement(builder.partitioner, builder.scratch, small_tables)
+    if any(table.has_commits and not table.is_stamped for table in builder.inputs):
+        return 'it has a lookup join of rows from a database, which follows the order of their commits'
+    placement = Placement(builder.partitioner, builder.scratch, hints)
     keyed_depths = [place.depth for place in placement.places.values() if is_keyed(place.depth)]
     keyed_depths += [place.depth for _, place in placement.cuts if is_keyed(place.depth)]
     if not keyed_depths:
@@ -91,7 +73,7 @@ def decide_exchanges(
     flows += [(depth_of(statement, _depths(places)), statement.store) for statement in statements]
     slots = {name: place.slot for name, place in places.items() if place.slot}
     replicated = [name for name, place in places.items() if place.is_replicated]
-    return Exchanges(_parts(places, flows, name_of), slots, replicated, cuts)
+    return Exchanges(_parts(places, flows, name_of), slots, replicated, cuts, sorted(hints.partitioned))
 
 
 def _depths(places: Mapping[str, Place]) -> dict[str, int]:

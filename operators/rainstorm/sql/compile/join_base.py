@@ -13,7 +13,7 @@ row has a match, and SINGLE is a left join that allows at most one match.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from ..._dataclass import dataclass, replace
 from ..duckdb.errors import UnreadablePlan
@@ -22,7 +22,7 @@ from ..duckdb.text import as_columns, cancelled, columns, commas, consolidated, 
 from ..plan import LEVEL_COST
 from .builder import Builder, Store
 from .event_time import Floor
-from .join_keys import cross_comparisons, is_unique_on
+from .join_keys import Comparison, cross_comparisons, is_unique_on
 from .relation import Relation, Term
 
 MARKER = '__mark_join_marker'
@@ -78,6 +78,7 @@ class JoinBase:
         # 'is' means IS NOT DISTINCT FROM. The `=` of an IN is no key, as a null on the right affects every left row.
         key_operators = ('is',) if spec.kind == 'MARK' else ('is', '=')
         self.equalities = [comparison for comparison in self.comparisons if comparison.operator in key_operators]
+        self.shared: Sequence[Comparison] = self.equalities  # by which tasks share its stores
         self.left_key = [builder.syntax.text(equality.left) for equality in self.equalities]
         self.right_key = [builder.syntax.text(equality.right) for equality in self.equalities]
         if builder.expression_types(spec.left, self.left_key) != builder.expression_types(spec.right, self.right_key):
@@ -150,7 +151,7 @@ class JoinBase:
         """For each part of the key, the output columns that equal it. Those of a side without a match are null."""
         spec = self.spec
         found = []
-        for equality in self.equalities:
+        for equality in self.shared:
             left_column = column_index(equality.left)
             right_column = column_index(equality.right)
             equal = []

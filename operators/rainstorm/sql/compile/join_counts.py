@@ -75,16 +75,22 @@ def _in_rule(rule: JoinRule) -> CountingRule | None:
         return is_never_null(builder, spec.left, value.left) and is_never_null(builder, spec.right, value.right)
 
     if all(map(has_no_nulls, values)):
-        return CountingRule(builder, spec, matched)
+        return CountingRule(builder, spec, matched, shared=rule.equalities or matched)
     return _NullAwareRule(builder, spec, matched) if len(values) == 1 else None
 
 
 class CountingRule(JoinRule):
-    """A join that counts its matches. Rows are looked up by the equalities `matched`."""
+    """A join that counts its matches. Rows are looked up by the equalities `matched`.
 
-    def __init__(self, builder: Builder, spec: Join, matched: Sequence[Comparison]) -> None:
+    Tasks share its stores by the first of those, `shared`. They are by default the key of the join.
+    """
+
+    def __init__(
+        self, builder: Builder, spec: Join, matched: Sequence[Comparison], shared: Sequence[Comparison] = ()
+    ) -> None:
         super().__init__(builder, spec)
         self.matched = matched
+        self.shared = shared or self.equalities
         self.left_values = [builder.syntax.text(equality.left) for equality in matched]
         self.key = columns(len(matched))
         self.count_columns = self.key
@@ -162,7 +168,7 @@ class CountingRule(JoinRule):
         return f'SELECT {commas(left.columns, nulls, "w")} FROM ({netted})'
 
     def _store_left(self, rows: Relation, dead: str | None = None) -> Store:
-        return self.builder.store(rows, self.left_values, dead=dead, shared_key=self.left_key)
+        return self.builder.store(rows, self.left_values, dead=dead, shared_key=self.left_values[: len(self.shared)])
 
     def _store_right(self) -> Store:
         values = [self.builder.syntax.text(equality.right) for equality in self.matched]
@@ -185,7 +191,7 @@ class CountingRule(JoinRule):
             replace(keys, terms=terms),
             self.key,
             merge=lambda rows: consolidated(rows, ['h', *self.count_columns]),
-            shared_key=columns(len(self.equalities)),
+            shared_key=columns(len(self.shared)),
         )
         self.builder.notes.stores[counts.name].title = 'matches by key'
         return counts
@@ -208,7 +214,7 @@ class CountingRule(JoinRule):
     def _store_flips(self, counts: Store) -> Store:
         term = Term(self._flips(counts), frozenset({counts.name}))
         changes = Relation((term,), ('',) * len(self.count_columns), append_only=False)
-        flips = self.builder.store(changes, self.key, dead='true', shared_key=columns(len(self.equalities)))
+        flips = self.builder.store(changes, self.key, dead='true', shared_key=columns(len(self.shared)))
         self.builder.scratch.append(flips.name)
         return flips
 

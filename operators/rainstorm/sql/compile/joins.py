@@ -33,15 +33,27 @@ def join(builder: Builder, spec: Join) -> Relation:
         output = join(builder, spec.swapped('LEFT' if spec.kind == 'RIGHT' else 'INNER'))
         return output.pick([*range(right.width, output.width), *range(right.width)])
     rule = JoinRule(builder, spec)
-    output = _by_cheapest_rule(rule)
+    applied, output = _by_cheapest_rule(rule)
     if spec.kind == 'FULL':
         stores_sides = left.is_static and right.is_static  # otherwise the two joins of `_full` do
     else:
         stores_sides = not right.is_constant
     if stores_sides:
-        inputs = [(left, rule.left_key), (right, rule.right_key)]
-        output = builder.keyed(inputs, output, rule.key_columns(), _replicable_sides(rule))
+        output = _keyed(applied, output)
     return _with_keys(rule, output)
+
+
+def _keyed(rule: JoinRule, output: Relation) -> Relation:
+    builder = rule.builder
+    left = rule.spec.left
+    left_key = [builder.syntax.text(equality.left) for equality in rule.shared]
+    right_key = [builder.syntax.text(equality.right) for equality in rule.shared]
+    inputs = [(left, left_key), (rule.spec.right, right_key)]
+    operator = builder.operator(inputs, len(rule.shared), _replicable_sides(rule))
+    if rule.shared and not rule.equalities:  # an IN over values that cannot be null
+        labels = [builder.label(left, equality.left) for equality in rule.shared]
+        operator = replace(operator, labels=labels, needs_exchanges=True)
+    return builder.partitioner.add(operator, output, rule.key_columns())
 
 
 def _replicable_sides(rule: JoinRule) -> tuple[int, ...]:
@@ -56,24 +68,25 @@ def _replicable_sides(rule: JoinRule) -> tuple[int, ...]:
     return (1,) if runs_once or not may_count_by_left_rows else ()
 
 
-def _by_cheapest_rule(rule: JoinRule) -> Relation:
+def _by_cheapest_rule(rule: JoinRule) -> tuple[JoinRule, Relation]:
+    """The rule that it has applied, and the output."""
     spec = rule.spec
     if spec.right.is_constant and spec.kind != 'FULL':
-        return rule.with_constant()
+        return rule, rule.with_constant()
     if spec.left.is_static and spec.right.is_static:
-        return rule.once()
+        return rule, rule.once()
     if spec.kind == 'FULL':
-        return _full(rule.builder, spec)
+        return rule, _full(rule.builder, spec)
     if spec.right.is_static:
         rule = counting_rule(rule) or rule
-        return traced_join(rule, rule.lookup())
+        return rule, traced_join(rule, rule.lookup())
     if spec.is_inner:
-        return traced_join(rule, rule.inner())
+        return rule, traced_join(rule, rule.inner())
     if closed := rule.when_closed():
-        return traced_join(rule, closed)
+        return rule, traced_join(rule, closed)
     if counting := counting_rule(rule):
-        return traced_join(counting, counting.changes())
-    return traced_join(rule, rule.redoing())
+        return counting, traced_join(counting, counting.changes())
+    return rule, traced_join(rule, rule.redoing())
 
 
 def _with_keys(rule: JoinRule, output: Relation) -> Relation:

@@ -117,9 +117,6 @@ class Lookups:
             plan,
             waits_for=[name for name in self._tables if name in plan.waits_for or name in bounded],
             warnings=plan.warnings + warnings,
-            partitioning=None,
-            exchanges=None,
-            obstacle='it has a lookup join',
         )
 
 
@@ -157,7 +154,12 @@ class _LookupRule(JoinRule):
         table_rows = table_rows.replace(stream_store.new, f'FROM {_ARRIVING}')
         output = with_traces(output, [self._traced(trace, table_rows, is_by_commit) for trace in traces])
         # No row is held back, so the stream's lower bounds on future event times (`floors`) hold for the output.
-        return replace(output, keys=self._unique_keys(), not_null=spec.left.not_null, floors=spec.left.floors)
+        output = replace(output, keys=self._unique_keys(), not_null=spec.left.not_null, floors=spec.left.floors)
+        if has_commits:
+            return output
+        sides = [(spec.left, self.left_key), (spec.right, self.right_key)]
+        key = self.key_columns()
+        return self.builder.partitioner.place(self.builder.operator(sides, len(key), replicable=(1,)), output, key)
 
     def _sides(self, stream_rows: str, table_rows: str, is_by_commit: bool) -> tuple[str, str]:
         if is_by_commit:

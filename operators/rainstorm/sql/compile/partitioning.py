@@ -82,12 +82,22 @@ class SharedRows:
 
 
 @dataclass(frozen=True)
+class KeyedTable:
+    """The stores of a changing table, which all have the expressions `key`."""
+
+    stores: Sequence[str]
+    key: Sequence[str]
+    labels: Sequence[str]
+
+
+@dataclass(frozen=True)
 class KeyedOperator:
     """`inputs` has each input with the expressions of its key, and `stores` the same for each store that has it.
 
     Attributes:
         held: All its stores and inlined inputs, in the order in which they were added.
         replicable: The sides of a join of which each task may have a whole copy. `held` then begins with both sides.
+        needs_exchanges: Earlier releases knew no key for it, so only a query with exchanges uses this one.
     """
 
     name: str
@@ -96,6 +106,7 @@ class KeyedOperator:
     stores: Mapping[str, Sequence[str]]
     held: Sequence[str | Inlined]
     replicable: Sequence[int] = ()
+    needs_exchanges: bool = False
 
     def input_terms(self) -> Iterator[tuple[Term, Sequence[str]]]:
         """The terms of all inputs, each with the expressions of its key."""
@@ -118,19 +129,24 @@ class Partitioner:
         self._operators: list[KeyedOperator] = []
         self.steps: list[KeyedOperator | SharedRows] = []  # producers come first
         self.inlined: list[Inlined] = []
+        self.tables: dict[int, KeyedTable] = {}  # by number
 
     def add(self, operator: KeyedOperator, output: Relation, key: Sequence[frozenset[int]]) -> Relation:
-        """Returns `output` with its origin. For each part of the operator's key, `key` has the columns equal to it."""
+        """As `place`, for an operator by whose event time the results of several tasks may be ordered."""
         if all(relation.is_constant for relation, _ in operator.inputs):
             return output
+        terms = []
+        for term in self.place(operator, output, key).terms:
+            timed = f'SELECT *, c{min(output.floors)} AS {EVENT_TIME} FROM ({term.query})' if output.floors else ''
+            terms.append(replace(term, timed=timed))
+        return replace(output, terms=tuple(terms))
+
+    def place(self, operator: KeyedOperator, output: Relation, key: Sequence[frozenset[int]]) -> Relation:
+        """Returns `output` with its origin. For each part of the operator's key, `key` has the columns equal to it."""
         origins = (Origin(len(self._operators), tuple(key), _joined_columns(operator, key)),)
         self._operators.append(operator)
         self.steps.append(operator)
-        terms = []
-        for term in output.terms:
-            timed = f'SELECT *, c{min(output.floors)} AS {EVENT_TIME} FROM ({term.query})' if output.floors else ''
-            terms.append(replace(term, origins=origins, timed=timed))
-        return replace(output, terms=tuple(terms))
+        return replace(output, terms=tuple(replace(term, origins=origins) for term in output.terms))
 
     def decide(self, result: Relation, stores: Sequence[StoreLayout], local: Sequence[str]) -> Partitioning | str:
         """The partitioning, or why there is none. `local` names the stores that hold no rows between two flushes."""
@@ -167,7 +183,7 @@ class Partitioner:
         if not self._operators:
             return 'it has no operator with a key'
         for operator in self._operators:
-            if not operator.labels:
+            if not operator.labels or operator.needs_exchanges:
                 return f'its {operator.name} has no key'
             for term, _ in operator.input_terms():
                 if term.origins:  # its rows are already in the task of their key

@@ -8,6 +8,8 @@ single task. Each operator takes the lowest depth that these rules allow:
 2. An operator without a key, or with an input that comes from no table, needs a single task.
 3. A join with a *small* side gives every task a copy of that. Its other side may then be divided by any columns.
    A side is small if it has at most one row, or if the query has declared that of all its tables.
+4. The current rows of a changing table stay in the reading part. If the query has declared the table *partitioned*,
+   they have depth 1, and are divided by its key.
 
 In `SELECT r, sum(v) FROM t JOIN u USING (k) GROUP BY r ORDER BY 2 LIMIT 3`, the join has depth 1 and the key (k), the
 aggregate depth 3 and the key (r), and the limit depth 4.
@@ -19,6 +21,7 @@ from collections.abc import Collection, Iterable, Sequence
 
 from ..._dataclass import dataclass
 from ..plan_exchanges import stores_read
+from .hints import Hints
 from .partitioning import Inlined, KeyedOperator, Partitioner, SharedRows, slot_of
 from .relation import Relation, Term, plain_column
 
@@ -49,14 +52,18 @@ def is_keyed(depth: int) -> bool:
 
 
 class Placement:
-    """`places` lacks the stores of changing tables, which stay in the reading part, and any that no operator claims."""
+    """`places` lacks the stores that stay in the reading part (4), and any that no operator claims."""
 
-    def __init__(self, partitioner: Partitioner, scratch: Collection[str], small_tables: Collection[int]) -> None:
+    def __init__(self, partitioner: Partitioner, scratch: Collection[str], hints: Hints) -> None:
         self.places: dict[str, Place] = {}
+        for number in hints.partitioned:  # (4)
+            table = partitioner.tables[number]
+            place = Place(1, -2 - number, slot_of(table.key), table.labels)  # no operator has that group
+            self.places.update(dict.fromkeys(table.stores, place))
         # The inputs that are computed inside an operator's statement, but must come from another part.
         self.cuts: list[tuple[Inlined, Place]] = []
         self._scratch = scratch
-        self._small_tables = small_tables
+        self._small_tables = hints.broadcast
         self._placed: list[_Placed] = []
         self._groups: list[int] = []  # by operator, another one of its group, or itself
         for step in partitioner.steps:

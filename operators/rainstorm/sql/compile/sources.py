@@ -28,6 +28,7 @@ from ..plan import CLOCK, COMMIT, START, Input
 from .builder import Builder, Store
 from .event_time import WATERMARK, Floor
 from .history import History
+from .partitioning import KeyedTable
 from .relation import Relation, Step, Term
 from .timed_views import TIMED_CTE
 
@@ -52,9 +53,14 @@ def source(builder: Builder, table: int, is_static: bool) -> Relation:
     relation = _inserts(builder, table, is_static)
     if spec.changing:
         rule = _counted if spec.is_keyless else _upserts
+        first_store = len(builder.stores)
         relation = rule(builder, table, relation)
         if spec.is_stamped:
             History(builder, table).stamp_changes(relation)
+        key = spec.key or range(relation.width)
+        stores = [layout.name for layout in builder.stores[first_store:]]
+        labels = [relation.labels[n] for n in key]
+        builder.partitioner.tables[table] = KeyedTable(stores, [f'c{n}' for n in key], labels)
     elif spec.is_versioned:
         relation = _versions(builder, table, relation)
     floors = _floors(spec, table, is_static)

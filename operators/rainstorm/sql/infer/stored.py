@@ -156,6 +156,12 @@ def decode_task_profiles(entries: Mapping[str, Any], side: int, types: TableType
     )
 
 
+def number_lengths(entries: Mapping[str, Any], side: int) -> dict[str, int]:
+    """By path, the length that all numbers among its text have had."""
+    prefix = f'number length {side} '
+    return {name.removeprefix(prefix): length for name, length in entries.items() if name.startswith(prefix)}
+
+
 def encode_task_profiles(entries: Mapping[str, Any], side: int, learned: Profiles) -> dict[str, Any]:
     """The entries that change. The other facts only save work or repeated warnings, so a recovery may forget them."""
     changed: dict[str, Any] = {}

@@ -56,16 +56,18 @@ class ExchangePlans:
             store, query = outbox.redirected(statement.store, self._reduced(role, statement))
             statements.append(Statement(store, query, statement.causes))
         stores = [layout for layout in self.layouts if layout.name in part.stores]
-        own = replace(plan, statements=statements, inputs=[replace(table, inserts=[]) for table in plan.inputs])
+        inputs = [replace(table, inserts=[], looks_up=[]) for table in plan.inputs]
+        own = replace(plan, statements=statements, inputs=inputs)
         if role == MERGE:
             return replace(own, stores=stores)
         own = replace(own, stores=[*stores, replace(plan.stores[-1], types=outbox.types)], order='', outputs=[])
         if part.inputs:
             return own
         inputs = []
-        for table in plan.inputs:
+        for number, table in enumerate(plan.inputs):
             inserts = [outbox.redirected(store, query) for store, query in table.inserts]
-            inputs.append(replace(table, inserts=inserts, guards=[without_state(plan, each) for each in table.guards]))
+            known = '' if number in self.exchanges.partitioned else table.known
+            inputs.append(replace(without_state(plan, table), inserts=inserts, known=known))
         return replace(own, inputs=inputs, waits_for=[])
 
     def _reduced(self, role: str, statement: Statement) -> str:

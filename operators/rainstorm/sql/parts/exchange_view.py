@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 
+from ..compile.sources import truncation
 from ..duckdb.text import commas
 from ..plan import RESULT, START, Plan
 from ..plan_exchanges import MERGE, stores_read
@@ -39,18 +40,36 @@ class ExchangeView(PartView):
         return self._role is None or any(store in self._layouts for store in stores_read(query))
 
     @property
-    def flushed_clocks(self) -> Clocks | None:
-        """None before the first flush."""
+    def flushed_clocks(self) -> tuple[Clocks, int | None] | None:
+        """The arguments of `skip_to` for another view. None before the first flush."""
         progress = self._state.progress
         if START in progress.causes:
             return None
-        return [(table.flushed_watermark, table.had_ended) for table in progress.tables]
+        return [(table.flushed_watermark, table.had_ended) for table in progress.tables], self.flushed_time
+
+    @property
+    def flushed_time(self) -> int | None:
+        """The value of `now()` at the last flush."""
+        return self._state.progress.flushed_clock
+
+    def truncations(self) -> dict[str, int]:
+        """For each partitioned table that the next flush truncates, the position of the first change that counts."""
+        progress = self._state.progress
+        truncated = [n for n in self.plans.exchanges.partitioned if truncation(n) in progress.causes]
+        return {self._plan.inputs[n].name: progress.tables[n].cut for n in truncated}
+
+    def truncate_at(self, truncations: Mapping[str, int]) -> None:
+        """Takes the `truncations` of the reading part."""
+        for name, cut in truncations.items():
+            table = self._state.progress.tables[self._indexes[name]]
+            table.cut = max(table.cut, cut)
+            self._state.cause(truncation(self._indexes[name]))
 
     @property
     def has_flushed_all(self) -> bool:
         return all(table.had_ended for table in self._state.progress.tables)
 
-    def skip_to(self, clocks: Clocks) -> None:
+    def skip_to(self, clocks: Clocks, time: int | None) -> None:
         """Continues as if it had flushed at the clocks of a view whose rows it takes. The caller logs that."""
         progress = self._state.progress
         with self._state.logged_by_caller():
@@ -59,6 +78,7 @@ class ExchangeView(PartView):
                 table.had_ended = has_ended
                 table.watermark = max((time for time in (table.watermark, watermark) if time is not None), default=None)
                 table.has_ended |= has_ended
+            progress.clock = progress.flushed_clock = time
             progress.causes = [cause for cause in progress.causes if cause != START]
 
     def exchanged(self, owners: Mapping[str, Sequence[int] | None]) -> Iterator[tuple[str, int | None, Block]]:

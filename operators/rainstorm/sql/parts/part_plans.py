@@ -87,8 +87,7 @@ def _reading(plan: Plan) -> Plan:
     inputs = []
     for table in plan.inputs:
         inserts = [outbox.redirected(store, query) for store, query in table.inserts]
-        guards = [without_state(plan, guard) for guard in table.guards]
-        inputs.append(replace(table, inserts=inserts, guards=guards))
+        inputs.append(replace(without_state(plan, table), inserts=inserts))
     statements = []
     for statement in plan.statements:
         if is_read(plan, statement):
@@ -99,8 +98,16 @@ def _reading(plan: Plan) -> Plan:
     return replace(plan, inputs=inputs, stores=stores, statements=statements, waits_for=[], order='')
 
 
-def without_state(plan: Plan, guard: Guard) -> Guard:
-    """The reading part lacks the stored keys, so it also rejects a bad duplicate of a row from an earlier batch."""
+def without_state(plan: Plan, table: Input) -> Input:
+    """The input for a part that lacks the stores of the operators.
+
+    It also rejects a bad duplicate of a row from an earlier batch, and cannot try a row on its lookup table.
+    """
+    guards = [_without_rows(plan, guard) for guard in table.guards if not guard.has_lookup]
+    return replace(table, guards=guards, looks_up=[])
+
+
+def _without_rows(plan: Plan, guard: Guard) -> Guard:
     types = {store.name: store.types for store in plan.stores}
 
     def no_rows(store: str) -> str:

@@ -18,15 +18,16 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property
+from itertools import groupby
 from typing import Any
 
 from ..._dataclass import asdict, dataclass
 from ..compile.partitioning import SLOTS
 from ..duckdb.hashing import Hasher, hashing_of
 from ..duckdb.library import LIBRARY_VERSION
-from ..duckdb.text import bind, commas, literal, parameter
+from ..duckdb.text import as_columns, bind, commas, literal, parameter
 from ..duckdb.types import parquet_safe, parse_duck
-from ..plan import RESULT, TIME, Plan, StoreLayout
+from ..plan import RESULT, TIME, Plan, StoreLayout, deferred_store
 from ..plan_exchanges import KEYED, READ
 from ..read.results import changed_keys_query
 from ..run.failures import reported
@@ -37,6 +38,7 @@ from ..run.switching import SwitchingView
 from ..run.view import PART_BYTES
 from .mixed_libraries import OutboxRehashing, split_hashing, with_hashing, with_original_slots
 from .part_plans import ARRIVED, ROUNDS, Outbox, part_plan, reader_outbox, statement_positions
+from .scans import scan_outbox, scanned_stores
 
 # A message counts its rows in 16 bits.
 BLOCK_ROWS_MAX = (1 << 16) - 1
@@ -235,6 +237,33 @@ class PartView(SwitchingView):
                 self._added(name, self._state.stores[name].insert(rehashed, self._state.progress.step))
             self._state.compact()
 
+    def take_scanned(self, table: str, blocks: Sequence[bytes]) -> None:
+        """Takes blocks of a table's scanning tasks (`scans.py`), as if this view had absorbed their batches."""
+        outbox = scan_outbox(self._whole, table)
+        with reported(), self.timings.charging(self.timings.tables, self._indexes[table]):
+            for rows, hasher in self._opened_together(blocks):
+                for layout in scanned_stores(self._whole, table):
+                    typed = as_columns(f'c{n}::{kind}' for n, kind in enumerate(layout.types))
+                    query = f'SELECT {commas("h", typed, "w")} FROM ({outbox.rows_for(layout.name, rows)})'
+                    query = self._state.rehashing.rows(self._database, layout, hasher, query)
+                    is_sent_on = layout.name not in self._layouts
+                    if is_sent_on and layout.merge and not self._whole.needs_order:
+                        query = bind(layout.merge.replace(parameter('rows'), query), self._state.progress.parameters())
+                    self._insert(*self.insertion(layout.name, query))
+            self._state.compact()
+
+    def _opened_together(self, blocks: Sequence[bytes]) -> Iterator[tuple[str, Hasher]]:
+        """As `_opened`, for as many consecutive blocks at a time as there are scratch files."""
+        files = self._database.group_files or [self._database.file]
+        for hashing, alike in groupby(map(split_hashing, blocks), key=lambda block: block[1]):
+            waiting = [data for data, _ in alike]
+            for start in range(0, len(waiting), len(files)):
+                paths = []
+                for file, data in zip(files, waiting[start:]):
+                    file.write(data)
+                    paths.append(literal(file.path))
+                yield f'FROM read_parquet([{commas(paths)}])', Hasher(hashing, LIBRARY_VERSION)
+
     def absorbed(self, owners: Sequence[int]) -> Iterator[tuple[str, Block]]:
         """The rows of each store of a view that has never flushed. Without a shared key, all go to target 0."""
         slots = self._slots
@@ -363,7 +392,8 @@ class PartView(SwitchingView):
     @property
     def is_between_rounds(self) -> bool:
         """Whether `leaving` has all of its state."""
-        if self.has_parts:
+        is_deferring = any(deferred_store(n) in self._state.progress.causes for n in range(len(self._plan.inputs)))
+        if self.has_parts or is_deferring:
             return False
         if ARRIVED not in self._layouts:
             return True

@@ -7,10 +7,19 @@ version's values, and then points to that version's predecessor, so a chain of N
 from __future__ import annotations
 
 from ..duckdb.database import Database
+from ..duckdb.errors import SqlError
 from ..duckdb.text import columns, commas, hashed
 from ..plan import Input
 
 _IS_OPEN = 'len(unchanged) > 0'
+
+
+def _refuse_unchanged(database: Database, spec: Input) -> None:
+    (index,) = database.rows(f'SELECT min(unchanged[1])::BIGINT FROM changes WHERE {_IS_OPEN}')[0]
+    raise SqlError(
+        f'an update of {spec.name} omits the unchanged column {list(spec.columns)[index]}, which the hint PARTITION '
+        'does not allow; remove the table from the hint, or have its source send whole rows, and pass --restart'
+    )
 
 
 def fill_unchanged(database: Database, spec: Input, known: str) -> dict[int, str]:
@@ -20,6 +29,8 @@ def fill_unchanged(database: Database, spec: Input, known: str) -> dict[int, str
     names = columns(len(spec.columns))
     if not database.value(f'SELECT count(*) FROM changes WHERE {_IS_OPEN}'):
         return {}
+    if not known:
+        _refuse_unchanged(database, spec)
     position = f'c{len(names)}'
     everything = f'range({len(names)})'
     stored = (

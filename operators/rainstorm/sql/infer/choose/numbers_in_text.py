@@ -54,10 +54,7 @@ def mixed_order(table: RunningTable) -> Choice:
         if table.abilities.can_rebuild and key not in table.types.orders:  # (1)
             change = Candidate(path[0], path=key, order=FEW_NUMBERS)
             return Choice([change], problem=f'the column {name} has numbers beside its words')
-        message = (
-            f'{table.spec.name}: {name} is text because of its first values, so the query compares its numbers '
-            'alphabetically; declare a numeric type or use try_cast(), or declare VARCHAR to compare text'
-        )
+        message = _alphabetical(table.spec.name, name)
         numbers = [value.text for value in profile.values_of(NUMBER)]
         order = table.uses.order_of(table.type_of(path[0]), path)
         is_text = (profile.words or 0) > FEW_WORDS_MAX or NEEDED_AS_TEXT in profile.kinds
@@ -71,6 +68,21 @@ def mixed_order(table: RunningTable) -> Choice:
             choice.learned[key] = Profile(digits=profile.digits)
         choice.warnings[f'{table.spec.name} {name} numbers'] = message
     return choice
+
+
+def check_number_lengths(table: str, known: Mapping[str, int], found: Mapping[str, int]) -> dict[str, Profile]:
+    """Applies (5) to the lengths that another task has found, and returns what to remember. Raises SqlError."""
+    for key, length in found.items():
+        if known.get(key, length) != length:
+            raise SqlError(_alphabetical(table, '.'.join(path_of(key))))
+    return {key: Profile(digits=frozenset([length])) for key, length in found.items()}
+
+
+def _alphabetical(table: str, name: str) -> str:
+    return (
+        f'{table}: {name} is text because of its first values, so the query compares its numbers '
+        'alphabetically; declare a numeric type or use try_cast(), or declare VARCHAR to compare text'
+    )
 
 
 def _is_misjudged(number: str, bound: str) -> bool:

@@ -1,0 +1,102 @@
+"""Decides which tables of a query several tasks may scan (`runtime/query/scanner.py`). The engine judges their sources.
+
+A scanning task remembers nothing, and cannot convert the query to wider types. So a table is scanned only if each of
+its batches can be judged by itself. A query that earlier releases ran in another way must ask for it by a hint, unless
+the user could not tell the difference.
+"""
+
+from __future__ import annotations
+
+from ..graph.nodes import Source
+from ..graph.query import ROWS
+from ..runtime.query.declarations import guessed_columns
+from ..sql.api import column_of_path, read_hints, scanned_input, scanned_stores
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+    from ..graph.graph import Graph
+    from ..graph.query import Query
+    from ..runtime.query.binding import Binding
+
+_HINT = 'the query lacks the hint /*+ EXCHANGE */'
+
+
+def described_scans(graph: Graph, node: Query, binding: Binding) -> list[dict[str, Any]]:
+    """For each table, its source, and why one task must read it, if so."""
+    assert binding.plan is not None
+    hints = read_hints(node.text, binding.plan.inputs)
+    scans = []
+    for side, table in enumerate(node.tables):
+        obstacle = _obstacle_in_table(graph, node, binding, side) or _obstacle_in_plan(node, binding, side)
+        if obstacle is None and side in hints.broadcast:
+            obstacle = 'the hint BROADCAST declares it small'
+        if obstacle is None and not hints.asks_for_exchanges:
+            obstacle = _need_of_hint(node, binding, side)
+        scan = {'table': table.name, 'source': graph.names[table.origin]}
+        scans.append({**scan, 'obstacle': obstacle} if obstacle else scan)
+    return scans
+
+
+def _obstacle_in_table(graph: Graph, node: Query, binding: Binding, side: int) -> str | None:
+    assert binding.plan is not None
+    table = node.tables[side]
+    schema = binding.schemas[side]
+    spec = scanned_input(binding.plan, table.name)
+    if spec.is_timed or table.clock is not None:
+        return 'its watermark depends on all rows'
+    if schema.form != ROWS or spec.changing or spec.is_versioned:
+        return 'its rows change'
+    if not isinstance(table.node, Source) or graph.sole_consumer(table.node) is not node:
+        return 'another step reads its source'
+    if table.is_looked_up:
+        return 'it is a lookup table'
+    guessed = _guessed(node, binding, side)
+    if empty := [name for name in map(column_of_path, schema.types.empty) if name in guessed]:
+        return f'its column {empty[0]} has no declared type, and no value in the sample'
+    dialect = table.node.form.dialect
+    if table.listed_columns and dialect is not None and dialect.decimal and not isinstance(dialect.decimal, str):
+        return 'its schema file lists columns with decimal commas'
+    return None
+
+
+def _obstacle_in_plan(node: Query, binding: Binding, side: int) -> str | None:
+    plan = binding.plan
+    assert plan is not None
+    spec = scanned_input(plan, node.tables[side].name)
+    if not spec.inserts:
+        return 'the query needs none of its rows'
+    if spec.is_numbered:
+        return 'the query numbers its rows'
+    if spec.looks_up and not plan.exchanges:
+        return 'its rows wait for a lookup table'
+    if any(layout.capacity is not None for layout in scanned_stores(plan, spec.name)):
+        return 'a LIMIT needs only its first rows'
+    if plan.functions and not plan.only_selects:
+        return 'the query has state and calls Python functions'
+    return None
+
+
+def _guessed(node: Query, binding: Binding, side: int) -> list[str]:
+    """The columns of a table that the query reads, and whose types may widen."""
+    assert binding.plan is not None
+    table = node.tables[side]
+    guessed = guessed_columns(node, table, binding.schemas[side])
+    return [name for name in binding.plan.used[table.name] if name in guessed]
+
+
+def _need_of_hint(node: Query, binding: Binding, side: int) -> str | None:
+    plan = binding.plan
+    assert plan is not None
+    spec = scanned_input(plan, binding.table_names[side])
+    if any(schema.followed for schema in binding.schemas):
+        return f'a source is followed, and {_HINT}'
+    if plan.functions:
+        return f'Python functions may rely on a single process, and {_HINT}'
+    if plan.partitioning or plan.exchanges:
+        return None
+    for other in range(len(node.tables)):
+        if guessed := _guessed(node, binding, other):
+            return f'the type of {guessed[0]} is guessed and may have to widen, and {_HINT}'
+    return f'a single task rejects more of its bad rows, and {_HINT}' if spec.guards else None
