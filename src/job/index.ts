@@ -6,7 +6,13 @@
  *   for (const stage of topologicalOrder(plan)) start(tasksOf(plan, stage));   // sources first
  */
 
-export { bundledStageOf, isBundled, isScanned, relaysSlots, sourcesSharingReaders } from './bundled-stages.ts';
+export {
+  bundledStageOf,
+  isBundled,
+  isScanned,
+  relaysSlots,
+  sourcesSharingReaders,
+} from './bundled-stages.ts';
 export { canonicalJson } from './canonical-json.ts';
 export { clusterName, clusterSpec } from './cluster-spec.ts';
 export {
