@@ -43,7 +43,9 @@ def describe_parts(graph: Graph, parts: Sequence[Part]) -> list[dict[str, Any]]:
             'stateful': _is_stateful(part),
             'reason': part.reason,
             'steps': [graph.names[node] for node in part.nodes if not node.is_hidden],
-            'sources': [graph.names[node] for node in part.nodes if isinstance(node, Source) and node not in part.scanned],
+            'sources': [
+                graph.names[node] for node in part.nodes if isinstance(node, Source) and node not in part.scanned
+            ],
             'outputs': describe_outputs(graph, part),
         }
         for part in parts
