@@ -72,5 +72,5 @@ function socketPath(root: string): string {
   const inside = join(root, 'node.sock');
   if (Buffer.byteLength(inside) <= SOCKET_PATH_BYTES_MAX) return inside;
   const short = createHash('sha256').update(root).digest('hex').slice(0, 16);
-  return join(tmpdir(), `rainstorm-${userInfo().uid}`, `${short}.sock`);
+  return join(tmpdir(), `rainstorm-${process.geteuid?.() ?? userInfo().uid}`, `${short}.sock`);
 }

@@ -5,7 +5,8 @@
  * are skipped. The first key is the one this node uses, the second is accepted too: see README.md
  * for how a key is replaced. A file of exactly 32 bytes is one key as it is.
  *
- *   K1  A file that others may read or write is refused before its contents are looked at.
+ *   K1  A file that others may read or write is refused before its contents are looked at. Only root
+ *       may give a key to a group, as Kubernetes does with a Secret, and only for reading.
  *   K2  No sentence repeats what is in the file.
  *   K3  A key file is never overwritten: it may be the only copy.
  */
@@ -17,6 +18,7 @@ import { CLUSTER_KEY_BYTES, ClusterKey, type ClusterKeys } from './cluster-key.t
 const FILE_BYTES_MAX = 4096;
 const MODE = 0o600;
 const OTHERS = 0o077;
+const GROUP_READ = 0o040;
 /** Fewer different bytes than any 32 random ones have; a typed pattern has fewer. */
 const DIFFERENT_BYTES_MIN = 8;
 
@@ -100,12 +102,21 @@ async function opened(path: string): Promise<FileHandle> {
 async function checkPrivate(file: FileHandle, path: string): Promise<void> {
   const stat = await file.stat();
   const user = process.geteuid?.() ?? stat.uid;
-  const exposed = (reason: string): Fault => fault('KEY_FILE_EXPOSED', { path, reason, user });
   if (!stat.isFile())
     throw fault('KEY_FILE_UNREADABLE', { path, reason: 'it is not a regular file' });
-  if (stat.uid !== user) throw exposed(`it belongs to user ${stat.uid}`);
-  const mode = stat.mode & 0o777;
-  if ((mode & OTHERS) !== 0) throw exposed(`its mode is 0${mode.toString(8)}`);
+  const reason = exposureOf(stat, user);
+  if (reason !== null) throw fault('KEY_FILE_EXPOSED', { path, reason, user });
+}
+
+/** Why `user` may not use a key file with this owner and mode; null if it is private (K1). */
+export function exposureOf(
+  { uid, mode }: { readonly uid: number; readonly mode: number },
+  user: number,
+): string | null {
+  const isGivenByRoot = uid === 0 && user !== 0;
+  if (uid !== user && !isGivenByRoot) return `it belongs to user ${uid}`;
+  const forbidden = isGivenByRoot ? OTHERS & ~GROUP_READ : OTHERS;
+  return (mode & forbidden) === 0 ? null : `its mode is 0${(mode & 0o777).toString(8)}`;
 }
 
 function keyFrom(secret: Uint8Array, bad: (reason: string) => Fault): ClusterKey {

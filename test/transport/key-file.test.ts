@@ -4,6 +4,7 @@ import { inspect } from 'node:util';
 import test from 'ava';
 import { AssertionFailure, isFault, seededRandom } from '../../src/core/index.ts';
 import { ClusterKey, makeKeyFile, parseKeyFile, readKeyFile } from '../../src/transport/index.ts';
+import { exposureOf } from '../../src/transport/key-file.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
 import { clusterKey } from './helpers/keys.ts';
 
@@ -42,6 +43,14 @@ test('a key file is never overwritten', async (t) => {
 test('a place that cannot be written is told', async (t) => {
   const error = await t.throwsAsync(makeKeyFile(join(tmpDir(t), 'none', 'key')));
   t.true(isFault(error, 'KEY_FILE_UNWRITABLE'));
+});
+
+test('only root may share a key with a group, and only for reading', (t) => {
+  const user = 10_001;
+  for (const mode of [0o440, 0o640, 0o400]) t.is(exposureOf({ uid: 0, mode }, user), null);
+  for (const mode of [0o444, 0o460, 0o450]) t.truthy(exposureOf({ uid: 0, mode }, user));
+  t.is(exposureOf({ uid: user, mode: 0o440 }, user), 'its mode is 0440');
+  t.is(exposureOf({ uid: 7, mode: 0o440 }, user), 'it belongs to user 7');
 });
 
 test('a key file that others may use is refused, with the command that helps', async (t) => {
