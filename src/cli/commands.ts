@@ -39,6 +39,7 @@ import { viewsCommand } from './commands/views.ts';
 import { HOSTS_FLAGS } from './provisioning.ts';
 import { run } from './run.ts';
 import { PAGE_FLAGS, withPage } from './serve-page.ts';
+import { withProbes } from './serve-probes.ts';
 
 const runCommand: Command = {
   usage: 'run FILE [DATA...]',
@@ -121,6 +122,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
     'name',
     'ui',
     ...PAGE_FLAGS,
+    'probeBind',
   ],
   optionTexts: {
     from: {
@@ -133,7 +135,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
     },
   },
   words: [1, Number.POSITIVE_INFINITY],
-  run: (line, io) => (line.flags.dryRun ? run(line, io) : withPage(run)(line, io)),
+  run: (line, io) => (line.flags.dryRun ? run(line, io) : withProbes(withPage(run))(line, io)),
 };
 
 /** Every command by its name of one or two words. */

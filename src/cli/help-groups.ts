@@ -54,7 +54,7 @@ const OPTION_GROUPS: Readonly<Record<string, readonly FlagName[]>> = {
   'Tune speed': ['tasks', 'freshness', 'refresh', 'threads', 'sync', 'transport'],
   'Choose a data directory or cluster': ['data', 'cluster', 'keyFile', 'detach'],
   'Deploy over SSH': ['hosts', 'bin', 'knownHosts', 'passphraseFile', 'passwordFile'],
-  'Serve the web UI': ['ui', 'uiBind', 'uiCert', 'uiHost', 'uiActions', 'uiSamples'],
+  'Serve the web UI': ['ui', 'uiBind', 'uiCert', 'uiHost', 'uiActions', 'uiSamples', 'probeBind'],
   'Run on Apache Spark': ['spark', 'sparkConf', 'files'],
 };
 

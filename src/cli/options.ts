@@ -239,6 +239,10 @@ export const options = {
   uiHost: text('--ui-host NAME', 'public host name of the web UI behind a reverse proxy'),
   uiActions: flag('--ui-actions', 'allow stopping jobs from the web UI'),
   uiSamples: flag('--ui-samples', 'show live records in a web UI that other machines can reach'),
+  probeBind: text(
+    '--probe-bind HOST:PORT',
+    'answer liveness and readiness probes at /livez and /readyz, over HTTP',
+  ),
   stoppedLast: flag(
     '--stopped-last',
     'the cluster never ran without this node, so jobs with external systems may continue',

@@ -106,7 +106,7 @@ function newKeys(): ClusterKeys {
 export async function servePage(line: CommandLine, io: Io, place: Place): Promise<OpenPage> {
   const { uiBind, uiCert, uiHost, uiActions: mayStop } = line.flags;
   const { openPage, tokenOf } = await import('../page/index.ts');
-  const { host, port } = addressOf(uiBind);
+  const { host, port } = addressOf(uiBind, '--ui-bind');
   const isOpen = uiCert !== undefined || uiHost !== undefined;
   if (!isOpen && !isLoopback(host)) {
     const problem = `--ui-bind ${uiBind} is reachable from other machines, so it requires --ui-cert, or --ui-host behind a reverse proxy`;
@@ -132,11 +132,15 @@ export async function servePage(line: CommandLine, io: Io, place: Place): Promis
   return page;
 }
 
-function addressOf(text: string): { readonly host: string; readonly port: number } {
+/** @throws USAGE */
+export function addressOf(
+  text: string,
+  option: string,
+): { readonly host: string; readonly port: number } {
   const [, host, port] = /^\[?([^\]]+?)\]?:(\d{1,5})$/.exec(text) ?? [];
   if (host === undefined || isIP(host) === 0 || Number(port) > 65_535) {
     throw fault('USAGE', {
-      problem: `--ui-bind must be an IP address and port such as 127.0.0.1:7080, not ${text}`,
+      problem: `${option} must be an IP address and port such as 127.0.0.1:7080, not ${text}`,
     });
   }
   return { host, port: Number(port) };

@@ -7,6 +7,11 @@ export const pageFaults = {
     exit: 3,
     says: 'cannot serve the web UI on {address} ({reason}); choose another address with --ui-bind',
   },
+  PROBES_NOT_SERVED: {
+    domain: 'environment',
+    exit: 3,
+    says: 'cannot answer probes on {address} ({reason}); choose another address with --probe-bind',
+  },
   PAGE_NEVER_SERVED: {
     domain: 'user',
     exit: 2,

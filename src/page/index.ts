@@ -1,5 +1,5 @@
 /**
- * page: the web UI and the Prometheus metrics.
+ * page: the web UI, the Prometheus metrics and the health probes.
  *
  *   const place = new ClusterPlace({ addresses: ['10.0.0.1:7070'], keyFile });
  *   const page = await openPage({ place, token: tokenOf(keys, 'page'), host: '127.0.0.1', port: 7080, ... });
@@ -11,4 +11,6 @@
  */
 export { type OpenPage, openPage, type PageOptions } from './page-server.ts';
 export { ClusterPlace, DataPlace, nodePlace, type Place, supervisedPlace } from './places.ts';
+export { openProbes } from './probe-server.ts';
+export { nodeReadiness, type Readiness, runReadiness } from './readiness.ts';
 export { tokenOf } from './tokens.ts';

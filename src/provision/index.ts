@@ -32,6 +32,7 @@ export type { ClusterKeyFile, KeyChoice } from './key-choice.ts';
 export { Program } from './program.ts';
 export type { Progress } from './progress.ts';
 export { shellCommand } from './quote.ts';
+export { pendingRecovery } from './recovery.ts';
 export type { SessionOptions } from './ssh-session.ts';
 export { systemdUnit, UNIT_VARIABLES } from './systemd-unit.ts';
 export { ensureUp, type UpRequest, type UpResult, type UpRow } from './up.ts';

@@ -5,11 +5,13 @@ import type { RemoteFacts } from './remote-script.ts';
 
 /** The `--json` output of these commands, as far as every release prints it. */
 const statusSchema = z.object({
-  members: z.array(z.object({ id: z.string(), address: z.string(), status: z.string() })),
+  members: z
+    .array(z.object({ id: z.string(), address: z.string(), status: z.string() }))
+    .readonly(),
   voters: z.object({
     leader: z.string().nullable(),
-    voters: z.array(z.string()),
-    nodes: z.array(z.string()),
+    voters: z.array(z.string()).readonly(),
+    nodes: z.array(z.string()).readonly(),
   }),
   points: z.object({ points: z.number(), health: z.object({ complete: z.number() }) }),
   jobs: z.array(

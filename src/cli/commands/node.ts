@@ -11,6 +11,7 @@ import { deadAfterOf } from '../dead-after.ts';
 import type { Io } from '../io.ts';
 import type { Flags } from '../options.ts';
 import { PAGE_FLAGS, serveNode, wantsPage } from '../serve-page.ts';
+import { withNodeProbes } from '../serve-probes.ts';
 
 const MIB = 1024 * 1024;
 
@@ -23,8 +24,10 @@ async function runNode(line: CommandLine, io: Io): Promise<ExitCode> {
     off();
     interrupted.resolve();
   });
-  try {
+  let opened: NodeSupervisor | null = null;
+  const serve = async (): Promise<ExitCode> => {
     const supervisor = await NodeSupervisor.open(options);
+    opened = supervisor;
     const supervise = async (): Promise<void> => {
       const page = wantsPage(line) ? await serveNode(line, io, supervisor) : null;
       await supervisor
@@ -32,10 +35,9 @@ async function runNode(line: CommandLine, io: Io): Promise<ExitCode> {
         .finally(() => page?.close());
     };
     await closingAfter(() => supervisor.close(), supervise);
-  } finally {
-    off();
-  }
-  return 0;
+    return 0;
+  };
+  return withNodeProbes(line, io, () => opened, serve).finally(off);
 }
 
 /** @throws USAGE for options that `rainstorm node` would refuse */
@@ -139,6 +141,7 @@ leaves the cluster. With --stay-member, it keeps its vote instead, as a node tha
     'threads',
     'ui',
     ...PAGE_FLAGS,
+    'probeBind',
   ],
   words: [0, 0],
   run: runNode,
