@@ -10,6 +10,7 @@ const SERVICES_AND_RELEASE = ['services', 'release'];
 const INSTALLERS = [
   { script: 'jupyter.sh', what: 'a Jupyter kernel', tiers: SERVICES },
   { script: 'kafka.sh', what: 'Kafka', tiers: SERVICES_AND_RELEASE },
+  { script: 'kubernetes.sh', what: 'Kubernetes and Helm', tiers: ['release'] },
   {
     script: 'lake-tools.sh',
     what: 'DuckDB, PyArrow, pandas and Polars',

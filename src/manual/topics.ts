@@ -9,7 +9,7 @@ const MANUAL = 'manual.json';
 /** Topics in reading order. If a command has the same name, `help` prints the topic and `--help` the command. */
 export const groups = {
   Start: {
-    install: 'requirements, the wheel, the executable and containers',
+    install: 'requirements, the wheel and the executable',
     'python-tutorial': 'a streaming job with windows in Python, in ten minutes',
     tutorial: 'from a file to a live dashboard in SQL, in ten minutes',
     'cheat-sheet': 'everyday tasks in Python, SQL and the shell',
@@ -47,6 +47,7 @@ export const groups = {
     monitoring: 'the web UI, metrics, debugging and troubleshooting',
     clusters: 'start a cluster, and scale its jobs',
     'cluster-operations': 'reboot, drain, add, repair and recover nodes',
+    kubernetes: 'the container image, the Helm chart and health probes',
     spark: 'run a query or a Python job on Apache Spark',
     upgrading: 'move to a new release; what to check afterwards',
   },

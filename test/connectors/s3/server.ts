@@ -1,38 +1,23 @@
 /** A real S3 server on loopback, and boto3 as a client that shares no code with the connector. */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { freePorts } from '../../helpers/free-ports.ts';
 import { type OwnedServer, startServer } from '../../servers/owned-server.ts';
 import { toolsMissing } from '../parquet/tools.ts';
 import { PythonProcess } from '../python-process.ts';
 
 const SERVERS = join(import.meta.dirname, '..', '..', 'servers');
 const SCRIPT = join(SERVERS, 's3.sh');
-/** The server takes so many consecutive ports. They are below those that the kernel hands out. */
+/** The server takes so many consecutive ports. */
 const PORTS = 8;
-const PORT_MIN = 20_000;
 
 export const SECRET = 'test-secret';
 export const s3Missing =
   spawnSync(SCRIPT, ['check']).status === 0
     ? toolsMissing
     : 'SeaweedFS is not installed; run test/servers/s3.sh install';
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer().on('error', () => resolve(false));
-    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
-  });
-}
-
-async function freePorts(): Promise<number> {
-  for (let first = PORT_MIN + (process.pid % 1000) * PORTS; ; first += PORTS) {
-    const free = await Promise.all(Array.from({ length: PORTS }, (_, i) => isFree(first + i)));
-    if (free.every(Boolean)) return first;
-  }
-}
 
 export class S3Server {
   #dir = '';
@@ -42,7 +27,7 @@ export class S3Server {
 
   async start(): Promise<void> {
     this.#dir ||= mkdtempSync(join(tmpdir(), 'rainstorm-s3-'));
-    this.#port ||= await freePorts();
+    this.#port ||= await freePorts(PORTS);
     writeFileSync(this.secretFile, SECRET);
     this.#running = await startServer(SCRIPT, { port: this.#port, dir: this.#dir });
   }

@@ -1,0 +1,7 @@
+apiVersion: v2
+name: rainstorm
+description: A RainStorm cluster, or one continuous job
+type: application
+version: 1.1.0
+appVersion: 1.1.0
+kubeVersion: '>=1.25.0-0'

@@ -1,0 +1,56 @@
+{{/* A StatefulSet adds up to 11 characters to its name in a label, which may have 63. */}}
+{{- define "rainstorm.name" -}}
+{{- if gt (len .Release.Name) 52 }}{{ fail "the name of the release must have at most 52 characters" }}{{ end -}}
+{{- .Release.Name -}}
+{{- end -}}
+
+{{- define "rainstorm.selector" -}}
+app.kubernetes.io/name: rainstorm
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{- define "rainstorm.labels" -}}
+{{ include "rainstorm.selector" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service | quote }}
+{{- end -}}
+
+{{/* Not empty if the pods serve the web UI and metrics. */}}
+{{- define "rainstorm.hasUi" -}}
+{{- or .Values.ui.tlsSecret .Values.ui.host -}}
+{{- end -}}
+
+{{/* The names of the pods in DNS end with this. They stay the same when a pod gets a new address. */}}
+{{- define "rainstorm.domain" -}}
+{{ include "rainstorm.name" . }}-nodes.{{ .Release.Namespace }}.svc
+{{- end -}}
+
+{{/* The arguments of `rainstorm`, as a list. All nodes name the first one as their seed, or no cluster would form. */}}
+{{- define "rainstorm.args" -}}
+{{- $args := list -}}
+{{- if eq .Values.mode "cluster" -}}
+  {{- $domain := include "rainstorm.domain" . -}}
+  {{- $args = list "node" "--stay-member" "--bind" "0.0.0.0" "--advertise" (printf "$(POD_NAME).%s:7070" $domain) -}}
+  {{- $args = concat $args (list "--join" (printf "%s-0.%s:7070" (include "rainstorm.name" .) $domain)) -}}
+{{- else -}}
+  {{- $args = list "run" "--quiet" -}}
+{{- end -}}
+{{- $args = concat $args (list "--probe-bind" "0.0.0.0:7081") -}}
+{{- if .Values.keySecret }}{{ $args = concat $args (list "--key-file" "/key/cluster.key") }}{{ end -}}
+{{- if include "rainstorm.hasUi" . }}{{ $args = concat $args (list "--ui-bind" "0.0.0.0:7080") }}{{ end -}}
+{{- if .Values.ui.tlsSecret }}{{ $args = concat $args (list "--ui-cert" "/tls/tls-combined.pem") }}{{ end -}}
+{{- if .Values.ui.host }}{{ $args = concat $args (list "--ui-host" .Values.ui.host) }}{{ end -}}
+{{- concat $args (ternary .Values.cluster.args .Values.job.args (eq .Values.mode "cluster")) | toStrings | toJson -}}
+{{- end -}}
+
+{{- define "rainstorm.check" -}}
+{{- if not (has .Values.mode (list "cluster" "job")) }}{{ fail "mode must be cluster or job" }}{{ end -}}
+{{- if not .Values.image.repository }}{{ fail "set image.repository to an image that you have built from the Containerfile" }}{{ end -}}
+{{- if and (eq .Values.mode "job") (not .Values.job.args) }}{{ fail "set job.args to the arguments of `rainstorm run`" }}{{ end -}}
+{{- if and (not .Values.keySecret) (or (eq .Values.mode "cluster") .Values.podMonitor.tokenSecret) -}}
+  {{- fail "set keySecret to a Secret whose entry cluster.key comes from `rainstorm keygen`" -}}
+{{- end -}}
+{{- if and .Values.podMonitor.tokenSecret (not (include "rainstorm.hasUi" .)) -}}
+  {{- fail "metrics are served with the web UI; set ui.tlsSecret or ui.host" -}}
+{{- end -}}
+{{- end -}}
