@@ -1,6 +1,7 @@
 /** Connectors that are written in Python, in queries, Python jobs and job files. */
 import { isDeepStrictEqual } from 'node:util';
 import test from 'ava';
+import { Cluster } from '../../cluster/cluster.ts';
 import { range, same } from '../../e2e/helpers/place.ts';
 import { oneLine } from '../../helpers/one-line.ts';
 import { until } from '../../helpers/poll.ts';
@@ -193,4 +194,26 @@ def read(self, position):
   const { code, stderr } = await place.run(['run', 'job.py']);
   t.regex(oneLine(stderr), /cannot continue where it was interrupted/);
   t.is(code, 1);
+});
+
+test("a job's own connectors are uploaded to a cluster, and an update applies their edits", async (t) => {
+  const cluster = await Cluster.make();
+  t.teardown(() => cluster.close());
+  const [node] = await cluster.grow(1);
+  const place = new PluginPlace(t);
+  const succeeds = async (...words: string[]): Promise<void> => {
+    const there = [...words, '--cluster', node.address];
+    const { code, stderr } = await rainstorm(t, there, { cwd: place.dir });
+    t.is(code, 0, stderr);
+  };
+  const [from, to] = [`ledger://${place.path('shop.db')}`, `store://${place.path('out.db')}`];
+  place.write('total.sql', `COPY (SELECT sum(price) AS total FROM '${from}') TO '${to}'`);
+  place.ledger({ id: 1, city: 'Oslo', price: '0.10' });
+  await succeeds('run', 'total.sql', '--follow', '--detach');
+  await untilStored(place, [`{"total": "Decimal('0.10')"}`]);
+  const edited = place.text('connectors/store.py').replace('default=repr', 'default=str');
+  place.write('connectors/store.py', edited);
+  await succeeds('update', 'total');
+  place.ledger({ id: 2, city: 'Rome', price: '0.20' });
+  await untilStored(place, ['{"total": "0.30"}']);
 });
