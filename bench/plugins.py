@@ -3,7 +3,7 @@
     RAINSTORM_BIN=bin/rainstorm python3 bench/plugins.py [--rows N] [--rounds N] [--small] [--postgres URL]
 
 The source copies a table of four columns to a JSON Lines file, and the sink copies such a file to a table. The loop and
-the connector share the code that talks to the database, and both commit every 10,000 rows. The client is `sqlite3`,
+the connector share the code that talks to the database, and commit up to 10,000 rows at once. The client is `sqlite3`,
 or `psycopg` with `--postgres`. The variants take turns, and each result is compared with the input. Times include
 startup; processor time counts all processes except the server's.
 """
@@ -107,7 +107,9 @@ def timed(command: list[str]) -> tuple[float, float]:
         return usage.ru_utime + usage.ru_stime
 
     before, start = used(), time.perf_counter()
-    subprocess.run(command, check=True, stdin=subprocess.DEVNULL)
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    if done.returncode != 0:
+        raise SystemExit(done.stderr)
     return time.perf_counter() - start, used() - before
 
 
