@@ -185,6 +185,18 @@ export const SOAKS = {
     needs: ['services'],
     steps: (args) => [node('test/connectors/postgres/source-soak.ts', sized(args))],
   },
+  lakes: {
+    usage: '[KILLS [SEED]]',
+    about: 'Keeps Iceberg and Delta tables under kills, and reads them with Spark.',
+    needs: ['services'],
+    steps(args) {
+      const python = ['sh', '-c', 'exec "$(test/servers/table-formats.sh bin)/python3" "$@"', 'sh'];
+      return [
+        { command: ['test/servers/spark-lakes.sh', 'install'] },
+        { command: [...python, 'test/connectors/lake/soak.py', ...sized(args)] },
+      ];
+    },
+  },
   mirror: {
     usage: '[KILLS [SEED]] [--plants]',
     about: 'Mirrors a changing table to four kinds of sink, under kills.',

@@ -35,6 +35,7 @@ export const groups = {
     postgres: 'read, write and mirror tables; change data capture',
     sqlite: 'SQLite tables as sinks and sources',
     s3: 'objects in Amazon S3 and compatible stores',
+    lakes: 'append to Iceberg and Delta tables, or keep them current',
     http: 'downloads, listeners and webhooks',
     'write-a-connector': 'connect any other system, in Python',
   },

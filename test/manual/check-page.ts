@@ -3,14 +3,14 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import type { ExecutionContext } from 'ava';
 import { problemsOf, stepsOf } from './examples.ts';
-import { examples, LAKE_RECIPE, pages, readme, TIME_RECIPES } from './pages.ts';
+import { examples, LAKES_PAGE, pages, readme, TIME_RECIPES } from './pages.ts';
 
 /** The ports on which examples listen, which something else on this machine may be using. */
 const EXAMPLE_PORTS = /\b707[1-3]\b/g;
 
 /** Each is without the sections that have tests of their own. */
 export const pagesWithExamples = [readme, examples, ...pages].flatMap(({ path, text }) => {
-  const markdown = text.replace(LAKE_RECIPE, '').replace(TIME_RECIPES, '');
+  const markdown = text.replace(LAKES_PAGE, '').replace(TIME_RECIPES, '');
   const title = `the examples of ${path} print what the page shows`;
   return stepsOf(markdown).length === 0 ? [] : [{ title, markdown }];
 });

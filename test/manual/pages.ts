@@ -7,8 +7,8 @@ export const readme = readSource(projectRoot, 'README.md');
 export const examples = readSource(projectRoot, 'operators/examples/README.md');
 /** A reader may skip this step of the tutorial, so a soak also runs the tutorial without it. */
 export const POSTGRES_STEP = /^## Follow PostgreSQL\n[\s\S]*?(?=^## )/m;
-/** This recipe needs other libraries, and has its own tests. */
-export const LAKE_RECIPE = /^## Appending to Delta and Iceberg\n[\s\S]*?(?=^## )/m;
+/** This page needs the clients of the lake sinks, so `lake.service.ts` runs its examples. */
+export const LAKES_PAGE = /^# Iceberg and Delta Lake\n[\s\S]*/;
 
 /** These recipes need Kafka. They are the files that `npm run soak -- time` and its test run. */
 export const TIME_RECIPES = /^## Time in SQL\n[\s\S]*/m;

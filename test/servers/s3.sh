@@ -2,11 +2,12 @@
 # An S3 server for tests on 127.0.0.1. Needs curl.
 #
 #   s3.sh start PORT DIR   http://127.0.0.1:PORT, path style, region us-east-1, key test, secret test-secret,
-#                          with the bucket test; the key reader may not write; the server takes the ports up to PORT+7
+#                          with the bucket test; the key reader may not write; the server takes the ports up to PORT+8
 #   s3.sh stop DIR         kills it
 #   s3.sh install          downloads the server, unless it is installed
 #   s3.sh check            succeeds if the server is installed
 #
+# PORT+8 is a REST catalog for Iceberg, which keeps its tables in the bucket warehouse.
 # The server is SeaweedFS: `weed` from the PATH, or else from conda-forge, which needs micromamba.
 # Objects stay in DIR, so a restarted server has them.
 set -euo pipefail
@@ -46,7 +47,7 @@ JSON
     "volume-grpc-$((port + 5))" "filer-$((port + 6))" "filer-grpc-$((port + 7))" >"$dir/sockets"
   # Without these flags it binds the machine's outer address, and gRPC ports 10000 higher.
   server=("$weed" server -dir "$dir/data" -ip 127.0.0.1 -ip.bind 127.0.0.1 -master.telemetry=false -master.peers none
-    -s3 -s3.config "$dir/identities.json" -s3.port "$port" -s3.port.grpc $((port + 1)) -s3.port.iceberg 0
+    -s3 -s3.config "$dir/identities.json" -s3.port "$port" -s3.port.grpc $((port + 1)) -s3.port.iceberg $((port + 8))
     -master.port $((port + 2)) -master.port.grpc $((port + 3))
     -volume.port $((port + 4)) -volume.port.grpc $((port + 5))
     -filer -filer.port $((port + 6)) -filer.port.grpc $((port + 7))
@@ -56,7 +57,7 @@ JSON
 # METHOD URL [BODY]: prints the status.
 request() {
   curl --silent --output /dev/null --max-time 20 --noproxy '*' --write-out '%{http_code}' -X "$1" \
-    --aws-sigv4 aws:amz:us-east-1:s3 --user test:test-secret -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' \
+    --aws-sigv4 "aws:amz:us-east-1:${service:-s3}" --user test:test-secret -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' \
     ${3:+--data-binary "$3"} "$2" || true
 }
 
@@ -65,7 +66,7 @@ start() {
   mkdir -p "$2"
   dir=$(realpath "$2")
   is_running "$dir" && fail "a server already runs in $dir"
-  for used in $(seq "$port" $((port + 7))); do is_open "$used" && fail "port $used is in use"; done
+  for used in $(seq "$port" $((port + 8))); do is_open "$used" && fail "port $used is in use"; done
   install
   prepare "$port" "$dir"
   cd "$dir"
@@ -77,6 +78,8 @@ start() {
     kill -0 $! 2>/dev/null || fail "the server ended, see $dir/log"
     if [[ $(request PUT "$bucket") =~ 200|409 && $(request PUT "$bucket/.ready" ready) == 200 ]]; then
       request DELETE "$bucket/.ready" >/dev/null
+      # It exists already after a restart.
+      service=s3tables request PUT "http://127.0.0.1:$port/buckets" '{"name":"warehouse"}' >/dev/null
       return
     fi
     sleep 0.2

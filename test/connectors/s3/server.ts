@@ -11,7 +11,7 @@ import { PythonProcess } from '../python-process.ts';
 const SERVERS = join(import.meta.dirname, '..', '..', 'servers');
 const SCRIPT = join(SERVERS, 's3.sh');
 /** The server takes so many consecutive ports. */
-const PORTS = 8;
+const PORTS = 9;
 
 export const SECRET = 'test-secret';
 export const s3Missing =
@@ -46,6 +46,11 @@ export class S3Server {
 
   get endpoint(): string {
     return `http://127.0.0.1:${this.#port}`;
+  }
+
+  /** Its REST catalog for Iceberg. */
+  get catalog(): string {
+    return `http://127.0.0.1:${this.#port + PORTS - 1}`;
   }
 
   get secretFile(): string {

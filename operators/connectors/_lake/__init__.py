@@ -1,0 +1,1 @@
+"""What the Iceberg and Delta Lake sinks share."""

@@ -1,0 +1,147 @@
+"""Writes each batch to a lake table exactly once.
+
+1. One commit holds the changes of a batch and its number.
+2. A commit is based on the version from which the number was read. It fails if the number has changed since.
+3. After such a conflict, the sink loads the table again and starts over. If the batch is there by then, it is skipped.
+
+So an attempt that was paused can only do the work of its successor, and other programs may write to the same table.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Protocol
+
+from rainstorm.connectors import Batch, BatchLimits, ConfigError, ConnectorError, Option, Sink, SinkInfo, TemporaryError
+
+from .s3 import S3_OPTIONS
+
+if TYPE_CHECKING:
+    from .rows import Changes
+
+# After so many conflicts in a row, the engine takes over and waits between its attempts.
+COMMIT_ATTEMPTS = 5
+# How long replaced data stays readable, unless the user or the table says otherwise.
+KEEP_SECONDS = 3600
+
+
+class Conflict(Exception):
+    """Another writer has committed first, so nothing was committed."""
+
+
+class LakeTable(Protocol):
+    """A table, which need not exist yet. Only `load` and the table's own commits change the version that it shows."""
+
+    def load(self) -> None: ...
+
+    def has_rows(self) -> bool: ...
+
+    def last_batch(self) -> int:
+        """The number that this writer has committed last, or 0."""
+
+    def changes_of(self, batch: Batch) -> Changes:
+        """The batch in the types that the table has, or will have. Raises RejectedRows."""
+
+    def adopt_schema(self, schema: Any) -> bool:
+        """Create the table or change its columns, and return whether that was needed. Raises Conflict."""
+
+    def commit(self, number: int, changes: Changes) -> None:
+        """Raises Conflict."""
+
+    def maintain(self) -> None:
+        """Compact small files and remove expired ones, if either is due. Raises Conflict."""
+
+
+class LakeSink(Sink):
+    is_table = True
+    options = {
+        **S3_OPTIONS,
+        'partitionBy': Option(str),
+        'commitSeconds': Option(float, 10.0, editable=True),
+        'keepSeconds': Option(int, editable=True),
+        'upkeep': Option(bool, True, editable=True),
+    }
+    _written = 0
+
+    def connect(self) -> LakeTable:
+        raise NotImplementedError
+
+    def is_local(self) -> bool:
+        """Whether the URL or the options name a local path."""
+        raise NotImplementedError
+
+    def guarantee(self) -> str:
+        for name in ('commitSeconds', 'keepSeconds'):
+            if (self.context.options[name] or 0) < 0:
+                raise ConfigError(f'{name} is negative; give a number of seconds')
+        return 'exactly-once'
+
+    def limits(self) -> BatchLimits:
+        return BatchLimits(rows=500_000, bytes=64 << 20, seconds=self.context.options['commitSeconds'])
+
+    def check(self) -> SinkInfo:
+        if self.context.is_on_cluster and self.is_local():
+            raise ConfigError('a task on a cluster may run on any node, so a local path cannot work; use S3')
+        self._table.load()
+        return SinkInfo(has_rows=self._table.has_rows())
+
+    def open(self) -> int:
+        self._table.load()
+        self._written = self._table.last_batch()
+        return self._written
+
+    def write(self, batch: Batch) -> None:
+        for _ in range(COMMIT_ATTEMPTS):
+            with suppress(Conflict):
+                self._commit(batch)
+                break
+        else:
+            raise TemporaryError(f'other writers have committed first {COMMIT_ATTEMPTS} times in a row')
+        self._written = max(self._written, batch.number)
+        if self.context.options['upkeep']:
+            self._maintain()
+
+    def _maintain(self) -> None:
+        try:
+            self._table.maintain()
+        except Conflict:
+            pass  # it is still due after the next batch
+        except Exception as error:
+            known = self.classify(error)
+            if type(known) is not ConnectorError:
+                raise
+            raise ConnectorError(
+                f'the upkeep of the table has failed: {known}; fix that, or add upkeep=false'
+            ) from error
+
+    def _commit(self, batch: Batch) -> None:
+        table = self._table
+        for _ in range(2):
+            table.load()
+            stored = table.last_batch()
+            if stored < self._written:
+                raise ConnectorError(
+                    'the table no longer has the progress of this job, so it was dropped or replaced; '
+                    'start over with --restart'
+                )
+            if stored >= batch.number:
+                return
+            changes = table.changes_of(batch)
+            # A new schema is a commit of its own, after which the number must be read again.
+            if not table.adopt_schema(changes.rows.schema):
+                return table.commit(batch.number, changes)
+        raise Conflict
+
+    @cached_property
+    def _table(self) -> LakeTable:
+        return self.connect()
+
+
+def partition_columns(option: str | None, columns: list[str]) -> list[str]:
+    """The columns that the option `partitionBy` names, for a new table with `columns`, if it has any yet."""
+    names = [name.strip() for name in option.split(',')] if option and columns else []
+    for name in names:
+        if name not in columns:
+            raise ConnectorError(f'partitionBy names {name}, but the results have only {", ".join(columns)}')
+    return names

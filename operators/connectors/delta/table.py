@@ -1,0 +1,209 @@
+"""A Delta table, through deltalake. The number of a batch is the version of an application transaction."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+from urllib.parse import unquote
+
+import pyarrow as pa
+from deltalake import CommitProperties, DeltaTable, Schema, Transaction, write_deltalake
+from deltalake.exceptions import CommitFailedError, TableNotFoundError
+from deltalake.fs import DeltaStorageHandler
+from pyarrow.fs import FileSelector
+
+from rainstorm.connectors import Batch, ConfigError, Context
+
+from .._lake.local import sync_files
+from .._lake.rows import Changes, TypeRules, changes_of
+from .._lake.s3 import TIMEOUT_SECONDS, s3_settings
+from .._lake.sink import KEEP_SECONDS, Conflict, partition_columns
+from . import upkeep
+
+_TYPES = TypeRules(
+    comment_key=b'comment',
+    scalar=lambda given: pa.string() if pa.types.is_time(given) else given,
+    widens=lambda stored, wanted: False,
+)
+_STORAGE_NAMES = {
+    'endpoint': 'aws_endpoint_url',
+    'region': 'aws_region',
+    'keyId': 'aws_access_key_id',
+    'secret': 'aws_secret_access_key',
+    'token': 'aws_session_token',
+    'encryption': 'aws_server_side_encryption',
+    'kmsKey': 'aws_sse_kms_key_id',
+}
+# The column of a merge's source that tells deletions from rows.
+_IS_DELETED = '_rainstorm_is_deleted'
+# The client would repeat a commit after its own check for conflicts, but only `LakeSink` checks the batch's number.
+_NO_RETRIES = 0
+
+
+class Table:
+    def __init__(self, location: str, context: Context) -> None:
+        self._location = location
+        self._context = context
+        self._is_local = not location.startswith('s3://')
+        self._storage = {} if self._is_local else _storage_options(context)
+        self._markers = f'_rainstorm/{context.id}'
+        self._table: Any = None
+        self._synced: int | None = None
+        self._batches = 0
+
+    def load(self) -> None:
+        self._table = None
+        if self._is_local and not os.path.exists(self._location):
+            return
+        try:
+            self._table = DeltaTable(self._location, storage_options=self._storage)
+        except TableNotFoundError:
+            self._check_empty()
+        else:
+            self._sync()
+
+    def has_rows(self) -> bool:
+        return self._table is not None and bool(self._table.file_uris())
+
+    def last_batch(self) -> int:
+        committed = self._table and self._table.transaction_version(self._context.id)
+        return int(committed or max(map(int, self._names_in(self._markers)), default=0))
+
+    def changes_of(self, batch: Batch) -> Changes:
+        return changes_of(batch, self._context.key, self._schema(), _TYPES)
+
+    def adopt_schema(self, schema: Any) -> bool:
+        stored = self._schema()
+        changed = [field for field in schema if field not in stored]
+        with self._conflicts():
+            if self._table is None and changed:
+                self._create(schema)
+            elif changed:
+                self._table.alter.add_columns(Schema.from_arrow(pa.schema(changed)).fields)
+        return bool(changed)
+
+    def commit(self, number: int, changes: Changes) -> None:
+        if self._table is None:
+            return self._mark(number)
+        progress = [Transaction(self._context.id, number)]
+        properties = CommitProperties(app_transactions=progress, max_commit_retries=_NO_RETRIES)
+        with self._conflicts():
+            if changes.deletes is not None and not changes.truncates and self.has_rows():
+                self._merge(changes, properties)
+            # A merge that only deletes absent keys commits nothing, not even the number.
+            if self.last_batch() < number:
+                mode = 'overwrite' if changes.truncates else 'append'
+                write_deltalake(self._table, changes.rows, mode=mode, commit_properties=properties)
+        self._sync()
+
+    def maintain(self) -> None:
+        if self._table is None:
+            return
+        with self._conflicts():
+            upkeep.compact(self._table)
+        self._sync()
+        if self._batches % upkeep.VACUUM_BATCHES == 0:
+            upkeep.vacuum(self._table, self._files())
+        self._batches += 1
+
+    @contextmanager
+    def _conflicts(self) -> Iterator[None]:
+        """The client raises the same error if the store or the table's protocol forbids the commit."""
+        version = -1 if self._table is None else self._table.version()
+        try:
+            yield
+        except CommitFailedError as error:
+            self.load()
+            if self._table is not None and self._table.version() > version:
+                raise Conflict from error
+            raise
+
+    def _schema(self) -> Any:
+        return pa.schema([] if self._table is None else self._table.schema().to_arrow())
+
+    def _files(self) -> Any:
+        return DeltaStorageHandler(self._location, self._storage)
+
+    def _names_in(self, folder: str) -> list[str]:
+        if self._is_local and not os.path.exists(os.path.join(self._location, folder)):
+            return []
+        return [entry.base_name for entry in self._files().get_file_info_selector(FileSelector(folder, True))]
+
+    def _mark(self, number: int) -> None:
+        """Store the number of a batch without columns, which has nothing to write and cannot create a table."""
+        if self._is_local:
+            os.makedirs(self._location, exist_ok=True)
+        self._files().open_output_stream(f'{self._markers}/{number}').close()
+        if self._is_local:
+            sync_files([os.path.join(self._location, self._markers, str(number))])
+
+    def _check_empty(self) -> None:
+        """A vacuum, ours or anyone's, would take the other files of the folder for leftovers of the table."""
+        others = [name for name in self._names_in('') if not name.startswith(('_', '.'))]
+        if others and not DeltaTable.is_deltatable(self._location, self._storage):
+            raise ConfigError(f'the folder has files, such as {others[0]}, but is no Delta table; name a new folder')
+
+    def _create(self, schema: Any) -> None:
+        options = self._context.options
+        keep = KEEP_SECONDS if options['keepSeconds'] is None else options['keepSeconds']
+        DeltaTable.create(
+            self._location,
+            schema,
+            mode='ignore',
+            partition_by=partition_columns(options['partitionBy'], schema.names),
+            configuration=upkeep.properties_of_new_table(keep),
+            storage_options=self._storage,
+            raise_if_key_not_exists=False,
+        )
+
+    def _merge(self, changes: Changes, properties: Any) -> None:
+        puts = changes.rows.append_column(_IS_DELETED, pa.repeat(False, len(changes.rows)))
+        deletes = changes.deletes.append_column(_IS_DELETED, pa.repeat(True, len(changes.deletes)))
+        source = pa.concat_tables([puts, deletes], promote_options='default')
+        matches = []
+        for name in changes.deletes.column_names:
+            equals = 'IS NOT DISTINCT FROM' if source[name].null_count else '='
+            matches.append(f'(target.{_quoted(name)} {equals} source.{_quoted(name)})')
+        values = {_quoted(name): f'source.{_quoted(name)}' for name in changes.rows.column_names}
+        # A source that is not streamed has statistics, by which the client skips files.
+        merge = self._table.merge(
+            source, ' AND '.join(matches), 'source', 'target', streamed_exec=False, commit_properties=properties
+        )
+        merge.when_matched_delete(f'source.{_IS_DELETED}')
+        merge.when_matched_update(values)
+        merge.when_not_matched_insert(values, f'NOT source.{_IS_DELETED}')
+        merge.execute()
+
+    def _sync(self) -> None:
+        """Make the commits since the last call durable. The first call covers the last commit of an earlier attempt."""
+        newest = self._table.version()
+        if not self._is_local or newest == self._synced:
+            return
+        paths = []
+        for version in range(newest if self._synced is None else self._synced + 1, newest + 1):
+            commit = os.path.join(self._location, '_delta_log', f'{version:020}.json')
+            paths += [*_added_files(self._location, commit), commit, commit.replace('.json', '.checkpoint.parquet')]
+        sync_files(filter(os.path.exists, paths))
+        self._synced = newest
+
+
+def _added_files(table: str, commit: str) -> list[str]:
+    if not os.path.exists(commit):  # it has expired
+        return []
+    with open(commit, 'rb') as lines:
+        actions = [json.loads(line) for line in lines if line.strip()]
+    return [os.path.join(table, unquote(action['add']['path'])) for action in actions if action.get('add')]
+
+
+def _storage_options(context: Context) -> dict[str, str]:
+    settings = {**s3_settings(context.options), **{name: context.options[name] for name in ('encryption', 'kmsKey')}}
+    storage = {_STORAGE_NAMES[name]: value for name, value in settings.items() if value}
+    allows_http = settings.get('endpoint', '').startswith('http://')
+    return {**storage, 'allow_http': str(allows_http).lower(), 'timeout': f'{TIMEOUT_SECONDS}s', 'max_retries': '2'}
+
+
+def _quoted(name: str) -> str:
+    return '`' + name.replace('`', '``') + '`'

@@ -1,0 +1,88 @@
+/** The Iceberg and Delta sinks with their real clients: on local tables, and on an S3 server with a REST catalog. */
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { delimiter, join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { text } from 'node:stream/consumers';
+import test, { type ExecutionContext } from 'ava';
+import { readPage } from '../../../src/manual/index.ts';
+import { Place } from '../../e2e/helpers/place.ts';
+import { projectRoot, rainstorm, rainstormCommand } from '../../helpers/processes.ts';
+import { testUnless } from '../../helpers/skip.ts';
+import { scaled } from '../../helpers/soak.ts';
+import { checkPage } from '../../manual/check-page.ts';
+import { S3Server, s3Missing } from '../s3/server.ts';
+
+const SERIAL = { isSerial: true };
+const installer = join(projectRoot, 'test/servers/table-formats.sh');
+const missing =
+  spawnSync(installer, ['check']).status === 0
+    ? s3Missing
+    : 'deltalake and pyiceberg are not installed; run test/servers/table-formats.sh install';
+const bin = execFileSync(installer, ['bin']).toString().trim();
+const clients = {
+  PATH: [bin, process.env.PATH].join(delimiter),
+  PYTHON: join(bin, 'python3'),
+  AWS_EC2_METADATA_DISABLED: 'true',
+};
+const s3 = new S3Server();
+
+test.before(() => (missing === null ? s3.start() : undefined));
+test.after.always(() => s3.remove());
+
+/** Runs Python tests of this folder. They print `stop` or `start` to have that done to the server. */
+async function passes(t: ExecutionContext, ...args: string[]): Promise<void> {
+  t.timeout(600_000);
+  const env = {
+    ...process.env,
+    ...clients,
+    PYTHONPATH: join(projectRoot, 'operators'),
+    LAKE_S3: s3.endpoint,
+    LAKE_CATALOG: s3.catalog,
+    LAKE_SECRET_FILE: s3.secretFile,
+    LAKE_COMMAND: JSON.stringify(rainstormCommand()),
+    LAKE_KILLS: String(scaled(2, 50)),
+  };
+  const options = { cwd: import.meta.dirname, env };
+  const python = spawn(clients.PYTHON, ['-B', '-m', 'unittest', ...args], options);
+  t.teardown(() => void python.kill());
+  const report = text(python.stderr);
+  for await (const line of createInterface(python.stdout)) {
+    if (line !== 'stop' && line !== 'start') continue;
+    await s3[line]();
+    python.stdin.write('\n');
+  }
+  t.regex(await report, /^Ran [1-9]\d* tests? in .*\n\nOK$/m);
+}
+
+testUnless(missing, 'the sinks keep their rules', (t) =>
+  passes(t, 'rules_test', 'formats_test', 'stores_test'),
+);
+
+// Each restart imports a client, and the rules cover the rest of the kit at less cost.
+const contract = scaled(['-k', 'applies_changes', '-k', 'server_is_down'], []);
+testUnless(
+  missing,
+  'the sinks pass the test kit',
+  (t) => passes(t, 'contract_test', ...contract),
+  SERIAL,
+);
+
+testUnless(missing, 'the examples print what the manual shows', (t) =>
+  checkPage(t, readPage('lakes'), clients),
+);
+
+testUnless(missing, 'a query reads an upserted Iceberg table on S3', async (t) => {
+  const place = new Place(t);
+  const access = s3.url('').split('?')[1];
+  const catalog = 'catalog=sqlite:///catalog.db&warehouse=s3://test/read';
+  const sink = `iceberg://shop/stock?${catalog}&${access}&keep=last&keyBy=id&again=append`;
+  for (const [name, rows] of Object.entries({ first: '1,10\n2,5\n', second: '2,20\n3,30\n' })) {
+    place.write(`${name}.csv`, `id,units\n${rows}`);
+    const words = ['sql', `FROM '${name}.csv'`, '-o', sink];
+    const written = await rainstorm(t, words, { cwd: place.dir, env: clients });
+    t.is(written.code, 0, written.stderr);
+  }
+  const query = `SELECT sum(units) AS units FROM '${s3.url('read/shop/stock/')}'`;
+  const { stdout, stderr } = await place.run(['sql', query]);
+  t.is(stdout, '{"units":60}\n', stderr);
+});

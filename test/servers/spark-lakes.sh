@@ -1,0 +1,45 @@
+#!/usr/bin/env bash
+# Spark with the libraries for Iceberg and Delta tables. It needs Java 17 and Maven. Iceberg does not run on the newer
+# Spark of spark.sh.
+#
+#   spark-lakes.sh install      creates a virtual environment with them, unless it exists
+#   spark-lakes.sh run ARG...   runs its Python
+set -euo pipefail
+
+spark=4.1.4
+iceberg=1.12.0
+delta=4.4.1
+home=${XDG_CACHE_HOME:-$HOME/.cache}/rainstorm-tests/spark-lakes-1
+
+# GROUP ARTIFACT VERSION
+item() { echo "<artifactItem><groupId>$1</groupId><artifactId>$2</artifactId><version>$3</version></artifactItem>"; }
+
+install() {
+  [[ ! -f $home/complete ]] || return 0
+  python3 -m venv "$home"
+  "$home/bin/python3" -m pip install -q --no-compile "pyspark==$spark"
+  cat >"$home/pom.xml" <<POM
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>tests</groupId><artifactId>lakes</artifactId><version>1</version>
+  <build><plugins><plugin>
+    <artifactId>maven-dependency-plugin</artifactId><version>3.6.1</version>
+    <configuration><artifactItems>
+      $(item org.apache.iceberg "iceberg-spark-runtime-${spark%.*}_2.13" $iceberg)
+      $(item io.delta "delta-spark_${spark%.*}_2.13" $delta)
+      $(item io.delta delta-storage $delta)
+      $(item io.delta delta-kernel-api $delta)
+      $(item io.delta delta-kernel-defaults $delta)
+    </artifactItems></configuration>
+  </plugin></plugins></build>
+</project>
+POM
+  mvn -B -q -f "$home/pom.xml" -DoutputDirectory="$(echo "$home"/lib/*/site-packages/pyspark/jars)" dependency:copy >&2
+  touch "$home/complete"
+}
+
+case ${1:-} in
+  install) install ;;
+  run) PATH=$home/bin:$PATH exec "$home/bin/python3" "${@:2}" ;;
+  *) echo 'usage: spark-lakes.sh install | run ARG...' >&2; exit 1 ;;
+esac
