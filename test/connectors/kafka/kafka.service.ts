@@ -7,6 +7,7 @@ import './hosted-cases.ts';
 import './routing-cases.ts';
 import './source-cases.ts';
 import './range-cases.ts';
+import './reader-cases.ts';
 import './group-cases.ts';
 import './security-cases.ts';
 import './address-cases.ts';
