@@ -16,6 +16,7 @@ const INSTALLERS = [
     what: 'DuckDB, PyArrow, pandas and Polars',
     tiers: SERVICES_AND_RELEASE,
   },
+  { script: 'messaging.sh', what: 'NATS and Mosquitto', tiers: SERVICES },
   { script: 'postgres.sh', what: 'PostgreSQL', tiers: SERVICES_AND_RELEASE, isOnPath: true },
   { script: 'prometheus.sh', what: 'Prometheus', tiers: SERVICES, isOnPath: true },
   { script: 's3.sh', what: 'the S3 server', tiers: SERVICES_AND_RELEASE },

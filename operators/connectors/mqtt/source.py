@@ -1,0 +1,148 @@
+"""Subscribes with QoS 1 in a persistent session, and acknowledges a message only after the job has committed it.
+
+The broker keeps the place, so a position is only the number of messages so far. It says which of them `committed`
+means, and that the session must exist.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import deque
+from collections.abc import AsyncIterator
+from hashlib import sha256
+from secrets import token_hex
+from typing import TYPE_CHECKING
+
+from rainstorm.connectors import (
+    BadRecord,
+    ConfigError,
+    ConnectorError,
+    Context,
+    Idle,
+    Option,
+    Records,
+    Source,
+    SourceInfo,
+)
+
+from .address import CONNECTION_OPTIONS, address_of
+
+if TYPE_CHECKING:
+    from paho.mqtt.client import MQTTMessage
+
+    from .session import Session
+
+_WAIT_SECONDS = 0.25
+_WEEK_SECONDS = 7 * 86_400
+
+
+class MqttSource(Source):
+    options = {
+        **CONNECTION_OPTIONS,
+        'sessionSeconds': Option(int, _WEEK_SECONDS, editable=True),
+        'onGap': Option(str, 'fail', choices=('fail', 'skip'), editable=True),
+        'topicField': Option(str),
+        'payloadField': Option(str),
+    }
+    is_endless = True
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._session: Session | None = None
+        # The position after each message that awaits its acknowledgement, and its packet id.
+        self._unacknowledged: deque[tuple[int, int]] = deque()
+
+    def guarantee(self) -> str:
+        options = self.context.options
+        address_of(self.context)
+        if not 0 < options['sessionSeconds'] < 1 << 32:
+            raise ConfigError(f'sessionSeconds is out of range; use a number from 1 to {(1 << 32) - 1}')
+        if options['topicField'] is not None and options['topicField'] == options['payloadField']:
+            raise ConfigError('topicField and payloadField are the same; give them different names')
+        return 'at-least-once for messages with QoS 1 or 2 that the broker keeps in its queue, otherwise at-most-once'
+
+    async def check(self) -> SourceInfo:
+        session = self._new_session(token_hex(7))
+        await session.open()
+        await session.subscribe()
+        return SourceInfo()
+
+    async def read(self, position: int | None) -> AsyncIterator[Records | Idle]:
+        wanted_seconds = self.context.options['sessionSeconds']
+        session = self._new_session(self._client_suffix, wanted_seconds)
+        if not await session.open() and position is not None:
+            await self._lose_session()
+        if session.expiry_seconds < wanted_seconds:
+            self.context.warn(f'the broker keeps messages for only {session.expiry_seconds} s while the job is down')
+        await session.subscribe()
+        count = position or 0
+        if position is None:
+            yield Records([], count)
+        while True:
+            messages = await session.take(_WAIT_SECONDS)
+            for message in messages:
+                count += 1
+                if message.qos > 0:
+                    self._unacknowledged.append((count, message.mid))
+            if messages:
+                if any(message.qos == 0 for message in messages):
+                    self.context.warn('some messages have QoS 0, so a failure can lose them; publish them with QoS 1')
+                yield Records(list(map(self._row, messages)), count)
+            elif not self._unacknowledged:  # otherwise the broker may be holding messages back
+                yield Idle()
+
+    def committed(self, position: int) -> None:
+        while self._session is not None and self._unacknowledged and self._unacknowledged[0][0] <= position:
+            self._session.acknowledge(self._unacknowledged.popleft()[1])
+
+    async def release(self) -> None:
+        await self.close()
+        await self._new_session(self._client_suffix).open()
+
+    async def close(self) -> None:
+        if self._session is not None:
+            await self._session.close()
+
+    @property
+    def _client_suffix(self) -> str:
+        """With the default prefix, the client id has the 23 letters and digits that every broker must accept."""
+        return sha256(self.context.id.encode()).hexdigest()[:14]
+
+    def _new_session(self, suffix: str, expiry_seconds: int = 0) -> Session:
+        from .session import Session
+
+        self._session = Session(self.context, self.context.options['clientPrefix'] + suffix, expiry_seconds)
+        return self._session
+
+    async def _lose_session(self) -> None:
+        problem = "the broker no longer has the job's session, so the messages since its last connection are lost"
+        if self.context.options['onGap'] == 'skip':
+            self.context.warn(problem)
+            return
+        await self.release()  # or the next attempt would take the new session for the old one
+        raise ConnectorError(f'{problem}; add onGap=skip to the URL to continue without them')
+
+    def _row(self, message: MQTTMessage) -> bytes | dict[str, str] | BadRecord:
+        topic_field, payload_field = self.context.options['topicField'], self.context.options['payloadField']
+        if topic_field is None and payload_field is None:
+            return bytes(message.payload)
+        try:
+            text = message.payload.decode()
+        except UnicodeDecodeError:
+            return BadRecord(message.topic, message.payload.decode(errors='backslashreplace'), 'it is not UTF-8')
+        if payload_field is None:
+            return _with_topic(text, topic_field, message.topic)
+        return {payload_field: text} if topic_field is None else {topic_field: message.topic, payload_field: text}
+
+
+def _with_topic(text: str, field: str, topic: str) -> bytes | BadRecord:
+    """Adds the field to the text, so that numbers keep their digits."""
+    try:
+        members = json.loads(text)
+    except (ValueError, RecursionError):
+        members = None
+    if not isinstance(members, dict):
+        return BadRecord(topic, text, 'it is not a JSON object; set payloadField to read it as text')
+    if field in members:
+        return BadRecord(topic, text, f'it already has the field {field}')
+    return f'{text.rstrip()[:-1]}{"," if members else ""}{json.dumps(field)}:{json.dumps(topic)}}}'.encode()

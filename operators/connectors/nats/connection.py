@@ -1,0 +1,168 @@
+"""One connection to NATS, which never reconnects. Its methods raise only RainStorm's classes of errors.
+
+The client reports a lost connection and a missing permission to callbacks, and lets the request time out. So every wait
+here also watches those callbacks.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import ssl
+from collections.abc import Awaitable
+from typing import Any, TypeVar
+
+from nats import errors
+from nats.aio.client import Client, RawCredentials
+
+from rainstorm.connectors import ConfigError, ConnectorError, Context, TemporaryError, Unavailable
+
+from .address import address_of
+
+T = TypeVar('T')
+
+TIMEOUT_SECONDS = 10
+_STREAM_NOT_FOUND = 10059
+_CLUSTER_NOT_READY = 10008
+_STREAM_OFFLINE = 10118
+
+
+class Connection:
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self.address = address_of(context)
+        self.client = Client()
+        self._failure: asyncio.Future[Exception] = asyncio.get_running_loop().create_future()
+
+    async def open(self) -> None:
+        attempts: list[Exception] = []
+
+        async def on_error(error: Exception) -> None:
+            attempts.append(error)
+            if self.client.is_connected:
+                self._fail(error)
+
+        async def on_close() -> None:
+            self._fail(self.client.last_error or errors.ConnectionClosedError())
+
+        settings = self._login()
+        try:
+            await self.client.connect(
+                self.address.servers,
+                name=f'rainstorm {self._context.job_name}',
+                error_cb=on_error,
+                closed_cb=on_close,
+                allow_reconnect=False,
+                max_reconnect_attempts=1,
+                reconnect_time_wait=0,
+                **settings,
+            )
+        except errors.NoServersError as error:
+            raise classified(attempts[-1] if attempts else error) from error
+        except (errors.Error, OSError, asyncio.TimeoutError) as error:
+            raise classified(error) from error
+
+    async def answer(self, request: Awaitable[T]) -> T:
+        """The result of a call to the client."""
+        task = asyncio.ensure_future(request)
+        waited: list[asyncio.Future[Any]] = [task, self._failure]
+        await asyncio.wait(waited, timeout=TIMEOUT_SECONDS, return_when=asyncio.FIRST_COMPLETED)
+        if not task.done() or task.cancelled():
+            task.cancel()
+            self._fail(errors.TimeoutError())
+            raise classified(self._failure.result())
+        try:
+            return task.result()
+        except (errors.Error, OSError, asyncio.TimeoutError) as error:
+            raise classified(error) from error
+
+    async def ask(self, endpoint: str, body: object = None, *, unless: int | None = None) -> Any:
+        """Calls JetStream's API. Returns None if it answers with the error code `unless`."""
+        data = b'' if body is None else json.dumps(body).encode()
+        reply = await self.answer(self.client.request(f'$JS.API.{endpoint}', data, timeout=TIMEOUT_SECONDS))
+        found = json.loads(reply.data)
+        if 'error' not in found:
+            return found
+        if unless is not None and found['error'].get('err_code') == unless:
+            return None
+        raise refusal(found['error'])
+
+    @property
+    def is_usable(self) -> bool:
+        return bool(self.client.is_connected) and not self._failure.done()
+
+    async def stream_name(self) -> str:
+        """The one stream that has the subject."""
+        subject = self.address.subject
+        names: list[str] = (await self.ask('STREAM.NAMES', {'subject': subject}))['streams'] or []
+        if not names:
+            raise ConnectorError(f'no stream has the subject {subject}; create one, as with `nats stream add`')
+        if len(names) > 1:
+            raise ConfigError(f'the streams {", ".join(names)} each have a part of {subject}; narrow the subject')
+        return names[0]
+
+    async def close(self) -> None:
+        if self.client.is_connected:
+            await asyncio.wait_for(self.client.close(), TIMEOUT_SECONDS)
+
+    def _fail(self, error: Exception) -> None:
+        if not self._failure.done():
+            self._failure.set_result(error)
+
+    def _login(self) -> dict[str, Any]:
+        options = self._context.options
+        settings: dict[str, Any] = {'token': options.get('token')}
+        if self.address.user:
+            if not options.get('password'):
+                raise ConfigError(f'the user {self.address.user} has no password; set NATS_PASSWORD or password.file')
+            settings.update(user=self.address.user, password=options['password'])
+        if creds := options.get('creds'):
+            if 'BEGIN NATS USER JWT' not in creds or 'BEGIN USER NKEY SEED' not in creds:
+                raise ConfigError("creds has no JWT and seed; name a user's .creds file with creds.file")
+            settings['user_credentials'] = RawCredentials(creds)
+        if self.address.has_tls:
+            settings['tls'] = self._tls()
+        return settings
+
+    def _tls(self) -> ssl.SSLContext:
+        names = (self._context.options.get(option) for option in ('ca', 'cert', 'key'))
+        ca, cert, key = (os.path.join(self._context.base_dir, name) if name else None for name in names)
+        try:
+            tls = ssl.create_default_context(cafile=ca)
+            if cert:
+                tls.load_cert_chain(cert, key, password='')
+        except OSError as error:
+            files = ', '.join(filter(None, (ca, cert, key)))
+            raise ConfigError(f'cannot load {files} ({error}); name PEM files without a passphrase') from error
+        return tls
+
+
+def classified(error: BaseException) -> ConnectorError:
+    text = str(error).removeprefix('nats: ').strip("'") or type(error).__name__
+    if isinstance(error, ssl.SSLCertVerificationError):
+        return ConnectorError(f"the server's certificate is not trusted ({error.verify_message}); check the host or ca")
+    if isinstance(error, ssl.SSLError) and 'ALERT' in text:
+        return ConnectorError(f'the server refuses the TLS connection ({error.reason}); check cert and key')
+    if isinstance(error, errors.SecureConnWantedError):
+        return ConnectorError('the server does not offer TLS; enable it there, or begin the URL with nats://')
+    # The server has no codes for these.
+    if 'authorization violation' in text.lower() or isinstance(error, errors.AuthorizationError):
+        return ConnectorError('the server refuses the login; check the user and password, the token or creds')
+    if 'permissions violation' in text.lower():
+        return ConnectorError(f'the server reports a {text}; grant that permission')
+    if isinstance(error, errors.NoRespondersError):
+        return Unavailable('JetStream does not answer; check that the server and the account have it enabled')
+    return Unavailable(text)
+
+
+def refusal(error: dict[str, Any]) -> ConnectorError:
+    """Classifies the `error` in an answer of JetStream."""
+    text = f'JetStream reports "{error.get("description")}"'
+    if error.get('err_code') == _STREAM_NOT_FOUND:
+        return ConnectorError(f'{text}; create it, and run the job again')
+    if error.get('err_code') in (_CLUSTER_NOT_READY, _STREAM_OFFLINE):
+        return Unavailable(text)
+    if error['code'] >= 500:
+        return TemporaryError(text)
+    return ConnectorError(f'{text}; check the settings of the stream')

@@ -1,0 +1,155 @@
+"""The MQTT connector against real brokers, without the engine."""
+
+from __future__ import annotations
+
+import json
+import unittest
+from typing import Any
+
+from driving import Driving, ids, numbered, skipping
+from servers import Mosquitto, Subscriber, free_port
+
+from connectors.mqtt import MqttSink, MqttSource
+from rainstorm.connectors import BadRecord, Batch, ConfigError, ConnectorError, Unavailable
+
+server = Mosquitto()
+PROTOCOLS = ('5', '3.1.1')
+
+
+def setUpModule() -> None:
+    server.start()
+    unittest.addModuleCleanup(server.close)
+
+
+class Sources(Driving):
+    def subscribed(self, wildcard: str = '', **options: Any) -> Any:
+        self.topic = server.new_name()
+        url = server.url(self.topic + wildcard)
+        self.context = self.checked(MqttSource, url, follow=True, clientPrefix=self.topic, **options)
+        reading = self.reading(MqttSource, self.context)
+        self.assertEqual(reading.take(), [])
+        return reading
+
+    def test_only_committed_messages_are_acknowledged(self) -> None:
+        for protocol in PROTOCOLS:
+            with self.subTest(protocol):
+                first = self.subscribed(protocol=protocol)
+                server.add(self.topic, numbered(range(3)))
+                first.take(3)
+                committed = first.position
+                server.add(self.topic, numbered(range(3, 5)))
+                first.take(2)
+                first.source.committed(committed)
+                first.close()
+                server.add(self.topic, numbered([5]))
+                self.assertEqual(ids(self.reading(MqttSource, self.context, committed).take(3)), [3, 4, 5])
+
+    def test_a_lost_session_fails_every_attempt_unless_the_job_skips_it(self) -> None:
+        for protocol in PROTOCOLS:
+            with self.subTest(protocol):
+                first = self.subscribed(protocol=protocol)
+                self.call(first.source.release())
+                first.close()
+                for _ in range(2):
+                    attempt = self.reading(MqttSource, self.context, first.position)
+                    with self.assertRaisesRegex(ConnectorError, 'no longer has .*onGap=skip'):
+                        attempt.take()
+                    attempt.close()
+                self.warnings.clear()
+                reading = self.reading(MqttSource, skipping(self.context), first.position)
+                reading.take()
+                server.add(self.topic, numbered([1]))
+                self.assertEqual((ids(reading.take(1)), len(self.warnings)), ([1], 1))
+
+    def test_a_retained_message_is_not_read_again(self) -> None:
+        first = self.subscribed()
+        server.add(self.topic, numbered([1]), retain=True)
+        first.take(1)
+        first.source.committed(first.position)
+        first.close()
+        self.assertEqual(self.reading(MqttSource, self.context, first.position).take(), [])
+
+    def test_messages_with_qos_0_are_read_with_a_warning(self) -> None:
+        reading = self.subscribed()
+        server.add(self.topic, numbered(range(12_000)), qos=0)
+        self.assertEqual(ids(reading.take(12_000)), list(range(12_000)))
+        self.assertIn('QoS 0', self.warnings[0])
+
+    def test_the_topic_and_the_payload_become_fields(self) -> None:
+        reading = self.subscribed('/#', topicField='on')
+        topic = f'{self.topic}/a/b'
+        server.add(topic, [b'{"n": 0.10}', b'ON', b'\xff', b'{"on": 1}'])
+        first, *others = reading.take(4)
+        self.assertEqual(first, f'{{"n": 0.10,"on":"{topic}"}}'.encode())
+        self.assertEqual(list(map(type, others)), [BadRecord] * 3)
+        reading = self.subscribed('/+', topicField='on', payloadField='value')
+        server.add(f'{self.topic}/a', [b'ON'])
+        self.assertEqual(reading.take(1), [{'on': f'{self.topic}/a', 'value': 'ON'}])
+
+    def test_what_cannot_be_read_is_refused(self) -> None:
+        for url, kind, message in (
+            (server.url('a/#/b'), ConfigError, 'not a topic'),
+            (server.url(''), ConfigError, 'not valid'),
+            (f'mqtt://127.0.0.1:{free_port()}/a', Unavailable, 'refused'),
+        ):
+            with self.subTest(url), self.assertRaisesRegex(kind, message):
+                self.checked(MqttSource, url)
+
+
+class Sinks(Driving):
+    def test_a_batch_arrives_in_order(self) -> None:
+        for protocol in PROTOCOLS:
+            with self.subTest(protocol):
+                topic = server.new_name()
+                subscriber = Subscriber(server, topic)
+                sink = self.opened(MqttSink, self.checked(MqttSink, server.url(topic), protocol=protocol))
+                self.call(sink.write(Batch(1, [{'id': n} for n in range(100)])))
+                self.assertEqual(ids(subscriber.read()), list(range(100)))
+
+    def test_a_later_subscriber_gets_the_retained_result(self) -> None:
+        topic = server.new_name()
+        sink = self.opened(MqttSink, self.checked(MqttSink, server.url(topic), retain=True))
+        self.call(sink.write(Batch(1, [{'id': 1}, {'id': 2}])))
+        self.assertEqual(set(ids(Subscriber(server, topic).read())), {2})
+
+    def test_a_message_that_the_broker_drops_fails_the_job(self) -> None:
+        limited = Mosquitto('allow_anonymous true\nmessage_size_limit 100')
+        limited.start()
+        self.addCleanup(limited.close)
+        sink = self.opened(MqttSink, self.checked(MqttSink, limited.url('a')))
+        with self.assertRaises(ConnectorError) as raised:
+            self.call(sink.write(Batch(1, ['x' * 200])))
+        self.assertIs(type(raised.exception), ConnectorError)
+
+
+class Logins(Driving):
+    def test_tls_passwords_and_permissions(self) -> None:
+        tls = 'certfile cert.pem\nkeyfile key.pem\ncafile cert.pem\nrequire_certificate true'
+        secured = Mosquitto(f'{tls}\npassword_file passwords\nacl_file permissions')
+        secured.call('mosquitto_passwd', '-c', '-b', 'passwords', 'app', 'right')
+        (secured.folder / 'permissions').write_text('user app\ntopic orders\n')
+        secured.start()
+        self.addCleanup(secured.close)
+        cert, key = str(secured.folder / 'cert.pem'), str(secured.folder / 'key.pem')
+        right = {'password': 'right', 'ca': cert, 'cert': cert, 'key': key}
+        url = f'mqtt+tls://app@127.0.0.1:{secured.port}/orders'
+        reading = self.reading(MqttSource, self.checked(MqttSource, url, **right))
+        reading.take()
+        rows = [{'id': n, 'text': 'x' * n * 100} for n in range(300)]
+        self.call(self.opened(MqttSink, self.checked(MqttSink, url, **right)).write(Batch(1, rows)))
+        self.assertEqual(list(map(json.loads, reading.take(300))), rows)
+        with self.assertRaisesRegex(ConnectorError, r'refuses a message to orders2 \(Not authorized'):
+            self.call(self.opened(MqttSink, self.checked(MqttSink, f'{url}2', **right)).write(Batch(1, [1])))
+        for wrong, message in (
+            ({'password': 'wrong'}, 'check the user'),
+            ({'password': 'wrong', 'protocol': '3.1.1'}, 'check the user'),
+            ({'ca': None}, 'not trusted'),
+            ({'ca': 'missing.pem'}, 'cannot load'),
+        ):
+            with self.subTest(wrong), self.assertRaisesRegex(ConnectorError, message) as raised:
+                self.checked(MqttSource, url, **{**right, **wrong})
+            self.assertNotIsInstance(raised.exception, Unavailable)
+
+
+if __name__ == '__main__':
+    unittest.main()
