@@ -161,6 +161,15 @@ export const SOAKS = {
       node('test/connectors/soak/main.ts', [connector, ...sized(args)]),
     ],
   },
+  messaging: {
+    usage: '[KILLS]',
+    about: 'Runs the test kit against NATS and MQTT, with that many kills of each source and sink.',
+    needs: ['services'],
+    steps: (args) => {
+      const [kills = '50'] = sized(args);
+      return [tests(['messaging.service', '--match=*test kit'], { RAINSTORM_SOAK_KILLS: kills })];
+    },
+  },
   kafka: {
     usage: '[RUNS [FIRST_SEED]]',
     about: 'Copies a topic on three brokers while the engine and a partition leader are killed.',
