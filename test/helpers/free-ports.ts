@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 /** Below the ports that the kernel hands out. */
 const PORT_MIN = 20_000;
 /** Each process begins in a block of its own. */
-const BLOCK = 8;
+const BLOCK = 9;
 
 function isFree(port: number): Promise<boolean> {
   return new Promise((resolve) => {
