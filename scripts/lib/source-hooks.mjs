@@ -22,9 +22,6 @@ const groups = file === undefined ? {} : JSON.parse(readFileSync(file));
 const turns = new URL('grouped-tests.mjs', import.meta.url).href;
 const late = new URL('late-optimization.mjs', import.meta.url).href;
 const rare = new URL('rare-collections.mjs', import.meta.url).href;
-const largePages = `${test}helpers/large-pages.ts`;
-/** The folders whose job tests start mostly queries and streams. */
-const WITH_LARGE_PAGES = /^(?:cli|connectors|e2e|outcomes)\/.*\.job\.ts$/;
 let isGroup = false;
 /** What the script exports, once it was run. */
 let loadersByPath = null;
@@ -75,13 +72,10 @@ function prepareProcess(path) {
   if (folder) process.env.TMPDIR = folder;
 }
 
-/** The imports that tune V8 and malloc. Tests that measure their own memory, and unit tests, keep the usual collections. */
+/** The imports that set V8's flags. Tests that measure their own memory, and unit tests, keep its usual collections. */
 function tuning(url, source) {
   const keepsCollections = tierOf(url) === 'unit' || source.includes('memoryUsage');
-  const flags = keepsCollections ? [late] : [late, rare];
-  const hasLargePages =
-    WITH_LARGE_PAGES.test(url.slice(test.length)) && !/memory|rss/i.test(source);
-  return (hasLargePages ? [largePages, ...flags] : flags).map(importOf);
+  return (keepsCollections ? [late] : [late, rare]).map(importOf);
 }
 
 function importOf(url) {
