@@ -16,6 +16,7 @@ const INSTALLERS = [
     what: 'DuckDB, PyArrow, pandas and Polars',
     tiers: SERVICES_AND_RELEASE,
   },
+  { script: 'mysql.sh', what: 'MySQL and MariaDB', tiers: SERVICES },
   { script: 'messaging.sh', what: 'NATS and Mosquitto', tiers: SERVICES },
   { script: 'postgres.sh', what: 'PostgreSQL', tiers: SERVICES_AND_RELEASE, isOnPath: true },
   { script: 'prometheus.sh', what: 'Prometheus', tiers: SERVICES, isOnPath: true },

@@ -37,6 +37,7 @@ export const groups = {
     s3: 'objects in Amazon S3 and compatible stores',
     lakes: 'append to Iceberg and Delta tables, or keep them current',
     http: 'downloads, listeners and webhooks',
+    mysql: 'read, follow and write tables of MySQL and MariaDB',
     nats: 'subjects of JetStream streams',
     mqtt: 'subscribe and publish to MQTT topics',
     'write-a-connector': 'connect any other system, in Python',

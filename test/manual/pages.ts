@@ -32,6 +32,7 @@ export function codeSpans(markdown: string): string[] {
 
 // A page asks for a server with one of these commands.
 export const DATABASE = '$ export DB=postgres://app@localhost/shop\n';
+export const MYSQL = '$ export DB=mysql://app@localhost/shop\n';
 export const BROKER = '$ export KAFKA=kafka://localhost:9092\n';
 export const REGISTRY = '$ export REGISTRY=http://localhost:8081\n';
 export const OBJECT_STORE = '$ export AWS_ENDPOINT_URL_S3=http://localhost:9000\n';
@@ -41,6 +42,6 @@ export const CREATED_TOPIC =
   /^kafka-topics\.sh --bootstrap-server localhost:9092 --create --topic (\S+)(?: --config (\S+)=(\S+))?$/gm;
 
 export function needsServer(markdown: string): boolean {
-  const commands = [DATABASE, BROKER, REGISTRY, OBJECT_STORE];
+  const commands = [DATABASE, MYSQL, BROKER, REGISTRY, OBJECT_STORE];
   return commands.some((command) => markdown.includes(command)) || LOCAL_SPARK.test(markdown);
 }

@@ -7,9 +7,18 @@ import type { ExecutionContext } from 'ava';
 import { present } from '../../src/core/index.ts';
 import { readPage } from '../../src/manual/index.ts';
 import { Broker, Client, freePorts, whyNoKafka } from '../connectors/kafka/servers.ts';
+import { MySqlServer, mysqlMissing } from '../connectors/mysql/server.ts';
 import { PASSWORD, PostgresServer, postgresMissing } from '../connectors/postgres/server.ts';
 import { S3Server, s3Missing } from '../connectors/s3/server.ts';
-import { BROKER, CREATED_TOPIC, DATABASE, LOCAL_SPARK, OBJECT_STORE, REGISTRY } from './pages.ts';
+import {
+  BROKER,
+  CREATED_TOPIC,
+  DATABASE,
+  LOCAL_SPARK,
+  MYSQL,
+  OBJECT_STORE,
+  REGISTRY,
+} from './pages.ts';
 import { startRegistry } from './schema-registry.ts';
 
 const SPARK_SCRIPT = join(import.meta.dirname, '..', 'servers', 'spark.sh');
@@ -30,10 +39,11 @@ let broker: Broker | null = null;
 /** Why the examples of a page cannot run here, or null. */
 export function missingServer(markdown: string): string | null {
   const noDatabase = markdown.includes(DATABASE) ? postgresMissing : null;
+  const noMySql = markdown.includes(MYSQL) ? mysqlMissing : null;
   const noBroker = markdown.includes(BROKER) ? whyNoKafka : null;
   const noObjectStore = markdown.includes(OBJECT_STORE) ? s3Missing : null;
   const noSpark = LOCAL_SPARK.test(markdown) ? whyNoSpark() : null;
-  return noDatabase ?? noBroker ?? noObjectStore ?? noSpark;
+  return noDatabase ?? noMySql ?? noBroker ?? noObjectStore ?? noSpark;
 }
 
 function whyNoSpark(): string | null {
@@ -51,6 +61,11 @@ export async function withServers(
   if (text.includes(DATABASE)) {
     text = text.replace(DATABASE, `$ export DB=${await startDatabase(t)}\n`);
     variables.PGPASSWORD = PASSWORD;
+  }
+  if (text.includes(MYSQL)) {
+    const server = await startMariaDb(t, text);
+    text = text.replace(MYSQL, `$ export DB=mysql://app@${server.address}/shop\n`);
+    Object.assign(variables, server.variables);
   }
   if (text.includes(BROKER)) {
     text = text.replace(BROKER, `$ export KAFKA=${await createTopics(t, text)}\n`);
@@ -101,6 +116,17 @@ async function startDatabase(t: ExecutionContext): Promise<string> {
     present(grants, 'the guide has grants').replace('DATABASE shop', 'DATABASE postgres'),
   );
   return server.directUrl('', 'app').replace(/\/$/, '');
+}
+
+/** The user gets only what the page grants. */
+async function startMariaDb(t: ExecutionContext, markdown: string): Promise<MySqlServer> {
+  const server = new MySqlServer('mariadb');
+  t.teardown(() => server.remove());
+  await server.start();
+  const grants = present(markdown.match(/^GRANT [^`]+/m)?.[0], 'the page has grants');
+  const user = `CREATE USER app IDENTIFIED BY '${server.variables.MYSQL_PWD}'`;
+  server.sql(`CREATE DATABASE shop; ${user}; ${grants}`);
+  return server;
 }
 
 async function sharedBroker(): Promise<Broker> {

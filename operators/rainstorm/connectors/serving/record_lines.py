@@ -22,6 +22,9 @@ _SHOWN_BYTES = 1024
 _SKIPS_DELETIONS = (
     'it reports deletions, which this job skips; read it with rainstorm.changes(), or in a query with --follow'
 )
+_COPIES_AGAIN = (
+    'it copies its table again, which would repeat rows; start over with --restart, or read it with rainstorm.changes()'
+)
 _CANNOT_RESUME = 'it cannot continue where it was interrupted, and would repeat rows; start over with --restart'
 
 
@@ -69,8 +72,11 @@ class RecordLines:
 
     def _new_rows(self, rows: Sequence[Any]) -> list[Any]:
         kept = []
+        is_emptied = False
         for row in rows:
             if type(row) is not Change:
+                if is_emptied:
+                    raise ConnectorError(_COPIES_AGAIN)
                 kept.append(row)
             elif _checked(row).after is not None:
                 kept.append(row.after)
@@ -78,6 +84,7 @@ class RecordLines:
                 continue
             elif self._follow:
                 self._warn(_SKIPS_DELETIONS)
+                is_emptied = is_emptied or row.op == 'truncate'
             else:
                 raise ConnectorError(_CANNOT_RESUME)
         return kept

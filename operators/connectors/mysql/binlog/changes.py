@@ -1,0 +1,232 @@
+"""Finds the committed changes of one table among the events of the log.
+
+The log also has rows that never commit: those before a `ROLLBACK TO`, and those of an XA transaction, which are logged
+when it is prepared. So the table's events are kept aside, and decoded only when their transaction commits.
+"""
+
+from __future__ import annotations
+
+import base64
+import struct
+import tempfile
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from rainstorm.connectors import Change, ConnectorError, Context
+
+from ..catalog import Table
+from ..session import Session
+from ..values import InvalidDates
+from . import events
+from .charsets import Charsets
+from .position import RESTART, FilePlace, Position, server_name
+from .rows import Layouts, has_whole_rows
+from .statements import Effect, Statement, Target
+from .stream import FORMAT_DESCRIPTION, HEADER, ROTATE, events_after
+
+MEMORY_BYTES = 32 << 20
+# Every position repeats the events of prepared XA transactions, so only those of small ones are kept.
+PREPARED_BYTES = 256 << 10
+_SIZE = struct.Struct('<Q')
+
+
+class Gap(NamedTuple):
+    """The table has changed in a way that the log does not show. A cause without a remedy is a migration."""
+
+    cause: str
+    remedy: str | None = None
+
+
+STATEMENT_GAP = Gap('a change was logged as a statement', 'keep binlog_format = ROW in every session')
+PARTIAL_GAP = Gap(
+    'a change was logged with only part of its row',
+    "keep binlog_row_image = FULL and binlog_row_value_options = '' in every session",
+)
+METADATA_GAP = Gap('a change was logged without the names of its columns', 'keep binlog_row_metadata = FULL')
+XA_GAP = Gap(
+    'an XA transaction committed that was large, or prepared before the last copy',
+    'run the job again while no XA transaction is prepared',
+)
+INCIDENT_GAP = Gap('the server failed to log a transaction', "see the server's error log")
+
+
+class Transaction:
+    """A committed transaction. It can be read only until the next one is asked for."""
+
+    def __init__(self, gtid: str, table_events: Iterable[bytes] | None, layouts: Layouts) -> None:
+        self.gtid = gtid
+        self.has_changes = table_events is not None
+        self._events = table_events or ()
+        self._layouts = layouts
+
+    def parts(self) -> Iterator[tuple[dict[str, str], list[Change], int]]:
+        """For each event, the types of the columns, the changes, and its size."""
+        for event in self._events:
+            if event[4] == events.TABLE_MAP:
+                layout = self._layouts.of(event)
+            elif event[4] in events.QUERIES:
+                yield self._layouts.last_types, [Change('truncate')], 0
+            else:
+                changes, size = layout.changes(event)
+                yield layout.types, changes, size
+
+
+class _KeptEvents:
+    """The table's events in the current transaction."""
+
+    def __init__(self) -> None:
+        self.file = tempfile.SpooledTemporaryFile(MEMORY_BYTES)
+        self.size = 0
+
+    def add(self, event: bytes) -> None:
+        self.file.write(_SIZE.pack(len(event)) + event)
+        self.size += _SIZE.size + len(event)
+
+    def cut(self, size: int) -> None:
+        if size < self.size:
+            self.file.seek(size)
+            self.file.truncate()
+            self.size = size
+
+    def __iter__(self) -> Iterator[bytes]:
+        self.file.seek(0)
+        while size := self.file.read(_SIZE.size):
+            yield self.file.read(_SIZE.unpack(size)[0])
+
+
+class TableLog:
+    """`position` advances past a transaction when the next one is asked for."""
+
+    def __init__(
+        self, context: Context, session: Session, table: Table, position: Position, invalid_dates: InvalidDates
+    ) -> None:
+        self.position = position
+        self._charsets = Charsets(session)
+        self._layouts = Layouts(session, table, self._charsets, invalid_dates)
+        ignores_case = session.value('SELECT @@lower_case_table_names') != '0'
+        self._target = Target(session.address.database, session.address.table, table.key_index, ignores_case)
+        self._server = server_name(session)
+        self._stream = Session(context)
+        self._file_name, self._file_created, self._offset = '', 0, 0
+        self._kept = _KeptEvents()
+        self._begin('', is_single=True)
+
+    def close(self) -> None:
+        self._stream.close()
+        self._kept.file.close()
+
+    def transactions(self, waits: bool) -> Iterator[Transaction | Gap | None]:
+        """Yield None whenever no further event is at hand. Unless it `waits`, it returns at the end of the log."""
+        for event in events_after(self._stream, self.position.gtids, waits):
+            if event is None:
+                yield None
+                continue
+            found = self._take(event)
+            if found:
+                yield found
+                self._advance()
+
+    def _begin(self, gtid: str, is_single: bool) -> None:
+        self._gtid = gtid
+        # Whether the transaction is one statement without a commit.
+        self._is_single = is_single
+        self._table_ids: set[bytes] = set()
+        self._savepoints: dict[str, int] = {}
+        self._gap: Gap | None = None
+        self._kept.cut(0)
+
+    def _advance(self) -> None:
+        self.position.gtids.add(self._gtid)
+        self.position.taken.pop(self._gtid, None)
+        self.position.prepared = self._prepared
+        self._note_place()
+
+    def _note_place(self) -> None:
+        self.position.file = FilePlace(self._server, self._file_name, self._file_created, self._offset)
+
+    def _take(self, event: bytes) -> Transaction | Gap | None:
+        time, kind, _, _, offset, flags = HEADER.unpack_from(event)
+        self._offset = offset or self._offset
+        if kind in events.ROWS:
+            self._take_rows(event)
+        elif kind == events.TABLE_MAP:
+            self._take_table_map(event)
+        elif kind in events.GTIDS:
+            self._begin(*events.gtid_of(event))
+            self._prepared = self.position.prepared
+        elif kind == events.COMMIT:
+            return self._commit()
+        elif kind in events.QUERIES:
+            return self._take_statement(events.statement_of(event, self._charsets), event)
+        elif kind == events.XA_PREPARE:
+            return self._prepare(events.prepared_xid(event))
+        elif kind == events.LOAD_DATA:
+            self._gap = STATEMENT_GAP
+        elif kind == events.INCIDENT:
+            return INCIDENT_GAP
+        elif kind == ROTATE:
+            self._file_name = event[HEADER.size + 8 :].decode()
+        elif kind == FORMAT_DESCRIPTION:
+            self._file_created, self._offset = time, 0
+            if self.position.file is None or self.position.file[:2] != (self._server, self._file_name):
+                self._note_place()
+        elif kind == events.ANONYMOUS_GTID:
+            raise ConnectorError(f'the binary log has a transaction without a GTID; set gtid_mode = ON, and {RESTART}')
+        elif kind not in events.WITHOUT_CHANGES and not flags & events.IGNORABLE:
+            raise ConnectorError(f'the binary log has an event of the unknown type {kind}; upgrade RainStorm')
+        return None
+
+    def _take_table_map(self, event: bytes) -> None:
+        if not self._target.is_table(*events.mapped_table(event)):
+            self._table_ids.discard(events.table_id(event))
+        elif self._layouts.has_names(event):
+            self._table_ids.add(events.table_id(event))
+            self._kept.add(event)
+        else:
+            self._gap = METADATA_GAP
+
+    def _take_rows(self, event: bytes) -> None:
+        if events.table_id(event) not in self._table_ids:
+            return
+        if has_whole_rows(event):
+            self._kept.add(event)
+        else:
+            self._gap = PARTIAL_GAP
+
+    def _take_statement(self, statement: Statement, event: bytes) -> Transaction | Gap | None:
+        effect, name = statement.effect(self._target)
+        if effect is Effect.BEGIN:
+            self._is_single = False
+        elif effect is Effect.SAVEPOINT:
+            self._savepoints[name] = self._kept.size
+        elif effect is Effect.ROLLBACK_TO:
+            self._kept.cut(self._savepoints.get(name, 0))
+        elif effect is Effect.ROLLBACK:
+            self._kept.cut(0)
+        elif effect in (Effect.XA_COMMIT, Effect.XA_ROLLBACK):
+            return self._end_prepared(name, commits=effect is Effect.XA_COMMIT)
+        elif effect is Effect.TRUNCATE:
+            self._kept.add(event)
+        elif effect is Effect.MIGRATE:
+            self._gap = Gap(f'of the statement {name}')
+        elif effect is Effect.WRITE:
+            self._gap = STATEMENT_GAP
+        return self._commit() if self._is_single or effect in (Effect.COMMIT, Effect.ROLLBACK) else None
+
+    def _commit(self) -> Transaction | Gap:
+        return self._gap or Transaction(self._gtid, self._kept if self._kept.size else None, self._layouts)
+
+    def _prepare(self, xid: str | None) -> Transaction | Gap:
+        if xid is None:
+            return self._commit()
+        # The commit of a transaction that is not kept is a gap.
+        if self._gap is None and self._kept.size <= PREPARED_BYTES:
+            self._prepared = {**self._prepared, xid: [base64.b64encode(event).decode() for event in self._kept]}
+        return Transaction(self._gtid, None, self._layouts)
+
+    def _end_prepared(self, xid: str, commits: bool) -> Transaction | Gap:
+        self._prepared = dict(self._prepared)
+        kept = self._prepared.pop(xid, None)
+        if commits and kept is None:
+            return XA_GAP
+        return Transaction(self._gtid, map(base64.b64decode, kept) if commits and kept else None, self._layouts)

@@ -1,0 +1,113 @@
+"""The types of events, and the fields of those that have no rows."""
+
+from __future__ import annotations
+
+import struct
+import zlib
+from functools import lru_cache
+from uuid import UUID
+
+from .charsets import Charsets
+from .fields import Fields
+from .statements import Statement
+from .stream import HEADER
+
+QUERY, COMPRESSED_QUERY = 2, 165
+QUERIES = (QUERY, COMPRESSED_QUERY)
+COMMIT = 16
+LOAD_DATA = 18
+TABLE_MAP = 19
+INCIDENT = 26
+ANONYMOUS_GTID = 34
+XA_PREPARE = 38
+PARTIAL_UPDATE = 39
+MYSQL_GTID, TAGGED_GTID, MARIADB_GTID = 33, 42, 162
+GTIDS = (MYSQL_GTID, TAGGED_GTID, MARIADB_GTID)
+# The operation of each event with rows. MySQL writes the second version, and only MariaDB compresses single events.
+ROWS = {
+    **dict.fromkeys((23, 30, 166), 'insert'),
+    **dict.fromkeys((24, 31, 167, PARTIAL_UPDATE), 'update'),
+    **dict.fromkeys((25, 32, 168), 'delete'),
+}
+SECOND_VERSION = (30, 31, 32, PARTIAL_UPDATE)
+COMPRESSED_ROWS = (166, 167, 168)
+# The context of statements, comments, lists of GTIDs, checkpoints, and messages of replication groups.
+WITHOUT_CHANGES = {3, 5, 9, 11, 13, 14, 17, 28, 29, 35, 36, 37, 160, 161, 163, 164}
+IGNORABLE = 0x80
+
+_BODY = HEADER.size
+_STANDALONE = 1
+_NO_BACKSLASH_ESCAPES = 1 << 20
+
+
+def gtid_of(event: bytes) -> tuple[str, bool]:
+    """The GTID, and whether its transaction is a single statement unless a BEGIN follows."""
+    if event[4] == MYSQL_GTID:
+        server, number = struct.unpack_from('<16sQ', event, _BODY + 1)
+        return f'{_uuid_text(server)}:{number}', True
+    if event[4] == MARIADB_GTID:
+        number, domain, flags = struct.unpack_from('<QIB', event, _BODY)
+        return f'{domain}-{HEADER.unpack_from(event)[2]}-{number}', bool(flags & _STANDALONE)
+    # After the version, the size and the last required field, each field follows its number: the flags, the
+    # 16 bytes of the UUID, the transaction's number and the tag.
+    fields = Fields(event, _BODY)
+    numbers = [fields.varint() for _ in range(26)]
+    server, signed, tag_size = bytes(numbers[6:22]), numbers[23], numbers[25]
+    return f'{_uuid_text(server)}:{fields.take(tag_size).decode()}:{signed >> 1}', True
+
+
+@lru_cache(maxsize=16)
+def _uuid_text(data: bytes) -> str:
+    return str(UUID(bytes=data))
+
+
+def table_id(event: bytes) -> bytes:
+    return event[_BODY : _BODY + 6]
+
+
+def mapped_table(event: bytes) -> tuple[str, str]:
+    """The database and the name of a table map's table."""
+    database = _BODY + 9
+    name = database + event[database - 1] + 2
+    return event[database : name - 2].decode(), event[name : name + event[name - 1]].decode()
+
+
+def prepared_xid(event: bytes) -> str | None:
+    """The id as XA COMMIT spells it, or None if the transaction commits in one phase."""
+    is_one_phase, form, global_size, branch_size = struct.unpack_from('<?iII', event, _BODY)
+    fields = Fields(event, _BODY + 13)
+    return None if is_one_phase else f"x'{fields.take(global_size).hex()}',x'{fields.take(branch_size).hex()}',{form}"
+
+
+def statement_of(event: bytes, charsets: Charsets) -> Statement:
+    database_size, status_size = struct.unpack_from('<B2xH', event, _BODY + 8)
+    database = _BODY + 13 + status_size
+    text = event[database + database_size + 1 :]
+    if text == b'BEGIN':
+        return Statement('BEGIN')
+    if event[4] == COMPRESSED_QUERY:
+        text = decompress(text)
+    mode, collation = _session_of(Fields(event[_BODY + 13 : database]))
+    decoded = text.decode() if text.isascii() else charsets.statement_text(text, collation)
+    return Statement(decoded, event[database : database + database_size].decode(), not mode & _NO_BACKSLASH_ESCAPES)
+
+
+def _session_of(status: Fields) -> tuple[int, int]:
+    """The session's sql_mode and the collation of its client. Only these few variables come before the latter."""
+    mode = 0
+    while status.has_more:
+        variable = status.number(1)
+        if variable == 1:
+            mode = status.number(8)
+        elif variable == 4:
+            return mode, status.number(2)
+        elif variable in (0, 3, 6):
+            status.take(status.number(1) if variable == 6 else 4)
+        else:
+            break
+    return mode, 0
+
+
+def decompress(data: bytes) -> bytes:
+    """MariaDB's form: the first byte has the size of the length, which precedes the zlib stream."""
+    return zlib.decompress(data[1 + (data[0] & 7) :])

@@ -1,0 +1,70 @@
+"""How far a job has read the log."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from ..session import Session, literal
+from .gtids import Gtids, MariaDbGtids, MySqlGtids, executed_gtids
+
+RESTART = 'run the job with --restart, which copies the table again'
+
+
+class FilePlace(NamedTuple):
+    """The same place in one server's files. A server that is reset or restored reuses GTIDs, and this shows it."""
+
+    server: str
+    name: str
+    created: int
+    offset: int
+
+
+@dataclass
+class Position:
+    gtids: Gtids
+    file: FilePlace | None = None
+    # The number of changes that have been read of a transaction that is not among `gtids` yet.
+    taken: dict[str, int] = field(default_factory=dict)
+    # The table's events in each XA transaction that is prepared, as base64.
+    prepared: dict[str, list[str]] = field(default_factory=dict)
+
+    def store(self) -> dict[str, Any]:
+        flavor = 'mariadb' if isinstance(self.gtids, MariaDbGtids) else 'mysql'
+        return {
+            'flavor': flavor,
+            'gtids': str(self.gtids),
+            'file': self.file and list(self.file),
+            'taken': dict(self.taken),
+            'prepared': dict(self.prepared),
+        }
+
+    @classmethod
+    def load(cls, stored: dict[str, Any]) -> Position:
+        gtids = MariaDbGtids(stored['gtids']) if stored['flavor'] == 'mariadb' else MySqlGtids(stored['gtids'])
+        file = FilePlace(*stored['file']) if stored['file'] else None
+        return cls(gtids, file, dict(stored['taken']), dict(stored['prepared']))
+
+
+def log_status(session: Session) -> tuple[Any, ...]:
+    """The current file, its size, and the databases that are included and ignored."""
+    release = tuple(map(int, session.value('SELECT VERSION()').split('.')[:2]))
+    return session.run('SHOW MASTER STATUS' if session.is_mariadb or release < (8, 2) else 'SHOW BINARY LOG STATUS')[0]
+
+
+def server_name(session: Session) -> str:
+    name: str = session.value('SELECT @@server_id' if session.is_mariadb else 'SELECT @@server_uuid')
+    return name
+
+
+def visible_position(session: Session) -> Position:
+    """A position whose transactions every later snapshot sees."""
+    if not session.is_mariadb:
+        return Position(executed_gtids(session))
+    # MariaDB's own position includes transactions that are logged but not committed yet.
+    session.run('START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY')
+    status = dict(session.run("SHOW SESSION STATUS LIKE 'Binlog\\_snapshot\\_%'"))
+    session.run('COMMIT')
+    file, offset = literal(status['Binlog_snapshot_file']), int(status['Binlog_snapshot_position'])
+    with session.patiently():
+        return Position(MariaDbGtids(session.value(f'SELECT BINLOG_GTID_POS({file}, {offset})')))

@@ -1,0 +1,118 @@
+"""Decodes the events with rows."""
+
+from __future__ import annotations
+
+import re
+from json import JSONDecodeError
+
+from rainstorm.connectors import Change, ConnectorError
+
+from ..catalog import Table, describe
+from ..session import Session
+from ..values import InvalidDates, Row, unreadable
+from . import events
+from .cells import Cell, cell_of
+from .charsets import Charsets
+from .fields import Fields
+from .position import RESTART
+from .stream import HEADER
+from .table_map import logged_columns
+
+# The columns that the servers add for functional indexes and for long unique keys.
+_HIDDEN = re.compile(r'!hidden!.*|DB_ROW_HASH_\d+')
+
+
+def _row_images(event: bytes) -> tuple[bool, bytes]:
+    """Whether the rows have all columns, and their bytes."""
+    kind = event[4]
+    fields = Fields(event, HEADER.size + 8)
+    if kind in events.SECOND_VERSION:
+        fields.take(fields.number(2) - 2)
+    count = fields.packed()
+    every = (1 << count) - 1
+    bitmaps = [fields.number((count + 7) // 8) & every for _ in range(2 if events.ROWS[kind] == 'update' else 1)]
+    return min(bitmaps) == every, fields.rest()
+
+
+def has_whole_rows(event: bytes) -> bool:
+    return event[4] != events.PARTIAL_UPDATE and _row_images(event)[0]
+
+
+class Layout:
+    """The columns that the table had when an event was logged."""
+
+    def __init__(self, cells: dict[str, Cell], hidden: list[str]) -> None:
+        self.types = {name: cell.type for name, cell in cells.items() if name not in hidden}
+        self._readers = [(name, cell.read, 1 << index) for index, (name, cell) in enumerate(cells.items())]
+        self._hidden = hidden
+        self._null_bytes = (len(cells) + 7) // 8
+
+    def changes(self, event: bytes) -> tuple[list[Change], int]:
+        """The changes, and the size of their rows."""
+        data = _row_images(event)[1]
+        if event[4] in events.COMPRESSED_ROWS:
+            data = events.decompress(data)
+        try:
+            rows = self._rows(data)
+        except (UnicodeDecodeError, JSONDecodeError) as error:
+            raise ConnectorError(f'a change has {unreadable(error)}; correct that row, and {RESTART}') from None
+        operation = events.ROWS[event[4]]
+        if operation == 'insert':
+            return [Change('insert', None, row) for row in rows], len(data)
+        if operation == 'delete':
+            return [Change('delete', row) for row in rows], len(data)
+        return [Change('update', before, after) for before, after in zip(rows[::2], rows[1::2])], len(data)
+
+    def _rows(self, data: bytes) -> list[Row]:
+        rows = []
+        at = 0
+        while at < len(data):
+            nulls = int.from_bytes(data[at : at + self._null_bytes], 'little')
+            at += self._null_bytes
+            row: Row = {}
+            for name, read, bit in self._readers:
+                if nulls & bit:
+                    row[name] = None
+                else:
+                    row[name], at = read(data, at)
+            for name in self._hidden:
+                del row[name]
+            rows.append(row)
+        if at != len(data):
+            raise ConnectorError(f'the rows of an event do not match the columns that the log describes; {RESTART}')
+        return rows
+
+
+class Layouts:
+    """Each statement repeats the table map, so the layout of the last one is kept."""
+
+    def __init__(self, session: Session, table: Table, charsets: Charsets, invalid_dates: InvalidDates) -> None:
+        self.last_types = table.types
+        self._session = session
+        self._table = table
+        self._charsets = charsets
+        self._invalid_dates = invalid_dates
+        self._last: tuple[bytes, Layout] | None = None
+
+    def has_names(self, table_map: bytes) -> bool:
+        is_known = self._last and self._last[0] == table_map[HEADER.size + 8 :]
+        return bool(is_known or logged_columns(table_map, self._session.is_mariadb))
+
+    def of(self, table_map: bytes) -> Layout:
+        description = table_map[HEADER.size + 8 :]
+        if self._last is None or self._last[0] != description:
+            self._last = description, self._new_layout(table_map)
+            self.last_types = self._last[1].types
+        return self._last[1]
+
+    def _new_layout(self, table_map: bytes) -> Layout:
+        columns = logged_columns(table_map, self._session.is_mariadb) or []
+        # Only the catalog tells MariaDB's JSON, UUID and addresses from text and bytes.
+        if any(column.name not in self._table.types for column in columns):
+            self._table = describe(self._session) or self._table
+        kinds = {column.name: column.kind for column in self._table.columns}
+        cells = {
+            column.name: cell_of(column, kinds.get(column.name), self._charsets, self._invalid_dates)
+            for column in columns
+        }
+        return Layout(cells, [name for name in cells if name not in kinds and _HIDDEN.fullmatch(name)])

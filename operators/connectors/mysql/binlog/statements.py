@@ -1,0 +1,176 @@
+"""What a statement in the log does to one table.
+
+A migration of the table counts as changing its rows unless every clause is known not to.
+"""
+
+from __future__ import annotations
+
+import re
+from enum import Enum, auto
+from typing import NamedTuple
+
+
+class Effect(Enum):
+    NONE = auto()
+    BEGIN = auto()
+    COMMIT = auto()
+    ROLLBACK = auto()
+    SAVEPOINT = auto()
+    ROLLBACK_TO = auto()
+    XA_COMMIT = auto()
+    XA_ROLLBACK = auto()
+    TRUNCATE = auto()
+    # It may change the table's rows, columns or key.
+    MIGRATE = auto()
+    # It writes some table, and so perhaps this one through a trigger, a view or a function.
+    WRITE = auto()
+
+
+class Token(NamedTuple):
+    # A keyword or a symbol in upper case, or `?` for anything in quotes.
+    word: str
+    name: str
+
+
+class Target(NamedTuple):
+    database: str
+    table: str
+    key_index: str | None
+    ignores_case: bool
+
+    def is_database(self, database: str) -> bool:
+        return database.lower() == self.database.lower() if self.ignores_case else database == self.database
+
+    def is_table(self, database: str, table: str) -> bool:
+        is_same = table.lower() == self.table.lower() if self.ignores_case else table == self.table
+        return is_same and self.is_database(database)
+
+
+def _token_pattern(escape: str) -> re.Pattern[str]:
+    # The content of a comment such as /*!50100 ... */ is code.
+    skipped = r'\s+|/\*M?!\d*|\*/|/\*.*?\*/|(?:--\s|#)[^\n]*'
+    quoted = rf"""`(?:[^`]|``)*`|'(?:{escape}''|[^'])*'|"(?:{escape}""|[^"])*\""""
+    return re.compile(rf'{skipped}|({quoted})|([\w$\x80-\uffff]+|.)', re.DOTALL)
+
+
+_TOKENS = {True: _token_pattern(r'\\.|'), False: _token_pattern('')}
+_CONTROL = {'BEGIN': Effect.BEGIN, 'COMMIT': Effect.COMMIT, 'ROLLBACK': Effect.ROLLBACK}
+_XA = {'START': Effect.BEGIN, 'COMMIT': Effect.XA_COMMIT, 'ROLLBACK': Effect.XA_ROLLBACK}
+_WRITES = {'INSERT', 'UPDATE', 'DELETE', 'REPLACE', 'LOAD', 'SELECT', 'WITH', 'DO', 'CALL'}
+# These words are reserved, so they are names only after a period.
+_MODIFIERS = {'IGNORE', 'OR', 'REPLACE', 'IF', 'NOT', 'EXISTS', 'INTO', 'FROM'}
+_HARMLESS_CLAUSE = re.compile(
+    r'(ADD (CONSTRAINT (?!FOREIGN |PRIMARY )(\S+ )?)?(INDEX|KEY|UNIQUE|FULLTEXT|SPATIAL|CHECK|PARTITION)'
+    r'|DROP (FOREIGN KEY|CHECK)|RENAME (INDEX|KEY)|ALTER|(DISABLE|ENABLE) KEYS|(ANALYZE|OPTIMIZE|REBUILD) PARTITION) '
+    r'|((ALGORITHM|LOCK|COMMENT|AUTO_INCREMENT|ROW_FORMAT) (= )?\S+ |ENGINE (= )?INNODB |FORCE )+$'
+)
+# With one of these words, an ADD clause gives values to the existing rows, or adds something else than a column.
+_FILLS_ROWS = re.compile(
+    r' (NOT NULL|DEFAULT(?! NULL)|AS|AUTO_INCREMENT|SERIAL|PRIMARY|FOREIGN|REFERENCES|SYSTEM|PERIOD|COMPRESSED'
+    r'|TIMESTAMP(?!( \( \d \))? NULL)) '
+)
+
+
+def tokens_of(text: str, has_escapes: bool = True) -> list[Token]:
+    return [
+        Token('?', quoted[1:-1].replace(quoted[0] * 2, quoted[0])) if quoted else Token(plain.upper(), plain)
+        for quoted, plain in _TOKENS[has_escapes].findall(text)
+        if quoted or plain
+    ]
+
+
+class Statement(NamedTuple):
+    text: str
+    database: str = ''
+    has_escapes: bool = True
+
+    def effect(self, target: Target) -> tuple[Effect, str]:
+        """The effect, and the name of its savepoint or XA transaction, or the start of a migration's text."""
+        if self.text in _CONTROL:
+            return _CONTROL[self.text], ''
+        tokens = tokens_of(self.text, self.has_escapes)
+        words = [token.word for token in tokens]
+        if words[:2] == ['SET', 'STATEMENT']:
+            start = words.index('FOR') + 1
+            tokens, words = tokens[start:], words[start:]
+        verb = words[0] if words else ''
+        if verb == 'XA':
+            return _XA.get(words[1], Effect.NONE), self.text.split()[2].lower()
+        if verb in ('SAVEPOINT', 'ROLLBACK'):
+            return Effect.SAVEPOINT if verb == 'SAVEPOINT' else Effect.ROLLBACK_TO, tokens[-1].name.lower()
+        if words[:2] == ['ALTER', 'ONLINE']:
+            del tokens[1], words[1]
+        rest = [token for before, token in zip(words, tokens[1:]) if token.word not in _MODIFIERS or before == '.']
+        names = _Names(target, self.database)
+        if verb in _WRITES:
+            # Managed services keep a heartbeat in the server's own database.
+            return Effect.NONE if rest[1:] and names.at(rest, 0)[0] == 'mysql' else Effect.WRITE, ''
+        if verb == 'TRUNCATE':
+            return Effect.TRUNCATE if names.is_target(rest, int(rest[0].word == 'TABLE')) else Effect.NONE, ''
+        if rest and _migrates(words, tokens, rest, names):
+            return Effect.MIGRATE, ' '.join(self.text.split())[:200]
+        return Effect.NONE, ''
+
+
+class _Names(NamedTuple):
+    target: Target
+    default_database: str
+
+    def at(self, tokens: list[Token], at: int) -> tuple[str, str, int]:
+        """The database and the table that are named at an index, and the index after them."""
+        if at + 2 < len(tokens) and tokens[at + 1].word == '.':
+            return tokens[at].name, tokens[at + 2].name, at + 3
+        return self.default_database, tokens[at].name, at + 1
+
+    def is_target(self, tokens: list[Token], at: int) -> bool:
+        return at < len(tokens) and self.target.is_table(*self.at(tokens, at)[:2])
+
+    def follows(self, tokens: list[Token], *words: str) -> bool:
+        return any(token.word in words and self.is_target(tokens, at + 1) for at, token in enumerate(tokens))
+
+    def is_key(self, index: Token) -> bool:
+        return index.name.lower() == (self.target.key_index or '').lower()
+
+
+def _migrates(words: list[str], tokens: list[Token], rest: list[Token], names: _Names) -> bool:
+    """`rest` has the tokens after the verb, without modifiers."""
+    verb, subject = words[0], rest[0].word
+    if subject in ('DATABASE', 'SCHEMA'):
+        return (verb == 'DROP' or words[:2] == ['CREATE', 'OR']) and names.target.is_database(rest[1].name)
+    if (verb, subject) == ('DROP', 'INDEX'):
+        return names.is_key(rest[1]) and names.follows(rest, 'ON')
+    if subject not in ('TABLE', 'TABLES'):
+        return False
+    if verb in ('DROP', 'RENAME'):
+        return names.follows(rest, subject, ',', 'TO')
+    if verb == 'CREATE':
+        return words[2] != 'IF' and names.is_target(rest, 1)
+    if verb != 'ALTER':
+        return False
+    if not names.is_target(rest, 1):
+        return names.follows(rest, 'TABLE', 'RENAME', 'TO', 'AS')
+    # MariaDB's ALTER IGNORE deletes the rows that break a new unique index.
+    if 'IGNORE' in words[:3]:
+        return True
+    start = words.index('TABLE') + 1
+    start += 2 if words[start] == 'IF' else 0
+    return not all(_is_harmless(clause, names) for clause in _clauses(tokens[names.at(tokens, start)[2] :]))
+
+
+def _clauses(tokens: list[Token]) -> list[list[Token]]:
+    clauses: list[list[Token]] = [[]]
+    depth = 0
+    for token in tokens:
+        depth += (token.word == '(') - (token.word == ')')
+        if token.word == ',' and depth == 0:
+            clauses.append([])
+        else:
+            clauses[-1].append(token)
+    return clauses
+
+
+def _is_harmless(clause: list[Token], names: _Names) -> bool:
+    text = ''.join(f'{token.word} ' for token in clause)
+    if text.startswith(('DROP INDEX ', 'DROP KEY ')):
+        return not names.is_key(clause[-1])
+    return bool(_HARMLESS_CLAUSE.match(text)) or (text.startswith('ADD ') and not _FILLS_ROWS.search(text))

@@ -1,0 +1,108 @@
+"""What the server's catalog says about a table."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from .address import quote
+from .errors import UNKNOWN_TABLE, code_of
+from .session import Session, literal
+from .values import BINARY_TYPES, bit_type, integer_type
+
+INTEGER_BYTES = {'tinyint': 1, 'smallint': 2, 'mediumint': 3, 'int': 4, 'bigint': 8}
+TYPES = {
+    'float': 'float',
+    'double': 'double',
+    'year': 'int16',
+    'date': 'date',
+    'datetime': 'timestamp',
+    'timestamp': 'timestamptz',
+    'time': 'interval',
+    'json': 'json',
+    'uuid': 'uuid',
+    **dict.fromkeys(BINARY_TYPES, 'binary'),
+}
+
+
+@dataclass(frozen=True)
+class Column:
+    name: str
+    # The server's name for the type, such as `int`, and its whole declaration, such as `int unsigned`.
+    kind: str
+    declaration: str
+    # RainStorm's type.
+    type: str
+    is_nullable: bool
+    is_generated: bool
+
+
+@dataclass(frozen=True)
+class Table:
+    columns: list[Column]
+    # The columns of each unique index, by its name. The primary key comes first.
+    unique: dict[str, list[str]]
+    # `BASE TABLE`, `VIEW` or `SYSTEM VERSIONED`.
+    kind: str
+    engine: str | None
+    comment: str
+    definition: str
+
+    @property
+    def types(self) -> dict[str, str]:
+        return {column.name: column.type for column in self.columns}
+
+    @property
+    def key_index(self) -> str | None:
+        """The primary key, or else the first unique index that has no nulls."""
+        required = {column.name for column in self.columns if not column.is_nullable}
+        return next((index for index, names in self.unique.items() if required.issuperset(names)), None)
+
+    @property
+    def key(self) -> list[str]:
+        return self.unique[self.key_index] if self.key_index else []
+
+
+def describe(session: Session) -> Table | None:
+    """The table of the session's URL, or None if it does not exist."""
+    address = session.address
+    where = f'WHERE table_schema = {literal(address.database)} AND table_name = {literal(address.table)}'
+    found = session.run(f'SELECT table_type, engine, table_comment FROM information_schema.tables {where}')
+    try:
+        # The catalog also hides a table from a user without privileges, but this statement says so.
+        is_view = bool(found) and found[0][0] == 'VIEW'
+        definition = '' if is_view else session.run(f'SHOW CREATE TABLE {address.name}')[0][1]
+    except Exception as error:
+        if code_of(error) == UNKNOWN_TABLE:
+            return None
+        raise
+    if not found:
+        return None
+    columns = session.run(
+        'SELECT column_name, data_type, column_type, is_nullable, generation_expression, numeric_precision, '
+        f'numeric_scale FROM information_schema.columns {where} ORDER BY ordinal_position'
+    )
+    unique: dict[str, list[str]] = {}
+    for index, name in session.run(
+        f'SELECT index_name, column_name FROM information_schema.statistics {where} AND non_unique = 0 '
+        "ORDER BY index_name <> 'PRIMARY', index_name, seq_in_index"
+    ):
+        unique.setdefault(index, []).append(name)
+    kind, engine, comment = found[0]
+    return Table([_column(definition, *column) for column in columns], unique, kind, engine, comment, definition)
+
+
+def _column(
+    definition: str, name: str, kind: str, declaration: str, nullable: str, expression: str, digits: str, scale: str
+) -> Column:
+    # MariaDB's JSON is text with this constraint.
+    if kind == 'longtext' and f'CHECK (json_valid({quote(name)}))' in definition:
+        kind = 'json'
+    if kind in INTEGER_BYTES:
+        type_name = integer_type(INTEGER_BYTES[kind], 'unsigned' in declaration)
+    elif kind == 'decimal':
+        type_name = f'decimal({digits},{scale})'
+    elif kind == 'bit':
+        type_name = bit_type(int(digits))
+    else:
+        type_name = TYPES.get(kind, 'string')
+    return Column(name, kind, declaration, type_name, nullable == 'YES', bool(expression))

@@ -1,0 +1,70 @@
+"""What a server and a table need so that the binary log has every change of the table."""
+
+from __future__ import annotations
+
+import re
+
+from rainstorm.connectors import ConnectorError
+
+from .binlog.position import log_status
+from .binlog.statements import tokens_of
+from .catalog import Table
+from .session import Session
+
+SETTINGS = {'binlog_format': 'ROW', 'binlog_row_image': 'FULL', 'binlog_row_metadata': 'FULL'}
+MYSQL_SETTINGS = {'binlog_row_value_options': '', 'enforce_gtid_consistency': 'ON', 'gtid_mode': 'ON'}
+REPLICA_UPDATES = ('log_replica_updates', 'log_slave_updates')
+CASCADE = re.compile(r'\bON (?:DELETE|UPDATE) (?:CASCADE|SET NULL)\b')
+
+
+def check_server(session: Session) -> None:
+    wanted = SETTINGS if session.is_mariadb else {**SETTINGS, **MYSQL_SETTINGS}
+    found = session.variables('log_bin', *REPLICA_UPDATES, *wanted)
+    if 'binlog_row_metadata' not in found:
+        raise ConnectorError('the server is too old to follow; upgrade to MySQL 8.0 or MariaDB 10.5')
+    if found['log_bin'] != 'ON':
+        raise ConnectorError("the server has no binary log; add log_bin to the server's configuration, and restart it")
+    wrong = {name: value for name, value in wanted.items() if found.get(name, value) != value}
+    if wrong:
+        has = ', '.join(f"{name} = '{found[name]}'" for name in wrong)
+        needs = ', '.join(f"{name} = '{value}'" for name, value in wrong.items())
+        raise ConnectorError(f'the server has {has}; set {needs}, as `rainstorm help mysql` shows')
+    setting = next(name for name in REPLICA_UPDATES if name in found)
+    if found[setting] != 'ON' and _may_replicate(session):
+        raise ConnectorError(f'the server does not log the changes that it replicates; set {setting} = ON')
+    included, ignored = (names.split(',') if names else [] for names in log_status(session)[2:4])
+    database = session.address.database
+    if database in ignored or (included and database not in included):
+        raise ConnectorError(f'the binary log leaves out {database}; remove binlog_do_db and binlog_ignore_db')
+
+
+def _may_replicate(session: Session) -> bool:
+    """MariaDB has the setting off by default, which is harmless on a primary."""
+    if not session.is_mariadb:
+        return True
+    status = dict(session.run("SHOW GLOBAL STATUS WHERE variable_name IN ('Slaves_running', 'wsrep_connected')"))
+    return status.get('Slaves_running', '0') != '0' or status.get('wsrep_connected') == 'ON'
+
+
+def check_table(session: Session, table: Table) -> None:
+    name = session.address.name
+    if table.kind != 'BASE TABLE':
+        what = 'a view' if table.kind == 'VIEW' else f'a {table.kind.lower()} table'
+        raise ConnectorError(f'{name} is {what}, which cannot be followed; follow ordinary tables, or read it once')
+    if table.engine != 'InnoDB':
+        problem = f'{name} uses the engine {table.engine}, which has no consistent snapshots'
+        raise ConnectorError(f'{problem}; run ALTER TABLE {name} ENGINE = InnoDB')
+    if not table.key:
+        raise ConnectorError(f'{name} has no primary key, so its changes cannot be followed; add one')
+    for column in table.columns:
+        if column.kind not in ('enum', 'set') and '/*' in column.declaration:
+            problem = f'the column {column.name} is stored as {column.declaration}, which cannot be followed'
+            raise ConnectorError(f'{problem}; declare it again with ALTER TABLE {name} MODIFY')
+    keywords = ' '.join(token.word for token in tokens_of(table.definition))
+    if (action := CASCADE.search(keywords)) and not _logs_cascades(session):
+        problem = f'{name} has a foreign key with {action[0]}, and the binary log lacks the changes that it makes'
+        raise ConnectorError(f'{problem}; use RESTRICT, or MySQL 9.6 or later without innodb_native_foreign_keys')
+
+
+def _logs_cascades(session: Session) -> bool:
+    return list(session.variables('innodb_native_foreign_keys').values()) == ['OFF']

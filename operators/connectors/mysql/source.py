@@ -1,0 +1,54 @@
+"""The source: a table's rows, and with `--follow` its changes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any
+
+from rainstorm.connectors import ConnectorError, Context, Idle, Option, Records, Source, SourceInfo
+
+from .address import CONNECTION_OPTIONS, Address
+from .errors import REPLICATION_DENIED, classify, code_of
+
+if TYPE_CHECKING:
+    from .reader import Reader
+
+
+class MySqlSource(Source):
+    options = {**CONNECTION_OPTIONS, 'zeroDates': Option(str, 'fail', choices=('fail', 'null'), editable=True)}
+    has_changes = True
+    can_reread = True
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._reader: Reader | None = None
+
+    def guarantee(self) -> str:
+        Address.of(self.context)
+        if self.context.follow:
+            return 'exactly-once while the server keeps its binary log'
+        return 'exactly-once; an interrupted job can resume only if the rows that it has read are unchanged'
+
+    def check(self) -> SourceInfo:
+        return self._connect().check()
+
+    def read(self, position: Any) -> Iterator[Records | Idle]:
+        return self._connect().read(position)
+
+    def classify(self, error: Exception) -> ConnectorError | None:
+        address = Address.of(self.context)
+        if code_of(error) == REPLICATION_DENIED:
+            grant = f'GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO {address.user}'
+            return ConnectorError(f'the user may not read the binary log; run {grant}')
+        return classify(error, address, 'SELECT')
+
+    def close(self) -> None:
+        if self._reader:
+            self._reader.close()
+
+    def _connect(self) -> Reader:
+        from .reader import Reader
+
+        self.close()
+        self._reader = Reader(self.context)
+        return self._reader

@@ -1,0 +1,132 @@
+"""Values as SQL literals for their column. A value that the server would change without an error is refused here."""
+
+from __future__ import annotations
+
+import base64
+import json
+import math
+import re
+from collections.abc import Callable
+from datetime import date, datetime, time, timedelta, timezone
+from decimal import Decimal, InvalidOperation
+from typing import Any
+
+from ..catalog import Column
+from ..session import literal
+from ..values import single
+
+_SCALE = re.compile(r'(\d+)\)')
+_OFFSET = re.compile(r'(\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d)(\.\d+)?(Z|[+-]\d\d:\d\d)')
+
+
+def literal_writer(column: Column) -> Callable[[Any], str]:
+    """The function takes a value that is not None, and raises ValueError or OverflowError if it does not fit."""
+    kind = column.type.partition('(')[0]
+    if 'int' in kind and kind != 'interval':
+        return _integer
+    writers: dict[str, Callable[[Any], str]] = {
+        'decimal': _decimal,
+        'float': lambda value: _double(single(float(_number(value)))),
+        'double': _double,
+        'binary': _binary,
+        'json': lambda value: _text(json_text(value)),
+        **dict.fromkeys(('date', 'timestamp', 'timestamptz'), _moment),
+    }
+    return writers.get(kind, _text)
+
+
+def is_rounded(column: Column, value: Any) -> bool:
+    """Whether the column would drop digits or trailing spaces, which can make two keys the same."""
+    if column.kind == 'char':
+        return isinstance(value, str) and value.endswith(' ')
+    if value is None or column.kind not in ('decimal', 'date', 'datetime', 'timestamp', 'time'):
+        return False
+    text = literal_writer(column)(value).strip("'")
+    if column.kind == 'date':
+        return bool(text[10:].strip('T 0:.'))
+    scale = _SCALE.search(column.declaration)
+    return len(text.partition('.')[2].rstrip('0')) > (int(scale[1]) if scale else 0)
+
+
+def _number(value: Any) -> int | float | Decimal:
+    if isinstance(value, (int, float, Decimal)):
+        return value
+    try:
+        return Decimal(value if isinstance(value, str) else '')
+    except InvalidOperation:
+        raise ValueError('it is not a number') from None
+
+
+def _not_finite(number: float | Decimal) -> str:
+    if math.isnan(number):
+        return 'NULL'
+    raise ValueError('MySQL has no infinity')
+
+
+def _integer(value: Any) -> str:
+    if type(value) is int:
+        return str(value)
+    number = _number(value)
+    if not math.isfinite(number):
+        return _not_finite(number)
+    if number != int(number):
+        raise ValueError('it is not an integer')
+    return str(int(number))
+
+
+def _decimal(value: Any) -> str:
+    number = _number(value)
+    if not math.isfinite(number):
+        return _not_finite(number)
+    return f'{Decimal(repr(number) if isinstance(number, float) else number):f}'
+
+
+def _double(value: Any) -> str:
+    number = float(_number(value))
+    return f'{number:.17e}' if math.isfinite(number) else _not_finite(number)
+
+
+def _binary(value: Any) -> str:
+    return f"x'{(value if isinstance(value, bytes) else _plain(value).encode()).hex()}'"
+
+
+def _moment(value: Any) -> str:
+    if isinstance(value, str) and (match := _OFFSET.fullmatch(value)):
+        instant = datetime.fromisoformat(match[1] + match[3].replace('Z', '+00:00'))
+        return literal(f'{instant.astimezone(timezone.utc).replace(tzinfo=None)}{match[2] or ""}')
+    if isinstance(value, datetime) and value.tzinfo:
+        value = value.astimezone(timezone.utc).replace(tzinfo=None)
+    return _text(value)
+
+
+def _text(value: Any) -> str:
+    text = value if type(value) is str else _plain(value)
+    if not text.isascii():
+        text.encode()  # Half of a surrogate pair raises here.
+    return literal(text)
+
+
+def _plain(value: Any) -> str:
+    if isinstance(value, (bool, dict, list, tuple)):
+        return json_text(value)
+    if isinstance(value, (date, time)):
+        return value.isoformat()
+    if isinstance(value, timedelta):
+        minutes, rest = divmod(abs(value), timedelta(minutes=1))
+        sign = '-' if value < timedelta() else ''
+        return f'{sign}{minutes // 60:02}:{minutes % 60:02}:{rest.seconds:02}.{rest.microseconds:06}'
+    if isinstance(value, bytes):
+        return base64.b64encode(value).decode()
+    return f'{value:f}' if isinstance(value, Decimal) else str(value)
+
+
+def json_text(value: Any) -> str:
+    """Unlike `json.dumps`, it writes a `Decimal` as a number with all of its digits."""
+    if isinstance(value, dict):
+        members = (f'{json_text(_plain(name))}: {json_text(member)}' for name, member in value.items())
+        return '{' + ', '.join(members) + '}'
+    if isinstance(value, (list, tuple)):
+        return '[' + ', '.join(map(json_text, value)) + ']'
+    if isinstance(value, (float, Decimal)):
+        return str(value) if math.isfinite(value) else _not_finite(value).lower()
+    return json.dumps(value if value is None or isinstance(value, int) else _plain(value), ensure_ascii=False)

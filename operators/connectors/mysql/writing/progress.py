@@ -1,0 +1,65 @@
+"""A writer's row in the table `rainstorm_progress`: its newest epoch, and the number of its last batch."""
+
+from __future__ import annotations
+
+from rainstorm.connectors import ConnectorError, Context, Fenced
+
+from ..address import quote
+from ..session import Session, literal
+
+TABLE = 'rainstorm_progress'
+COLUMNS = (
+    'writer VARCHAR(64) PRIMARY KEY, job TEXT NOT NULL, epoch BIGINT NOT NULL, delivered BIGINT NOT NULL, '
+    'has_table BOOLEAN NOT NULL'
+)
+
+
+class Progress:
+    def __init__(self, session: Session, context: Context) -> None:
+        self._session = session
+        self._context = context
+        self._table = f'{quote(session.address.database)}.{TABLE}'
+        self._own_row = f'WHERE writer = {literal(context.id)}'
+
+    def open(self) -> int:
+        """Fence earlier attempts, and return the number of the last batch."""
+        # Even with IF NOT EXISTS, the statement needs the privilege to create tables.
+        if not self.exists():
+            self._session.run(f'CREATE TABLE IF NOT EXISTS {self._table} ({COLUMNS}) ENGINE = InnoDB CHARSET = utf8mb4')
+        context = self._context
+        row = f'{literal(context.id)}, {literal(context.job_name)}, {context.epoch}, 0, FALSE'
+        self._session.run(
+            f'INSERT INTO {self._table} VALUES ({row}) '
+            f'ON DUPLICATE KEY UPDATE epoch = GREATEST(epoch, {context.epoch})'
+        )
+        return self.delivered()
+
+    def exists(self) -> bool:
+        found = self._session.run(
+            'SELECT engine FROM information_schema.tables '
+            f'WHERE table_schema = {literal(self._session.address.database)} AND table_name = {literal(TABLE)}'
+        )
+        if found and found[0][0] != 'InnoDB':
+            raise ConnectorError(f'{self._table} has no transactions; run ALTER TABLE {self._table} ENGINE = InnoDB')
+        return bool(found)
+
+    def delivered(self) -> int:
+        """Raises Fenced for an earlier attempt. In a transaction, it locks the row until the commit."""
+        found = self._session.run(f'SELECT epoch, delivered FROM {self._table} {self._own_row} FOR UPDATE')
+        if not found:
+            raise ConnectorError(f"the job's row in {self._table} has been deleted; run the job with --restart")
+        epoch, delivered = map(int, found[0])
+        if epoch > self._context.epoch:
+            raise Fenced(epoch)
+        return delivered
+
+    def has_table(self) -> bool:
+        """Whether a batch has gone into the table. The first ones of a mirror may only delete rows."""
+        return bool(self._session.run(f'SELECT 1 FROM {self._table} {self._own_row} AND has_table'))
+
+    def advance(self, number: int, has_table: bool) -> None:
+        self._session.run(f'UPDATE {self._table} SET delivered = {number}, has_table = {has_table} {self._own_row}')
+
+    def remove(self) -> None:
+        if self.exists():
+            self._session.run(f'DELETE FROM {self._table} {self._own_row}')

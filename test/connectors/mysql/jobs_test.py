@@ -1,0 +1,129 @@
+"""Whole jobs, which RAINSTORM_COMMAND runs."""
+
+import os
+import random
+import signal
+import subprocess
+import tempfile
+import time
+from pathlib import Path
+
+from mysql_case import COMMAND, PORT, Case, server
+
+from soak import scaled
+
+ACCOUNTS = 2000
+# Only a failing test waits this long.
+PATIENCE_SECONDS = 240
+MIRROR = """
+import os
+import rainstorm
+
+accounts = rainstorm.changes(os.environ['DB'] + '/t', follow=True)
+accounts.to(os.environ['DB'] + '/mirror', apply=True)
+accounts.to(os.environ['DB'] + '/audit')
+rainstorm.run()
+"""
+
+
+class Jobs(Case):
+    def setUp(self):
+        super().setUp()
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.url = f'mysql://test@127.0.0.1:{PORT}/{self.database}'
+        self.job = None
+
+    def start(self, *arguments):
+        with open(self.folder / 'stderr', 'a') as stderr:
+            self.job = job = subprocess.Popen(
+                [*COMMAND, *arguments],
+                cwd=self.folder,
+                env={**os.environ, 'DB': self.url},
+                stdout=stderr,
+                stderr=stderr,
+                start_new_session=True,
+            )
+        self.addCleanup(self.kill, job)
+
+    def kill(self, job):
+        if job.poll() is None:
+            os.killpg(job.pid, signal.SIGKILL)
+        job.wait()
+
+    def wait_until(self, condition, meanwhile=lambda: None):
+        deadline = time.monotonic() + PATIENCE_SECONDS
+        while not condition():
+            if self.job.poll() is not None or time.monotonic() > deadline:
+                self.fail((self.folder / 'stderr').read_text())
+            meanwhile()
+            time.sleep(0.05)
+
+    def test_a_query_copies_a_table_with_its_types(self):
+        self.sql(
+            'CREATE TABLE t (id BIGINT UNSIGNED PRIMARY KEY, price DECIMAL(9,2), at DATETIME(6), day DATE, '
+            'length TIME(6), data LONGBLOB, details JSON, ratio FLOAT)',
+            """INSERT INTO t VALUES (~0, 0.10, '2024-01-02 03:04:05.678', '2024-01-02', '-30:00:00.5', x'00ff',
+            '{"a": [1, null]}', 0.1), (1, NULL, NULL, NULL, NULL, NULL, NULL, NULL)""",
+        )
+        self.start('sql', f"FROM '{self.url}/t'", '-o', f'{self.url}/copied')
+        self.assertEqual(self.job.wait(), 0, (self.folder / 'stderr').read_text())
+        self.assertEqual(self.selected('copied'), self.selected())
+
+    def test_a_job_that_reads_only_rows_fails_rather_than_repeat_them(self):
+        self.sql('CREATE TABLE t (id INT PRIMARY KEY)', 'INSERT INTO t VALUES (1)')
+        job = f'rainstorm.jsonl("{self.url}/t", follow=True).to("{self.url}/copied")'
+        (self.folder / 'job.py').write_text(f'import rainstorm\n{job}\nrainstorm.run()\n')
+        self.start('run', 'job.py')
+        self.wait_until(lambda: self.has_table('copied') and self.selected('copied'))
+        self.sql('ALTER TABLE t ADD n INT DEFAULT 1')
+        self.wait_until(lambda: self.job.poll() is not None)
+        self.assertIn('would repeat rows', (self.folder / 'stderr').read_text())
+        self.assertEqual((self.job.returncode, self.selected('copied')), (1, [(1,)]))
+
+    def test_a_mirror_shows_only_whole_transactions_through_kills(self):
+        rng = random.Random(1)
+        rows = ', '.join(f'({number}, 0, 0)' for number in range(ACCOUNTS))
+        self.sql('CREATE TABLE t (id INT PRIMARY KEY, balance INT, version INT)', f'INSERT INTO t VALUES {rows}')
+        (self.folder / 'mirror.py').write_text(MIRROR)
+        arguments = ('run', 'mirror.py', '--env', f'DB={self.url}', '--quiet')
+        self.start(*arguments)
+        self.wait_until(lambda: self.mirrored_updates() is not None)
+        for kill in range(1, scaled(1, 55) + 1):
+            goal = self.updates('t') + rng.randint(1, 2000)
+            self.wait_until(lambda goal=goal: self.mirrored_updates() >= goal, lambda: self.transfer(rng))
+            if kill % 11 == 0:
+                self.crash_server()
+            else:
+                self.kill(self.job)
+                self.start(*arguments)
+        updates = "SELECT count(*), count(DISTINCT `after`) FROM audit WHERE op = 'update'"
+        self.wait_until(lambda: self.has_table('audit') and self.sql(updates)[0][1] == self.updates('t'))
+        self.assertEqual(self.sql(updates)[0][0], self.updates('t'))
+        self.sql("ALTER TABLE t ADD note VARCHAR(9) DEFAULT 'new'")
+        self.wait_until(lambda: self.selected('mirror') == self.selected())
+
+    def transfer(self, rng):
+        """Moves money between two groups of accounts. The large ones take several `Records`."""
+        size = rng.choice((1, 1, 1, 20, 900))
+        first = rng.randrange(ACCOUNTS - 2 * size)
+        change = 'UPDATE t SET balance = balance + {}, version = version + 1 WHERE id BETWEEN {} AND {}'
+        halves = change.format(-1, first, first + size - 1), change.format(1, first + size, first + 2 * size - 1)
+        self.sql('BEGIN', *halves, 'COMMIT')
+
+    def updates(self, table):
+        return self.sql(f'SELECT sum(version) FROM {table}')[0][0]
+
+    def has_table(self, name):
+        return (name,) in self.sql('SHOW TABLES')
+
+    def mirrored_updates(self):
+        """None until the snapshot has arrived."""
+        if not self.has_table('mirror'):
+            return None
+        self.assertIn(self.sql('SELECT count(*), sum(balance) FROM mirror')[0], [(0, None), (ACCOUNTS, 0)])
+        return self.updates('mirror')
+
+    def crash_server(self):
+        server('stop')
+        server('start', str(PORT))
+        self.admin = self.session()
