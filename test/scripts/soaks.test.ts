@@ -10,7 +10,7 @@ import { ARGUMENTS } from './soak-arguments.ts';
 test('every soak names scripts and test files that exist', (t) => {
   for (const [name, { steps }] of Object.entries(SOAKS)) {
     for (const { command } of steps(ARGUMENTS[name] ?? [])) {
-      const script = command.findLast((word) => /\.(mjs|ts|py)$/.test(word));
+      const script = command.findLast((word) => /\.(mjs|ts|py|sh)$/.test(word));
       t.true(existsSync(join(root, script)), `${name}: ${script}`);
       const args = command.slice(command.indexOf(script) + 1);
       if (script === 'scripts/test.mjs') t.notThrows(() => selectTests(args), name);
