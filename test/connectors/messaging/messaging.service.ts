@@ -12,7 +12,7 @@ for (const [title, file, ...classes] of [
   ['NATS reports gaps, recreated streams and refused logins', 'nats_test.py'],
   ['MQTT acknowledges only what is committed, and reports lost sessions', 'mqtt_test.py'],
   ['NATS passes the test kit', 'contract_test.py', 'NatsSource', 'NatsSink'],
-  ['MQTT passes the test kit', 'contract_test.py', 'MqttSource'],
+  ['MQTT passes the test kit', 'contract_test.py', 'MqttSource', 'MqttSink'],
 ]) {
   testUnless(missing, title, async (t) => {
     const env = {
