@@ -23,8 +23,8 @@ def parse_type(text: str) -> tuple[Any, ...]:
         text: A type of `Batch.columns`.
 
     Returns:
-        A `tuple` such as `('int64',)`, `('decimal', 10, 2)` or `('struct', {'at': ('date',)})`. A decimal's precision or
-        scale is None if it is not limited.
+        A `tuple` such as `('int64',)`, `('decimal', 10, 2)` or `('struct', {'at': ('date',)})`. A decimal's precision
+        or scale is None if it is not limited.
 
     Example:
         >>> from rainstorm.connectors import parse_type

@@ -128,7 +128,7 @@ class Doubts:
         if not definitions:
             return _first(variables.values()) or f'the attributes that {fn.__name__} sets'
         for definition in definitions:
-            body: list[Any] = definition.body if isinstance(definition.body, list) else [definition.body]
+            body: list[ast.AST] = [*definition.body] if isinstance(definition.body, list) else [definition.body]
             nodes = [node for statement in body for node in ast.walk(statement)]
             parents = {child: node for node in nodes for child in ast.iter_child_nodes(node)}
             for node in nodes:
