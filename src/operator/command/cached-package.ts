@@ -6,8 +6,8 @@
  *   C2  Its files are not synced, so the first run after each boot compares and repairs them. So does a run
  *       that finds one missing or empty, as cache cleaners leave them.
  *   C3  A long run survives the cache's deletion. Python reaches the package through a link in the data directory, and
- *       a run that outlasts `BORROWED_MS` points that link at a copy of its own. It writes one file at a time,
- *       because all of them would hold up its records for a tenth of a second.
+ *       a run that outlasts `BORROWED_MS` points that link at a copy of its own. It pauses after each file,
+ *       because a burst of new files delays its records and the syncs of its logs.
  *   C4  The shim and the bundled operators are never borrowed. They are few, and get a folder of their own.
  */
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -35,6 +35,8 @@ const VERIFIED = 'verified-';
 /** The folder of C4. */
 const SCRIPTS = 'scripts';
 export const BORROWED_MS = 5000;
+/** Between two files of that copy (C3). */
+const PAUSE_MS = 25;
 
 export interface CachedOperatorsOptions {
   /** The embedded texts; null in the source tree, where nothing is extracted. */
@@ -66,7 +68,7 @@ export function cachedOperators(
         own.packages();
       } else {
         writtenFile(texts, directory, name);
-        timer = clock.timer(0, leaveCache);
+        timer = clock.timer(PAUSE_MS, leaveCache);
       }
     } catch (error) {
       log.warn('cannot copy the Python package into the data directory', {

@@ -63,7 +63,7 @@ test('a bundled operator is extracted without the package, which it can still im
   t.is(bundled.path('missing.py'), null);
   t.deepEqual(readdirSync(data), ['packages', 'scripts']);
   t.is(imported(dirname(script)), 'package a');
-  clock.advance(BORROWED_MS);
+  clock.advance(2 * BORROWED_MS);
   rmSync(cache, { recursive: true });
   t.is(bundled.path('identity.py'), script);
   t.is(readFileSync(script, 'utf8'), 'identity');
@@ -74,7 +74,7 @@ test('a longer run survives the deletion of the cache', (t) => {
   const { cache, clock, run } = machine(t);
   const bundled = run();
   const packages = bundled.packages();
-  clock.advance(BORROWED_MS);
+  clock.advance(2 * BORROWED_MS);
   rmSync(cache, { recursive: true });
   t.is(imported(packages), 'package a');
   t.is(readFileSync(bundled.path('identity.py') ?? '', 'utf8'), 'identity');
