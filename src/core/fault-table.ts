@@ -218,7 +218,7 @@ export const faultTable = {
   KEY_FILE_EXPOSED: {
     domain: 'user',
     exit: 2,
-    says: 'the key file {path} is not private ({reason}); restrict it to the current user with `chown {user} {path}; chmod 600 {path}`, or mount a Kubernetes Secret with mode 0440 and fsGroup',
+    says: 'the key file {path} is not private ({reason}); use mode 0440 and fsGroup for a Kubernetes Secret, or restrict the file to the current user with `chown {user} {path}; chmod 600 {path}`',
   },
   KEY_FILE_INVALID: {
     domain: 'user',
