@@ -51,6 +51,7 @@ const VALUES = [
   { mechanism: 'plain' },
   { url: 'http://127.0.0.1:8081' },
   { name: 'int64' },
+  [['name', 'int64']],
 ];
 
 /** For each option, every sample that it accepts and that differs from its default. */

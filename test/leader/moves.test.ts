@@ -109,9 +109,9 @@ test('a node that rejects a task is named, and is not offered the other tasks of
 
 test('tasks that a move would harm stay on an overloaded node', (t) => {
   const spec = specOf(4, [1]);
-  const withSources = (connector) => ({
+  const withSources = (file, connector) => ({
     ...spec,
-    sources: spec.sources.map((source) => ({ ...source, connector })),
+    sources: spec.sources.map((source) => ({ ...source, file, connector })),
   });
   const plan = (changed) => planJob('job', changed);
   const attempt = (stage: number, counts = {}) => ({
@@ -127,8 +127,9 @@ test('tasks that a move would harm stay on an overloaded node', (t) => {
   }
   t.false(movesFreely(plan(spec), attempt(0, { copying: 0 })));
   t.false(movesFreely(plan({ ...spec, exactlyOnce: false }), attempt(0)));
-  t.false(movesFreely(plan(withSources({ kind: 'sqlite', options: {} })), attempt(0)));
-  t.false(movesFreely(plan(withSources({ kind: 'http', options: { listen: true } })), attempt(0)));
+  const table = withSources('sqlite:a.db/t', { kind: 'sqlite', options: {} });
+  const listener = withSources('http://127.0.0.1:80', { kind: 'http', options: { listen: true } });
+  for (const tied of [table, listener]) t.false(movesFreely(plan(tied), attempt(0)));
 });
 
 test('a script that may print a footer moves neither for balance nor for a route', (t) => {

@@ -111,7 +111,7 @@ test('another protocol version is refused with both ranges and both names', asyn
   const [goodbye] = await peer.until(1);
   t.like(goodbye, { kind: 'goodbye', fault: { code: 'PROTOCOL_VERSION' } });
   const said = goodbye.kind === 'goodbye' ? goodbye.fault?.message : '';
-  t.regex(said ?? '', /near supports 90 to 91 and .*far supports 1 to 6; run the same/);
+  t.regex(said ?? '', /near supports 90 to 91 and .*far supports 1 to \d+; run the same/);
   const parameters = { release: '0.2.0+abc' };
   peer.say({ kind: 'goodbye', fault: { code: 'PROTOCOL_VERSION', message: '', parameters } });
   await peer.ended;

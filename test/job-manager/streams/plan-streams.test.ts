@@ -24,7 +24,7 @@ const text = `{ sources: [{ file: trips }], stages: [{ name: a, type: aggregate,
 const written = parseJobFile(text, '/jobs/job.yaml', '/jobs', () => true);
 /** As an earlier release stored it. */
 const earlier = expandStreams(written, [singlePartPlan(stream)]);
-const job = { written, spec: earlier, streams: [stream], commands: [] };
+const job = { written, spec: earlier, streams: [stream], commands: [], plugins: new Map() };
 const sources = earlier.sources.map((source) => ({ ...source, pattern: true }));
 
 test('a new job tracks its files through a stateful step, also after an update', async (t) => {

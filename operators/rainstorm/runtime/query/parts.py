@@ -23,9 +23,6 @@ from __future__ import annotations
 
 import json
 import os
-from collections import deque
-from itertools import islice
-from operator import length_hint
 
 from ..._batch import WholeBatch
 from ..._dataclass import replace
@@ -34,7 +31,8 @@ from ...graph.planner import Part
 from ...sql.api import KEYED, MERGE, READ, SLOTS
 from ..builder import Builder
 from ..chunk import FOREVER
-from ..messages import RECORDS, Message, message
+from ..messages import RECORDS, message
+from .block_piece import BlockPiece
 from .plan_switch import PlanSwitch
 from .step import QueryOperator
 from .typed_tables import refusing
@@ -349,30 +347,6 @@ def _generation_of(kind: int, payload: bytes) -> int:
     if kind == RECORDS:
         return int.from_bytes(payload[ROUND_BYTES:ROWS_START], 'little')
     return int(json.loads(payload).get('generation', 0))
-
-
-class BlockPiece(Piece):
-    """The messages of a batch. The engine may cut a message at any row; it is then read with its last row."""
-
-    def __init__(self, data: bytes, records: int) -> None:
-        super().__init__(range(records), int)
-        self._data = memoryview(data)
-        self._offset = 0
-        self._rows_read = 0
-
-    def read(self, limit: int) -> Iterator[tuple[int, bytes]]:
-        """Yields the kind and payload of each message that ends within the next `limit` rows."""
-        deque(islice(self.cursor, limit), maxlen=0)  # advances the cursor
-        rows_taken = self.size - length_hint(self.cursor)
-        while self._offset < len(self._data):
-            found = Message(self._data, self._offset)
-            rows = found.stop - found.start
-            if self._rows_read + rows > rows_taken:
-                return
-            self._offset = found.end
-            self._rows_read += rows
-            if found.stop == found.size:
-                yield found.kind, bytes(found.payload)
 
 
 class QueryPartBuilder(Builder):

@@ -11,7 +11,7 @@ import json
 from ..._errors import UnsupportedError
 from ...sql.api import check_number_lengths, scan_layout, scans_alike, stored_types
 from ..messages import RECORDS
-from .parts import BlockPiece
+from .block_piece import BlockPiece
 from .typed_tables import refusing
 
 TYPE_CHECKING = False
