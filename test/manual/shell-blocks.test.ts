@@ -26,7 +26,6 @@ const UNCHECKED = [
   'pip install duckdb==2.0.1',
   `export RAINSTORM_DUCKDB=$(python3 -c 'import _duckdb; print(_duckdb.__file__)')`,
   'pip uninstall rainstorm',
-  'pytest test_logbook.py',
   'rm -r .rainstorm ~/.cache/rainstorm',
 ];
 

@@ -11,10 +11,12 @@ READ = 'decides how bytes become records, before the first step'
 WRITE = 'decides how the engine writes the results of the last step'
 SERVER = 'needs a Kafka or PostgreSQL server, and gives the graph plain dictionaries'
 CLOCKS = 'acts only on future times or silent partitions, which test_query_wrong_clocks.py gives it'
+SOURCE_SETTINGS = ('types', 'splits', 'committed')
 # What the generator need not use, and why.
 EXEMPT = {
     **{f'{source}({option})': READ for source in ('lines', 'jsonl', 'csv') for option in ('encoding', 'skip')},
     'csv(footer)': READ,
+    **{f'source({option})': 'is a setting of the connector that calls the function' for option in SOURCE_SETTINGS},
     **{f'csv({option})': READ for option in ('delimiter', 'header', 'decimal')},
     **{f'{source}({option})': READ for source in ('jsonl', 'csv') for option in ('columns', 'typed')},
     **{f'to({option})': WRITE for option in ('format', 'columns', 'keep', 'key', 'types', 'spreadsheet', 'again')},
