@@ -28,6 +28,7 @@ def apply_changes(result, lines):
 
 
 class Trial:
+    sql = ''  # a trial of several queries has none
     rows_max = 8  # of a batch
     ids, values = 14, 6  # how many a changing table has, and the column v
 
