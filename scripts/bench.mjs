@@ -5,6 +5,7 @@ import { runStep } from './lib/steps.mjs';
 
 const EXECUTABLE = 'bin/rainstorm';
 const TOOLS = 'test/servers/lake-tools.sh';
+const NEXMARK = `dist/sql-peers/bin/python bench/sql-peers/nexmark.py ${EXECUTABLE}`;
 
 /** The commands of each benchmark, by its section in bench/README.md. */
 const BENCHMARKS = {
@@ -26,7 +27,10 @@ const BENCHMARKS = {
   },
   'sql-peers': {
     install: 'sh bench/sql-peers/install.sh',
-    measure: `dist/sql-peers/bin/python bench/sql-peers/nexmark.py ${EXECUTABLE} --rounds 3`,
+    measure: [
+      `${NEXMARK} q1 q4 q5 q7 q8 --rounds 3`,
+      `${NEXMARK} q0 q2 q3 q9 q11 q13 q15 q17 q18 q19 q20 --rounds 3 --events 2000000`,
+    ],
   },
   latency: { measure: 'node bench/latency.ts --rounds 5' },
   recovery: { measure: 'node bench/recovery.ts' },
@@ -41,13 +45,15 @@ await withComplaints(async () => {
     const code = await runLine(line);
     if (code !== 0) return code;
   }
-  const failed = [];
+  const failed = new Set();
   for (const name of names) {
     console.log(`\n## ${name}`);
-    if ((await runLine(BENCHMARKS[name].measure)) !== 0) failed.push(name);
+    for (const line of [BENCHMARKS[name].measure].flat()) {
+      if ((await runLine(line)) !== 0) failed.add(name);
+    }
   }
-  if (failed.length === 0) return 0;
-  console.error(`these benchmarks failed: ${failed.join(', ')}`);
+  if (failed.size === 0) return 0;
+  console.error(`these benchmarks failed: ${[...failed].join(', ')}`);
   return 1;
 });
 
