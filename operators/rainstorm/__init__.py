@@ -121,9 +121,11 @@ def __getattr__(name: str) -> Any:
         return getattr(submitting, name)
     if name != 'log':
         from .api.advice import package_remedy
+        from .api.uncaught import wrong_call
 
         remedy = package_remedy(name)
-        raise AttributeError(f'module {__name__!r} has no attribute {name!r}' + (f'; {remedy}' if remedy else ''))
+        error = AttributeError(f'module {__name__!r} has no attribute {name!r}' + (f'; {remedy}' if remedy else ''))
+        raise error if name.startswith('_') else wrong_call(error, f'{name}()')
     from ._log import log
 
     globals()['log'] = log

@@ -11,7 +11,7 @@ import meow from 'meow';
 import { fault } from '../core/index.ts';
 import { looksPositional, STDOUT_PATHS, suggest } from '../job/index.ts';
 import { type FlagName, type Flags, options } from './options.ts';
-import { remedyForOption } from './other-spellings.ts';
+import { remedyForOption, remedyForSubject } from './other-spellings.ts';
 
 /** Any long option but `--help`. */
 const OPTION_AS_TOPIC = /^--(?!help$)\w/;
@@ -190,18 +190,25 @@ function defaults(): Partial<Flags> {
 }
 
 function refuseUnknown(argv: readonly string[]): void {
-  for (const text of beforeSeparator(argv)) {
-    if (!text.startsWith('-') || text === '-') continue;
-    const name = flagName(text);
-    if (text.startsWith('--') && isFlag(name)) continue;
-    const [option] = text.split('=');
-    const remedy = remedyForOption(option);
-    if (remedy !== undefined)
-      throw fault('USAGE', { problem: `unknown option ${option}; ${remedy}` });
-    const meant = meantOption(text);
-    const hint = meant === null ? '' : ` (did you mean ${meant}?)`;
-    throw fault('USAGE', { problem: `unknown option ${option}${hint}` });
-  }
+  const [first, ...others] = beforeSeparator(argv)
+    .filter((text) => text.startsWith('-') && text !== '-')
+    .filter((text) => !text.startsWith('--') || !isFlag(flagName(text)))
+    .map((text) => text.split('=')[0]);
+  if (first === undefined) return;
+  const further = [...new Set(others)]
+    .filter((option) => option !== first)
+    .map((option) => `; ${option} is also unknown${adviceFor(option, ': ')}`);
+  const problem = `unknown option ${first}${adviceFor(first, '; ')}${further.join('')}`;
+  throw fault('USAGE', { problem });
+}
+
+/** What follows the name of an unknown option. A remedy comes after `separator`. */
+function adviceFor(option: string, separator: string): string {
+  const exact = remedyForOption(option);
+  const meant = exact === undefined ? meantOption(option) : null;
+  if (meant !== null) return ` (did you mean ${meant}?)`;
+  const remedy = exact ?? remedyForSubject(option);
+  return remedy === undefined ? '' : `${separator}${remedy}`;
 }
 
 function meantOption(text: string): string | null {

@@ -3,8 +3,9 @@
 type Remedies = Readonly<Record<string, string>>;
 
 const OPTIONS: Remedies = {
-  'params parameter var vars variable set define p':
+  'params parameter var vars variable set define D':
     'pass --param NAME=VALUE for $NAME in a query, or --args or --env to a Python file',
+  p: 'use --tasks N for the parallelism, or --param NAME=VALUE for $NAME in a query',
   'headers no-headers noheader':
     "write csv('FILE', header := false) for an input, or pass --no-header for an output",
   'delim sep separator d':
@@ -23,11 +24,37 @@ const OPTIONS: Remedies = {
     'use --format, as in --format csv',
   append: 'add ?again=append to the table or folder that -o names',
   'partition partition-by': "name a folder, as in -o 'sales.parquet/?partitionBy=country'",
-  'parallel parallelism': 'use --tasks',
+  'py python job': 'name the file after the command, as in `rainstorm run job.py`',
+  's fromSavepoint': 'start from a savepoint with --from PATH',
+  'm jobmanager': 'name the nodes with --cluster HOST:PORT',
+  'detached background daemon': 'use --detach on a cluster, or end the command with &',
   'older-than keep-days':
     'list finished jobs with `rainstorm clean`, and free their space with `rainstorm clean JOB --yes`; their logs also expire after 7 days by default',
   q: 'use --quiet or --silent',
   h: 'use --help',
+};
+
+/** For the many options whose name has one of these words, such as `--checkpoint-dir`. The first that applies is shown. */
+const SUBJECTS: Remedies = {
+  'savepoint restore': 'start from a savepoint with --from PATH',
+  'interval backup':
+    'remove it, since a job commits continuously, or pass --freshness DURATION to a followed query',
+  'checkpoint checkpoints checkpointing snapshot state recovery':
+    'a job always saves its state, in the folder that --data DIR names',
+  'guarantee exactly semantic': 'remove it, since exactly-once is the default',
+  'parallel parallelism workers processes slots cores w': 'use --tasks N',
+  'udf udfs function functions module pyfs pyfiles':
+    "save the query in a .sql file that begins with `LOAD 'FILE.py';`, and run it with `rainstorm run FILE.sql`",
+  'requirements pyreq': 'list the dependencies in a pyproject.toml beside the job',
+  'watermark lateness late':
+    "declare event time in the job, as in FROM timed('FILE', 'ts', late := '10s') or stream.timed('ts', late='10s')",
+  'error errors dlq dead bad':
+    'remove it, since a job skips bad records and keeps them for `rainstorm dlq show JOB`, unless you pass --strict',
+  'broker brokers bootstrap topic group offset beginning':
+    "name the topic and its options in a URL, as in 'kafka://HOST:9092/TOPIC?start=earliest&group=NAME'",
+  'reset clear fresh': 'use --restart to discard the state of an unfinished job',
+  'sink out destination': 'name the output with -o FILE or -o URL',
+  memory: 'set the variable RAINSTORM_STATE_MEMORY, as in RAINSTORM_STATE_MEMORY=512MB',
 };
 
 const COMMANDS: Remedies = {
@@ -51,6 +78,13 @@ const FORMATS: Remedies = {
 /** @param option as it was typed, with its dashes */
 export function remedyForOption(option: string): string | undefined {
   return remedyIn(OPTIONS, option.replace(/^--?/, ''));
+}
+
+/** @param option as it was typed, with its dashes */
+export function remedyForSubject(option: string): string | undefined {
+  const words = option.toLowerCase().split(/[-_.]/);
+  const isNamed = (names: string): boolean => names.split(' ').some((name) => words.includes(name));
+  return Object.entries(SUBJECTS).find(([names]) => isNamed(names))?.[1];
 }
 
 export function remedyForCommand(name: string): string | undefined {

@@ -99,7 +99,8 @@ function exceptionParts({
   const exception = [...String(trace).matchAll(PYTHON_EXCEPTION)].at(-1)?.[1];
   if (exception === undefined) return null;
   const [problem, ...remedies] = clauseLines(exception, {});
-  const [, ...traceLines] = plainLines(String(trace));
+  // The hints have the rest of the message.
+  const [, ...traceLines] = plainLines(String(trace).replace(exception, () => problem.text));
   return {
     headline: `${operator} did not start: ${problem.text}`,
     lines: [...remedies, ...traceLines],

@@ -61,3 +61,11 @@ test('the options and commands of other tools are refused with our spelling', (t
   for (const [words, message] of Object.entries(remedies))
     t.throws(() => commandOf(readCommandLine(words.split(' '), names)), { code: 'USAGE', message });
 });
+
+test('one error answers every unknown option, by its name or by its subject', (t) => {
+  const argv = ['run', 'job.py', '--checkpoint-dir=a', '--folow', '--num-workers', '2', '--zzz'];
+  t.throws(() => readCommandLine(argv), {
+    message:
+      /--checkpoint-dir; .*--data DIR.*; --folow is also unknown \(did you mean --follow\?\); --num-workers is also unknown: use --tasks N; --zzz is also unknown/,
+  });
+});

@@ -54,6 +54,7 @@ _REMEDIES = (
         "the initial state is the default of the function's second parameter, as in def total(record, state=0)",
     ),
     ('filter transform batch', 'key keyby by state', _KEYED_STATE),
+    ('timed aggregate', 'unit timeunit epoch precision', 'remove it, since the size of a Unix time gives its unit'),
     ('transform', 'expand', 'yield each new record from the function'),
     ('process unique', 'timeout', 'write ttl={value}'),
     (
@@ -92,12 +93,12 @@ _REMEDIES = (
 def unknown_option(function: str, option: str, value: object, keywords: Mapping[str, Sequence[str]]) -> str:
     """The error for `function(option=value)`. `keywords` has those of each function of the API."""
     own = [name for name in keywords[function] if name != 'fn']
-    remedy = _remedy(function, option, value, keywords)
+    remedy = remedy_for_option(function, option, value, keywords)
     clauses = [f'{function}() has no option {option}=', remedy, f'its options are {", ".join(own)}']
     return '; '.join(clause for clause in clauses if clause)
 
 
-def _remedy(function: str, option: str, value: object, keywords: Mapping[str, Sequence[str]]) -> str | None:
+def remedy_for_option(function: str, option: str, value: object, keywords: Mapping[str, Sequence[str]]) -> str | None:
     if function == 'aggregate' and isinstance(value, Aggregation):
         return f"built-in aggregations go in a dictionary, as in aggregate({{{option!r}: agg.count()}}, key='shop')"
     spelling = option.replace('_', '').lower()

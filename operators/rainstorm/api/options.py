@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from .uncaught import wrong_call
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -33,7 +35,8 @@ def checks_options(function: Function, more: Sequence[str] = ()) -> Function:
             if option not in known:
                 from .option_advice import unknown_option
 
-                raise TypeError(unknown_option(function.__name__, option, options[option], KEYWORDS))
+                message = unknown_option(function.__name__, option, options[option], KEYWORDS)
+                raise wrong_call(TypeError(message), f'{option}=')
         return function(*args, **options)
 
     for name in ('__module__', '__name__', '__qualname__', '__doc__', '__annotations__'):  # functools is slow to import

@@ -7,11 +7,11 @@ from .._steps import Batch, Filter, Spread, Step, Transform
 from ..graph.calls import Calls, is_async
 from ..graph.frames import FrameBatch
 from ..graph.nodes import Map, Node
-from .advice import explain_chaining
 from .callers import cell_frame
 from .chains import Link
 from .decorators import StepDecorator
 from .options import checks_options
+from .uncaught import explain_chaining
 
 # `overload` is replaced at run time, because importing `typing` would slow down every start.
 # ruff: noqa: F811

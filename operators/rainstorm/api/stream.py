@@ -8,12 +8,13 @@ from ..graph.graph import Graph
 from ..graph.keyed import Join
 from ..graph.nodes import Node, Sink, function_path
 from ..graph.time import ARRIVAL, Late, Timed, microseconds
-from .advice import remedy_for, similar_name
+from .advice import method_remedy
 from .aliases import Head
 from .arguments import names_in
 from .options import checks_options
 from .results import Results
 from .running import declare
+from .uncaught import wrong_call
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -54,11 +55,10 @@ class Stream(Results):
     if not TYPE_CHECKING:  # a type checker should still report unknown methods
 
         def __getattr__(self, name: str) -> Any:
-            methods = [method for method in dir(Stream) if not method.startswith('_')]
-            # Python and its libraries probe for private names, and discard the message.
-            remedy = None if name.startswith('_') else remedy_for(name) or similar_name(name, methods)
-            remedy = remedy or f'its methods are {", ".join(methods)}'
-            raise AttributeError(f'a stream has no method {name}(); {remedy}')
+            problem = f'a stream has no method {name}()'
+            if name.startswith('_'):  # Python and its libraries probe for private names, and discard the message
+                raise AttributeError(problem)
+            raise wrong_call(AttributeError(f'{problem}; {method_remedy(name, Stream)}'), f'{name}()')
 
     @checks_options
     def timed(

@@ -1,7 +1,8 @@
 /** Says what to write instead of the options that users know from Kafka's clients, Flink, Kafka Connect and pandas. */
 
 const START_SPELLINGS =
-  'autooffsetreset scanstartupmode startingoffset startingoffsets offset from frombeginning since deliverpolicy deliver';
+  'autooffsetreset scanstartupmode startingoffset startingoffsets offset from frombeginning since deliverpolicy deliver ' +
+  'scanstartuptimestampmillis startingtimestamp';
 
 /**
  * The option of ours that a remedy needs, the spellings in lower case without punctuation, and the remedy.
@@ -22,7 +23,12 @@ const REMEDIES: readonly (readonly [option: string, spellings: string, remedy: s
   ],
   [
     'sasl',
-    'securityprotocol ssl saslusername saslmechanisms username user',
+    'enableautocommit isolationlevel enableidempotence acks transactionalid processingguarantee sinkdeliveryguarantee',
+    'remove it, since the connector makes its own settings for exactly-once',
+  ],
+  [
+    'sasl',
+    'securityprotocol ssl saslusername saslmechanisms sasljaasconfig sslcalocation username user',
     'use the options tls and sasl, which `rainstorm help kafka-hosted` explains',
   ],
   [
@@ -32,8 +38,10 @@ const REMEDIES: readonly (readonly [option: string, spellings: string, remedy: s
   ],
   ['sslmode', 'table tablename dbtable', 'end the URL with the table, as in HOST/DATABASE/TABLE'],
   ['clientPrefix', 'qos', 'remove it, since QoS 1 is always used'],
-  ['registry', 'schemaregistry schemaregistryurl registryurl', 'write registry.url=URL'],
+  ['registry', 'schemaregistry schemaregistryurl avroconfluenturl', 'write registry.url=URL'],
   ['envelope', 'metadata includemetadata includeheaders', 'write envelope=true'],
+  ['valueFormat', 'valuedeserializer valueserializer', 'write valueFormat=NAME'],
+  ['keyFormat', 'keydeserializer keyserializer', 'write keyFormat=NAME'],
   ['compression', 'compressiontype codec', 'write compression=NAME'],
   [
     'keyBy',

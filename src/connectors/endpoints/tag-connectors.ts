@@ -82,7 +82,7 @@ export function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Rol
   const common = role === 'source' ? sourceSettings : sinkSettings;
   const schema = declared ?? uncheckedOptions(without(given, Object.keys(common.shape)));
   const own = Object.keys(schema.shape);
-  refuseUnknown(url, given, [...new Set([...own, ...Object.keys(common.shape)])]);
+  refuseUnknown(url, given, [schema.shape as z.ZodRawShape, common.shape]);
   const options = checkOptions(url, schema, only(given, own));
   const settings = checkOptions(url, common, without(given, own));
   if (settings.again === 'replace') {

@@ -1,5 +1,5 @@
 /** Options in the query of a URL, and checking options against a schema. */
-import type * as z from 'zod';
+import * as z from 'zod';
 import { formatKeyPath, suggest } from '../../job/index.ts';
 import { invalid } from '../external/errors.ts';
 import { remedyForOption } from './option-remedies.ts';
@@ -116,23 +116,46 @@ function problemOf(schema: z.ZodType, issue: z.core.$ZodIssue): string {
     : `${option} must be ${allowed}`;
 }
 
-/** @throws CONNECTOR_INVALID if `options` has a name that is not among `known` */
-export function refuseUnknown(url: string, options: Options, known: readonly string[]): void {
-  const name = Object.keys(options).find((each) => !known.includes(each));
-  if (name === undefined) return;
-  const written = dottedName(name, options[name]);
-  const [problem, valid] = [`${written} is not a known option`, known.join(', ')];
-  const remedy = remedyForOption(written, known);
-  if (remedy !== undefined)
-    throw invalid({ url }, `${problem}; ${remedy}; the options are ${valid}`);
-  const meant = suggest(name, known);
-  const guess = meant === null ? '' : `; did you mean '${meant}'?`;
-  throw invalid({ url }, `${problem}${guess} (valid: ${valid})`);
+/** @throws CONNECTOR_INVALID with every name in `options` that none of `shapes` has, and what to write instead */
+export function refuseUnknown(
+  url: string,
+  options: Options,
+  shapes: readonly z.ZodRawShape[],
+): void {
+  const known = [...new Set(shapes.flatMap((shape) => Object.keys(shape)))];
+  const [first, ...others] = Object.entries(options).flatMap(([name, value]) => {
+    const written = dottedNames(name, value);
+    const schema = shapes.find((shape) => Object.hasOwn(shape, name))?.[name];
+    if (schema === undefined) return written;
+    // Another tool's `group.id` only begins like our `group`.
+    const isRefused = !z.safeParse(schema, value).success;
+    const isForeign = (each: string): boolean =>
+      each !== name && remedyForOption(each, known) !== undefined;
+    return isRefused ? written.filter(isForeign) : [];
+  });
+  if (first === undefined) return;
+  const valid = known.join(', ');
+  const further = others.map((name) => {
+    const advice = remedyForOption(name, known) ?? similarOption(name, known) ?? 'remove it';
+    return `; ${name} is also unknown: ${advice}`;
+  });
+  const remedy = remedyForOption(first, known);
+  const advice = remedy ?? similarOption(first, known);
+  const problem = `${first} is not a known option${advice === undefined ? '' : `; ${advice}`}`;
+  const isListed = remedy !== undefined || further.length > 0;
+  const list = isListed ? `; the options are ${valid}` : ` (valid: ${valid})`;
+  throw invalid({ url }, `${problem}${further.join('')}${list}`);
 }
 
-/** Restores a name such as `auto.offset.reset`, which `splitUrl` has nested. */
-function dottedName(name: string, value: unknown): string {
+function similarOption(name: string, known: readonly string[]): string | undefined {
+  const meant = suggest(name.split('.')[0], known);
+  return meant === null ? undefined : `did you mean '${meant}'?`;
+}
+
+/** Restores names such as `auto.offset.reset`, which `splitUrl` has nested. */
+function dottedNames(name: string, value: unknown): string[] {
   const isNested = typeof value === 'object' && value !== null && !Array.isArray(value);
   const members = isNested ? Object.entries(value) : [];
-  return members.length === 1 ? `${name}.${dottedName(...members[0])}` : name;
+  if (members.length === 0) return [name];
+  return members.flatMap((member) => dottedNames(...member)).map((inner) => `${name}.${inner}`);
 }

@@ -21,6 +21,9 @@ import { NODE_VERSIONS, parseAddress } from './sqlite-address.ts';
 import { sqliteSource } from './sqlite-source.ts';
 import { SqliteTable } from './sqlite-table.ts';
 
+/** SQLAlchemy writes a relative path this way, but here it is absolute. */
+const HAS_THREE_SLASHES = /^sqlite:\/{3}(?!\/)/i;
+
 interface CheckedFile extends TableFindings {
   readonly path: string;
   readonly host: string;
@@ -47,6 +50,12 @@ const sink: SinkConnector<object, CheckedFile> = {
     const path = resolve(context.baseDir, file);
     context.onAnswer?.(); // there is no server to wait for
     const hasFile = await checkFile(context, path);
+    if (!hasFile && HAS_THREE_SLASHES.test(context.url)) {
+      const relative = context.url.replace(HAS_THREE_SLASHES, 'sqlite:');
+      context.note(
+        `warning: ${context.url} creates ${path}; for a relative path, write ${relative}`,
+      );
+    }
     const existing = hasFile ? new SqliteTable(context, { path, table }) : null;
     const found = existing && (await checkTable(context, existing).finally(() => existing.close()));
     const host = hostname();

@@ -109,7 +109,8 @@ test('the exception that kept a script from starting is the headline, and the tr
     'rainstorm: a.py did not start: TypeError: timed() has no option lateness= [OPERATOR_START_FAILED]',
     '  at:   a.py:3',
     '  hint: write late=',
-    ...trace,
+    ...trace.slice(0, -1),
+    '  | TypeError: timed() has no option lateness=',
   ]);
   t.regex(linesOf(failed('was killed'))[0], /a\.py was killed before it read any input/);
 });

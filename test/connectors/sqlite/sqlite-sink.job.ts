@@ -24,6 +24,13 @@ function database(t: ExecutionContext): Database & { path: string } {
 
 testTableSink('SQLite', null, database);
 
+test('a new SQLite file after three slashes is reported, since SQLAlchemy reads that path as relative', async (t) => {
+  const place = new Place(t);
+  const url = `sqlite://${place.path('out.db')}/t`;
+  const stderr = await place.done(t, ['sql', 'SELECT 1 AS n', '-o', url]);
+  t.true(stderr.includes(`warning: ${url} creates ${place.path('out.db')}; for a relative path`));
+});
+
 test('SQLite stores each value with its own type', async (t) => {
   const db = database(t);
   const writer = await (await db.submit('typed'))();

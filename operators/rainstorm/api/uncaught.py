@@ -1,0 +1,85 @@
+"""Completes the error of a wrong call of the API, should it end the program.
+
+This is left to the exception hook, because `hasattr()` and other callers that catch the error need none of it.
+"""
+
+from __future__ import annotations
+
+import sys
+
+from .advice import CHAIN, CHAINING_REMEDY, remedy_for
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from types import TracebackType
+    from typing import Any
+
+# The type of a stream, by the type name of each function that a step has returned.
+_returned_types: dict[str, type] = {}
+_is_hooked = False
+
+
+def wrong_call(error: Exception, spelling: str) -> Exception:
+    """Return `error`, which will also list the other mistakes of its script. `spelling` is as in `Mistake`."""
+    _add_hook()
+    vars(error)['_spelling'] = spelling
+    return error
+
+
+def explain_chaining(fn: Any, stream_type: type) -> None:
+    """Add the remedy to the error of `stream.filter(fn).transform(...)`.
+
+    A decorator must return `fn` itself, so Python raises that error, and only the exception hook sees it.
+    """
+    _add_hook()
+    _returned_types[fn.__name__ if isinstance(fn, type) else type(fn).__name__] = stream_type
+
+
+def _add_hook() -> None:
+    global _is_hooked
+    if _is_hooked:
+        return
+    _is_hooked, previous = True, sys.excepthook
+
+    def hook(kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
+        _complete(error, trace)
+        previous(kind, error, trace)
+
+    sys.excepthook = hook
+
+
+def _complete(error: BaseException, trace: TracebackType | None) -> None:
+    if '_spelling' in vars(error):
+        message, spelling = str(error), vars(error)['_spelling']
+    elif type(error) is AttributeError and (remedy := _chaining_remedy(str(error))):
+        message, spelling = f'{error}; {CHAINING_REMEDY}: {remedy}', CHAIN
+    else:
+        return
+    from .mistakes import mistakes_in
+
+    for mistake in mistakes_in(_failed_source(trace)):
+        if mistake.spelling != spelling:
+            message += f'; also change {mistake.spelling} in line {mistake.line}: {mistake.remedy}'
+    error.args = (message,)
+    if sys.version_info >= (3, 10) and isinstance(error, AttributeError):
+        error.name = None  # Python would add a guess of its own, such as a private name
+
+
+def _failed_source(trace: TracebackType | None) -> str:
+    """The source of the innermost file that is not ours, or an empty string if there is none."""
+    import linecache
+    from traceback import walk_tb
+
+    for frame, _ in reversed(list(walk_tb(trace))):
+        if str(frame.f_globals.get('__name__')).partition('.')[0] != 'rainstorm':
+            return ''.join(linecache.getlines(frame.f_code.co_filename))
+    return ''
+
+
+def _chaining_remedy(message: str) -> str | None:
+    owner, _, method = message.partition(' has no attribute ')
+    method = method.strip("'")
+    stream_type = _returned_types.get(owner.split("'")[1].rpartition('.')[2]) if "'" in owner else None
+    if stream_type is None:
+        return None
+    return f'write stream.{method}(...)' if hasattr(stream_type, method) else remedy_for(method)
