@@ -221,7 +221,9 @@ class Shortcuts(unittest.TestCase):
             'double': ['-12.25', '1e10', '0.5', '9007199254740993'],
             'date': [DAY],
             'timestamp': [f'{DAY} 10:20:30{ending}' for ending in ('', '.123', '.123456')],
-            'timestamptz': [f'{DAY}T10:20:30{ending}' for ending in ('Z', '.25+00', '.123456Z', '.1234567Z', '+01:00')],
+            'timestamptz': [
+                f'{DAY}T10:20:30{ending}' for ending in ('Z', '.25+00', '.123Z', '.123456Z', '.1234567Z', '+01:00')
+            ],
         }
         with closing(Database()) as database:
             for kind, texts in usual.items():

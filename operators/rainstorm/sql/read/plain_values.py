@@ -117,6 +117,9 @@ def _is_usual_timestamp(raw: str) -> str:
 
 
 def _is_usual_instant(raw: str) -> str:
-    # The most common spelling gets a GLOB with few classes of characters, which takes half the time.
-    is_utc = f"strlen({raw}) = 20 AND {raw} GLOB '20??-??-??T[0-2]?:??:?[0-9]Z' AND NOT contains({raw}, ' ')"
+    # The most common spellings get a GLOB with few classes of characters, which takes half the time.
+    start = '20??-??-??T[0-2]?:??:?[0-9]'
+    endings = TIMESTAMP_ENDINGS.items()
+    shapes = ' '.join(f"WHEN {size + len('Z')} THEN {raw} GLOB '{start}{ending}Z'" for size, ending in endings)
+    is_utc = f"CASE strlen({raw}) {shapes} END AND NOT contains({raw}, ' ')"
     return _any_of([is_utc, f'regexp_full_match({raw}, {literal(_USUAL_INSTANT)})'])
