@@ -25,7 +25,7 @@ _FENCE = lazy_pattern(r'`{3,} ?\w* *')
 
 def is_fence(row: Row) -> bool:
     """Whether a row is a line of Markdown around the table. A single column could have such a value."""
-    return len(row) > 1 and row[1] is None and bool(_FENCE.fullmatch(str(row[0])))
+    return None in row and len(row) > 1 and row[1] is None and bool(_FENCE.fullmatch(str(row[0])))
 
 
 def check_header(names: Sequence[str]) -> None:
@@ -42,6 +42,8 @@ def check_row(row: Row, is_quote_declared: bool) -> None:
             f'the row has {row._surplus} more {noun} than its file has columns; '
             'quote a value that contains the delimiter, or read a log with lines()'
         )
+    if _is_one_line_of_text(row):
+        return
     fields = [field for field in row if isinstance(field, str)]
     if len(fields) < len(row) and None in row:
         missing = next(name for name, field in zip(row._names, row) if field is None)
@@ -49,6 +51,13 @@ def check_row(row: Row, is_quote_declared: bool) -> None:
     if is_quote_declared or len(fields) < 2 or '\n' not in ''.join(fields):
         return
     _check_stray_quote(fields, len(row))
+
+
+def _is_one_line_of_text(row: Row) -> bool:
+    try:
+        return '\n' not in ''.join(row)
+    except TypeError:  # a field is missing, or has been converted
+        return False
 
 
 def _check_stray_quote(fields: Sequence[str], columns: int) -> None:

@@ -233,9 +233,9 @@ def _fields_of(record: Any, is_csv: bool, columns: tuple[str, ...]) -> Any:
     """The record as an object with named fields, or None for a blank line."""
     if isinstance(record, Row):
         fields = zip(as_columns(record._names, columns), record)
-        return {
-            name: None if is_csv and value == '' and type(value) is not QuotedEmpty else value for name, value in fields
-        }
+        if not (is_csv and '' in record):
+            return dict(fields)
+        return {name: None if value == '' and type(value) is not QuotedEmpty else value for name, value in fields}
     if isinstance(record, str):
         if not record.strip():
             return None

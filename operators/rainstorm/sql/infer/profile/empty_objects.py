@@ -7,12 +7,11 @@ first values (`choose/empty_paths.py`), and their spelling of its name too, beca
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from itertools import chain, product
 from typing import Any
 
+from ...._json_lines import record
 from ....formats.data_types import parse_type
 from ...duckdb.syntax import Tree, arguments, function_name, member_name, walk
 from ...duckdb.types import DataType
@@ -76,8 +75,11 @@ def _is_untyped(data_type: DataType) -> bool:
 def parsed_lines(lines: Iterable[str]) -> list[Any]:
     values = []
     for line in lines:
-        with suppress(ValueError, RecursionError):  # the line fails again when the job reads it
-            values.append(json.loads(line))
+        try:
+            if line.strip():
+                values.append(record(line))
+        except (ValueError, RecursionError):
+            continue  # the line fails again when the job reads it
     return values
 
 

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from ...._patterns import lazy_pattern
 from ...read.conversion import MISSING
 from ...read.ordered_values import CODES, ISO_TIMES, LEADING_ZERO, NUMBERS, SPACED_TIMES, UNSORTED_TIMES, is_version
-from ...read.plain_values import TIME_PATTERNS, is_plain_text
+from ...read.plain_values import TEXT_PATTERNS, TIME_PATTERNS, is_plain_text
 from ..thresholds import MOSTLY, SIGNED_DIGITS_MAX
 
 _ABSENT = (None, '', *MISSING)
+_DOUBLE = lazy_pattern(TEXT_PATTERNS['double'], re.ASCII)
 _TIME = lazy_pattern(TIME_PATTERNS['timestamptz'])
 _OFFSET = lazy_pattern(r':\d\d(\.\d+)? ?[+-](?!00)\d\d')
 _SIGNED_NUMBER = lazy_pattern(rf'\+(0|[1-9]\d{{0,{SIGNED_DIGITS_MAX - 1}}}|(0|[1-9]\d*)\.\d+)')
@@ -59,6 +61,6 @@ def _kind_of_times(times: Sequence[str]) -> str:
 
 def _fractions(texts: Sequence[str]) -> list[str]:
     """The numbers among some CSV fields, or none if they may be codes."""
-    numbers = [text for text in texts if is_plain_text(text, ('double',))]
+    numbers = list(filter(_DOUBLE.fullmatch, texts))
     has_fraction = any('.' in text for text in numbers)
     return numbers if has_fraction and not any(map(LEADING_ZERO.match, texts)) else []
