@@ -129,9 +129,11 @@ class Connection:
     def write(self, kind: str, data: bytes = b'', **members: Any) -> None:
         head = ''.join(encode({'kind': kind, **members}, 0)).encode('utf-8', 'backslashreplace')
         with self.lock:
-            left = memoryview(SIZES.pack(len(head), len(data)) + head + data)
-            while left:
-                left = left[os.write(self.fd, left):]
+            start = SIZES.pack(len(head), len(data)) + head
+            for part in (start, data) if len(data) > SEND_BYTES else (start + data,):
+                left = memoryview(part)
+                while left:
+                    left = left[os.write(self.fd, left):]
             self.wrote = monotonic()
 
 
