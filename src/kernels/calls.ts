@@ -2,7 +2,6 @@ import { avroRows } from './avro-rows.ts';
 import { commit } from './commit.ts';
 import { copyRows } from './copy-rows.ts';
 import { dedup, dedupBytes } from './dedup.ts';
-import { loggedFile } from './encodings.ts';
 import { formatSink } from './format-sink.ts';
 import { ingest } from './ingest.ts';
 import { encodeRowGroup } from './parquet/row-group.ts';
@@ -22,7 +21,6 @@ interface Kernels {
   /** encodes results as a row group */
   readonly parquet: typeof encodeRowGroup;
   /** unpacks the row groups that a query has logged */
-  readonly splice: typeof loggedFile;
   /** converts results for a PostgreSQL table */
   readonly copy: typeof copyRows;
   /** encodes results as the values of Kafka messages */
@@ -63,7 +61,6 @@ const kernels: { readonly [N in KernelName]: Kernel<N> } = {
       records.reduce((sum, record) => sum + recordBytes(record), 0) / SCAN_SPEEDUP,
   },
   parquet: { run: encodeRowGroup, work: ({ lines }) => lines.length * ENCODING_COST },
-  splice: { run: loggedFile, work: ({ put }) => put.length / SCAN_SPEEDUP },
   copy: { run: copyRows, work: ({ text }) => text.length },
   avro: { run: avroRows, work: ({ text }) => text.length * ENCODING_COST },
 };

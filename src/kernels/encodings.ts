@@ -7,16 +7,20 @@
  *   parquet     : a put is `rows "," size SP base64`, a whole Parquet file. It counts as that many results, which
  *                 would take about `size` bytes as JSON.
  */
+import { assert } from '../core/index.ts';
 import type { ResultEncoding } from '../job/index.ts';
 import { skipLines } from '../tuples/index.ts';
 
 const ENCODINGS: readonly ResultEncoding[] = ['copy', 'parquet'];
 const NAME_BYTES_MAX = 8;
 const APPEND_BYTES = 1024 * 1024;
-const [TAB, LF, SPACE] = Buffer.from('\t\n ');
+const [TAB, LF, SPACE, PADDING] = Buffer.from('\t\n =');
 /** The start of a types line, and the whole line that ends the types in force. */
 const TYPES = '\xffT';
 const NO_TYPES = '\xffT\n';
+/** Base64 spells each unit of three bytes with four characters. */
+const UNIT_BYTES = 3;
+const UNIT_CHARS = 4;
 /** Base64 is decoded in slices. A longer string would be external memory, which only a full collection frees. */
 const DECODED_CHARS_MAX = 64 * 1024;
 
@@ -87,15 +91,29 @@ export function encodedAppends(answers: Uint8Array): { count: number; bytes: Uin
   return appends;
 }
 
-/** Splice kernel: a put in the encoding `parquet` -> its file. */
-export function loggedFile({ put }: { readonly put: Uint8Array }): {
-  readonly bytes: Uint8Array<ArrayBuffer>;
-} {
-  const line = Buffer.from(put.buffer, put.byteOffset, put.length);
-  const bytes = Buffer.allocUnsafeSlow(Math.ceil((3 * line.length) / 4));
-  let length = 0;
-  for (let at = line.indexOf(SPACE) + 1; at < line.length; at += DECODED_CHARS_MAX) {
-    length += bytes.write(line.toString('latin1', at, at + DECODED_CHARS_MAX), length, 'base64');
+/** The file in a put of the encoding `parquet`. Only what is read gets decoded, so its footer alone costs little. */
+export class LoggedFile {
+  readonly size: number;
+  readonly #base64: Buffer;
+
+  constructor(put: Uint8Array) {
+    const line = Buffer.from(put.buffer, put.byteOffset, put.length);
+    this.#base64 = line.subarray(line.indexOf(SPACE) + 1);
+    const padding = this.#base64.subarray(-2).filter((char) => char === PADDING).length;
+    this.size = (this.#base64.length / UNIT_CHARS) * UNIT_BYTES - padding;
   }
-  return { bytes: bytes.subarray(0, length) };
+
+  read(start: number, length: number): Buffer {
+    const firstUnit = Math.floor(start / UNIT_BYTES);
+    const endUnit = Math.ceil((start + length) / UNIT_BYTES);
+    const text = this.#base64.subarray(firstUnit * UNIT_CHARS, endUnit * UNIT_CHARS);
+    const bytes = Buffer.allocUnsafeSlow((endUnit - firstUnit) * UNIT_BYTES);
+    let filled = 0;
+    for (let at = 0; at < text.length; at += DECODED_CHARS_MAX) {
+      filled += bytes.write(text.toString('latin1', at, at + DECODED_CHARS_MAX), filled, 'base64');
+    }
+    const skipped = start % UNIT_BYTES;
+    assert(skipped + length <= filled, 'the bytes are within the logged file');
+    return bytes.subarray(skipped, skipped + length);
+  }
 }

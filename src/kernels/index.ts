@@ -47,7 +47,7 @@ export {
   countExtraGroupRows,
   encodedAppends,
   encodingIn,
-  loggedFile,
+  LoggedFile,
   parquetPutAt,
 } from './encodings.ts';
 export { FieldCursor, FieldPath } from './fields.ts';

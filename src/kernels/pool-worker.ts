@@ -21,7 +21,6 @@ export const ingest = (call: KernelCall<'ingest'>): unknown => seal('ingest', ca
 export const commit = (call: KernelCall<'commit'>): unknown => seal('commit', call);
 export const sink = (call: KernelCall<'sink'>): unknown => seal('sink', call);
 export const wal = (call: KernelCall<'wal'>): unknown => seal('wal', call);
-export const splice = (call: KernelCall<'splice'>): unknown => seal('splice', call);
 export const parquet = (call: KernelCall<'parquet'>): unknown => seal('parquet', call);
 export const copy = (call: KernelCall<'copy'>): unknown => seal('copy', call);
 export const avro = (call: KernelCall<'avro'>): unknown => seal('avro', call);

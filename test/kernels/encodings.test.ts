@@ -1,6 +1,6 @@
 /** Encoded results that bypass the sink kernel. */
 import test from 'ava';
-import { countResults, encodedAppends } from '../../src/kernels/index.ts';
+import { countResults, encodedAppends, LoggedFile } from '../../src/kernels/index.ts';
 
 const [TYPES, NO_TYPES] = ['\xffTcopy{"a": "string"}\n', '\xffT\n'];
 const appendsOf = (answer: string) => encodedAppends(Buffer.from(answer, 'latin1'));
@@ -23,4 +23,16 @@ test('an answer with any other line is left to the kernel', (t) => {
   const run = `${TYPES}a\n${NO_TYPES}`;
   const others = [`\xffB\n${run}`, `${run}{}\n`, `${TYPES}a\n`, `${TYPES}a\n\xffE\n${NO_TYPES}`];
   for (const answer of others) t.deepEqual(appendsOf(answer), []);
+});
+
+test('any range of a logged file is read as it was written, whatever the padding', (t) => {
+  for (const size of [150_000, 150_001, 150_002]) {
+    const bytes = Buffer.from(Array.from({ length: size }, (_, n) => n % 251));
+    const file = new LoggedFile(Buffer.from(`7,70 ${bytes.toString('base64')}`));
+    t.is(file.size, size);
+    for (const start of [0, 1, 2, 3, size - 8]) {
+      for (const end of [start, start + 1, start + 2, size - 1, size])
+        t.true(file.read(start, end - start).equals(bytes.subarray(start, end)), `${start}-${end}`);
+    }
+  }
 });

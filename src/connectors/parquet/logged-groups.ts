@@ -5,7 +5,7 @@
 import type { SchemaTree } from 'hyparquet';
 import { present } from '../../core/index.ts';
 import { formatType } from '../../job/index.ts';
-import { ByteSink, type LeafChunk } from '../../kernels/index.ts';
+import { ByteSink, type LeafChunk, type LoggedFile } from '../../kernels/index.ts';
 import { membersOf } from '../types/row.ts';
 import { hyparquet } from './hyparquet.ts';
 import { valueType } from './json-values.ts';
@@ -17,7 +17,7 @@ import type { StoredChunk } from './stored-groups.ts';
 /** The length of the footer, and `PAR1`. */
 const TRAILER_BYTES = 8;
 
-/** The chunk of one primitive column. A nested column has one for each of its leaves. */
+/** The chunk of one primitive column. A nested column has one for each of its leaves. Each use of `bytes` decodes them. */
 export type LoggedLeaf = LeafChunk & StoredChunk;
 
 export interface LoggedColumn {
@@ -42,13 +42,13 @@ interface RawStatistics {
 }
 
 /** @param types the reported types, which name the columns of `file` in their order */
-export function loggedGroups(file: Uint8Array, types: string): LoggedGroup[] {
+export function loggedGroups(file: LoggedFile, types: string): LoggedGroup[] {
   const { parquetMetadata, parquetSchema, deserializeTCompactProtocol } = hyparquet();
-  const view = new DataView(file.buffer, file.byteOffset, file.length);
-  const trailer = file.length - TRAILER_BYTES;
-  const offset = trailer - view.getUint32(trailer, true);
-  const metadata = parquetMetadata(new Uint8Array(file.subarray(offset)), { geoparquet: false });
-  const rawGroups = deserializeTCompactProtocol({ view, offset }).field_4;
+  const length = file.read(file.size - TRAILER_BYTES, TRAILER_BYTES).readUInt32LE() + TRAILER_BYTES;
+  const footer = new Uint8Array(file.read(file.size - length, length));
+  const metadata = parquetMetadata(footer, { geoparquet: false });
+  const view = new DataView(footer.buffer);
+  const rawGroups = deserializeTCompactProtocol({ view, offset: 0 }).field_4;
   const fields = spelledFields(parquetSchema(metadata));
   const declared = [...membersOf({ kind: 'nested', text: types })];
   return metadata.row_groups.map((group, n) => {
@@ -103,13 +103,15 @@ function spelledFields(root: SchemaTree): FileField[] {
   return fileFields(root, [], new Map(conversions.entries()));
 }
 
-function leafOf(file: Uint8Array, about: LoggedLeaf['about'], raw: RawStatistics): LoggedLeaf {
+function leafOf(file: LoggedFile, about: LoggedLeaf['about'], raw: RawStatistics): LoggedLeaf {
   const { field_3: nulls = 0n, field_5: greatest, field_6: least, field_9: nans } = raw;
   const start = Number(about.dictionary_page_offset ?? about.data_page_offset);
   return {
     about,
     start,
-    bytes: file.subarray(start, start + Number(about.total_compressed_size)),
+    get bytes() {
+      return file.read(start, Number(about.total_compressed_size));
+    },
     count: Number(about.num_values - nulls),
     // Bounds leave out NaN, so readers would skip its row group.
     bounds: least && greatest && !nans ? [least, greatest] : [],

@@ -3,7 +3,7 @@
  * (`kernels/encodings.ts`), and these functions give both as JSON or as typed rows.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { CONTROL, type KernelPool, loggedFile, MARK } from '../../kernels/index.ts';
+import { CONTROL, type KernelPool, LoggedFile, MARK } from '../../kernels/index.ts';
 import type { ResultBlock } from '../result-block.ts';
 import { ResultReader } from '../result-reader.ts';
 import type { Row, RowReader } from '../types/row.ts';
@@ -30,15 +30,12 @@ interface JsonRun {
 }
 
 /** The row groups in the puts from index `from` up to `to`. */
-export async function* groupsIn(
+export function* groupsIn(
   block: Results,
   { from, to, types }: Results['typeRuns'][number],
-  kernels?: Kernels,
-): AsyncGenerator<LoggedGroup> {
+): Generator<LoggedGroup> {
   for (let index = from; index < to; index++) {
-    const args = { put: block.at(index) };
-    const { bytes } = await (kernels?.run('splice', args) ?? loggedFile(args));
-    for (const { rows, columns } of loggedGroups(bytes, types)) {
+    for (const { rows, columns } of loggedGroups(new LoggedFile(block.at(index)), types)) {
       yield { rows, columns: columns.filter(({ name }) => !block.omitted?.includes(name)) };
     }
   }
@@ -54,7 +51,7 @@ export async function* jsonRuns(blocks: Blocks): AsyncGenerator<JsonRun> {
         yield { rows: to - from, types, next: () => block.at(index++) };
         continue;
       }
-      for await (const { rows, columns } of groupsIn(block, run)) {
+      for (const { rows, columns } of groupsIn(block, run)) {
         yield { rows, types, next: jsonReader(columns) };
       }
     }

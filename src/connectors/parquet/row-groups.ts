@@ -64,7 +64,7 @@ export async function* rowGroups(blocks: Blocks, options: GroupOptions): AsyncGe
         continue;
       }
       yield* cutter.cut({ isLast: true });
-      for await (const group of groupsIn(block, run, options.kernels)) {
+      for (const group of groupsIn(block, run)) {
         yield await cutter.splice(group, run.types);
       }
     }

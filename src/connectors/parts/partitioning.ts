@@ -66,7 +66,7 @@ export async function partition(
     let record: Buffer | null = given.at(index);
     if (encoding === 'parquet') {
       putsWithGroups.add(index);
-      record = await sharedValues(given, { from: index, to: index + 1, types }, sink.partitionBy);
+      record = sharedValues(given, { from: index, to: index + 1, types }, sink.partitionBy);
     }
     const found = record === null ? SEVERAL_PARTITIONS : splitter.split(record, types);
     starts[index + 1] = splitter.length;
@@ -95,13 +95,13 @@ export async function partition(
 }
 
 /** The named columns of a put with row groups, as a JSON object. Null unless all its rows agree in them. */
-async function sharedValues(
+function sharedValues(
   results: Results,
   put: TypeRun,
   names: readonly string[] = [],
-): Promise<Buffer | null> {
+): Buffer | null {
   let shared: Buffer | null = null;
-  for await (const group of groupsIn(results, put)) {
+  for (const group of groupsIn(results, put)) {
     const columns = group.columns.filter(({ name }) => names.includes(name));
     const firstRow = jsonReader(columns)();
     shared ??= firstRow;
