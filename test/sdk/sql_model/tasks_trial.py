@@ -15,7 +15,7 @@ from rainstorm.hosts.scan_obstacles import described_scans
 from rainstorm.runtime.query.binding import Binding
 from rainstorm.runtime.query.schema import Schema
 from rainstorm.sql.api import TableTypes, from_source, scan_receivers
-from rainstorm.sql.parts import part_view
+from rainstorm.sql.parts import part_view, range_length
 from rainstorm.sql.run import view
 from soak import scaled
 from sql_model.exchange_job import ExchangeJob
@@ -62,7 +62,8 @@ class TasksTrial(Trial):
             stack.enter_context(mock.patch.object(view, 'SLACK_ROWS', self.rng.choice([0, 1000])))
             if self.has_small_parts():
                 stack.enter_context(mock.patch.multiple(view, PART_BYTES=60, MEASURED_ROWS_MIN=0))
-                stack.enter_context(mock.patch.multiple(part_view, PART_BYTES=1, BLOCK_ROWS_MAX=4, FIRST_BLOCK_ROWS=4))
+                stack.enter_context(mock.patch.object(part_view, 'PART_BYTES', 1))
+                stack.enter_context(mock.patch.multiple(range_length, BLOCK_ROWS_MAX=4, FIRST_ROWS=4))
             self.job = self.new_job(tasks)
             stack.callback(lambda: self.job.close())
             self.steps()

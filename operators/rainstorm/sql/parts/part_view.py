@@ -38,12 +38,8 @@ from ..run.switching import SwitchingView
 from ..run.view import PART_BYTES
 from .mixed_libraries import OutboxRehashing, split_hashing, with_hashing, with_original_slots
 from .part_plans import ARRIVED, ROUNDS, Outbox, part_plan, reader_outbox, statement_positions
+from .range_length import RangeLength
 from .scans import scan_outbox, scanned_stores
-
-# A message counts its rows in 16 bits.
-BLOCK_ROWS_MAX = (1 << 16) - 1
-BLOCK_BYTES = 4 << 20
-FIRST_BLOCK_ROWS = 4096
 
 # The watermark of each table, and whether it has ended.
 Clocks = Sequence[Sequence[Any]]
@@ -84,7 +80,7 @@ class PartView(SwitchingView):
         options['form'] = StoredForm(stored_plan.fingerprint, self._rehashing())
         super().__init__(own_plan, *arguments, **options)
         self._layouts = {layout.name: layout for layout in self._plan.stores}
-        self._block_rows = FIRST_BLOCK_ROWS
+        self._range_lengths: dict[str, RangeLength] = {}  # by store
 
     def _part_plans(self, stored: Plan, role: str) -> tuple[Plan, Plan, list[int]]:
         """The plan that the part runs, the one that marks its state, and where its statements are in the whole plan."""
@@ -300,27 +296,25 @@ class PartView(SwitchingView):
     def _exported(
         self, layout: StoreLayout, condition: str, shares: dict[int, str], start: int = 0, selection: str = _ROWS
     ) -> Iterator[list[Block]]:
-        """Exports the rows of a store that meet `condition`, from the row `start` on, in ranges of about BLOCK_BYTES.
+        """Exports the rows of a store that meet `condition`, from the row `start` on, in ranges of a few megabytes.
 
         Each range gives a block for each target, whose rows `shares` selects. `selection` is a query around the rows.
         """
         self._state.rehashing.check_current()
         columns = _exported_columns(layout)
         file = self._database.file
-        while start < self._state.stores[layout.name].count:
-            range_rows = self._block_rows
+        store = self._state.stores[layout.name]
+        length = self._range_lengths.setdefault(layout.name, RangeLength(store.has_fixed_size))
+        while start < store.count:
+            range_rows = length.rows
             blocks = []
             for target, share in shares.items():
                 where = f'rowid >= {start} AND rowid < {start + range_rows} AND {condition} AND {share}'
                 rows = selection.replace(_ROWS, f'SELECT {columns} FROM {layout.name} WHERE {where}')
                 if count := self._database.run(f'COPY ({rows}) TO {literal(file.path)} ({_PARQUET_OPTIONS})'):
                     blocks.append(Block(target, count, with_hashing(file.read(), hashing_of(self._database))))
-            # The width of the rows is unknown in advance, so each range sets the length of the next.
-            range_bytes = sum(len(block.data) for block in blocks)
-            fitting_rows = range_rows * BLOCK_BYTES // max(range_bytes, 1)
-            self._block_rows = max(1, min(4 * range_rows, fitting_rows, BLOCK_ROWS_MAX))
-            is_small_enough = range_bytes <= 4 * BLOCK_BYTES or range_rows == 1
-            if is_small_enough:  # otherwise the range is exported again, with fewer rows
+            sizes = [(block.count, len(block.data)) for block in blocks]
+            if length.accepts(sizes, store.count - start):  # otherwise the range is exported again, with fewer rows
                 start += range_rows
                 yield blocks
 
