@@ -127,7 +127,13 @@ export { partitionValues } from './paths/partitions.ts';
 export type { CountedRow, PinnedCommit, PinnedTable, PinnedView } from './pinned-rows.ts';
 export { forgetPiped, makePipedFiles, PipedInput } from './pipes/piped-input.ts';
 export type { SurveyedView, ViewSurvey } from './postgres/refresh/view-survey.ts';
-export type { FetchedRange, LostRecords, RangeReader, RangeRecords } from './ranges.ts';
+export {
+  type FetchedRange,
+  type LostRecords,
+  RANGE_RECORDS_MAX,
+  type RangeReader,
+  type RangeRecords,
+} from './ranges.ts';
 export { changedFile, type RelocateOptions, relocateLogs, restoredPosition } from './relocate.ts';
 export { ConsumedLogs, consumedBytes } from './reread-logs.ts';
 export { isCatchingUp } from './reread-source.ts';

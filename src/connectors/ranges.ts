@@ -19,6 +19,9 @@
 import type { RoutedBlock } from '../kernels/index.ts';
 import type { SourceOptions } from './source.ts';
 
+/** A reply may have to list the offset of each record, and must fit a control frame. */
+export const RANGE_RECORDS_MAX = 128 * 1024;
+
 /** Consecutive records of a range. */
 export interface RangeRecords {
   readonly kind: 'records';

@@ -238,8 +238,8 @@ export interface RangeReaders {
   readonly capacity: number;
   /** A shorter part of a file is not worth a request. */
   readonly rangeBytesMin: number;
-  /** The readers spend much time on each range, whatever its size. */
-  readonly prefersLargeRanges?: boolean;
+  /** The size that ranges should have, if the readers spend much time on each, whatever its size. */
+  readonly largeRangeBytes?: number | undefined;
   /**
    * Asks the reader with the least work. Null if it has failed.
    * @param signal aborts when the source will not take the range any more

@@ -44,6 +44,8 @@ export interface BatchTags {
   readonly caughtUp?: true;
   /** The frame has only some records of its batch, so its answer must cover no other frame. */
   readonly partial?: true;
+  /** For a scanning task: the next batch is from the same bundle, so both may share an answer. */
+  readonly continues?: true;
   readonly slots?: PartSlots;
   /** The records are retry payloads of dead letters. */
   readonly retry?: true;

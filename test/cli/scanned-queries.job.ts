@@ -106,17 +106,18 @@ test('a large file is scanned in its order, and again when a type proves too nar
   t.timeout(600_000);
   const orders = new Orders(t);
   await orders.start();
-  const ids = Array.from({ length: 17_000 }, (_, id) => id);
-  const priceOf = (id: number): number => (id === 16_000 ? 0.5 : id);
-  const lines = ids.map((id) => `${id},${priceOf(id)},${NOTE}\n`);
+  const ids = Array.from({ length: 450_000 }, (_, id) => id);
+  const priceOf = (id: number): number => (id === 400_000 ? 0.5 : id);
+  // The rows are so short that a range has several blocks.
+  const lines = ids.map((id) => `${id},${priceOf(id)},${NOTE.slice(0, 25)}\n`);
   orders.write('large.csv', `id,price,note\n${lines.join('')}`);
   await orders.ask('fs create large.csv ./large.csv');
-  orders.write('even.sql', "SELECT /*+ EXCHANGE */ id, price FROM 'large.csv' WHERE id % 2 = 0");
-  t.regex(await orders.ask('plan even.sql --tasks 2'), /several tasks scan large.csv/);
-  await orders.ask('run even.sql --tasks 2 -o even.jsonl --quiet');
-  const even = ids.filter((id) => id % 2 === 0).map((id) => ({ id, price: priceOf(id) }));
-  t.deepEqual(await orders.rows('even.jsonl', even.length), even);
-  const scanners = await orders.scanners('even');
+  orders.write('few.sql', "SELECT /*+ EXCHANGE */ id, price FROM 'large.csv' WHERE id % 50 = 0");
+  t.regex(await orders.ask('plan few.sql --tasks 2'), /several tasks scan large.csv/);
+  await orders.ask('run few.sql --tasks 2 -o few.jsonl --quiet');
+  const few = ids.filter((id) => id % 50 === 0).map((id) => ({ id, price: priceOf(id) }));
+  t.deepEqual(await orders.rows('few.jsonl', few.length), few);
+  const scanners = await orders.scanners('few');
   t.deepEqual(
     scanners.map(({ counts }) => (counts.in ?? 0) > 0),
     [true, true],

@@ -41,14 +41,20 @@ class Combination:
     """
 
     def __init__(
-        self, is_allowed: bool, may_absorb: bool = False, feeds_server: bool = False, memory: int | None = None
+        self,
+        is_allowed: bool,
+        may_absorb: bool = False,
+        feeds_server: bool = False,
+        memory: int | None = None,
+        is_scanning: bool = False,
     ) -> None:
         self.is_allowed = is_allowed
         self.may_absorb = may_absorb and not is_allowed
         self.records = 0
         self._bytes = 0
         self._since = 0.0
-        self._bytes_max = 0  # the first answer shows how much the query enlarges its input
+        # The first answer shows how much the query enlarges its input. A scan's answer has at most one bundle.
+        self._bytes_max = OUTPUT_BYTES_MAX if is_scanning else 0
         fitting = RANGE_BYTES_MAX if memory is None else int(memory * RANGE_MEMORY_SHARE)
         self._range_bytes_max = max(RANGE_BYTES_MIN, min(RANGE_BYTES_MAX, fitting))
         self._result_bytes_max = FIRST_SERVER_BYTES if feeds_server else OUTPUT_BYTES_MAX

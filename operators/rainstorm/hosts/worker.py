@@ -31,7 +31,7 @@ from ..runtime.sinks import LineSink
 from ..state.codec import Codec
 from ..variables.watch import Watch
 from .answering import Answering
-from .combining import Combination
+from .combining import SCAN_BACKLOG_SECONDS, Combination
 from .end_progress import EndProgress
 from .flushing import settle
 from .heartbeats import send_heartbeats
@@ -167,10 +167,11 @@ class Worker(Answering):
         for clock in builder.histories:
             clock.paused_inputs = self._paused_inputs
         sinks = [traits for feed in head.get('sinks', {}).values() for traits in traits_by_kind(feed).values()]
-        combines = bool(builder.queries) and builder.scanner is None
+        is_scanning = builder.scanner is not None
         self._combination = Combination(
-            is_allowed=combines and not graph.user_steps(),
-            may_absorb=combines and _has_steps_only_after_queries(graph),
+            is_allowed=is_scanning or (bool(builder.queries) and not graph.user_steps()),
+            may_absorb=bool(builder.queries) and _has_steps_only_after_queries(graph),
+            is_scanning=is_scanning,
             memory=head.get('spill', {}).get('memory'),
             feeds_server=any(traits.holds == 'rows' and not traits.is_local for traits in sinks),
         )
@@ -307,6 +308,8 @@ class Worker(Answering):
         """Wait briefly for a batch that can share this one's answer. False if none comes, or the answer is urgent."""
         if self.runner.is_flush_overdue or head.get('closing'):
             return False
+        if self.built.scanner:  # another task may have the bundle between this one and the next
+            return 'continues' in head and self.connection.has_batch(SCAN_BACKLOG_SECONDS, True)
         is_in_transaction = any(query.has_open_transaction for query in self.built.queries)
         scanned = sum(query.scanned.source_bytes for query in self.built.queries if query.scanned)
         return self.connection.has_batch(self._combination.patience(is_in_transaction, scanned), True)

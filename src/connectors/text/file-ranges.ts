@@ -7,8 +7,13 @@
 import { assert, crc32, fault, spareBytes } from '../../core/index.ts';
 import { type RecordFormat, type SplitSourceResult, textRun } from '../../kernels/index.ts';
 import { totalsLabel } from '../../records/index.ts';
-import { TEXT_TUPLES } from '../../tuples/index.ts';
-import type { FetchedRange, RangeReader, RangeReaderOptions, RangeRecords } from '../ranges.ts';
+import {
+  type FetchedRange,
+  RANGE_RECORDS_MAX,
+  type RangeReader,
+  type RangeReaderOptions,
+  type RangeRecords,
+} from '../ranges.ts';
 import type { SharedFiles } from '../source-input.ts';
 
 const LF = 10;
@@ -69,7 +74,11 @@ export class FileRangeReader implements RangeReader {
     const end = bytes.indexOf(LF, to - 1 - offset) + 1 || bytes.lastIndexOf(LF) + 1;
     const start = bytes.indexOf(LF) + 1;
     const lines = bytes.subarray(start, end);
-    const cut = await this.#measure(file, lines, { first: 0, most: TEXT_TUPLES, isWhole: false });
+    const cut = await this.#measure(file, lines, {
+      first: 0,
+      most: RANGE_RECORDS_MAX,
+      isWhole: false,
+    });
     const text = lines.subarray(0, cut.consumedBytes);
     const found = {
       from: offset + start,

@@ -24,7 +24,7 @@ import {
 import type { CutRecords, RecordCutter, RecordCutterOptions } from './record-cutter.ts';
 import type { SourceText } from './source-text.ts';
 
-/** In multiples of the smallest range: the largest one, and the smallest rest of a file that is worth lending. */
+/** In multiples of the smallest range: the largest usual one, and the smallest rest of a file that is worth lending. */
 const RANGE_MAX = 32;
 const BACKLOG_MIN = 4;
 /** Spans are sized by the records so far, so a range may have this many times the records that the task asks for. */
@@ -177,20 +177,27 @@ export class LentText {
   async #ask(most: number, recordBytes: number): Promise<void> {
     const { rangeBytesMin } = this.#readers;
     const fitting = Math.min(Math.ceil(most * recordBytes), this.#spanBytesMax);
-    const spanBytes = Math.min(fitting, RANGE_MAX * rangeBytesMin);
     const isCutExactly = this.#text.isPlain && this.#cutter.limit === null;
-    if (!isCutExactly || spanBytes < rangeBytesMin || this.#waste > WASTE_MAX) return;
+    if (!isCutExactly || fitting < rangeBytesMin || this.#waste > WASTE_MAX) return;
     const start = this.#text.fileOffset(0);
     const end = await this.#findEnd(start);
     const overhang = Math.ceil(Math.max(rangeBytesMin / 4, OVERHANG_RECORDS * recordBytes));
     while (this.#requests.length < this.#readers.capacity) {
       const from = Math.max(this.#askedTo, this.#cutter.readTo);
       if (end - from < rangeBytesMin) return;
+      const spanBytes = Math.min(fitting, this.#usefulBytes(end - from));
       const to = end - from < spanBytes + rangeBytesMin ? end : from + spanBytes;
       const limit = Math.min(end, to + overhang);
       this.#request({ file: this.#file, from: start + from, to: start + to, limit: start + limit });
       this.#askedTo = to;
     }
+  }
+
+  /** Large ranges shrink towards the end of the file, so that all readers get a part of what is `left`. */
+  #usefulBytes(left: number): number {
+    const { rangeBytesMin, largeRangeBytes = 0, capacity } = this.#readers;
+    const share = Math.ceil(left / capacity);
+    return Math.max(RANGE_MAX * rangeBytesMin, Math.min(largeRangeBytes, share));
   }
 
   #request(wanted: WantedLines): void {

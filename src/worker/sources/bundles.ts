@@ -20,6 +20,7 @@
  * B7  The first bundle of an attempt goes to the first reader. So no new record overtakes retried dead letters there.
  * B8  A source continues the numbers and positions of those that the stage reads before it (`source-chain.ts`).
  */
+import { RANGE_RECORDS_MAX } from '../../connectors/index.ts';
 import { present } from '../../core/index.ts';
 import { bundledStageOf, isScanned, type JobPlan } from '../../job/index.ts';
 import type { RoutedBlock } from '../../kernels/index.ts';
@@ -33,8 +34,11 @@ import { startsWithOneReader } from '../state/reader-claim.ts';
 const UNACKED_MAX = 3;
 /** A reader must be able to keep the results of a few bundles while the consumers take those of others. */
 const RECORDS_MAX = 16_384;
-/** A statement of a query costs much the same for few records as for many, so its bundles may have this many. */
-const SCANNED_RECORDS = 65_536;
+/**
+ * A statement of a query costs much the same for few records as for many, so its bundles may have this many.
+ * A range is sized by an estimate, and needs some room below its limit.
+ */
+const SCANNED_RECORDS = (RANGE_RECORDS_MAX * 7) / 8;
 const GROWTH = 4;
 /** Bundles grow if one is acknowledged within this time, or within `GROWTH` times that of the quickest. */
 const QUICK_MS = 2000;

@@ -27,7 +27,7 @@ import {
 import type { WalOutput } from '../../kernels/index.ts';
 import { ChannelPort, type PortEvents } from '../channels/output-port.ts';
 import { OutputSlots } from '../channels/output-slots.ts';
-import { hasRoomForRanges } from '../channels/window-scale.ts';
+import { hasRoomForRanges, scannedRangeBytes } from '../channels/window-scale.ts';
 import { decodeLogMeta } from '../commits/log-meta.ts';
 import { readAcknowledgement, storeAcknowledgement } from '../delivered/acknowledgement.ts';
 import { DeliveredWatch } from '../delivered/delivered-watch.ts';
@@ -103,8 +103,9 @@ export async function openSourceSide(
   const { spec } = plan;
   const { index } = attempt;
   const recovered = await recoverLog(context);
+  const largeRangeBytes = isScanned(spec, index) ? scannedRangeBytes() : undefined;
   const readers = sendsRanges(spec, index)
-    ? new ReaderPool(services.clock, index, services.rangeBytesMin, isScanned(spec, index))
+    ? new ReaderPool(services.clock, index, services.rangeBytesMin, largeRangeBytes)
     : undefined;
   const opened = await openSourceAt(context, { logged: recovered.state, readers }, events);
   const { source, routes, outages } = opened;

@@ -37,7 +37,7 @@ interface Request {
 
 export class ReaderPool implements RangeReaders {
   readonly rangeBytesMin: number;
-  readonly prefersLargeRanges: boolean;
+  readonly largeRangeBytes: number | undefined;
   readonly #clock: Clock;
   readonly #source: number;
   readonly #requests = new Set<Request>();
@@ -46,8 +46,13 @@ export class ReaderPool implements RangeReaders {
   #ports: readonly ReaderPort[] = [];
   #readers: Readers = { active: [], first: 0 };
 
-  constructor(clock: Clock, source: number, rangeBytesMin = RANGE_BYTES_MIN, isScanned = false) {
-    this.prefersLargeRanges = isScanned;
+  constructor(
+    clock: Clock,
+    source: number,
+    rangeBytesMin = RANGE_BYTES_MIN,
+    largeRangeBytes?: number,
+  ) {
+    this.largeRangeBytes = largeRangeBytes;
     this.rangeBytesMin = rangeBytesMin;
     this.#clock = clock;
     this.#source = source;
@@ -116,6 +121,6 @@ export class ReaderPool implements RangeReaders {
 
   #loadOf(port: number): number {
     const requests = [...this.#requests].filter(({ holder }) => holder === port);
-    return this.#ports[port].keptBytes + requests.length * RANGE_BYTES;
+    return this.#ports[port].keptBytes + requests.length * (this.largeRangeBytes ?? RANGE_BYTES);
   }
 }

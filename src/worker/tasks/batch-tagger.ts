@@ -7,7 +7,7 @@
  */
 
 import type { Clock } from '../../core/index.ts';
-import type { StageSpec } from '../../job/index.ts';
+import { isScanningPart, type StageSpec } from '../../job/index.ts';
 import type { TupleRoutes } from '../../kernels/index.ts';
 import { formerMarks } from '../../old-formats/index.ts';
 import type { BatchTags } from '../../operator/index.ts';
@@ -77,8 +77,11 @@ export class BatchTagger {
     }
     const [{ bytes }] = blocks;
     const { layout, source, offsets: _, bundle, ofBundle, ...notice } = noticeOf(bytes) ?? {};
+    const isMidBundle =
+      bundle !== undefined && inputs.every(({ lastSeq }) => lastSeq < bundle.lastSeq);
     return {
       ...tags,
+      ...(isMidBundle && isScanningPart(stage.part) && { continues: true }),
       ...(source !== undefined && { input: source }),
       ...(!isMarker(bytes) && { receivedAt: Math.floor(clock.wall()) }),
       ...(Object.keys(notice).length > 0 && { notice }),

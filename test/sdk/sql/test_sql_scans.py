@@ -68,6 +68,20 @@ class Scans(unittest.TestCase):
         self.assertEqual(query.lines, [{'v': value} for value in (1, 3, 4, 5)])
         self.assertEqual([letter['record'] for letter in query.job.scans['a'].failed], [1])
 
+    def test_only_the_batches_of_one_bundle_share_an_answer(self):
+        for bundling, answers in ((0, 4), (1, 2)):
+            query = self.query(f'SELECT /*+ EXCHANGE */ v FROM {FOLLOWED}')
+            scan = query.job.scans['a']
+            scan.bundling = bundling
+            self.scan(query, 0, row(1, 0))
+            query.rows()
+            for rows in ([row(1, 1)], [row(1, 2), '{oops'], [row(1, 3)]):
+                self.scan(query, 0, *rows)
+            query.rows()
+            self.assertEqual(query.lines, [{'v': value} for value in range(4)])
+            self.assertEqual(query.job.events['scan answers'], answers)
+            self.assertEqual([letter['record'] for letter in scan.failed], [2 if bundling else 1])
+
     def half_a_transaction(self, tasks):
         query = self.query(SUMS.format(FOLLOWED), tasks)
         query.send('a', row(1, 1), notice={'transaction': 'open'})

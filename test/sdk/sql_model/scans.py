@@ -1,4 +1,4 @@
-"""Stands for the engine around the tasks that scan a table. Each frame of the source is a bundle for any of them."""
+"""Stands for the engine around the tasks that scan a table. Consecutive frames of one task may form a bundle."""
 
 from collections import Counter, deque
 
@@ -28,9 +28,18 @@ class ScanTask:
             self.process.has_batch = lambda *_: bool(self.bundles)
             opening = {'part': part, 'inputs': [self.scan.input], 'dataFormat': 4, **self.job.members}
             self.process.ask({'kind': 'open', **opening})
-        head, data, bundle = self.bundles.popleft()
-        answers = [found for found in self.process.ask({**head, 'input': 0}, data) if found[0]['kind'] == 'results']
-        assert sum(answer['records'] for answer, _ in answers) == head['records'], 'two bundles share an answer'
+        answers, records = [], 0
+        while True:
+            head, data, bundle = self.bundles.popleft()
+            continues = bool(self.bundles) and self.scan.is_same_bundle(bundle, self.bundles[0][2])
+            frame = {**head, 'input': 0, **({'continues': True} if continues else {})}
+            answers += [found for found in self.process.ask(frame, data) if found[0]['kind'] == 'results']
+            records += head['records']
+            if not continues:
+                break
+            bundle.append({})
+        assert sum(answer['records'] for answer, _ in answers) == records, 'two bundles share an answer'
+        self.job.events['scan answers'] += len(answers)
         results = {}  # by the part and task of a receiver, or None for the next part
         for answer, output in answers:
             self.scan.failed += answer.get('failed', [])
@@ -57,6 +66,7 @@ class Scan:
         self.channel, self.receivers, self.failed, self._bundles = None, {}, [], deque()
         self.reports = deque()  # each with the number of items that every channel must have taken first
         self._sent = Counter()  # by part and task
+        self.bundling = 0.5  # the chance that consecutive frames of one task are one bundle
 
     def connect(self, name, tasks):
         """Gives the tasks of a keyed part an input for the rows, if that part is a receiver."""
@@ -73,6 +83,11 @@ class Scan:
             slots = {name: {'tasks': len(to), 'table': self.job.table_of(name)} for name, to in self.receivers.items()}
             task.bundles.append(({**head, 'slots': slots}, data, self._bundles[-1]))
         self.release()
+
+    def is_same_bundle(self, first, second):
+        """The arguments are the lists for the results of two frames."""
+        place = next(n for n, results in enumerate(self._bundles) if results is first)
+        return self._bundles[place + 1] is second and self.job.rng.random() < self.bundling
 
     def finish_bundles(self):
         """The tasks switch to a new slot table only after the bundles that the source has already made."""

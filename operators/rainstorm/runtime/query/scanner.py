@@ -4,8 +4,8 @@ The engine gives each task whole bundles of the source, and restores their order
 (`src/worker/README.md`). That part thus gets the rows which it would have made itself, in the same order.
 The rows of a routed table go to the keyed tasks instead, and that part gets only their ids (`routed_rows.py`).
 
-1. A task has no stored state, so each answer has all rows of its batch. Batches never share an answer, because another
-   task may have the bundle between them.
+1. A task has no stored state, so each answer has all rows of its batch. Only batches of one bundle share an answer,
+   because another task may have the bundle between two others.
 2. It rejects bad rows itself, so their dead letters have their positions in the source. It also asks for wider types.
 3. The source's notices are passed on among the rows, so the next part still sees where a transaction ends.
 4. What can be judged only across batches is passed on too. A table that needs more of its history than that is not

@@ -15,7 +15,7 @@ import { type Batch, markerOf, splitBatches } from './record-batch.ts';
 
 export const Isolation = { uncommitted: 0, committed: 1 } as const;
 
-/** The most that one response holds, unless its first batch is larger. */
+/** The most that one response holds, unless its first batch or the limit for a partition is larger. */
 const RESPONSE_BYTES = 8 * 1024 * 1024;
 /** The first version with each feature. */
 const SINCE = { logStart: 5, sessions: 7, replicas: 11, flexible: 12, topicIds: 13 } as const;
@@ -100,7 +100,8 @@ async function send(cluster: Cluster, request: FetchRequest): Promise<Response> 
     isFlexible,
   );
   const isolation = Isolation[request.isolation];
-  const values = [waitMs, 1, RESPONSE_BYTES, isolation, 0, -1, topics, [], ''];
+  const responseBytes = Math.max(RESPONSE_BYTES, request.partitionBytes);
+  const values = [waitMs, 1, responseBytes, isolation, 0, -1, topics, [], ''];
   return leader.send(api, ...values);
 }
 

@@ -19,7 +19,6 @@ import type { TopicReader } from './topic-reader.ts';
 
 /** The usual size of a range, both as fetched and as decoded. */
 const RANGE_BYTES = 1024 * 1024;
-const LARGE_RANGE_BYTES = 3 * RANGE_BYTES;
 const FETCH_BYTES_MIN = 16 * 1024;
 /** A smaller backlog is not worth a request to a reader (2). */
 const BACKLOG_BYTES_MIN = 128 * 1024;
@@ -123,7 +122,7 @@ export class LentPartitions {
   get #rangeBytes(): number {
     const share = ROUND_BYTES / this.#options.topics.queues.length;
     if (this.#hasEventTime) return Math.min(RANGE_BYTES, share);
-    return this.#options.readers.prefersLargeRanges ? LARGE_RANGE_BYTES : RANGE_BYTES;
+    return this.#options.readers.largeRangeBytes ?? RANGE_BYTES;
   }
 
   #hasBacklog({ stableOffset, end, fetchOffset }: PartitionQueue): boolean {
@@ -151,6 +150,7 @@ export class LentPartitions {
       from: queue.fetchOffset,
       end: Number.isFinite(queue.end) ? queue.end : null,
       fetchBytes: Math.max(FETCH_BYTES_MIN, fetchBytes),
+      expectedBytes: this.#rangeBytes,
     };
   }
 

@@ -17,6 +17,8 @@ export interface WantedRange extends KnownPartition {
   readonly end: number | null;
   /** How much to fetch. The broker sends at least one batch. */
   readonly fetchBytes: number;
+  /** The most that the source expects this to decode to. */
+  readonly expectedBytes: number;
 }
 
 /** The messages that have become the records of a range. This is logged. */

@@ -8,17 +8,19 @@
  *   different from before, or no longer decodable             a gap too
  *   missing from an intact log                                compacted: a warning, since any later read misses it too
  */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { crc32 } from '../../../core/index.ts';
 import { sourceTableOf } from '../../../job/index.ts';
 import { ByteSink } from '../../../kernels/index.ts';
 import { addOffset, type OffsetRun } from '../../../tuples/index.ts';
 import { temporary } from '../../external/errors.ts';
-import type {
-  FetchedRange,
-  LostRecords,
-  RangeReader,
-  RangeReaderOptions,
-  RangeRecords,
+import {
+  type FetchedRange,
+  type LostRecords,
+  RANGE_RECORDS_MAX,
+  type RangeReader,
+  type RangeReaderOptions,
+  type RangeRecords,
 } from '../../ranges.ts';
 import { Cluster, type Topic } from '../client/cluster.ts';
 import { translating } from '../client/failures.ts';
@@ -39,12 +41,13 @@ import type { SourceContext } from './source-topics.ts';
 import { enqueue } from './topic-reader.ts';
 import { intactOffsets } from './truncation.ts';
 
-/** A range ends inside its fetch if that decompresses to more than this. */
-const RANGE_BYTES_MAX = 4 * 1024 * 1024;
-const RANGE_RECORDS_MAX = 65_536;
+/** A range ends inside its fetch if that decompresses to so much more than the source expects. */
+const EXCESS_BYTES_MAX = 3 * 1024 * 1024;
 const REFETCH_BYTES = 1024 * 1024;
 /** Decoded at once. Fewer messages than a fetch has are cheaper to garbage-collect. */
 const SLICE = { most: RANGE_RECORDS_MAX, bytes: 128 * 1024 };
+/** A large range must not delay the node's heartbeats. */
+const SLICES_PER_TURN = 16;
 const TEXT_BYTES = 2 * 1024 * 1024;
 const LF = 10;
 
@@ -108,10 +111,14 @@ export class KafkaRangeReader implements RangeReader {
     enqueue(queue, fetched);
     const fetchedBytes = queue.bufferedBytes;
     const decoded = this.#nothingDecoded();
+    decoded.text.reserve(Math.min(fetchedBytes, wanted.expectedBytes));
     const isFull = (): boolean =>
-      decoded.text.length >= RANGE_BYTES_MAX ||
+      decoded.text.length >= wanted.expectedBytes + EXCESS_BYTES_MAX ||
       decoded.count + decoded.rejected.length >= RANGE_RECORDS_MAX;
-    while (!queue.isEmpty && !isFull()) await this.#decoder.decode(queue, SLICE, decoded);
+    for (let slices = 1; !queue.isEmpty && !isFull(); slices++) {
+      await this.#decoder.decode(queue, SLICE, decoded);
+      if (slices % SLICES_PER_TURN === 0) await nextTurn();
+    }
     const text = decoded.text.take();
     const spans = spansOf(decoded.offsets, decoded.count);
     const range: PartitionRange = {
