@@ -483,6 +483,26 @@ class TimeZones(unittest.TestCase):
             with self.subTest(query):
                 self.assertNotIn('names a zone', self.warnings_after_a_move(query, {}))
 
+    def test_queries_over_instants_continue_without_a_warning(self):
+        def results(query, library):
+            rows = [{'k': 'a', 'ts': f'2026-01-03T{time}:00Z'} for time in ('04:10', '04:20', '04:30', '07:00')]
+            use(BUNDLED)
+            task = Task(query, rows).send(rows[:2])
+            use(library)
+            return +task.restart().send(rows[2:]).rows
+
+        for query in (
+            'SELECT k, max(ts) AS last FROM t GROUP BY k',
+            "SELECT count(*) AS n FROM tumble(timed(t, 'ts'), ts, INTERVAL '1 hour') GROUP BY window_start",
+            "SELECT count(*) AS n FROM session(timed(t, 'ts'), ts, INTERVAL '1 hour') GROUP BY window_start, window_end",
+        ):
+            _warnings._reported.clear()
+            with self.subTest(query), redirect_stderr(io.StringIO()) as stderr:
+                expected = results(query, BUNDLED)
+                self.assertEqual(len(expected), 1)
+                self.assertEqual(results(query, PATCH), expected)
+                self.assertNotIn('names a zone', stderr.getvalue())
+
     def test_keep_state_accepts_the_new_rules_and_a_join_still_finds_its_rows(self):
         days = ' = '.join(self.DAY.replace('ts', f'{side}.ts::TIMESTAMPTZ') for side in 'ab')
         text = script(f"SELECT count(*) AS n FROM 'in' a JOIN 'in' b ON {days}")

@@ -40,8 +40,11 @@ def holds_parsed_times(plan: Plan, functions: Sequence[PythonFunction]) -> bool:
     if not held:
         return False
     with empty_tables(plan, functions) as (database, values):
-        bound = [bind(sql, {**values, 'batch': values[f'batch{table}']}) for sql, table in held]
-        return any(_parses_times(database, sql) for sql in bound)
+        for sql, table in held:
+            values['batch'] = values[f'batch{table}']  # in place: a copy would lack the default of other parameters
+            if _parses_times(database, bind(sql, values)):
+                return True
+    return False
 
 
 @deep_recursion()
