@@ -10,6 +10,7 @@
  * below it. The compiler then requires the method wherever the service is implemented.
  */
 
+export { APPEND_BYTES_MAX } from '../wire/index.ts';
 export {
   type ClusterService,
   type ControlRow,
@@ -73,7 +74,6 @@ export {
   VARIABLES_MAX,
 } from './package-manifest.ts';
 export {
-  APPEND_BYTES_MAX,
   answer,
   forwarding,
   methodsOf,

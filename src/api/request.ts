@@ -26,9 +26,7 @@ import {
   streaming,
   unary,
 } from '../transport/index.ts';
-
-/** Bytes of one append over a connection; larger files go in several. */
-export const APPEND_BYTES_MAX = 2 * 1024 * 1024;
+import { APPEND_BYTES_MAX } from '../wire/index.ts';
 
 type Param = readonly [name: string, schema: z.ZodType];
 

@@ -12,6 +12,7 @@
  * One file per message in `messages/`, each with its grammar; `native-proto/` specifies them for
  * other languages, with test vectors.
  */
+export { APPEND_BYTES_MAX } from './append-size.ts';
 export { decodeCbor, encodeCbor } from './cbor.ts';
 export { decodeMessage, encodeMessage } from './codec.ts';
 export { type AnyReport, contentsOf, isReport, reportForVersion } from './counted-facts.ts';

@@ -1,10 +1,11 @@
 /** The files of a HyDFS folder as one source. */
 import { gzipSync } from 'node:zlib';
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import {
   openSource,
   resolveInputLists,
   type Source,
+  type SourceOptions,
   type SourcePosition,
 } from '../../src/connectors/index.ts';
 import { silentLog } from '../../src/core/index.ts';
@@ -13,10 +14,11 @@ import { parseJobFile, planJob } from '../../src/job/index.ts';
 import { resolveSource } from '../../src/job-manager/resolve/resolve-source.ts';
 import { KernelPool } from '../../src/kernels/index.ts';
 import { decodeBlock } from '../../src/tuples/index.ts';
+import { APPEND_BYTES_MAX } from '../../src/wire/index.ts';
 import { openFiles, simDisk, stillClock } from '../hydfs/helpers.ts';
 import { tuplesOf } from '../kernels/tuples.ts';
 
-type Open = (from?: SourcePosition | null) => Promise<Source>;
+type Open = (from?: SourcePosition | null, options?: Partial<SourceOptions>) => Promise<Source>;
 
 /** Accepts a job for the folder `in`; what opens its source. @param settings such as `follow: true` */
 async function accept(fs: FileSystem, settings: string, pythonApi?: 5 | 6): Promise<Open> {
@@ -31,7 +33,7 @@ sink: { file: out.txt }
     0,
   );
   const plan = planJob('j', { ...spec, sources: [source], pythonApi });
-  return (from = null) =>
+  return (from = null, options = {}) =>
     openSource({
       plan,
       index: 0,
@@ -43,6 +45,7 @@ sink: { file: out.txt }
       from,
       until: null,
       arrived: () => {},
+      ...options,
     });
 }
 
@@ -102,6 +105,56 @@ test('a followed folder that is emptied waits, and reads what comes later', asyn
   t.is(await takeAll(source, 3), 1);
   await source.close();
   await fs.close();
+});
+
+/** A followed folder whose first file was read. `look` lets time pass, and gives the new records. */
+async function followed(t: ExecutionContext) {
+  const fs = await openFiles(simDisk().mount());
+  await store(fs, { 'in/a': 'one\n' });
+  const warnings: string[] = [];
+  let now = 0;
+  const open = await accept(fs, 'follow: true');
+  const source = await open(null, {
+    clock: { ...stillClock, now: () => now },
+    warn: async ({ message }) => void warnings.push(message),
+  });
+  t.teardown(() => source.close());
+  let read = await takeAll(source, 0);
+  const look = async (seconds: number): Promise<string[]> => {
+    const values = await valuesOf(source, read);
+    now += seconds * 1000;
+    values.push(...(await valuesOf(source, read + values.length)));
+    read += values.length;
+    return values;
+  };
+  return { fs, look, warnings };
+}
+
+test('a followed folder reads all of an upload that pauses between its requests', async (t) => {
+  const { fs, look, warnings } = await followed(t);
+  await fs.create('in/b');
+  t.deepEqual(await look(600), []);
+  await fs.append('in/b', Buffer.alloc(APPEND_BYTES_MAX, 'x'));
+  t.deepEqual(await look(90), []);
+  await fs.append('in/b', Buffer.from('x\nlast\n'));
+  const lengths = (await look(1)).map(({ length }) => length);
+  t.deepEqual(lengths, [APPEND_BYTES_MAX + 1, 4]);
+  t.deepEqual(warnings, []);
+});
+
+test('a followed folder reads a whole file that has the size of one append', async (t) => {
+  const { fs, look } = await followed(t);
+  await store(fs, { 'in/b': `${'x'.repeat(APPEND_BYTES_MAX - 1)}\n` });
+  t.is((await look(120)).length, 1);
+});
+
+test('a followed folder warns once of a file that grows after it was read', async (t) => {
+  const { fs, look, warnings } = await followed(t);
+  await fs.append('in/a', Buffer.from('two\n'));
+  await look(10);
+  await look(10);
+  t.is(warnings.length, 1);
+  t.regex(warnings[0], /in\/a now has 8 bytes.*had 4 then; store the missing records/);
 });
 
 test('each file tells its encoding and its delimiter, to every attempt the same', async (t) => {
