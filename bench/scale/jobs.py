@@ -250,14 +250,16 @@ def sql_group(site: Site) -> Work:
     return _query(site, GROUP, {'orders': _orders(site)}, _by_user)
 
 
-def sql_joins(site: Site) -> Work:
+def sql_joins(is_broadcast: bool, site: Site) -> Work:
     """The joins and the grouping share no key."""
     inputs = {
         'orders': _orders(site),
         'users': site.broker.input('users', USERS, lambda n: json.dumps({'user': n, 'region': n % 40})),
         'items': site.broker.input('items', ITEMS, lambda n: json.dumps({'item': n, 'shelf': n % 25})),
     }
-    return _query(site, JOINS, inputs, _by_region_and_shelf)
+    small = ', '.join(inputs[name][0].rpartition('/')[2] for name in ('users', 'items'))
+    hint = f'/*+ BROADCAST({small}) */ ' if is_broadcast else ''
+    return _query(site, hint + JOINS, inputs, _by_region_and_shelf)
 
 
 JOBS: dict[str, Callable[[Site], Work]] = {
@@ -267,5 +269,6 @@ JOBS: dict[str, Callable[[Site], Work]] = {
     'python-file': file_totals,
     'windows': windows,
     'sql-group': sql_group,
-    'sql-joins': sql_joins,
+    'sql-joins': partial(sql_joins, False),
+    'sql-broadcast': partial(sql_joins, True),
 }
