@@ -51,6 +51,7 @@ export const fullHeaps = channel('rainstorm.full-heap');
 const ROOM_SHARE_MAX = 1 / 16;
 
 let uncollectedBytes = 0;
+let garbageBytesMax: number | undefined;
 /** Milliseconds since the start of the process. */
 let lastFullAt = Number.NEGATIVE_INFINITY;
 let isHeapFull = false;
@@ -116,10 +117,8 @@ function setGrowth(room: number): void {
     fullHeaps.publish(full);
   }
   const live = heap + external;
-  const garbage = Math.min(
-    Math.max(room, uncollectedBytes - live),
-    ROOM_SHARE_MAX * machineMemory(),
-  );
+  garbageBytesMax ??= ROOM_SHARE_MAX * machineMemory();
+  const garbage = Math.min(Math.max(room, uncollectedBytes - live), garbageBytesMax);
   const percent = Math.ceil((100 * garbage) / live);
   const growth = Math.min(GROWTH_MAX_PERCENT, Math.max(GROWTH_MIN_PERCENT, percent));
   setFlagsFromString(`--heap-growing-percent=${growth}`);

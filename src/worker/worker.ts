@@ -119,7 +119,7 @@ export class Worker {
   #closed = false;
 
   constructor(options: WorkerOptions) {
-    this.#options = { memoryBudget: new MemoryBudget(machineMemory()), ...options };
+    this.#options = { memoryBudget: new MemoryBudget(machineMemory), ...options };
     this.#peers = new Peers({
       transport: options.transport,
       receiver: (connection) => this.receiverFor(connection),

@@ -1,8 +1,8 @@
-/** Queries in a cgroup of 512 MiB. */
+/** Queries in a cgroup whose parent has 512 MiB. */
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import {
@@ -12,6 +12,7 @@ import {
   whyNoMemoryGroup,
 } from '../helpers/memory-group.ts';
 import { oneLine } from '../helpers/one-line.ts';
+import { until } from '../helpers/poll.ts';
 import { rainstormCommand } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { scratch } from '../operator/support.ts';
@@ -46,8 +47,11 @@ testUnless(
     t.timeout(900_000);
     await takeMemoryTurn(t);
     const cwd = scratch(t);
-    const group = memoryGroup(t, 512 * 2 ** 20);
-    const run = async (name: string, query: string, onOutput = (_: string): void => {}) => {
+    const parent = memoryGroup(t, 512 * 2 ** 20);
+    const group = join(parent, 'node');
+    mkdirSync(group);
+    t.teardown(() => rmdirSync(group));
+    const run = async (name: string, query: string) => {
       writeFileSync(join(cwd, `${name}.sql`), query);
       const enter = ['-c', 'echo $$ > "$0/cgroup.procs" && exec "$@"', group];
       const command = [...rainstormCommand(), 'run', `${name}.sql`, '-o', `${name}.jsonl`];
@@ -58,7 +62,6 @@ testUnless(
       let stderr = '';
       child.stderr.on('data', (chunk) => {
         stderr += chunk;
-        onOutput(stderr);
       });
       const [status] = await once(child, 'close');
       return { status, stderr };
@@ -80,19 +83,18 @@ testUnless(
     const results = readFileSync(join(cwd, 'joined.jsonl'), 'utf8').split(/(?<=\n)/);
     t.deepEqual(results.sort(), clicks.map(lineOf).sort());
 
-    // This query uses all that its node can spare, so the kernel may kill it before it is refused. The node reads
-    // its limit once, so the limit is raised after that.
-    let scores = new Set<number>();
-    const refused = await run(
+    // This query uses all that its node can spare, so the kernel may kill it before it is refused. The limit is
+    // therefore raised once the query has got its share, which is when it gets a score of its own.
+    const refusing = run(
       'refused',
       "SELECT length(string_agg(profile, '')) AS n FROM 'profiles.jsonl'",
-      (stderr) => {
-        if (stderr.includes('refused: ')) raiseMemoryLimit(group, 2 ** 30);
-        scores = scores.union(killScoresIn(group));
-      },
     );
+    await until(() => killScoresIn(group).size === 2, {
+      what: 'a score by which the kernel would kill the query before its node',
+    });
+    raiseMemoryLimit(parent, 2 ** 30);
+    const refused = await refusing;
     t.is(refused.status, 1, refused.stderr);
     t.regex(oneLine(refused.stderr), /needs a node with more than 640 MiB. This one has 512 MiB/);
-    t.is(scores.size, 2, 'the kernel would kill the query before its node');
   },
 );

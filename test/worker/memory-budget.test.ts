@@ -45,10 +45,20 @@ test('the limits leave room for the engine and the processes, unless they are at
 });
 
 test('running tasks get new limits when others start and end', (t) => {
-  const budget = new MemoryBudget(12 * GIB);
+  const budget = new MemoryBudget(() => 12 * GIB);
   const limits: number[] = [];
   budget.join(KEYS, ({ memory }) => limits.push(memory / GIB));
   const ends = [1, 2].map(() => budget.join(KEYS, () => {}));
   for (const end of [...ends, ...ends]) end();
   t.deepEqual(limits, [3, 3, 2, 3, 3]);
+});
+
+test('a task that starts after the node was resized divides the new size', (t) => {
+  let nodeBytes = 4 * GIB;
+  const budget = new MemoryBudget(() => nodeBytes);
+  const limits: number[] = [];
+  budget.join(KEYS, ({ memory }) => limits.push(memory / GIB));
+  nodeBytes = 12 * GIB;
+  budget.join(KEYS, () => {});
+  t.deepEqual(limits, [1, 3]);
 });

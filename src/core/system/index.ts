@@ -23,7 +23,7 @@ export function system(): OperatingSystem {
   return chosen;
 }
 
-/** The memory of this machine, or the limit of this process's cgroup if that is lower. */
+/** The memory of this machine, or the limit of this process if that is lower. Both may change while it runs. */
 export function machineMemory(): number {
-  return Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
+  return Math.min(totalmem(), system().memoryLimit());
 }

@@ -1,6 +1,7 @@
 /** Answers from `/proc` (proc(5)) and `statfs`. */
 import { existsSync, readdirSync, readFileSync, readlinkSync, statfsSync } from 'node:fs';
 import { open } from 'node:fs/promises';
+import { memoryLimit } from './linux-memory-limit.ts';
 import { descriptorLink, LinuxOpenFiles } from './linux-open-files.ts';
 import { hasCode, type OperatingSystem, type ProcessFacts } from './operating-system.ts';
 
@@ -53,6 +54,7 @@ export const linux: OperatingSystem = {
     const counters = unlessHidden(() => readFileSync('/proc/vmstat', 'utf8')) ?? '';
     return Number(/^oom_kill (\d+)$/m.exec(counters)?.[1] ?? 0);
   },
+  memoryLimit: () => memoryLimit((path) => unlessHidden(() => readFileSync(path, 'utf8'))),
   residentBytes: () => process.memoryUsage.rss(),
 };
 

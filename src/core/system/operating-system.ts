@@ -47,6 +47,8 @@ export interface OperatingSystem {
    * SIGKILL ends while this grows was one of them.
    */
   memoryKills(): number;
+  /** The bytes that this process may use, as in a container. Infinite if no limit is known. */
+  memoryLimit(): number;
   /** The resident memory of this process. */
   residentBytes(): number;
 }

@@ -83,6 +83,7 @@ export const portable: OperatingSystem = {
     }
   },
   memoryKills: () => 0,
+  memoryLimit: () => process.constrainedMemory() || Number.POSITIVE_INFINITY,
   residentBytes() {
     try {
       return process.memoryUsage.rss();

@@ -9,7 +9,7 @@
  * 3. A statement that exceeds the query's limit is repeated with a higher one, the *ceiling*: what the node could spare
  *    if it had no other task.
  * 4. `RAINSTORM_STATE_MEMORY` replaces the share of every process, and a query then always gets `QUERY_BYTES`.
- * 5. All limits change whenever a task starts or ends.
+ * 5. All limits change whenever a task starts or ends. The node's memory is read again then, since a container can be resized.
  */
 import { fault } from '../../core/index.ts';
 import type { MemoryLimits } from '../../operator/index.ts';
@@ -36,10 +36,10 @@ export interface MemoryUser {
 }
 
 export class MemoryBudget {
-  readonly #nodeBytes: number;
+  readonly #nodeBytes: () => number;
   readonly #users = new Map<MemoryUser, (limits: MemoryLimits) => void>();
 
-  constructor(nodeBytes: number) {
+  constructor(nodeBytes: () => number) {
     this.#nodeBytes = nodeBytes;
   }
 
@@ -54,7 +54,7 @@ export class MemoryBudget {
   }
 
   #divide(): void {
-    const limits = divideMemory(this.#nodeBytes, [...this.#users.keys()]);
+    const limits = divideMemory(this.#nodeBytes(), [...this.#users.keys()]);
     for (const [i, limit] of [...this.#users.values()].entries()) limit(limits[i]);
   }
 }
