@@ -17,7 +17,8 @@ test('the error for an option of another tool names ours, if this endpoint has i
     ['sink', 'sqlite:a.db/t?primaryKey=id', /write keep=last&keyBy=COLUMN/],
     ['sink', 'postgres://u@h/db/t?table=t', /end the URL with the table/],
     ['source', 'postgres://u@h/db/t?ssl-mode=DISABLED', /write sslmode=disable,/],
-    ['source', 'sqlite:a.db/t?group.id=g', /group\.id is not a known option \(valid: /],
+    ['source', 'sqlite:a.db/t?group.id=g', /group\.id is not a known option; the options are /],
+    ['source', 'kafka://b/t?start_time=1', /; did you mean 'start'\?/],
   ] as const;
   for (const [role, file, message] of mistakes) {
     t.throws(() => tagged({ file } as SourceSpec | SinkSpec, role), { message }, file);

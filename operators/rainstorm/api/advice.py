@@ -61,7 +61,8 @@ _STREAM_REMEDIES = {
 _RESULT_REMEDIES = {
     'sink addsink sinkto output write writestream totopic tojson tojsonl tosql tosqlite writecsv writeparquet save '
     'saveastextfile foreach foreachbatch': (
-        'write stream.run(output=PATH_OR_URL), or stream.to(path, URL or function) and then rainstorm.run()'
+        'write stream.run(output=PATH_OR_URL), or stream.to(path, URL or function) and then rainstorm.run(); '
+        'to write several results of one stream, begin each with branch(), as in stream.branch().filter(...).to(path)'
     ),
     'print pprint printtable show inspect': 'stream.run() prints the results, and stream.collect() returns them',
     'df todf fetchdf todataframe topandas pl arrow': 'write stream.to_pandas(), to_polars() or to_arrow()',

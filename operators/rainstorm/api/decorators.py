@@ -46,8 +46,12 @@ def check_decorators(nodes: Iterable[Node]) -> None:
 
 def _error(place: Node) -> Exception:
     method = place.label
+    return place.error(f'{method}() has no function, so it would do nothing; {missing_function_remedy(method)}')
+
+
+def missing_function_remedy(method: str) -> str:
     other = ", or pass aggregations, as in aggregate({'n': agg.count()}, key=...)" if method == 'aggregate' else ''
-    return place.error(
-        f'{method}() has no function, so it would do nothing; write it as a decorator, @stream.{method}(...), '
+    return (
+        f'write it as a decorator, @stream.{method}(...), '
         f'above def name({_PARAMETERS.get(method, "record")}){other}'
     )

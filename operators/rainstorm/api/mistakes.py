@@ -12,11 +12,13 @@ from typing import Literal, NamedTuple, Optional
 import rainstorm
 
 from . import advice
+from .decorators import missing_function_remedy
 from .option_advice import remedy_for_option
 from .options import KEYWORDS
 
 # A `function` is a name that `def` has bound, and a `step` is that function as a step has returned it.
-Kind = Optional[Literal['package', 'stream', 'function', 'step']]
+# A `decorator` is a step that still needs its function.
+Kind = Optional[Literal['package', 'stream', 'function', 'step', 'decorator']]
 
 _SOURCES = ('lines', 'csv', 'jsonl', 'source', 'sql', 'union')
 _STEPS = ('filter', 'transform', 'batch', 'aggregate', 'process')
@@ -65,6 +67,9 @@ class _Finder(ast.NodeVisitor):
             if isinstance(target, ast.Name):
                 self._kinds[target.id] = kind
 
+    def visit_Expr(self, node: ast.Expr) -> None:
+        self._refuse_decorator(node.value, self.visit(node.value))
+
     def visit_Name(self, node: ast.Name) -> Kind:
         if isinstance(node.ctx, ast.Store):
             self._kinds[node.id] = None
@@ -98,6 +103,7 @@ class _Finder(ast.NodeVisitor):
         if not isinstance(node.func, ast.Attribute):
             return None
         name, line = node.func.attr, node.func.end_lineno or node.lineno
+        self._refuse_decorator(node.func.value, owner)
         if owner == 'package':
             return self._check_function(node, name, line)
         if owner == 'step':
@@ -123,7 +129,10 @@ class _Finder(ast.NodeVisitor):
     def _check_method(self, call: ast.Call, name: str, line: int, has_named_function: bool) -> Kind:
         if hasattr(rainstorm.Stream, name):
             self._check_keywords(call, name)
-            is_step = name in _STEPS and bool(call.args)
+            is_step = name in _STEPS
+            has_function = bool(call.args) or any(keyword.arg in ('fn', None) for keyword in call.keywords)
+            if name == 'join' or (is_step and not has_function):
+                return 'decorator'
             continues = is_step or name in _RETURNING_STREAMS
         else:
             self._note(line, f'{name}()', advice.method_remedy(name, rainstorm.Stream))
@@ -141,6 +150,11 @@ class _Finder(ast.NodeVisitor):
             value = written.value if isinstance(written, ast.Constant) else _Written(ast.unparse(written))
             remedy = remedy_for_option(function, keyword.arg, value, KEYWORDS)
             self._note(keyword.lineno, f'{keyword.arg}=', remedy or f'{function}() has no such option')
+
+    def _refuse_decorator(self, node: ast.expr, kind: Kind) -> None:
+        if kind == 'decorator' and isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute):
+            step = node.func.attr
+            self._note(node.lineno, f'{step}()', missing_function_remedy(step))
 
     def _note(self, line: int, spelling: str, remedy: str | None) -> None:
         if remedy is not None:

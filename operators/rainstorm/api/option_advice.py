@@ -17,7 +17,7 @@ SPELLINGS = {
     'idle': 'idleness withidleness idletimeout',
     'key': 'by on keys keyby keyon groupby subset partitionby primarykey pk lefton',
     'other_key': 'righton rightkey',
-    'every': 'step stepms slide hop period interval tumble',
+    'every': 'period interval tumble',
     'gap': 'timeout timeoutms session sessiongap inactivity inactivitygap inactivitygapms',
     'size': 'count batchsize maxsize n',
     'zone': 'tz timezone',
@@ -47,6 +47,7 @@ _KEYED_STATE = (
 )
 # What takes more than another keyword: the functions, the spellings and the remedy. `{value}` is the argument.
 _REMEDIES = (
+    ('aggregate', 'step stepms slide hop', "write every= for the step, and last= for the length, as in last='1h'"),
     ('aggregate', 'window windower freq duration durationms length', _WINDOWS),
     (
         'aggregate process',

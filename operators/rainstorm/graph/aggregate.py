@@ -123,7 +123,10 @@ class Aggregate(Node):
 
     def _check_size(self, label: str, size: int | None) -> None:
         if size is not None and (isinstance(size, bool) or not isinstance(size, int) or size < 1):
-            raise ValueError(f'{label}: size= must be a whole number of records, at least 1, not {size!r}')
+            raise ValueError(
+                f'{label}: size= must be a whole number of records, at least 1, not {size!r}; '
+                "for time windows, write every='1h', and for sliding ones last='1h', every='5min'"
+            )
         if size and (self.has_windows or self.ttl or self.period):
             raise ValueError(
                 f'{label}: size= (count windows) cannot be combined with time windows, ttl= or a periodic emit='

@@ -139,16 +139,14 @@ export function refuseUnknown(
     const advice = remedyForOption(name, known) ?? similarOption(name, known) ?? 'remove it';
     return `; ${name} is also unknown: ${advice}`;
   });
-  const remedy = remedyForOption(first, known);
-  const advice = remedy ?? similarOption(first, known);
+  const advice = remedyForOption(first, known) ?? similarOption(first, known);
   const problem = `${first} is not a known option${advice === undefined ? '' : `; ${advice}`}`;
-  const isListed = remedy !== undefined || further.length > 0;
-  const list = isListed ? `; the options are ${valid}` : ` (valid: ${valid})`;
-  throw invalid({ url }, `${problem}${further.join('')}${list}`);
+  throw invalid({ url }, `${problem}${further.join('')}; the options are ${valid}`);
 }
 
 function similarOption(name: string, known: readonly string[]): string | undefined {
-  const meant = suggest(name.split('.')[0], known);
+  const words = name.split(/[._-]/);
+  const meant = suggest(name, known) ?? known.find((option) => words.includes(option)) ?? null;
   return meant === null ? undefined : `did you mean '${meant}'?`;
 }
 

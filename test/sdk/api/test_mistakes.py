@@ -23,6 +23,7 @@ class Mistakes(unittest.TestCase):
             ("s = rs.csv()\n@s.aggregate(by='a', hop='1m')\ndef n(r, n=0): pass", ['by=', 'hop=']),
             ('def f(r): pass\nrs.csv().filter(f).run()', ['the chain']),
             ('def f(r): pass\ns = rs.csv().stateful_map(f)\ns.run()', ['stateful_map()', 'the chain']),
+            ("s = rs.csv()\ns.join(s, within='1m').run()\ns.process(key='a')", ['within=', 'join()', 'process()']),
             ('def main():\n    rs.csv().frobnicate()', ['frobnicate()']),
         ):
             with self.subTest(source):
@@ -35,6 +36,7 @@ class Mistakes(unittest.TestCase):
             's = rs.csv()\ndef f(s): return s.split()',
             's = rs.csv()\ns.transform(lambda s: s.split()).run()',
             's = rs.csv()\n[s.split() for s in lines]\ns.run()',
+            "s = rs.csv()\ns.join(s, key='a')(f)\ns.filter(fn=f)",
             'import other as rs\nrs.text()',
         ):
             with self.subTest(source):

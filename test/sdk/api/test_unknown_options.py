@@ -19,6 +19,7 @@ class UnknownOptions(unittest.TestCase):
         for remedy, call in (
             ('write late=', lambda: orders.timed('at', lateness='1s')),
             ("write late=, with a duration such as '10s'", lambda: orders.aggregate(COUNT, grace_ms=1000)),
+            ('write every= for the step, and last=', lambda: orders.aggregate(COUNT, slide='1min')),
             ('write gap=', lambda: orders.aggregate(COUNT, timeout='1h')),
             ('write ttl=', lambda: orders.unique('id', within='1h')),
             ('write delimiter=', lambda: rainstorm.csv(sep=';')),
