@@ -30,7 +30,7 @@ export interface BatchTags {
   readonly layout?: RecordLayout;
   /** The data is columns (`tuples/columns.ts`) instead of text. */
   readonly columnar?: true;
-  /** The data is empty, and the process reads the records from a file. They follow `skip` lines of the range. */
+  /** The data is empty, and the process reads the records from a file. They follow `skip` others of the range. */
   readonly range?: LocalRange & { readonly skip?: number };
   /** The single record is empty and is not data. */
   readonly marker?: true;

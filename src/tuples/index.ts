@@ -38,7 +38,7 @@ export {
 } from './columns.ts';
 export { withDoubledRows } from './escaped-rows.ts';
 export { lastBlock, positionBlock } from './last-block.ts';
-export { type LocalRange, localRangeOf } from './local-range.ts';
+export { isRowGroupRange, type LocalRange, localRangeOf } from './local-range.ts';
 export { encodeMessage, Message, MessageKind, Messages } from './messages.ts';
 export {
   type Bundle,
@@ -80,8 +80,10 @@ export {
   cutRows,
   decodeStoredRows,
   encodeStoredRows,
+  FIRST_CHUNK_AT,
   isStoredRows,
   rowsAsJson,
+  type StoredRowsHeader,
 } from './stored-rows.ts';
 export {
   BEFORE_QUOTES,

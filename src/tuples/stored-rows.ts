@@ -23,6 +23,9 @@ export interface StoredRowsHeader {
 
 const LENGTH_BYTES = 4;
 const OPEN_BRACE = 123;
+const MAGIC = Buffer.from('PAR1');
+/** The offset of the first column chunk in `file`. */
+export const FIRST_CHUNK_AT = MAGIC.length;
 /** Stands for a row where a diagnostic shows it. Dead letters get the decoded row. */
 const UNDECODED_ROW = '"a row of a Parquet file"\n';
 
@@ -30,11 +33,20 @@ export function isStoredRows(data: Uint8Array): boolean {
   return data[LENGTH_BYTES] === OPEN_BRACE;
 }
 
-/** The encoded rows, in pieces. */
-export function encodeStoredRows(
-  header: StoredRowsHeader,
-  file: readonly Uint8Array[],
-): Uint8Array[] {
+/** The encoded rows, in pieces. `footer` ends with its length. */
+export function encodeStoredRows({
+  header,
+  chunks,
+  footer,
+}: {
+  readonly header: StoredRowsHeader;
+  readonly chunks: readonly { readonly bytes: Uint8Array }[];
+  readonly footer: Uint8Array;
+}): Uint8Array[] {
+  return withHeader(header, [MAGIC, ...chunks.map(({ bytes }) => bytes), footer, MAGIC]);
+}
+
+function withHeader(header: StoredRowsHeader, file: readonly Uint8Array[]): Uint8Array[] {
   const head = Buffer.from(' '.repeat(LENGTH_BYTES) + JSON.stringify(header));
   head.writeUInt32LE(head.length - LENGTH_BYTES);
   return [head, ...file];
@@ -57,7 +69,7 @@ export function cutRows(data: Uint8Array, skip: number, until: number): Uint8Arr
   if (!isStoredRows(data)) return cutColumns(data, skip, until);
   const { header, file } = decodeStoredRows(data);
   const range = { skip: header.skip + skip, until: header.skip + until };
-  return encodeStoredRows({ ...header, ...range }, [file]);
+  return withHeader({ ...header, ...range }, [file]);
 }
 
 /** A line of JSON for each of the first `count` rows of a row block's data in either form. */

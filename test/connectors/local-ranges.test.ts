@@ -78,7 +78,7 @@ async function recordsIn(blocks: readonly Uint8Array[]): Promise<string[]> {
       records.push(`${idHi[i]} ${idLo[i]} ${at(keys, keyEnds, i)} ${value}`);
       initials.add(`${value}\n`.charCodeAt(0));
     }
-    const noted = range === null ? initials : new Set(range.initials);
+    const noted = range !== null && 'initials' in range ? new Set(range.initials) : initials;
     if (noted.symmetricDifference(initials).size > 0) records.push('wrong initials');
   }
   return records;

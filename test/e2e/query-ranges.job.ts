@@ -11,6 +11,7 @@ import {
   expectedTotals,
   jsonLines,
   rangeJob,
+  rowOf,
 } from './helpers/range-job.ts';
 
 type Files = Readonly<Record<string, string>>;
@@ -54,6 +55,20 @@ test.serial('a folder of JSON Lines with bad and blank lines gives the same by b
     'in/b.jsonl': lines.slice(140_000).join(''),
   };
   await compareRoutes(t, 'in', files, 1);
+});
+
+test.serial('the row groups of a Parquet file are ranges too, with their bad rows', async (t) => {
+  const place = new Place(t);
+  place.write('rows.csv', CSV_HEADER + csvLines().join(''));
+  await place.run(['sql', "FROM 'rows.csv'", '--types', 'note=VARCHAR', '--to', 'in.parquet']);
+  const { stderr } = await place.run(rangeJob(place, { file: 'in.parquet' }));
+  t.true(bytesInRanges(place) > 0, stderr);
+  t.deepEqual(place.lines('out.jsonl'), expectedTotals());
+  const letters = await place.list<{ id: string; value: string }[]>('dlq', 'show', 'totals');
+  t.deepEqual(
+    letters.map(({ id, value }) => [id.split(':').at(-1), JSON.parse(value)]),
+    BAD_IDS.map((id) => [String(id), rowOf(id)]),
+  );
 });
 
 test.serial('a range that has changed since the source counted it fails the job', async (t) => {

@@ -6,7 +6,9 @@ inode, size and modification time, it counts as unchanged, as it does for the so
 
 from __future__ import annotations
 
+import json
 import os
+from binascii import a2b_base64
 
 from .._encoding import Unreadable
 from .._errors import SourceChangedError
@@ -17,31 +19,42 @@ if TYPE_CHECKING:
 
 # The engine has times as floating-point milliseconds.
 _SAME_TIME_MS = 0.001
+_PARQUET_MAGIC = b'PAR1'
 
 
 class LocalRanges:
     def __init__(self) -> None:
         # After a crash, the engine sends a range in many small parts.
-        self._cut_range: tuple[str, int, int] | None = None
+        self._cut_range: tuple[str, list[list[int]]] | None = None
         self._cut_lines: list[bytes] = []
 
     def read(self, place: Head, records: int) -> bytes:
-        """The lines of a batch with so many records. `place` is the member `range` of its frame."""
-        if records == place['lines']:
-            self._cut_range, self._cut_lines = None, []
-            return _read(place)
-        key = (place['path'], place['offset'], place['length'])
-        if key != self._cut_range:
-            self._cut_range, self._cut_lines = key, _read(place).split(b'\n')
+        """The data of a batch with so many records. `place` is the member `range` of its frame."""
         first = place.get('skip', 0)
+        if 'footer' in place:
+            return _row_group(place, first, first + records)
+        if records == place['count']:
+            self._cut_range, self._cut_lines = None, []
+            return b''.join(_read(place))
+        key = (place['path'], place['spans'])
+        if key != self._cut_range:
+            self._cut_range, self._cut_lines = key, b''.join(_read(place)).split(b'\n')
         return b'\n'.join(self._cut_lines[first : first + records]) + b'\n'
 
 
-def _read(place: Head) -> bytes:
+def _row_group(place: Head, skip: int, until: int) -> bytes:
+    """These rows of a Parquet row group, as the engine would send them (src/tuples/stored-rows.ts)."""
+    header = json.dumps({**place['header'], 'skip': skip, 'until': until}).encode()
+    file = [_PARQUET_MAGIC, *_read(place), a2b_base64(place['footer']), _PARQUET_MAGIC]
+    return b''.join([len(header).to_bytes(4, 'little'), header, *file])
+
+
+def _read(place: Head) -> list[bytes]:
+    """The bytes of each span."""
     path, known = place['path'], place['identity']
     try:
         with open(_present_path(path, known['inode']), 'rb', buffering=0) as file:
-            data = os.pread(file.fileno(), place['length'], place['offset'])
+            pieces = [os.pread(file.fileno(), length, offset) for offset, length in place['spans']]
             found = os.fstat(file.fileno())  # after the read, so that it shows a write during it
     except FileNotFoundError:
         raise SourceChangedError(path, 'it was deleted') from None
@@ -49,15 +62,16 @@ def _read(place: Head) -> bytes:
         raise Unreadable(f'cannot read {path}: {error.strerror}') from None
     has_same_time = abs(found.st_mtime_ns / 1e6 - known['modifiedMs']) < _SAME_TIME_MS
     is_untouched = has_same_time and (found.st_ino, found.st_size) == (known['inode'], known['size'])
-    if len(data) < place['length'] or not (is_untouched or _checksum(data) == place['crc']):
+    is_whole = all(len(piece) == length for piece, (_, length) in zip(pieces, place['spans']))
+    if not (is_whole and (is_untouched or _checksum(pieces) == place['crc'])):
         raise SourceChangedError(path, 'it was modified')
-    return data
+    return pieces
 
 
-def _checksum(data: bytes) -> int:
+def _checksum(pieces: list[bytes]) -> int:
     from zlib import crc32
 
-    return crc32(data)
+    return crc32(b''.join(pieces))
 
 
 def _present_path(path: str, inode: int) -> str:

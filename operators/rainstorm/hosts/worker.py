@@ -391,7 +391,7 @@ class Worker(Answering):
             head = {**head, 'layout': {}}
             data = json_lines(data, copy, bool(self.built.queries))
         form, read = self._readers.of_batch(head, data)
-        if 'range' in head:
+        if 'initials' in head.get('range', ()):
             form = {**form, 'initials': bytes(head['range']['initials'])}
         usual = self._readers.usual[producer]
         if index >= 0 and self.runner.take_text(index, data, records, form, read or (lambda: usual(data.decode()))):

@@ -6,7 +6,7 @@
  */
 import zlib from 'node:zlib';
 import type { ColumnChunk, FileMetaData } from 'hyparquet';
-import { fault, isFault, reasonOf } from '../../core/index.ts';
+import { fault, isFault, reasonOf, spareBytes } from '../../core/index.ts';
 import { type FieldTypes, formatType, parseType } from '../../job/index.ts';
 import { ByteSink, bytesOf } from '../../kernels/index.ts';
 import type { Column } from '../../tuples/index.ts';
@@ -18,7 +18,13 @@ import { hyparquet } from './hyparquet.ts';
 import { appendAscii } from './json-values.ts';
 import { objectWriter, VariantColumn } from './row-writer.ts';
 import { type FieldChoice, type SourceField, sourceFields } from './source-fields.ts';
-import { canPassOn, GROUP_ROWS_MIN, type StoredChunk, storedGroup } from './stored-groups.ts';
+import {
+  canPassOn,
+  GROUP_ROWS_MIN,
+  type StoredChunk,
+  type StoredGroup,
+  storedGroup,
+} from './stored-groups.ts';
 import { leavesOf } from './wider-types.ts';
 import { writerMetadata } from './writer-metadata.ts';
 
@@ -30,6 +36,8 @@ const TRAILER_BYTES = 8;
 const STRIDE_ROWS = 2048;
 /** Rows that are decoded and dropped without yielding to the event loop, in bytes. */
 const SKIP_BYTES = 1024 * 1024;
+
+type Allocate = (length: number) => Buffer;
 
 export interface ParquetFile extends Pick<SourceInput, 'name' | 'read'> {
   readonly size: number;
@@ -193,13 +201,16 @@ export class ParquetRows {
     return builders.map((builder, i) => ({ name: this.#fields[i].name, ...builder.finish() }));
   }
 
-  /** The next row group as `stored-groups.ts` passes it on, if it starts here and has at most `most` rows. */
-  async stored(most: number): Promise<Uint8Array[] | null> {
+  /**
+   * The next row group as `stored-groups.ts` passes it on, if it starts here and has at most `most` rows. Its chunks
+   * may be given to `spareBytes`.
+   */
+  async stored(most: number): Promise<StoredGroup | null> {
     if (this.row !== this.#groupAt) return null;
     const rows = this.#rowsIn(this.#group);
     const { columns } = this.#metadata.row_groups[this.#group];
     if (rows > most || !canPassOn(this.#fields, columns, rows)) return null;
-    const chunks = await this.#readChunks();
+    const chunks = await this.#readChunks((length) => bytesOf(spareBytes.take(length)).bytes);
     this.#group += 1;
     this.row = this.#groupAt += rows;
     return decoding(this.#file, () => storedGroup(this.#fields, chunks, rows));
@@ -242,13 +253,13 @@ export class ParquetRows {
   }
 
   /** The wanted columns of the next row group. */
-  #readChunks(): Promise<StoredChunk[]> {
+  #readChunks(allocate?: Allocate): Promise<StoredChunk[]> {
     const { row_groups, schema } = this.#metadata;
     const { columns } = row_groups[this.#group];
     const leaves = schema.slice(1).filter(({ num_children }) => !num_children);
     if (columns.length !== leaves.length) throw unreadable(this.#file, 'a row group lacks columns');
     const wanted = this.#cursors.map(({ number }) => columns[number]);
-    return readChunks(this.#file, wanted);
+    return readChunks(this.#file, wanted, allocate);
   }
 
   #rowsIn(group: number): number {
@@ -270,6 +281,7 @@ async function readMetadata(file: ParquetFile): Promise<FileMetaData> {
 async function readChunks(
   file: ParquetFile,
   chunks: readonly ColumnChunk[],
+  allocate?: Allocate,
 ): Promise<StoredChunk[]> {
   const bytes = chunks.reduce((sum, c) => sum + Number(c.meta_data?.total_compressed_size), 0);
   if (bytes > ROW_GROUP_BYTES_MAX) throw unreadable(file, 'a row group exceeds 2 GiB');
@@ -285,16 +297,21 @@ async function readChunks(
       Number(chunk.dictionary_page_offset || chunk.data_page_offset),
       Number(chunk.data_page_offset),
     );
-    const stored = await readRange(file, start, Number(chunk.total_compressed_size));
+    const stored = await readRange(file, start, Number(chunk.total_compressed_size), allocate);
     read.push({ about: chunk, start, bytes: stored });
   }
   return read;
 }
 
-async function readRange(file: ParquetFile, start: number, length: number): Promise<Buffer> {
+async function readRange(
+  file: ParquetFile,
+  start: number,
+  length: number,
+  allocate: Allocate = Buffer.allocUnsafeSlow,
+): Promise<Buffer> {
   const isInside = start >= 0 && length >= 0 && start + length <= file.size;
   if (!isInside) throw unreadable(file, 'it is truncated or corrupt');
-  const bytes = Buffer.allocUnsafeSlow(length);
+  const bytes = allocate(length);
   for (let at = 0; at < length; ) {
     const got = await file.read(bytes.subarray(at), start + at);
     if (got === 0) throw fault('SOURCE_CHANGED', { source: file.name, how: 'it shrank' });

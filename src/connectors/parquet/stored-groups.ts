@@ -5,7 +5,7 @@
 import type { ColumnChunk, ColumnMetaData, ConvertedType, SchemaElement } from 'hyparquet';
 import { present } from '../../core/index.ts';
 import { formatType } from '../../job/index.ts';
-import { encodeStoredRows } from '../../tuples/index.ts';
+import { FIRST_CHUNK_AT, type StoredRowsHeader } from '../../tuples/index.ts';
 import { checkPages } from './column-cursor.ts';
 import { hyparquet } from './hyparquet.ts';
 import { logicalTypeOf } from './json-values.ts';
@@ -19,13 +19,19 @@ const STORED_BYTES_MAX = 15 * 1024 * 1024;
 const DECOMPRESSED_BYTES_MAX = 128 * 1024 * 1024;
 const TYPES = /^(boolean|u?int\d+|float|double|string|date|timestamp(tz|_ns)?|decimal\(\d+,\d+\))$/;
 const CODECS = ['UNCOMPRESSED', 'SNAPPY', 'GZIP', 'ZSTD', 'LZ4_RAW'];
-const MAGIC = Buffer.from('PAR1');
 
 export interface StoredChunk {
   readonly about: ColumnMetaData;
   /** Its offset in the file. */
   readonly start: number;
   readonly bytes: Uint8Array;
+}
+
+/** The parts from which `encodeStoredRows` makes the data of a row block. */
+export interface StoredGroup {
+  readonly header: StoredRowsHeader;
+  readonly chunks: readonly StoredChunk[];
+  readonly footer: Uint8Array;
 }
 
 /** Whether a query can decode these fields of a group itself. */
@@ -67,12 +73,12 @@ function fitsMicroseconds({ flat }: SourceField, chunk: ColumnMetaData | undefin
   return [min_value, max_value].every((end) => end instanceof Date && !Number.isNaN(end.getTime()));
 }
 
-/** The data of a row block, in pieces. `chunks` has those of the stored fields, in their order. */
+/** Checks the pages of a group. `chunks` has those of the stored fields, in their order. */
 export function storedGroup(
   fields: readonly SourceField[],
   chunks: readonly StoredChunk[],
   rows: number,
-): Uint8Array[] {
+): StoredGroup {
   const stored = fields.filter(({ constant }) => constant === undefined);
   const elements = stored.map(({ flat }) => present(flat, 'a stored field is flat'));
   for (const { bytes } of chunks) checkPages(bytes, rows);
@@ -87,8 +93,7 @@ export function storedGroup(
       constant ? [[name, constant] as const] : [],
     ),
   };
-  const file = [MAGIC, ...chunks.map(({ bytes }) => bytes), footer(elements, chunks, rows), MAGIC];
-  return encodeStoredRows(header, file);
+  return { header, chunks, footer: footer(elements, chunks, rows) };
 }
 
 /** Without statistics, which may be wrong and would make DuckDB skip rows. */
@@ -97,7 +102,7 @@ function footer(
   chunks: readonly StoredChunk[],
   rows: number,
 ): Uint8Array {
-  let end = MAGIC.length;
+  let end = FIRST_CHUNK_AT;
   const columns = chunks.map(({ about, start, bytes }): ColumnChunk => {
     const { type, encodings, path_in_schema, codec, num_values, data_page_offset } = about;
     const first = BigInt(end);

@@ -1,13 +1,13 @@
 /**
- * Describes the text of a local file as ranges (`tuples/local-range.ts`), and reads such a range again.
+ * Describes the records of a local file as ranges (`tuples/local-range.ts`), and reads such a range again.
  *
- * 1. A range is made only where a text block would hold exactly the bytes of the file, with a record on each line.
+ * 1. A range is made only where a block would hold exactly the bytes of the file: a record on each line, or a row group.
  *    So records have the same numbers on both routes, and a source may alternate between them.
  * 2. Reading a range gives those bytes or fails. `hosts/local_ranges.py` does the same in the query's process.
  */
 import { readdir, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { crc32, fault, unsetBytes } from '../../core/index.ts';
+import { bytesIn, crc32, crc32Of, fault, unsetBytes } from '../../core/index.ts';
 import {
   plainLines,
   type RecordFormat,
@@ -20,15 +20,19 @@ import {
 import {
   decodeRangeBlock,
   encodeRangeBlock,
+  encodeRowBlock,
+  encodeStoredRows,
   encodeTextBlock,
+  isRowGroupRange,
   type LocalRange,
   TEXT_TUPLES,
 } from '../../tuples/index.ts';
 import { openLocalInput } from '../local-input.ts';
+import type { StoredGroup } from '../parquet/stored-groups.ts';
 import type { SourceInput } from '../source-input.ts';
 import type { SourceText } from './source-text.ts';
 
-/** Sending less text costs no more than reading it again. */
+/** Sending fewer bytes costs no more than reading it again. */
 const RANGE_BYTES_MIN = 256 * 1024;
 /**
  * A waiting range takes no memory, so its bytes count only in part toward the window of its channel. That window then
@@ -40,14 +44,17 @@ const WEIGHT = 1 / 2;
 export type LocalFile = Pick<LocalRange, 'path' | 'identity'>;
 
 /** See `RecordCutterOptions`. */
-interface Cutting {
+interface Origin {
   readonly localFile?: LocalFile | null;
-  readonly text: SourceText;
-  readonly format: RecordFormat;
-  readonly routes: TupleRoutes;
   readonly file: string;
   readonly fileNumber?: number | undefined;
   readonly sourceIndex: number;
+}
+
+interface Cutting extends Origin {
+  readonly text: SourceText;
+  readonly format: RecordFormat;
+  readonly routes: TupleRoutes;
 }
 
 interface CutRange {
@@ -77,48 +84,84 @@ export async function localFileOf(input: SourceInput): Promise<LocalFile | null>
 
 /** The first records of the buffered text as one range; null if they must be sent as bytes (1). */
 export function cutLocalRange(
-  { localFile, text: source, format, routes, file, fileNumber, sourceIndex }: Cutting,
+  cutting: Cutting,
   { chunk, start, first, most }: Buffered,
 ): CutRange | null {
+  const { localFile, text: source, format, routes, file: name } = cutting;
   if (!localFile || !source.isPlain || chunk.length < RANGE_BYTES_MIN) return null;
   const consumer = soleConsumer(routes);
   const found = consumer === null ? null : plainLines(chunk, format, Math.min(most, TEXT_TUPLES));
   if (consumer === null || found === null) return null;
-  const { lines, length, initials } = found;
+  const { lines: count, length, initials } = found;
   const text = chunk.subarray(0, length);
   const crc = crc32(text);
-  const place = { offset: source.fileOffset(start), length, lines, crc, initials };
-  const range: LocalRange = { kind: 'local', ...localFile, name: file, first, ...place };
-  const numbering = { sourceIndex, firstLine: first, keyPrefix: new Uint8Array(0) };
+  const spans = [[source.fileOffset(start), length]] as const;
+  const records = { kind: 'local', ...localFile, name, first, count, spans, crc } as const;
+  const bytes = rangeBlock(cutting, { ...records, initials });
+  const blocks = withLayout([{ consumer, count, bytes }], format.layout);
+  return { lines: count, blocks, text, crc };
+}
+
+/** The range block for a row group whose first record has the number `first`; null if it must be sent as bytes. */
+export function rowGroupRange(
+  origin: Origin,
+  { header, chunks, footer }: StoredGroup,
+  first: number,
+): Uint8Array<ArrayBuffer> | null {
+  const { localFile, file: name } = origin;
+  const pieces = chunks.map(({ bytes }) => bytes);
+  if (!localFile || bytesIn(pieces) < RANGE_BYTES_MIN) return null;
+  const spans = chunks.map(({ start, bytes }) => [start, bytes.length] as const);
+  const records = { kind: 'local', ...localFile, name, first, count: header.rows, spans } as const;
+  const group = { header, footer: Buffer.from(footer).toString('base64') };
+  return rangeBlock(origin, { ...records, crc: crc32Of(pieces), ...group });
+}
+
+function rangeBlock(
+  { sourceIndex, fileNumber }: Origin,
+  range: LocalRange,
+): Uint8Array<ArrayBuffer> {
+  const numbering = { sourceIndex, firstLine: range.first, keyPrefix: new Uint8Array(0) };
   const run = textRun(fileNumber === undefined ? numbering : { ...numbering, file: fileNumber });
-  const bytes = encodeRangeBlock({
-    ...run,
-    count: lines,
-    bytes: Math.ceil(length * WEIGHT),
-    range,
-  });
-  const blocks = withLayout([{ consumer, count: lines, bytes }], format.layout);
-  return { lines, blocks, text, crc };
+  const size = range.spans.reduce((sum, [, length]) => sum + length, 0);
+  return encodeRangeBlock({ ...run, count: range.count, bytes: Math.ceil(size * WEIGHT), range });
 }
 
 /**
- * The text block that a block with `range` stands for, without its notice.
+ * The text block or row block that a block with `range` stands for, without its notice.
  * @throws SOURCE_CHANGED, SOURCE_UNREADABLE
  */
 export async function readLocalRange(block: Uint8Array, range: LocalRange): Promise<Uint8Array> {
+  const pieces = await readSpans(range);
+  const run = { ...decodeRangeBlock(block), keyPrefix: keyPrefixOf(range) };
+  if (!isRowGroupRange(range)) return encodeTextBlock({ ...run, text: pieces });
+  const chunks = pieces.map((bytes) => ({ bytes }));
+  const footer = Buffer.from(range.footer, 'base64');
+  return encodeRowBlock(run, encodeStoredRows({ header: range.header, chunks, footer }));
+}
+
+async function readSpans(range: LocalRange): Promise<Uint8Array[]> {
   const changed = (how: string): Error => fault('SOURCE_CHANGED', { source: range.path, how });
   const path = await presentPath(range);
   if (path === null) throw changed('it was deleted');
-  const text = unsetBytes(range.length);
+  const pieces: Uint8Array[] = [];
   const input = await openLocalInput(path);
-  const length = await input.read(text, range.offset).finally(() => input.close());
-  if (length < range.length || crc32(text) !== range.crc) throw changed('it was modified');
-  return encodeTextBlock({ ...decodeRangeBlock(block), keyPrefix: keyPrefixOf(range), text });
+  try {
+    for (const [offset, length] of range.spans) {
+      const bytes = unsetBytes(length);
+      if ((await input.read(bytes, offset)) < length) throw changed('it was modified');
+      pieces.push(bytes);
+    }
+  } finally {
+    await input.close();
+  }
+  if (crc32Of(pieces) !== range.crc) throw changed('it was modified');
+  return pieces;
 }
 
 /** The same block with empty records, for those who need only their ids and keys. */
 export function blankLocalRange(block: Uint8Array, range: LocalRange): Uint8Array<ArrayBuffer> {
-  const text = Buffer.alloc(range.lines, '\n');
+  const text = Buffer.alloc(range.count, '\n');
   return encodeTextBlock({ ...decodeRangeBlock(block), keyPrefix: keyPrefixOf(range), text });
 }
 

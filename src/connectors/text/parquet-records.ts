@@ -2,15 +2,22 @@
  * Cuts a Parquet file into the records of a source. An offset is a number of rows. A Python stage that takes all rows
  * in one task gets row blocks; any other consumer gets a JSON object for each row, as all do if some rows are deleted.
  */
-import { assert, fault, spareBytes } from '../../core/index.ts';
+import { assert, bytesIn, fault, spareBytes } from '../../core/index.ts';
 import { type FieldTypes, type JobSpec, type SourceSpec, sinkSpecs } from '../../job/index.ts';
-import { type RecordFormat, soleConsumer, textRun, withLayout } from '../../kernels/index.ts';
+import {
+  type RecordFormat,
+  type RoutedBlock,
+  soleConsumer,
+  textRun,
+  withLayout,
+} from '../../kernels/index.ts';
 import {
   BLOCK_BYTES,
   BLOCK_TUPLES,
   type Column,
   encodeColumns,
   encodeRowBlock,
+  encodeStoredRows,
   LINE_BYTES_MAX,
   sliceColumns,
   TEXT_TUPLES,
@@ -19,6 +26,8 @@ import { DeletedRows } from '../parquet/deleted-rows.ts';
 import { checkBoundColumns } from '../parquet/folder-types.ts';
 import { type ParquetFile, ParquetRows } from '../parquet/read-parquet.ts';
 import type { FieldChoice } from '../parquet/source-fields.ts';
+import type { StoredGroup } from '../parquet/stored-groups.ts';
+import { rowGroupRange } from './local-ranges.ts';
 import type { CutRecords, RecordCutterOptions } from './record-cutter.ts';
 
 const NO_TEXT = new Uint8Array(0);
@@ -131,7 +140,7 @@ export class ParquetRecords {
     if (reader.row === this.readTo) {
       const { isQueried } = this.#options;
       const stored = isQueried ? await reader.stored(most) : null;
-      if (stored !== null) return this.#rowBlock(first, reader.row - this.readTo, stored, consumer);
+      if (stored !== null) return this.#groupBlock(first, stored, consumer);
       const wanted = Math.min(most, TEXT_TUPLES);
       const rows = isQueried ? reader.rowsBeforeLargeGroup(wanted) : wanted;
       this.#columns = await reader.columns({ rows, bytes: this.#readBytes });
@@ -148,11 +157,29 @@ export class ParquetRecords {
     return this.#rowBlock(first, count, encodeColumns(columns), consumer);
   }
 
+  /** A row group that the query decodes itself, as a range if it can also read the file. */
+  #groupBlock(first: number, group: StoredGroup, consumer: number): Cut {
+    const count = group.header.rows;
+    const data = encodeStoredRows(group);
+    const range = rowGroupRange(this.#options, group, first);
+    const cut =
+      range === null
+        ? this.#rowBlock(first, count, data, consumer)
+        : this.#cut({ consumer, count, bytes: range }, bytesIn(data));
+    for (const { bytes } of group.chunks) spareBytes.give(bytes);
+    return cut;
+  }
+
   #rowBlock(first: number, count: number, data: readonly Uint8Array[], consumer: number): Cut {
     const run = { ...textRun(this.#numbering(first)), count };
     const bytes = encodeRowBlock(run, data, (length) => spareBytes.take(length));
-    const blocks = withLayout([{ consumer, count, bytes }], this.#format.layout);
-    return { count, bytes: bytes.length, blocks, missing: [] };
+    return this.#cut({ consumer, count, bytes }, bytes.length);
+  }
+
+  /** @param bytes the size of its records */
+  #cut(block: RoutedBlock, bytes: number): Cut {
+    const blocks = withLayout([block], this.#format.layout);
+    return { count: block.count, bytes, blocks, missing: [] };
   }
 
   async #takeLines(first: number, most: number): Promise<Cut> {

@@ -199,6 +199,7 @@ export class TextSource implements Source {
             ...cutting,
             source: withFieldChoice(source, plan.spec, queried),
             input: parquetFile(input, await extent.findEnd()),
+            localFile,
             takesColumns: asColumns,
             deleted: file?.deleted,
             check: (types) => checkLateDurations(options, cutting.file, types),

@@ -11,7 +11,15 @@ import { isScanningPart, type StageSpec } from '../../job/index.ts';
 import type { TupleRoutes } from '../../kernels/index.ts';
 import { formerMarks } from '../../old-formats/index.ts';
 import type { BatchTags } from '../../operator/index.ts';
-import { decodeBlock, isMarker, isRowBlock, noticeOf, sortedRuns } from '../../tuples/index.ts';
+import {
+  decodeBlock,
+  isMarker,
+  isRowBlock,
+  isRowGroupRange,
+  localRangeOf,
+  noticeOf,
+  sortedRuns,
+} from '../../tuples/index.ts';
 import type { Readers } from '../channels/bundle-order.ts';
 import type { InboxBatch } from '../channels/input-queue.ts';
 import type { PartOutputs } from './part-outputs.ts';
@@ -79,6 +87,7 @@ export class BatchTagger {
     const { layout, source, offsets: _, bundle, ofBundle, ...notice } = noticeOf(bytes) ?? {};
     const isMidBundle =
       bundle !== undefined && inputs.every(({ lastSeq }) => lastSeq < bundle.lastSeq);
+    const isColumnar = isRowBlock(bytes) || isRowGroupRange(localRangeOf(bytes));
     return {
       ...tags,
       ...(isMidBundle && isScanningPart(stage.part) && { continues: true }),
@@ -87,7 +96,7 @@ export class BatchTagger {
       ...(Object.keys(notice).length > 0 && { notice }),
       ...(isMarker(bytes) && { marker: true }),
       ...(layout && { layout }),
-      ...(isRowBlock(bytes) && { columnar: true }),
+      ...(isColumnar && { columnar: true }),
     };
   }
 

@@ -345,7 +345,7 @@ export class BatchWork {
 
 function withoutText({ block, range }: UnreadRange): Deduplicated {
   const blank = blankLocalRange(block.bytes, range);
-  return { block: blank, text: new Uint8Array(0), count: range.lines, unspeakable: [] };
+  return { block: blank, text: new Uint8Array(0), count: range.count, unspeakable: [] };
 }
 
 function routesOf(shape: OutputShape): TupleRoutes | null {

@@ -16,7 +16,7 @@ export interface UnreadRange {
 
 export function unreadRangeOf({ isRange, blocks, tuples }: InboxBatch): UnreadRange | undefined {
   const range = isRange ? localRangeOf(blocks[0].bytes) : null;
-  return range?.lines === tuples ? { block: blocks[0], range } : undefined;
+  return range?.count === tuples ? { block: blocks[0], range } : undefined;
 }
 
 export class LocalRangeTexts {
@@ -24,7 +24,7 @@ export class LocalRangeTexts {
   #latest: { readonly of: Uint8Array; readonly text: Promise<Uint8Array> } | null = null;
 
   /**
-   * `block` with a text block in place of its range.
+   * `block` with a text block or a row block in place of its range.
    * @throws SOURCE_CHANGED, SOURCE_UNREADABLE
    */
   async read(block: SequencedBlock): Promise<SequencedBlock> {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
 import { ParquetRows } from '../../../src/connectors/parquet/read-parquet.ts';
-import { cutRows, encodeColumns } from '../../../src/tuples/index.ts';
+import { cutRows, encodeColumns, encodeStoredRows } from '../../../src/tuples/index.ts';
 import { Place } from '../../e2e/helpers/place.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { PYTHONPATH } from '../../sdk/python-modules.ts';
@@ -36,7 +36,7 @@ async function routesOf(path: string, count: number) {
     columns,
     records: columns,
     lines: base64([await (await open()).lines(limits)]),
-    ...(group && { group: base64(cutRows(Buffer.concat(group), 0, count)) }),
+    ...(group && { group: base64(cutRows(Buffer.concat(encodeStoredRows(group)), 0, count)) }),
   };
   return { types: rows.types, routes, count };
 }

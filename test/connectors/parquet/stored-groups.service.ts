@@ -2,7 +2,6 @@
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { ParquetRows } from '../../../src/connectors/parquet/read-parquet.ts';
-import { isStoredRows } from '../../../src/tuples/index.ts';
 import { Place } from '../../e2e/helpers/place.ts';
 import { testUnless } from '../../helpers/skip.ts';
 import { runTool, toolsMissing } from './tools.ts';
@@ -30,7 +29,7 @@ testUnless(
     const outcomes = [20_000, 4000].map(async (rows) => {
       const place = await placeWith(t, rows);
       const stored = await (await rowsOf(place.bytes(`sales/${FILE}`))).stored(20_000);
-      t.is(stored !== null && isStoredRows(stored[0]), rows === 20_000);
+      t.is(stored !== null, rows === 20_000);
       const types = AS_TEXT.map((name) => `${name}=VARCHAR`).join();
       await place.run(['sql', QUERY, '--name', 'typed', '--to', 'typed.jsonl']);
       const [{ input }] = JSON.parse((await place.run(['dlq', 'ls', 'typed', '--json'])).stdout);

@@ -30,7 +30,7 @@ interface RangeJob {
 
 /** Writes `totals.py`, and returns the words that run it. */
 export function rangeJob(place: Place, job: RangeJob): string[] {
-  const query = `SELECT shop, count(*) AS n, sum(amount * note::INT) AS total FROM '${job.file}' GROUP BY 1 ORDER BY 1`;
+  const query = `SELECT shop, count(*) AS n, sum(amount * note::INT) AS total FROM '${job.file}' WHERE id >= 0 GROUP BY 1 ORDER BY 1`;
   const { beforeRead = 'pass' } = job;
   const script = `import os
 import rainstorm

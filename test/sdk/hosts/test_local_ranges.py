@@ -6,6 +6,7 @@ import os
 import tempfile
 import unittest
 import zlib
+from base64 import b64encode
 from pathlib import Path
 
 from rainstorm._errors import SourceChangedError
@@ -27,9 +28,8 @@ class Reading(unittest.TestCase):
         found = self.path.stat()
         self.place = {
             'path': str(self.path),
-            'offset': len(HEADER),
-            'length': len(LINES),
-            'lines': 4,
+            'spans': [[len(HEADER), len(LINES)]],
+            'count': 4,
             'crc': zlib.crc32(LINES),
             'identity': {'size': found.st_size, 'modifiedMs': 1_000_250, 'inode': found.st_ino},
         }
@@ -42,6 +42,17 @@ class Reading(unittest.TestCase):
         parts = [ranges.read({**self.place, 'skip': skip}, count) for skip, count in ((0, 1), (1, 1), (2, 2))]
         self.assertEqual(parts, [b'1,a\n', b'\n', b'2,b\n3,c\n'])
         self.assertEqual(self.read(), LINES)
+
+    def test_a_row_group_is_made_of_its_chunks_and_names_the_wanted_rows(self) -> None:
+        group = {'header': {'skip': 0, 'until': 4, 'rows': 4}, 'footer': b64encode(b'footer').decode()}
+        place = {**self.place, **group, 'spans': [[8, 3], [0, 2]], 'crc': zlib.crc32(b'1,aid'), 'skip': 1}
+        header = b'{"skip": 1, "until": 3, "rows": 4}'
+        os.utime(self.path)  # so that the checksum decides
+        expected = bytes([len(header), 0, 0, 0]) + header + b'PAR11,aidfooterPAR1'
+        self.assertEqual(LocalRanges().read(place, 2), expected)
+        self.path.write_bytes(HEADER.upper() + LINES)
+        with self.assertRaisesRegex(SourceChangedError, 'it was modified'):
+            LocalRanges().read(place, 2)
 
     def test_a_file_may_grow_or_be_replaced_by_a_copy(self) -> None:
         self.path.write_bytes(HEADER + LINES + b'4,d\n5,e\n')
