@@ -76,6 +76,7 @@ class StoredRows:
             self._order = 'h, rowid'
         else:
             self._order = 'h'
+        self._has_free_order = bool(layout.merge) and not keeps_order  # a merge reorders its rows anyway
         self.count = 0
         self._begin_table()
         self.row_bytes_min = 8 * (len(layout.types) + 3)  # with h, w and step
@@ -163,6 +164,8 @@ class StoredRows:
         """The rows that meet a condition and are still needed, as Parquet, or nothing if there are none."""
         rows = bind(f'SELECT {self._exported} FROM {self._layout.name} WHERE {condition} AND {self._is_live}', values)
         options = 'FORMAT parquet, USE_TMP_FILE false, DICTIONARY_SIZE_LIMIT 0, PARQUET_VERSION V2'
+        if self._has_free_order:  # to keep the order, several threads would first copy all rows
+            options += ', PRESERVE_ORDER false'
         file = self._database.file
         return file.read() if self._database.run(f'COPY ({rows}) TO {literal(file.path)} ({options})') else b''
 
