@@ -159,7 +159,6 @@ export class TextSource implements Source {
   static async open(options: SourceOptions, file: SetFile | null = null): Promise<TextSource> {
     const { plan, index, fs, kernels, routes } = options;
     const from = options.from as TextPosition | null;
-    const until = options.until as TextPosition | null;
     const location = (): FileLocation =>
       file === null ? sourceLocation(plan, index) : locationOf(plan, file);
     const content = file?.content ?? null;
@@ -208,7 +207,7 @@ export class TextSource implements Source {
           })
         : new RecordCutter({ ...cutting, decimals, localFile });
       await warnOfColumns(file && queried && { ...file, source, queried }, records, options);
-      records.limit = until?.offset ?? null;
+      records.limit = (options.until as TextPosition | null)?.offset ?? null;
       const opened = new TextSource(options, content === null ? location() : null, {
         input,
         text,
