@@ -12,7 +12,7 @@ from rainstorm.runtime.query import exchanges
 from rainstorm.runtime.query.binding import Binding
 from rainstorm.runtime.query.exchanges import ExchangeTask, RoundReceiver
 from rainstorm.runtime.query.state import ViewState
-from rainstorm.sql.api import SLOTS, ExchangeView, compile_query
+from rainstorm.sql.api import SLOTS, ExchangeView, compile_query, read_hints
 from sql_model import trial
 from sql_model.job import MARKER
 from sql_model.shared_query import SharedQuery
@@ -58,6 +58,20 @@ class Parts(unittest.TestCase):
     def test_an_unknown_table_in_a_hint_gets_a_warning(self):
         plan = compile_query(f'/*+ BROADCAST(c) */ {SUMS}', {'a': trial.table('appending')})
         self.assertEqual(plan.warnings, ['the hint BROADCAST(c) has no effect, because the tables are called a'])
+
+    def test_a_hint_counts_after_any_comment_or_string(self):
+        for text in ("/* it's a sum */", '/* /* 5" */ -- */', "SELECT E'\\'' AS x FROM", "SELECT $$'$$ AS x FROM"):
+            with self.subTest(text):
+                self.assertTrue(read_hints(f"""{text} /*+ EXCHANGE */ 'a' "b" """, []).asks_for_exchanges)
+        for text in ('/* /*+ EXCHANGE */ */', '$$/*+ EXCHANGE */$$', '/*++ EXCHANGE ++*/'):
+            with self.subTest(text):
+                self.assertFalse(read_hints(text, []).asks_for_exchanges)
+
+    def test_a_comment_may_have_several_hints_and_an_unknown_one_gets_a_warning(self):
+        sql = '/*+ REPARTITION(3), BROADCAST(b) PARTITION(a) */ SELECT b.v, count(*) FROM a JOIN b USING (k) GROUP BY 1'
+        plan = compile_query(sql, dict.fromkeys('ab', trial.table('changing')))
+        self.assertEqual((len(plan.exchanges.replicated), plan.exchanges.partitioned), (1, [0]))
+        self.assertEqual([text.split(',')[0] for text in plan.warnings], ['the hint REPARTITION has no effect'])
 
     def test_an_in_has_a_key_if_neither_side_can_be_null(self):
         sql = 'SELECT id, {} IN (SELECT id FROM b) AS found FROM a'

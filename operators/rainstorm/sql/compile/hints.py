@@ -3,21 +3,22 @@
     /*+ EXCHANGE */           It may have any stages, even if it is followed. Each of the others implies that.
     /*+ BROADCAST(a, b) */    These tables are small, so each task of a join may have a whole copy.
     /*+ PARTITION(a, b) */    No change of these tables omits a column, so the tasks may divide their current rows.
+
+A comment may have several, separated by commas or spaces.
 """
 
 from __future__ import annotations
 
-import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from ..._dataclass import dataclass
 from ..._patterns import lazy_pattern
 from ..duckdb.text import default_alias
 from ..plan import Input
+from ..script.statements import comments_of
 
-# Quoted text and line comments come first, so that neither is taken for a hint.
-_NO_HINT = r"""'[^']*'|"[^"]*"|--[^\n]*"""
-_HINT = lazy_pattern(rf'{_NO_HINT}|/\*\+\s*(?:(EXCHANGE)|(BROADCAST|PARTITION)\s*\(([^)]*)\))\s*\*/', re.IGNORECASE)
+_HINT = lazy_pattern(r'[\s,]*(\w+)(?:\s*\(([^)]*)\))?')
+_KNOWN_HINTS = 'EXCHANGE, BROADCAST(tables) and PARTITION(tables)'
 
 
 @dataclass(frozen=True)
@@ -33,10 +34,17 @@ class Hints:
 def read_hints(sql: str, inputs: Sequence[Input]) -> Hints:
     aliases = {number: default_alias(spec.name).lower() for number, spec in enumerate(inputs) if not spec.late_of}
     known = ', '.join(dict.fromkeys(aliases.values()))
-    found = [hint for hint in _HINT.findall(sql) if any(hint)]
-    named = [(kind.upper(), name.strip()) for _, kind, names in found if kind for name in names.split(',')]
     tables: dict[str, set[int]] = {'BROADCAST': set(), 'PARTITION': set()}
+    named: list[tuple[str, str]] = []
     warnings = []
+    asks_for_exchanges = False
+    for kind, names in _written_hints(sql):
+        if kind in tables and names:
+            named += [(kind, name.strip()) for name in names.split(',')]
+        elif kind == 'EXCHANGE':
+            asks_for_exchanges = True
+        else:
+            warnings.append(f'the hint {kind} has no effect, because the only hints are {_KNOWN_HINTS}')
     for kind, name in named:
         numbers = [number for number, alias in aliases.items() if alias == name.lower()]
         obstacles = [] if numbers else [f'the tables are called {known}']
@@ -46,7 +54,18 @@ def read_hints(sql: str, inputs: Sequence[Input]) -> Hints:
             else:
                 tables[kind].add(number)
         warnings += [f'the hint {kind}({name}) has no effect, because {obstacle}' for obstacle in obstacles]
-    return Hints(bool(found), frozenset(tables['BROADCAST']), frozenset(tables['PARTITION']), warnings)
+    asks_for_exchanges |= bool(named)
+    return Hints(asks_for_exchanges, frozenset(tables['BROADCAST']), frozenset(tables['PARTITION']), warnings)
+
+
+def _written_hints(sql: str) -> Iterator[tuple[str, str | None]]:
+    """The name of each in capitals, and what is inside its parentheses."""
+    for comment in comments_of(sql):
+        if comment.startswith('/*+'):
+            position = len('/*+')
+            while found := _HINT.match(comment, position):
+                yield found[1].upper(), found[2]
+                position = found.end()
 
 
 def _obstacle_to_partitioning(spec: Input) -> str | None:

@@ -124,12 +124,24 @@ def statements_of(sql: str) -> list[Span]:
     return [statement for statement in statements if statement]
 
 
+def comments_of(sql: str) -> list[str]:
+    """Each with the marks that begin and end it."""
+    return [sql[found.start() : end] for found, end in _opaque_parts(sql) if found['comment']]
+
+
+def _opaque_parts(sql: str) -> Iterator[tuple[re.Match[str], int]]:
+    """The beginning of each comment, string and quoted name, and the position after it."""
+    end = 0
+    while found := _OPAQUE.search(sql, end):
+        end = _end_of_comment(sql, found.start()) if found[0] == '/*' else found.end()
+        yield found, end
+
+
 def _masked(sql: str) -> str:
     """A text of the same length, in which no pattern can match inside a comment, a string or a quoted name."""
     parts = []
     position = 0
-    while found := _OPAQUE.search(sql, position):
-        end = _end_of_comment(sql, found.start()) if found[0] == '/*' else found.end()
+    for found, end in _opaque_parts(sql):
         size = end - found.start()
         parts.append(sql[position : found.start()])
         if found['comment']:
