@@ -113,6 +113,8 @@ def parquet_safe(duck: DuckType) -> str:
         return f'{parquet_safe(duck[1])}[]'
     if kind == 'MAP':
         return f'MAP({commas(map(parquet_safe, duck[1:]))})'
+    if kind in ('STRUCT', 'TUPLE') and not duck[1]:  # a group of Parquet needs a field
+        return 'VARCHAR'
     if kind == 'TUPLE':
         return f'TUPLE({commas(map(parquet_safe, duck[1]))})'
     if kind in ('STRUCT', 'UNION'):
@@ -143,6 +145,8 @@ def _read(tokens: list[str]) -> DuckType:
             duck = (kind, dict(zip(names, members)))
         else:
             duck = (kind, members)
+    elif kind in ('STRUCT', 'TUPLE'):  # an empty one has no parentheses
+        duck = (kind, {} if kind == 'STRUCT' else [])
     else:
         while tokens[-1][0].isalpha():  # TIME WITH TIME ZONE
             kind += f' {tokens.pop()}'
