@@ -13,7 +13,7 @@ from itertools import zip_longest
 from ..graph.description import visible
 from ..graph.fusion import FusedQuery
 from ..graph.nodes import Source
-from ..runtime.query.consumers import output_names, output_operators
+from ..runtime.query.consumers import output_names, output_nodes
 from ..runtime.query.planning import tables_of
 from ..sql.api import MERGE, RESULT, describe_views, uncompiled_views
 
@@ -114,7 +114,7 @@ def _outline(query: QueryOperator, view: ShownView) -> dict[str, Any]:
         if isinstance(origin, Source):  # the query may call it by its whole URL
             members['name'] = graph.names[origin]
     elif view.kind == 'output':
-        members['consumers'] = _consumer_names(graph, output_operators(query)[view.position].node)
+        members['consumers'] = _consumer_names(graph, output_nodes(query)[view.position])
     return members
 
 

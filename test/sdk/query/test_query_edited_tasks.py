@@ -49,7 +49,10 @@ class EditedTasks:
         return job
 
     def _compile(self, query, stored, drop=(), repair=''):
-        sql = f"CREATE VIEW events AS FROM timed('in', 'ts'); COPY ({query}) TO 'out'"
+        """`query` is that of the sink `out`, or a dictionary with the query of each sink."""
+        outputs = query if isinstance(query, dict) else {'out': query}
+        copies = [f"COPY ({text}) TO '{sink}'" for sink, text in outputs.items()]
+        sql = '; '.join(["CREATE VIEW events AS FROM timed('in', 'ts')", *copies])
         script = f'from rainstorm.api import script\nscript.declare_script({sql!r}, {{}}, {FOLLOW})'
         if self.function:
             script = WITH_FUNCTION.format(result=self.function, query=query)
@@ -60,8 +63,11 @@ class EditedTasks:
             'digests': {step: known['digest'] for step, known in stored.items()},
         }
         if stored:
-            queries = {step: {'outputs': [], 'clocks': [None]} for step in stored}
-            request['edit'] = {'dropped': drop, 'sinks': {'out': 'out'}, 'sources': [], 'queries': queries}
+            ((step, known),) = stored.items()
+            names = [output['name'] for output in known['plan'].get('outputs', ())]
+            kept = {sink: sink for sink in outputs if sink in (names or ['out'])}
+            queries = {step: {'outputs': names, 'clocks': [None]}}
+            request['edit'] = {'dropped': drop, 'sinks': kept, 'sources': [], 'queries': queries}
             request['edit']['repair'] = repair
         ((compiled, _),) = LocalProcess(script).ask(request)
         (known,) = compiled['queries']
@@ -218,6 +224,42 @@ class Exchanges(unittest.TestCase):
         for before, after in ((regrouped, simple), (simple, regrouped)):
             with self.assertRaisesRegex(Refused, 'would need (other|further) stages'):
                 EditedTasks(before).edit(after, drop=['out'])
+
+
+class SeveralOutputs(unittest.TestCase):
+    """The reading part decides on the edit, although only the merging part writes the outputs."""
+
+    def queries(self, per_key, total):
+        return {'keys': TOTALS.format(per_key), 'total': f'SELECT /*+ EXCHANGE */ {total} FROM events'}
+
+    def test_each_output_is_edited_or_keeps_its_state(self):
+        tasks = EditedTasks(self.queries('sum(v) AS s', 'count(*) AS n'))
+        tasks.send(1, 2)
+        report = tasks.edit(self.queries('sum(v) AS s', 'count(*) AS n, 2 * count(*) AS twice'))
+        self.assertEqual([output['name'] for output in report['outputs']], ['keys', 'total'])
+        self.assertEqual(tasks.rows(), {**for_each_key(3), (12, 24): 1})
+        tasks.send(3)
+        tasks.edit(self.queries('10 * sum(v) AS s', 'count(*) AS n, 2 * count(*) AS twice'))
+        self.assertEqual(tasks.rows(), {**for_each_key(60), (18, 36): 1})
+        tasks.restore(tasks=2)
+        tasks.send(4)
+        self.assertEqual(tasks.rows(), {**for_each_key(100), (24, 48): 1})
+
+    def test_only_the_named_output_loses_its_state(self):
+        tasks = EditedTasks(self.queries('sum(v) AS s', 'count(*) AS n'))
+        tasks.send(1, 2)
+        delivered = Counter(tasks.rows())
+        edited = self.queries('sum(u) AS s', 'count(*) AS n')
+        edited['keys'] = edited['keys'].replace('GROUP BY', 'WHERE v > 0 GROUP BY')
+        tasks.edit(edited, drop=['keys'])
+        tasks.send(3)
+        self.assertEqual(Counter(tasks.rows()) - delivered, {**for_each_key(7), (18,): 1})
+
+    def test_other_outputs_are_refused(self):
+        before = self.queries('sum(v) AS s', 'count(*) AS n')
+        for after in ({**before, 'more': before['keys']}, dict(reversed(before.items()))):
+            with self.assertRaisesRegex(Refused, 'other sources, outputs or event times'):
+                EditedTasks(before).edit(after)
 
 
 class Corrections(unittest.TestCase):

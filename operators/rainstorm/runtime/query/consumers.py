@@ -8,7 +8,7 @@ A script has one *output* for each COPY statement. With several, a `QueryOutput`
 
 from __future__ import annotations
 
-from ...graph.graph import reachable
+from ...graph.graph import Graph, reachable
 from ...graph.nodes import Node, Sink
 from ...graph.query import Query, QueryOutput
 from ...graph.time import Timed
@@ -34,27 +34,35 @@ def output_operators(query: Operator) -> dict[int, Operator]:
     return operators or {0: query}
 
 
+def output_nodes(query: Operator) -> list[Node]:
+    """For each output, the node whose consumers get its results.
+
+    Every part of a partitioned query has these nodes, but only the last one has their operators.
+    """
+    consumers = query.context.graph.consumers[query.node]
+    outputs = [node for node, _ in consumers if isinstance(node, QueryOutput)]
+    return [*sorted(outputs, key=lambda output: output.position)] or [query.node]
+
+
 def output_names(query: QueryOperator) -> list[str]:
     """The name of each output, which is that of its first sink with a path, or else that of the query."""
     graph = query.context.graph
-    operators = output_operators(query)
     names = []
-    for number in sorted(operators):
-        consumers = graph.consumers[operators[number].node]
-        sinks = [node for node, _ in consumers if isinstance(node, Sink) and node.path]
+    for output in output_nodes(query):
+        sinks = [node for node, _ in graph.consumers[output] if isinstance(node, Sink) and node.path]
         names.append(graph.names[sinks[0]] if sinks else query.name)
     return names
 
 
-def _downstream(operator: Operator) -> list[Node]:
-    """The operator's own node, and all nodes that its records can reach."""
-    consumers = operator.context.graph.consumers
-    return reachable([operator.node], lambda node: [consumer for consumer, _ in consumers[node]])
+def _downstream(graph: Graph, start: Node) -> list[Node]:
+    """The node itself, and all nodes that its records can reach."""
+    return reachable([start], lambda node: [consumer for consumer, _ in graph.consumers[node]])
 
 
-def queries_after(operator: Operator, query: Node) -> list[Query]:
-    """The queries other than `query` that the records of an operator can reach."""
-    return [node for node in _downstream(operator) if isinstance(node, Query) and node is not query]
+def queries_after(query: Operator, output: Node) -> list[Query]:
+    """The other queries that the records of one of the `output_nodes`, or of the query's own node, can reach."""
+    reached = _downstream(query.context.graph, output)
+    return [node for node in reached if isinstance(node, Query) and node is not query.node]
 
 
 def keeps_arrays(query: Operator) -> bool:
@@ -70,7 +78,7 @@ def event_times(operator: Operator, plan: Plan) -> list[str]:
     if not plan.statements:  # the rows keep the order of the input
         return []
     times: list[Any] = []
-    for node in _downstream(operator):
+    for node in _downstream(operator.context.graph, operator.node):
         if isinstance(node, Timed):
             times.append(node.time)
         elif isinstance(node, Query) and node is not operator.node:

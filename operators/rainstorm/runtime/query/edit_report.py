@@ -13,7 +13,7 @@ from ..._dataclass import asdict
 from ...graph.fusion import FusedQuery
 from ...sql.api import ADDED, AT_POSITION, KEEP_STATE, UNDO, Obstacle, is_stored
 from .closed_tables import listed_fields
-from .consumers import output_names, output_operators, queries_after
+from .consumers import output_names, output_nodes, queries_after
 from .pending_edit import FUTURE_ROWS, WAITING_FOR_TABLE, WAITING_ROWS, PendingEdit, reads_any, stores_of
 from .schema_obstacles import column_changes, obstacle_to
 from .typed_tables import refusing
@@ -89,10 +89,10 @@ def _retyped_state(running: Binding, edited: Binding) -> list[Obstacle]:
 
 def _later_query_obstacles(query: QueryOperator, transition: Transition) -> list[Obstacle]:
     """An obstacle for each changed output that another query reads."""
-    operators = output_operators(query)
+    outputs = output_nodes(query)
     obstacles = []
     for number, change in enumerate(transition.outputs):
-        readers = queries_after(operators[number], query.node)
+        readers = queries_after(query, outputs[number])
         if readers and change.action != KEEP_STATE:
             reader = query.context.graph.names[readers[0]]
             problem = f'the query {reader} reads the results of {change.name}, which the edit changes'

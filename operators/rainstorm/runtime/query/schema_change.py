@@ -13,7 +13,7 @@ from ...graph.query import Query
 from ...sql.api import KEEP_STATE, Handover, recomputed_outputs, replays_for_gained
 from .binding import Binding
 from .closed_tables import continued_schemas, listed_fields
-from .consumers import output_names, output_operators, queries_after
+from .consumers import output_names, output_nodes, queries_after
 from .planning import compile_final
 from .schema_obstacles import column_changes, obstacle_in_plans, obstacle_to
 
@@ -108,9 +108,9 @@ class SchemaChange:
     def _reason_in_readers(self) -> str | None:
         """A later query judges its own state, provided that it knows the new types."""
         context = self._query.context
-        operators = output_operators(self._query)
+        outputs = output_nodes(self._query)
         for number, (old, new) in enumerate(zip(self._old.each_output(), self._new.each_output())):
-            for reader in queries_after(operators[number], self._query.node) if old.columns != new.columns else ():
+            for reader in queries_after(self._query, outputs[number]) if old.columns != new.columns else ():
                 name = context.graph.names[reader]
                 if any(isinstance(table.origin, Query) for table in reader.tables):
                     if name not in context.queries or Binding.decode(context.queries[name]['binding']).plan is None:
