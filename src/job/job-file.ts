@@ -18,6 +18,7 @@ import { ruleProblems } from './job-rules.ts';
 import { type JobFile, jobFileSchema } from './job-schema.ts';
 import { type JobSpec, operatorCandidates, type StageSpec } from './job-spec.ts';
 import { isParquetName, refuseForeignName } from './output-name.ts';
+import { isQuery } from './query-stage.ts';
 import { NAME_FORM, NAME_RULE } from './schema-fields.ts';
 import { setUrlsAside } from './url-entries.ts';
 import { storedGraph } from './written-graph.ts';
@@ -77,8 +78,8 @@ export function parseJobFile(
 }
 
 /**
- * A job that starts or ends with a Python stream may leave out its sources or its sink. They default
- * to stdin and stdout, as on the command line, and are dropped if the file has paths for its own.
+ * A job that starts or ends with a query or a Python stream may leave out its sources or its sink. They
+ * default to stdin and stdout, as on the command line, and are dropped if the file has paths for its own.
  */
 function withPipes(job: unknown, baseDir: string, isStream: (path: string) => boolean): unknown {
   const stages = listAt(job, 'stages');
@@ -86,7 +87,8 @@ function withPipes(job: unknown, baseDir: string, isStream: (path: string) => bo
   const operatorDirs = listAt(job, 'operatorDirs').filter((dir) => typeof dir === 'string');
   const runsStream = (stage: unknown): boolean => {
     const run = valueAt(stage, ['run']);
-    if (typeof run !== 'string' || !run.endsWith('.py')) return false;
+    if (typeof run !== 'string') return false;
+    if (!run.endsWith('.py')) return isQuery(run);
     return operatorCandidates({ baseDir, operatorDirs }, run).some(
       (candidate) => candidate.kind === 'file' && isStream(candidate.path),
     );

@@ -82,6 +82,14 @@ test('a minimal job gets every default', (t) => {
   } satisfies JobSpec);
 });
 
+test('a job that runs a query needs neither sources nor a sink', (t) => {
+  const text = 'stages: [{ name: shop, type: aggregate, run: shop.sql, tasksMax: 4 }]';
+  t.like(parseJobFile(text, 'shop.yaml'), {
+    sources: [{ file: '-' }],
+    sink: { file: '-', format: 'value' },
+  });
+});
+
 test('a job that format 1 could say keeps the fingerprint that format 1 gave it', (t) => {
   const spec = parseJobFile(MINIMAL, 'signs.yaml', '/jobs');
   const stored = storedSpec(spec);
