@@ -28,11 +28,13 @@ export interface ControlLog {
   readonly role: Role;
   readonly term: number;
   /** The nodes that keep a copy of the log, if it is replicated. */
-  readonly members?: readonly {
-    readonly id: string;
-    readonly address: string;
-    readonly votes: boolean;
-  }[];
+  readonly members?:
+    | readonly {
+        readonly id: string;
+        readonly address: string;
+        readonly votes: boolean;
+      }[]
+    | undefined;
   /**
    * Appends `command`; resolves with its outcome once it is durable and applied.
    * @throws Fault CONTROL_UNAVAILABLE when this process is not the leader, or the log has failed
@@ -51,4 +53,29 @@ export interface ControlLog {
   onRole(listener: (role: Role) => void): () => void;
   /** Waits for the pending proposals, then closes the files. */
   close(): Promise<void>;
+}
+
+/**
+ * The log for work that belongs to one leader, and may outlast it. Its `term` never advances, so the
+ * commands that it proposes with that term are refused once another leader has begun.
+ */
+export function inPresentTerm(control: ControlLog): ControlLog {
+  return {
+    term: control.term,
+    get state() {
+      return control.state;
+    },
+    get role() {
+      return control.role;
+    },
+    get members() {
+      return control.members;
+    },
+    propose: (command) => control.propose(command),
+    read: () => control.read(),
+    subscribe: (listener) => control.subscribe(listener),
+    onRestore: (listener) => control.onRestore(listener),
+    onRole: (listener) => control.onRole(listener),
+    close: () => control.close(),
+  };
 }

@@ -26,7 +26,7 @@ export {
   type Refusal,
   storableCounts,
 } from './command.ts';
-export type { Applied, ControlLog, Role } from './control-log.ts';
+export { type Applied, type ControlLog, inPresentTerm, type Role } from './control-log.ts';
 export { COPIES_DEFAULT, encodePlans, type HydfsState, type PointPlan } from './hydfs-state.ts';
 export { afterUpdate, isLive, type JobState, jobEdges, jobStates, mayMove } from './job-edges.ts';
 export {

@@ -41,15 +41,15 @@ export class Leader {
   /** As `open`, without waiting for what `hold` suspends. */
   constructor(options: LeaderOptions) {
     const { control, clock, random } = options;
+    // A follower forwards proposals, so with a later term a deposed leader could still decide.
+    const { term } = control;
     this.#control = control;
     this.#driver = new StepDriver(options);
     this.#watchers = this.#driver.watchers;
     this.#requests = new Requests({
       random,
       propose: (command) =>
-        control.propose(
-          this.#driver.decodable({ ...command, term: control.term, at: clock.wall() }),
-        ),
+        control.propose(this.#driver.decodable({ ...command, term, at: clock.wall() })),
       control: () => control.state,
       whenResting: (job) => this.#watchers.whenResting(job),
     });

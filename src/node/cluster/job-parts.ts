@@ -18,6 +18,7 @@ import {
   type TaskHost,
   taskHostRequests,
 } from '../../api/index.ts';
+import { inPresentTerm } from '../../control/index.ts';
 import type { Clock, Logger, Random } from '../../core/index.ts';
 import { fault, isFault, reasonOf } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
@@ -283,7 +284,7 @@ export class JobParts {
     const { control, fs, clock, random, log } = this.#options;
     const operators = this.#operators;
     const here = this.#here;
-    const common = { leader, control: control.log, fs, clock, random, log };
+    const common = { leader, control: inPresentTerm(control.log), fs, clock, random, log };
     const all = new JobManager({
       ...common,
       operators,
