@@ -41,12 +41,15 @@ export class LeaderJobs {
    * Retries for `PATIENCE_MS` while the leader is missing or changes (J1). @throws LEADER_MISSING
    */
   async ask<T>(work: (jobs: JobService) => T | Promise<T>): Promise<T> {
+    const { clock } = this.#options;
     let until: number | undefined;
     for (;;) {
+      const began = clock.now();
       try {
         return await this.#askOnce(work);
       } catch (error) {
-        until ??= this.#deadline(); // a savepoint or an update may have run for longer than that
+        // A leader may have worked on a savepoint or an update for longer than that, also in a retry.
+        if (until === undefined || clock.now() - began >= PATIENCE_MS) until = this.#deadline();
         await this.#pause(error, until);
       }
     }
