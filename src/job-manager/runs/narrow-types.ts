@@ -100,6 +100,7 @@ function adviceToDeclare(spec: JobSpec, { declaration }: WiderTypes): string {
 async function knownObstacle(fs: Files, plan: JobPlan): Promise<string | null> {
   const obstacles = obstaclesToNewRun(plan.spec, {
     gone: [],
+    lost: new Map(),
     written: await writtenSinks(fs, plan),
   });
   return obstacles.length === 0 ? null : listed(obstacles);

@@ -57,7 +57,7 @@ export function listed(obstacles: readonly string[]): string {
  */
 export function obstaclesToNewRun(
   spec: JobSpec,
-  { gone, written }: Pick<InputFacts, 'gone' | 'written'>,
+  { gone, lost, written }: Pick<InputFacts, 'gone' | 'lost' | 'written'>,
   { rewritesFiles = false } = {},
 ): string[] {
   const inLookups = obstacleInLookups(spec);
@@ -65,6 +65,12 @@ export function obstaclesToNewRun(
   const unrepeatable = spec.sources.filter(
     ({ isRemoved }, index) => !isRemoved && !canRebuildFrom({ id: '', spec }, index),
   );
+  const obstacleInHistory = (source: SourceSpec, name: string): string | null => {
+    const isChecked = isFollowed({ spec }) && knowsLosses(source);
+    if (!isChecked) return `${name} may no longer have all that was read from it`;
+    const loss = lost.get(source.file);
+    return loss === undefined ? null : `${name} cannot be read again: ${loss}`;
+  };
   const isRestored = spec.savepoint !== undefined; // the results before a savepoint count too
   const filled = sinkSpecs(spec).filter((sink, index) => {
     const isRewritten = rewritesFiles && sink.connector === undefined && !isRestored;
@@ -73,10 +79,7 @@ export function obstaclesToNewRun(
   });
   return [
     ...obstacles,
-    ...mergedClauses(
-      unrepeatable,
-      (_, name) => `${name} may no longer have all that was read from it`,
-    ),
+    ...mergedClauses(unrepeatable, obstacleInHistory),
     ...mergedClauses(
       filled,
       ({ file }, name) => `results have already been written to ${isPipe(file) ? 'stdout' : name}`,
