@@ -287,21 +287,21 @@ kafkaTest(
   async (t, { client, url }) => {
     const send = (...rows: object[]) =>
       client.produce(
-        'widened',
+        'fractions',
         rows.map((row) => ({ value: JSON.stringify(row) })),
       );
-    await client.create('widened', 1);
+    await client.create('fractions', 1);
     await send({ a: 1, b: 1 }, { a: 1, b: 1 });
     // The state cannot be converted, because a fraction makes `//` give other keys.
     const job = new EditedQuery(
       t,
-      totals('a // 2 AS x, b // 2 AS y, count(*)', 't', url('widened')),
+      totals('a // 2 AS x, b // 2 AS y, count(*)', 't', url('fractions')),
     );
     const running = job.start();
     await job.shows('0|0|2');
     await send({ a: 1.5, b: 1 });
     await job.shows('0.5|0|2 0.75|0|1');
-    await client.call('truncate', 'widened', 0, 2);
+    await client.call('truncate', 'fractions', 0, 2);
     await send({ a: 1, b: 1.5 });
     const { code, stderr } = await running.ended;
     t.is(code, 1);
