@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+# The keywords of each function of the API, by its name. `checks_options` adds them.
+KEYWORDS: dict[str, list[str]] = {}
+
 # Names are without underscores and in lower case, so that `flat_map` and `flatMap` are one.
 # These methods become a step with a function.
 _STEP_REMEDIES = {

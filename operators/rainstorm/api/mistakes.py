@@ -14,7 +14,6 @@ import rainstorm
 from . import advice
 from .decorators import missing_function_remedy
 from .option_advice import remedy_for_option
-from .options import KEYWORDS
 
 # A `function` is a name that `def` has bound, and a `step` is that function as a step has returned it.
 # A `decorator` is a step that still needs its function.
@@ -142,13 +141,13 @@ class _Finder(ast.NodeVisitor):
         return 'stream' if continues else None
 
     def _check_keywords(self, call: ast.Call, function: str) -> None:
-        known = KEYWORDS.get(function)
+        known = advice.KEYWORDS.get(function)
         for keyword in call.keywords:
             if known is None or keyword.arg is None or keyword.arg in known:
                 continue
             written = keyword.value
             value = written.value if isinstance(written, ast.Constant) else _Written(ast.unparse(written))
-            remedy = remedy_for_option(function, keyword.arg, value, KEYWORDS)
+            remedy = remedy_for_option(function, keyword.arg, value, advice.KEYWORDS)
             self._note(keyword.lineno, f'{keyword.arg}=', remedy or f'{function}() has no such option')
 
     def _refuse_decorator(self, node: ast.expr, kind: Kind) -> None:

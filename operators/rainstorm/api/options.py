@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from .advice import KEYWORDS
 from .uncaught import wrong_call
 
 TYPE_CHECKING = False
@@ -10,9 +11,6 @@ if TYPE_CHECKING:
     from typing import Any, TypeVar
 
     Function = TypeVar('Function', bound=Callable[..., Any])
-
-# The keywords of each checked function, by its name.
-KEYWORDS: dict[str, Sequence[str]] = {}
 
 
 def keywords_of(function: Callable[..., Any]) -> list[str]:

@@ -7,8 +7,8 @@ import unittest
 import rainstorm
 from rainstorm import agg
 from rainstorm._errors import UnsupportedError
+from rainstorm.api.advice import KEYWORDS
 from rainstorm.api.option_advice import SPELLINGS
-from rainstorm.api.options import KEYWORDS
 
 COUNT = {'n': agg.count()}
 
