@@ -53,7 +53,7 @@ def original_hash(value: str, kind: DuckType) -> str:
 
 def _argument_hashes(value: str, kind: DuckType, is_first: bool) -> str:
     """A list with the hash of each argument for which the value stands."""
-    if kind[0] in ('STRUCT', 'TUPLE') and kind[1:]:
+    if kind[0] in ('STRUCT', 'TUPLE') and kind[1]:
         fields = kind[1].values() if kind[0] == 'STRUCT' else kind[1]
         lists = []
         for position, field in enumerate(fields, start=1):
