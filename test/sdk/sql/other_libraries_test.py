@@ -494,7 +494,8 @@ class TimeZones(unittest.TestCase):
         for query in (
             'SELECT k, max(ts) AS last FROM t GROUP BY k',
             "SELECT count(*) AS n FROM tumble(timed(t, 'ts'), ts, INTERVAL '1 hour') GROUP BY window_start",
-            "SELECT count(*) AS n FROM session(timed(t, 'ts'), ts, INTERVAL '1 hour') GROUP BY window_start, window_end",
+            "SELECT count(*) AS n FROM session(timed(t, 'ts'), ts, INTERVAL '1 hour') "
+            'GROUP BY window_start, window_end',
         ):
             _warnings._reported.clear()
             with self.subTest(query), redirect_stderr(io.StringIO()) as stderr:
