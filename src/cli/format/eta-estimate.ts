@@ -2,6 +2,9 @@
 const ETA_WINDOW_MS = 5000;
 /** No estimate before this time. */
 const ETA_AFTER_MS = 1000;
+/** Processes that are still starting read next to nothing, so an estimate from less than this share waits longer. */
+const STARTING_SHARE = 0.01;
+const STARTING_MS = 15_000;
 
 /** Progress in bytes. */
 export interface Reading {
@@ -32,6 +35,7 @@ export class EtaEstimate {
     this.#previous = reading;
     const seen = elapsedMs - this.#first.elapsedMs;
     if (totalBytes === null || bytes >= totalBytes || seen < ETA_AFTER_MS) return null;
+    if (bytes < STARTING_SHARE * totalBytes && seen < STARTING_MS) return null;
     return this.#speed === null || this.#speed <= 0 ? null : (totalBytes - bytes) / this.#speed;
   }
 

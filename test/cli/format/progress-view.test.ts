@@ -187,6 +187,18 @@ test('a resumed job estimates from what this run read, and an empty source is co
   t.regex(screen.lines[0], / 100% /);
 });
 
+test('a job that has hardly read anything gets an estimate only if it stays that slow', (t) => {
+  const screen = new FakeScreen(true);
+  const { clock, view } = setUp(screen);
+  view.update(at(0, { bytes: 0 }));
+  clock.advance(2000);
+  view.update(at(2000, { bytes: 20 }));
+  t.notRegex(screen.lines[0], /left/);
+  clock.advance(18_000);
+  view.update(at(20_000, { bytes: 200 }));
+  t.regex(screen.lines[0], / 0% .* 2 h 46 min left$/);
+});
+
 test('a terminal without UTF-8 gets a bar of ASCII', (t) => {
   const screen = new FakeScreen(true);
   const { view } = setUp(screen, { NO_COLOR: '1', LANG: 'C' });
