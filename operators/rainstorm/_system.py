@@ -82,16 +82,3 @@ def peak_bytes() -> int:
 def cores() -> int:
     """The number of processors that this process may use."""
     return len(os.sched_getaffinity(0)) if hasattr(os, 'sched_getaffinity') else os.cpu_count() or 1
-
-
-def weigh_more_when_memory_runs_out(share: float) -> None:
-    """Has the kernel count this process as larger, by that share of the memory, when it chooses one to kill."""
-    if not _has_descriptor_links():
-        return
-    try:
-        with open(f'/proc/{os.getppid()}/oom_score_adj') as parent:
-            score = min(1000, int(parent.read()) + round(1000 * share))
-        with open('/proc/self/oom_score_adj', 'w') as own:
-            own.write(str(score))
-    except OSError:
-        pass  # some sandboxes lack the setting, and the kernel then chooses by size alone

@@ -1,6 +1,6 @@
-/** How a process learns the release and the features of another one. */
+/** How a process learns the release, the features and the memory of another one. */
 import * as z from 'zod';
-import { isFault, releaseName } from '../core/index.ts';
+import { isFault, machineMemory, releaseName } from '../core/index.ts';
 import {
   FIRST_RELEASE_FEATURES,
   type NodeVersion,
@@ -12,13 +12,21 @@ import { type RpcClient, type RpcMethods, unary } from '../transport/index.ts';
 const METHOD = 'node.version';
 
 /** Not strict: a later release may say more. */
-const nodeVersion = z.object({ release: z.string(), features: z.array(z.string()) });
+const nodeVersion = z.object({
+  release: z.string(),
+  features: z.array(z.string()),
+  memoryBytes: z.number().optional(),
+});
 
 /** The second release, built with or without its Git history. */
 const SECOND_RELEASE: readonly unknown[] = ['0.1.0+d6f554d', '0.1.0'];
 
 function ownVersion(): NodeVersion {
-  return { release: releaseName(), features: [...supportedFeatures()] };
+  return {
+    release: releaseName(),
+    features: [...supportedFeatures()],
+    memoryBytes: machineMemory(),
+  };
 }
 
 export function versionMethods(): RpcMethods {

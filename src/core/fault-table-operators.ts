@@ -162,6 +162,11 @@ export const operatorFaults = {
     exit: 3,
     says: 'the state of {operator} cannot spill to disk ({reason}); free some space or raise RAINSTORM_STATE_MEMORY, and run the same command again',
   },
+  NODE_MEMORY_EXHAUSTED: {
+    domain: 'environment',
+    exit: 3,
+    says: '{operator} keeps running out of memory, because the {processes} processes on its node need about {needed}, and the node has {available}; add memory or nodes and run the same command again, or use fewer --tasks',
+  },
   STATE_MEMORY_INVALID: {
     domain: 'user',
     exit: 2,

@@ -12,6 +12,8 @@ export interface NodeVersion {
   /** As `0.1.0+d6f554d`. */
   readonly release: string;
   readonly features: readonly string[];
+  /** Of its machine or cgroup. Release 1.0.0 and earlier ones do not report it. */
+  readonly memoryBytes?: number | undefined;
 }
 
 /** A node by its address; without `version` it is this very process. */

@@ -32,7 +32,7 @@ const TRANSIENT_FAULTS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Faults that may be those of one node, which lacks a program, a package, a secret, a permission or
+ * Faults that may be those of one node, which lacks a program, a package, a secret, a permission, memory or
  * disk space. Each node is tried once. If none can run the task, the job fails.
  */
 const NODE_FAULTS: ReadonlySet<string> = new Set([
@@ -42,6 +42,7 @@ const NODE_FAULTS: ReadonlySet<string> = new Set([
   'DATABASE_ELSEWHERE',
   'DISK_FAILED',
   'DISK_FULL',
+  'NODE_MEMORY_EXHAUSTED',
   'OPEN_FILES_EXHAUSTED',
   'OPERATOR_NOT_EXECUTABLE',
   'OPERATOR_NOT_FOUND',

@@ -8,7 +8,10 @@
  *   running     Look for the input that killed it, and restart. A clean exit is a fault.
  *   probing     It was silent, so its input was closed. If it answered then, it buffers its output.
  *   ending      The input has ended, so the exit is expected. Restart only if it was killed.
+ *
+ * In every phase, it fails if the kernel keeps killing it on a node that is too small for its processes.
  */
+import { humanBytes } from '../core/index.ts';
 import type { BatchExchange } from './batch-exchange.ts';
 import { startedBy } from './command/resolve-operator.ts';
 import { neverRead, remedyAtEnd, START_TRIES, startTries } from './exit-rules.ts';
@@ -35,6 +38,8 @@ export class ExitHandler {
   #startFailures = 0;
   #rebuildFailures = 0;
   #exitsAfterInput = 0;
+  /** Since the last answer. */
+  #memoryKills = 0;
   /** Why the current process timed out, if it did. That explains its exit better than the signal. */
   #timeoutReason: string | null = null;
 
@@ -60,6 +65,7 @@ export class ExitHandler {
   }
 
   answered(): void {
+    this.#memoryKills = 0;
     this.#startFailures = 0;
   }
 
@@ -82,6 +88,7 @@ export class ExitHandler {
       });
       return session.wake();
     }
+    if (exit.isOutOfMemory && this.#failsForMemory()) return;
     if (phase.kind === 'ending') return this.#onExitAfterInput(session, exit);
     const failedToStart =
       phase.kind === 'starting' || (!this.#exchange.hasAnswers && neverRead(session, exit));
@@ -101,6 +108,19 @@ export class ExitHandler {
       return;
     }
     this.#onCrash(session, exit);
+  }
+
+  #failsForMemory(): boolean {
+    this.#memoryKills += 1;
+    const { crashLimit, memoryShortage } = this.#options;
+    const shortage = this.#memoryKills >= crashLimit ? memoryShortage?.() : null;
+    if (!shortage) return false;
+    this.#supervisor.fail('NODE_MEMORY_EXHAUSTED', {
+      processes: shortage.processes,
+      needed: humanBytes(shortage.neededBytes),
+      available: humanBytes(shortage.nodeBytes),
+    });
+    return true;
   }
 
   #onFailedStart(exit: Exit, stderr: string): void {

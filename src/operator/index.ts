@@ -124,6 +124,7 @@ export type {
   LastOutputs,
   LastWords,
   MemoryLimits,
+  MemoryShortage,
   NamedCount,
   Operator,
   OperatorCommand,

@@ -12,13 +12,15 @@
  *    are still read.
  * 4. Texts given to `write` must not change until they are answered.
  * 5. The batch protocol uses a socket for inputs and answers, so stdout is logged like stderr.
+ * 6. If memory runs out, the kernel kills it before the engine, which must report that and run its
+ *    other tasks. That holds from the start, since many small processes can fill a node too.
  */
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Duplex, Readable, Writable } from 'node:stream';
-import { type Clock, fault, reasonOf, system, type Timer } from '../core/index.ts';
+import { type Clock, fault, machineMemory, reasonOf, system, type Timer } from '../core/index.ts';
 import { operatorName, STATUS_FD } from './command/resolve-operator.ts';
 import { SOCKET_FD } from './command/streams.ts';
 import { spawnOperator } from './group-keeper.ts';
@@ -27,6 +29,8 @@ import { type GroupsFile, PRIVATE_PREFIX, signalGroup, signalProcess } from './p
 import { StderrTail } from './stderr-tail.ts';
 import type { OperatorCommand, TaskLogSink } from './types.ts';
 
+/** More than the engine takes on a small node (6). */
+const KILL_WEIGHT_BYTES = 384 * 2 ** 20;
 /** How long pipes may stay open after the exit of the process. */
 const PIPES_MS = 1000;
 /** After that, the pipes are closed once they have been silent for this long. */
@@ -61,6 +65,8 @@ export interface Exit {
   readonly exact: boolean;
   /** True when we ended it. */
   readonly stopped: boolean;
+  /** True when the kernel killed it for lack of memory. */
+  readonly isOutOfMemory: boolean;
 }
 
 /** Callbacks of a process. */
@@ -106,7 +112,10 @@ export class OperatorProcess {
     this.startedAt = options.clock.wall();
     this.#directory = command.cwd === '' ? mkdtempSync(join(tmpdir(), PRIVATE_PREFIX)) : null;
     this.#child = startChild(command, this.#directory);
-    if (this.pid !== 0) options.groups.started(this.pid, this.#directory ?? '');
+    if (this.pid !== 0) {
+      options.groups.started(this.pid, this.#directory ?? '');
+      system().raiseKillScore(this.pid, KILL_WEIGHT_BYTES / machineMemory()); // (6)
+    }
     this.#listen();
   }
 
@@ -259,14 +268,16 @@ export class OperatorProcess {
     this.#ended = true;
     this.#timer?.cancel();
     if (this.#removeDirectory() && this.pid !== 0) this.#options.groups.ended(this.pid);
+    const killed = !this.#stopped && system().memoryKills() > this.#killsBefore;
     this.#options.owner.exited({
       pid: this.pid,
       code,
       signal,
-      how: this.#describeExit(code, signal),
+      how: this.#describeExit(code, signal, killed),
       began: this.#options.command.shim ? this.hasBegun : null,
       exact: this.#status.includes(EXCEPTION) || this.#status.includes(STOPPED),
       stopped: this.#stopped,
+      isOutOfMemory: killed && signal === 'SIGKILL',
     });
   }
 
@@ -280,7 +291,7 @@ export class OperatorProcess {
     }
   }
 
-  #describeExit(code: number | null, signal: NodeJS.Signals | null): string {
+  #describeExit(code: number | null, signal: NodeJS.Signals | null, killed: boolean): string {
     if (this.#spawnError !== null) {
       const { cwd } = this.#options.command;
       const noFolder = cwd !== '' && !existsSync(cwd);
@@ -289,7 +300,6 @@ export class OperatorProcess {
         : reasonOf(this.#spawnError);
       return `could not be started (${why})`;
     }
-    const killed = !this.#stopped && system().memoryKills() > this.#killsBefore;
     return endOf({ code, signal, said: this.stderr.all(), killed });
   }
 }

@@ -231,6 +231,7 @@ export class OperatorPool implements Operator {
       log: this.#log,
       rebuild: restore ?? rebuild ?? null,
       checkLoaded: this.#options.checkLoaded,
+      memoryShortage: this.#options.memoryShortage,
       crashLimit: this.#options.crashLimit ?? CRASH_LIMIT,
       deadlineMs: deadlineMs ?? DEADLINE_MS,
       startDeadlineMs: startDeadlineMs ?? START_DEADLINE_MS,

@@ -2,7 +2,13 @@ import type { Clock, Fault } from '../core/index.ts';
 import type { OperatorProcess } from './operator-process.ts';
 import type { GroupsFile } from './process-groups.ts';
 import type { Protocol } from './protocol.ts';
-import type { CodeCheck, OperatorEvent, RestoreItem, TaskLogSink } from './types.ts';
+import type {
+  CodeCheck,
+  MemoryShortage,
+  OperatorEvent,
+  RestoreItem,
+  TaskLogSink,
+} from './types.ts';
 
 /** Settings of a supervisor, and its callbacks. */
 export interface SupervisorOptions {
@@ -16,6 +22,7 @@ export interface SupervisorOptions {
   readonly crashLimit: number;
   readonly rebuild: (() => AsyncIterable<RestoreItem>) | null;
   readonly checkLoaded?: CodeCheck | undefined;
+  readonly memoryShortage?: (() => MemoryShortage | null) | undefined;
   /** Takes over a process that waits to run the code after `run()`. */
   readonly keep: (process: OperatorProcess) => void;
   /** A batch has all its answers. */

@@ -271,6 +271,8 @@ export interface OperatorPoolOptions {
   };
   /** Called at the start. `limit` replaces the limits in `spill`, and the result is called at the end. */
   readonly joinBudget?: (limit: (limits: MemoryLimits) => void) => () => void;
+  /** Asked when the kernel keeps killing a process. A shortage fails the operator, and no input is blamed. */
+  readonly memoryShortage?: () => MemoryShortage | null;
   /** How many processes. An operator with state has one. Default 1. */
   readonly processes?: number;
   /** Longest time without a new complete answer while inputs wait. Default 60 s. */
@@ -342,3 +344,10 @@ export interface CheckedCode {
 
 /** Resolves with the files as they are now, or rejects if a process must not run them. */
 export type CodeCheck = () => Promise<CheckedCode>;
+
+/** Processes that need more memory than their nodes have, even if all their state spills. */
+export interface MemoryShortage {
+  readonly processes: number;
+  readonly neededBytes: number;
+  readonly nodeBytes: number;
+}

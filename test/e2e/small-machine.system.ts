@@ -21,28 +21,33 @@ const noMemoryGroup = await whyNoMemoryGroup();
 /** Of 430 bytes each. */
 const PROFILES = 750_000;
 const CLICK_EVERY = 1000;
+const SIX_TASKS = `stages: [{ name: regrouped, type: aggregate, run: regrouped.sql, tasks: 6, tasksMax: 6 }]
+sink: { file: regrouped.jsonl, format: value }
+`;
 
 function profileOf(k: number): string {
   return `x${createHash('shake128', { outputLength: 300 }).update(String(k)).digest('base64')}`;
 }
 
-/** The adjustments with which the kernel chooses among the processes of a group. */
-function killScoresIn(group: string): Set<number> {
+/** Whether a process that the kernel would kill before its node has loaded much data. */
+function hasLoadedQuery(group: string): boolean {
   const pids = readFileSync(join(group, 'cgroup.procs'), 'utf8').split('\n').filter(Boolean);
-  const scores = pids.flatMap((pid) => {
+  const scoreOf = (pid: string): number => Number(readFileSync(`/proc/${pid}/oom_score_adj`));
+  return pids.some((pid) => {
     try {
-      return [Number(readFileSync(`/proc/${pid}/oom_score_adj`, 'utf8'))];
+      const status = readFileSync(`/proc/${pid}/status`, 'utf8');
+      const kibibytes = Number(/^RssAnon:\s+(\d+)/m.exec(status)?.[1]);
+      return scoreOf(pid) > scoreOf('self') && kibibytes > 100 * 1024;
     } catch (error) {
-      if (['ENOENT', 'ESRCH'].includes(error.code)) return []; // it has just ended
+      if (['ENOENT', 'ESRCH'].includes(error.code)) return false; // it has just ended
       throw error;
     }
   });
-  return new Set(scores);
 }
 
 testUnless(
   noMemoryGroup,
-  'a large join spills, and a step that cannot is refused',
+  'a large join spills, exchanges give way to one task, and a step that cannot spill is refused',
   async (t: ExecutionContext) => {
     t.timeout(900_000);
     await takeMemoryTurn(t);
@@ -51,10 +56,14 @@ testUnless(
     const group = join(parent, 'node');
     mkdirSync(group);
     t.teardown(() => rmdirSync(group));
-    const run = async (name: string, query: string) => {
+    const run = async (
+      name: string,
+      query: string,
+      job = [`${name}.sql`, '-o', `${name}.jsonl`],
+    ) => {
       writeFileSync(join(cwd, `${name}.sql`), query);
       const enter = ['-c', 'echo $$ > "$0/cgroup.procs" && exec "$@"', group];
-      const command = [...rainstormCommand(), 'run', `${name}.sql`, '-o', `${name}.jsonl`];
+      const command = [...rainstormCommand(), 'run', ...job];
       const child = spawn('sh', [...enter, ...command], {
         cwd,
         stdio: ['ignore', 'ignore', 'pipe'],
@@ -83,15 +92,27 @@ testUnless(
     const results = readFileSync(join(cwd, 'joined.jsonl'), 'utf8').split(/(?<=\n)/);
     t.deepEqual(results.sort(), clicks.map(lineOf).sort());
 
+    writeFileSync(join(cwd, 'regrouped.yaml'), SIX_TASKS);
+    const counts = "SELECT k % 7000, count(*) AS n FROM 'clicks.jsonl' GROUP BY 1";
+    const regrouped = await run(
+      'regrouped',
+      `SELECT n, count(*) AS m FROM (${counts}) GROUP BY n ORDER BY n`,
+      ['regrouped.yaml'],
+    );
+    t.is(regrouped.status, 0, regrouped.stderr);
+    t.regex(
+      oneLine(regrouped.stderr),
+      /runs as one task, because its 14 processes would need about 2\.2 GiB of memory, and the node has 512\.0 MiB/,
+    );
+    t.is(readFileSync(join(cwd, 'regrouped.jsonl'), 'utf8'), '{"n":107,"m":6}\n{"n":108,"m":1}\n');
+
     // This query uses all that its node can spare, so the kernel may kill it before it is refused. The limit is
-    // therefore raised once the query has got its share, which is when it gets a score of its own.
+    // therefore raised once the query has got its share, and has begun to fill it.
     const refusing = run(
       'refused',
       "SELECT length(string_agg(profile, '')) AS n FROM 'profiles.jsonl'",
     );
-    await until(() => killScoresIn(group).size === 2, {
-      what: 'a score by which the kernel would kill the query before its node',
-    });
+    await until(() => hasLoadedQuery(group), { what: 'a query with a raised kill score' });
     raiseMemoryLimit(parent, 2 ** 30);
     const refused = await refusing;
     t.is(refused.status, 1, refused.stderr);

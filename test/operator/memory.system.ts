@@ -37,6 +37,23 @@ testUnless(
   },
 );
 
+testUnless(
+  noMemoryGroup,
+  'on a node that is too small for its processes, kills fail the operator and blame no input',
+  async (t) => {
+    await takeMemoryTurn(t);
+    const { pool } = await startPool(t, 'hungry.py', {
+      args: [memoryGroup(t, 100 * 2 ** 20)],
+      memoryShortage: () => ({ processes: 8, neededBytes: 2 ** 30, nodeBytes: 2 ** 29 }),
+    });
+    await t.throwsAsync(submit(pool, batchOf(['little', 'much', 'little'])), {
+      code: 'NODE_MEMORY_EXHAUSTED',
+      message: /the 8 processes on its node need about 1\.0 GiB, and the node has 512\.0 MiB/,
+    });
+    await pool.kill();
+  },
+);
+
 test('a kill, an exception and an end without a fault are not called a lack of memory', (t) => {
   const plain = { code: null, signal: null, said: '', killed: false } as const;
   t.is(endOf({ ...plain, signal: 'SIGKILL' }), 'was killed by SIGKILL');

@@ -5,6 +5,7 @@ import {
   divideMemory,
   MemoryBudget,
   parseStateMemory,
+  shortageOfQueries,
 } from '../../src/worker/state/memory-budget.ts';
 
 const MIB = 2 ** 20;
@@ -61,4 +62,21 @@ test('a task that starts after the node was resized divides the new size', (t) =
   nodeBytes = 12 * GIB;
   budget.join(KEYS, () => {});
   t.deepEqual(limits, [1, 3]);
+});
+
+test('a node reports a shortage only while several processes exceed its memory', (t) => {
+  const budget = new MemoryBudget(() => 256 * MIB);
+  budget.join(QUERY, () => {});
+  t.is(budget.shortage(), null);
+  const end = budget.join({ ...KEYS, processes: 2 }, () => {});
+  t.deepEqual(budget.shortage(), { processes: 3, neededBytes: 480 * MIB, nodeBytes: 256 * MIB });
+  end();
+  t.is(budget.shortage(), null);
+});
+
+test('the processes of a query must fit beside the engines of all nodes', (t) => {
+  t.is(shortageOfQueries([GIB, GIB], 10), null);
+  const shortage = { processes: 11, neededBytes: 2064 * MIB, nodeBytes: 2 * GIB };
+  t.deepEqual(shortageOfQueries([GIB, GIB], 11), shortage);
+  t.is(shortageOfQueries([GIB, Number.POSITIVE_INFINITY], 1000), null);
 });

@@ -1,5 +1,12 @@
 /** Answers from `/proc` (proc(5)) and `statfs`. */
-import { existsSync, readdirSync, readFileSync, readlinkSync, statfsSync } from 'node:fs';
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  statfsSync,
+  writeFileSync,
+} from 'node:fs';
 import { open } from 'node:fs/promises';
 import { memoryLimit } from './linux-memory-limit.ts';
 import { descriptorLink, LinuxOpenFiles } from './linux-open-files.ts';
@@ -19,6 +26,9 @@ const LOCAL_DISKS = new Set([
   0x3153_464a, // jfs
   0x5265_4973, // reiserfs
 ]);
+
+/** `oom_score_adj` counts in thousandths of the memory, up to the whole. */
+const KILL_SCORE_MAX = 1000;
 
 export function hasLinuxProc(): boolean {
   return process.platform === 'linux' && existsSync('/proc/self/stat');
@@ -55,6 +65,13 @@ export const linux: OperatingSystem = {
     return Number(/^oom_kill (\d+)$/m.exec(counters)?.[1] ?? 0);
   },
   memoryLimit: () => memoryLimit((path) => unlessHidden(() => readFileSync(path, 'utf8'))),
+  raiseKillScore(pid, share) {
+    unlessHidden(() => {
+      const own = Number(readFileSync('/proc/self/oom_score_adj', 'utf8'));
+      const score = Math.min(KILL_SCORE_MAX, own + Math.ceil(KILL_SCORE_MAX * share));
+      writeFileSync(`/proc/${pid}/oom_score_adj`, String(score));
+    });
+  },
   residentBytes: () => process.memoryUsage.rss(),
 };
 

@@ -49,6 +49,8 @@ export interface OperatingSystem {
   memoryKills(): number;
   /** The bytes that this process may use, as in a container. Infinite if no limit is known. */
   memoryLimit(): number;
+  /** Has the kernel count a child as larger, by that share of the memory, when it chooses a process to kill. */
+  raiseKillScore(pid: number, share: number): void;
   /** The resident memory of this process. */
   residentBytes(): number;
 }

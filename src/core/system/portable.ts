@@ -84,6 +84,7 @@ export const portable: OperatingSystem = {
   },
   memoryKills: () => 0,
   memoryLimit: () => process.constrainedMemory() || Number.POSITIVE_INFINITY,
+  raiseKillScore: () => undefined, // these systems have no such score
   residentBytes() {
     try {
       return process.memoryUsage.rss();

@@ -10,7 +10,7 @@
  * beside it until it has caught up, and a `rerun` repeats it with its stored spec.
  */
 import { makePipedFiles, resolveInputLists, skipFolders } from '../../connectors/index.ts';
-import { fault, present } from '../../core/index.ts';
+import { fault, machineMemory, present } from '../../core/index.ts';
 import {
   EXCHANGES_FEATURE,
   isPipe,
@@ -18,6 +18,7 @@ import {
   nextCode,
   readWiderTypes,
   supportsAll,
+  type VersionedNode,
   viewsOf,
   withPythonApi,
 } from '../../job/index.ts';
@@ -94,12 +95,20 @@ export async function openNewJob(options: InspectOptions, next: NewJob): Promise
   }
   if (codeDeclaresSources) await withFilePositions(opened, () => checkSources(spec, fs));
   const allowsExchanges = leader.nodes().every((node) => supportsAll(node, [EXCHANGES_FEATURE]));
+  const readers = chooseReaders(spec, leader.nodes());
   return {
-    job: { ...opened, spec, readers: chooseReaders(spec, leader.nodes()), allowsExchanges },
+    job: { ...opened, spec, readers, allowsExchanges, nodeSizes: leader.nodes().map(memoryOf) },
     rivals: known.rivals(spec),
     newest: await inspectNewestRun(options, { id, spec }),
     delivered: isRestore(command, role) ? [] : await deliveredUrls(fs, known.newest(spec.name)),
   };
+}
+
+/** A node that does not report its memory counts as large enough. */
+function memoryOf({ version }: VersionedNode): number {
+  return version === undefined
+    ? machineMemory()
+    : (version.memoryBytes ?? Number.POSITIVE_INFINITY);
 }
 
 /** The definitions of views come from the database, but the job that this one continues may have moved some to the server. */

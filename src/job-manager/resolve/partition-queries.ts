@@ -1,21 +1,29 @@
 /**
  * Decides which SQL queries run in several tasks, once they are compiled. On one machine threads are faster than
- * tasks, so a local job gets tasks only if it can be rescaled.
+ * tasks, so a local job gets tasks only if it can be rescaled. Exchanges and scans multiply the processes, so a new
+ * job gets them only if its nodes have the memory.
  */
-import type { Clock } from '../../core/index.ts';
+import { type Clock, humanBytes } from '../../core/index.ts';
 import {
   type JobSpec,
   type QueryPart,
+  queriesOf,
   resolveKeys,
   type ScannedTable,
   type StageSpec,
   type StoredQuery,
 } from '../../job/index.ts';
+import { shortageOfQueries } from '../../worker/index.ts';
 import { bundledOf, type DescribedJob } from '../streams/describe-job.ts';
 import { ownStateOf } from '../streams/limit-tasks.ts';
 import { canHaveTasks } from '../streams/part-settings.ts';
 import { type InputFacts, planStreams } from '../streams/plan-streams.ts';
 import { decideScans, type ScanFacts } from './scanned-tables.ts';
+
+interface Partitioned {
+  readonly spec: JobSpec;
+  readonly notes: readonly string[];
+}
 
 /** `spec` with the stages of its partitioned queries, and a note for each query that cannot have the tasks it asks for. */
 export async function withPartitionedQueries(
@@ -23,7 +31,35 @@ export async function withPartitionedQueries(
   job: DescribedJob,
   facts: InputFacts & ScanFacts,
   clock: Clock,
-): Promise<{ readonly spec: JobSpec; readonly notes: readonly string[] }> {
+): Promise<Partitioned> {
+  const widest = await partition(spec, job, { ...facts, shortage: null }, clock);
+  const shortage = facts.nodeSizes ? whyMemoryIsShort(widest.spec, facts.nodeSizes) : null;
+  return shortage === null ? widest : partition(spec, job, { ...facts, shortage }, clock);
+}
+
+/** Null if the job has no exchanges or scans, or if the processes of its queries fit the nodes. */
+function whyMemoryIsShort(spec: JobSpec, nodeSizes: readonly number[]): string | null {
+  const stages = spec.stages.filter((stage) => queriesOf(spec, stage).length > 0);
+  if (!stages.some(({ part }) => part?.plan.queryParts ?? part?.plan.scannedTables)) return null;
+  const tasks = stages.reduce((sum, stage) => sum + stage.tasks, 0);
+  const shortage = shortageOfQueries(nodeSizes, tasks);
+  if (shortage === null) return null;
+  const { processes, neededBytes, nodeBytes } = shortage;
+  const nodes = nodeSizes.length === 1 ? 'the node has' : 'the nodes have';
+  return `its ${processes} processes would need about ${humanBytes(neededBytes)} of memory, and ${nodes} ${humanBytes(nodeBytes)}`;
+}
+
+interface PartitionFacts extends InputFacts, ScanFacts {
+  /** Why the job cannot have exchanges or scans. */
+  readonly shortage: string | null;
+}
+
+async function partition(
+  spec: JobSpec,
+  job: DescribedJob,
+  facts: PartitionFacts,
+  clock: Clock,
+): Promise<Partitioned> {
   const notes: string[] = [];
   const partitioned: string[] = [];
   const queryParts = new Map<string, QueryPart[]>();
@@ -44,7 +80,9 @@ export async function withPartitionedQueries(
     const scans = mayScan ? await decideScans(spec, compiled, facts) : [];
     const sides = [...scans.keys()].filter((side) => scans[side].obstacle === undefined);
     if (facts.isPreview && scans.length > 0) query = { ...query, scans };
-    const isScanned = !facts.isPreview && sides.length > 0;
+    const isScanned = !facts.isPreview && sides.length > 0 && facts.shortage === null;
+    if (sides.length > 0 && facts.shortage !== null && !exchanges)
+      notes.push(`${stage.name} runs without scans, because ${facts.shortage}`);
     if (isScanned) {
       const isKeyed = 'key' in query.partitioning;
       scannedTables[stage.name] = sides.map((side) => {
@@ -78,12 +116,13 @@ type Exchanges = NonNullable<StoredQuery['exchanges']>;
 function withExchanges(
   query: StoredQuery,
   exchanges: Exchanges,
-  { queries, allowsExchanges, isPreview }: InputFacts & { readonly isPreview: boolean },
+  { queries, allowsExchanges, isPreview, shortage }: PartitionFacts,
   hasTasks: boolean,
 ): StoredQuery {
   const stored = queries?.find(({ of, step }) => of === query.of && step === query.step);
   if (hasTasks && allowsExchanges === false)
     return { ...query, partitioning: { obstacle: 'some nodes run an earlier release' } };
+  if (hasTasks && shortage !== null) return { ...query, partitioning: { obstacle: shortage } };
   const keepsOneTask = allowsExchanges === undefined && stored && stored.exchanges === undefined;
   if (keepsOneTask && (hasTasks || 'obstacle' in stored.partitioning)) return query;
   const routes = exchanges.parts.flatMap(({ inputs }) => inputs);

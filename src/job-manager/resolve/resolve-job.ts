@@ -38,6 +38,7 @@ export interface OpenedJob extends DescribedJob, Pick<InputAccess, 'previous'> {
   /** What the nodes allow a new job, even one that starts from a savepoint. */
   readonly readers?: InputFacts['readers'];
   readonly allowsExchanges?: boolean | undefined;
+  readonly nodeSizes?: InputFacts['nodeSizes'];
   /** The size of stdin, if that is a regular file. */
   readonly stdinBytes?: number | undefined;
   /** The sinks of a query are not opened. */
@@ -99,7 +100,8 @@ export async function resolveJob(
   const continuesJob = job.inherited !== undefined;
   const { previous, isPreview = false } = job;
   const input = { id, fs, host, ahead, isPreview, continuesJob, previous };
-  const { readers, allowsExchanges } = job;
-  const facts = { ...decided, ...(readers && { readers }), allowsExchanges, sources: listed };
+  const { readers, allowsExchanges, nodeSizes } = job;
+  const allowed = { ...(readers && { readers }), allowsExchanges, nodeSizes };
+  const facts = { ...decided, ...allowed, sources: listed };
   return runPasses({ job, facts, clock, input });
 }

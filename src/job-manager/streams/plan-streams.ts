@@ -76,6 +76,8 @@ export interface InputFacts {
   readonly scannedTables?: Readonly<Record<string, readonly ScannedTable[]>>;
   /** For a new job, whether its nodes can run exchanges. A stored job has those of its `queries`. */
   readonly allowsExchanges?: boolean | undefined;
+  /** For a new job, the bytes of memory of each node. */
+  readonly nodeSizes?: readonly number[] | undefined;
 }
 
 /** What was decided when `stored` was accepted, and cannot change within the life of its state. */

@@ -10,9 +10,11 @@
  *    if it had no other task.
  * 4. `RAINSTORM_STATE_MEMORY` replaces the share of every process, and a query then always gets `QUERY_BYTES`.
  * 5. All limits change whenever a task starts or ends. The node's memory is read again then, since a container can be resized.
+ * 6. Spilling does not shrink the processes themselves. A new job therefore gets exchanges and scans only if its nodes
+ *    have room for theirs. Other processes start even so, because small ones may fit, and `shortage` explains their end.
  */
 import { fault } from '../../core/index.ts';
-import type { MemoryLimits } from '../../operator/index.ts';
+import type { MemoryLimits, MemoryShortage } from '../../operator/index.ts';
 
 const MIB = 2 ** 20;
 const UNITS = { KB: 2 ** 10, MB: 2 ** 20, GB: 2 ** 30 } as const;
@@ -53,6 +55,15 @@ export class MemoryBudget {
     };
   }
 
+  /** Null unless the node has several processes, and less memory than is reserved for them (6). */
+  shortage(): MemoryShortage | null {
+    const users = [...this.#users.keys()];
+    const processes = processesOf(users);
+    const neededBytes = reservedBytes(users);
+    const nodeBytes = this.#nodeBytes();
+    return processes > 1 && neededBytes > nodeBytes ? { processes, neededBytes, nodeBytes } : null;
+  }
+
   #divide(): void {
     const limits = divideMemory(this.#nodeBytes(), [...this.#users.keys()]);
     for (const [i, limit] of [...this.#users.values()].entries()) limit(limits[i]);
@@ -61,12 +72,8 @@ export class MemoryBudget {
 
 /** The limits for each process of each of `users`. */
 export function divideMemory(nodeBytes: number, users: readonly MemoryUser[]): MemoryLimits[] {
-  const total = (bytesOf: (user: MemoryUser) => number): number =>
-    users.reduce((sum, user) => sum + user.processes * bytesOf(user), 0);
-  const processes = total(() => 1);
-  const reserved =
-    ENGINE_BYTES + total(({ hasQuery }) => (hasQuery ? QUERY_PROCESS_BYTES : PYTHON_PROCESS_BYTES));
-  const freeForEach = Math.max(SHARE_BYTES_MIN, (nodeBytes - reserved) / processes);
+  const processes = processesOf(users);
+  const freeForEach = Math.max(SHARE_BYTES_MIN, (nodeBytes - reservedBytes(users)) / processes);
   const share = Math.min(nodeBytes / 2 / processes, freeForEach);
 
   return users.map(({ processes, hasQuery, setting }) => {
@@ -75,6 +82,27 @@ export function divideMemory(nodeBytes: number, users: readonly MemoryUser[]): M
     const least = setting === null ? Math.min(QUERY_BYTES, freeForEach) : QUERY_BYTES;
     return { memory, query: queryLimits(nodeBytes, Math.floor(Math.max(memory, least))) };
   });
+}
+
+/** What so many query processes lack on nodes of these sizes; null if they fit (6). */
+export function shortageOfQueries(
+  nodeSizes: readonly number[],
+  processes: number,
+): MemoryShortage | null {
+  const nodeBytes = nodeSizes.reduce((sum, bytes) => sum + bytes, 0);
+  const neededBytes = nodeSizes.length * ENGINE_BYTES + processes * QUERY_PROCESS_BYTES;
+  return neededBytes > nodeBytes ? { processes, neededBytes, nodeBytes } : null;
+}
+
+function processesOf(users: readonly MemoryUser[]): number {
+  return users.reduce((sum, { processes }) => sum + processes, 0);
+}
+
+/** What the engine and the processes take beside their state. */
+function reservedBytes(users: readonly MemoryUser[]): number {
+  const bytesOf = ({ processes, hasQuery }: MemoryUser): number =>
+    processes * (hasQuery ? QUERY_PROCESS_BYTES : PYTHON_PROCESS_BYTES);
+  return users.reduce((sum, user) => sum + bytesOf(user), ENGINE_BYTES);
 }
 
 /** The ceiling ignores other tasks, so whether a query is refused does not depend on them (3). */

@@ -22,7 +22,13 @@ import { replayInputs } from './replay-inputs.ts';
 
 export type OperatorRecovery = Pick<
   OperatorPoolOptions,
-  'rebuild' | 'restore' | 'spill' | 'joinBudget' | 'refusesOwnState' | 'checkLoaded'
+  | 'rebuild'
+  | 'restore'
+  | 'spill'
+  | 'joinBudget'
+  | 'memoryShortage'
+  | 'refusesOwnState'
+  | 'checkLoaded'
 > & {
   /** The end of what `restore` yields: the input that follows the snapshot and its changes. */
   readonly loggedInput?: () => AsyncIterable<InputBatch>;
@@ -127,14 +133,13 @@ export function processSettings(
   };
   const { memoryBudget } = services;
   const spills = plan.spec.exactlyOnce && rebuildingFrom(plan, attempt.stage) === 'states';
+  const user = spills ? memoryUserOf(plan, attempt.stage) : null;
   return {
     ...(obstacle !== null && { refusesOwnState: obstacle }),
     ...(check && { checkLoaded: () => check().catch(fail) }),
     ...(spills && spillOf(plan, attempt.stage, services.spillFolder, services.isInCluster)),
-    ...(spills &&
-      memoryBudget && {
-        joinBudget: (limit) => memoryBudget.join(memoryUserOf(plan, attempt.stage), limit),
-      }),
+    ...(user && memoryBudget && { joinBudget: (limit) => memoryBudget.join(user, limit) }),
+    ...(user?.hasQuery && memoryBudget && { memoryShortage: () => memoryBudget.shortage() }),
   };
 }
 

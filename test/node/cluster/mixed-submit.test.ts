@@ -9,7 +9,7 @@ import {
   type SubmitRequest,
   versionMethods,
 } from '../../../src/api/index.ts';
-import { fault, releaseName } from '../../../src/core/index.ts';
+import { fault, machineMemory, releaseName } from '../../../src/core/index.ts';
 import {
   decodeJobSpec,
   FIRST_RELEASE_FEATURES,
@@ -102,6 +102,7 @@ test('a node advertises its features, and an old one is recognized by its refusa
   const own = await askVersion(await peer(t, versionMethods()));
   t.is(own.release, releaseName());
   t.true(own.features.includes('pythonApi=2'));
+  t.is(own.memoryBytes, machineMemory());
   const refusing = (parameters: object): Pick<RpcClient, 'call'> => {
     const refusal = fault('REQUEST_UNKNOWN', { method: 'node.version', ...parameters });
     return { call: () => Promise.reject(refusal) };

@@ -22,7 +22,6 @@ import weakref
 from time import monotonic, thread_time
 
 from ..._dataclass import replace
-from ..._system import weigh_more_when_memory_runs_out
 from ...sql.api import (
     FILLED,
     Handover,
@@ -154,8 +153,6 @@ class ViewState(StepState):
         limits = self.store.query_memory
         if self._view is not None and self.store.memory is not None and limits is not None:
             self._view.limit_memory(limits['limit'], limits['ceiling'], _shortage(limits))
-            # If the two do not fit after all, the engine must survive to report that, and to run its other tasks.
-            weigh_more_when_memory_runs_out(limits['reserved'] / limits['node'])
 
     @property
     def exchange_view(self) -> ExchangeView:
