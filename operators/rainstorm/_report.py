@@ -26,6 +26,11 @@ OWN = os.path.dirname(os.path.abspath(__file__)) + os.sep
 LIBRARY = os.path.dirname(os.__file__) + os.sep
 RECORD_LENGTH = 300
 CAUSES = 20
+# How Python reports a string in place of a number. Its TypeError has no attribute for the operands.
+STRING_AS_NUMBER = (
+    r"'str' and '|' and 'str'|(unary .|abs\(\)): 'str'|can't multiply sequence|can only concatenate str"
+    r"|real number, not str|type str doesn't define|'str' object cannot be interpreted|not all arguments converted"
+)
 
 counters: Counter[str] = Counter()
 
@@ -105,6 +110,8 @@ def cause_of(failure: Failure) -> str:
         text += about_field(error)
     if isinstance(error, ValueError) and isinstance(record, Row):
         text += about_comma(text)
+    if isinstance(error, TypeError):
+        text += about_strings(first, record)
     return '\n    '.join((text, *rest))
 
 
@@ -132,6 +139,17 @@ def about_field(error: AttributeError | KeyError) -> str:
         # another dictionary is asked for what a record says, this one for what stands in the code
         is_meant = isinstance(field, str) and field in code.co_consts and field not in record.keys()
     return f" (the fields of {name} are {', '.join(map(str, record.keys()))})" if is_meant else ''
+
+
+def about_strings(message: str, record: Any) -> str:
+    """The remedy for using a CSV field as a number. The `record` of a join is a list of both sides."""
+    import re
+
+    rows = [side for side in (record if isinstance(record, list) else [record]) if isinstance(side, Row)]
+    is_untyped = any(all(isinstance(field, (str, type(None))) for field in row) for row in rows)
+    if not is_untyped or not re.search(STRING_AS_NUMBER, message):
+        return ''
+    return " (CSV fields are strings: convert them first, as in float(row['price']) or int(row['count']))"
 
 
 def about_comma(text: str) -> str:

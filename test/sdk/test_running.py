@@ -1,5 +1,6 @@
 """Files that describe a stream, run as people run them: `python3 file.py < data`."""
 import json
+import math
 import os
 import signal
 import subprocess
@@ -7,6 +8,10 @@ import sys
 import tempfile
 import unittest
 from pathlib import Path
+
+from rainstorm._report import cause_of
+from rainstorm._rows import row_of
+from rainstorm.runtime.context import Failure
 
 REVENUE = """import rainstorm
 orders = rainstorm.csv()
@@ -123,6 +128,21 @@ class Running(unittest.TestCase):
                 ('row["a"].b', "AttributeError: 'str' object has no attribute 'b'")):
             self.write('field.py', text.replace('FIELD', field))
             self.assertIn(f'stdin, line 2: {says}\n', self.run_file('field.py', given='a\nx\n', code=1).stderr)
+
+    def test_a_csv_field_that_is_used_as_a_number_gets_a_remedy(self):
+        def has_remedy(record, use):
+            with self.assertRaises(TypeError) as raised:
+                eval(use, {'x': '3', 'math': math})
+            return "float(row['price'])" in cause_of(Failure(raised.exception, record, {}))
+
+        row = row_of(('x', 'y'), ('3', None))
+        for use in 'x * 0.5', 'x * x', '1 + x', 'x + 1', 'x - x', 'x > 1', 'x % 2', '-x', 'abs(x)', 'round(x)', 'range(x)', 'math.sqrt(x)':
+            self.assertTrue(has_remedy(row, use), use)
+        self.assertTrue(has_remedy([{}, row], 'x > 1'))
+        for record, use in (row, 'x()'), (row, 'None + 1'), ({'x': '3'}, 'x > 1'), (row_of(('x', 'y'), ('3', 4)), 'x > 1'):
+            self.assertFalse(has_remedy(record, use), (record, use))
+        self.write('large.py', 'import rainstorm\nrainstorm.csv().filter(lambda row: row.km > 5).run()\n')
+        self.assertIn("'int' (CSV fields are strings: ", self.run_file('large.py', given='km\n3\n', code=1).stderr)
 
     def test_a_step_that_forgets_to_return_is_told(self):
         text = 'import rainstorm\nlines = rainstorm.lines()\n@lines.filter\ndef known(line):\n    BODY\nlines.run()\n'
