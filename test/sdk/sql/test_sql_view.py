@@ -192,6 +192,10 @@ class Views(unittest.TestCase):
         ]:
             with self.subTest(sql[:80]), self.assertRaisesRegex(SqlError, message):
                 compile_query(sql, TRIPS)
+        for path, has_hint in ('t/**/*.parquet', True), ('t/day=1/*.csv', True), ('t/*.csv', False):
+            with self.subTest(path), self.assertRaises(SqlError) as raised:
+                compile_query(f"SELECT city FROM '{path}'", {path: TRIPS['trips']})
+            self.assertEqual('adds no partition columns' in str(raised.exception), has_hint)
         with closing(Database()) as database, self.assertRaisesRegex(DuckError, 'Permission'):
             database.run(f"SELECT count(*) FROM read_text('{__file__}')")
 

@@ -41,6 +41,8 @@ if TYPE_CHECKING:
     from ..translate.translation import Translation
 
 _UNKNOWN_FUNCTION = lazy_pattern(r'\w+ Function with name \S+ (does not exist|is not in the catalog)')
+# A wildcard for folders, or for the files of one partition.
+_PATTERN_OVER_FOLDERS = lazy_pattern(r'\*.*/|\*\*|=.*/.*\*')
 # What ksqlDB, ClickHouse and others call the metadata of a Kafka message.
 _MESSAGE_METADATA = lazy_pattern(r'(?:_+|row|kafka_)(offset|partition|key|headers|topic|time|timestamp)')
 _ENVELOPE_REMEDY = (
@@ -279,6 +281,11 @@ class BoundQuery:
             )
         if 'TIMESTAMPTZ_NS' in message.partition('\n')[0]:
             text += '\nFew functions accept nanoseconds with a time zone. Cast the value, as in ts::TIMESTAMPTZ.'
+        if 'Referenced column' in message and any(map(_PATTERN_OVER_FOLDERS.search, self.tables)):
+            text += (
+                '\nA pattern adds no partition columns. For a column in folders named NAME=VALUE, '
+                "read the folder directly above them, as in FROM 'sales'."
+            )
         if 'column' in message.lower():
             text += ''.join(f'\nColumns of {name}: {commas(table.columns)}' for name, table in self.tables.items())
         error = BindError(f'invalid query: {message}', Place.of_byte(self.query.sql, position))
