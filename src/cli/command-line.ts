@@ -17,6 +17,8 @@ import { remedyForOption, remedyForSubject } from './other-spellings.ts';
 const OPTION_AS_TOPIC = /^--(?!help$)\w/;
 /** Captures VALUE in `--name=VALUE`. */
 const ATTACHED_VALUE = /^--[^=]+=(.*)$/s;
+/** Captures NAME in `--no-NAME`, `--noNAME` and `--unNAME`. */
+const NEGATED_OPTION = /^--(?:un|no)-?(.+)$/;
 /** The values that a boolean option accepts, including the empty one. */
 const BOOLEAN_VALUE = /^(?:true|false|no|off|0|)$/;
 
@@ -213,8 +215,11 @@ function adviceFor(option: string, separator: string): string {
 
 function meantOption(text: string): string | null {
   const near = suggest(flagName(text), Object.keys(options));
-  if (near !== null) return `--${kebabCase(near)}`;
-  return text.startsWith('-o') ? '-o FILE' : null;
+  if (near === null) return text.startsWith('-o') ? '-o FILE' : null;
+  const isSwitch = isFlag(near) && options[near].type === 'boolean';
+  const negated = NEGATED_OPTION.exec(text)?.[1];
+  const isNegated = isSwitch && negated !== undefined && suggest(negated, [near]) !== null;
+  return `--${isNegated ? 'no-' : ''}${kebabCase(near)}`;
 }
 
 /** An option without its value would silently mean its default. */

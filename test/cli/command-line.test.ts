@@ -29,6 +29,9 @@ test('a job file with many options is no positional form', (t) => {
 test('options are called in messages as they are typed', (t) => {
   for (const [words, says] of [
     [['--key-fil', 'x'], /did you mean --key-file\?/],
+    [['--unrestart'], /did you mean --no-restart\?/],
+    [['--no-overwrit'], /did you mean --no-overwrite\?/],
+    [['--undoo'], /did you mean --undo\?/],
     [['--repair-rate', 'fast'], /--repair-rate must be a whole number/],
     [['--key-file'], /--key-file requires a value/],
   ] as const) {
