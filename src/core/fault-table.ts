@@ -84,7 +84,7 @@ export const faultTable = {
   SOURCE_NO_MATCH: {
     domain: 'user',
     exit: 2,
-    says: 'no file matches {source}; check the spelling of the pattern and the folder that it starts from',
+    says: 'no file matches {source}; check the spelling of the pattern and the folder that it starts from{orOptions}',
   },
   SOURCE_FOLDER_EMPTY: {
     domain: 'user',

@@ -314,7 +314,8 @@ test('a folder with only _SUCCESS has no rows, unless it has folders that are no
   };
   const source = { file: 'hydfs:e', pattern: 'auto' } as const;
   t.deepEqual(await listFiles(jobIn(place), source, stored), ['hydfs:e/_SUCCESS']);
-  await t.throwsAsync(list('e/*.csv'), { code: 'SOURCE_NO_MATCH' });
+  await t.throwsAsync(list('e/*.csv'), { code: 'SOURCE_NO_MATCH', message: /starts from$/ });
+  await t.throwsAsync(list('e.csv?header=false'), { message: /or move the options after/ });
   await t.throwsAsync(list('f'), { code: 'SOURCE_FOLDER_EMPTY' });
   t.like(plainPython(place, 'f'), { status: 1 });
 });

@@ -75,3 +75,8 @@ function partMatcher(part: string): PartMatcher {
 function escaped(character: string): string {
   return character.replace(/[\\^$.*+?()[\]{}|]/, '\\$&');
 }
+
+/** Where the options of a URL begin, or -1. A question mark that is not followed by `name=` is a wildcard. */
+export function queryStart(text: string): number {
+  return text.search(/\?(?=[A-Za-z][\w.-]*=)/);
+}

@@ -107,7 +107,7 @@ const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
     const checked = { server: bucket.server, selection, sample, partitions, logged, ...deletions };
     if (sample !== null) return checked;
     if (!spec.follow && objects.length === 0 && !(await isEmptyTable(bucket, selection))) {
-      throw fault('SOURCE_NO_MATCH', { source: url });
+      throw fault('SOURCE_NO_MATCH', { source: url, orOptions: '' });
     }
     const needsColumns = spec.format === 'csv' || spec.format === 'tsv';
     if (spec.follow && needsColumns && typeof spec.header !== 'object') {

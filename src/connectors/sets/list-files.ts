@@ -9,7 +9,7 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { fault, present, reasonOf } from '../../core/index.ts';
+import { type Fault, fault, present, reasonOf } from '../../core/index.ts';
 import type { FileSystem } from '../../hydfs/index.ts';
 import {
   formatLocation,
@@ -31,6 +31,7 @@ import {
   hasWildcards,
   isPattern,
   matcherOf,
+  queryStart,
 } from '../paths/file-pattern.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
 import type { SetFile } from '../text/text-source.ts';
@@ -65,10 +66,18 @@ export async function listFiles(
   // A log may list files in subfolders, or explain why there are none.
   const logged = await tableFiles(job, { file }, found, fs, { onDeleted: () => undefined });
   if (logged.length > 0) return inNaturalOrder(logged);
-  if (!(await isLocalFolder(job, file))) throw fault('SOURCE_NO_MATCH', { source: file });
+  if (!(await isLocalFolder(job, file))) throw noMatch(file);
   if (outputFolders(job).includes(`${resolve(job.baseDir, file)}/`))
     throw fault('SOURCE_IS_ARCHIVE', { source: file });
   throw fault('SOURCE_FOLDER_EMPTY', { source: file.replace(/(?<=.)\/+$/, '') });
+}
+
+function noMatch(source: string): Fault {
+  const orOptions =
+    queryStart(source) >= 0
+      ? ", or move the options after '?' into csv(), as in csv('FILE', delimiter := ';', header := ['id', 'name']) in SQL, or csv('FILE', delimiter=';') in Python"
+      : '';
+  return fault('SOURCE_NO_MATCH', { source, orOptions });
 }
 
 /** Like `listFiles`, but unsorted, and an empty result is no error. */
@@ -172,8 +181,7 @@ export async function tableFiles(
     known: known?.map(pathOf),
     onDeleted: onDeleted && ((path, rows) => onDeleted(nameOf(path), rows)),
   });
-  if (!follow && committed.length === 0 && files.length > 0)
-    throw fault('SOURCE_NO_MATCH', { source: file });
+  if (!follow && committed.length === 0 && files.length > 0) throw noMatch(file);
   return committed.map(nameOf);
 }
 
