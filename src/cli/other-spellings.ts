@@ -30,6 +30,7 @@ const OPTIONS: Remedies = {
   'detached background daemon': 'use --detach on a cluster, or end the command with &',
   'older-than keep-days':
     'list finished jobs with `rainstorm clean`, and free their space with `rainstorm clean JOB --yes`; their logs also expire after 7 days by default',
+  O: 'use -o FILE',
   q: 'use --quiet or --silent',
   h: 'use --help',
 };

@@ -2,6 +2,7 @@
  * Translates `-o FILE` into `--to FILE` with the format that the name implies. So `-o a.csv` and
  * `--to a.csv --format csv` are the same job, and either resumes the other.
  */
+import { remediesForSinkOptions } from '../connectors/index.ts';
 import { fault } from '../core/index.ts';
 import {
   impliedByExtensions,
@@ -119,7 +120,7 @@ function namedOutput(flags: OutputFlags): ChosenOutput {
   if (to === '/dev/null')
     throw refusal(to, 'it is not a regular file; leave out -o, and redirect stdout there');
   const misplaced = misplacedOptions(to);
-  if (misplaced !== null) throw refusal(to, misplaced);
+  if (misplaced !== null) throw refusal(to, misplaced + remediesForSinkOptions(to));
   const { format: implied, compression, delimiter, otherCompression } = impliedByExtensions(to);
   if (otherCompression !== undefined)
     throw refusal(to, `RainStorm does not write .${otherCompression} files; use .gz or .zst`);

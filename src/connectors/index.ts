@@ -95,7 +95,7 @@ export { notesOnSeparateCommits, withSharedCommits } from './endpoints/group-sin
 export { hasLiteralObject } from './endpoints/literal-object.ts';
 export { sharedTargets } from './endpoints/shared-targets.ts';
 export { surveyViews } from './endpoints/survey-views.ts';
-export { tagConnectors } from './endpoints/tag-connectors.ts';
+export { remediesForSinkOptions, tagConnectors } from './endpoints/tag-connectors.ts';
 export { asRetryable, failed } from './external/errors.ts';
 export { type Connection, connect, Outage } from './external/outage.ts';
 export { REASON_CHARS_MAX, RejectedRecords } from './external/rejected-records.ts';

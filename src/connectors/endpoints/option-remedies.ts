@@ -36,7 +36,11 @@ const REMEDIES: readonly (readonly [option: string, spellings: string, remedy: s
     'sslmode ssldisabled usessl',
     'write sslmode=disable, or prefer, require, verify-ca or verify-full',
   ],
-  ['sslmode', 'table tablename dbtable', 'end the URL with the table, as in HOST/DATABASE/TABLE'],
+  [
+    'format',
+    'table tablename dbtable',
+    'for a database, end the URL with the table, as in DATABASE/TABLE',
+  ],
   ['clientPrefix', 'qos', 'remove it, since QoS 1 is always used'],
   ['registry', 'schemaregistry schemaregistryurl avroconfluenturl', 'write registry.url=URL'],
   ['envelope', 'metadata includemetadata includeheaders', 'write envelope=true'],

@@ -26,6 +26,7 @@ import { invalid } from '../external/errors.ts';
 import { folderConnector } from '../parts/folder-connector.ts';
 import { pluginConnector } from '../python/plugin-connector.ts';
 import { connectors } from '../registry.ts';
+import { remedyForOption } from './option-remedies.ts';
 import { checkOptions, type Options, refuseUnknown, splitUrl } from './url-options.ts';
 
 type Role = 'source' | 'sink';
@@ -57,6 +58,17 @@ function isDeclaredTable(source: SourceSpec): boolean {
   const { declaredBy, file, connector } = source;
   const mayBeTable = namesPlugin(file) && connector?.plugin === undefined;
   return declaredBy !== undefined && (mayBeTable || isTable(source));
+}
+
+/** For options after the name of an output file, so that one error corrects both their place and their names. */
+export function remediesForSinkOptions(output: string): string {
+  const known = Object.keys(sinkSettings.shape);
+  const names = new URLSearchParams(output.slice(output.lastIndexOf('?'))).keys();
+  const clauses = [...names].map((name) => {
+    const remedy = known.includes(name) ? undefined : remedyForOption(name, known);
+    return remedy === undefined ? '' : `; ${name} is also unknown: ${remedy}`;
+  });
+  return clauses.join('');
 }
 
 export function tagged<Spec extends SourceSpec | SinkSpec>(spec: Spec, role: Role): Spec {

@@ -2,12 +2,10 @@
 import * as z from 'zod';
 import { formatKeyPath, suggest } from '../../job/index.ts';
 import { invalid } from '../external/errors.ts';
+import { queryStart } from '../paths/file-pattern.ts';
 import { remedyForOption } from './option-remedies.ts';
 
 export type Options = Record<string, unknown>;
-
-/** A question mark that is not followed by `name=` is a wildcard. */
-const QUERY = /\?(?=[A-Za-z][\w.-]*=)/;
 
 /**
  * Takes the options out of the query of `text`. Dotted names nest, and all values are strings.
@@ -17,7 +15,7 @@ export function splitUrl(
   text: string,
   isOption: (name: string) => boolean,
 ): { readonly url: string; readonly options: Options } {
-  const at = text.search(QUERY);
+  const at = queryStart(text);
   if (at < 0) return { url: text, options: {} };
   const base = text.slice(0, at);
   const options: Options = {};
