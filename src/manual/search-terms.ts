@@ -42,10 +42,15 @@ const ENDING = /(?<=[a-z]{4})(ies|ing|ion|ed|es|[sey])$/;
 
 /** One pattern for each word that matters. It matches the word or its synonym, with any usual ending. */
 export function patternsOf(query: string): RegExp[] {
+  return significantWords(query).map(patternOf);
+}
+
+/** In lower case. */
+export function significantWords(query: string): string[] {
   const words = query.toLowerCase().match(/[\w.$-]*\w/g) ?? [];
   const significant = words.filter((word) => !STOP_WORDS.has(word));
   // Alone, a word such as "where" is a keyword of SQL.
-  return (significant.length > 0 ? significant : words).map(patternOf);
+  return significant.length > 0 ? significant : words;
 }
 
 function patternOf(word: string): RegExp {
