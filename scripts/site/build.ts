@@ -4,12 +4,14 @@ import {
   cpSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { buildSync } from 'esbuild';
 import { parse, stringify, type TomlTable } from 'smol-toml';
 import { navigation, siteFiles } from './pages.ts';
 
@@ -24,6 +26,15 @@ function writeProject(project: string, workerShim: string): void {
   writeFileSync(join(project, 'zensical.toml'), stringify(withNavigation));
 }
 
+/** The generator's search needs every word of a question as it was typed, and has no option to change that. */
+function replaceSearchWorker(site: string): void {
+  const workers = join(site, 'assets/javascripts/workers');
+  const name = readdirSync(workers).find((each) => /^search\..*\.js$/.test(each));
+  if (name === undefined) throw new Error(`the generator wrote no search worker in ${workers}`);
+  const entryPoints = [join(import.meta.dirname, 'search-worker.ts')];
+  buildSync({ entryPoints, bundle: true, outfile: join(workers, name) });
+}
+
 const [site, workerShim] = process.argv.slice(2);
 mkdirSync(dirname(site), { recursive: true });
 const project = mkdtempSync(`${site}.partial-`);
@@ -31,6 +42,7 @@ try {
   writeProject(project, workerShim);
   const build = ['-m', 'zensical', 'build', '--strict'];
   execFileSync('python3', build, { cwd: project, stdio: 'inherit' });
+  replaceSearchWorker(join(project, 'site'));
   rmSync(site, { recursive: true, force: true });
   renameSync(join(project, 'site'), site);
 } finally {

@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { adaptMarkdown } from '../../scripts/site/pages.ts';
+import { SiteSearch } from '../../scripts/site/site-search.ts';
 import { topics } from '../../src/manual/index.ts';
 import { openBrowser, whyNoBrowser } from '../helpers/browser.ts';
 import { projectRoot } from '../helpers/processes.ts';
@@ -62,12 +63,43 @@ test('the site spells out a link that it cannot follow, and keeps code and place
   );
 });
 
+test('the search answers questions, other forms of a word, identifiers and typos', (t) => {
+  const { items } = JSON.parse(readFileSync(join(SITE, 'search.json'), 'utf8'));
+  const search = new SiteSearch(items);
+  const bestPages = (query: string): string[] =>
+    search
+      .find(query)
+      .slice(0, 3)
+      .map(({ id }) => items[id].location.split('.')[0]);
+  const answers = {
+    'what happens when the disk is full': 'cluster-operations',
+    'how can I add nodes to a cluster': 'cluster-operations',
+    'how to rotate a password': 'connectors',
+    'retrying failed records': 'dead-letters',
+    'why is my job stuck': 'monitoring',
+    'kafka zzyzx': 'kafka',
+    '--keep-state': 'change-a-job',
+    keep_state: 'change-a-job',
+    SOURCE_NO_M: 'errors',
+    'rainstorm.csv()': 'api',
+    watermar: 'event-time',
+    watermrak: 'event-time',
+  };
+  for (const [query, page] of Object.entries(answers))
+    t.true(bestPages(query).includes(page), `${query}: ${bestPages(query)}`);
+  for (const query of ['zzyzx', '', '(*']) t.deepEqual(bestPages(query), [], query);
+});
+
 testUnless(
   whyNoBrowser(),
-  'opened as a file, the site follows dark mode and searches',
+  'opened as a file, the site follows dark mode, copies commands and searches',
   async (t) => {
     const browser = await openBrowser(t);
-    const page = await browser.newPage({ colorScheme: 'dark', offline: true });
+    const page = await browser.newPage({
+      colorScheme: 'dark',
+      offline: true,
+      permissions: ['clipboard-read'],
+    });
     const problems: string[] = [];
     page.on('requestfailed', (request) => problems.push(request.url()));
     page.on('pageerror', (error) => problems.push(error.message));
@@ -75,8 +107,17 @@ testUnless(
     await page.locator('body[data-md-color-scheme="slate"]').waitFor();
     t.is(await page.locator('.highlight .kn').first().textContent(), 'import');
 
+    await page.locator('.highlight:has(.gp) [data-md-type="copy"]').first().click();
+    const copied = String(await page.evaluate('navigator.clipboard.readText()'));
+    t.regex(copied, /^rainstorm run /m);
+    t.notRegex(copied, /^\$ |"revenue": 25/m);
+
     await page.locator('.md-search__button').click();
-    await page.getByRole('combobox').fill('consumer lag');
+    await page.getByRole('combobox').fill('how do I see the lag of consumers');
+    await page.locator('[role="option"] mark', { hasText: 'lag' }).first().waitFor();
+    // The last of the first ten results loads ten more.
+    await page.getByRole('option').nth(9).scrollIntoViewIfNeeded();
+    await page.getByRole('option').nth(19).waitFor();
     await page.locator('[role="option"][href*="kafka.html"]').first().click();
     await page.waitForURL(/kafka\.html/);
     t.deepEqual(problems, []);
