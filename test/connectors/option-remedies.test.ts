@@ -15,6 +15,7 @@ test('the error for an option of another tool names ours, if this endpoint has i
     ['source', 'kafka://b/t?group.id=g', /group\.id is not a known option; write group=NAME/],
     ['source', 'kafka://b/t?since=1&sep=;', /write start=.*; sep is also unknown: write delim/],
     ['sink', 'sqlite:a.db/t?primaryKey=id', /write keep=last&keyBy=COLUMN/],
+    ['sink', 'sqlite:a.db/t?key=id', /write keyBy=COLUMN, and to upsert also keep=last/],
     ['sink', 'sqlite:a.db?table=t', /end the URL with the table/],
     ['sink', 'postgres://u@h/db/t?table=t', /end the URL with the table/],
     ['source', 'postgres://u@h/db/t?ssl-mode=DISABLED', /write sslmode=disable,/],

@@ -52,7 +52,7 @@ const REMEDIES: readonly (readonly [option: string, spellings: string, remedy: s
     'primarykey pk pkfields upsert onconflict conflict uniquekey mergekey',
     'to keep one row for each key, write keep=last&keyBy=COLUMN',
   ],
-  ['keyBy', 'key keys keyfield keyfields', 'write keyBy=COLUMN'],
+  ['keyBy', 'key keys keyfield keyfields', 'write keyBy=COLUMN, and to upsert also keep=last'],
   [
     'again',
     'mode ifexists append insertmode writemode',
