@@ -5,7 +5,7 @@
  * package under the id of the update. A request may be repeated with the same id.
  */
 import { resolve } from 'node:path';
-import type { Service, Updated } from '../api/index.ts';
+import type { Service, Updated, UpdateRequest } from '../api/index.ts';
 import { fault } from '../core/index.ts';
 import { clusterSpec, type JobSettings, type JobSpec } from '../job/index.ts';
 import { storePackage, unstorePackage } from '../job-manager/index.ts';
@@ -56,11 +56,13 @@ export async function sendUpdate(
     ...switchesOf(line),
     ...(freshnessMs !== undefined && { freshnessMs }),
   };
-  if (!isCluster) return service.update(request);
+  const send = (update: UpdateRequest): Promise<Updated> =>
+    showWork(change, `checking the edit of ${stored.name}`, () => service.update(update));
+  if (!isCluster) return send(request);
   // A repeated request must not replace files that the job or its new version already runs.
   const isPackageInUse =
     stored.code?.id === id || (await service.jobs()).some((view) => view.job === id);
-  if (isPackageInUse) return service.update(request);
+  if (isPackageInUse) return send(request);
 
   for (const path of await changedUploads({ spec: stored, io, flags: line.flags }, stored)) {
     const text = `warning: ${path} has changed, but the job keeps reading the copy that was uploaded when it started; to change a table while a job runs, keep it in HyDFS`;
@@ -76,7 +78,16 @@ export async function sendUpdate(
   await showTransfer({ io, quiet, title: `uploading the files of ${stored.name}` }, (onProgress) =>
     storePackage(service, id, local, onProgress),
   );
-  return service.update({ ...request, manifest: local.manifest });
+  return send({ ...request, manifest: local.manifest });
+}
+
+/** The node loads the state of every task before it answers, so a terminal shows the elapsed time meanwhile. */
+function showWork<T>({ io, line }: Change, title: string, work: () => Promise<T>): Promise<T> {
+  const quiet = line.flags.quiet || !io.terminal('stderr').interactive;
+  return showTransfer({ io, quiet, title }, (report) => {
+    report({ done: 0, total: null });
+    return work();
+  });
 }
 
 async function changedSettings({ flags }: CommandLine, io: Io): Promise<JobSettings | null> {
