@@ -104,7 +104,8 @@ export async function ask<T>(
       const refused = isFault(error, 'LOG_CLOSED');
       const left = refused || isFault(error, 'PEER_LOST') || isFault(error, 'PEER_CLOSED');
       const may = again === 'always' || (again === 'refused' && refused);
-      if (!left || !may || late()) throw error;
+      const canAskAnother = target.kind === 'cluster' && isFault(error, 'PEER_SILENT');
+      if (!(left || canAskAnother) || !may || late()) throw error;
       await sleep(io.clock, RETRY_MS);
     }
   }
