@@ -2,7 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import { readCommandLine } from '../../src/cli/command-line.ts';
 import { type AskOptions, ask } from '../../src/cli/commands/reach.ts';
-import type { Io } from '../../src/cli/io.ts';
+import { processIo } from '../../src/cli/io.ts';
 import { fault, silentLog, systemClock } from '../../src/core/index.ts';
 import { TcpTransport } from '../../src/transport/index.ts';
 
@@ -15,14 +15,14 @@ async function askThroughSilence(t: ExecutionContext, options: AskOptions): Prom
   );
   t.teardown(() => listener.close());
   const line = readCommandLine(['update', 'shop', '--cluster', listener.address]);
-  const clock = { timer: systemClock.timer.bind(systemClock), now: () => 0 };
+  const clock = { timer: systemClock.timer.bind(systemClock), now: () => 0, wall: () => 0 };
   let requests = 0;
   const request = async (): Promise<number> => {
     requests += 1;
     if (requests === 1) throw fault('PEER_SILENT', { peer: identity.node, seconds: 10 });
     return requests;
   };
-  return ask(line, { clock, env: {} } as unknown as Io, request, options);
+  return ask(line, { ...processIo(() => undefined), clock }, request, options);
 }
 
 test('a request is repeated if its node falls silent, unless it must not run twice', async (t) => {

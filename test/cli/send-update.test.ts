@@ -1,6 +1,7 @@
 /** What `rainstorm update` shows while the node checks an edit. */
 import test from 'ava';
 import type { Service } from '../../src/api/index.ts';
+import { readCommandLine } from '../../src/cli/command-line.ts';
 import { terminalOf } from '../../src/cli/format/index.ts';
 import { type Change, sendUpdate } from '../../src/cli/send-update.ts';
 import type { JobView } from '../../src/leader/index.ts';
@@ -11,17 +12,18 @@ async function shownMeanwhile(screen: FakeScreen): Promise<readonly string[]> {
   const clock = new FakeClock();
   const terminal = () => terminalOf(screen, { NO_COLOR: '1' });
   const io = { stderr: screen, clock, terminal };
-  const change = { id: 'edit', file: null, line: { flags: {}, words: [] }, io };
+  const change = { id: 'edit', file: null, line: readCommandLine(['update', 'shop']), io };
   let shown: readonly string[] = [];
   const service = {
     spec: async () => ({ name: 'shop', names: 'local' }),
     update: async () => {
       clock.advance(60_000);
       shown = screen.lines;
+      return { job: 'j', revision: 2, notes: [] };
     },
   };
   const job = { job: 'j' } as JobView;
-  await sendUpdate(service as unknown as Service, job, change as unknown as Change);
+  await sendUpdate(service as Service, job, change as Change);
   return shown;
 }
 
