@@ -156,6 +156,7 @@ test('only known bookkeeping is skipped, and a pattern can name it but adds no f
   const said = await place.done(t, ['run', 'read.py', 't/**/*.json', '--to', 'out.txt']);
   t.deepEqual(parsed(place.text()), [{ name: '_own.json' }, { name: 'k=1/a.json' }]);
   t.regex(said, /includes _own\.json, although Spark and pyarrow skip/);
+  t.regex(oneLine(said), /do not add the column k; if you need it, read t\/ instead/);
 });
 
 test('a table with a log is refused by name, but its log and its neighbors can be read', async (t) => {

@@ -7,6 +7,7 @@
  */
 import { type PartitionColumn, type SourceSpec, storedName } from '../../job/index.ts';
 import { isBookkeeping } from './bookkeeping.ts';
+import { fixedFolder } from './file-pattern.ts';
 
 const NULL_VALUE = '__HIVE_DEFAULT_PARTITION__';
 /** An integer without leading zeros. A value such as `007` is a code, and stays text. */
@@ -77,6 +78,22 @@ export function partitionColumns(source: string, files: Iterable<string>): Parti
     }
   }
   return [...columns].map(([name, isInteger]) => ({ name, isInteger }));
+}
+
+/** Points out a partition column that a pattern leaves out, since DuckDB would add it; null if there is none. */
+export function noteOnOmittedColumn(source: string, files: readonly string[]): string | null {
+  const root = fixedFolder(source);
+  const depth = root === '' ? 0 : root.split('/').length;
+  for (const file of files) {
+    // Only a folder's own name can contain wildcards and still precede its files.
+    if (storedName(file).startsWith(storedName(source))) return null;
+    const folder = file.split('/').slice(depth, -1).find(isPartitionFolder);
+    if (folder === undefined) continue;
+    const column = unescaped(folder.slice(0, folder.indexOf('=')));
+    const above = file.slice(0, `/${file}`.indexOf(`/${folder}/`)) || './';
+    return `warning: ${source} is a pattern, so its folders do not add the column ${column}; if you need it, read ${above} instead`;
+  }
+  return null;
 }
 
 /** `source` with the fields that the records of `file` get. CSV has only strings. */

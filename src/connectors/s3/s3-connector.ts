@@ -7,7 +7,7 @@ import { withLoggedTypes } from '../commit-logs/logged-columns.ts';
 import type { Connector, SourceConnector } from '../connector.ts';
 import { failed } from '../external/errors.ts';
 import { noteOnUnderscores } from '../paths/bookkeeping.ts';
-import { partitionColumns } from '../paths/partitions.ts';
+import { noteOnOmittedColumn, partitionColumns } from '../paths/partitions.ts';
 import { MergedSet } from '../sets/merged-set.ts';
 import { FileRangeReader } from '../text/file-ranges.ts';
 import { Bucket } from './bucket.ts';
@@ -99,8 +99,8 @@ const s3Source: SourceConnector<S3SourceOptions, CheckedSource> = {
     const listed = filled.find(({ key }) => key === first);
     const sample = first === undefined ? null : (listed ?? (await tables.objectOf(first)));
     const files = [...new Set([...keys, ...committed])].map((key) => bucket.urlOf(key));
-    const note = noteOnUnderscores(url, files);
-    if (note !== null) context.note(note);
+    for (const note of [noteOnUnderscores(url, files), noteOnOmittedColumn(url, files)])
+      if (note !== null) context.note(note);
     const logged = await tables.columns(selection);
     const partitions = withLoggedTypes(partitionColumns(url, files), logged);
     const deletions = withDeleted.length > 0 && { hasDeletedRows: true as const };

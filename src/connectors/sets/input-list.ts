@@ -25,7 +25,7 @@ import { readSmallFile } from '../local-input.ts';
 import { fileLocation, isFollowedLog, sourceLocation } from '../locations.ts';
 import { openInput } from '../open-input.ts';
 import { noteOnUnderscores } from '../paths/bookkeeping.ts';
-import { partitionValues } from '../paths/partitions.ts';
+import { noteOnOmittedColumn, partitionValues } from '../paths/partitions.ts';
 import { HYDFS_INODE, type SourceIdentity, type SourceInput } from '../source-input.ts';
 import { identify, identifyByEnds } from '../text/text-identity.ts';
 import type { SetFile } from '../text/text-source.ts';
@@ -177,9 +177,8 @@ function notesOnListing({ file }: SourceSpec, committed: readonly string[]): str
   const notes: string[] = [];
   if (committed.length === 0)
     notes.push(`${file} has no committed files yet; the job waits for them`);
-  const note = noteOnUnderscores(file, committed);
-  if (note !== null) notes.push(note);
-  return notes;
+  const warnings = [noteOnUnderscores(file, committed), noteOnOmittedColumn(file, committed)];
+  return [...notes, ...warnings.filter((note) => note !== null)];
 }
 
 /** A Parquet file cannot grow, so a folder of them is followed as a table is, and not as logs. */
