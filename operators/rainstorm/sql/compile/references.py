@@ -191,7 +191,7 @@ class Query:
             if name in READER_FORMATS:
                 return self._input(tree, self._reader(tree['function'], tree))
             if name not in TABLE_FUNCTIONS:
-                remedy = "Name a source in quotes, as in FROM 'orders.csv', and RainStorm reads it."
+                remedy = "Name a source in quotes, as in FROM 'orders.csv' or FROM 'sqlite:FILE/TABLE'."
                 raise self.error(f'the table function {name}() is not available. {remedy}', tree)
         if kind == 'SHOW_REF' and not tree.get('query'):
             raise self.error('SHOW is not available, because a job has no catalog.', tree)

@@ -23,6 +23,7 @@ Tree = dict[str, Any]
 # The place of a node that the parser has added.
 _NOWHERE = (1 << 64) - 1
 _OFFSET_ARGUMENT = lazy_pattern(rb'(?i)offset\s*(:=|=>)')
+_WORD = lazy_pattern(rb'\w+\s*')
 
 
 def walk(tree: Any) -> Iterator[Tree]:
@@ -227,7 +228,10 @@ class Syntax:
         parsed = self._serialized_tree(query)
         if parsed['error'] and parsed['error_type'].replace(' ', '_') != 'not_implemented':
             position = parsed.get('position')
-            raise at_place(f'invalid SQL: {parsed["error_message"]}', sql, position and max(0, int(position) + shift))
+            message = f'invalid SQL: {parsed["error_message"]}'
+            if position and (word := self._reserved_name(query.encode(), int(position))):
+                message += f'. If {word} is a name, write "{word}", because it is a reserved word.'
+            raise at_place(message, sql, position and max(0, int(position) + shift))
         if parsed['error'] or len(parsed['statements']) != 1:
             if query.lstrip().upper().startswith('EXPLAIN'):
                 remedy = 'Save the query without it, and run `rainstorm plan FILE.sql`.'
@@ -240,6 +244,17 @@ class Syntax:
             )
         node: Tree = parsed['statements'][0]['node']
         return node
+
+    def _reserved_name(self, query: bytes, error: int) -> str | None:
+        """The word at or before a syntax error, if quoting it removes that error. One in capitals is a keyword."""
+        for match in _WORD.finditer(query):
+            word, start = match[0].rstrip(), match.start()
+            if error not in match.span() or word.isupper():
+                continue
+            parsed = self._serialized_tree((b'%s"%s"%s' % (query[:start], word, query[start + len(word) :])).decode())
+            if not parsed['error'] or int(parsed.get('position') or 0) > error + len('""'):
+                return str(word.decode())
+        return None
 
     def _serialized_tree(self, query: str) -> Tree:
         """OFFSET is a reserved word, so as the name of an argument it is parsed under another of the same length."""
