@@ -98,6 +98,10 @@ _PACKAGE_REMEDIES = {
     ),
 }
 
+INDEXING_REMEDY = (
+    "a step gets one record at a time, as in stream.filter(lambda row: float(row['price']) > 10), or "
+    "stream.transform(lambda row: {**row, 'total': ...})"
+)
 CHAIN = 'the chain'
 CHAINING_REMEDY = (
     'a step such as stream.filter(fn) changes the stream in place and returns fn, so its result cannot be chained '

@@ -33,6 +33,9 @@ class StepDecorator:
     def __getattr__(self, name: str) -> NoReturn:
         raise AttributeError(name if name.startswith('_') else str(_error(self._place)))
 
+    def __getitem__(self, key: object) -> NoReturn:
+        raise TypeError(str(_error(self._place)))
+
     def __repr__(self) -> str:
         return f'{self._place.label}(...) without a function'
 

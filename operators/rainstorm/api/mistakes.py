@@ -74,6 +74,11 @@ class _Finder(ast.NodeVisitor):
             self._kinds[node.id] = None
         return self._kinds.get(node.id)
 
+    def visit_Subscript(self, node: ast.Subscript) -> Kind:
+        owner = self.visit(node.value)
+        self.visit(node.slice)
+        return 'stream' if owner == 'stream' else None
+
     def visit_arg(self, node: ast.arg) -> None:
         self._kinds[node.arg] = None
 

@@ -74,7 +74,7 @@ _REMEDIES = (
         'reload',
         'reload= is an option of the join: write stream.join(table, key=..., reload={value})',
     ),
-    ('csv jsonl', 'dtype dtypes types schema parsedates', 'convert the fields in a step, or pass typed=True'),
+    ('csv jsonl', 'dtype dtypes types schema parsedates', "convert fields in a step, as in float(row['price'])"),
     (
         'lines csv jsonl',
         'topic topics brokers bootstrapservers brokeraddress groupid consumergroup autooffsetreset startingoffset',

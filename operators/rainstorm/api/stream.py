@@ -14,7 +14,7 @@ from .arguments import names_in
 from .options import checks_options
 from .results import Results
 from .running import declare
-from .uncaught import wrong_call
+from .uncaught import add_hook, wrong_call
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -43,6 +43,7 @@ class Stream(Results):
     """
 
     def __init__(self, node: Node) -> None:
+        add_hook()
         node.attach()
         self._head = Head(node)
 

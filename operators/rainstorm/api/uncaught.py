@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import sys
 
-from .advice import CHAIN, CHAINING_REMEDY, remedy_for
+from .advice import CHAIN, CHAINING_REMEDY, INDEXING_REMEDY, remedy_for
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -17,11 +17,13 @@ if TYPE_CHECKING:
 # The type of a stream, by the type name of each function that a step has returned.
 _returned_types: dict[str, type] = {}
 _is_hooked = False
+# A stream has no `__getitem__` to raise a better error, because libraries would then take it for a sequence.
+_INDEXING_ERRORS = ("'Stream' object is not subscriptable", "'Stream' object does not support item assignment")
 
 
 def wrong_call(error: Exception, spelling: str) -> Exception:
     """Return `error`, which will also list the other mistakes of its script. `spelling` is as in `Mistake`."""
-    _add_hook()
+    add_hook()
     vars(error)['_spelling'] = spelling
     return error
 
@@ -31,11 +33,11 @@ def explain_chaining(fn: Any, stream_type: type) -> None:
 
     A decorator must return `fn` itself, so Python raises that error, and only the exception hook sees it.
     """
-    _add_hook()
+    add_hook()
     _returned_types[fn.__name__ if isinstance(fn, type) else type(fn).__name__] = stream_type
 
 
-def _add_hook() -> None:
+def add_hook() -> None:
     global _is_hooked
     if _is_hooked:
         return
@@ -53,6 +55,8 @@ def _complete(error: BaseException, trace: TracebackType | None) -> None:
         message, spelling = str(error), vars(error)['_spelling']
     elif type(error) is AttributeError and (remedy := _chaining_remedy(str(error))):
         message, spelling = f'{error}; {CHAINING_REMEDY}: {remedy}', CHAIN
+    elif type(error) is TypeError and str(error) in _INDEXING_ERRORS:
+        message, spelling = f'{error}; {INDEXING_REMEDY}', '[]'
     else:
         return
     from .mistakes import mistakes_in

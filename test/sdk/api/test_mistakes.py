@@ -15,6 +15,15 @@ def spellings(source: str) -> list[str]:
     return [mistake.spelling for mistake in mistakes_in(f'import rainstorm as rs\n{source}')]
 
 
+def last_error(source: str) -> str:
+    with tempfile.TemporaryDirectory() as folder:
+        script = Path(folder, 'job.py')
+        script.write_text(f'import rainstorm\n{source}\n')
+        env = {**os.environ, 'PYTHONPATH': str(Path(rainstorm.__file__).parents[1])}
+        ended = subprocess.run([sys.executable, script], env=env, capture_output=True, text=True, check=False)
+    return ended.stderr.splitlines()[-1]
+
+
 class Mistakes(unittest.TestCase):
     def test_calls_are_followed_from_their_source(self) -> None:
         for source, expected in (
@@ -43,16 +52,17 @@ class Mistakes(unittest.TestCase):
                 self.assertEqual(spellings(source), [])
 
     def test_the_error_that_ends_a_script_has_its_other_mistakes(self) -> None:
-        with tempfile.TemporaryDirectory() as folder:
-            script = Path(folder, 'job.py')
-            script.write_text("import rainstorm\nlines = rainstorm.text()\nlines.timed('at', lateness='1s')\n")
-            env = {**os.environ, 'PYTHONPATH': str(Path(rainstorm.__file__).parents[1])}
-            ended = subprocess.run([sys.executable, script], env=env, capture_output=True, text=True, check=False)
         self.assertEqual(
-            ended.stderr.splitlines()[-1],
+            last_error("lines = rainstorm.text()\nlines.timed('at', lateness='1s')"),
             "AttributeError: module 'rainstorm' has no attribute 'text'; write rainstorm.lines(path); "
             'also change lateness= in line 3: write late=',
         )
+
+    def test_indexing_a_stream_as_in_pandas_names_the_steps(self) -> None:
+        for line in "s = s[s['price'] > 10]", "s['total'] = 1":
+            with self.subTest(line):
+                error = last_error(f's = rainstorm.csv()\n{line}\ns.map(len)')
+                self.assertRegex(error, r'^TypeError: .*stream.filter\(.*also change map\(\) in line 4')
 
     def test_the_lambda_that_replaces_flat_map_works(self) -> None:
         with self.assertRaisesRegex(AttributeError, r'lambda line: \(yield from line.split\(\)\)'):

@@ -57,6 +57,10 @@ class UnknownNames(unittest.TestCase):
         with self.assertRaisesRegex(AttributeError, r'; did you mean aggregate\(\)\?'):
             rainstorm.csv().agregate(COUNT)
 
+    def test_indexing_a_grouping_as_in_pandas_names_the_aggregations(self) -> None:
+        with self.assertRaisesRegex(TypeError, r'aggregate\(\) has no function.*pass aggregations'):
+            rainstorm.csv().aggregate(key='country')['price']
+
     def test_an_aggregation_of_another_library_names_ours(self) -> None:
         with self.assertRaisesRegex(AttributeError, r'; write agg.mean\('):
             agg.avg('price')
