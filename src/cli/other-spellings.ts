@@ -20,8 +20,9 @@ const OPTIONS: Remedies = {
   encoding: "write csv('FILE', encoding := 'cp1252') in the query",
   'compress codec gzip zstd':
     'add .gz or .zst to the name, as in -o out.csv.gz, or pass --compression',
-  'csv tsv jsonl ndjson parquet markdown table pretty output-format':
-    'use --format, as in --format csv',
+  'csv tsv jsonl ndjson parquet markdown pretty output-format': 'use --format, as in --format csv',
+  table:
+    'name a table at the end of a URL, as in -o sqlite:shop.db/orders, or choose what is printed with --format',
   append: 'add ?again=append to the table or folder that -o names',
   'partition partition-by': "name a folder, as in -o 'sales.parquet/?partitionBy=country'",
   'py python job': 'name the file after the command, as in `rainstorm run job.py`',

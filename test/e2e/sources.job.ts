@@ -272,7 +272,10 @@ test.serial('what is no readable file is refused before there is a job', async (
     ['folder', /the folder folder contains no files; .*/],
     ['pipe', /the source \S+\/pipe cannot be read \(it is not a regular file\); .*/],
     ['/dev/null', /the source \/dev\/null cannot be read \(it is not a regular file\); .*/],
-    ['file/below', /the source \S+\/file\/below cannot be read \(ENOTDIR: .*\); .*/],
+    [
+      'file/below',
+      /the source \S+\/file\/below cannot be read \(ENOTDIR: .* sqlite:FILE\/TABLE\); .*/,
+    ],
     ['loop', /the source \S+\/loop cannot be read \(ELOOP: .*\); .*/],
     ['hydfs:missing', /the source hydfs:missing does not exist; .*/],
   ];

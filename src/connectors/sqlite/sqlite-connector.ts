@@ -51,10 +51,7 @@ const sink: SinkConnector<object, CheckedFile> = {
     context.onAnswer?.(); // there is no server to wait for
     const hasFile = await checkFile(context, path);
     if (!hasFile && HAS_THREE_SLASHES.test(context.url)) {
-      const relative = context.url.replace(HAS_THREE_SLASHES, 'sqlite:');
-      context.note(
-        `warning: ${context.url} creates ${path}; for a relative path, write ${relative}`,
-      );
+      context.note(`warning: ${context.url} creates ${path}; ${relativeSpelling(context.url)}`);
     }
     const existing = hasFile ? new SqliteTable(context, { path, table }) : null;
     const found = existing && (await checkTable(context, existing).finally(() => existing.close()));
@@ -109,12 +106,19 @@ export const sqliteConnector: Connector = {
   sink,
 };
 
+function relativeSpelling(url: string): string {
+  return `for a relative path, write ${url.replace(HAS_THREE_SLASHES, 'sqlite:')}`;
+}
+
 /** Checks that the database can be written, and returns whether it exists. */
 async function checkFile(endpoint: { readonly url: string }, path: string): Promise<boolean> {
   const folder = dirname(path);
   const unwritable = (name: string) => (error: unknown) => {
     const problem = `cannot write to ${name} (${reasonOf(error)})`;
-    throw failed(endpoint, `${problem}; choose a file in an existing, writable folder`, error);
+    const remedy = HAS_THREE_SLASHES.test(endpoint.url)
+      ? relativeSpelling(endpoint.url)
+      : 'choose a file in an existing, writable folder';
+    throw failed(endpoint, `${problem}; ${remedy}`, error);
   };
   // SQLite keeps its journal beside the database.
   await access(`${folder}/`, constants.W_OK).catch(unwritable(folder));

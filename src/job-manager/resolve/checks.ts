@@ -101,7 +101,8 @@ async function isSameFile(a: Location, b: Location): Promise<boolean> {
 async function checkReadable(path: string): Promise<void> {
   const found = await stat(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') throw fault('SOURCE_MISSING', { source: path }, error);
-    throw fault('SOURCE_UNREADABLE', { source: path, reason: reasonOf(error) }, error);
+    const orTable = error.code === 'ENOTDIR' ? '. A table of SQLite is sqlite:FILE/TABLE' : '';
+    throw fault('SOURCE_UNREADABLE', { source: path, reason: reasonOf(error) + orTable }, error);
   });
   if (!found.isFile()) {
     const reason = found.isDirectory() ? 'it is a directory' : 'it is not a regular file';

@@ -29,6 +29,9 @@ test('a new SQLite file after three slashes is reported, since SQLAlchemy reads 
   const url = `sqlite://${place.path('out.db')}/t`;
   const stderr = await place.done(t, ['sql', 'SELECT 1 AS n', '-o', url]);
   t.true(stderr.includes(`warning: ${url} creates ${place.path('out.db')}; for a relative path`));
+  const missing = place.path('missing/out.db');
+  const refused = await place.start(['sql', 'SELECT 1 AS n', '-o', `sqlite://${missing}/t`]).ended;
+  t.true(refused.stderr.includes(`for a relative path, write sqlite:${missing.slice(1)}/t`));
 });
 
 test('SQLite stores each value with its own type', async (t) => {
