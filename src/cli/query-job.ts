@@ -94,7 +94,9 @@ function tableKey(item: string): [string, string[]] {
   const [table, list] = splitPair(item);
   const columns = list.split(',').map((name) => name.trim());
   if (table !== '' && !columns.includes('')) return [table, columns];
-  throw usage(`--key must be TABLE=COLUMNS, as in kafka://broker/users=id, not '${item}'`);
+  throw usage(
+    `--key must be TABLE=COLUMNS, as in kafka://broker/users=id, not '${item}'; it describes an input, so to upsert into an output, end that URL with ?keep=last&keyBy=COLUMNS instead`,
+  );
 }
 
 /** Splits at the last equals sign, because a URL may contain others. */

@@ -54,7 +54,7 @@ test.serial('a query adds to a table with a warning, and --overwrite replaces it
   await sql('CREATE TABLE t (price INTEGER)');
   await sql('INSERT INTO t VALUES (1)');
   const query = ['sql', "SELECT price FROM 'in.csv' WHERE country = 'FR'", '--to'];
-  t.regex(await messages(start(t, place, [...query, TO])), /^0 .*already has rows/);
+  t.regex(await messages(start(t, place, [...query, TO])), /^0 .*already has rows.*to upsert/);
   await place.done(t, [...query, `${TO}?again=append`, '--overwrite']);
   t.is(await sql('SELECT * FROM t'), '1 35 35');
   const other = ['sql', "SELECT country FROM 'in.csv'", '--to', TO, '--overwrite'];

@@ -112,7 +112,7 @@ function judgeTable(output: JobSink, earlier: Earlier, overwrite: boolean): Verd
   }
   if (!hasRows || sink.replacesRows !== undefined) return { kind: 'add' };
   if (!overwrite) {
-    const warning = `${url} already has rows, and the query adds its own to them; add again=append to the URL to append without this warning, or pass --replace-rows to replace them`;
+    const warning = `${url} already has rows, and the query adds its own to them; add again=append to the URL to append without this warning, or keep=last&keyBy=COLUMN to upsert, or pass --replace-rows to replace them`;
     return { kind: 'add', warning };
   }
   // No job has ever written this database, so this is no recurring load, and added totals would count twice.
