@@ -77,11 +77,13 @@ _RESULT_REMEDIES = {
 
 # The same for the functions of the package, of which these return a stream.
 _SOURCE_REMEDIES = {
-    'readcsv scancsv fromcsv tsv': 'write rainstorm.csv(path)',
+    'readcsv scancsv fromcsv tsv': "write rainstorm.csv(), which reads the command's input, or csv(path)",
     'read json readjson readjsonl ndjson parquet readparquet scanparquet sqlite postgres kafka table': (
         'write rainstorm.jsonl(path or URL), which also reads Parquet, tables and topics'
     ),
-    'text readtext readtextfile textfile stdin': 'write rainstorm.lines(path)',
+    'text readtext readtextfile textfile stdin': (
+        "write rainstorm.lines(), which reads the command's input, or lines(path)"
+    ),
     'frompandas fromarrow frompolars dataframe': "write rainstorm.sql('FROM t', t=frame)",
     'fromlist fromrecords fromiterable fromcollection fromelements testingsource': (
         'add the steps to rainstorm.jsonl(), and call its collect(records)'

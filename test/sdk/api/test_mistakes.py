@@ -54,7 +54,8 @@ class Mistakes(unittest.TestCase):
     def test_the_error_that_ends_a_script_has_its_other_mistakes(self) -> None:
         self.assertEqual(
             last_error("lines = rainstorm.text()\nlines.timed('at', lateness='1s')"),
-            "AttributeError: module 'rainstorm' has no attribute 'text'; write rainstorm.lines(path); "
+            "AttributeError: module 'rainstorm' has no attribute 'text'; "
+            "write rainstorm.lines(), which reads the command's input, or lines(path); "
             'also change lateness= in line 3: write late=',
         )
 
