@@ -107,6 +107,35 @@ test('a followed folder that is emptied waits, and reads what comes later', asyn
   await fs.close();
 });
 
+const TABLE = 'n,name\n1,one\n2,two\n';
+for (const [kind, content] of Object.entries({
+  plain: TABLE,
+  compressed: gzipSync(TABLE),
+  'UTF-16': Buffer.from(`\ufeff${TABLE}`, 'utf16le'),
+})) {
+  test(`a followed folder resumes after its last ${kind} file was read and removed`, async (t) => {
+    const fs = await openFiles(simDisk().mount());
+    await store(fs, { 'in/a': content });
+    const open = await accept(fs, 'format: csv, follow: true');
+    const first = await open();
+    t.is((await valuesOf(first, 0, 1)).length, 1);
+    const halfway = structuredClone(first.position);
+    t.is((await valuesOf(first, 1, 1)).length, 1);
+    const atEnd = structuredClone(first.position);
+    await first.close();
+    await fs.remove('in/a');
+    await store(fs, { 'in/b': 'n,name\n3,three\n' });
+
+    await t.throwsAsync(open(halfway), { code: 'FILE_MISSING' });
+    // A job that starts from a savepoint is accepted with the list of the saved one.
+    const source = await (await accept(fs, 'format: csv, follow: true'))(atEnd);
+    t.teardown(() => source.close());
+    t.deepEqual(source.position, atEnd);
+    const values = [...(await valuesOf(source, 2)), ...(await valuesOf(source, 2))];
+    t.deepEqual(values, ['{"n":"3","name":"three"}']);
+  });
+}
+
 /** A followed folder whose first file was read. `look` lets time pass, and gives the new records. */
 async function followed(t: ExecutionContext) {
   const fs = await openFiles(simDisk().mount());

@@ -313,12 +313,18 @@ export async function firstLocation(
   const first = files.find((file) => !isEmpty(file)) ?? files.at(0);
   if (first === undefined) return null;
   const location = fileLocation(plan.spec, first.name);
-  if (location.kind !== 'local' || (await logFileAt(location.path)) !== null) return location;
+  if ((await sizeAt(location, fs)) !== null) return location;
   for (const name of await namesNow(plan.spec, plan.spec.sources[index], fs)) {
     const other = fileLocation(plan.spec, name);
-    if (other.kind === 'local' && (await logFileAt(other.path))?.size) return other;
+    if (await sizeAt(other, fs)) return other;
   }
   return location;
+}
+
+/** Null if the file does not exist. */
+async function sizeAt(location: FileLocation, fs: FileSystem): Promise<number | null> {
+  if (location.kind === 'hydfs') return lengthOf(fs, location.name);
+  return location.kind === 'local' ? ((await logFileAt(location.path))?.size ?? null) : 0;
 }
 
 /**

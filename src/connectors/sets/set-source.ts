@@ -17,11 +17,19 @@ import { LOOK_MS, NewFiles } from './new-files.ts';
 import { ReadAhead } from './read-ahead.ts';
 
 /** `SourcePosition` of this connector: that of the present file, and which one it is. */
-type SetPosition = TextPosition & SetPlace;
+interface SetPosition extends TextPosition, SetPlace {
+  /** The present file of a followed source has been read to its end, so the user may remove it. */
+  readonly isRead?: true;
+}
+
+type CurrentFile = Pick<
+  TextSource,
+  'position' | 'hasTakenAll' | 'bytesRead' | 'unreadBytes' | 'take' | 'confirm' | 'close'
+>;
 
 interface SetParts {
   readonly ahead: ReadAhead;
-  readonly current: TextSource;
+  readonly current: CurrentFile;
   readonly place: SetPlace;
 }
 
@@ -34,9 +42,11 @@ export class SetSource implements Source {
   #place: SetPlace;
   /** of the files in front of the present one */
   #bytesBefore: number;
-  #current: TextSource;
+  #current: CurrentFile;
   /** The present file was the same one from its first to its last record: it may be removed. */
   #isConfirmed = false;
+  /** As in `SetPosition`. */
+  #isRead: boolean;
   #timer: Timer | null = null;
   readonly #newFiles: NewFiles;
 
@@ -52,6 +62,7 @@ export class SetSource implements Source {
     this.#files = files;
     this.#current = current;
     this.#place = place;
+    this.#isRead = (options.from as SetPosition | null)?.isRead === true;
     this.#bytesBefore = files
       .slice(0, place.file)
       .reduce((sum, { identity }) => sum + identity.size, 0);
@@ -65,7 +76,7 @@ export class SetSource implements Source {
     const parts = { ahead, files };
     if (from?.file !== undefined) {
       const { file, recordsBefore = 0 } = from;
-      const { current } = await openFile(options, { ...parts, number: file });
+      const current = await reopenFile(options, { ...parts, number: file });
       return new SetSource(options, files, { ahead, current, place: { file, recordsBefore } });
     }
     const file = Math.max(0, nextUnseen(files, 0));
@@ -78,7 +89,8 @@ export class SetSource implements Source {
   }
 
   get position(): SetPosition {
-    return { ...this.#current.position, ...this.#place };
+    const { identity, offset, crc } = this.#current.position;
+    return { identity, offset, crc, ...this.#place, ...(this.#isRead && { isRead: true }) };
   }
 
   get bytesRead(): number {
@@ -102,6 +114,7 @@ export class SetSource implements Source {
       const step = await this.#current.take(first - this.#place.recordsBefore, most);
       if (step.kind === 'records') {
         this.#isConfirmed = false;
+        this.#isRead = this.#isFollowed && (await this.#current.hasTakenAll());
         return step;
       }
       await this.confirm();
@@ -119,6 +132,7 @@ export class SetSource implements Source {
       const next = await openFile({ ...this.#options, from: null }, { ahead, files, number });
       this.#current = next.current;
       this.#isConfirmed = false;
+      this.#isRead = false;
       this.#place = { file: number, recordsBefore: first - next.passed };
     }
   }
@@ -165,6 +179,26 @@ function nextUnseen(files: readonly SetFile[], from: number): number {
     if (files[number].isSeen !== true) return number;
   }
   return -1;
+}
+
+/** Opens the file of a stored position, or a stand-in if it was removed after it had been read. */
+async function reopenFile(options: SourceOptions, file: OpenedFile): Promise<CurrentFile> {
+  const position = options.from as SetPosition;
+  try {
+    return (await openFile(options, file)).current;
+  } catch (error) {
+    const isRemoved = isFault(error, 'FILE_MISSING') || isFault(error, 'SOURCE_MISSING');
+    if (!isRemoved || position.isRead !== true) throw error;
+    return {
+      position,
+      hasTakenAll: async () => true,
+      bytesRead: position.identity.size,
+      unreadBytes: async () => 0,
+      take: async () => ({ kind: 'end' }),
+      confirm: async () => {},
+      close: async () => {},
+    };
+  }
 }
 
 /** `passed`: records that an earlier run has read. */

@@ -77,6 +77,11 @@ export class SourceText {
     return this.#file.end === 0 ? 0 : null;
   }
 
+  /** Makes `end` known if the text ends at `offset`, up to which it has just been read. */
+  async probeEnd(offset: number): Promise<void> {
+    if (this.#reader instanceof DecodedText) await this.#reader.probeEnd(offset);
+  }
+
   /** Whether the text stands in the file as it is. Known after the first `read`. */
   get isPlain(): boolean {
     return this.#reader instanceof PlainText;
@@ -273,6 +278,10 @@ class DecodedText implements TextReader {
 
   end(): number | null {
     return this.#end;
+  }
+
+  async probeEnd(offset: number): Promise<void> {
+    if (offset === this.#at && this.#left.length === 0) await this.#decode(RAW_BYTES);
   }
 
   fileOffset(offset: number): number {

@@ -235,6 +235,11 @@ export class TextSource implements Source {
     return this.#offsets.fileOffset(this.#position.offset);
   }
 
+  async hasTakenAll(): Promise<boolean> {
+    await this.#text.probeEnd(this.#position.offset);
+    return this.#position.offset === this.#offsets.end;
+  }
+
   /** Only a file that may grow is looked at. */
   async unreadBytes(): Promise<number> {
     const isWhole = this.#extent.end !== null;
@@ -366,11 +371,7 @@ export class TextSource implements Source {
   #advance({ text, length, crc: own }: Pick<CutRecords, 'text' | 'length' | 'crc'>): void {
     const { identity, offset, crc } = this.#position;
     const next = own === undefined ? crc32(text, crc) : crc32After(own, length, crc);
-    this.#position = {
-      identity,
-      offset: offset + length,
-      crc: hasCrc(this.#position) ? next : 0,
-    };
+    this.#position = { identity, offset: offset + length, crc: hasCrc(this.#position) ? next : 0 };
   }
 
   #passRange({ step, crc, totals }: TakenRange): SourceStep {
