@@ -483,6 +483,10 @@ class TimeZones(unittest.TestCase):
             with self.subTest(query):
                 self.assertNotIn('names a zone', self.warnings_after_a_move(query, {}))
 
+    def test_instants_from_a_typed_source_get_no_warning(self):
+        with mock.patch.object(Task, 'facts', {'types': [['ts', 'timestamptz'], ['text', 'string']]}):
+            self.assertNotIn('names a zone', self.warnings_after_a_move('SELECT count(*) FROM t GROUP BY ts', {}))
+
     def test_queries_over_instants_continue_without_a_warning(self):
         def results(query, library):
             rows = [{'k': 'a', 'ts': f'2026-01-03T{time}:00Z'} for time in ('04:10', '04:20', '04:30', '07:00')]

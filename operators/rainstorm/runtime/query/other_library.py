@@ -5,6 +5,7 @@ from __future__ import annotations
 from ..._dataclass import replace
 from ..._warnings import warn
 from ...sql.api import Accepts, Handover, SqlError, UpgradeError, library_version
+from .declarations import declared_types
 from .planning import QueryQuestion, compile_final, tables_of
 
 TYPE_CHECKING = False
@@ -97,7 +98,9 @@ def runnable_plan(node: Query, binding: Binding) -> Plan:
     if plan.version != library_version():
         from ...sql.api import holds_parsed_times
 
-        if holds_parsed_times(plan, node.python_functions):
+        tables = zip(node.tables, binding.schemas)
+        declared = {table.name: declared_types(node, table, schema) for table, schema in tables}
+        if holds_parsed_times(plan, node.python_functions, declared):
             warn(
                 'zones in text',
                 f'a query began on DuckDB {plan.version}, and its state has times that may come from text; '

@@ -8,7 +8,7 @@ where one with a known zone is refused (`held_zones.py`). Constants do not count
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from ..._patterns import lazy_pattern
@@ -26,13 +26,13 @@ _ZONED_TYPE = lazy_pattern(r'(?i)timestamptz|with time zone')
 _PARSING_CALLS = ('__cast', 'from_json', 'from_json_strict', 'json_transform', 'json_transform_strict')
 
 
-def holds_parsed_times(plan: Plan, functions: Sequence[PythonFunction]) -> bool:
-    """This library must accept the statements of the plan."""
+def holds_parsed_times(plan: Plan, functions: Sequence[PythonFunction], declared: Mapping[str, Collection[str]]) -> bool:
+    """`declared` has the columns of each table whose types the user has given. This library must accept the plan."""
     running = Handover(plan)
     for spec in plan.inputs:
-        # An inferred column takes only offsets.
-        declared = [kind for name, kind in spec.columns.items() if name not in spec.inferred]
-        if any(map(_ZONED_TYPE.search, declared)) and holds_results(running, lambda _: True):
+        # An inferred column takes only offsets, and a typed source sends instants.
+        kinds = [kind for name, kind in spec.columns.items() if name in declared.get(spec.name, ())]
+        if any(map(_ZONED_TYPE.search, kinds)) and holds_results(running, lambda _: True):
             return True
     queries = [(writer.query, writer.table or 0) for writer in writers_of(plan)]
     queries += [(spec.computed_time.query, table) for table, spec in enumerate(plan.inputs) if spec.computed_time]
