@@ -32,7 +32,7 @@ export function unconvertedWarning(spec: JobSpec, sink: SinkSpec): string | null
     (sink.types !== undefined && numbersOf(sink).includes(name.toLowerCase()));
   if (!columns.some(mayParse)) return null;
   const problem = `${spec.name} began with release 1.0.0, and converts no decimal commas in ${columns.join(', ')}`;
-  return `${problem}; if ${sink.file} stores such a column as a number, 1.200 becomes 1.2, so load the rows again with --restart`;
+  return `${problem}; if ${sink.file} stores such a column as a number, 1.200 becomes 1.2, so remove its rows there (a query does with --replace-rows), and load them again with --restart`;
 }
 
 export function hasUnknownNumbers(sink: SinkSpec): boolean {

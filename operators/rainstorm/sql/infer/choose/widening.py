@@ -74,7 +74,7 @@ def warning_of_respelling(table: RunningTable) -> Choice:
         choice.warnings[f'{table.spec.name} {name} respelled'] = (
             f'{table.spec.name}: {name} is read as a number, as when the job began, so '
             f'"{profile.values_of(RESPELLED)[0].text}" loses its spelling; '
-            'declare VARCHAR to keep that, or a numeric type to confirm it'
+            'to keep that, declare VARCHAR and start over with --restart'
         )
     return choice
 
