@@ -136,6 +136,35 @@ for (const [kind, content] of Object.entries({
   });
 }
 
+test('a followed folder of 1.0.0 resumes without its last file if its offset is at the end', async (t) => {
+  const fs = await openFiles(simDisk().mount());
+  await store(fs, { 'in/a': TABLE });
+  const open = await accept(fs, 'format: csv, follow: true');
+  const first = await open();
+  const positions: SourcePosition[] = [];
+  for (const record of [0, 1]) {
+    await valuesOf(first, record, 1);
+    const { isRead: _, ...position }: { isRead?: boolean } = structuredClone(first.position);
+    positions.push(position);
+  }
+  await first.close();
+  await fs.remove('in/a');
+  await store(fs, { 'in/b': 'n,name\n3,three\n' });
+
+  await t.throwsAsync(open(positions[0]), { code: 'FILE_MISSING' });
+  const warnings: string[] = [];
+  const source = await open(positions[1], {
+    warn: async ({ message }) => void warnings.push(message),
+  });
+  t.teardown(() => source.close());
+  const values = [...(await valuesOf(source, 2)), ...(await valuesOf(source, 2))];
+  t.deepEqual(values, ['{"n":"3","name":"three"}']);
+  t.regex(
+    String(warnings),
+    /in\/a was removed; judging by its size, an earlier release had read all/,
+  );
+});
+
 /** A followed folder whose first file was read. `look` lets time pass, and gives the new records. */
 async function followed(t: ExecutionContext) {
   const fs = await openFiles(simDisk().mount());

@@ -18,8 +18,11 @@ import { ReadAhead } from './read-ahead.ts';
 
 /** `SourcePosition` of this connector: that of the present file, and which one it is. */
 interface SetPosition extends TextPosition, SetPlace {
-  /** The present file of a followed source has been read to its end, so the user may remove it. */
-  readonly isRead?: true;
+  /**
+   * Whether the present file has been read to its end, so that the user may remove it. Only a followed source stores
+   * it, and releases up to 1.0.0 do not.
+   */
+  readonly isRead?: boolean | undefined;
 }
 
 type CurrentFile = Pick<
@@ -46,7 +49,7 @@ export class SetSource implements Source {
   /** The present file was the same one from its first to its last record: it may be removed. */
   #isConfirmed = false;
   /** As in `SetPosition`. */
-  #isRead: boolean;
+  #isRead: boolean | undefined;
   #timer: Timer | null = null;
   readonly #newFiles: NewFiles;
 
@@ -62,7 +65,7 @@ export class SetSource implements Source {
     this.#files = files;
     this.#current = current;
     this.#place = place;
-    this.#isRead = (options.from as SetPosition | null)?.isRead === true;
+    this.#isRead = (options.from as SetPosition | null)?.isRead;
     this.#bytesBefore = files
       .slice(0, place.file)
       .reduce((sum, { identity }) => sum + identity.size, 0);
@@ -90,7 +93,8 @@ export class SetSource implements Source {
 
   get position(): SetPosition {
     const { identity, offset, crc } = this.#current.position;
-    return { identity, offset, crc, ...this.#place, ...(this.#isRead && { isRead: true }) };
+    const isRead = this.#isRead;
+    return { identity, offset, crc, ...this.#place, ...(isRead !== undefined && { isRead }) };
   }
 
   get bytesRead(): number {
@@ -114,11 +118,12 @@ export class SetSource implements Source {
       const step = await this.#current.take(first - this.#place.recordsBefore, most);
       if (step.kind === 'records') {
         this.#isConfirmed = false;
-        this.#isRead = this.#isFollowed && (await this.#current.hasTakenAll());
+        if (this.#isFollowed) this.#isRead = await this.#current.hasTakenAll();
         return step;
       }
       await this.confirm();
       this.#isConfirmed = true;
+      if (this.#isFollowed) this.#isRead = true;
       if (this.#next < 0 && !(await this.#findMore())) {
         if (!this.#isFollowed) return { kind: 'end' };
         this.#timer = this.#options.clock.timer(LOOK_MS, this.#options.arrived);
@@ -132,7 +137,7 @@ export class SetSource implements Source {
       const next = await openFile({ ...this.#options, from: null }, { ahead, files, number });
       this.#current = next.current;
       this.#isConfirmed = false;
-      this.#isRead = false;
+      this.#isRead = this.#isFollowed ? false : undefined;
       this.#place = { file: number, recordsBefore: first - next.passed };
     }
   }
@@ -188,7 +193,12 @@ async function reopenFile(options: SourceOptions, file: OpenedFile): Promise<Cur
     return (await openFile(options, file)).current;
   } catch (error) {
     const isRemoved = isFault(error, 'FILE_MISSING') || isFault(error, 'SOURCE_MISSING');
-    if (!isRemoved || position.isRead !== true) throw error;
+    if (!isRemoved || !(position.isRead ?? hasOffsetAtSize(options, position))) throw error;
+    if (position.isRead === undefined) {
+      const { name } = file.files[file.number];
+      const message = `${name} was removed; judging by its size, an earlier release had read all of it, so the job continues with the next file`;
+      await options.warn?.({ topic: `removal of ${name}`, message });
+    }
     return {
       position,
       hasTakenAll: async () => true,
@@ -199,6 +209,18 @@ async function reopenFile(options: SourceOptions, file: OpenedFile): Promise<Cur
       close: async () => {},
     };
   }
+}
+
+/**
+ * All that a position without `isRead` can show. Its offset counts the text after the header, so this is false even at
+ * the end of a file that is compressed or recoded, or that has a title or quoted column names.
+ */
+function hasOffsetAtSize({ plan, index }: SourceOptions, position: TextPosition): boolean {
+  const { follow, skip, header, delimiter } = plan.spec.sources[index];
+  const hasHeaderLine = skip === 1 && Array.isArray(header);
+  const starts = hasHeaderLine ? ['\n', '\r\n'].map((end) => header.join(delimiter) + end) : [''];
+  const otherBytes = position.identity.size - position.offset;
+  return follow && starts.some((start) => Buffer.byteLength(start) === otherBytes);
 }
 
 /** `passed`: records that an earlier run has read. */
