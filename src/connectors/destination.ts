@@ -86,6 +86,8 @@ export interface DestinationOptions {
   readonly epoch: number;
   /** The `to` of the last append that is known to have returned. Default: 0. */
   readonly acknowledged?: number;
+  /** The `to` of the last batch that any attempt has begun to append; 0 if there is none. */
+  readonly begun?: number;
   /** The last value that any attempt passed to `remember`; null if there is none. */
   readonly remembered: unknown;
   /** Durably stores a small JSON value, such as a schema taken from the first batch. @throws FENCED */

@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { FOLDER_CONNECTOR } from '../../job/index.ts';
 import type { Connector, SinkConnector } from '../connector.ts';
 import { checkEarlierParts, type EarlierParts } from './earlier-parts.ts';
+import { refuseLaterParts } from './later-parts.ts';
 import { LocalFolder } from './local-folder.ts';
 import { checkPartSettings, type PartOptions, partOptions, rollLimits } from './part-options.ts';
 import { PartWriter } from './part-writer.ts';
@@ -27,6 +28,7 @@ const folderSink: SinkConnector<PartOptions, EarlierParts> = {
 
   async open(context, writer) {
     const folder = new LocalFolder(context);
+    await refuseLaterParts(context, writer, folder);
     await folder.prepare(writer.epoch);
     return new PartWriter(context, writer, folder);
   },

@@ -16,14 +16,15 @@ import {
   rm,
   stat,
 } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { failpoint, present, reasonOf } from '../../core/index.ts';
 import { LOCAL_PATH_BYTES_MAX } from '../../job/index.ts';
 import type { ConnectorContext } from '../connector.ts';
 import { failed, invalid } from '../external/errors.ts';
 import { openLocalInput } from '../local-input.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
-import { PART_PREFIX, type PartStore, type StoredFile } from './part-store.ts';
+import type { SearchedStore } from './later-parts.ts';
+import { PART_PREFIX, type PartStore, partStem, type StoredFile } from './part-store.ts';
 
 /** NAME_MAX of Linux and macOS. */
 const NAME_BYTES_MAX = 255;
@@ -33,7 +34,7 @@ type Context = Pick<ConnectorContext<unknown, unknown>, 'url' | 'baseDir' | 'id'
 /** Listing a large archive would otherwise wait for the thread pool once for each part. */
 const STATS_AT_ONCE = 64;
 
-export class LocalFolder implements PartStore {
+export class LocalFolder implements PartStore, SearchedStore {
   readonly noun = 'file';
   readonly #context: Context;
   readonly #root: string;
@@ -95,24 +96,22 @@ export class LocalFolder implements PartStore {
   }
 
   async *list(): AsyncGenerator<StoredFile> {
-    const folders = [''];
-    for (const folder of folders) {
-      const entries = await this.#reporting(() =>
-        readdir(join(this.#root, folder), { withFileTypes: true }).catch(nullIfMissing),
-      );
-      const parts: string[] = [];
-      for (const entry of entries ?? []) {
-        const path = folder + entry.name;
-        if (entry.isDirectory()) {
-          if (isPartitionFolder(entry.name)) folders.push(`${path}/`);
-        } else if (entry.name.startsWith(PART_PREFIX)) parts.push(path);
-      }
+    for await (const parts of this.#pathsByFolder()) {
       for (let at = 0; at < parts.length; at += STATS_AT_ONCE) {
         const paths = parts.slice(at, at + STATS_AT_ONCE);
         const files = await Promise.all(paths.map((path) => this.#describe(path)));
         yield* files.filter((file) => file !== null);
       }
     }
+  }
+
+  async hasPartFrom(id: string, offset: number): Promise<boolean> {
+    const [own, first] = [`${PART_PREFIX}${id}-`, partStem(id, offset)];
+    for await (const paths of this.#pathsByFolder()) {
+      const names = paths.map((path) => basename(path));
+      if (names.some((name) => name.startsWith(own) && name >= first)) return true;
+    }
+    return false;
   }
 
   pathProblem(path: string): string | null {
@@ -149,6 +148,24 @@ export class LocalFolder implements PartStore {
 
   get #draftPrefix(): string {
     return `.${PART_PREFIX}${this.#context.id}-`;
+  }
+
+  /** The paths of the parts in the folder itself, and then in each partition. */
+  async *#pathsByFolder(): AsyncGenerator<string[]> {
+    const folders = [''];
+    for (const folder of folders) {
+      const entries = await this.#reporting(() =>
+        readdir(join(this.#root, folder), { withFileTypes: true }).catch(nullIfMissing),
+      );
+      const parts: string[] = [];
+      for (const entry of entries ?? []) {
+        const path = folder + entry.name;
+        if (entry.isDirectory()) {
+          if (isPartitionFolder(entry.name)) folders.push(`${path}/`);
+        } else if (entry.name.startsWith(PART_PREFIX)) parts.push(path);
+      }
+      yield parts;
+    }
   }
 
   /** Marks `folder` and its parents up to `top`. */

@@ -2,6 +2,12 @@
 import type { SourceInput } from '../source-input.ts';
 
 export const PART_PREFIX = 'part-';
+const OFFSET_DIGITS = 16;
+
+/** The name of a batch's parts, without the extension. The names of one writer sort by their offsets. */
+export function partStem(id: string, offset: number): string {
+  return `${PART_PREFIX}${id}-${String(offset).padStart(OFFSET_DIGITS, '0')}`;
+}
 
 export interface StoredFile {
   readonly path: string;

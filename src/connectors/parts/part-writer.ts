@@ -25,13 +25,12 @@ import type { EarlierParts } from './earlier-parts.ts';
 import { areSame, FolderSchema } from './folder-schema.ts';
 import { withJsonAsText } from './json-as-text.ts';
 import type { PartOptions } from './part-options.ts';
-import { PART_PREFIX, type PartStore } from './part-store.ts';
+import { type PartStore, partStem } from './part-store.ts';
 import { partition, selection, withoutPartitionColumns } from './partitioning.ts';
 import { lateColumnsWarning } from './schema-part.ts';
 
 /** The most rejections of one append. Delivery repeats it without those results, and then gets the next rejections. */
 const REJECTIONS_MAX = 2000;
-const OFFSET_DIGITS = 16;
 const LINES_AT_ONCE = 8192;
 /** The parts that are stored side by side, and so the most files or connections that are open. */
 const PARTS_AT_ONCE = 8;
@@ -233,7 +232,7 @@ export class PartWriter implements Destination {
   #nameOf(offset: number): string {
     const { id, spec } = this.#context;
     const [extension] = fileTypeOf(spec);
-    const name = `${PART_PREFIX}${id}-${String(offset).padStart(OFFSET_DIGITS, '0')}.${extension}`;
+    const name = `${partStem(id, offset)}.${extension}`;
     return this.#compression ? `${name}.${COMPRESSED_EXTENSIONS[this.#compression]}` : name;
   }
 

@@ -2,8 +2,9 @@
 import type { SinkConnector } from '../connector.ts';
 import { invalid } from '../external/errors.ts';
 import { checkEarlierParts, type EarlierParts } from '../parts/earlier-parts.ts';
+import { refuseLaterParts, type SearchedStore } from '../parts/later-parts.ts';
 import { checkPartSettings, rollLimits } from '../parts/part-options.ts';
-import { PART_PREFIX, type PartStore, type StoredFile } from '../parts/part-store.ts';
+import { PART_PREFIX, type PartStore, partStem, type StoredFile } from '../parts/part-store.ts';
 import { PartWriter } from '../parts/part-writer.ts';
 import { hasRowsOfOtherRun } from '../parts/stored-parts.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
@@ -69,8 +70,9 @@ export const s3Sink: SinkConnector<S3SinkOptions, Server & EarlierParts> = {
   },
 
   async open(context, writer) {
-    const bucket = new Bucket(context, context.checked);
-    return new PartWriter(context, writer, new ObjectFolder(bucket, context));
+    const folder = new ObjectFolder(new Bucket(context, context.checked), context);
+    await refuseLaterParts(context, writer, folder);
+    return new PartWriter(context, writer, folder);
   },
 };
 
@@ -80,7 +82,7 @@ function folderOf(url: string): string {
   return `${key}${key === '' || key.endsWith('/') ? '' : '/'}`;
 }
 
-class ObjectFolder implements PartStore {
+class ObjectFolder implements PartStore, SearchedStore {
   readonly noun = 'object';
   readonly #bucket: Bucket;
   readonly #folder: string;
@@ -106,6 +108,12 @@ class ObjectFolder implements PartStore {
         yield { path, shown: key, size, modifiedMs, open };
       }
     }
+  }
+
+  /** Looks only for the next part, and not in partitions, because listing a large archive takes minutes. */
+  async hasPartFrom(id: string, offset: number): Promise<boolean> {
+    const { objects } = await this.#bucket.peek(this.#folder + partStem(id, offset));
+    return objects.length > 0;
   }
 
   pathProblem(path: string): string | null {

@@ -62,10 +62,10 @@ export class SinkProgress {
   /** What the connector opens its destination with. */
   writer(): DestinationOptions {
     const { epoch, fs, output } = this.#options;
-    const { remembered, delivered: acknowledged } = this.log.state;
+    const { remembered, pending, delivered: acknowledged } = this.log.state;
     const remember = (value: unknown): Promise<void> => this.log.write({ remembered: value });
     const warn = (warning: JobWarning): Promise<void> => storeWarnings(fs, output.id, [warning]);
-    return { epoch, acknowledged, remembered, remember, warn };
+    return { epoch, acknowledged, begun: pending ?? acknowledged, remembered, remember, warn };
   }
 
   async pendingBatch(): Promise<LogBatch | null> {

@@ -1,6 +1,6 @@
 /** Local folders as sinks. */
-import { appendFileSync, existsSync, readdirSync, rmSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { appendFileSync, cpSync, existsSync, readdirSync, rmSync } from 'node:fs';
+import { basename, dirname } from 'node:path';
 import test from 'ava';
 import { partitionFolder, partitionValues } from '../../../src/connectors/paths/partitions.ts';
 import { linesOf, Place, same } from '../../e2e/helpers/place.ts';
@@ -88,6 +88,38 @@ test('a job that is restored elsewhere continues its archive with again=append',
   second.interrupt();
   await second.ended;
   t.deepEqual(contents(place), ['. {"id":1}', '. {"id":2}']);
+});
+
+test('an older copy of the data directory resumes only without the later parts', async (t) => {
+  const place = new Place(t);
+  const sink = "'archive/?roll.every=1s' (format 'jsonl', partition_by (k))";
+  place.write('q.sql', `COPY (FROM 'in.jsonl') TO ${sink};`);
+  const command = (data: string) => ['run', 'q.sql', '--follow', '--data', data];
+  const add = (id: number) => appendFileSync(place.path('in.jsonl'), jsonLines([{ k: 'a', id }]));
+  const runUntil = async (data: string, count: number): Promise<void> => {
+    const running = place.start(command(data));
+    t.teardown(() => running.interrupt());
+    await until(() => existsSync(place.path('archive')) && contents(place).length >= count, {
+      what: `${count} rows`,
+    });
+    running.interrupt();
+    await running.ended;
+  };
+  add(1);
+  await runUntil('data', 1);
+  cpSync(place.path('data'), place.path('copy'), { recursive: true });
+  add(2);
+  await runUntil('data', 2);
+  add(3);
+
+  const { code, stderr } = await place.run(command('copy'));
+  t.is(code, 1, stderr);
+  t.regex(oneLine(stderr), /has later results than the job/);
+  const later = filesIn(place.path('archive'))[1];
+  t.true(oneLine(stderr).includes(`remove the files ${basename(later, 'jsonl')}*`), stderr);
+  rmSync(place.path(`archive/${later}`));
+  await runUntil('copy', 3);
+  t.deepEqual(contents(place), ['k=a {"id":1}', 'k=a {"id":2}', 'k=a {"id":3}']);
 });
 
 test('no command deletes the parts of an earlier run', async (t) => {

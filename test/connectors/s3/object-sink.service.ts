@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import type { ExecutionContext } from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import type { DeliveryBatch } from '../../../src/connectors/destination.ts';
 import { ResultBlock } from '../../../src/connectors/result-block.ts';
 import { s3Sink } from '../../../src/connectors/s3/object-sink.ts';
@@ -82,17 +82,20 @@ async function run(
   let remembered: unknown = null;
   for (const [from, record] of records.entries()) {
     for (const isKilled of [true, false]) {
+      let isOpen = false;
       const destination = await s3Sink.open(
         { ...context, checked, warn: async ({ message }) => void messages.add(message) },
         {
           epoch: 1,
+          begun: isKilled ? from : from + 1,
           remembered,
           async remember(value) {
-            if (isKilled) throw new Error('killed');
+            if (isKilled && isOpen) throw new Error('killed');
             remembered = value;
           },
         },
       );
+      isOpen = true;
       const batch = { from, to: from + 1, ...resultsOf(record) };
       const rejections = await destination.append(batch).catch((error: Error) => {
         if (error.message !== 'killed') throw error;
@@ -104,6 +107,14 @@ async function run(
   }
   return [...messages];
 }
+
+test('a folder that has the object of a batch that the job has not begun is refused', async (t) => {
+  const endpoint = await serve(t, new Map());
+  await run(endpoint, ['one', '0'], ['{"n":1}']);
+  await t.throwsAsync(run(endpoint, ['one', '0'], ['{"n":2}']), {
+    message: /has later results than the job.*part-0-0{16}/s,
+  });
+});
 
 testUnless(toolsMissing, 'the Parquet objects of a sink are one table', async (t) => {
   const objects: Objects = new Map();
