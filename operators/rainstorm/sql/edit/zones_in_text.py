@@ -26,7 +26,9 @@ _ZONED_TYPE = lazy_pattern(r'(?i)timestamptz|with time zone')
 _PARSING_CALLS = ('__cast', 'from_json', 'from_json_strict', 'json_transform', 'json_transform_strict')
 
 
-def holds_parsed_times(plan: Plan, functions: Sequence[PythonFunction], declared: Mapping[str, Collection[str]]) -> bool:
+def holds_parsed_times(
+    plan: Plan, functions: Sequence[PythonFunction], declared: Mapping[str, Collection[str]]
+) -> bool:
     """`declared` has the columns of each table whose types the user has given. This library must accept the plan."""
     running = Handover(plan)
     for spec in plan.inputs:
