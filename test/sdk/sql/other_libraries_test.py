@@ -121,7 +121,8 @@ class OtherLibraries(unittest.TestCase):
     def test_the_trial_detects_slots_from_the_new_hash(self):
         bug = mock.patch.object(part_view, 'with_original_slots', lambda plan, _: plan)
         with bug, self.assertRaises(AssertionError):
-            RollingTrial(COUNTS, ['appending'], 0).run()
+            for seed in range(8):  # the seed chooses the libraries, and about one in four misses the bug
+                RollingTrial(COUNTS, ['appending'], seed).run()
 
     def test_rows_that_the_reading_part_has_not_sent_keep_their_keys(self):
         table = Table({'k': 'int64', 'v': 'int64'}, followed=True)
