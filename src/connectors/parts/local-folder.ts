@@ -24,7 +24,7 @@ import { failed, invalid } from '../external/errors.ts';
 import { openLocalInput } from '../local-input.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
 import type { SearchedStore } from './later-parts.ts';
-import { PART_PREFIX, type PartStore, partStem, type StoredFile } from './part-store.ts';
+import { PART_PREFIX, type PartStore, type StoredFile } from './part-store.ts';
 
 /** NAME_MAX of Linux and macOS. */
 const NAME_BYTES_MAX = 255;
@@ -105,11 +105,9 @@ export class LocalFolder implements PartStore, SearchedStore {
     }
   }
 
-  async hasPartFrom(id: string, offset: number): Promise<boolean> {
-    const [own, first] = [`${PART_PREFIX}${id}-`, partStem(id, offset)];
+  async hasPart(matches: (name: string) => boolean): Promise<boolean> {
     for await (const paths of this.#pathsByFolder()) {
-      const names = paths.map((path) => basename(path));
-      if (names.some((name) => name.startsWith(own) && name >= first)) return true;
+      if (paths.some((path) => matches(basename(path)))) return true;
     }
     return false;
   }

@@ -1,10 +1,11 @@
 /** A folder in S3 as a sink, which holds its parts as objects (`parts/part-writer.ts`). */
+import { posix } from 'node:path';
 import type { SinkConnector } from '../connector.ts';
 import { invalid } from '../external/errors.ts';
 import { checkEarlierParts, type EarlierParts } from '../parts/earlier-parts.ts';
 import { refuseLaterParts, type SearchedStore } from '../parts/later-parts.ts';
 import { checkPartSettings, rollLimits } from '../parts/part-options.ts';
-import { PART_PREFIX, type PartStore, partStem, type StoredFile } from '../parts/part-store.ts';
+import { PART_PREFIX, type PartStore, type StoredFile } from '../parts/part-store.ts';
 import { PartWriter } from '../parts/part-writer.ts';
 import { hasRowsOfOtherRun } from '../parts/stored-parts.ts';
 import { isPartitionFolder } from '../paths/partitions.ts';
@@ -110,10 +111,11 @@ class ObjectFolder implements PartStore, SearchedStore {
     }
   }
 
-  /** Looks only for the next part, and not in partitions, because listing a large archive takes minutes. */
-  async hasPartFrom(id: string, offset: number): Promise<boolean> {
-    const { objects } = await this.#bucket.peek(this.#folder + partStem(id, offset));
-    return objects.length > 0;
+  async hasPart(matches: (name: string) => boolean): Promise<boolean> {
+    for await (const { path } of this.list()) {
+      if (matches(posix.basename(path))) return true;
+    }
+    return false;
   }
 
   pathProblem(path: string): string | null {

@@ -116,6 +116,15 @@ test('a folder that has the object of a batch that the job has not begun is refu
   });
 });
 
+test('an object of a later batch is found in any partition', async (t) => {
+  const later = `part-0-${'7'.padStart(16, '0')}.jsonl`;
+  const endpoint = await serve(t, new Map([[`one/day=9/${later}`, Buffer.from('rows')]]));
+  const settings = { format: 'json', header: undefined };
+  await t.throwsAsync(run(endpoint, ['one', '0'], ['{"n":1}'], settings), {
+    message: /has later results than the job/,
+  });
+});
+
 testUnless(toolsMissing, 'the Parquet objects of a sink are one table', async (t) => {
   const objects: Objects = new Map();
   const endpoint = await serve(t, objects);
