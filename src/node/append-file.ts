@@ -9,6 +9,7 @@ import type { Share } from '../transport/index.ts';
 /** What ends a wait for an answer: whoever was asked may have done it, or may do it yet. */
 const unanswered: ReadonlySet<FaultCode> = new Set<FaultCode>([
   'FILES_UNREACHABLE',
+  'LOG_CLOSED', // the node is shutting down
   'PEER_LOST',
   'PEER_SILENT',
   'PEER_SLOW',
