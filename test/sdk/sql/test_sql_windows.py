@@ -254,7 +254,12 @@ class Spellings(unittest.TestCase):
     def test_a_mistake_is_explained(self) -> None:
         for sql, message in {
             "FROM TABLE(TUMBLE(TABLE t, DESCRIPTOR(ts), INTERVAL '1' HOUR))": 'without TABLE and DESCRIPTOR; write',
-            "FROM hop(TABLE t, DESCRIPTOR(ts), '1h', '2h')": r'write FROM hop\(timed',
+            "FROM hop(TABLE t, DESCRIPTOR(ts), '1h', '2h')": r'''write FROM hop\(t, "ts", '1h', '2h'\)''',
+            "FROM TABLE(TUMBLE(TABLE 'a.csv', DESCRIPTOR(at), INTERVAL '1' HOUR))": (
+                r'''write FROM tumble\(timed\('a.csv', 'at', late := '10s'\), "at", INTERVAL '1' HOUR\)'''
+            ),
+            "FROM session(TABLE t PARTITION BY k, DESCRIPTOR(ts), '1h')": r'''\(t, "ts", '1h', key := k\)''',
+            "FROM hop(DATA => TABLE t, TIMECOL => DESCRIPTOR(ts), SIZE => '2h')": r'write FROM hop\(timed',
             "FROM tumble(t, DESCRIPTOR(ts), '1h')": 'must be a column',
             "SELECT count(*) FROM t GROUP BY TUMBLE(ts, INTERVAL '1' HOUR)": 'belongs in the FROM clause',
             "SELECT session_start(ts, INTERVAL '1' HOUR) FROM t": r'write FROM session\(timed',

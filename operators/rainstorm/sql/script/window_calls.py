@@ -12,7 +12,8 @@ from ..._dataclass import dataclass
 from ..._patterns import lazy_pattern
 from ..duckdb.errors import at_place
 from ..duckdb.syntax import Tree, function_name
-from .statements import Span
+from ..duckdb.text import identifier, literal
+from .statements import NAME, Span
 
 # For each function, the required arguments after the source and the column, and the optional one.
 _PARAMETERS = {'tumble': (('size',), 'offset'), 'hop': (('slide', 'size'), 'offset'), 'session': (('gap',), 'key')}
@@ -82,7 +83,32 @@ def refuse_table_arguments(statement: Span) -> None:
     if found := _WITH_TABLE.search(statement.mask, statement.start, statement.end):
         name = (found[1] or found[2]).lower()
         problem = f'{name}() takes its table and column without TABLE and DESCRIPTOR'
-        raise statement.between(found.start(), statement.end).error(f'{problem}; {usage_of(name)}')
+        call = statement.between(found.start(1 if found[1] else 2), statement.end)
+        remedy = _respelled(name, call) or usage_of(name)
+        raise statement.between(found.start(), statement.end).error(f'{problem}; {remedy}')
+
+
+def _respelled(name: str, call: Span) -> str | None:
+    """Our spelling of a call with Flink's positional arguments, or None if it has other ones.
+
+    `TUMBLE(TABLE 'a.csv', DESCRIPTOR(at), '1h')` is `tumble(timed('a.csv', 'at', late := '10s'), "at", '1h')`.
+    """
+    group, _ = call.take(name)[1].take_group()
+    items = group.items() if group else []
+    if len(items) < 3:
+        return None
+    table_word, source = items[0].take(r'TABLE\b')
+    table, after_table = source.take(f"'_*'|{NAME}")
+    partition_words, key = after_table.take(r'PARTITION\s+BY\b')
+    column, _ = items[1].take(r'DESCRIPTOR\b')[1].take_group()
+    if not (table_word and table and column) or (after_table and not partition_words):
+        return None
+    is_file = table.text.startswith("'")
+    timed = f"timed({table.text}, {literal(column.name)}, late := '10s')" if is_file else table.text
+    arguments = [timed, identifier(column.name), *(item.text for item in items[2:])]
+    if key:
+        arguments.append(f'key := {key.text}')
+    return f'write FROM {name}({", ".join(arguments)})'
 
 
 def explained(sql: str, message: str, position: int | None) -> str:
