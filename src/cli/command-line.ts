@@ -208,9 +208,11 @@ function refuseUnknown(argv: readonly string[]): void {
 function adviceFor(option: string, separator: string): string {
   const exact = remedyForOption(option);
   const meant = exact === undefined ? meantOption(option) : null;
-  if (meant !== null) return ` (did you mean ${meant}?)`;
   const remedy = exact ?? remedyForSubject(option);
-  return remedy === undefined ? '' : `${separator}${remedy}`;
+  if (meant === null) return remedy === undefined ? '' : `${separator}${remedy}`;
+  // A similar name may have another meaning, as --dead-after has for --dead-letter.
+  const otherwise = remedy === undefined ? '' : `${separator}otherwise ${remedy}`;
+  return ` (did you mean ${meant}?)${otherwise}`;
 }
 
 function meantOption(text: string): string | null {

@@ -57,6 +57,7 @@ test('the options and commands of other tools are refused with our spelling', (t
     'rm old': /rainstorm clean JOB --yes/,
     'tasks --format json': /; use --json/,
     'dlq show load -o bad.csv': /use --format, and end the command with > FILE/,
+    'run a.py --dead-letter bad.jsonl': /otherwise remove it.*rainstorm dlq show JOB/,
     'run a.sql --noheader': /--no-header/,
     'run a.sql --var=day=1': /--var; pass --param/,
     'run a.sql -o a.csv -o b.csv': /further outputs with COPY/,
