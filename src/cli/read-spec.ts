@@ -38,6 +38,9 @@ const DATA_FILE = /\.(?:csv|tsv|jsonl|ndjson|log|gz|zst)$/i;
 /** An argument of `rainstorm sql` that is meant as a file, even if there is no such file. */
 const SQL_FILE_NAME = /^\S+\.sql$/;
 /** A job file has keys for these, so it does not take them as options. */
+const JOB_FILE = /\.(?:ya?ml|json)$/i;
+const FOR_PROGRAMS =
+  'to run another program, name it in a job.yaml such as {sources: [{file: app.log}], stages: [{name: errors, type: filter, run: grep, args: [ERROR], protocol: text}], sink: {file: errors.txt, format: value}}; see `rainstorm help job-files`';
 const SCRIPT_OPTIONS = [
   'output',
   'to',
@@ -150,10 +153,12 @@ function refuseScriptArguments(line: CommandLine, io: Io): void {
   }
   const option = SCRIPT_OPTIONS.find((name) => line.given.includes(name));
   if (data.length > 0 || option !== undefined) {
-    if (!existsSync(resolve(io.cwd, job))) throw fault('USAGE', { problem: noFile(job, io.cwd) });
+    const remedy = JOB_FILE.test(job) ? '' : `; ${FOR_PROGRAMS}`;
+    if (!existsSync(resolve(io.cwd, job)))
+      throw fault('USAGE', { problem: noFile(job, io.cwd, remedy) });
     const given = option === undefined ? data[0] : `--${kebabCase(option)}`;
     throw fault('USAGE', {
-      problem: `${given} can only be used with a Python file, not with a job file`,
+      problem: `${given} can only be used with a .py or .sql file, and ${job} would be read as a job file${remedy}`,
     });
   }
 }
@@ -174,13 +179,13 @@ async function warnOfName(spec: JobSpec, { flags }: CommandLine, io: Io): Promis
   return spec;
 }
 
-/** The message for a missing file, with a similar name from its folder if there is one. */
-function noFile(path: string, cwd: string): string {
+/** The message for a missing file, with a similar name from its folder, or else with `remedy`. */
+function noFile(path: string, cwd: string, remedy = ''): string {
   const folder = dirname(path);
   const absolute = resolve(cwd, folder);
   const isFolder = existsSync(absolute) && statSync(absolute).isDirectory();
   const beside = isFolder ? readdirSync(absolute) : [];
   const near = suggest(basename(path), beside);
-  const hint = near === null ? '' : ` (did you mean ${join(folder, near)}?)`;
+  const hint = near === null ? remedy : ` (did you mean ${join(folder, near)}?)`;
   return `there is no file ${path}${hint}`;
 }

@@ -36,6 +36,7 @@ const mistakes: readonly (readonly [words: string, code: number, says: RegExp])[
     /not a command; to run this file, use: rainstorm run sum\.py x\.csv --to y;/,
   ],
   ['run sum.yp x.csv', 2, /there is no file sum\.yp;/],
+  ['run grep app.log -o errors.txt', 2, /no file grep; to run another program, name it in a job/],
   ['op check no-such-script.py', 2, /the operator no-such-script\.py was not found/],
 ];
 
