@@ -3,6 +3,15 @@ import { invalid } from '../external/errors.ts';
 /** Where `node:sqlite` needs no flag. */
 export const NODE_VERSIONS = ['22.13', '23.4'];
 
+/** SQLAlchemy writes a relative path this way, but here it is absolute. */
+const THREE_SLASHES = /^sqlite:\/{3}(?!\/)/i;
+
+/** The remedy for a URL that may be meant as SQLAlchemy reads it, or null for any other URL. */
+export function relativeSpelling(url: string): string | null {
+  if (!THREE_SLASHES.test(url)) return null;
+  return `for a relative path, write ${url.replace(THREE_SLASHES, 'sqlite:')}`;
+}
+
 /** The text is taken literally, like a file name. `sqlite:///a.db/t` is the same as `sqlite:/a.db/t`. */
 export function parseAddress(endpoint: { readonly url: string }): { file: string; table: string } {
   const [, file, table] = /^sqlite:(?:\/\/)?([^\0]+)\/([^/\0]+)$/i.exec(endpoint.url) ?? [];

@@ -17,12 +17,9 @@ import { openTableGroup } from '../sql/table-group.ts';
 import { checkTableSink, keyColumns } from '../sql/table-settings.ts';
 import { checkTable } from './check-table.ts';
 import { readingTable } from './readable-table.ts';
-import { NODE_VERSIONS, parseAddress } from './sqlite-address.ts';
+import { NODE_VERSIONS, parseAddress, relativeSpelling } from './sqlite-address.ts';
 import { sqliteSource } from './sqlite-source.ts';
 import { SqliteTable } from './sqlite-table.ts';
-
-/** SQLAlchemy writes a relative path this way, but here it is absolute. */
-const HAS_THREE_SLASHES = /^sqlite:\/{3}(?!\/)/i;
 
 interface CheckedFile extends TableFindings {
   readonly path: string;
@@ -50,8 +47,9 @@ const sink: SinkConnector<object, CheckedFile> = {
     const path = resolve(context.baseDir, file);
     context.onAnswer?.(); // there is no server to wait for
     const hasFile = await checkFile(context, path);
-    if (!hasFile && HAS_THREE_SLASHES.test(context.url)) {
-      context.note(`warning: ${context.url} creates ${path}; ${relativeSpelling(context.url)}`);
+    const remedy = relativeSpelling(context.url);
+    if (!hasFile && remedy !== null) {
+      context.note(`warning: ${context.url} creates ${path}; ${remedy}`);
     }
     const existing = hasFile ? new SqliteTable(context, { path, table }) : null;
     const found = existing && (await checkTable(context, existing).finally(() => existing.close()));
@@ -106,18 +104,13 @@ export const sqliteConnector: Connector = {
   sink,
 };
 
-function relativeSpelling(url: string): string {
-  return `for a relative path, write ${url.replace(HAS_THREE_SLASHES, 'sqlite:')}`;
-}
-
 /** Checks that the database can be written, and returns whether it exists. */
 async function checkFile(endpoint: { readonly url: string }, path: string): Promise<boolean> {
   const folder = dirname(path);
   const unwritable = (name: string) => (error: unknown) => {
     const problem = `cannot write to ${name} (${reasonOf(error)})`;
-    const remedy = HAS_THREE_SLASHES.test(endpoint.url)
-      ? relativeSpelling(endpoint.url)
-      : 'choose a file in an existing, writable folder';
+    const remedy =
+      relativeSpelling(endpoint.url) ?? 'choose a file in an existing, writable folder';
     throw failed(endpoint, `${problem}; ${remedy}`, error);
   };
   // SQLite keeps its journal beside the database.

@@ -18,7 +18,7 @@ import type { Source, SourceOptions, SourceStep } from '../source.ts';
 import { nameList } from '../sql/statements.ts';
 import { conversionTo } from './loose-values.ts';
 import { declaredFields } from './source-types.ts';
-import { NODE_VERSIONS, parseAddress } from './sqlite-address.ts';
+import { NODE_VERSIONS, parseAddress, relativeSpelling } from './sqlite-address.ts';
 import { SqliteError, type SqliteRow, SqliteThread } from './sqlite-thread.ts';
 
 const STEP_ROWS = 8192;
@@ -123,7 +123,10 @@ function pathOf(context: Context): string {
 async function readTable(context: Context, limit = '', queried: FieldTypes = {}): Promise<Table> {
   checkNodeVersion('sqlite', NODE_VERSIONS, process.versions.node);
   const [path, { table }] = [pathOf(context), parseAddress(context)];
-  if (!existsSync(path)) throw failed(context, `${path} does not exist; check the path`);
+  if (!existsSync(path)) {
+    const remedy = relativeSpelling(context.url) ?? 'check the path';
+    throw failed(context, `${path} does not exist; ${remedy}`);
+  }
   context.onAnswer?.(); // there is no server to wait for
   const thread = new SqliteThread(path, { readOnly: true });
   try {

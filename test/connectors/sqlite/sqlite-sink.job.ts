@@ -32,6 +32,8 @@ test('a new SQLite file after three slashes is reported, since SQLAlchemy reads 
   const missing = place.path('missing/out.db');
   const refused = await place.start(['sql', 'SELECT 1 AS n', '-o', `sqlite://${missing}/t`]).ended;
   t.true(refused.stderr.includes(`for a relative path, write sqlite:${missing.slice(1)}/t`));
+  const unread = await place.start(['sql', `FROM 'sqlite://${missing}/t'`]).ended;
+  t.true(unread.stderr.includes(`for a relative path, write sqlite:${missing.slice(1)}/t`));
 });
 
 test('SQLite stores each value with its own type', async (t) => {
