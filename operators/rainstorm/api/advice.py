@@ -44,7 +44,7 @@ _STREAM_REMEDIES = {
     'min minfinal': "write stream.aggregate({'min': rainstorm.agg.min(FIELD)}, key=...)",
     'max maxfinal': "write stream.aggregate({'max': rainstorm.agg.max(FIELD)}, key=...)",
     'mean avg': "write stream.aggregate({'mean': rainstorm.agg.mean(FIELD)}, key=...)",
-    'distinct dedup dedupe deduplicate dropduplicates': "write stream.unique('id')",
+    'distinct dedup dedupe deduplicate dropduplicates': 'write stream.unique(KEY_FIELD)',
     'assigntimestampsandwatermarks withwatermark settimestamp': "write stream.timed('at', late='1min')",
     'union merge concat connect': 'write rainstorm.union(stream, other)',
     'leftjoin intervaljoin joininterval joinwindow joinasof joinlookup enrichcached cogroup': (

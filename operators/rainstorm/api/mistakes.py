@@ -84,7 +84,9 @@ class _Finder(ast.NodeVisitor):
 
     def visit_FunctionDef(self, node: ast.FunctionDef | ast.AsyncFunctionDef) -> None:
         for decorator in node.decorator_list:
-            self.visit(decorator)
+            is_bare = isinstance(decorator, ast.Attribute)  # `@stream.map` calls `stream.map(fn)`
+            call = ast.Call(decorator, [ast.Name(node.name, ast.Load())], [])
+            self.visit(ast.copy_location(call, decorator) if is_bare else decorator)
         self._visit_scope(node.args, *node.body)
         self._kinds[node.name] = 'function'
 

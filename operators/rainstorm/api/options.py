@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from .advice import KEYWORDS
-from .uncaught import wrong_call
+from .uncaught import add_hook, wrong_call
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -29,6 +29,7 @@ def checks_options(function: Function, more: Sequence[str] = ()) -> Function:
     known = KEYWORDS[function.__name__] = [*keywords_of(function), *more]
 
     def checked(*args: Any, **options: Any) -> Any:
+        add_hook()  # for the errors of its values, which a decorator raises only later
         for option in options:
             if option not in known:
                 from .option_advice import unknown_option

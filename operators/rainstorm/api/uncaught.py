@@ -11,7 +11,7 @@ from .advice import CHAIN, CHAINING_REMEDY, INDEXING_REMEDY, remedy_for
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from types import TracebackType
+    from types import FrameType, TracebackType
     from typing import Any
 
 # The type of a stream, by the type name of each function that a step has returned.
@@ -57,6 +57,8 @@ def _complete(error: BaseException, trace: TracebackType | None) -> None:
         message, spelling = f'{error}; {CHAINING_REMEDY}: {remedy}', CHAIN
     elif type(error) is TypeError and str(error) in _INDEXING_ERRORS:
         message, spelling = f'{error}; {INDEXING_REMEDY}', '[]'
+    elif _is_refused_value(error, trace):
+        message, spelling = str(error), ''
     else:
         return
     from .mistakes import mistakes_in
@@ -69,13 +71,26 @@ def _complete(error: BaseException, trace: TracebackType | None) -> None:
         error.name = None  # Python would add a guess of its own, such as a private name
 
 
+def _is_refused_value(error: BaseException, trace: TracebackType | None) -> bool:
+    """Whether the package itself has raised the error, as it does for a wrong argument."""
+    from traceback import walk_tb
+
+    frames = [frame for frame, _ in walk_tb(trace)]
+    has_message = type(error) in (TypeError, ValueError) and error.args == (str(error),)
+    return has_message and bool(frames) and _is_ours(frames[-1])
+
+
+def _is_ours(frame: FrameType) -> bool:
+    return str(frame.f_globals.get('__name__')).partition('.')[0] == 'rainstorm'
+
+
 def _failed_source(trace: TracebackType | None) -> str:
     """The source of the innermost file that is not ours, or an empty string if there is none."""
     import linecache
     from traceback import walk_tb
 
     for frame, _ in reversed(list(walk_tb(trace))):
-        if str(frame.f_globals.get('__name__')).partition('.')[0] != 'rainstorm':
+        if not _is_ours(frame):
             return ''.join(linecache.getlines(frame.f_code.co_filename))
     return ''
 

@@ -33,6 +33,7 @@ class Mistakes(unittest.TestCase):
             ('def f(r): pass\nrs.csv().filter(f).run()', ['the chain']),
             ('def f(r): pass\ns = rs.csv().stateful_map(f)\ns.run()', ['stateful_map()', 'the chain']),
             ("s = rs.csv()\ns.join(s, within='1m').run()\ns.process(key='a')", ['within=', 'join()', 'process()']),
+            ('s = rs.text()\n@s.flat_map\ndef f(r): pass\n@s.filter\ndef g(r): pass', ['text()', 'flat_map()']),
             ('def main():\n    rs.csv().frobnicate()', ['frobnicate()']),
         ):
             with self.subTest(source):
@@ -58,6 +59,12 @@ class Mistakes(unittest.TestCase):
             "write rainstorm.lines(), which reads the command's input, or lines(path); "
             'also change lateness= in line 3: write late=',
         )
+
+    def test_a_refused_value_lists_the_other_mistakes_but_an_error_of_the_script_does_not(self) -> None:
+        start = "s = rainstorm.csv().timed('at')"
+        error = last_error(f"{start}\n@s.aggregate(size='2min')\ndef n(row, n=0): pass\ns.map(len)")
+        self.assertRegex(error, r'^ValueError: .*size=.*also change map\(\) in line 5')
+        self.assertEqual(last_error(f"{start}\nraise ValueError('own')\ns.map(len)"), 'ValueError: own')
 
     def test_indexing_a_stream_as_in_pandas_names_the_steps(self) -> None:
         for line in "s = s[s['price'] > 10]", "s['total'] = 1":
