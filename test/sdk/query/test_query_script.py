@@ -167,6 +167,7 @@ class Errors(unittest.TestCase):
             '→CREATE MATERIALIZED VIEW v AS FROM a': 'Write CREATE VIEW, and keep a table up to date with COPY',
             '→INSERT INTO t FROM a': r'INSERT INTO cannot run in a job. Write COPY \(SELECT',
             "→create source s (id INT) WITH (connector = 'kafka')": r'Write CREATE VIEW orders AS FROM source\(',
+            '→CREATE TABLE t (ts TIMESTAMP, WATERMARK FOR ts AS ts)': r'WATERMARK, write .* FROM timed\(',
             '→FROM a; FROM b': 'only the last statement',
             "COPY a →FROM 'x'": 'invalid COPY',
             "COPY a TO 'x' (→escape ';')": 'no option escape',

@@ -33,11 +33,15 @@ _CREATE = r'CREATE\s+(?:OR\s+REPLACE\s+)?(?:TEMP(?:ORARY)?\s+)?(?:{})\b(?:\s+IF\
 CREATE_VIEW = _CREATE.format('VIEW')
 _TO_TABLE = "COPY (SELECT ...) TO 'postgres://app@db/shop/totals'"
 _SOURCE = "CREATE VIEW orders AS FROM source('kafka://broker/orders', key := 'id')"
+_WATERMARK = (
+    "For a file with a WATERMARK, write CREATE VIEW orders AS FROM timed('orders.jsonl', 'ts', late := '5s'), and for "
+    '''its windows SELECT window_start, ... FROM tumble(orders, "ts", INTERVAL '5 minutes') GROUP BY window_start.'''
+)
 # Statements of other systems that a job refuses, each with what to write instead.
 _OTHER_SPELLINGS = {
     _CREATE.format(r'MATERIALIZED\s+VIEW'): f'Write CREATE VIEW, and keep a table up to date with {_TO_TABLE}.',
     _CREATE.format('SOURCE|STREAM'): f'Write {_SOURCE}.',
-    _CREATE.format('TABLE'): f'Read a table with {_SOURCE}, and write one with {_TO_TABLE}.',
+    _CREATE.format('TABLE'): f'Read a table with {_SOURCE}, and write one with {_TO_TABLE}. {_WATERMARK}',
     _CREATE.format('SINK') + r'|INSERT(?:\s+INTO)?\b': f'Write {_TO_TABLE}.',
     r'(?:CREATE|DROP|ALTER|UPDATE|DELETE|MERGE|SET|PRAGMA|ATTACH|USE|INSTALL|CALL|BEGIN|COMMIT)\b': (
         "The statements are LOAD 'file.py', CREATE VIEW, CREATE MACRO, COPY ... TO 'url' and a final SELECT."
