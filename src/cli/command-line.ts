@@ -11,7 +11,7 @@ import meow from 'meow';
 import { fault } from '../core/index.ts';
 import { looksPositional, STDOUT_PATHS, suggest } from '../job/index.ts';
 import { type FlagName, type Flags, options } from './options.ts';
-import { remedyForOption, remedyForSubject } from './other-spellings.ts';
+import { remedyForOption, remedyForScriptOption, remedyForSubject } from './other-spellings.ts';
 
 /** Any long option but `--help`. */
 const OPTION_AS_TOPIC = /^--(?!help$)\w/;
@@ -192,6 +192,7 @@ function defaults(): Partial<Flags> {
 }
 
 function refuseUnknown(argv: readonly string[]): void {
+  const script = argv.find((text) => text.endsWith('.py'));
   const [first, ...others] = beforeSeparator(argv)
     .filter((text) => text.startsWith('-') && text !== '-')
     .filter((text) => !text.startsWith('--') || !isFlag(flagName(text)))
@@ -199,18 +200,21 @@ function refuseUnknown(argv: readonly string[]): void {
   if (first === undefined) return;
   const further = [...new Set(others)]
     .filter((option) => option !== first)
-    .map((option) => `; ${option} is also unknown${adviceFor(option, ': ')}`);
-  const problem = `unknown option ${first}${adviceFor(first, '; ')}${further.join('')}`;
+    .map((option) => `; ${option} is also unknown${adviceFor(option, ': ', script)}`);
+  const problem = `unknown option ${first}${adviceFor(first, '; ', script)}${further.join('')}`;
   throw fault('USAGE', { problem });
 }
 
-/** What follows the name of an unknown option. A remedy comes after `separator`. */
-function adviceFor(option: string, separator: string): string {
+/** What follows the name of an unknown option. A remedy comes after `separator`. `script` is the Python file, if any. */
+function adviceFor(option: string, separator: string, script: string | undefined): string {
   const exact = remedyForOption(option);
   const meant = exact === undefined ? meantOption(option) : null;
   const remedy = exact ?? remedyForSubject(option);
-  if (meant === null) return remedy === undefined ? '' : `${separator}${remedy}`;
-  // A similar name may have another meaning, as --dead-after has for --dead-letter.
+  if (meant === null) {
+    const advice = remedy ?? (script && remedyForScriptOption(script, option));
+    return advice === undefined ? '' : `${separator}${advice}`;
+  }
+  // A similar name may have another meaning, so the remedy for the subject follows it.
   const otherwise = remedy === undefined ? '' : `${separator}otherwise ${remedy}`;
   return ` (did you mean ${meant}?)${otherwise}`;
 }

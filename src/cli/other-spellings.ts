@@ -2,6 +2,9 @@
 
 type Remedies = Readonly<Record<string, string>>;
 
+const DEAD_LETTERS =
+  'remove it, since a job skips bad records and keeps them for `rainstorm dlq show JOB`, unless you pass --strict';
+
 const OPTIONS: Remedies = {
   'params parameter var vars variable set define D':
     'pass --param NAME=VALUE for $NAME in a query, or --args or --env to a Python file',
@@ -16,6 +19,9 @@ const OPTIONS: Remedies = {
   'file f': 'run a saved query with `rainstorm run job.sql`, or use --follow or --format',
   watch: 'use --follow',
   force: 'use --overwrite for a file, --replace-rows for a table, or --restart for a job',
+  'from-beginning from-start reprocess':
+    "use --restart to read the input again, and add ?start=earliest to a topic's URL",
+  'dead-letter dead-letters dead-letter-queue': DEAD_LETTERS,
   explain: 'use --dry-run, or `rainstorm plan FILE`',
   encoding: "write csv('FILE', encoding := 'cp1252') in the query",
   'compress codec gzip zstd':
@@ -50,8 +56,7 @@ const SUBJECTS: Remedies = {
   'requirements pyreq': 'list the dependencies in a pyproject.toml beside the job',
   'watermark lateness late':
     "declare event time in the job, as in FROM timed('FILE', 'ts', late := '10s') or stream.timed('ts', late='10s')",
-  'error errors dlq dead bad':
-    'remove it, since a job skips bad records and keeps them for `rainstorm dlq show JOB`, unless you pass --strict',
+  'error errors dlq dead bad': DEAD_LETTERS,
   'broker brokers bootstrap topic group offset beginning':
     "name the topic and its options in a URL, as in 'kafka://HOST:9092/TOPIC?start=earliest&group=NAME'",
   'reset clear fresh': 'use --restart to discard the state of an unfinished job',
@@ -87,6 +92,10 @@ export function remedyForSubject(option: string): string | undefined {
   const words = option.toLowerCase().split(/[-_.]/);
   const isNamed = (names: string): boolean => names.split(' ').some((name) => words.includes(name));
   return Object.entries(SUBJECTS).find(([names]) => isNamed(names))?.[1];
+}
+
+export function remedyForScriptOption(script: string, option: string): string {
+  return `to pass it to ${script}, write --args='${option} VALUE'`;
 }
 
 export function remedyForCommand(name: string): string | undefined {

@@ -28,6 +28,7 @@ import { isStream } from '../operator/index.ts';
 import { type CommandLine, kebabCase } from './command-line.ts';
 import { type Io, write } from './io.ts';
 import { settingsOf } from './job-settings.ts';
+import { remedyForScriptOption } from './other-spellings.ts';
 import { chosenOutput, isTableFormat } from './output-option.ts';
 import { queryJob } from './query-job.ts';
 import { readSchema } from './schema-files.ts';
@@ -92,6 +93,7 @@ async function writtenSpec(line: CommandLine, io: Io): Promise<JobSpec> {
   if (line.words[0] === 'sql' || isQuery(job)) return writtenQuery(line, io);
   refuseQueryOptions(line);
   if (job.endsWith('.py')) {
+    refuseOptionAsData(line, io);
     const spec = streamJob({
       script: job,
       data,
@@ -142,6 +144,14 @@ function refuseQueryOptions(line: CommandLine): void {
       '--time-zone can only be used with a SQL query; in Python, pass time_zone= to sql()';
     throw fault('USAGE', { problem });
   }
+}
+
+/** @throws USAGE if an option after `--`, which other tools pass to the script, names no input file */
+function refuseOptionAsData({ words: [, script, ...data] }: CommandLine, io: Io): void {
+  const option = data.find((word) => /^--[\w-]+$/.test(word) && !existsSync(resolve(io.cwd, word)));
+  if (option === undefined) return;
+  const problem = `there is no input file ${option}; ${remedyForScriptOption(script, option)}`;
+  throw fault('USAGE', { problem });
 }
 
 /** @throws USAGE if what should be a job file is used like a Python file, or is a data file */

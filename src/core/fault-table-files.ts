@@ -41,7 +41,7 @@ export const fileFaults = {
   DATA_DIR_MISSING: {
     domain: 'user',
     exit: 3,
-    says: 'there is no data directory {dir}; pass the directory that your job used with --data',
+    says: 'there is no data directory {dir}, so no job has started there; pass the directory that your job used with --data',
   },
   REPLICA_UNKNOWN: {
     domain: 'user',

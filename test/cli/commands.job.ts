@@ -37,6 +37,7 @@ const mistakes: readonly (readonly [words: string, code: number, says: RegExp])[
   ],
   ['run sum.yp x.csv', 2, /there is no file sum\.yp;/],
   ['run grep app.log -o errors.txt', 2, /no file grep; to run another program, name it in a job/],
+  ['run sum.py x.csv -- --min 5', 2, /to pass it to sum\.py, write --args='--min VALUE'/],
   ['op check no-such-script.py', 2, /the operator no-such-script\.py was not found/],
 ];
 

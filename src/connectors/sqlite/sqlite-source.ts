@@ -46,7 +46,10 @@ export const sqliteSource: SourceConnector<object, { readonly host: string }> = 
   guarantee(endpoint) {
     parseAddress(endpoint);
     if (endpoint.spec.follow)
-      throw invalid(endpoint, 'a SQLite table cannot be followed; remove `follow`');
+      throw invalid(
+        endpoint,
+        'a SQLite table cannot be followed; remove `follow` to read it once, and refresh a table of results by running the job again with --replace-rows',
+      );
     return 'exactly-once';
   },
 
