@@ -19,7 +19,7 @@ const OPTIONS: Remedies = {
   'file f': 'run a saved query with `rainstorm run job.sql`, or use --follow or --format',
   watch: 'use --follow',
   force: 'use --overwrite for a file, --replace-rows for a table, or --restart for a job',
-  'from-beginning from-start reprocess':
+  'from-beginning from-start fresh reprocess':
     "use --restart to read the input again, and add ?start=earliest to a topic's URL",
   'dead-letter dead-letters dead-letter-queue': DEAD_LETTERS,
   explain: 'use --dry-run, or `rainstorm plan FILE`',

@@ -59,6 +59,7 @@ test('the options and commands of other tools are refused with our spelling', (t
     'dlq show load -o bad.csv': /use --format, and end the command with > FILE/,
     'run a.py --dead-letter bad.jsonl': /--dead-letter; remove it.*rainstorm dlq show JOB/,
     'run a.py --dead-leter bad.jsonl': /--dead-after.*otherwise remove it/,
+    'run a.py --fresh': /--fresh; use --restart/,
     'run a.py --from-beginning': /use --restart/,
     'run a.py --min-price 50': /write --args='--min-price VALUE'/,
     'run a.sql --noheader': /--no-header/,

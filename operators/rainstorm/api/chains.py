@@ -27,7 +27,8 @@ class Link:
             kind = self.node.kind
             raise self.node.error(
                 f'this {kind}() changes its stream in place, but its result and the stream are used as two streams; '
-                f'write stream.branch().{kind}(...) for independent results'
+                f'write stream.branch().{kind}(...) for independent results, '
+                'and end with rainstorm.run() if each has its own to()'
             )
         self.is_read = is_read
         self._is_bypassed = is_bypassed

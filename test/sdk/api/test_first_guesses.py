@@ -82,7 +82,7 @@ class Chains(unittest.TestCase):
     def test_two_chains_from_one_stream_are_refused(self) -> None:
         lines = rainstorm.lines()
         lines.filter(lambda line: line == 'a').test('a')
-        with self.assertRaisesRegex(GraphError, r'stream.branch\(\).filter'):
+        with self.assertRaisesRegex(GraphError, r'stream.branch\(\).filter.*end with rainstorm.run'):
             lines.filter(lambda line: line == 'b')
 
 
