@@ -41,6 +41,12 @@ sink: { file: out.csv, format: csv, again: append }
   const finish = async (...flags: string[]): Promise<string> => {
     const resumed = startRainstorm(t, [...run, ...flags], { cwd });
     await resumed.untilStderr(/job job /);
+    // The killed run may have written the last row, so the file does not show how far this run is.
+    const hasReadAll = async (): Promise<boolean> => {
+      const { stdout } = await command(cwd, ['tasks', 'job', '--json']);
+      return JSON.parse(stdout)[0]?.counts.in === ids.length + 1;
+    };
+    await until(hasReadAll, { what: 'the last record' });
     await until(() => output().endsWith('z,"a\nb",x\n'), { what: 'the last row' });
     t.is((await command(cwd, ['stop', 'job'])).code, 0);
     t.is((await resumed.ended).code, 0);
