@@ -136,6 +136,11 @@ def text_functions(job: Job) -> Outcome:
     )
 
 
+def distinct_counts(job: Job) -> Outcome:
+    counts = 'count(DISTINCT customer) AS customers, count(DISTINCT price) AS prices'
+    return _query(job, f"SELECT status, {counts} FROM '{job.orders('orders.parquet', 2_000_000)}' GROUP BY 1")
+
+
 def sum_of_csv(job: Job) -> Outcome:
     return _query(job, SUM.format(job.orders('orders.csv', 1_000_000)))
 

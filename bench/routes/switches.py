@@ -92,6 +92,13 @@ LARGE_QUERIES = [
     Route(
         'strict-insertion', 'sum_of_parquet', 'sql/run/intake.py', 'not (is_staging_faster or self.has_join)', 'False'
     ),
+    Route(
+        'separate-values',
+        'distinct_counts',
+        'sql/compile/aggregate_totals.py',
+        'self._summary_by_argument(rows, term)',
+        'None',
+    ),
     Route('plain-csv', 'sum_of_csv', 'runtime/query/tables.py', "plain_csv(data, csv, form.get('initials'))", 'None'),
 ]
 SMALL_FLUSHES = [

@@ -49,7 +49,8 @@ FIRST_EDITION = 0
 LEVEL_COST = 1  # the cost of a change does not grow with the state
 GUARDED_ROWS = 2  # a row that fails after a deduplication or a lookup is rejected
 FIRST_ARRIVALS = 3  # a deduplication keeps the first row to arrive, also before a filter and over bounded input
-LATEST_EDITION = FIRST_ARRIVALS
+SEPARATE_VALUES = 4  # over bounded input, the DISTINCT values of different arguments are stored apart
+LATEST_EDITION = SEPARATE_VALUES
 # The version of DuckDB that releases up to 1.0.0 demand of a plan. Every fingerprint begins with it.
 FIRST_VERSION = '2.0.0'
 # The members that are stored only if they are set.

@@ -17,7 +17,7 @@ from itertools import chain
 from typing import NamedTuple
 
 from ..._dataclass import replace
-from ..duckdb.syntax import Tree, function_name
+from ..duckdb.syntax import Tree, arguments, function_name
 from ..duckdb.text import columns, parameter
 from .aggregate_totals import Totals
 from .builder import Builder
@@ -110,7 +110,11 @@ class _State:
         self._reads_plain_rows = True
         if call.pick:
             return self._partials.picked(call.pick, [f'c{position}' for position in positions])
-        return self._partials.final(call.tree, f'c{operand}', self._types[operand])
+        final = self._partials.final(call.tree, f'c{operand}', self._types[operand])
+        if final and f'c{operand}' in self._partials.values and call.tree['distinct']:
+            (argument,) = arguments(call.tree)
+            self._partials.note_argument(self._builder.syntax.text(argument), f'c{operand}')
+        return final
 
     def _add_distinct_call(self, call: Tree, operand: int) -> str | None:
         """Turns `count(DISTINCT x)` into a plain count of the column that `with_distinct_values` appends for x."""

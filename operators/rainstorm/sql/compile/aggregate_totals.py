@@ -24,6 +24,7 @@ from ..._dataclass import replace
 from ..._patterns import lazy_pattern
 from ..duckdb.text import as_columns, columns, commas
 from ..duckdb.types import variants_of
+from ..plan import SEPARATE_VALUES
 from .builder import Builder
 from .general_rule import Recomputation
 from .panes import panes_of
@@ -58,12 +59,12 @@ class Totals:
             plain_terms.append(replace(term, query=self._summary(term.query, group_by, self._stored_columns)))
         summaries = replace(rows, terms=tuple(plain_terms), labels=('',) * len(self._stored_columns), keys=())
 
-        # Sliding windows have a cheaper query, which must give the same types as the plain one.
+        # Sliding windows and DISTINCT calls have cheaper queries, which must give the same types as the plain one.
         stored_types = self._builder.expression_types(summaries, self._stored_columns)
         cheapest_terms = []
         for term, plain_term in zip(rows.terms, plain_terms):
-            query = self._summary_by_panes(term, group_by, stored_types) or plain_term.query
-            cheapest_terms.append(replace(term, query=query))
+            query = self._summary_by_panes(term, group_by, stored_types) or self._summary_by_argument(rows, term)
+            cheapest_terms.append(replace(term, query=query or plain_term.query))
         return replace(summaries, terms=tuple(cheapest_terms))
 
     def _summary_grouping(self, rows: Relation) -> str:
@@ -81,6 +82,26 @@ class Totals:
         weight = 'count(*)' if self._needs.append_only else 'sum(w)::BIGINT'
         selected = commas(self._key, self._needs.values, aggregates, weight)
         return _grouped(selected, f'({rows})', group_by, names)
+
+    def _summary_by_argument(self, rows: Relation, term: Term) -> str | None:
+        """SQL that stores the values of each DISTINCT argument in rows of their own, or None if that does not apply.
+
+        With a thousand users and a thousand pages, `count(DISTINCT user), count(DISTINCT page)` would otherwise store
+        up to a million pairs. Only the rows of the first argument have the partial results, so that those count once:
+
+            SELECT k, user, page, CASE WHEN GROUPING(user) = 0 THEN sum(v) END, count(*) AS w
+            FROM (rows) GROUP BY GROUPING SETS ((k, user), (k, page))
+        """
+        needs = self._needs
+        value_sets = list(needs.values_by_argument.values())
+        is_bounded = rows.is_static and needs.append_only
+        if self._builder.edition < SEPARATE_VALUES or not is_bounded or len(value_sets) < 2:
+            return None
+        is_first_set = f'GROUPING({value_sets[0][0]}) = 0'
+        aggregates = [f'CASE WHEN {is_first_set} THEN {partial.aggregate} END' for partial in needs.partials]
+        selected = commas(self._key, needs.values, aggregates, 'count(*)')
+        grouping_sets = commas(f'({commas(self._key, values)})' for values in value_sets)
+        return _grouped(selected, f'({term.query})', f'GROUP BY GROUPING SETS ({grouping_sets})', self._stored_columns)
 
     def _summary_by_panes(self, term: Term, group_by: str, stored_types: Sequence[str]) -> str | None:
         """SQL that summarizes rows before they are copied to each sliding window, or None if that does not apply.

@@ -50,6 +50,8 @@ class Partials:
     def __init__(self, append_only: bool) -> None:
         self.append_only = append_only
         self.values: list[str] = []
+        # For each argument of DISTINCT calls, its `values`: one for each FILTER with which it occurs.
+        self.values_by_argument: dict[str, list[str]] = {}
         # Whether a group may have any number of stored rows.
         self.is_unlimited = False
         self.partials: list[Partial] = []
@@ -131,6 +133,11 @@ class Partials:
         units = f'CASE WHEN isfinite({value}) THEN ({value}::DOUBLE / {unit})::HUGEINT ELSE 1 END'
         index = self._index_of(f'sum({units} * w)', 'sum')
         return f'sum(p{index}::DOUBLE * {self.value(unit)})'
+
+    def note_argument(self, argument: str, value: str) -> None:
+        """Records that the column `value` has the DISTINCT argument with this text, or null where a FILTER fails."""
+        if not any(value in values for values in self.values_by_argument.values()):
+            self.values_by_argument.setdefault(argument, []).append(value)
 
     def value(self, expression: str) -> str:
         """Groups the stored rows by an expression too, and returns what the final expressions call it."""
