@@ -26,8 +26,10 @@ class CompactedTrial(Trial):
         super().run()
 
     def flush(self):
+        # An open snapshot postpones compaction until the next flush that has rows.
+        compacts = self.view.needs_flush and not self.pieces
         super().flush()
-        if not (self.ended or self.plan.waits_for or self.pieces):  # an open snapshot postpones compaction
+        if compacts and not (self.ended or self.plan.waits_for):
             self.log.append(self.view.checkpoint())
             stored, needed = self.view.state_rows, self.rows_without_history()
             assert stored <= needed, f'{stored} rows are stored, and the current rows alone need {needed}'
