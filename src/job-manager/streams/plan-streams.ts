@@ -194,7 +194,7 @@ function warningsOfTotals(spec: JobSpec, { written, streams }: DescribedJob): st
       if (!inputs.some((input) => endless.has(input))) continue;
       if (total === true) {
         warnings.push(
-          `warning: ${name} emits its totals only when its input ends, and a followed source ends only with \`rainstorm stop\`; for results while the job runs, use emit='each', emit='10s' or a window`,
+          `warning: ${name} emits its totals only when its input ends, and a followed source ends only with \`rainstorm stop\`; for results while the job runs, use emit='each', emit='10s' or a window, and end a table's URL with ?keep=last&keyBy=KEY to keep only the latest total of each key`,
         );
       } else {
         endless.add(name);
