@@ -53,6 +53,7 @@ export const groups = {
     kubernetes: 'the container image, the Helm chart and health probes',
     spark: 'run a query or a Python job on Apache Spark',
     upgrading: 'move to a new release; what to check afterwards',
+    changelog: 'each change in behavior, with its upgrade step',
   },
   Reference: {
     'sql-reference': 'statements, table functions, type inference and limits',
