@@ -28,11 +28,12 @@ import { visibleLines } from './format/index.ts';
 import { Interrupts } from './interrupts.ts';
 import { type Io, inform, write } from './io.ts';
 import { type CopyNames, copyNames, earlierCopy, LocalCopy, withCopiedSink } from './local-copy.ts';
+import { checkDeadLetters } from './missing-records.ts';
 import type { Flags } from './options.ts';
 import { Printer } from './printed-results.ts';
 import { commandAt } from './reach-words.ts';
 import { nextVersion, notesOf, obstacleOf, rebuild, rebuildInCluster } from './rebuilding.ts';
-import { type Retry, reportRetry, retriedText } from './retried.ts';
+import { reportRetry, retriedText } from './retried.ts';
 
 const RETRY_MS = 500;
 /** Between two checks whether the results are complete. */
@@ -74,7 +75,8 @@ export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
       ? retriedText(submitted, spec.name, run.retry?.request.letters)
       : `job ${spec.name} (${job.slice(0, 8)}) ${stateOf(submitted)}`;
   await inform(io, says);
-  if (submitted.kind === 'unchanged') return 0;
+  if (submitted.kind === 'unchanged')
+    return run.retry === undefined ? outcomeInCluster(run, job) : 0;
   const isEndless = submitted.kind === 'retried' && spec.sources.some(({ follow }) => follow);
   if (isEndless || (submitted.kind === 'retried' && submitted.atWork)) return 0;
   if (
@@ -88,10 +90,9 @@ export async function runInCluster(run: ClusterRun): Promise<ExitCode> {
     return 0;
   }
   const resubmit = run.retry === undefined ? () => submitAgain(run, spec) : undefined;
-  const code = await followInCluster({ target, io, flags, copy, resubmit, notes }, job);
   const isRetry = submitted.kind === 'retried' || submitted.kind === 'new';
-  if (code !== 0 || run.retry === undefined || !isRetry) return code;
-  return outcomeInCluster(run, run.retry, job);
+  const retry = isRetry ? run.retry : undefined;
+  return followInCluster({ target, io, flags, copy, resubmit, notes, retry }, job);
 }
 
 async function submitAgain(run: ClusterRun, spec: JobSpec): Promise<Submitted> {
@@ -103,16 +104,23 @@ async function submitAgain(run: ClusterRun, spec: JobSpec): Promise<Submitted> {
   }
 }
 
-/** What came of the dead letters, if the job has ended. */
-async function outcomeInCluster(
-  { target, io }: ClusterRun,
-  { inputs }: Retry,
-  job: string,
+/** For a job that rests, and has not failed. @throws DEAD_LETTERS */
+async function exitCodeOf(
+  service: Service,
+  view: JobView,
+  { target, io, flags, retry }: Followed,
 ): Promise<ExitCode> {
-  const { service, close } = await reachNode(target);
+  const code = retry ? await reportRetry({ service, job: view.job, io }, retry.inputs) : 0;
+  if (code === 0)
+    await checkDeadLetters(service, view, (words) => commandAt(target, flags.data, words));
+  return code;
+}
+
+/** The exit code of a run that has found nothing to do. @throws DEAD_LETTERS */
+async function outcomeInCluster(run: ClusterRun, job: string): Promise<ExitCode> {
+  const { service, close } = await reachNode(run.target);
   try {
-    const { state } = await service.job(job);
-    return isResting(state) ? await reportRetry({ service, job, io }, inputs) : 0;
+    return await exitCodeOf(service, await service.job(job), run);
   } finally {
     close();
   }
@@ -214,10 +222,11 @@ async function livingMembers(cluster: ClusterService): Promise<string[]> {
 }
 
 async function followOnce(
-  { target, io, flags, copy = null, obstacle }: Followed,
+  followed: Followed,
   job: string,
   { startedAt, meet, printer, rebuildOf }: Progressed,
 ): Promise<ExitCode | WiderTypes | JobView> {
+  const { target, io, flags, copy = null, obstacle } = followed;
   const reached = await reachNode(target);
   const { service, cluster, close } = reached;
   // a node that is asked through its directory may have a key that this command has not
@@ -262,9 +271,8 @@ async function followOnce(
       await following.say(`job ${view.name} keeps running; follow it with \`${again}\``);
       return 0;
     }
-    const published = publishedSinks(plan);
-    if (hasEnded && published.length > 0) {
-      for (const each of published) await whenPublished(service, each, io);
+    if (hasEnded && publishedSinks(plan).length > 0) {
+      for (const each of publishedSinks(plan)) await whenPublished(service, each, io);
       const ofStdout = isPrinted ? (printing?.warnings() ?? []) : [];
       const warnings = [...ofStdout, ...(await publishedWarnings(fs, plan))];
       following.outputWarnings = () => warnings;
@@ -274,7 +282,7 @@ async function followOnce(
     await following.conclude(await withObstacle(fs, plan, view, obstacle), first, unwritten);
     const hasSeenEnd = !isResting(first.state);
     await awaitAfterRun(cluster, view, { io, signal: left.signal, hasSeenEnd });
-    return 0;
+    return await exitCodeOf(service, view, followed);
   } catch (error) {
     if (isFault(error, 'JOB_FAILED') || isFault(error, 'JOB_SPEC_INVALID')) {
       await checkLeaderRelease(reached, target, job);

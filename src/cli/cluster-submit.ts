@@ -39,7 +39,7 @@ export interface ClusterRun {
   readonly io: Io;
   readonly flags: Flags;
   /** For `dlq retry`, the dead letters to reprocess. */
-  readonly retry?: Retry;
+  readonly retry?: Retry | undefined;
 }
 
 /** @param spec `run.spec`, converted for a cluster */

@@ -114,6 +114,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
     'timeZone',
     'schema',
     'strict',
+    'maxDeadLetters',
     'requireColumns',
     'requireUnchanged',
     'spark',

@@ -10,6 +10,7 @@ import { fault } from '../core/index.ts';
 import {
   causeLines,
   causeOf,
+  countLetters,
   type DeadLetterLine,
   forgetsRecords,
   graphRevision,
@@ -259,7 +260,7 @@ export class Following {
     const sum = (count: string): number => countOf(view.stages, count);
     const source = view.stages[0]?.counts ?? {};
     const elapsedMs = this.#elapsed(first);
-    const deadLetters = sum('dead') - (view.retried ?? 0);
+    const deadLetters = sum('dead') === 0 ? 0 : (await countLetters(service, view.job)).own;
     const letter = deadLetters === 0 ? null : await firstDeadLetter(service, view.job);
     const sourceIn = source.in ?? 0;
     // The rate covers only the records that were read while this command was watching.

@@ -49,12 +49,14 @@ import {
   typesToRebuildWith,
   withObstacle,
 } from '../job-manager/index.ts';
+import type { JobView } from '../leader/index.ts';
 import type { RunService } from '../node/index.ts';
 import { runAfterHere } from './after-run.ts';
 import type { ExitCode } from './command.ts';
 import { Following, warningsSoFar } from './following.ts';
 import { visibleLines } from './format/index.ts';
 import { type Io, inform, write } from './io.ts';
+import { checkDeadLetters } from './missing-records.ts';
 import type { Flags } from './options.ts';
 import { reportPackages } from './packages-note.ts';
 import { permissionsOf } from './permissions.ts';
@@ -130,7 +132,10 @@ export class LocalRun {
     const earlier = await warningsSoFar(service, this.#spec);
     let submitted = await this.submit(service);
     await this.#announce(submitted);
-    if (submitted.kind === 'unchanged') return 0;
+    if (submitted.kind === 'unchanged') {
+      if (this.#retry === null) await this.#checkLetters(service, await service.job(submitted.job));
+      return 0;
+    }
     if (submitted.kind === 'retried' && submitted.atWork) return 0;
     const shownNotes = new Set(notesOf(submitted));
     const { fingerprint } = await service.job(submitted.job);
@@ -164,7 +169,8 @@ export class LocalRun {
     const isUpdated = failed.fingerprint !== ownFingerprint;
     const updated = isUpdated ? await readWritten(service.fs, failed) : null;
     // Without a freshness, the new job inherits the present one.
-    const { freshnessMs: _, ...spec } = updated?.spec ?? this.#spec;
+    const { freshnessMs: _, ...settings } = updated?.spec ?? this.#spec;
+    const spec = { ...settings, maxDeadLetters: this.#spec.maxDeadLetters };
     try {
       return await service.submit({ ...this.#request(), spec, restart: false });
     } catch (error) {
@@ -209,7 +215,8 @@ export class LocalRun {
   /** True when this run has completed an older one, and a new one is to read what has come since. */
   get leavesNewFiles(): boolean {
     const isCompleted = this.#wasUnfinished && this.#isFinished;
-    return isCompleted && this.#stdinSource === NO_STDIN && readsNewFiles(this.#spec);
+    const mayRunAgain = this.#retry === null && this.#stdinSource === NO_STDIN;
+    return isCompleted && mayRunAgain && readsNewFiles(this.#spec);
   }
 
   /** Closes stdin, so that the program that writes to it gets SIGPIPE. */
@@ -221,10 +228,16 @@ export class LocalRun {
     const spec = this.#stored;
     const io = this.#io;
     const startedAt = this.#startedAt;
-    const { quiet, data } = this.#flags;
-    const commandFor = (words: readonly string[]): string =>
-      commandHere(data, io.env.RAINSTORM_CLUSTER, words);
+    const { quiet } = this.#flags;
+    const commandFor = this.#commandFor;
     return new Following({ service, spec, io, quiet, startedAt, commandFor, earlierWarnings });
+  }
+
+  readonly #commandFor = (words: readonly string[]): string =>
+    commandHere(this.#flags.data, this.#io.env.RAINSTORM_CLUSTER, words);
+
+  #checkLetters(service: RunService, view: JobView): Promise<void> {
+    return checkDeadLetters(service, view, this.#commandFor);
   }
 
   /** Shows progress until the job ends. Prints its summary, unless another job continues it. */
@@ -258,11 +271,18 @@ export class LocalRun {
       for (const note of retained) await this.#say(visibleLines(note));
     }
     this.#isFinished = view.state === 'finished';
-    if (view.state === 'suspended') return { kind: 'exit', code: await this.#reportSuspended() };
-    await runAfterHere(service, view, this.#io);
-    if (this.#retry === null) return { kind: 'exit', code: 0 };
-    const code = await reportRetry({ service, job, io: this.#io }, this.#retry.inputs);
+    const code = await this.#finish(service, view);
+    // The run for the new files inherits the dead letters, and reports them.
+    if (code === 0 && !this.leavesNewFiles) await this.#checkLetters(service, view);
     return { kind: 'exit', code };
+  }
+
+  /** What follows the summary of a job that has not failed. */
+  async #finish(service: RunService, view: JobView): Promise<ExitCode> {
+    if (view.state === 'suspended') return this.#reportSuspended();
+    await runAfterHere(service, view, this.#io);
+    if (this.#retry === null) return 0;
+    return reportRetry({ service, job: view.job, io: this.#io }, this.#retry.inputs);
   }
 
   /** Submits the job, with the beginning of stdin if it reads that. */

@@ -147,6 +147,7 @@ export const options = {
     'refuse a file that was edited after it was loaded',
   ),
   strict: flag('--strict', 'fail if any record was late or went to the dead-letter queue'),
+  maxDeadLetters: count('--max-dead-letters N', 'exit with 0 despite up to N failed records'),
   spark: text('--spark MASTER', 'run the job on Apache Spark, as in spark://HOST:7077'),
   sparkConf: texts('--spark-conf NAME=VALUE', 'set a Spark property; may be repeated'),
   files: text('--files LIST', 'further files or folders that the executors of Spark need'),

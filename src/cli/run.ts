@@ -60,10 +60,11 @@ export async function withJob<T>(
   io: Io,
   use: (spec: JobSpec) => Promise<T>,
 ): Promise<T> {
-  const { name, strict, dryRun } = line.flags;
+  const { name, strict, maxDeadLetters, dryRun } = line.flags;
   const own = {
     ...(await readSpec(line, io)),
     ...(strict && { strict }),
+    ...(maxDeadLetters !== undefined && { maxDeadLetters }),
     ...freshnessOf(line.flags),
   };
   const isPreview = dryRun || line.words[0] === 'plan';

@@ -7,7 +7,12 @@
 import { resolve } from 'node:path';
 import type { Service, Updated, UpdateRequest } from '../api/index.ts';
 import { fault } from '../core/index.ts';
-import { clusterSpec, type JobSettings, type JobSpec } from '../job/index.ts';
+import {
+  clusterSpec,
+  type JobSettings,
+  type JobSpec,
+  withoutCommandSettings,
+} from '../job/index.ts';
 import { storePackage, unstorePackage } from '../job-manager/index.ts';
 import type { JobView } from '../leader/index.ts';
 import type { CommandLine } from './command-line.ts';
@@ -35,7 +40,7 @@ export async function sendUpdate(
   change: Change,
 ): Promise<Updated> {
   const { id, line, io } = change;
-  const file = change.file && withoutFreshness(change.file);
+  const file = change.file && withoutCommandSettings(change.file);
   const freshnessMs = freshnessOf(line.flags).freshnessMs ?? change.file?.freshnessMs;
   const stored = await service.spec(job);
   const isCluster = stored.names === 'hydfs';
@@ -112,10 +117,6 @@ function switchesOf({ flags }: CommandLine) {
     ...(keepState && { keepState }),
     ...(fromNow && { fromNow }),
   };
-}
-
-function withoutFreshness({ freshnessMs: _, ...spec }: JobSpec): JobSpec {
-  return spec;
 }
 
 /** Applies `--args` to the spec, because the new arguments may name files to upload. */

@@ -45,7 +45,7 @@ export class Fault extends Error {
     return faultTable[this.code].domain;
   }
 
-  get exit(): 1 | 2 | 3 {
+  get exit(): 1 | 2 | 3 | 4 {
     return faultTable[this.code].exit;
   }
 }

@@ -3,6 +3,6 @@ export type FaultDomain = 'user' | 'environment' | 'internal';
 
 export interface FaultRow {
   readonly domain: FaultDomain;
-  readonly exit: 1 | 2 | 3;
+  readonly exit: 1 | 2 | 3 | 4;
   readonly says: string;
 }

@@ -4,7 +4,8 @@
  * A row is one sentence that says what, where and what to do. `{name}` marks a parameter; the
  * parameters of a row are checked by the compiler. Domains: `user` (the input or the command is
  * wrong), `environment` (disk, network, another process), `internal` (the program refused its own
- * state). Exit codes: 1 the job failed, 2 usage, 3 the cluster or data directory cannot be reached.
+ * state). Exit codes: 1 the job failed, 2 usage, 3 the cluster or data directory cannot be reached,
+ * 4 the results lack records that are dead letters.
  */
 import type { FaultRow } from './fault-row.ts';
 import { clusterFaults } from './fault-table-cluster.ts';
@@ -39,6 +40,11 @@ export const faultTable = {
     domain: 'user',
     exit: 1,
     says: 'the job {name} failed: {reason}',
+  },
+  DEAD_LETTERS: {
+    domain: 'user',
+    exit: 4,
+    says: 'the results of {name} lack {records}; see {list}, and then use `dlq retry` or `dlq dismiss`; to tolerate failed records, run the job with --max-dead-letters {count} or more',
   },
   JOB_AT_WORK: {
     domain: 'user',

@@ -20,7 +20,7 @@ import type {
 } from '../api/index.ts';
 import { tagConnectors } from '../connectors/index.ts';
 import { assert, combinedFault, isFault, randomId } from '../core/index.ts';
-import { checkControlLog, warningsOfFreshness } from '../job/index.ts';
+import { checkControlLog, storeLetterLimit, warningsOfFreshness } from '../job/index.ts';
 import { discarded, isResting } from '../leader/index.ts';
 import { confirmLeadership, removeUnused, unlessRefused } from './accept/unless-refused.ts';
 import type { Command, Context } from './decide/command.ts';
@@ -59,7 +59,15 @@ export class Commands {
   }
 
   /** Serves `run`, or `dlq retry` if the request has `retry`. */
-  async submit({ retry, ...request }: SubmitRequest): Promise<Submitted> {
+  async submit(request: SubmitRequest): Promise<Submitted> {
+    const { maxDeadLetters = 0, ...spec } = request.spec;
+    const submitted = await this.#submit({ ...request, spec });
+    if (request.retry === undefined && submitted.kind !== 'planned')
+      await storeLetterLimit(this.#options.fs, submitted.job, maxDeadLetters);
+    return submitted;
+  }
+
+  async #submit({ retry, ...request }: SubmitRequest): Promise<Submitted> {
     const { fs, random } = this.#options;
     const { id = randomId(random), restart } = request;
     const { freshnessMs, ...tagged } = tagConnectors(request.spec);

@@ -31,7 +31,13 @@ import { acknowledgingSources } from '../connectors/index.ts';
 import { type ControlLog, isLive, type JobRecord } from '../control/index.ts';
 import { type Clock, fault, type Logger, type Random, randomId } from '../core/index.ts';
 import type { FileSystem } from '../hydfs/index.ts';
-import { decodeJobSpec, type JobSpec, planJob, specFingerprint } from '../job/index.ts';
+import {
+  decodeJobSpec,
+  type JobSpec,
+  planJob,
+  specFingerprint,
+  withoutCommandSettings,
+} from '../job/index.ts';
 import {
   endedAtSavepoint,
   type JobView,
@@ -310,8 +316,8 @@ export class JobManager implements JobService {
   }
 
   /** The id of the job that `submit` would resume for `spec` without further options; null for a new one. */
-  async unfinished({ freshnessMs: _, ...given }: JobSpec): Promise<string | null> {
-    const spec = await withStoredStageName(this.#parts, given);
+  async unfinished(given: JobSpec): Promise<string | null> {
+    const spec = await withStoredStageName(this.#parts, withoutCommandSettings(given));
     const before = this.#known.unfinished(spec);
     if (before === null) return null;
     if (before.fingerprint === specFingerprint(spec)) return before.job;

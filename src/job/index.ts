@@ -321,6 +321,14 @@ export {
   type VersionedNode,
 } from './node-version.ts';
 export {
+  countLetters,
+  openLetterFilter,
+  readDismissed,
+  readLetterLimit,
+  storeDismissed,
+  storeLetterLimit,
+} from './open-letters.ts';
+export {
   foundOutliersFileName,
   type InheritedOutliers,
   inheritedOutliersFileName,
@@ -445,7 +453,7 @@ export {
 } from './sink-writers.ts';
 export type { SlotOwner, SourceName } from './slot-owner.ts';
 export { sendsLocalRanges, sendsRanges } from './source-ranges.ts';
-export { specFingerprint, storedSpec, WRITTEN } from './spec-defaults.ts';
+export { specFingerprint, storedSpec, WRITTEN, withoutCommandSettings } from './spec-defaults.ts';
 export {
   PART_MODES,
   type PartInput,

@@ -201,6 +201,11 @@ export const jobFields = {
     'Fail the job if any record was late or went to the dead-letter queue',
     'true or false (default false)',
   ),
+  maxDeadLetters: field(
+    z.int().min(0).optional(),
+    'How many dead letters the job may have and still exit with 0',
+    'a whole number (default 0)',
+  ),
   logOutputs: field(
     z.enum(OUTPUT_LOGGING).default('sample'),
     'Which output records the tasks write to their logs',

@@ -139,6 +139,8 @@ export interface JobSpec {
   readonly retentionMs: number;
   /** Only as it is submitted: the job manager stores it beside the spec (`freshness.ts`). */
   readonly freshnessMs?: number | undefined;
+  /** Only as it is submitted, too (`open-letters.ts`). */
+  readonly maxDeadLetters?: number | undefined;
   readonly autoscale: AutoscaleSpec;
   /** `--source NAME=PATH`: replaces the paths of sources that Python files declare. */
   readonly sourcePaths?: Readonly<Record<string, string>> | undefined;

@@ -3,13 +3,20 @@ import { createHash } from 'node:crypto';
 import { canonicalJson } from './canonical-json.ts';
 import type { JobSpec } from './job-spec.ts';
 
+/** Leaves out the settings that change no result. They are stored beside the spec, so a command can change them. */
+export function withoutCommandSettings(given: JobSpec): JobSpec {
+  const { freshnessMs: _freshness, maxDeadLetters: _limit, ...spec } = given;
+  return spec;
+}
+
 /**
  * A SHA-256 (hexadecimal) that two specs share exactly when they say the same, whatever the order
  * of their keys: this is how "the same command again" is recognised. A field that format 1 did not
  * have counts only when it says something, so jobs of that format keep their fingerprints. How
  * long logs are kept, and how fresh results are, changes nothing about what a job does.
  */
-export function specFingerprint({ freshnessMs: _, ...spec }: JobSpec): string {
+export function specFingerprint(given: JobSpec): string {
+  const spec = withoutCommandSettings(given);
   return createHash('sha256')
     .update(canonicalJson(withoutDefaults({ ...spec, ...WRITTEN.job }, WRITTEN)))
     .digest('hex');

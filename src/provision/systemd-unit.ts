@@ -47,6 +47,8 @@ export function systemdUnit(unit: Unit): string {
     'RestartSec=10',
     '# systemd would take an end by this signal for a success.',
     'RestartForceExitStatus=SIGHUP',
+    '# 4 means that some records failed, which a restart would not change.',
+    'RestartPreventExitStatus=4',
     '# 130 means suspended.',
     'SuccessExitStatus=130',
     'LimitNOFILE=65536',

@@ -50,6 +50,8 @@ link.recv(1)  # macOS may discard a socket that its sender closes before it has 
 os.close(descriptor)
 link.recv(1)
 """
+# The caller counts the failed records, and decides whether there are too many.
+_OPTIONS = ('--tasks', '1', '--quiet', '--max-dead-letters', str(2**53 - 1))
 _SETTINGS = {**PLAIN_ERRORS, 'RAINSTORM_TEMPORARY': '1'}
 _NOT_INHERITED = ('RAINSTORM_CLUSTER', 'RAINSTORM_HOSTS', 'RAINSTORM_FD')
 
@@ -127,7 +129,7 @@ class Relay:
             inherited = {name: value for name, value in os.environ.items() if name not in _NOT_INHERITED}
             try:
                 self._engine = subprocess.Popen(
-                    [program, 'run', file, '--data', os.path.join(self.folder, 'data'), '--tasks', '1', '--quiet'],
+                    [program, 'run', file, '--data', os.path.join(self.folder, 'data'), *_OPTIONS],
                     stdin=subprocess.DEVNULL,
                     stdout=subprocess.DEVNULL,
                     stderr=subprocess.PIPE,

@@ -2,13 +2,14 @@
  * `rainstorm dlq`: lists, shows, retries and dismisses dead letters, the records that an operator failed on.
  *
  * A job appends them to one file in HyDFS, and a letter's number is its position there, from 1. A
- * retry removes no letter; a second file records which ones have been retried.
+ * retry or a dismissal removes no letter; further files record which ones they concern.
  */
 
 import type { Service } from '../../api/index.ts';
 import { fault, isFault } from '../../core/index.ts';
 import {
   causeOf,
+  countLetters,
   type DeadLetterLine,
   deadLettersFileName,
   earlierLettersFileName,
@@ -18,9 +19,11 @@ import {
   type RetryEntry,
   readableTrace,
   readDeadLetters,
+  readDismissed,
   readRetries,
   resultNameOf,
   retriesFileName,
+  storeDismissed,
 } from '../../job/index.ts';
 import { readShownLetters } from '../../old-formats/index.ts';
 import type { Command, ExitCode } from '../command.ts';
@@ -156,17 +159,16 @@ async function retry(line: CommandLine, io: Io): Promise<ExitCode> {
   }
 }
 
-/** Deletes the dead letters that the job has inherited, so that later runs do not inherit them either. */
+/** Gives up all open dead letters of the job, including those that it has inherited. */
 async function dismiss(line: CommandLine, io: Io): Promise<ExitCode> {
   const [, , name] = line.words;
   const message = await ask(line, io, async (service) => {
     const { job } = await service.job(name);
-    let count = 0;
-    for await (const { number } of earlierLetters(service, job)) count = number;
-    if (count > 0) await service.remove(earlierLettersFileName(job));
-    const dismissed = `dismissed ${count} failed ${count === 1 ? 'record' : 'records'} of earlier runs`;
-    const own = await unretriedIds(service, job, null);
-    return own.size === 0 ? dismissed : `${dismissed}; those of the latest run stay`;
+    const { total, own, earlier } = await countLetters(service, job);
+    if (earlier > 0) await service.remove(earlierLettersFileName(job));
+    if (own > 0) await storeDismissed(service, job, total);
+    const count = own + earlier;
+    return `dismissed ${count} failed ${count === 1 ? 'record' : 'records'}`;
   });
   await write(io.stderr, `${message}\n`);
   return 0;
@@ -217,16 +219,18 @@ async function* earlierLetters(service: Service, job: string) {
   }
 }
 
-/** The dead letters of a job with their numbers, and whether each has been retried. */
+/** The dead letters of a job that were not dismissed, with their numbers, and whether each has been retried. */
 async function* currentLetters(service: Service, job: string, { stages }: JobSpec) {
   const retries = await retriesOf(service, job);
-  const name = deadLettersFileName((await service.job(job)).job);
+  const { job: id } = await service.job(job);
+  const dismissed = await readDismissed(service, id);
+  const name = deadLettersFileName(id);
   const [found] = await service.list(name);
   if (found === undefined) return;
   let number = 0;
   for await (const letter of readShownLetters(service.read(name), stages)) {
     number += 1;
-    yield { number, retried: isRetried(retries, number), letter };
+    if (number > dismissed) yield { number, retried: isRetried(retries, number), letter };
   }
 }
 
@@ -270,11 +274,10 @@ without it. N is a number from \`rainstorm dlq ls\`. To print the queue as JSON 
   },
   'dlq dismiss': {
     usage: 'dlq dismiss JOB',
-    summary: 'delete the failed records of earlier loads',
-    help: `A job with again=new-files or start=group warns in every run about records that failed earlier.
-Once you have loaded or given up those records, this command deletes them, which ends the warning.
-To keep a copy, first run \`rainstorm dlq show JOB --earlier --json\`. The records that failed in the
-latest run stay.`,
+    summary: 'give up the failed records of a job',
+    help: `A job exits with 4 for as long as it has failed records, including those of earlier runs. Once you
+have loaded them in another way or given them up, this command removes them from the queue, so that
+they cannot be retried. To keep a copy, first run \`rainstorm dlq show JOB --json\`, also with --earlier.`,
     flags: REACH_FLAGS,
     words: [1, 1],
     run: dismiss,

@@ -13,6 +13,7 @@ import { type NodeAddresses, ownerOf, reachNode, reachService } from '../../node
 import type { CommandLine } from '../command-line.ts';
 import { type Io, write } from '../io.ts';
 import type { FlagName } from '../options.ts';
+import { commandAt, commandHere } from '../reach-words.ts';
 
 /**
  * How often, and for how long, a data directory is retried that another command owns. Such a command takes a quarter of
@@ -66,6 +67,16 @@ export function targetOf({ flags, given }: CommandLine, io: Io): Target {
   if (addresses.length === 0) return { kind: 'data', dir: resolve(io.cwd, flags.data) };
   const keyFile = flags.keyFile === undefined ? null : resolve(io.cwd, flags.keyFile);
   return { kind: 'cluster', addresses, keyFile };
+}
+
+/** Spells commands that have the same target as `line`. */
+export function commandSpeller(line: CommandLine, io: Io): (words: readonly string[]) => string {
+  const target = targetOf(line, io);
+  const { data } = line.flags;
+  return (words) =>
+    target.kind === 'cluster'
+      ? commandAt(target, data, words)
+      : commandHere(data, io.env.RAINSTORM_CLUSTER, words);
 }
 
 /** The cluster that `line` targets; null for a data directory that no cluster node owns. */

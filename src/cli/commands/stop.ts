@@ -18,22 +18,29 @@ import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { humanCount, visible } from '../format/index.ts';
 import { type Io, write } from '../io.ts';
+import { missingRecords } from '../missing-records.ts';
 import { printResult } from './print.ts';
-import { ask, REACH_FLAGS } from './reach.ts';
+import { ask, commandSpeller, REACH_FLAGS } from './reach.ts';
 
 /** After this long without an answer, the command says what it is waiting for. */
 const NOTICE_MS = 1000;
 
+interface Stopped {
+  readonly view: JobView;
+  readonly missing: Error | null;
+}
+
 async function stop(line: CommandLine, io: Io): Promise<ExitCode> {
   const mode = line.flags.now ? 'now' : 'drain';
   let [, job] = line.words;
-  const request = async (service: Service): Promise<JobView> => {
+  const request = async (service: Service): Promise<Stopped> => {
     const stopping = await requestStop(service, job, mode, io);
     // `ask` repeats the request if the job's process exits, and a new version may have replaced this id.
     if (job !== stopping.name) job = stopping.job;
-    return awaitEnd(service, stopping, mode, io);
+    const view = await awaitEnd(service, stopping, mode, io);
+    return { view, missing: await missingRecords(service, view, commandSpeller(line, io)) };
   };
-  const view = await ask(line, io, request, { runs: true, waits: true });
+  const { view, missing } = await ask(line, io, request, { runs: true, waits: true });
   const { name, state, reason, stages } = view;
   const read = stages.at(0)?.counts.in;
   const written = resultCount(stages);
@@ -43,7 +50,9 @@ async function stop(line: CommandLine, io: Io): Promise<ExitCode> {
   const why = reason === null ? '' : ` (${reason})`;
   const text = `job ${name} (${view.job.slice(0, 8)}) is ${state}${why}${counted}`;
   await printResult(line, io, { text, json: view });
-  return state === 'failed' ? 1 : 0;
+  if (state === 'failed') return 1;
+  if (missing !== null) throw missing;
+  return 0;
 }
 
 /** Asks the leader to stop `job`, and explains the delay if a new version must finish its switch first. */

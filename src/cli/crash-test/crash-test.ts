@@ -160,6 +160,7 @@ class CrashTest {
       `--tasks=${tasks}`,
       '--sync=os',
       '--quiet',
+      `--max-dead-letters=${Number.MAX_SAFE_INTEGER}`, // the runs are compared by their number
     ];
     const exit = await trial.run(['run', ...options, ...this.#words], { sizes, findsCalls });
     const there: CommandLine = { ...line, flags: { ...line.flags, data }, given: ['data'] };

@@ -8,11 +8,9 @@ import {
   deadLettersFileName,
   earlierLettersFileName,
   inputOf,
-  isRetried,
   type JobPlan,
+  openLetterFilter,
   readDeadLetters,
-  readRetries,
-  retriesFileName,
 } from '../../job/index.ts';
 import { readShownLetters } from '../../old-formats/index.ts';
 
@@ -20,7 +18,7 @@ const APPEND_CHARS = 256 * 1024;
 
 /**
  * Gives the job `id` the letters that `previous` has inherited. Returns their number.
- * @param withOwn also those of `previous` itself that were not retried
+ * @param withOwn also those of `previous` itself that are open
  */
 export async function inheritLetters(
   fs: FileSystem,
@@ -59,12 +57,12 @@ async function* openLetters(
 ): AsyncGenerator<DeadLetterLine> {
   yield* readDeadLetters(readIfPresent(fs, earlierLettersFileName(id)));
   if (!withOwn) return;
-  const retries = await readRetries(readIfPresent(fs, retriesFileName(id)));
+  const isOpen = await openLetterFilter(fs, id);
   const own = readShownLetters(readIfPresent(fs, deadLettersFileName(id)), spec.stages);
   let number = 0;
   for await (const { resend: _, ...letter } of own) {
     number += 1;
-    if (!isRetried(retries, number)) yield { ...letter, input: inputOf(letter, spec) };
+    if (isOpen(number)) yield { ...letter, input: inputOf(letter, spec) };
   }
 }
 

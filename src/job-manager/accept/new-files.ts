@@ -90,7 +90,7 @@ export async function inheritHistory(
   if (isIncremental || files.length > 0) await storeSeen(fs, id, files);
   const isScheduled = isScheduledLoad({ id, spec });
   const isRead = countsAsRead(loaded) || (isScheduled && (await isAcknowledged(fs, previous.id)));
-  const letters = await inheritLetters(fs, id, { previous, withOwn: isRead });
+  await inheritLetters(fs, id, { previous, withOwn: isRead });
   if (!isIncremental && !isScheduled) return { seen: null, warnings: [] };
 
   const warnings: string[] = [];
@@ -98,12 +98,6 @@ export async function inheritHistory(
     warnings.push(
       `warning: the previous run failed after it had delivered its results, so its ${isIncremental ? 'files' : 'records'} count as read`,
     );
-  if (letters > 0) {
-    const records = letters === 1 ? '1 record' : `${letters} records`;
-    warnings.push(
-      `warning: ${records} failed in earlier runs and will not be read again; see \`rainstorm dlq ls ${spec.name} --earlier\`, and end this warning with \`rainstorm dlq dismiss ${spec.name}\``,
-    );
-  }
   if (!isIncremental) return { seen: null, warnings };
   const certain = files.filter((file) => !file.isInDoubt);
   return { seen: new SeenFiles(certain, { samplesLines }), warnings };

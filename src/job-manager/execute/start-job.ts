@@ -19,8 +19,10 @@ import {
   notesOnOldNodes,
   planJob,
   readFreshness,
+  readLetterLimit,
   sinkSpecs,
   specFingerprint,
+  storeLetterLimit,
 } from '../../job/index.ts';
 import { isResting, type JobView, STARTED_OVER } from '../../leader/index.ts';
 import { errorCode } from '../../storage/index.ts';
@@ -60,6 +62,7 @@ export async function startJob(
   });
   if (plan.isRebuiltNext) await markOutdated(fs, planJob(id, spec));
   await storeFreshness(fs, id, freshnessMs);
+  if (continued !== undefined) await storeLetterLimit(fs, id, await readLetterLimit(fs, continued));
   operators.startProcesses?.(job);
   await prepareSinks(fs, job, plan.destinations);
   await inheritDelivered(fs, id, old?.plan ?? known.newest(spec.name));

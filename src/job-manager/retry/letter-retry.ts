@@ -24,16 +24,17 @@ import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   addToRanges,
   cleanedFileName,
+  countLetters,
   type DeadLetterLine,
   deadLettersFileName,
   decodeJobSpec,
   exportedFileName,
   isRejected,
-  isRetried,
   isUpsert,
   type JobPlan,
   makeRetry,
   type NumberedLetter,
+  openLetterFilter,
   planJob,
   type RetryEntry,
   readDeadLetters,
@@ -121,19 +122,9 @@ export class LetterRetry {
     });
   }
 
-  /** How many dead letters of `job` have not been retried. */
+  /** How many dead letters of `job` were neither retried nor dismissed. */
   async countOpen(job: string): Promise<number> {
-    const { fs } = this.#options;
-    const name = deadLettersFileName(job);
-    if ((await lengthOf(fs, name)) === null) return 0;
-    const entries = await this.entries(job);
-    let number = 0;
-    let open = 0;
-    for await (const _ of readDeadLetters(fs.read(name))) {
-      number += 1;
-      if (!isRetried(entries, number)) open += 1;
-    }
-    return open;
+    return (await countLetters(this.#options.fs, job)).own;
   }
 
   async #take(request: LetterRequest): Promise<Retried> {
@@ -230,10 +221,10 @@ export class LetterRetry {
     throw refusedRetry(plan, reason);
   }
 
-  /** Reads all dead letters, and selects the requested ones that have not been retried yet (N2). */
+  /** Reads all dead letters, and selects the requested ones that are still open (N2). */
   async #select({ job, letters: wanted }: LetterRequest): Promise<Selection> {
     const { fs } = this.#options;
-    const entries = await this.entries(job);
+    const isOpen = await openLetterFilter(fs, job);
     const plan = planOf(this.#record(job));
     const numbers = wanted === null ? null : new Set(wanted);
     const letters: NumberedLetter[] = [];
@@ -244,7 +235,7 @@ export class LetterRetry {
     try {
       for await (const letter of readDeadLetters(fs.read(deadLettersFileName(job)))) {
         number += 1;
-        if (isRetried(entries, number)) continue;
+        if (!isOpen(number)) continue;
         const isWanted = numbers === null || numbers.has(number);
         if (isRejected(letter) && !canResend(plan, letter)) {
           if (isWanted) firstUnsendable ??= number;

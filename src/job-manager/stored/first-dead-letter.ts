@@ -2,11 +2,8 @@ import { isFault, truncate } from '../../core/index.ts';
 import {
   type DeadLetterLine,
   deadLettersFileName,
-  isRetried,
-  type RetryEntry,
+  openLetterFilter,
   readDeadLetters,
-  readRetries,
-  retriesFileName,
 } from '../../job/index.ts';
 
 /** Characters of an input and of a trace that are kept: enough to show, however long they are. */
@@ -17,18 +14,18 @@ export interface DeadLetterReader {
   read(name: string): AsyncIterable<Uint8Array>;
 }
 
-/** The first dead letter of `job`, or of its stage named `stage`, that has not been retried; null for none. */
+/** The first dead letter of `job`, or of its stage named `stage`, that is open; null for none. */
 export async function firstDeadLetter(
   files: DeadLetterReader,
   job: string,
   stage?: string,
 ): Promise<DeadLetterLine | null> {
   try {
-    const retries = await retriesOf(files, job);
+    const isOpen = await openLetterFilter(files, job);
     let number = 0;
     for await (const letter of readDeadLetters(files.read(deadLettersFileName(job)))) {
       number += 1;
-      if (isRetried(retries, number)) continue;
+      if (!isOpen(number)) continue;
       if (stage !== undefined && letter.stage !== stage) continue;
       const { value, trace } = letter;
       return {
@@ -41,11 +38,4 @@ export async function firstDeadLetter(
     if (!isFault(error, 'FILE_MISSING')) throw error;
   }
   return null;
-}
-
-async function retriesOf(files: DeadLetterReader, job: string): Promise<readonly RetryEntry[]> {
-  return readRetries(files.read(retriesFileName(job))).catch((error: unknown) => {
-    if (isFault(error, 'FILE_MISSING')) return [];
-    throw error;
-  });
 }
