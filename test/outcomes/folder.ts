@@ -145,3 +145,9 @@ export class Folder {
     for (const command of this.#commands.splice(0)) await command.end('SIGKILL');
   }
 }
+
+/** Nearly every input has a dead letter, so the table does not distinguish a run that ends with one from a success. */
+export function exitCodeOf({ child }: Command): number | null {
+  const endedWithDeadLetters = 4;
+  return child.exitCode === endedWithDeadLetters ? 0 : child.exitCode;
+}

@@ -2,7 +2,7 @@
 import type { Program } from '../crash/program.ts';
 import type { Combination } from './combination.ts';
 import { errorCodeIn } from './error-code.ts';
-import type { Command, Job } from './folder.ts';
+import { type Command, exitCodeOf, type Job } from './folder.ts';
 import { FIRST_ROWS, LAST_ROW, OTHER_ROWS, WIDE_ROW } from './results.ts';
 import { Scene } from './scene.ts';
 import type { Servers } from './servers.ts';
@@ -124,7 +124,7 @@ function start(scene: Scene, [verb, ...flags]: readonly string[]): Command {
 async function commandAtRest(scene: Scene, words: string[], name: string): Promise<Command[]> {
   if (scene.source.isFollowed || scene.isPiped) await scene.source.add(LAST_ROW);
   const command = await complete(scene, start(scene, words), name);
-  if (words[0] !== 'update' || command.child.exitCode !== 0) return [command];
+  if (words[0] !== 'update' || exitCodeOf(command) !== 0) return [command];
   return [command, await complete(scene, scene.run(), name)];
 }
 
@@ -133,11 +133,11 @@ async function commandBeside(scene: Scene, words: string[], run: Command): Promi
   const command = start(scene, words);
   command.child.stdin.end();
   await command.end();
-  if (command.child.exitCode !== 0) return [command];
+  if (exitCodeOf(command) !== 0) return [command];
   await scene.untilJobs(run, hasSettled);
   await scene.feed(run, LAST_ROW);
   await complete(scene, run, 'q');
-  return run.child.exitCode === 0 ? [command] : [command, run];
+  return exitCodeOf(run) === 0 ? [command] : [command, run];
 }
 
 /** Lets a command process all input. A followed job is then stopped. */
@@ -154,9 +154,10 @@ function hasSettled(jobs: readonly Job[]): boolean {
   return jobs.every(({ isPending, state }) => !isPending || /failed|cancelled/.test(state));
 }
 
-function exitOf({ child, stderr }: Command): string {
-  const code = child.exitCode === 0 ? null : errorCodeIn(stderr);
-  return code === null ? `${child.exitCode}` : `${child.exitCode} ${code}`;
+function exitOf(command: Command): string {
+  const exit = exitCodeOf(command);
+  const code = exit === 0 ? null : errorCodeIn(command.stderr);
+  return code === null ? `${exit}` : `${exit} ${code}`;
 }
 
 /** How the job that the name now stands for has come about. */

@@ -1,15 +1,7 @@
 /** Checks `decide` against every line of `outcomes.txt`, on the facts that were recorded from whole jobs. */
 import test from 'ava';
 import { fault } from '../../src/core/index.ts';
-import {
-  type Combination,
-  corrected,
-  nameOf,
-  parseCorrections,
-  parseRow,
-  readCorrections,
-  readTable,
-} from './combination.ts';
+import { type Combination, nameOf, readTable } from './combination.ts';
 import { uncoveredPairs } from './coverage.ts';
 import { errorCodeIn } from './error-code.ts';
 import { readRecordings } from './facts-file.ts';
@@ -41,7 +33,7 @@ function plannedOutcome(combination: Combination, outcome: string): Outcome {
   };
 }
 
-const table = corrected(readTable(), readCorrections());
+const table = readTable();
 const recordings = readRecordings();
 
 for (const { combination, outcome } of table) {
@@ -71,19 +63,9 @@ test('each error that decide does not raise has a line that runs as a whole job'
 });
 
 test('the table of outcomes has each combination once, and every pair of the main values', (t) => {
-  t.is(table.length, readTable().length);
+  t.is(new Set(table.map(({ combination }) => nameOf(combination))).size, table.length);
   for (const { combination, outcome } of table) t.regex(outcome, /^\d/, nameOf(combination));
   t.deepEqual(uncoveredPairs(table.map(({ combination }) => combination)), []);
-});
-
-test('a correction of an outcome must change a recorded one, and give a reason', (t) => {
-  const line = 'sql bounded file none - run =>';
-  const apply = (text: string) => corrected([parseRow(`${line} 0`)], parseCorrections(text));
-  t.deepEqual(apply(`# why\n${line} 2`), [parseRow(`${line} 2`)]);
-  t.throws(() => apply(`# why\n${line} 0`), { message: /needs no correction/ });
-  t.throws(() => apply(`# why\n\n${line} 2`), { message: /no reason/ });
-  t.throws(() => apply(`# why\n${line} 2\n${line} 3`), { message: /twice/ });
-  t.throws(() => apply('# why\npy bounded file none - run => 2'), { message: /not recorded/ });
 });
 
 test('the code of an error is found by its message', (t) => {

@@ -1,6 +1,6 @@
 import type { ExecutionContext } from 'ava';
 import type { Program } from '../crash/program.ts';
-import { corrected, nameOf, readCorrections, readTable } from './combination.ts';
+import { nameOf, readTable } from './combination.ts';
 import { readRecordings } from './facts-file.ts';
 import { groupsOf, observe } from './observe.ts';
 import { recordingOf } from './recording.ts';
@@ -13,7 +13,7 @@ export async function checkOutcomes(
   program: Program,
 ): Promise<string> {
   t.timeout(600_000);
-  const table = corrected(readTable(), readCorrections());
+  const table = readTable();
   const rows = table.filter(({ combination }) => names.includes(nameOf(combination)));
   t.is(rows.length, names.length, 'every name is in the table');
   const recordings = readRecordings();

@@ -2,15 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { Workshop } from '../crash/program.ts';
-import {
-  type Combination,
-  corrected,
-  formatRow,
-  nameOf,
-  readCorrections,
-  readTable,
-  TABLE,
-} from './combination.ts';
+import { type Combination, formatRow, nameOf, readTable, TABLE } from './combination.ts';
 import { readRecordings, writeRecordings } from './facts-file.ts';
 import { UNPATCHED } from './folder.ts';
 import { groupsOf, needsServer, type Observation, observe } from './observe.ts';
@@ -28,7 +20,7 @@ const { values: flags, positionals } = parseArgs({
   },
 });
 const filter = new RegExp(positionals[0] ?? '');
-const rows = flags.record ? readTable() : corrected(readTable(), readCorrections());
+const rows = readTable();
 const expected = new Map(rows.map(({ combination, outcome }) => [nameOf(combination), outcome]));
 const chosen = rows
   .filter(({ combination, outcome }) => filter.test(`${nameOf(combination)} => ${outcome}`))
@@ -41,7 +33,7 @@ const program = flags.facts ? (await workshop.buildAll(RECORDERS)).recorder : UN
 /** Facts that have led to a wrong outcome are not saved. */
 function saveFacts(observation: Observation): void {
   const name = nameOf(observation.combination);
-  if (observation.outcome !== expected.get(name)) return;
+  if (observation.outcome !== expected.get(name) && !flags.record) return;
   writeRecordings(readRecordings().set(name, recordingOf(observation)));
 }
 

@@ -1,5 +1,5 @@
 /** Brings a new scene into the state in which a combination begins. No process is left running. */
-import { type Command, type Job, PRINTED } from './folder.ts';
+import { type Command, exitCodeOf, type Job, PRINTED } from './folder.ts';
 import { AFTER_LOSS, FIRST_ROWS, LATER, WIDE_ROW } from './results.ts';
 import type { Scene } from './scene.ts';
 import { execute } from './sinks.ts';
@@ -110,7 +110,7 @@ async function fail(scene: Scene): Promise<void> {
 }
 
 async function exits(ended: Promise<Command>, code: number | null): Promise<void> {
-  const { child, stderr } = await ended;
-  if (child.exitCode !== code)
-    throw new Error(`exit code ${child.exitCode}, not ${code}: ${stderr}`);
+  const command = await ended;
+  if (exitCodeOf(command) !== code)
+    throw new Error(`exit code ${exitCodeOf(command)}, not ${code}: ${command.stderr}`);
 }
