@@ -4,6 +4,9 @@ import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from './setup.mjs';
 
+/** The commit of version 1.1.0. */
+export const LAST_RELEASE = 'f3ac2679e';
+
 /** The executable of `commit`, which is built once and then kept. */
 export function buildRelease(commit) {
   const folder = join(root, 'node_modules', '.cache', 'releases', commit);

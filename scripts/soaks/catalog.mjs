@@ -3,7 +3,7 @@
  * scripts/README.md has the results.
  */
 import { resolve } from 'node:path';
-import { buildRelease } from '../lib/releases.mjs';
+import { buildRelease, LAST_RELEASE } from '../lib/releases.mjs';
 import {
   node,
   onLibrary,
@@ -296,14 +296,13 @@ export const SOAKS = {
     },
   },
   releases: {
-    usage: '[EXECUTABLE [--seed=N] [--match=REGEX] [--RELEASE=EXECUTABLE]...]',
-    about: 'Compares generated files and queries with earlier releases and DuckDB.',
+    usage: '[EXECUTABLE [--seed=N] [--match=REGEX] [--release=EXECUTABLE]]',
+    about: 'Compares generated files and queries with the last release and DuckDB.',
     needs: ['services'],
     steps: ([current = 'bin/rainstorm', ...options]) => {
-      const built = ['fcae8d84', '30461201', 'a4f4198c']
-        .filter((release) => !options.some((option) => option.startsWith(`--${release}`)))
-        .map((release) => `--${release}=${buildRelease(release)}`);
-      const args = [current, ...built, ...options];
+      const isGiven = options.some((option) => option.startsWith('--release'));
+      const built = isGiven ? [] : [`--release=${buildRelease(LAST_RELEASE)}`];
+      const args = [current, `--commit=${LAST_RELEASE}`, ...built, ...options];
       return [withTools('lake-tools.sh', 'test/releases/generated/compare.py', args)];
     },
   },

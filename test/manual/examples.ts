@@ -27,7 +27,7 @@ export type Step =
 const FILE_NAME = /`([\w.-]+\.\w+)`:$/;
 const NOT_RUN = ['sh', 'text'];
 export const LIVE = / +# (?:after a moment|live)$/;
-const FAILING = / +# exits with (\d+)$/;
+export const FAILING = / +# exits with (\d+)$/;
 /** Only a failing example waits this long. The page then ends, because later commands could wait for ever. */
 const LIVE_SECONDS = 120;
 /** A repeated command is often a whole query, which competes with the job that it waits for. */

@@ -1,37 +1,27 @@
-/** The replay reports each outcome that is neither recorded nor listed. */
+/** The replay reports each outcome that differs from its recording. */
 import test from 'ava';
 import { patchedCommand } from '../crash/patched-program.ts';
 import { replay } from './compare.ts';
 import { readProgram } from './corpus.ts';
-import { readDifferences } from './differences.ts';
+import { parseProgram } from './program.ts';
 import { Services } from './services.ts';
-import { entryFor, twoMeanings } from './two-meanings.ts';
 
-async function complaintsWith(differences: ReturnType<typeof entryFor>) {
+test('a command must keep its recorded output and exit code', async (t) => {
   const options = { rainstorm: ['false'], services: new Services() };
-  const problems = await replay(twoMeanings, differences, options);
-  return problems.join('\n');
-}
-
-test('a program must keep the recording of each release, unless the exact outcome is listed', async (t) => {
-  t.regex(await complaintsWith([]), /but first recorded:\n {2}\| old\n {2}exit 2/);
-  t.is(await complaintsWith(entryFor('first', '| new', 'stderr --old')), '');
-  t.regex(await complaintsWith(entryFor('first', '| newer')), /differences.txt expects/);
-  t.regex(
-    await complaintsWith(entryFor('first', '| new', 'stderr --other')),
-    /stderr does not mention --other/,
-  );
-});
-
-test('a listed difference that is no longer needed fails', async (t) => {
-  t.regex(await complaintsWith(entryFor('second', '| newer')), /what second did; remove it/);
+  const problemsWith = (recording: string) =>
+    replay(parseProgram('echo', `$ echo new\n${recording}`), options);
+  t.deepEqual(await problemsWith('| new'), []);
+  t.deepEqual(await problemsWith('| old'), [
+    '$1 echo new\n| new\n  but the recording has:\n  | old',
+  ]);
+  t.is((await problemsWith('| new\nexit 2')).length, 1);
 });
 
 test('a planted change of the default output format fails the corpus', async (t) => {
   const rainstorm = await patchedCommand('writes TSV by default');
   const options = { rainstorm, services: new Services() };
-  const problems = await replay(readProgram('readme/errors-job'), readDifferences(), options);
+  const problems = await replay(readProgram('scripts/job-file-errors'), options);
   t.deepEqual(problems, [
-    '$3 cat errors.txt\n| /cart\t1\n| /pay\t2\n  but d6f554d recorded:\n  | /cart: 1\n  | /pay: 2',
+    '$3 cat errors.txt\n| /cart\t1\n| /pay\t2\n  but the recording has:\n  | /cart: 1\n  | /pay: 2',
   ]);
 });

@@ -2,37 +2,14 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { groupOf, RELEASES, readPrograms } from './corpus.ts';
-import { problemsOfEntry, readDifferences } from './differences.ts';
+import { groupOf, readPrograms } from './corpus.ts';
 import { isShownIn, programsOfPage } from './manual.ts';
 import { keeps, outcomeOf } from './outcome.ts';
-import { formatProgram, type Program } from './program.ts';
-import { entryFor, TWO_MEANINGS, twoMeanings } from './two-meanings.ts';
-
-test('the corpus has programs of every release', (t) => {
-  const releases = readPrograms().flatMap((program) => program.releases);
-  t.deepEqual([...new Set(releases)].sort(), RELEASES.toSorted());
-});
+import { formatProgram, type Program, parseProgram } from './program.ts';
 
 test('every group of programs has a test file that replays it', (t) => {
   for (const group of new Set(readPrograms().map(groupOf)))
     t.true(existsSync(join(import.meta.dirname, `${group}.release.ts`)), group);
-});
-
-test('every deliberate difference has a reason, and differs from a recording', (t) => {
-  const programs = new Map(readPrograms().map((program) => [program.name, program]));
-  const problems = readDifferences().flatMap((entry) =>
-    problemsOfEntry(entry, programs.get(entry.program)),
-  );
-  t.deepEqual(problems, []);
-});
-
-test('an entry that repeats a recording is rejected', (t) => {
-  t.deepEqual(problemsOfEntry(entryFor('first', '| new')[0], twoMeanings), []);
-  t.deepEqual(problemsOfEntry(entryFor('second', '| new')[0], twoMeanings), [
-    'differences.txt: two: command 1 does what was recorded; remove it',
-    'differences.txt: two: nothing differs from second; remove that release',
-  ]);
 });
 
 test('JSON output may gain fields and change its ids, but not lose a field or change a count', (t) => {
@@ -68,38 +45,31 @@ test('a wildcard in a recording matches a part of one line', (t) => {
 });
 
 test('a recording is written as it was read', (t) => {
-  t.is(formatProgram(twoMeanings), TWO_MEANINGS);
+  const text =
+    '# Fails.\nneeds s3\n\nfile a.txt\n| one\n\n$ cat a.txt \\\n> b.txt\n| one\nexit 1\n';
+  t.is(formatProgram(parseProgram('failing', text)), text);
 });
 
-function page(release: string, session: string): Program[] {
-  return programsOfPage(release, 'files.md', ['```console', session, '```'].join('\n'));
+function page(session: string): Program[] {
+  return programsOfPage('files.md', ['```console', session, '```'].join('\n'));
 }
 
 test('a program repeats a page only while its commands and their output are the same', (t) => {
-  const [frozen] = page('first', '$ cat a.txt\none');
-  t.true(isShownIn(page('current', '$ cat a.txt\none'), frozen));
-  t.false(isShownIn(page('current', '$ cat a.txt\ntwo'), frozen));
-  t.false(isShownIn(page('current', '$ cat a.txt\no...'), frozen));
-  t.false(isShownIn(page('current', '$ cat b.txt\none'), frozen));
-  t.true(isShownIn(page('current', '$ cat a.txt\none\n$ rm a.txt'), frozen));
-  t.false(isShownIn(page('current', '$ touch a.txt\n$ cat a.txt\none'), frozen));
-});
-
-test('-o repeats --to only where both write the same format', (t) => {
-  const run = (options: string) => page('any', `$ rainstorm run q.sql ${options}`);
-  const repeats = (now: string, before: string) => isShownIn(run(now), run(before)[0]);
-  t.true(repeats('-o a.jsonl', '--to a.jsonl'));
-  t.true(repeats('-o a.csv', '--to a.csv --format csv'));
-  for (const sink of ['a.csv', 'a.csv/', 'a.jsonl.gz'])
-    t.false(repeats(`-o ${sink}`, `--to ${sink}`), sink);
+  const [frozen] = page('$ cat a.txt\none');
+  t.true(isShownIn(page('$ cat a.txt\none'), frozen));
+  t.false(isShownIn(page('$ cat a.txt\ntwo'), frozen));
+  t.false(isShownIn(page('$ cat a.txt\no...'), frozen));
+  t.false(isShownIn(page('$ cat b.txt\none'), frozen));
+  t.true(isShownIn(page('$ cat a.txt\none\n$ rm a.txt'), frozen));
+  t.false(isShownIn(page('$ touch a.txt\n$ cat a.txt\none'), frozen));
 });
 
 test('a page of a manual becomes a program', (t) => {
   const text = 'Save `a.txt`:\n\n```text\none\n```\n\n```console\n$ cat \\\n  a.txt\none\n```\n';
-  const [program] = programsOfPage('first', 'src/manual/files.md', text);
-  t.is(program.name, 'manual/files-first');
+  const [program] = programsOfPage('src/manual/files.md', text);
+  t.is(program.name, 'manual/files');
   t.is(
     formatProgram(program),
-    '# The examples of src/manual/files.md.\nreleases first\n\nfile a.txt\n| one\n\n$ cat \\\n>   a.txt\n| one\n',
+    '# The examples of src/manual/files.md.\n\nfile a.txt\n| one\n\n$ cat \\\n>   a.txt\n| one\n',
   );
 });

@@ -1,4 +1,4 @@
-/** The executable with a real Kafka broker: the programs of earlier releases, and each codec. */
+/** The executable with a real Kafka broker: the programs of the last release, and each codec. */
 import test from 'ava';
 import { Installation } from '../package/installation.ts';
 import { writeCopyJob } from '../package/jobs.ts';

@@ -1,4 +1,4 @@
-/** The examples in the manuals of the releases with SQL. */
+/** The examples in the manual of the last release. */
 import { replayGroup } from './replay-group.ts';
 
 replayGroup('manuals');

@@ -5,7 +5,8 @@
  * 2. Some commands print a message for people on stdout. Its wording may change, so it is not recorded.
  * 3. `--json` output may gain fields. Only the fields in STABLE_FIELDS keep their values. The others hold ids,
  *    times, paths, measurements or messages, and are recorded by their types.
- * 4. As in the manual, `...` in a recording matches any part of a line, such as the id of a job.
+ * 4. As in the manual, `...` in a recording matches any part of a line, such as the id of a job, and a line of
+ *    only `...` matches any number of lines.
  */
 import { type Outcome, splitLines } from './program.ts';
 
@@ -35,10 +36,9 @@ export function outcomeOf(line: string, code: number, stdout: string): Outcome {
 
 /** Whether a program that relies on `recorded` works with `actual`. */
 export function keeps(line: string, actual: Outcome, recorded: Outcome): boolean {
-  if (actual.code !== recorded.code || actual.stdout.length !== recorded.stdout.length)
-    return false;
-  if (!PRINTS_JSON.test(line) || actual.code !== 0)
-    return recorded.stdout.every((text, index) => matchesLine(actual.stdout[index], text));
+  if (actual.code !== recorded.code) return false;
+  if (!PRINTS_JSON.test(line) || actual.code !== 0) return matches(actual.stdout, recorded.stdout);
+  if (actual.stdout.length !== recorded.stdout.length) return false;
   return recorded.stdout.every((json, index) => {
     const actualJson = actual.stdout[index];
     const isBracket = [json, actualJson].some((text) => text === '[' || text === ']');
@@ -46,10 +46,11 @@ export function keeps(line: string, actual: Outcome, recorded: Outcome): boolean
   });
 }
 
-function matchesLine(actual: string, recorded: string): boolean {
-  if (!recorded.includes(WILDCARD)) return actual === recorded;
-  const parts = recorded.split(WILDCARD).map(RegExp.escape);
-  return new RegExp(`^${parts.join('.*')}$`).test(actual);
+function matches(actual: readonly string[], recorded: readonly string[]): boolean {
+  const patterns = recorded.map((line) =>
+    line === WILDCARD ? '(?:.*\n)*' : `${line.split(WILDCARD).map(RegExp.escape).join('.*')}\n`,
+  );
+  return new RegExp(`^${patterns.join('')}$`).test(actual.map((line) => `${line}\n`).join(''));
 }
 
 /** A listing gets a line for each element. */

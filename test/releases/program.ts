@@ -1,4 +1,4 @@
-/** The text of a program and of its recordings. README.md describes the format. */
+/** The text of a program and of its recording. README.md describes the format. */
 
 export interface Outcome {
   readonly code: number;
@@ -9,8 +9,7 @@ export interface Outcome {
 export interface Command {
   readonly kind: 'command';
   readonly line: string;
-  /** By release. */
-  readonly outcomes: Map<string, Outcome>;
+  readonly recorded: Outcome;
 }
 
 export interface File {
@@ -23,13 +22,12 @@ export interface Program {
   /** The path under `programs`, without the extension. */
   readonly name: string;
   readonly description: readonly string[];
-  readonly releases: string[];
   readonly needs: readonly string[];
   readonly steps: readonly (File | Command)[];
 }
 
 /** A line that starts with a word or sign, and the lines of text that belong to it. */
-export interface Block {
+interface Block {
   readonly head: string;
   value: string;
   readonly text: string[];
@@ -38,13 +36,12 @@ export interface Block {
 
 /** Programs name these servers, as the manual does. */
 export const EXAMPLE_DATABASE = 'postgres://app@localhost/shop';
+export const EXAMPLE_MYSQL = 'mysql://app@localhost/shop';
 export const EXAMPLE_BROKER = 'kafka://localhost:9092';
 export const EXAMPLE_REGISTRY = 'http://localhost:8081';
 export const EXAMPLE_OBJECT_STORE = 'http://localhost:9000';
 
-export const SILENT_SUCCESS: Outcome = { code: 0, stdout: [] };
-
-export function blocksOf(name: string, text: string): Block[] {
+function blocksOf(name: string, text: string): Block[] {
   const blocks: Block[] = [];
   for (const line of text.split('\n')) {
     if (line === '') continue;
@@ -65,60 +62,37 @@ export function blocksOf(name: string, text: string): Block[] {
 
 export function parseProgram(name: string, text: string): Program {
   const description: string[] = [];
-  const releases: string[] = [];
   const needs: string[] = [];
   const steps: (File | Command)[] = [];
   for (const block of blocksOf(name, text)) {
-    const words = block.value.split(' ');
-    const outcome = { code: block.code, stdout: block.text };
-    const lastStep = steps.at(-1);
     if (block.head === '#') description.push(block.value);
-    else if (block.head === 'releases') releases.push(...words);
-    else if (block.head === 'needs') needs.push(...words);
+    else if (block.head === 'needs') needs.push(...block.value.split(' '));
     else if (block.head === 'file') {
       steps.push({ kind: 'file', name: block.value, text: joinLines(block.text) });
     } else if (block.head === '$') {
-      const outcomes = new Map(releases.map((release) => [release, outcome]));
-      steps.push({ kind: 'command', line: block.value, outcomes });
-    } else if (block.head === '@' && lastStep?.kind === 'command') {
-      for (const release of words) lastStep.outcomes.set(release, outcome);
+      const recorded = { code: block.code, stdout: block.text };
+      steps.push({ kind: 'command', line: block.value, recorded });
     } else throw new Error(`${name}: cannot read the line "${block.head} ${block.value}"`);
   }
-  return { name, description, releases, needs, steps };
+  return { name, description, needs, steps };
 }
 
 export function formatProgram(program: Program): string {
   const lines = program.description.map((line) => `# ${line}`);
-  lines.push(`releases ${program.releases.join(' ')}`);
   if (program.needs.length > 0) lines.push(`needs ${program.needs.join(' ')}`);
   let previousKind = 'file';
   for (const step of program.steps) {
     if (step.kind === 'file' || previousKind === 'file') lines.push('');
     if (step.kind === 'file') lines.push(`file ${step.name}`, ...splitLines(step.text).map(quoted));
-    else lines.push(`$ ${continued(step.line)}`, ...formatRecordings(step, program.releases));
+    else lines.push(`$ ${continued(step.line)}`, ...formatOutcome(step.recorded));
     previousKind = step.kind;
   }
   return joinLines(lines);
 }
 
-/** Releases that did the same share one recording. */
-function formatRecordings(command: Command, releases: readonly string[]): string[] {
-  const groups = [
-    ...Map.groupBy(releases, (release) => JSON.stringify(recordingOf(command, release))).values(),
-  ];
-  return groups.flatMap((group) => {
-    const lines = formatOutcome(recordingOf(command, group[0]));
-    return groups.length === 1 ? lines : [`@ ${group.join(' ')}`, ...lines];
-  });
-}
-
 export function formatOutcome({ code, stdout }: Outcome): string[] {
   const lines = stdout.map(quoted);
   return code === 0 ? lines : [...lines, `exit ${code}`];
-}
-
-export function recordingOf(command: Command, release: string): Outcome {
-  return command.outcomes.get(release) ?? SILENT_SUCCESS;
 }
 
 export function commandsOf(program: Program): Command[] {

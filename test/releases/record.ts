@@ -1,36 +1,32 @@
 /**
- * `npm run record:release -- RELEASE [--bin PATH] [--join] [PATTERN...]`: records what the executable of a release
- * does with the examples of its manual, and with the scripts that list it. `--join` first adds the release to the
- * scripts of the release before it. The executable is built from the Git history unless `--bin` names it.
+ * `npm run record:release -- [--bin PATH] [PATTERN...]`: records what the executable of the last release does with the
+ * examples of its manual, and with the scripts. The executable is built from the Git history unless `--bin` names it.
  */
 import { execFileSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { buildRelease } from '../../scripts/lib/releases.mjs';
-import { RELEASES, readPrograms, writeProgram } from './corpus.ts';
+import { buildRelease, LAST_RELEASE } from '../../scripts/lib/releases.mjs';
+import { readPrograms, writeProgram } from './corpus.ts';
 import { manualPrograms } from './manual.ts';
 import { keeps, WILDCARD } from './outcome.ts';
-import { commandsOf, formatOutcome, type Program, recordingOf } from './program.ts';
+import { formatOutcome, type Program } from './program.ts';
 import { LIVE, runProgram } from './run-program.ts';
 import { Services } from './services.ts';
 import { NEVER_ENDED } from './shell.ts';
 
-const { values, positionals } = parseArgs({
-  options: { bin: { type: 'string' }, join: { type: 'boolean' } },
+const { values, positionals: patterns } = parseArgs({
+  options: { bin: { type: 'string' } },
   allowPositionals: true,
 });
-const [release, ...patterns] = positionals;
-if (!RELEASES.includes(release)) throw new Error(`name one of the releases ${RELEASES.join(', ')}`);
-const executable = resolve(values.bin ?? buildRelease(release));
-const version = execFileSync(executable, ['version', '--json']).toString();
-// The first release does not print its commit.
-const commit = /"commit": "(\w+)"/.exec(version)?.[1];
-if (commit !== undefined && !commit.startsWith(release))
-  throw new Error(`${executable} was built from ${commit}, not from ${release}`);
+const executable = resolve(values.bin ?? buildRelease(LAST_RELEASE));
+const { commit } = JSON.parse(execFileSync(executable, ['version', '--json']).toString());
+if (!commit.startsWith(LAST_RELEASE))
+  throw new Error(`${executable} was built from ${commit}, not from ${LAST_RELEASE}`);
 
 const services = new Services();
 try {
-  const programs = programsOfRelease().filter(isSelected);
+  const scripts = readPrograms().filter(({ name }) => name.startsWith('scripts/'));
+  const programs = [...manualPrograms(LAST_RELEASE), ...scripts].filter(isSelected);
   if (programs.length === 0) throw new Error(`no program matches ${patterns.join(' ')}`);
   const withServices = programs.filter(({ needs }) => needs.length > 0);
   const others = programs.filter(({ needs }) => needs.length === 0).values();
@@ -53,36 +49,25 @@ async function recordEach(programs: Iterable<Program>): Promise<void> {
   }
 }
 
-function programsOfRelease(): Program[] {
-  const stored = readPrograms();
-  const previous = RELEASES[RELEASES.indexOf(release) - 1];
-  const scripts = stored.filter(({ name, releases }) => {
-    const joins = values.join && name.startsWith('scripts/') && releases.includes(previous);
-    return joins || (!name.startsWith('manual/') && releases.includes(release));
-  });
-  return [...manualPrograms(release, stored), ...scripts];
-}
-
 async function record(program: Program): Promise<string[]> {
-  const [first] = program.releases;
-  const observations = await runProgram(program, {
-    rainstorm: [executable],
-    services,
-    awaited: (command) => recordingOf(command, first),
-  });
-  for (const [index, command] of commandsOf(program).entries()) {
-    const { stderr, ...outcome } = observations[index];
-    const report = [`$ ${command.line}`, ...formatOutcome(outcome), stderr.trimEnd()];
-    const written = recordingOf(command, first);
-    const hasWildcard = written.stdout.some((line) => line.includes(WILDCARD));
-    const mustMatch = hasWildcard || LIVE.test(command.line);
-    const isMissed = mustMatch && !keeps(command.line, outcome, written);
+  const observations = await runProgram(program, { rainstorm: [executable], services });
+  const steps: Program['steps'][number][] = [];
+  let commands = 0;
+  for (const step of program.steps) {
+    if (step.kind === 'file') {
+      steps.push(step);
+      continue;
+    }
+    const { stderr, ...outcome } = observations[commands++];
+    const report = [`$ ${step.line}`, ...formatOutcome(outcome), stderr.trimEnd()];
+    const hasWildcard = step.recorded.stdout.some((line) => line.includes(WILDCARD));
+    const mustMatch = hasWildcard || LIVE.test(step.line);
+    const isMissed = mustMatch && !keeps(step.line, outcome, step.recorded);
     if (outcome.code === NEVER_ENDED || isMissed) return report;
     // The author should see whether a failure is the one that the script means to record.
     if (outcome.code !== 0) console.log(`       ${program.name}: ${report.join('\n')}`);
-    command.outcomes.set(release, hasWildcard ? written : outcome);
+    steps.push(hasWildcard ? step : { ...step, recorded: outcome });
   }
-  if (!program.releases.includes(release)) program.releases.push(release);
-  writeProgram(program);
+  writeProgram({ ...program, steps });
   return [];
 }

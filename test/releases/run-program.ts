@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { makePython } from '../../scripts/lib/test-python.mjs';
 import { largePages } from '../helpers/processes.ts';
 import { keeps, outcomeOf } from './outcome.ts';
-import type { Command, Outcome, Program } from './program.ts';
+import type { Outcome, Program } from './program.ts';
 import type { Provisions, Services } from './services.ts';
 import { NEVER_ENDED, Shell, singleQuoted } from './shell.ts';
 
@@ -18,8 +18,6 @@ export interface RunOptions {
   /** The command that starts the build. */
   readonly rainstorm: readonly string[];
   readonly services: Services;
-  /** The outcome that a `# live` command is repeated for. */
-  readonly awaited: (command: Command) => Outcome;
 }
 
 export const LIVE = / +# live$/;
@@ -50,7 +48,7 @@ export async function runProgram(program: Program, options: RunOptions): Promise
         continue;
       }
       const line = localized(step.line, provisions);
-      const awaited = LIVE.test(line) ? options.awaited(step) : null;
+      const awaited = LIVE.test(line) ? step.recorded : null;
       const run = () => observe(shell, line, provisions);
       const observed = await (awaited ? repeat(run, line, awaited) : run());
       const isMissed = awaited !== null && !keeps(line, observed, awaited);

@@ -1,4 +1,4 @@
-/** The scripts of earlier releases that run Python files and job files. */
+/** The scripts of the last release that run Python files and job files. */
 import { replayGroup } from './replay-group.ts';
 
 replayGroup('scripts');

@@ -1,4 +1,4 @@
-/** The programs of earlier releases that need PostgreSQL, S3 or Python libraries. */
+/** The programs of the last release that need PostgreSQL, S3 or Python libraries. */
 import { replayGroup } from './replay-group.ts';
 
 replayGroup('services');

@@ -9,9 +9,10 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { Broker, Client, freePorts } from '../connectors/kafka/servers.ts';
+import { MySqlServer } from '../connectors/mysql/server.ts';
 import { PASSWORD, PostgresServer } from '../connectors/postgres/server.ts';
 import { S3Server } from '../connectors/s3/server.ts';
 import { startRegistry } from '../manual/schema-registry.ts';
@@ -19,6 +20,7 @@ import { SPARK_VARIABLES } from '../servers/spark-variables.ts';
 import {
   EXAMPLE_BROKER,
   EXAMPLE_DATABASE,
+  EXAMPLE_MYSQL,
   EXAMPLE_OBJECT_STORE,
   EXAMPLE_REGISTRY,
   type Program,
@@ -78,6 +80,16 @@ export class Services {
         addresses.set(EXAMPLE_DATABASE, await this.#newDatabase());
         env.PGPASSWORD = PASSWORD;
         break;
+      case 'mariadb': {
+        const server = await this.#start(new MySqlServer('mariadb'));
+        const { PATH, ...variables } = server.variables;
+        const user = `CREATE USER app IDENTIFIED BY '${variables.MYSQL_PWD}'`;
+        server.sql(`CREATE DATABASE shop; ${user}; GRANT ALL ON *.* TO app`);
+        addresses.set(EXAMPLE_MYSQL, `mysql://app@${server.address}/shop`);
+        Object.assign(env, variables);
+        path.push(...PATH.split(delimiter).slice(0, 2));
+        break;
+      }
       case 'kafka':
         addresses.set(EXAMPLE_BROKER, await this.#emptyBroker());
         break;
@@ -101,7 +113,7 @@ export class Services {
         Object.assign(env, SPARK_VARIABLES);
         break;
       case 'table-formats':
-        env.PYTHON = join(askInstaller('table-formats.sh', 'bin'), 'python3');
+        path.push(askInstaller('table-formats.sh', 'bin'));
         break;
       default:
         throw new Error(`a program needs "${need}"; provide it in services.ts`);
@@ -139,7 +151,9 @@ export class Services {
     this.#topics.push(name);
   }
 
-  async #start<Server extends PostgresServer | S3Server>(server: Server): Promise<Server> {
+  async #start<Server extends PostgresServer | MySqlServer | S3Server>(
+    server: Server,
+  ): Promise<Server> {
     this.#cleanups.defer(() => server.remove());
     await server.start();
     return server;

@@ -1,4 +1,4 @@
-/** The scripts of earlier releases that run queries. */
+/** The scripts of the last release that run queries. */
 import { replayGroup } from './replay-group.ts';
 
 replayGroup('sql-scripts');

@@ -1,4 +1,4 @@
-"""Runs generated programs with earlier releases and the current build, and lets DuckDB judge each difference."""
+"""Runs generated programs with the last release and the current build, and lets DuckDB judge each difference."""
 
 import argparse
 import hashlib
@@ -17,9 +17,8 @@ from tempfile import TemporaryDirectory
 import duckdb
 from programs import Program, programs
 from sinks import PASSWORD, postgres_server
-from verdicts import FAILED, SILENT, UNEXPLAINED, Outcome, is_silent_change, verdict_on
+from verdicts import FAILED, UNEXPLAINED, Outcome, verdict_on
 
-RELEASES = ('fcae8d84', '30461201', 'a4f4198c')
 CACHE = Path(os.environ.get('XDG_CACHE_HOME') or Path.home() / '.cache') / 'rainstorm-tests/generated-programs'
 RUN_SECONDS_MAX = 300
 SHOWN_CHARS_MAX = 200
@@ -42,11 +41,11 @@ def run(executable: Path, program: Program, server: str) -> tuple[Outcome, str]:
     """Returns the outcome and stderr. Results go to a file, because a slow run may print them before a type widens."""
     with input_file(program) as path:
         output = program.sink.prepare(path.parent, server)
-        command = [executable.resolve(), 'sql', program.query, *program.options, '--to', output, '--quiet']
+        command = [executable.resolve(), 'sql', program.query, *program.options, '-o', output, '--quiet']
         ended = subprocess.run(
             command, cwd=path.parent, input='', capture_output=True, text=True, timeout=RUN_SECONDS_MAX, check=False
         )
-        if ended.returncode not in (0, 1, 2):
+        if ended.returncode not in (0, 1, 2, 4):
             raise RuntimeError(f'{executable} ended {program.name} with {ended.returncode}: {ended.stderr}')
         return FAILED if ended.returncode else rows_of(program.sink.lines(path.parent, server)), ended.stderr
 
@@ -70,21 +69,18 @@ def judged(program: Program, judge_query: str) -> Outcome:
 
 def compare(program: Program, options: argparse.Namespace, server: str) -> str:
     """Prints how the outcomes of a program differ, and returns the verdict."""
-    releases = {release: released(release, getattr(options, release), program, server) for release in RELEASES}
+    before = released(options.commit, options.release, program, server)
     current, stderr = run(options.executable, program, server)
     right = [judged(program, query) for query in program.judge_queries]
     judge = current if current in right else right[0]
-    if program.sink.kind != 'jsonl' and is_silent_change(current, judge, releases, stderr):
-        verdict = SILENT
-    else:
-        verdict = verdict_on(program.name, current, judge, releases)
-    outcomes = {**releases, 'judge': judge, 'current': current}
+    verdict = verdict_on(current, judge, before)
+    outcomes = {'release': before, 'judge': judge, 'current': current}
     lines = [f'{program.name}: {verdict}']
     shared = set.intersection(*map(set, outcomes.values()))
     for name, outcome in outcomes.items():
         own_rows = ' '.join(row for row in outcome if row not in shared)
         lines.append(f'  {name:8} {own_rows[:SHOWN_CHARS_MAX]}')
-    if verdict in (UNEXPLAINED, SILENT):
+    if verdict == UNEXPLAINED:
         lines += [f'  {program.query}', stderr]
     if verdict != 'same':
         print('\n'.join(lines), flush=True)
@@ -96,8 +92,8 @@ def main() -> int:
     parser.add_argument('executable', type=Path)
     parser.add_argument('--seed', type=int, default=1)
     parser.add_argument('--match', default='', help='a regular expression for names such as versions/late/top')
-    for release in RELEASES:
-        parser.add_argument(f'--{release}', type=Path, required=True, help='the executable of this release')
+    parser.add_argument('--release', type=Path, required=True, help='the executable of the last release')
+    parser.add_argument('--commit', required=True, help='its commit, which names the cached results')
     options = parser.parse_args()
     chosen = [program for program in programs(options.seed) if re.search(options.match, program.name)]
     if not chosen:
@@ -108,7 +104,7 @@ def main() -> int:
         verdicts = Counter(pool.map(lambda program: compare(program, options, server), chosen))
     for verdict, count in verdicts.most_common():
         print(f'{count:4} {verdict}')
-    return int(UNEXPLAINED in verdicts or SILENT in verdicts)
+    return int(UNEXPLAINED in verdicts)
 
 
 if __name__ == '__main__':
