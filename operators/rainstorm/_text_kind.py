@@ -13,7 +13,6 @@ from collections.abc import Collection, Sequence
 from io import BufferedReader
 
 from ._dialect import delimiter_of, find_header, told_delimiter
-from ._encoding import Decoder, Unreadable
 from ._table import Dialect, first_rows
 from .formats.archives import text_bytes
 from .formats.csv_text import lines_of
@@ -75,25 +74,6 @@ def kind_of_text(name: str, text: str, is_all: bool = True, queried: Collection[
     if not is_named and text.lstrip().startswith('[') and holds_values(text, is_all):
         return 'jsonl'
     return 'csv' if _TABLE_NAME.search(name) else _table_or_log(text, bool(_LOG_NAME.search(name)), queried)
-
-
-def ignores_encoding(path: str, queried: Collection[str]) -> bool:
-    """Whether a table's code page is unknown, and the query reads none of its accents (`unread-accents.ts`)."""
-    if any(name == '*' or not name.isascii() for name in queried):
-        return False
-    with open(path, 'rb') as file:
-        data = _first_bytes(file, path)
-    try:
-        Decoder(path, None).decode(data)
-    except Unreadable:
-        text = data.decode('latin-1')
-        rows, _ = first_rows(lines_of(text), delimiter_of(text, told_delimiter(text)))
-        names = _column_names(rows, find_header(Dialect(), rows, may_have_title=True))
-        for row in rows:
-            if any(name in queried and not field.isascii() for name, field in zip(names, row)):
-                return False
-        return True
-    return False
 
 
 def _column_names(rows: list[list[str]], header: int | None) -> list[str]:

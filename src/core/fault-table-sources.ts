@@ -60,7 +60,7 @@ export const sourceFaults = {
   SOURCE_ENCODING_UNKNOWN: {
     domain: 'user',
     exit: 2,
-    says: 'cannot detect the encoding of {source}: it is neither Unicode nor clearly Windows-1252 or Mac OS Roman; set it, such as `encoding: windows-1251`, `macintosh`, `gb18030` or `shift_jis`, or save the file as UTF-8',
+    says: "cannot read {source}: it is not UTF-8, and has no byte order mark; save it as UTF-8, or set its `encoding`, as in csv(..., encoding='windows-1252') for a Western file from Excel",
   },
   SOURCE_COLUMNS_UNKNOWN: {
     domain: 'user',

@@ -87,7 +87,7 @@ export function sourceList<T extends z.core.$ZodLooseShape>(
       delimiter: field(
         z.union([z.literal('auto'), z.string().regex(DELIMITER)]).default(defaults.delimiter),
         'The CSV field delimiter',
-        "one character, such as ';', optionally followed by a space (default: detected from the file)",
+        "one character, such as ';', optionally followed by a space (default: UTF-8, or what a byte order mark names)",
       ),
       header: field(
         z

@@ -2,7 +2,7 @@
  * records: detects a source's format from its first bytes, and decodes its content to UTF-8 text.
  * See `src/manual/formats.md` for the formats, and `csv-detection.md` and `decimal-commas.md` for details.
  *
- *   const encoding = encodingOf(sample);                        // 'windows-1252'
+ *   const encoding = encodingOf(sample);                        // 'utf-16le'
  *   const decoder = new Decoder({ source, encoding, skip: 0, isCrEnough: true });
  *   const { fields, found } = detectCsv(spec, text, isAll);   // delimiter, names of columns, ...
  *
@@ -27,7 +27,7 @@ export {
   type StreamTable,
   type TableFields,
 } from './detect-csv.ts';
-export { encodingOf, isPlainAscii, isWholeUtf8 } from './encoding.ts';
+export { encodingOf, isPlainAscii, isWholeUtf8, unmarkedUtf16 } from './encoding.ts';
 export { totalsLabel } from './footer.ts';
 export {
   couldContinue,
@@ -45,5 +45,4 @@ export { isBlankRow, type SampleRow, sampleRows } from './sample-rows.ts';
 export { isSpreadJson } from './spread-json.ts';
 export { type TextKind, textKindOf } from './text-kind.ts';
 export { beginsWithMark } from './transcoder.ts';
-export { hasOnlyUnreadAccents } from './unread-accents.ts';
 export { checksTitles, checkTitle, type Rows } from './wide-title.ts';

@@ -31,7 +31,7 @@ async function passes(place: Place, module: string): Promise<void> {
 test('a file for a table groups by one of its columns', async (t) => {
   const place = new Place(t);
   const rows = Array.from({ length: 30 }, (_, i) => `${i};${['Öl', 'Gas'][i % 2]};x`);
-  place.write('preise.csv', Buffer.from(`nr;Art "neu";egal\n${rows.join('\n')}\n`, 'latin1'));
+  place.write('preise.csv', `nr;Art "neu";egal\n${rows.join('\n')}\n`);
   const made = await place.run(['op', 'new', 'preise', 'preise.csv']);
   t.is(made.stdout, 'created preise.py; try it with `rainstorm run preise.py preise.csv`\n');
   const { code, stdout, stderr } = await place.run(['run', 'preise.py', 'preise.csv']);

@@ -108,7 +108,11 @@ const CASES: Readonly<Record<string, Case>> = {
   partitions: { files: { 'in/k=1/a': table(TEXT), 'in/k=2/a': table(TEXT) }, ranged: 0.9 },
   'an archive in a folder': { files: { ...FOLDER, 'in/d': gzipSync(table(TEXT)) }, ranged: 0.6 },
   gzip: { files: { in: gzipSync(TEXT) }, settings: LINES, ranged: 0 },
-  'Latin-1': { files: { in: Buffer.from(table(TEXT), 'latin1') }, ranged: 0 },
+  'Latin-1': {
+    files: { in: Buffer.from(table(TEXT), 'latin1') },
+    settings: 'format: csv, encoding: latin1',
+    ranged: 0,
+  },
   'a footer': { files: { in: table(TEXT) }, settings: 'format: csv, footer: 1', ranged: 0 },
   'a JSON array': {
     files: {

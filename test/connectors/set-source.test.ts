@@ -10,7 +10,7 @@ import {
 } from '../../src/connectors/index.ts';
 import { silentLog } from '../../src/core/index.ts';
 import type { FileSystem } from '../../src/hydfs/index.ts';
-import { parseJobFile, planJob } from '../../src/job/index.ts';
+import { parseJobFile, planJob, type SourceSpec } from '../../src/job/index.ts';
 import { resolveSource } from '../../src/job-manager/resolve/resolve-source.ts';
 import { KernelPool } from '../../src/kernels/index.ts';
 import { decodeBlock } from '../../src/tuples/index.ts';
@@ -21,7 +21,12 @@ import { tuplesOf } from '../kernels/tuples.ts';
 type Open = (from?: SourcePosition | null, options?: Partial<SourceOptions>) => Promise<Source>;
 
 /** Accepts a job for the folder `in`; what opens its source. @param settings such as `follow: true` */
-async function accept(fs: FileSystem, settings: string, pythonApi?: 5 | 6): Promise<Open> {
+async function accept(
+  fs: FileSystem,
+  settings: string,
+  pythonApi?: 5 | 6,
+  stored: Partial<SourceSpec> = {},
+): Promise<Open> {
   const job = `name: folder
 sources: [{ file: 'hydfs:in', ${settings} }]
 stages: [{ name: same, type: transform, run: identity }]
@@ -32,7 +37,7 @@ sink: { file: out.txt }
     { id: 'j', spec, fs, usesColumns: false, isStream: false },
     0,
   );
-  const plan = planJob('j', { ...spec, sources: [source], pythonApi });
+  const plan = planJob('j', { ...spec, sources: [{ ...source, ...stored }], pythonApi });
   return (from = null, options = {}) =>
     openSource({
       plan,
@@ -220,9 +225,9 @@ test('each file tells its encoding and its delimiter, to every attempt the same'
   const table = (city: string): string => `stadt;n\n${city};1\n${city};2\n`;
   await store(fs, {
     'in/1': table('Köln').replaceAll(';', ','),
-    'in/2': Buffer.from(table('Köln'), 'latin1'),
+    'in/2': `\ufeff${table('Köln')}`,
     'in/3': Buffer.from(`\ufeff${table('Köln')}`, 'utf16le'),
-    'in/4': gzipSync(Buffer.from(table('Köln').replaceAll(';', '\t'), 'latin1')),
+    'in/4': gzipSync(table('Köln').replaceAll(';', '\t')),
     'in/5': table('Köln'),
   });
   const open = await accept(fs, 'format: csv');
@@ -238,12 +243,18 @@ test('each file tells its encoding and its delimiter, to every attempt the same'
   await fs.close();
 });
 
-test('a file may end with its only letter beyond ASCII', async (t) => {
+test('a later file that is not UTF-8 has the code page that its job has stored', async (t) => {
   const fs = await openFiles(simDisk().mount());
   const table = (key: string): Buffer => Buffer.from(`k;v\n${key};é`, 'latin1');
-  await store(fs, { 'in/1': table('a'), 'in/2': table('b') });
-  const source = await (await accept(fs, 'format: csv'))();
-  t.deepEqual(await valuesOf(source), ['{"k":"a","v":"é"}', '{"k":"b","v":"é"}']);
+  await store(fs, { 'in/1': table('a'), 'in/2': table('b'), 'in/3': 'k;v\nc;é' });
+  const open = await accept(fs, 'format: csv, encoding: windows-1252', undefined, {
+    found: ['encoding'],
+  });
+  const source = await open();
+  t.deepEqual(
+    await valuesOf(source),
+    ['a', 'b', 'c'].map((key) => `{"k":"${key}","v":"é"}`),
+  );
   await source.close();
   await fs.close();
 });
@@ -305,7 +316,7 @@ test('a further file whose encoding only the user can know is refused by its nam
   const source = await (await accept(fs, 'format: csv'))();
   await t.throwsAsync(valuesOf(source), {
     code: 'SOURCE_ENCODING_UNKNOWN',
-    message: /cannot detect the encoding of .*in\/2: /,
+    message: /cannot read .*in\/2: it is not UTF-8/,
   });
   await source.close();
   await fs.close();

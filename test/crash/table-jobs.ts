@@ -96,7 +96,7 @@ export function writeTableJob(dir: string, name: TableJobName, seed: number): Ta
   writeFileSync(join(dir, 'totals.py'), totals(moments));
   writeFileSync(join(dir, 'everywhere.py'), everywhere);
   const text = `name: ${name}
-sources: [{ file: ${name === 'piped' ? "'-'" : 'in.csv'}, format: csv, rate: ${RATE} }]
+sources: [{ file: ${name === 'piped' ? "'-'" : 'in.csv'}, format: csv, encoding: ${encoding}, rate: ${RATE} }]
 stages:
 ${name === 'fanned' ? '  - { name: everywhere, type: transform, run: everywhere.py, tasks: 2 }\n' : ''}\
   - { name: total, type: aggregate, run: totals.py, keyBy: Ort, tasks: 4 }

@@ -101,17 +101,6 @@ test('a followed table that is saved again fails the job', async (t) => {
   t.is(code, 1);
 });
 
-test.serial('an unknown code page matters only to a query that reads its accents', async (t) => {
-  const place = new Place(t);
-  place.write('dos.csv', Buffer.from('city,n\nM\x81nchen,1\nK\x94ln,2\nD\x81ren,3\n', 'latin1'));
-  const sum = await place.run(['sql', "SELECT sum(n) AS n FROM 'dos.csv'"]);
-  t.is(sum.stdout, '{"n":6}\n');
-  t.regex(sum.stderr, /warning: the encoding of dos.csv is unknown/);
-  const cities = await place.run(['sql', "SELECT city FROM 'dos.csv'"]);
-  t.is(cities.code, 2);
-  t.regex(cities.stderr, /cannot detect the encoding/);
-});
-
 test.serial('a query warns when strings reach a table as JSON', async (t) => {
   const place = new Place(t);
   place.write('log.jsonl', '{"v": "disk full"}\n{"v": {"code": 28}}\n');

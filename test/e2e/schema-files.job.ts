@@ -18,8 +18,8 @@ const FILES: Readonly<Record<string, string | Buffer>> = {
   'plain.csv':
     '\ufeffid,2026,zip,ts,"a: #b",true,none\n1,1.5,01067,2026-03-01T10:00:00Z,NA,true,\n2,2,75001,,7,false,\n',
   'german.csv': Buffer.from(
-    'Bericht\n\nStädte;Preis;Zahl\nKöln;1.234,50;3\nMünchen;2,05;4\n',
-    'latin1',
+    '\ufeffBericht\n\nStädte;Preis;Zahl\nKöln;1.234,50;3\nMünchen;2,05;4\n',
+    'utf16le',
   ),
   'spaced.csv': '"id", "name"\n"1", "a, b"\n',
   'quoted.csv': `"id";"name"\n${'"1";"a"\n'.repeat(2100)}2; x\n3; "y;z"\n`,

@@ -59,7 +59,7 @@ test.serial('each file of a folder may be written in its own way', async (t) => 
     clean,
     clean.replaceAll(',', ';'),
     clean.replaceAll(',', '\t'),
-    Buffer.from(clean, 'latin1'),
+    `\ufeff${clean}`,
     Buffer.from(`\ufeff${clean}`, 'utf16le'),
     `Sales report\n\n${clean}`,
     'amount,city\n1.5,Köln\n2.5,Köln\n',

@@ -143,8 +143,8 @@ const cases: readonly Case[] = [
   ['a space before quotes after an empty first field', ', "a,b"\n1,2\n', ['0|a,b', '1|2']],
   ['CR line ends', 'a,b\r1,2\r', ['a|b', '1|2']],
   ['skipped lines that end with CR', 'x\ra,b\r1,"y\nz"\r', ['a|b', '1|y\nz'], { skip: 1 }],
-  ['Mac OS Roman', Buffer.from('c\nS\x8bo\nGie\xa7en\n', 'latin1'), ['c', 'São', 'Gießen']],
-  ['an apostrophe of Mac OS Roman', Buffer.from('c\ndon\xd5t\n', 'latin1'), ['c', 'don’t']],
+  ['a code page', Buffer.from('c\nS\x8bo\nGie\xa7en\n', 'latin1'), /is not UTF-8.*`encoding`/],
+  ['UTF-16 without a byte order mark', Buffer.from('id\n1\n', 'utf16le'), /is not UTF-8/],
   ['an empty file', '', []],
   // Limits
   ['an unclosed quote', 'a,b\n1,2\n3,"x\n4,5\n', /quote.* never closed/],

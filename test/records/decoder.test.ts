@@ -150,30 +150,16 @@ test('a small archive that stands for gigabytes is unpacked only as far as it is
   decoder.close();
 });
 
-test('a letter at the end of a text is one of its code page, where nothing was cut off', (t) => {
+test('a stray byte at the end of a sample may begin a character', (t) => {
   const text = Buffer.from('a;\xe9', 'latin1');
-  t.is(encodingOf(text, true), 'windows-1252');
+  t.is(encodingOf(text, true), null);
   t.is(encodingOf(text), 'utf-8');
 });
 
-test('old Mac files show by their line ends, and Polish letters are no signs', (t) => {
-  t.is(encodingOf(Buffer.from('N;C\rWei\xa7;S\x8bo\r', 'latin1')), 'macintosh');
-  t.is(encodingOf(Buffer.from('Wa\xb3\xeasa;Gda\xf1sk\n', 'latin1')), null);
-  t.is(encodingOf(Buffer.from('5 m\xb3; \xbfQu\xe9?; \xa35\n', 'latin1')), 'windows-1252');
-});
-
-test('a sign inside of a word, or a Danish letter of a Mac, does not make a text Polish', (t) => {
-  const western = `Gas in m\xb3pro Jahr\n${'M\xfcnchen;K\xf6ln;Z\xfcrich\n'.repeat(4)}`;
-  t.is(encodingOf(Buffer.from(western, 'latin1')), 'windows-1252');
-  const polish = 'r\xf3wni wzgl\xeadem post\xeapowa\xe6 wobec;Krak\xf3w;Wroc\xb3aw;Pozna\xf1\n';
-  t.is(encodingOf(Buffer.from(polish, 'latin1')), null);
-  t.is(encodingOf(Buffer.from('K\xbfbenhavn;Malm\x9a;M\x9fnchen\n', 'latin1')), 'macintosh');
-});
-
-test('zero bytes among words are no UTF-16', (t) => {
-  const words = ['Anna\0Paris\nBob\0Rome\n', '1\0x\n'.repeat(500), 'Zoë\0Köln\n', 'GET /a 404\0\n'];
+test('UTF-16 needs its byte order mark, and zero bytes among words are UTF-8', (t) => {
+  const words = ['Anna\0Paris\nBob\0Rome\n', '1\0x\n'.repeat(500), 'Zoë\0Köln\n', '\0\0\0\0GET\n'];
   for (const text of words) t.is(encodingOf(Buffer.from(text)), 'utf-8');
-  t.is(encodingOf(Buffer.from('0007 Köln 0049\0\n'.repeat(50), 'latin1')), 'windows-1252');
-  for (const text of ['Привет, мир\nда\n', 'こんにちは、上の世界\nはい\n', 'Łódź 7\n'])
-    t.is(encodingOf(Buffer.from(text, 'utf16le')), 'utf-16le');
+  t.is(encodingOf(Buffer.from('\ufeffid\n', 'utf16le')), 'utf-16le');
+  t.is(encodingOf(Buffer.from('id\n', 'utf16le')), null);
+  t.is(encodingOf(Buffer.from('id\n', 'utf16le').swap16()), null);
 });

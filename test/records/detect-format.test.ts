@@ -137,19 +137,6 @@ test('a number that could be a thousand stays as it is, and is pointed out', asy
   t.is(reported.values[0], '{"city":"Bonn","people":"1.234"}');
 });
 
-test('a code page that would put signs into words is refused, and any other is a warning', async (t) => {
-  const mac = 'G\xf6bor\nD\xeaaz\nFran\x8dois';
-  for (const words of [mac, 'K\x84se', 'M\x81nchen\nK\x94ln', 'Andr\x82e']) {
-    await t.throwsAsync(detect(t, Buffer.from(`name\n${words}\n`, 'latin1')), {
-      code: 'SOURCE_ENCODING_UNKNOWN',
-    });
-  }
-  const windows =
-    'name\nO\x92Brien\nM\xfcller\x96und\nMaria\xc1ngeles\n\x84ja\x93 1\xbd\nmean\xb1sd\n';
-  const { note } = await detect(t, Buffer.from(windows, 'latin1'));
-  t.regex(note ?? '', /^warning: .*windows-1252 \(guessed; check that 'O’Brien'/);
-});
-
 test('a query refuses lines in an unknown encoding', async (t) => {
   const { options } = jobOver(t, Buffer.from('K\x84se\n', 'latin1'), 'format: lines', 'in.log');
   await t.throwsAsync(resolveSource({ ...options, isStream: true, needsText: true }, 0), {
@@ -294,7 +281,7 @@ test('a table that is read by lines and not as it was meant is pointed out', asy
     [`${rows}2,"two\nlines"\n${rows}`, 'in.csv', /line break inside quotes; set `format: csv`/],
     [zlib.gzipSync(`${rows}2,"two\nlines"\n`), 'in.csv.gz', /line break inside quotes/],
     ['a;b\n1;2\n', 'in.txt', /separated by ';', not by commas; set `format: csv`/],
-    [Buffer.from('stadt\nK\xf6ln\n', 'latin1'), 'in.txt', /windows-1252.*`encoding: windows-1252`/],
+    [Buffer.from('stadt\nK\xf6ln\n', 'latin1'), 'in.txt', /not UTF-8; set `encoding`/],
     [`${rows}2,"quoted, ""well""",5" pipe\n`, 'in.csv', null],
     ['it,said: "a\nb"\n', 'in.txt', null],
     [
@@ -316,19 +303,14 @@ test('json is read in UTF-16 as well', async (t) => {
   t.deepEqual(values, ['{"a":"ß"}', '{"a":2}']);
 });
 
-test('a code page is told with a word to judge it by, and foreign letters are not guessed', async (t) => {
-  const german = await detect(t, Buffer.from('stadt;x\nK\xf6ln;1\n', 'latin1'));
-  t.regex(
-    german.note ?? '',
-    /windows-1252 \(guessed; check that 'Köln'.*`encoding`, such as macintosh/,
-  );
-  const json = await detect(t, Buffer.from('{"a":"K\xf6ln"}\n', 'latin1'), 'format: json');
-  t.regex(json.note ?? '', /windows-1252 \(guessed; check that 'Köln'/);
+test('a code page must be declared', async (t) => {
+  const german = Buffer.from('stadt;x\nK\xf6ln;1\n', 'latin1');
+  await t.throwsAsync(detect(t, german), { code: 'SOURCE_ENCODING_UNKNOWN' });
   const russian = Buffer.from('\xcc\xee\xf1\xea\xe2\xe0;1\n', 'latin1');
   for (const format of ['csv', 'json']) {
     await t.throwsAsync(detect(t, russian, `format: ${format}`), {
       code: 'SOURCE_ENCODING_UNKNOWN',
-      message: /windows-1251/,
+      message: /set its `encoding`/,
     });
   }
   const reported = await readSource(

@@ -51,20 +51,12 @@ function german(number: string): string {
 const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, 'utf16le');
 const excelGerman: Dialect = { delimiter: ';', decimalComma: true };
 
-/** Bytes of `text` in Mac OS Roman, as far as this table needs it. */
-function macRoman(text: string): Buffer {
-  const letters: Readonly<Record<string, number>> = { ö: 0x9a, ü: 0x9f };
-  return Buffer.from([...text].map((letter) => letters[letter] ?? letter.charCodeAt(0)));
-}
-
 export const spellings: Readonly<Record<string, Buffer | string>> = {
   'Excel, US settings, CSV UTF-8': `\ufeff${write()}`,
-  'Excel, US settings, CSV': Buffer.from(write(), 'latin1'),
   'Excel, German settings, CSV UTF-8': `\ufeff${write(excelGerman)}`,
-  'Excel, German settings, CSV': Buffer.from(write(excelGerman), 'latin1'),
   'Excel, Unicode Text': utf16(write({ delimiter: '\t' })),
-  'Excel for Mac, CSV (Macintosh)': macRoman(write({ lineEnd: '\r' })),
-  'Excel for Mac, German settings': macRoman(write({ ...excelGerman, lineEnd: '\r' })),
+  'Excel for Mac, CR line ends': write({ lineEnd: '\r' }),
+  'Excel for Mac, German settings': write({ ...excelGerman, lineEnd: '\r' }),
   'Excel, with its separator named': `sep=;\r\n${write(excelGerman)}`,
   'Excel, with a title and an empty row': `Orders of May;;;\r\n;;;\r\n${write(excelGerman)}`,
   'Excel, with formatted empty rows': `${write()},,,\r\n,,,\r\n`,

@@ -241,7 +241,7 @@ def take_rows(path):
 def check_csv(comparison, **options):
     rows = [f'Laden {n % 13}é;{n * 7919 % 10007},5\n' if n % 25000 else 'Laden 1é;none\n' for n in range(1, 75001)]
     Path('sales').mkdir(exist_ok=True)
-    Path('sales/part 2 [a].csv').write_text('shop;price\n' + ''.join(rows[:74000]), 'cp1252')
+    Path('sales/part 2 [a].csv').write_text('shop;price\n' + ''.join(rows[:74000]), 'utf-8')
     Path('sales/part 10.csv.gz').write_bytes(gzip.compress(''.join(rows[74000:74900]).encode()))
     Path('sales/part 11.csv').write_text('shop;price\n' + ''.join(rows[74900:]), 'utf-16')
     Path('factor.json').write_text('3')

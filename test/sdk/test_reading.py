@@ -33,8 +33,8 @@ RECORDS = [{'id': '1', 'city': 'Köln', 'note': 'a'}, {'id': '2', 'city': 'Züri
 
 
 class Encodings(unittest.TestCase):
-    def test_unicode_is_known_by_its_mark_or_its_zeroes(self):
-        for encoding in ('utf-8', 'utf-8-sig', 'utf-16', 'utf-16-le', 'utf-16-be'):
+    def test_unicode_is_known_by_its_mark(self):
+        for encoding in ('utf-8', 'utf-8-sig', 'utf-16'):
             for size in (7, 65536):
                 with self.subTest(encoding=encoding, size=size):
                     self.assertEqual(rows(rainstorm.csv(), TABLE.encode(encoding), size), RECORDS)
@@ -42,33 +42,14 @@ class Encodings(unittest.TestCase):
     def test_zeroes_among_words_are_no_encoding(self):
         for text in ('Anna\0Paris\nBob\0Rome\n', '1\0x\n' * 500, 'Zoë\0Köln\n', 'GET /index.html 200\0\nGET /a 404\0\n'):
             self.assertEqual([line for _, line in read(rainstorm.lines(), text.encode())], text.splitlines())
-        latin = ('0007 Köln 0049\0\n' * 50).encode('latin-1')
-        self.assertEqual(read(rainstorm.lines(), latin)[0][1], '0007 Köln 0049\0')
-        for text in ('Привет, мир\nда\n', 'こんにちは、上の世界\nはい\n', 'Łódź 7\n'):
-            self.assertEqual([line for _, line in read(rainstorm.lines(), text.encode('utf-16-le'))], text.splitlines())
 
-    def test_windows_1252_is_known_by_its_first_letter_however_late_it_comes(self):
-        text = 'a;b\n' + '1;x\n' * 50_000 + '2;Müller – 3 €\n'
-        for data in (text.encode('cp1252'), text.encode('cp1252') + b'3;\x81\n'):
-            self.assertEqual(rows(rainstorm.csv(), data)[50_000], {'a': '2', 'b': 'Müller – 3 €'})
-
-    def test_mac_roman_is_told_from_windows(self):
-        self.assertEqual(rows(rainstorm.csv(), 'a;b\n1;Grüße aus Köln\n'.encode('mac-roman'))[0]['b'], 'Grüße aus Köln')
-
-    def test_old_mac_files_show_by_their_line_ends_and_polish_letters_are_no_signs(self):
-        self.assertEqual(rows(rainstorm.csv(), b'N;C\rWei\xa7;S\x8bo\r')[0], {'N': 'Weiß', 'C': 'São'})
-        self.assertEqual(read(rainstorm.lines(), b'5 m\xb3; \xbfQu\xe9?; \xa35\n')[0][1], '5 m³; ¿Qué?; £5')
-        with self.assertRaisesRegex(Unreadable, 'windows-1250'):
-            read(rainstorm.lines(), b'Wa\xb3\xeasa;Gda\xf1sk\n')
-
-    def test_a_sign_inside_of_a_word_does_not_make_a_text_polish(self):
-        for encoding, text in (('cp1252', 'Gas in m³pro Jahr' + ';München;Köln;Zürich' * 4), ('mac-roman', 'København;Malmö;München')):
-            self.assertEqual(read(rainstorm.lines(), f'{text}\n'.encode(encoding))[0][1], text)
-
-    def test_a_code_page_that_would_put_signs_into_words_is_refused(self):
-        for text in ('Käse', 'München;Köln', 'Andrée'):
-            with self.assertRaisesRegex(Unreadable, 'would misspell its words'):
-                read(rainstorm.lines(), f'{text}\n'.encode('cp850'))
+    def test_any_other_encoding_must_be_named_however_late_it_shows(self):
+        late = 'a;b\n' + '1;x\n' * 50_000 + '2;Müller – 3 €\n'
+        for encoding, text in (('cp1252', late), ('cp1250', 'a;b\n1;Plzeň\n'), ('mac-roman', 'a;b\r1;Weiß\r'),
+                               ('utf-16-le', 'a;b\n1;x\n'), ('utf-16-be', 'a;b\n1;x\n')):
+            with self.assertRaisesRegex(Unreadable, 'is not UTF-8.*set its `encoding`'):
+                rows(rainstorm.csv(), text.encode(encoding))
+            self.assertEqual(rows(rainstorm.csv(encoding=encoding), text.encode(encoding))[-1]['b'], text.split(';')[-1][:-1])
 
     def test_stray_bytes_in_utf_8_stay_what_they_are(self):
         (_, line), = read(rainstorm.lines(), 'Köln Zürich '.encode() + b'\xff')
@@ -76,7 +57,7 @@ class Encodings(unittest.TestCase):
 
     def test_other_letters_need_a_name(self):
         data = 'имя\nПривет\n'.encode('cp1251')
-        with self.assertRaisesRegex(Unreadable, 'cannot detect the encoding'):
+        with self.assertRaisesRegex(Unreadable, 'is not UTF-8'):
             read(rainstorm.lines(), data)
         self.assertEqual(read(rainstorm.lines(encoding='cp1251'), data), [(1, 'имя'), (2, 'Привет')])
         with self.assertRaisesRegex(Unreadable, "unknown encoding 'utf-9'"):

@@ -53,7 +53,7 @@ def lines(
     Args:
         path: A file, folder, pattern or URL. Without it, the source reads the files on the command line, or stdin.
         follow: Wait for more at the end, until the job is stopped.
-        encoding: The character encoding. By default, UTF-8, UTF-16, Windows-1252 and Mac OS Roman are detected.
+        encoding: The character encoding. By default, UTF-8, or what a byte order mark names.
         skip: The number of lines to skip at the start of each file.
         name: The name for `--source` and `test`. By default, that of the stream's variable.
 

@@ -96,31 +96,13 @@ def _format_of(path: str, columns: Sequence[str], declares_json: bool) -> Format
         return Format('jsonl')
     kind = 'jsonl' if is_json else 'csv'
     has_values = False
-    is_plain_python = _is_plain_python()
-    if is_plain_python:
+    if _is_plain_python():
         kind, has_values = _detected_kind(path, kind, columns)
     form = Format(kind, dialect=Dialect(decimal='auto') if kind == 'csv' else None)
-    if kind == 'csv' and is_plain_python and _ignores_encoding(path, columns):
-        form.encoding = 'windows-1252'
     form.is_detected = kind == 'csv'
     form.takes_values = True
     form.has_values = has_values
     return form
-
-
-def _ignores_encoding(path: str, columns: Sequence[str]) -> bool:
-    """Whether a single file has an unknown encoding that does not matter to the query. Warns if so."""
-    from .._encoding import Unreadable
-    from .._text_kind import ignores_encoding
-
-    try:
-        if not (os.path.isfile(path) and ignores_encoding(path, columns)):
-            return False
-    except (Unreadable, OSError):  # reading the file reports this
-        return False
-    problem = f'the encoding of {path} is unknown, and the query reads no accents in its first rows'
-    warn(f'encoding of {path}', f'{problem}; it is read as windows-1252, unless you set csv(..., encoding := ...)')
-    return True
 
 
 def _detected_kind(path: str, usual: str, columns: Sequence[str]) -> tuple[str, bool]:

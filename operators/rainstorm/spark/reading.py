@@ -11,16 +11,13 @@ from __future__ import annotations
 
 import io
 import zlib
-from codecs import BOM_UTF8
 from itertools import islice
 
 from .._encoding import Unreadable
 from .._files import PIECE_BYTES, SAMPLE_PIECES, Format, pieces_of
 from .._json_values import is_spread
 from ..hosts.tables import PartitionFile, with_partition_fields
-from . import SparkError
 from .csv_files import CsvReader, FirstFile
-from .shipping import is_sql_job
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -102,8 +99,6 @@ def segment_pieces(source: Source, file: File, start: int, lines: Iterator[Any])
 def _text_pieces(source: Source, file: File, start: int, lines: Iterator[bytes]) -> Iterator[Piece]:
     head = zlib.decompress(file.head) if start and file.head else b''
     form = source.form
-    if is_sql_job() and _has_undecided_encoding(file, form):
-        lines = _utf8_lines(lines, file)
     raw = _Rejoined(head, lines, file.size)
     reader = None if form.dialect is None else CsvReader(form.dialect, file.name, form.skip, file.first_file)
     try:
@@ -118,27 +113,6 @@ def _text_pieces(source: Source, file: File, start: int, lines: Iterator[bytes])
             f'{error}. The file was read in segments, and this one starts at byte {start}; if a record spans lines, '
             'set spark.sql.files.maxPartitionBytes above the size of the file'
         ) from None
-
-
-def _has_undecided_encoding(file: File, form: Format) -> bool:
-    """Whether each segment would guess the encoding from its own bytes, so that the guesses could differ."""
-    if not file.is_split or file.head is None or form.encoding:
-        return False
-    return zlib.decompress(file.head).removeprefix(BOM_UTF8).isascii()  # Spark removes the byte order mark
-
-
-def _utf8_lines(lines: Iterator[bytes], file: File) -> Iterator[bytes]:
-    """Passes the lines on. Raises SparkError unless they are valid UTF-8."""
-    while batch := list(islice(lines, LINES_PER_JOIN)):
-        try:
-            b'\n'.join(batch).decode()
-        except UnicodeDecodeError:
-            raise SparkError(
-                f'cannot detect the encoding of {file.name}, which is read in segments: it begins as ASCII, and later '
-                'has bytes that are not UTF-8; set encoding in csv() or lines(), '
-                'or set spark.sql.files.maxPartitionBytes above the size of the file'
-            ) from None
-        yield from batch
 
 
 class _Rejoined(io.RawIOBase):

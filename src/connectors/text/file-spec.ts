@@ -101,7 +101,7 @@ async function encodingOfFurtherFile(
   source: SourceSpec,
   file: FurtherFile,
 ): Promise<string | null> {
-  const { encoding, found = [], follow, format } = source;
+  const { encoding, found = [], follow } = source;
   const isOpen = found.includes('encoding');
   if (!isOpen && !found.includes('utf-16')) return encoding;
   let isAll = false;
@@ -125,10 +125,9 @@ async function encodingOfFurtherFile(
   // a log goes on as it was while it shows nothing else
   const usual = encoding.startsWith('utf-16') || encoding === 'bytes' ? 'utf-8' : encoding;
   if (follow && (own === null || isPlainAscii(evidence))) return usual;
-  if (own === null && format !== 'lines') {
-    throw fault('SOURCE_ENCODING_UNKNOWN', { source: file.input.name });
-  }
-  return own ?? 'utf-8';
+  if (own !== null) return own;
+  if (usual !== 'utf-8') return usual; // the code page that the job has stored
+  throw fault('SOURCE_ENCODING_UNKNOWN', { source: file.input.name });
 }
 
 /**

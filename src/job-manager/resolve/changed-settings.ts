@@ -71,8 +71,10 @@ export async function changedSetting(
   const declared = withFormerHeaders(stored, job.spec.sources, job.streams[0]?.source.header);
   const sources = declared.map((source, i) => {
     // Releases differ in what they take for a log, so the job keeps its own finding.
-    const { pattern, isLog } = stored.sources[i];
-    return { ...source, pattern, ...(isLog && { isLog }) };
+    const { pattern, isLog, encoding } = stored.sources[i];
+    // A job also keeps its encoding, which no sample may show.
+    const keepsEncoding = source.encoding === 'auto' && !['utf-8', 'bytes'].includes(encoding);
+    return { ...source, pattern, ...(isLog && { isLog }), ...(keepsEncoding && { encoding }) };
   });
   await checkSources(job.spec, options.fs);
   const { spec } = await resolveJob(

@@ -6,14 +6,11 @@
  * If it shows a log, the query gets one row for each line.
  */
 import { isPipe, type JobSpec } from '../../job/index.ts';
-import { hasOnlyUnreadAccents, textKindOf } from '../../records/index.ts';
+import { textKindOf } from '../../records/index.ts';
 import type { DescribedJob } from '../streams/describe-job.ts';
 import { readingSources, type SourceReader } from '../streams/source-readers.ts';
 import type { QueryInput } from './query-facts.ts';
 import { SourceSample } from './source-sample.ts';
-
-/** This encoding has a character for every byte, so decoding cannot fail. */
-const FALLBACK_ENCODING = 'windows-1252';
 
 interface Readers {
   readonly spec: JobSpec;
@@ -41,12 +38,6 @@ export async function withDetectedFormats(
     // A job file may declare the format of a source that its query does not name.
     const isDeclared = source.delimiter !== 'auto' || source.header !== 'auto';
     const name = isPipe(source.file) ? 'stdin' : source.file;
-    if (kind.endsWith('csv') && !isDeclared && (await ignoresEncoding(job, i, queried))) {
-      sources[i] = { ...source, encoding: FALLBACK_ENCODING };
-      notes.push(
-        `warning: the encoding of ${name} is unknown, and the query reads no accents in its first rows; it is read as ${FALLBACK_ENCODING}, unless you set csv(..., encoding := ...)`,
-      );
-    }
     if (kind === 'doubtful csv' && !isDeclared) {
       notes.push(
         `warning: the first line of ${name} is read as a header, but may be a message; csv(..., header := true) confirms that, and lines(...) reads every line as a row`,
@@ -59,18 +50,4 @@ export async function withDetectedFormats(
     readers[i] = { ...readers[i], table: null, readsJson: kind === 'json' };
   }
   return { spec: { ...job.spec, sources }, readers, notes };
-}
-
-/** Whether a table's encoding is unknown, and does not matter to its query. Each file of a folder may have its own. */
-async function ignoresEncoding(
-  job: QueryInput & Readers,
-  index: number,
-  queried: readonly string[],
-): Promise<boolean> {
-  if (job.spec.sources[index].pattern === true) return false;
-  return SourceSample.with(job, index, async (sample) => {
-    if ((await sample.encoding()) !== null) return false;
-    const { text, isAll } = await sample.text(FALLBACK_ENCODING);
-    return hasOnlyUnreadAccents(Buffer.from(text).toString(), isAll, queried);
-  });
 }

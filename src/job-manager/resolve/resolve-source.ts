@@ -43,7 +43,6 @@ import {
   aboutEncoding,
   aboutPeriods,
   asWarning,
-  isGuessed,
   LINE_ENDS,
   nameOf,
   noteOnRawLines,
@@ -230,8 +229,8 @@ function resolveFromFirstFile(
       source.format === 'json'
         ? { fields: { skip: skipOf(source) }, found: [], rows: [], isDoubtful: false }
         : detectCsv({ ...source, delimiter }, text, isAll, options.table);
-    const parts = [...aboutEncoding(source, encoding, text), ...found];
-    const prefix = isDoubtful || isGuessed(source, encoding) ? 'warning: ' : '';
+    const parts = [...aboutEncoding(encoding, text), ...found];
+    const prefix = isDoubtful ? 'warning: ' : '';
     const note = `${prefix}${nameOf(source)} is read as ${source.format}: ${parts.join('; ')}`;
     return {
       source: { ...source, ...fields, encoding },
@@ -272,7 +271,7 @@ async function resolveLines(
 ): Promise<ResolvedSource> {
   const { usesColumns, isStream, readsJson, takesValues = false, ahead } = options;
   const found = await sample.encoding(ahead?.[index]);
-  if (found === null && isQueried(options))
+  if (found === null && (isStream || isQueried(options)))
     throw fault('SOURCE_ENCODING_UNKNOWN', { source: nameOf(source) });
   const wantsText = isStream || source.encoding !== 'auto';
   const isDecoded = found !== null && (wantsText || found.startsWith('utf-16'));
@@ -284,13 +283,10 @@ async function resolveLines(
     const note = source.isLog
       ? `${nameOf(source)} is read as a log, with the single column line (csv() reads it as a table)`
       : null;
-    if (!isGuessed(source, encoding)) return { source: { ...resolved, ...layout }, note };
-    const [guess] = aboutEncoding(source, encoding, (await sample.text(encoding)).text);
-    const warning = `warning: ${note ?? `${nameOf(source)} is not UTF-8`}; ${guess}`;
-    return { source: { ...resolved, ...layout }, note: warning };
+    return { source: { ...resolved, ...layout }, note };
   }
   const isUndecoded = !isDecoded && found !== 'utf-8';
-  const note = await noteOnRawLines(source, sample, { encoding, usesColumns, found, isUndecoded });
+  const note = await noteOnRawLines(source, sample, { encoding, usesColumns, isUndecoded });
   return { source: resolved, note };
 }
 

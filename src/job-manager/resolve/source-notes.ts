@@ -1,6 +1,6 @@
 /**
  * Words the notes that tell the user how a source is read, and warns where that is probably not what was
- * meant: for example, if an encoding was guessed, or a CSV file with semicolons is read as plain lines.
+ * meant: for example, if a CSV file with semicolons is read as plain lines.
  */
 import { truncate } from '../../core/index.ts';
 import { isPipe, type SourceSpec } from '../../job/index.ts';
@@ -14,8 +14,6 @@ const SHOWN_CHARS_MAX = 80;
 const CSV_FILE_NAME = /\.(?:csv|tsv)(?:\.(?:gz|gzip|zst))?$/i;
 export const LINE_ENDS = /[\r\n]/;
 const SEVERAL_WORDS = /\S\s+\S/;
-/** A character beyond ASCII, with up to 20 letters or digits on each side. */
-const NON_ASCII_WORD = /[\p{L}\p{N}]{0,20}[^\p{ASCII}][\p{L}\p{N}]{0,20}/u;
 
 export function nameOf({ file }: SourceSpec): string {
   return isPipe(file) ? 'stdin' : file;
@@ -37,31 +35,15 @@ export function aboutPeriods(source: SourceSpec, names: readonly string[]): stri
   return `warning: the pandas periods in ${listed} of ${nameOf(source)} are read as integers that count from 1970; convert them with to_timestamp() or astype(str) before you write the file`;
 }
 
-/** Describes the encoding. If it was guessed, the note quotes a word by which the user can check it. */
-export function aboutEncoding(source: SourceSpec, encoding: string, text: Uint8Array): string[] {
-  if (encoding === 'utf-8') {
-    if (isWholeUtf8(text)) return [];
-    return ['invalid UTF-8 bytes are passed through unchanged, but a SQL query rejects their rows'];
-  }
-  if (!isGuessed(source, encoding)) return [`encoding ${encoding}`];
-  const word = NON_ASCII_WORD.exec(Buffer.from(text).toString())?.[0];
-  const check = word === undefined ? 'letters with accents are' : `'${word}' is`;
-  const other = encoding === 'macintosh' ? 'windows-1252' : 'macintosh';
-  return [
-    `encoding ${encoding} (guessed; check that ${check} spelled correctly, or set the file's \`encoding\`, such as ${other})`,
-  ];
-}
-
-/** A detected single-byte encoding is always a guess, because any bytes are valid in it. */
-export function isGuessed(source: SourceSpec, encoding: string): boolean {
-  return source.encoding === 'auto' && (encoding === 'windows-1252' || encoding === 'macintosh');
+export function aboutEncoding(encoding: string, text: Uint8Array): string[] {
+  if (encoding !== 'utf-8') return [`encoding ${encoding}`];
+  if (isWholeUtf8(text)) return [];
+  return ['invalid UTF-8 bytes are passed through unchanged, but a SQL query rejects their rows'];
 }
 
 interface RawLines {
   /** The encoding with which the source is read. */
   readonly encoding: string;
-  /** The encoding that it seems to have, if one was detected. */
-  readonly found: string | null;
   /** It is not UTF-8, but its bytes are passed on as they are. */
   readonly isUndecoded: boolean;
   /** A stage splits the lines at commas. */
@@ -74,13 +56,12 @@ export async function noteOnRawLines(
   sample: SourceSample,
   lines: RawLines,
 ): Promise<string | null> {
-  const { encoding, found, isUndecoded, usesColumns } = lines;
+  const { encoding, isUndecoded, usesColumns } = lines;
   const doubts = await signsOfCsv(source, sample, lines);
   const isCsv = doubts.length > 0 || CSV_FILE_NAME.test(source.file);
-  const guess = found === null ? '' : ` (it looks like ${found})`;
-  if (isUndecoded) doubts.push(`its text is not UTF-8${guess}`);
+  if (isUndecoded) doubts.push('its text is not UTF-8');
   if (doubts.length === 0) return usesColumns ? noteOnWords(source, sample, encoding) : null;
-  const remedy = isCsv ? '`format: csv`' : `\`encoding: ${found ?? 'NAME'}\``;
+  const remedy = isCsv ? '`format: csv`' : '`encoding`';
   return `warning: ${nameOf(source)} is read line by line, but ${doubts.join(' and ')}; set ${remedy} on the source to read it correctly`;
 }
 

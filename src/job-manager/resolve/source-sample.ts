@@ -39,7 +39,13 @@ import {
 import type { FileSystem } from '../../hydfs/index.ts';
 import type { FieldRef, JobSpec, SourceSpec } from '../../job/index.ts';
 import { recordFormatOf, splitRecords } from '../../kernels/index.ts';
-import { beginsWithMark, compressionOf, encodingOf, type TextCheck } from '../../records/index.ts';
+import {
+  beginsWithMark,
+  compressionOf,
+  encodingOf,
+  type TextCheck,
+  unmarkedUtf16,
+} from '../../records/index.ts';
 import { evenSlots } from '../../tuples/index.ts';
 import { firstValue } from './first-value.ts';
 
@@ -187,10 +193,10 @@ export class SourceSample {
    */
   async encoding(ahead: Promise<string | null> | null = null): Promise<string | null> {
     const { encoding } = this.#source;
-    const isUtf16 = /^utf-?16/i.test(encoding);
-    if (encoding !== 'auto' && !isUtf16) return encoding;
-    const found = await (ahead ?? this.shownEncoding());
-    return isUtf16 && found !== 'utf-16be' ? encoding : found;
+    if (encoding === 'auto') return ahead ?? this.shownEncoding();
+    if (!/^utf-?16/i.test(encoding)) return encoding;
+    const { text: head } = await this.withDelimiter('auto').text('utf-8');
+    return (unmarkedUtf16(head) ?? encodingOf(head)) === 'utf-16be' ? 'utf-16be' : encoding;
   }
 
   /** Detects the encoding from the content. Returns null if it is unclear. */

@@ -37,7 +37,7 @@ test('a download is read like a file, and fetched once', async (t) => {
     return null;
   };
   mirror.answer = (_, response) => {
-    response.end(gzipSync(Buffer.from('city;n\nKöln;1\n"a\nb";2\n', 'latin1')));
+    response.end(gzipSync(Buffer.from('\ufeffcity;n\nKöln;1\n"a\nb";2\n', 'utf16le')));
     return null;
   };
   place.write('secret', 'hunter2\n');

@@ -39,7 +39,7 @@ s3Test('an S3 pattern reads plain, compressed and Parquet objects in order', asy
   const odd = "a b+c%20&é#'(x)*.csv";
   await s3.put({
     'mixed/day-10/in.parquet': place.bytes('in.parquet'),
-    [`mixed/day-2/${odd}`]: Buffer.from('city;id\nMünchen;20\n', 'latin1'),
+    [`mixed/day-2/${odd}`]: Buffer.from('\ufeffcity;id\nMünchen;20\n', 'utf16le'),
     'mixed/day-1/1.csv': 'id,city\n10,"Two\nlines"\n',
     'mixed/day-1/_SUCCESS': '',
     'mixed/day-1/.hidden': 'id,city\n0,hidden\n',

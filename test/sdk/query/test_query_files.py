@@ -41,13 +41,10 @@ class Logs(unittest.TestCase):
         self.assertEqual(run('FROM lines(FILE)', '\n'.join(lines))[0], [(one,) for one in lines])
         self.assertEqual(run('SELECT count(*) FROM lines(FILE, skip := 2)', '\n'.join(lines))[0], [(3,)])
 
-    def test_an_unknown_code_page_matters_only_to_a_query_that_reads_its_accents(self):
-        data = 'city,n\nMünchen,1\nKöln,2\nDüren,3\n'.encode('cp850')
-        rows, stderr = run('SELECT sum(n), count(*) FROM FILE', data)
-        self.assertEqual(rows, [(6, 3)])
-        self.assertIn('is read as windows-1252', stderr)
-        for query in ('SELECT max(City) FROM FILE', 'FROM FILE', 'SELECT t FROM FILE'):
-            self.assertRaisesRegex(Unreadable, 'cannot detect the encoding', run, query, data)
+    def test_a_code_page_must_be_declared(self):
+        data = 'city,n\nPlzeň,1\n'.encode('cp1250')
+        self.assertRaisesRegex(Unreadable, 'set its `encoding`', run, 'FROM FILE', data)
+        self.assertEqual(run("FROM csv(FILE, encoding := 'cp1250')", data), ([('Plzeň', 1)], ''))
 
     def test_a_long_header_is_a_header_unless_the_query_names_line(self):
         text = 'Full name of the customer\nFirst Buyer\nSecond Buyer\n'

@@ -59,7 +59,7 @@ class Bounded(unittest.TestCase):
 
     def test_the_format_of_a_quoted_file_is_detected(self):
         with tempfile.TemporaryDirectory() as folder:
-            Path(folder, 'a.txt').write_bytes('Bericht\n\nort;preis\nKöln;1,50\nKöln;2,25\n'.encode('cp1252'))
+            Path(folder, 'a.txt').write_bytes('Bericht\n\nort;preis\nKöln;1,50\nKöln;2,25\n'.encode('utf-16'))
             Path(folder, 'b.txt').write_text(json.dumps({'ort': 'Köln', 'n': 2}) + '\n')
             tables = f"'{folder}/a.txt' JOIN '{folder}/b.txt' USING (ort)"
             query = f'SELECT ort, sum(preis * n) AS total FROM {tables} GROUP BY 1'

@@ -92,8 +92,8 @@ class Results(unittest.TestCase):
 class Reading(unittest.TestCase):
     ROWS = [f'{n};"{"Café " * 40};";1,5\n' for n in range(3000)]
 
-    def test_later_segments_of_a_csv_file_get_its_header_dialect_and_encoding(self):
-        ran = run(COPY.format('csv'), {'in': ('n;name;price\n' + ''.join(self.ROWS)).encode('cp1252')}, 1400)
+    def test_later_segments_of_a_csv_file_get_its_header_and_dialect(self):
+        ran = run(COPY.format('csv'), {'in': ('n;name;price\n' + ''.join(self.ROWS)).encode()}, 1400)
         self.assertTrue(ran.job.files['in'][0].is_split)
         rows = sorted(ran.sinks['out'], key=lambda row: int(row['n']))
         self.assertEqual(rows, [{'n': str(n), 'name': 'Café ' * 40 + ';', 'price': '1,5'} for n in range(3000)])
@@ -101,7 +101,7 @@ class Reading(unittest.TestCase):
     def test_a_record_across_segments_fails_the_job(self):
         rows = ['n;name;price\n', *self.ROWS[:1398], '0;"two\nlines";1\n', *self.ROWS]
         with self.assertRaisesRegex(SparkError, 'never closed.*maxPartitionBytes'):
-            run(COPY.format('csv'), {'in': ''.join(rows).encode('cp1252')}, 1400)
+            run(COPY.format('csv'), {'in': ''.join(rows).encode()}, 1400)
 
     def test_a_file_is_not_split_if_its_first_rows_choose_the_decimal_commas(self):
         start = b'id;v\n' + b'1;2,5\n' * HEAD_BYTES

@@ -132,7 +132,7 @@ class AgainstTheEngine(unittest.TestCase):
     def test_formats_event_time_and_steps(self):
         files = {
             **random_files(random.Random(1)),
-            'german': 'Stadt;Preis\n"Köln; Süd";1.234,5\nUlm;2,25\n'.encode('cp1252'),
+            'german': 'Stadt;Preis\n"Köln; Süd";1.234,5\nUlm;2,25\n'.encode(),
             'app.log': b'2026-01-01 10:00:00 INFO it has started\n2026-01-01 10:00:01 WARN the disk, again\n',
             'values.json': b'[1,\n2, 3]',
             'header.csv': b'name,price\n',
@@ -219,7 +219,7 @@ class Sharing(unittest.TestCase):
         with self.assertRaisesRegex(SparkError, r'in/2.csv \(Ann, none\) is a record or a header'):
             on_spark(step("FROM 'in'"), {'in/1.csv': long_file, 'in/2.csv': b'Ann,none\nBob,many\n'}, 40)
         files = {'in': long_file + 'Köln,2\n'.encode('cp1252')}
-        with self.assertRaisesRegex(SparkError, 'cannot detect the encoding of in'):
+        with self.assertRaisesRegex(SparkError, 'cannot read in: it is not UTF-8'):
             on_spark(step("FROM 'in'"), files, 40)
         ran = on_spark(step("SELECT name FROM csv('in', encoding := 'cp1252') WHERE n = 2"), files, 40)
         self.assertEqual(ran.sinks['out'], [{'name': 'Köln'}])
