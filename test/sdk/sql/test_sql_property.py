@@ -19,6 +19,7 @@ from rainstorm.sql.run.stores import StoredRows
 from soak import scaled
 from sql_model.compacted_trial import CompactedTrial
 from sql_model.edit_trial import EditTrial
+from sql_model.late_types_trial import LateTypesTrial
 from sql_model.queries import ordered_tables, random_keyed_query, random_query, random_script
 from sql_model.script_trial import ScriptTrial
 from sql_model.tasks_trial import TasksTrial
@@ -130,6 +131,12 @@ class RandomQueries(unittest.TestCase):
             trial.reader_counts = (1, 2, 3)
             with self.subTest(seed=seed, modes=modes, sql=trial.sql), reported(f'seed {seed}, {modes}: {trial.sql}'):
                 trial.run(tasks=rng.choice([2, 3, 4]))
+
+    def test_a_value_that_needs_a_wider_type_counts_in_any_readers_tasks_and_exchanges(self):
+        for seed in range(*map(int, (SEEDS or scaled('0:4', '0:40')).split(':'))):
+            trial = LateTypesTrial(seed)
+            with self.subTest(seed=seed, sql=trial.sql), reported(f'seed {seed}: {trial.sql}'):
+                self.assertEqual(trial.results(), trial.batch_answer())
 
     def test_compaction_changes_no_result_and_leaves_no_history(self):
         for seed in range(*map(int, (SEEDS or scaled('0:1', '0:4')).split(':'))):

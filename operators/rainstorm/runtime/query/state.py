@@ -24,6 +24,7 @@ from time import monotonic, thread_time
 from ..._dataclass import replace
 from ...sql.api import (
     FILLED,
+    READ,
     Handover,
     PartView,
     Profiles,
@@ -139,6 +140,17 @@ class ViewState(StepState):
     def is_shared(self) -> bool:
         """Whether other tasks run parts of the query, and so rely on its types."""
         return self.role is not None or self.has_scanned_tables
+
+    @property
+    def decides_types(self) -> bool:
+        """Whether this task may change the types of the running query. At most one task of a query may.
+
+        That is its only task, or the reading part, which sends the new types to the others (`exchanges.py`). Nothing
+        can tell a scanning task, so a query with scans keeps the types of the job's stored plan.
+        """
+        if self.has_scanned_tables:
+            return False
+        return self.role is None or (self.role == READ and self.has_exchanges)
 
     @property
     def has_sent(self) -> bool:

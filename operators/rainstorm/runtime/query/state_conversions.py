@@ -75,9 +75,8 @@ class StateConversions:
         return readers == set(direct.readers) and direct.read_alike(self._plan, plan)
 
     def _can_parts_follow(self, plan: Plan) -> bool:
-        """Only parts with exchanges can (`exchanges.py`). Scanning tasks always run the job's stored plan."""
         state = self._state
-        if not state.has_exchanges or state.has_scanned_tables:
+        if not state.decides_types:
             return False
         if EARLY_ROWS in state.task.data and not state.has_sent:  # no round could carry the types yet
             return False

@@ -162,6 +162,7 @@ class QueryOperator(QueryTables):
         return TypeChanges(self.context, self.node, self.state, self._has_upserts() or bool(self.applied), self._widen)
 
     def _widen(self, wider: Binding, if_lossy: UnsupportedError) -> None:
+        assert self.state.decides_types, 'other tasks would cast the wider values back'
         self.state.convert(wider)
 
     def _has_upserts(self) -> bool:
