@@ -6,7 +6,6 @@
  * 2. A removed source keeps its number. No stage reads it, and its task ends unless it reads other tables too.
  * 3. A removed sink keeps its stage, which ends once it has delivered the results so far.
  * 4. If a stage has written a sink itself and no longer can, a new pass-through stage takes over that sink and its logs.
- *    So it does after any edit with which the sink needs one writer instead of several.
  * 5. A removed stage takes no more input. It passes on the results that it has logged, and ends.
  * 6. The tables that commit together are grouped again, and the commit marks of earlier revisions no longer count.
  */

@@ -19,12 +19,7 @@ import {
 import { hasDelivered } from '../../src/job-manager/resolve/external-systems.ts';
 import { describedCode, withWriters } from '../../src/job-manager/resolve/resolve-writers.ts';
 import { readCut } from '../../src/job-manager/runs/cut.ts';
-import {
-  checkKeepsWriters,
-  misfitOfTakeovers,
-  takeoversOf,
-} from '../../src/job-manager/update/edited-writers.ts';
-import { originsOf } from '../../src/job-manager/update/endpoint-origins.ts';
+import { checkKeepsWriters } from '../../src/job-manager/update/edited-writers.ts';
 import { DeliveryLog } from '../../src/worker/delivery/delivery-log.ts';
 import { DeliveryTrace, hasTakenAll } from '../../src/worker/index.ts';
 import { openFiles, simDisk } from '../hydfs/helpers.ts';
@@ -85,20 +80,6 @@ test('a sink keeps one writer if its connector or its key needs that', async (t)
     t.is(writers.count, 1);
     t.regex(writers.reason, reason);
   }
-});
-
-test('an edit that needs one writer is refused if a writer may have finished', async (t) => {
-  const misfitOf = async ({ follow = true, isDraining = false, keyBy = ['user'] }) => {
-    const { spec } = planOf({ writers: { count: 3 }, keyBy });
-    const stored = { ...spec, sources: spec.sources.map((source) => ({ ...source, follow })) };
-    const edit = { stored, planned: stored, origins: originsOf(stored, stored) };
-    const takeovers = await takeoversOf(edit, describedCode(stored, { commands: [] }, systemClock));
-    return misfitOfTakeovers(stored, takeovers, isDraining) ?? `${takeovers.length} taken over`;
-  };
-  t.is(await misfitOf({}), '1 taken over');
-  t.is(await misfitOf({ follow: false, keyBy: [] }), '0 taken over');
-  t.regex(await misfitOf({ follow: false }), /allows only one/);
-  t.regex(await misfitOf({ isDraining: true }), /allows only one/);
 });
 
 test('a retry asks the edited code for the key of an upsert sink that has one writer', async (t) => {

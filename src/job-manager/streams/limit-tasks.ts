@@ -1,16 +1,14 @@
 /**
  * Reduces the tasks of a stage where parallelism would make its results wrong, or vary between runs.
  *
- * A stage gets one task if later windows, an upsert sink or a mirror need its records in order. It also
+ * A stage gets one task if later windows, a sink with a key or a mirror need its records in order. It also
  * gets only one process if a step keeps state in its own variables, or if it has a query that is not
  * partitioned.
  */
 import {
   inputsOf,
-  isUpsert,
   type JobSpec,
   type StageSpec,
-  sinksOf,
   sourcesOfStage,
   sourcesReaching,
   upstreamOf,
@@ -24,14 +22,14 @@ type Job = Pick<DescribedJob, 'written' | 'streams'>;
 
 /**
  * The written job with those limits. Each decision is added to `notes`.
- * @param upserting the stages that `statelessUpserting` names
+ * @param beforeKeys the stages that `stagesOfOneTask` names
  * @param partitioned the stages whose query may have several tasks
  * @throws GRAPH_UNSUPPORTED
  */
 export function limitTasks(
   job: Job,
   notes: string[],
-  upserting: readonly string[],
+  beforeKeys: readonly string[],
   partitioned: readonly string[] = [],
 ): JobSpec {
   const { written, streams } = job;
@@ -39,10 +37,8 @@ export function limitTasks(
     checkMerge(job, i + 1);
     const windows = windowsAfter(job, i + 1);
     const stream = streams[i];
-    const upsertNeeds = upserting.includes(stage.name)
-      ? 'a sink with `keep: last` needs'
-      : undefined;
-    const sinkNeeds = stream !== null && hasMirror(stream) ? 'apply=True needs' : upsertNeeds;
+    const keyNeeds = beforeKeys.includes(stage.name) ? 'a sink with a key needs' : undefined;
+    const sinkNeeds = stream !== null && hasMirror(stream) ? 'apply=True needs' : keyNeeds;
     const needs = windows === undefined ? sinkNeeds : `the windows of ${windows.name} need`;
     const limited = needs === undefined ? stage : inOrder(stage, written, needs, notes);
     if (stream === null) return withFixedTasks(limited, notes);
@@ -57,20 +53,6 @@ export function limitTasks(
   if (!written.exactlyOnce && streams.some((stream) => stream && hasMirror(stream)))
     notes.push('the job runs exactly-once although `exactlyOnce` is false, because of apply=True');
   return { ...written, stages, exactlyOnce };
-}
-
-/** The stateless Python stages that feed an upsert sink, and whose tasks would not share the records by key. */
-export function statelessUpserting(spec: JobSpec): string[] {
-  const { stages } = spec;
-  return sinksOf({ id: '', spec })
-    .filter(({ sink }) => isUpsert(sink))
-    .flatMap(({ stage }) =>
-      stages[stage - 1].protocol === 'none' ? inputsOf(stages, stage) : stage,
-    )
-    .filter((stage) => stage > 0 && stages[stage - 1].keyBy.length === 0)
-    .flatMap((stage) =>
-      stages[stage - 1].part?.mode === 'stateless' ? stages[stage - 1].name : [],
-    );
 }
 
 /** Which step keeps state in variables of its own, as part of a message; null if none is known to. */

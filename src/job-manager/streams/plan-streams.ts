@@ -21,8 +21,15 @@ import {
 import { type DescribedSource, planStream, type StreamDescription } from '../../operator/index.ts';
 import type { DescribedJob } from './describe-job.ts';
 import { expandStreams, type StreamPlan, singlePartPlan } from './expand-streams.ts';
-import { hasMirror, limitTasks, ownStateOf, statelessUpserting } from './limit-tasks.ts';
-import { type OrderedSinks, orderedSinksOf, storedOrderedSinks } from './ordered-sinks.ts';
+import { hasMirror, limitTasks, ownStateOf } from './limit-tasks.ts';
+import {
+  type KeyedSink,
+  keyedSinksOf,
+  type OrderedSinks,
+  orderedSinksOf,
+  stagesOfOneTask,
+  storedOrderedSinks,
+} from './ordered-sinks.ts';
 import { canHaveTasks, hasFixedTasks, isParallel } from './part-settings.ts';
 import {
   bundledSources,
@@ -107,14 +114,16 @@ export async function planStreams(
 ): Promise<PlannedJob> {
   const job = facts.perFile === false ? withDirectRoutes(described) : described;
   const notes: string[] = [];
-  const upserting = facts.ordersUpserts === false ? [] : statelessUpserting(job.spec);
+  const keyedSinks = facts.ordersUpserts === false ? [] : await keyedSinksOf(job, clock);
   const shared = facts.partitioned && [
     ...facts.partitioned,
     ...Object.keys(facts.scannedTables ?? {}),
   ];
-  const limited = limitTasks(job, notes, upserting, shared);
+  const limited = limitTasks(job, notes, stagesOfOneTask(keyedSinks), shared);
   const plans = await Promise.all(
-    job.streams.map((_, i) => planOf({ ...job, written: limited }, i, facts, clock)),
+    job.streams.map((_, i) =>
+      planOf({ ...job, written: limited }, i, { ...facts, keyedSinks }, clock),
+    ),
   );
   const expanded = withPlugins(expandStreams(limited, plans), job.plugins);
   const scaled = withSeveralReaders(
@@ -221,7 +230,7 @@ function followedInputs(spec: JobSpec, writtenStage: string): Set<string> {
 async function planOf(
   job: DescribedJob,
   i: number,
-  facts: InputFacts,
+  facts: InputFacts & { readonly keyedSinks: readonly KeyedSink[] },
   clock: Clock,
 ): Promise<StreamPlan | null> {
   const { written, streams, commands, spec } = job;
@@ -246,10 +255,8 @@ async function planOf(
         ticks || inputs.some((input) => input.source === name && hasSeveralSplits(input, facts)),
     )
     .map(({ name }) => name);
-  const dataFormat = spec.dataFormat ?? facts.dataFormat;
-  const orderedSinks = dataFormat
-    ? await orderedSinksOf({ ...job, spec: { ...spec, dataFormat } }, i, facts, clock)
-    : [];
+  const hasRanks = (spec.dataFormat ?? facts.dataFormat) !== undefined;
+  const orderedSinks = hasRanks ? await orderedSinksOf(job, i, facts, clock) : [];
   const order = orderedSinks.length > 0 ? { orderedSinks } : {};
   const isRelayed = canHaveTasks(stage, written) && mayRelay(stage, stream, facts);
   const timed = isRelayed ? timedInputs(stream, inputs, facts) : [];

@@ -228,13 +228,7 @@ export async function planCode(
   const parsing = hasSameParsing === true ? null : written.parsing;
   const { baseDir, files, requirements, envFrom } = written.spec;
   const job = { id, spec: stored, fs: options.fs, host };
-  const isDraining = options.control.state.jobs.get(id)?.draining === true;
-  const replanned = await replan(job, described, {
-    parsing,
-    clock: options.clock,
-    edit,
-    isDraining,
-  });
+  const replanned = await replan(job, described, { parsing, clock: options.clock, edit });
   const [misfit] = replanned.misfits;
   if (misfit !== undefined && !edit) throw unsupportedChange(stored, misfit, replanned);
   const { envFrom: _, ...planned } = replanned.spec;

@@ -185,11 +185,11 @@ class GrownGraph {
 
   /** Whether the stored stage `number` continues, but can no longer write its sink itself. */
   #leavesSink(number: number, isSinkKept: boolean): boolean {
-    const { stored, planned, origins, formerWriters = [] } = this.#edit;
+    const { stored, planned, origins } = this.#edit;
     const stage = stored.stages[number - 1];
     const next = planned.stages.find((_, i) => this.#numbers.get(i + 1) === number);
     if (next?.part === undefined) return false;
-    if (!isSinkKept || next.part.outputs.length > 1 || formerWriters.includes(number)) return true;
+    if (!isSinkKept || next.part.outputs.length > 1) return true;
     // A stateless stage needs a log of its own to keep state, or to renumber its inputs.
     const getsChannel = origins.sources.includes(-1) && inputsOf(stored.stages, number).includes(0);
     return stage.type !== 'aggregate' && (getsChannel || gainsState(stage, next));

@@ -23,7 +23,6 @@ import {
 import { changedFiles, shownSource } from '../resolve/changed-settings.ts';
 import type { EditFacts } from '../resolve/edit-facts.ts';
 import { runPasses } from '../resolve/passes.ts';
-import { describedCode } from '../resolve/resolve-writers.ts';
 import { ambiguousColumns, keepsRecords } from '../resolve/source-types.ts';
 import { bundledOf, type DescribedJob } from '../streams/describe-job.ts';
 import { oneTask } from '../streams/part-settings.ts';
@@ -33,7 +32,6 @@ import { openEditedInput } from './added-endpoints.ts';
 import { codeOf, whyGraphIsFixed, withEditedGraph } from './edit-graph.ts';
 import { editedDecimals, editedTextColumns } from './edited-decimals.ts';
 import { editedParsing } from './edited-parsing.ts';
-import { misfitOfTakeovers, noteOnTakeover, takeoversOf } from './edited-writers.ts';
 import {
   changedConnection,
   changedSink,
@@ -71,8 +69,6 @@ export interface Replanning {
   /** How the old code opened the sources; null if that has been compared already. */
   readonly parsing: WrittenJob['parsing'] | null;
   readonly clock: Clock;
-  /** The job is being stopped, so some of its tasks may have finished. */
-  readonly isDraining?: boolean;
   /** For `update --from-now`, under which the queries, sources and sinks may change. */
   readonly edit?:
     | (Pick<EditFacts, 'dropped' | 'repair' | 'input'> & { readonly id: string })
@@ -96,7 +92,7 @@ export interface Replanned {
 export async function replan(
   { spec: stored, ...access }: ExaminedJob,
   job: DescribedJob,
-  { parsing, clock, edit, isDraining = false }: Replanning,
+  { parsing, clock, edit }: Replanning,
 ): Promise<Replanned> {
   const unfit = (misfit: string): Replanned => ({
     spec: stored,
@@ -120,18 +116,11 @@ export async function replan(
   const unpartitioned = lostPartitioning(stored, planned);
   if (edit && unpartitioned !== null) return { ...unfit(unpartitioned), needsOneTask: true };
   const plannedSinks = sinkSpecs(planned);
-  const takeovers = await takeoversOf(
-    { stored, planned, origins },
-    describedCode(planned, job, clock),
-  );
-  const formerWriters = takeovers.map(({ output }) => output.stage);
-  const graphEdit = { stored, planned, origins, formerWriters };
-  const isSameGraph =
-    origins.isSameGraph && takeovers.length === 0 && !(edit && firstStateful(graphEdit));
+  const graphEdit = { stored, planned, origins };
+  const isSameGraph = origins.isSameGraph && !(edit && firstStateful(graphEdit));
   const stageMisfit =
     changedState(graphEdit, edit !== undefined) ??
-    (isSameGraph ? changedStages(stored, planned) : changedLinks(graphEdit)) ??
-    misfitOfTakeovers(stored, takeovers, isDraining);
+    (isSameGraph ? changedStages(stored, planned) : changedLinks(graphEdit));
   if (stageMisfit !== null)
     return { ...unfit(stageMisfit), queriesFit: sinkSpecs(stored).length === plannedSinks.length };
 
@@ -161,7 +150,7 @@ export async function replan(
     spec,
     canLoadState: true,
     misfits: misfits.filter((misfit) => misfit !== null),
-    warnings: [...(parsed?.warnings ?? []), ...takeovers.map(noteOnTakeover)],
+    warnings: parsed?.warnings ?? [],
   };
 }
 

@@ -23,8 +23,6 @@ export interface GraphEdit {
   /** The edited job, as if it were new. */
   readonly planned: JobSpec;
   readonly origins: Origins;
-  /** The stored stages whose tasks may no longer each deliver their own results (`edited-writers.ts`). */
-  readonly formerWriters?: readonly number[];
 }
 
 /** By the number of each planned stage that continues a stored one, the number of that. */

@@ -1,4 +1,5 @@
 /** On a cluster, each task of the writing stage delivers its own results to a topic. */
+import { assignments } from '../../helpers/assignments.ts';
 import { oneLine } from '../../helpers/one-line.ts';
 import { startCluster } from '../one-node.ts';
 import { untilNoLag, untilRead } from './jobs.ts';
@@ -75,7 +76,7 @@ kafkaTest(
       await client.call('configure', 'writers-out', 'max.message.bytes', '1000000');
       place.write('number.py', script(source, sink, { user: UNPROVEN }));
       const refused = await cluster.run('dlq', 'retry', 'writers');
-      t.regex(oneLine(refused.stderr), /allows only one, .* `rainstorm update writers` first/);
+      t.regex(oneLine(refused.stderr), /allows only one, .* `rainstorm savepoint`/);
       place.write('number.py', script(source, sink));
       await cluster.done('dlq', 'retry', 'writers');
       await delivered();
@@ -83,12 +84,12 @@ kafkaTest(
       await Promise.all([send(ROUND), cluster.done('scale', 'writers', 'number', '2')]);
       await cluster.done('savepoint', 'writers', 'saved');
       place.write('number.py', script(source, sink, { user: UNPROVEN }));
-      const [, notes] = await Promise.all([send(ROUND), cluster.done('update', 'writers')]);
-      t.regex(notes, /one task delivers to .*writers-out.* from now on/);
-      await cluster.crash();
+      const unordered = await cluster.run('update', 'writers');
+      t.regex(oneLine(unordered.stderr), /would now be .*order-writers-out/);
       const more = `numbered.to('${url('writers-copy')}')`;
-      place.write('number.py', script(source, sink, { user: UNPROVEN, more }));
+      place.write('number.py', script(source, sink, { more }));
       await Promise.all([send(ROUND), cluster.done('update', 'writers', '--from-now')]);
+      await cluster.crash();
       await send(ROUND);
       await delivered();
       await cluster.done('stop', 'writers');
@@ -105,5 +106,47 @@ kafkaTest(
         results.filter((result) => result.user === user).map(({ n }) => n),
         expected,
       );
+  },
+);
+
+kafkaTest(
+  'several tasks keep the order within a message key that does not choose the task',
+  async (t, { client, place, url }) => {
+    const rows = assignments(1);
+    place.write('in.jsonl', rows.map((row) => `${JSON.stringify(row)}\n`).join(''));
+    const counted = "rows.process(count, key='agent')";
+    const asMessage = "rows.transform(lambda row: rainstorm.Message(row, key=row['ticket']))";
+    const asEnvelope = "rows.transform(lambda row: {'key': row['ticket'], 'value': row})";
+    const jobs = [
+      { topic: 'by-field', steps: [counted], options: '?keyBy=ticket' },
+      { topic: 'by-message', steps: [counted, asMessage], options: '' },
+      { topic: 'by-envelope', steps: [counted, asEnvelope], options: '?envelope=true' },
+      { topic: 'by-stateless-message', steps: [asMessage], options: '' },
+    ];
+    const seqs = (all: typeof rows) =>
+      Map.groupBy(all, ({ ticket }) => ticket)
+        .entries()
+        .map(([ticket, own]) => [ticket, own.map(({ seq }) => seq)]);
+    for (const { topic, steps, options } of jobs) {
+      await client.create(topic, 2);
+      const script = `import rainstorm
+
+def count(row, handled=0):
+    yield row
+    return handled + 1
+
+rows = rainstorm.jsonl('in.jsonl')
+${steps.join('\n')}
+rows.to('${url(topic)}${options}')
+rainstorm.run()
+`;
+      place.write(`${topic}.py`, script);
+      const stages = [
+        { name: 'assign', type: 'aggregate', run: `${topic}.py`, tasks: 3, tasksMax: 4 },
+      ];
+      await place.done(t, ['run', place.write(`${topic}.json`, JSON.stringify({ stages }))]);
+      const sent = (await client.finalValues(topic)).map((value) => JSON.parse(value ?? ''));
+      t.deepEqual(Object.fromEntries(seqs(sent)), Object.fromEntries(seqs(rows)), topic);
+    }
   },
 );
