@@ -83,6 +83,7 @@ async function startNode([command, ...node], text, compiled, folder) {
   const data = join(folder, 'node');
   const args = ['node', '--bind', '127.0.0.1', '--port', '0', '--voters', '1', '--data', data];
   const child = spawn(command, [...node, WARM, text, compiled, ...args], {
+    env: { ...process.env, HOME: folder }, // for the key that it creates
     stdio: ['ignore', 'inherit', 'pipe'],
     timeout: WARM_MS,
   });

@@ -1,7 +1,7 @@
 /** The hosts, program, keys and progress of `up`, `down` and `run --hosts`. */
 import { readFile, stat } from 'node:fs/promises';
 import { homedir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { type Fault, fault, reasonOf } from '../core/index.ts';
 import type { NodeAddresses } from '../node/index.ts';
 import {
@@ -17,6 +17,7 @@ import {
   type SessionOptions,
   type UpResult,
 } from '../provision/index.ts';
+import { ownerKeyFile } from '../transport/index.ts';
 import type { CommandLine } from './command-line.ts';
 import { deadAfterOf } from './dead-after.ts';
 import { HostsView, renderError } from './format/index.ts';
@@ -70,7 +71,7 @@ export async function provisionUp(
     ensureUp({
       hosts: list.hosts,
       program: deployed,
-      key: { given, usual: usualKeyFile() },
+      key: { given, usual: ownerKeyFile() },
       restart,
       onlyMissing,
       voters,
@@ -81,7 +82,7 @@ export async function provisionUp(
       onProgress,
     }),
   );
-  if (result.key?.made === true) {
+  if (result.key.made) {
     const { path: made } = result.key;
     await write(
       io.stderr,
@@ -124,12 +125,7 @@ export async function clusterOnHosts(
   if (problem !== null) throw problem;
   if (failed !== null && addresses.length === 0) throw failed;
   if (failed !== null) await write(io.stderr, `continuing without the hosts that failed\n`);
-  return { addresses, keyFile: key?.path ?? null };
-}
-
-/** The key of all clusters that this user starts without naming a key. */
-function usualKeyFile(): string {
-  return join(homedir(), '.config', 'rainstorm', 'cluster.key');
+  return { addresses, keyFile: key.path };
 }
 
 /** The hosts that `line` names; the key file is an absolute path. */

@@ -254,7 +254,7 @@ export const faultTable = {
   PEER_FOREIGN: {
     domain: 'environment',
     exit: 3,
-    says: 'the server at {address} is not a compatible RainStorm node ({reason}); check the address, and that either both sides or neither side uses --key-file',
+    says: 'the server at {address} is not a compatible RainStorm node ({reason}); check the address, and pass the key of its cluster with --key-file',
   },
   PEER_UNREACHABLE: {
     domain: 'environment',

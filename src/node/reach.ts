@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import {
@@ -25,6 +26,7 @@ import {
   type Connection,
   keyedSockets,
   openRpc,
+  ownerKeyFile,
   type RpcClient,
   readKeyFile,
   TcpTransport,
@@ -146,6 +148,7 @@ async function livingOwner(dir: string): Promise<LockOwner | null> {
 /** Nodes of a cluster, any of which will do, and the file with its key. */
 export interface NodeAddresses {
   readonly addresses: readonly string[];
+  /** Null for the user's own key. The socket of a data directory needs none. */
   readonly keyFile: string | null;
 }
 
@@ -162,8 +165,9 @@ export interface ReachedNode {
  * @throws CLUSTERS_DIFFER unless all that answer belong to one cluster
  * @throws why none has answered: PEER_UNREACHABLE, KEY_WRONG, ...; KEY_FILE_*, ADDRESS_INVALID
  */
-export async function reachNode({ addresses, keyFile }: NodeAddresses): Promise<ReachedNode> {
-  const keys = keyFile === null ? null : await readKeyFile(keyFile);
+export async function reachNode(target: NodeAddresses): Promise<ReachedNode> {
+  const { addresses } = target;
+  const keys = await keysFor(target);
   if (addresses.length > 1)
     await checkOneCluster(addresses, greeter(keys, systemClock), systemClock);
   const failures: unknown[] = [];
@@ -181,6 +185,13 @@ export async function reachNode({ addresses, keyFile }: NodeAddresses): Promise<
     }
   }
   throw connectFailure(failures);
+}
+
+/** Without any key, the connection is still tried, so that the error says whether a node is there. */
+async function keysFor({ addresses, keyFile }: NodeAddresses): Promise<ClusterKeys | null> {
+  if (keyFile !== null) return readKeyFile(keyFile);
+  const isSocket = addresses.every((address) => address.startsWith('unix:'));
+  return isSocket || !existsSync(ownerKeyFile()) ? null : readKeyFile(ownerKeyFile());
 }
 
 async function connect(

@@ -1,8 +1,6 @@
-/** Chooses the cluster key for the hosts; makes one when nodes need it and none was named. */
-import { mkdir, readFile } from 'node:fs/promises';
-import { dirname } from 'node:path';
-import { isFault } from '../core/index.ts';
-import { makeKeyFile, parseKeyFile, readKeyFile } from '../transport/index.ts';
+/** Chooses the cluster key for the hosts, and creates one if none was named. */
+import { readFile } from 'node:fs/promises';
+import { ensureKeyFile, parseKeyFile, readKeyFile } from '../transport/index.ts';
 
 /** A key file as it is brought to the hosts. */
 export interface ClusterKeyFile {
@@ -13,37 +11,16 @@ export interface ClusterKeyFile {
 }
 
 export interface KeyChoice {
-  /** the file that somebody named; null when nobody did */
+  /** the file that the user has named, if any */
   readonly given: string | null;
-  /** the file that is used, and made when it is absent, for nodes that others can reach */
+  /** the file that is used otherwise, and created if it is absent */
   readonly usual: string;
 }
 
-/**
- * The key for nodes that need one (`needed`), or that one was named for.
- * @throws KEY_FILE_*
- */
-export async function chooseKey(
-  { given, usual }: KeyChoice,
-  needed: boolean,
-): Promise<ClusterKeyFile | null> {
-  if (given !== null) return readChecked(given, false);
-  if (!needed) return null;
-  return readChecked(usual, await madeIfAbsent(usual));
-}
-
-async function madeIfAbsent(path: string): Promise<boolean> {
-  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-  try {
-    await makeKeyFile(path);
-    return true;
-  } catch (error) {
-    if (isFault(error, 'KEY_FILE_EXISTS')) return false;
-    throw error;
-  }
-}
-
-async function readChecked(path: string, made: boolean): Promise<ClusterKeyFile> {
+/** @throws KEY_FILE_* */
+export async function chooseKey({ given, usual }: KeyChoice): Promise<ClusterKeyFile> {
+  const path = given ?? usual;
+  const made = given === null && (await ensureKeyFile(usual));
   await readKeyFile(path);
   const bytes = await readFile(path);
   parseKeyFile(bytes, path);

@@ -15,13 +15,12 @@ export interface NodeSetup {
   readonly voters: number;
   /** 0 for the default. A version without the option does not get it. */
   readonly deadAfterMs: number;
-  readonly hasKey: boolean;
   readonly isService: boolean;
 }
 
 /** @throws HOST_UNFIT */
 export async function setUpNode(far: RemoteHost, setup: NodeSetup): Promise<void> {
-  const { dir, version, bind, voters, deadAfterMs, hasKey, isService } = setup;
+  const { dir, version, bind, voters, deadAfterMs, isService } = setup;
   const { name, nodePort, advertise } = far.host;
   const facts = await far.task('inspect', [version, ...UNIT_VARIABLES], SETUP_MS);
   const staysMember = facts.get('can_stay') === 'yes';
@@ -30,7 +29,7 @@ export async function setUpNode(far: RemoteHost, setup: NodeSetup): Promise<void
     ...['node', '--bind', bind, '--port', String(nodePort)],
     ...['--data', `${dir}/data`, '--voters', String(voters)],
     ...(advertise === null ? [] : ['--advertise', advertise]),
-    ...(hasKey ? ['--key-file', `${dir}/cluster.key`] : []),
+    ...['--key-file', `${dir}/cluster.key`],
     ...(staysMember ? ['--stay-member'] : []),
     ...(isPatient ? ['--dead-after', formatDuration(deadAfterMs)] : []),
   ];

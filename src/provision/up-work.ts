@@ -1,7 +1,7 @@
 /** The steps of `up` on one host: look, copy, start. */
 import { fault, isFault, present, sleep } from '../core/index.ts';
 import { formatDuration, parseDuration } from '../job/index.ts';
-import { formatAddress, isLoopback, parseAddress } from '../transport/index.ts';
+import { formatAddress } from '../transport/index.ts';
 import { readView, type View } from './health.ts';
 import type { ClusterKeyFile } from './key-choice.ts';
 import { seedsOf } from './launcher.ts';
@@ -67,7 +67,6 @@ export class UpWork {
   #found: Found | null = null;
   #version = '';
   #node: NodeProcess | null = null;
-  #hasKey = false;
   #actions: string[] = [];
 
   constructor(far: RemoteHost, context: UpContext) {
@@ -96,11 +95,6 @@ export class UpWork {
   /** Whether this or an earlier `--env-file` gives its node variables. */
   get hasVariables(): boolean {
     return this.#context.environment !== undefined || this.#found?.hasVariables === true;
-  }
-
-  /** True when others can reach what its node listens on. */
-  get needsKey(): boolean {
-    return !isLoopback(parseAddress(formatAddress(this.#looked.bind, this.far.host.nodePort)));
   }
 
   /** The version that runs there, for people. */
@@ -201,9 +195,8 @@ export class UpWork {
   }
 
   /** Copies the key, the variables and the program, unless the host has them. */
-  async deploy(key: ClusterKeyFile | null): Promise<void> {
-    if (key !== null) await this.#placeKey(key);
-    this.#hasKey = key !== null;
+  async deploy(key: ClusterKeyFile): Promise<void> {
+    await this.#placeKey(key);
     const { environment, onlyMissing } = this.#context;
     if (environment !== undefined) await this.#placeEnvironment(environment);
     // A foreign node is queried with the deployed program.
@@ -353,7 +346,6 @@ export class UpWork {
       bind,
       voters,
       deadAfterMs: this.#deadAfterMs ?? 0,
-      hasKey: this.#hasKey,
       isService: this.#isService,
     });
   }

@@ -64,8 +64,8 @@ export interface UpRow {
 
 export interface UpResult {
   readonly rows: readonly UpRow[];
-  /** the key that its nodes have; null when they have none */
-  readonly key: ClusterKeyFile | null;
+  /** the key that its nodes have */
+  readonly key: ClusterKeyFile;
   /** why the nodes that run are not a whole cluster; null when they are */
   readonly problem: Fault | null;
 }
@@ -90,7 +90,6 @@ export async function ensureUp(request: UpRequest): Promise<UpResult> {
 class Up {
   readonly #request: UpRequest;
   readonly #places: readonly Place[];
-  #key: ClusterKeyFile | null = null;
   #problem: Fault | null = null;
 
   constructor(request: UpRequest) {
@@ -106,11 +105,10 @@ class Up {
   }
 
   async run(): Promise<UpResult> {
+    const key = await chooseKey(this.#request.key);
     try {
       await this.#each((work) => work.look());
-      const needed = this.#good.some(({ work }) => work.needsKey);
-      this.#key = await chooseKey(this.#request.key, needed);
-      await this.#each((work) => work.deploy(this.#key));
+      await this.#each((work) => work.deploy(key));
       const addresses = this.#places.map(({ work }) => work.address);
       await this.#each((work) => work.placeSeeds(addresses));
       await this.#startNodes();
@@ -120,7 +118,7 @@ class Up {
     if (this.#request.session.signal.aborted) throw this.#interrupted();
     return {
       rows: this.#places.map((place) => this.#row(place)),
-      key: this.#key,
+      key,
       problem: this.#problem,
     };
   }

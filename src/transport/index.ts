@@ -35,6 +35,7 @@ export { InProcessHub, type InProcessOptions, InProcessTransport } from './in-pr
 export { makeKeyFile, parseKeyFile, readKeyFile } from './key-file.ts';
 export { keyedSockets } from './keyed-sockets.ts';
 export { defaultLimits, type TransportLimits } from './limits.ts';
+export { ensureKeyFile, ownerKeyFile } from './owner-key.ts';
 export { Redial, type RedialOptions } from './redial.ts';
 export { answerOf, reporting, type Share } from './reporting.ts';
 export { openRpc, RpcClient } from './rpc-client.ts';

@@ -25,9 +25,9 @@ test.before(async () => {
   await seed.listening();
 });
 
-test.serial('a node without a key is told that one is asked for', async (t) => {
+test.serial('a node with the default key cannot join a cluster that has its own', async (t) => {
   const plain = cluster.start({ join: [seed.address] });
-  await plain.says(/not in the cluster yet: .* requires --key-file/);
+  await plain.says(/not in the cluster yet: .*wrong key.* --key-file/);
   t.is((await seed.members()).length, 1);
   await plain.kill();
 });

@@ -132,8 +132,9 @@ running node. One, three or five nodes (--voters) are Raft voters and elect the 
 is replaced by another node, or removed if there is no spare node.
 Each file has three replicas; setting --copies on any node changes this for the whole cluster. Lost
 replicas are rebuilt at up to --repair-rate, which leaves bandwidth for appends.
-Without --key-file, a node listens on loopback only. On Ctrl-C or SIGTERM it hands over its work and
-leaves the cluster. With --stay-member, it keeps its vote instead, as a node that will restart should.`,
+Without --key-file, a node listens on loopback only, with the key ~/.config/rainstorm/cluster.key, which
+it creates and your commands use. On Ctrl-C or SIGTERM it hands over its work and leaves the cluster.
+With --stay-member, it keeps its vote instead, as a node that will restart should.`,
   flags: [
     'data',
     'bind',

@@ -1,6 +1,7 @@
 /** `rainstorm up` and `rainstorm down`: a cluster on machines reached by SSH. */
 import { joinShellWords } from '../../job/index.ts';
 import { type DownRow, takeDown, type UpRow } from '../../provision/index.ts';
+import { ownerKeyFile } from '../../transport/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { humanDuration } from '../format/index.ts';
@@ -36,7 +37,7 @@ async function up(line: CommandLine, io: Io): Promise<ExitCode> {
   const failed = await hostsFailed(rows, line, io);
   if (problem !== null || failed !== null) throw problem ?? failed;
   const addresses = rows.map(({ address }) => address).join(',');
-  const withKey = key === null ? '' : ` --key-file ${joinShellWords([key.path])}`;
+  const withKey = key.path === ownerKeyFile() ? '' : ` --key-file ${joinShellWords([key.path])}`;
   await write(io.stderr, `connect with --cluster ${addresses}${withKey}\n`);
   return 0;
 }

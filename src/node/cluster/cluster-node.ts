@@ -140,7 +140,7 @@ export class ClusterNode implements ClusterService {
   }
 
   /** The key of the cluster; null without one. */
-  get keys(): ClusterKeys | null {
+  get keys(): ClusterKeys {
     return this.#base.keys;
   }
 
@@ -300,7 +300,6 @@ export class ClusterNode implements ClusterService {
 async function openNode(base: BaseParts): Promise<ClusterNode> {
   const { options, closers, dir, clock, random, log, boot, keys } = base;
   const { sync = 'group', repairBytesPerSecond, threads, deadAfterMs = 0 } = options;
-  const keyed = keys !== null;
   const store = await openNodeStore({ ...base, root: dir.hydfs, sync });
   closers.push(() => store.files.close());
 
@@ -315,16 +314,12 @@ async function openNode(base: BaseParts): Promise<ClusterNode> {
     role: 'node',
     term: () => control?.term ?? 0,
   };
-  const security = keyed ? { secure: keyedSockets(() => keys) } : {};
-  const transport = new TcpTransport({ identity, clock, log, ...security });
+  const transport = new TcpTransport({ identity, clock, log, secure: keyedSockets(() => keys) });
   const router = new ConnectionRouter(log);
   const clusterIdentity = await openIdentity(base, store, () => address);
-  const { listener, datagrams } = await openNodeSockets(
-    { transport, bind, keyed, log },
-    (connection) => {
-      if (!clusterIdentity.intercept(connection)) router.accept(connection);
-    },
-  );
+  const { listener, datagrams } = await openNodeSockets({ transport, bind, log }, (connection) => {
+    if (!clusterIdentity.intercept(connection)) router.accept(connection);
+  });
   closers.push(async () => {
     await listener.close();
     router.close();
@@ -389,7 +384,7 @@ async function openNode(base: BaseParts): Promise<ClusterNode> {
   });
   closers.push(() => jobs.close());
 
-  closers.push(watchSeeds({ seeds: options.join, keyed, transport, membership, clock, log }));
+  closers.push(watchSeeds({ seeds: options.join, transport, membership, clock, log }));
   const logs = new NodeLogs({
     folder: dir.logs,
     node: address,

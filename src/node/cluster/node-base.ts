@@ -36,6 +36,7 @@ export interface ClusterNodeOptions {
   readonly initialNodes?: readonly string[];
   /** Ends that node's wait for the others; it then opens without a cluster. */
   readonly interrupted?: AbortSignal;
+  /** Null for the user's own key, which is created if it is absent. */
   readonly keyFile: string | null;
   readonly voters: 1 | 3 | 5;
   /** How many copies of each file the cluster keeps. Default: its current setting. */
@@ -86,7 +87,7 @@ export interface BaseParts {
   readonly requests: RequestLogFile;
   /** A random id that distinguishes this run of the node from earlier ones. */
   readonly boot: string;
-  readonly keys: ClusterKeys | null;
+  readonly keys: ClusterKeys;
   readonly closers: Closer[];
 }
 

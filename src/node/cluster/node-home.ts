@@ -2,6 +2,7 @@
 import { mkdir } from 'node:fs/promises';
 import {
   type Clock,
+  fault,
   fileLog,
   type Logger,
   present,
@@ -21,11 +22,22 @@ import {
   nodeDisk,
   withReserve,
 } from '../../storage/index.ts';
-import { type ClusterKeys, parseAddress, readKeyFile } from '../../transport/index.ts';
+import {
+  type ClusterKeys,
+  ensureKeyFile,
+  formatAddress,
+  isLoopback,
+  ownerKeyFile,
+  parseAddress,
+  readKeyFile,
+} from '../../transport/index.ts';
 
 interface HomeOptions {
   readonly data: string;
   readonly join: readonly string[];
+  readonly bind: string;
+  readonly port: number;
+  readonly advertise?: string | undefined;
   readonly keyFile: string | null;
   readonly clock?: Clock;
   readonly random?: Random;
@@ -33,7 +45,7 @@ interface HomeOptions {
 }
 
 export class NodeHome {
-  readonly keys: ClusterKeys | null;
+  readonly keys: ClusterKeys;
   readonly dir: DataDir;
   readonly clock: Clock;
   readonly random: Random;
@@ -41,7 +53,7 @@ export class NodeHome {
   #lock: DataDirLock | null = null;
   #locking: Promise<void> | null = null;
 
-  private constructor(options: HomeOptions, keys: ClusterKeys | null) {
+  private constructor(options: HomeOptions, keys: ClusterKeys) {
     this.keys = keys;
     this.dir = dataDir(options.data);
     this.clock = options.clock ?? systemClock;
@@ -49,9 +61,9 @@ export class NodeHome {
     this.log = severalLogs(options.console, fileLog(this.dir.nodeLog));
   }
 
-  /** Writes nothing. @throws KEY_FILE_*, ADDRESS_INVALID */
+  /** Writes nothing into the data directory. @throws KEY_FILE_*, KEY_REQUIRED, ADDRESS_INVALID */
   static async of(options: HomeOptions): Promise<NodeHome> {
-    const keys = options.keyFile === null ? null : await readKeyFile(options.keyFile);
+    const keys = await readKeyFile(options.keyFile ?? (await defaultKeyFile(options)));
     for (const seed of options.join) parseAddress(seed); // rejects a bad address early
     return new NodeHome(options, keys);
   }
@@ -86,4 +98,20 @@ export class NodeHome {
     this.#lock ??= await withReserve(root, () => lockDataDir(root, { socket }));
     await mkdir(logs, { recursive: true, mode: 0o700 });
   }
+}
+
+/** Only for a cluster on one machine, because each machine would create a key of its own. */
+async function defaultKeyFile({
+  bind,
+  port,
+  advertise,
+  console: log,
+}: HomeOptions): Promise<string> {
+  for (const address of [formatAddress(bind, port), advertise]) {
+    const isReachable = address !== undefined && !isLoopback(parseAddress(address));
+    if (isReachable) throw fault('KEY_REQUIRED', { address });
+  }
+  const path = ownerKeyFile();
+  if (await ensureKeyFile(path)) log.info(`created the cluster key ${path}`);
+  return path;
 }

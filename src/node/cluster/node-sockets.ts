@@ -9,7 +9,6 @@ export interface NodeSocketOptions {
   readonly transport: Pick<Transport, 'listen'>;
   /** `host:port`; port 0 takes one that is free for both */
   readonly bind: string;
-  readonly keyed: boolean;
   readonly log: Logger;
 }
 
@@ -18,13 +17,13 @@ export interface NodeSocketOptions {
  * @throws PORT_IN_USE, LISTEN_FAILED, KEY_REQUIRED, ADDRESS_INVALID
  */
 export async function openNodeSockets(
-  { transport, bind, keyed, log }: NodeSocketOptions,
+  { transport, bind, log }: NodeSocketOptions,
   accept: (connection: Connection) => void,
 ): Promise<{ readonly listener: Listener; readonly datagrams: Datagrams }> {
   for (let tries = 1; ; tries++) {
     const listener = await transport.listen(bind, accept);
     try {
-      return { listener, datagrams: await openUdp({ bind: listener.address, keyed, log }) };
+      return { listener, datagrams: await openUdp({ bind: listener.address, keyed: true, log }) };
     } catch (error) {
       await listener.close();
       const mayBeAnother = bind.endsWith(':0') && isFault(error, 'PORT_IN_USE');

@@ -15,8 +15,6 @@ const CLOCK = 'cluster.clock';
 
 export interface SeedWatchOptions {
   readonly seeds: readonly string[];
-  /** whether datagrams are sealed; only then clocks matter */
-  readonly keyed: boolean;
   readonly transport: Transport;
   readonly membership: Pick<MembershipDriver, 'joined'>;
   readonly clock: Clock;
@@ -76,14 +74,14 @@ async function untilOneIsMet(
 /** @throws why this node and the one at `address` do not understand each other */
 async function meet(
   address: string,
-  { transport, keyed, clock }: SeedWatchOptions,
+  { transport, clock }: SeedWatchOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const connection = await transport.connect(address, signal);
   try {
     const wall = z.number().parse(await openRpc(connection).call(CLOCK, {}, signal));
     const seconds = Math.round(Math.abs(wall - clock.wall()) / 1000);
-    if (keyed && seconds > CLOCK_TOLERANCE_S) throw fault('CLOCK_DIFFERS', { address, seconds });
+    if (seconds > CLOCK_TOLERANCE_S) throw fault('CLOCK_DIFFERS', { address, seconds });
   } finally {
     connection.close();
   }

@@ -12,7 +12,7 @@ test('a node that may have any port takes one that is free for datagrams too', a
   const open = async (bind: string, ...ports: string[]) => {
     const left = [...ports];
     const listen = async () => ({ address: left.shift() ?? '', close: async () => undefined });
-    const options = { transport: { listen }, bind, keyed: false, log: silentLog };
+    const options = { transport: { listen }, bind, log: silentLog };
     const { datagrams } = await openNodeSockets(options, () => t.fail());
     await datagrams.close();
     return left.length;

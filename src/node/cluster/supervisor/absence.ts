@@ -55,7 +55,7 @@ export class Absence {
       identity: { node: 'offline-node', role: 'client', term: () => 0 },
       clock,
       log,
-      ...(keys === null ? {} : { secure: keyedSockets(() => keys) }),
+      secure: keyedSockets(() => keys),
     });
     this.peers = new Set(options.peers);
     this.#options = options;

@@ -69,7 +69,7 @@ export interface DiskBeaconOptions {
   readonly bind: string;
   /** A scratch file on the disk. */
   readonly probe: string;
-  readonly keys: ClusterKeys | null;
+  readonly keys: ClusterKeys;
   readonly clock: Clock;
   readonly log: Logger;
   readonly tickMs?: number;

@@ -31,9 +31,8 @@ const reportSchema = z.object({
 });
 type Report = z.infer<typeof reportSchema>;
 
-/** The first secret signs, and all are accepted. A cluster without a key is confined to loopback. */
-export function reportSecrets(keys: ClusterKeys | null): Uint8Array[] {
-  if (keys === null) return [new Uint8Array(32)];
+/** The first secret signs, and all are accepted. */
+export function reportSecrets(keys: ClusterKeys): Uint8Array[] {
   const accepted = keys.other === null ? [keys.current] : [keys.current, keys.other];
   return accepted.map((key) => key.derive('disk report'));
 }
@@ -52,7 +51,7 @@ export class DiskReports {
   readonly #clock: Clock;
   readonly #byAddress = new Map<string, Report & { readonly heardAt: number }>();
 
-  constructor(keys: ClusterKeys | null, clock: Clock) {
+  constructor(keys: ClusterKeys, clock: Clock) {
     this.#secrets = reportSecrets(keys);
     this.#clock = clock;
   }
