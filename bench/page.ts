@@ -7,12 +7,14 @@
  * spans that change places: nobody looks, and somebody has the page open, which asks as the browser does. The
  * difference is the page. Not measured: the browser, and a cluster, whose nodes answer over the network.
  */
+
 import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { sleep, systemClock } from '../src/core/index.ts';
+import { linkIn, PAGE_NOTICE } from '../test/helpers/page-link.ts';
 import { untilText } from '../test/helpers/poll.ts';
 import { benchOptions, machineLine, median, print, printTable } from './harness.ts';
 
@@ -85,7 +87,8 @@ async function main(): Promise<void> {
   });
   const ended = new Promise((resolve) => child.once('exit', resolve));
   try {
-    const [, link] = await untilText(child.stderr, /Open (http\S+)\n/, { what: 'the link' });
+    const [notice] = await untilText(child.stderr, PAGE_NOTICE, { what: 'the link' });
+    const link = linkIn(notice, [command, ...first]);
     await untilText(child.stderr, /running/, { what: 'the job to run' });
     child.stderr.resume();
     await report(child.pid ?? 0, new Viewer(link));

@@ -54,7 +54,16 @@ const OPTION_GROUPS: Readonly<Record<string, readonly FlagName[]>> = {
   'Tune speed': ['tasks', 'freshness', 'refresh', 'threads', 'sync', 'transport'],
   'Choose a data directory or cluster': ['data', 'cluster', 'keyFile', 'detach'],
   'Deploy over SSH': ['hosts', 'bin', 'knownHosts', 'passphraseFile', 'passwordFile'],
-  'Serve the web UI': ['ui', 'uiBind', 'uiCert', 'uiHost', 'uiActions', 'uiSamples', 'probeBind'],
+  'Serve the web UI': [
+    'ui',
+    'uiBind',
+    'uiCert',
+    'uiHost',
+    'uiActions',
+    'uiSamples',
+    'token',
+    'probeBind',
+  ],
   'Run on Apache Spark': ['spark', 'sparkConf', 'files'],
 };
 

@@ -177,7 +177,7 @@ export const options = {
   ),
   keyFile: text(
     '--key-file FILE',
-    'cluster key from `rainstorm keygen`; required except on loopback',
+    'cluster key from `rainstorm keygen` (default: ~/.config/rainstorm/cluster.key)',
   ),
   cluster: text(
     '--cluster LIST',
@@ -245,6 +245,7 @@ export const options = {
   uiHost: text('--ui-host NAME', 'public host name of the web UI behind a reverse proxy'),
   uiActions: flag('--ui-actions', 'allow stopping jobs from the web UI'),
   uiSamples: flag('--ui-samples', 'show live records in a web UI that other machines can reach'),
+  token: flag('--token', 'print the access token of the web UI, and exit'),
   probeBind: text(
     '--probe-bind HOST:PORT',
     'answer liveness and readiness probes at /livez and /readyz, over HTTP',

@@ -5,17 +5,12 @@ import { existsSync } from 'node:fs';
 import { chmod, mkdir, readFile, stat } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
-import { fault, isFault, reasonOf, silentLog, systemRandom } from '../core/index.ts';
+import { fault, isFault, reasonOf, silentLog } from '../core/index.ts';
+import { joinShellWords } from '../job/index.ts';
 import type { NodeSupervisor } from '../node/index.ts';
 import type { OpenPage, Place } from '../page/index.ts';
 import { dataDir } from '../storage/index.ts';
-import {
-  CLUSTER_KEY_BYTES,
-  ClusterKey,
-  type ClusterKeys,
-  makeKeyFile,
-  readKeyFile,
-} from '../transport/index.ts';
+import { type ClusterKeys, makeKeyFile, ownerKeyFile, readKeyFile } from '../transport/index.ts';
 import type { Command } from './command.ts';
 import type { CommandLine } from './command-line.ts';
 import { clusterOf, targetOf } from './commands/reach.ts';
@@ -76,22 +71,33 @@ export async function serveNode(
 }
 
 /**
- * The token that Prometheus shows to the nodes with this --key-file, or to the node or run with this --data.
+ * The token of the web UI, or of its metrics, on the nodes with this --key-file, or on the node or run with this --data.
  * @throws PAGE_NEVER_SERVED
  */
-export async function metricsTokenOf({ flags }: CommandLine, io: Io): Promise<string> {
+export async function storedTokenOf(
+  line: CommandLine,
+  io: Io,
+  use: 'page' | 'metrics',
+): Promise<string> {
   const { tokenOf } = await import('../page/index.ts');
-  const { root, pageKey } = dataDir(resolve(io.cwd, flags.data));
-  if (flags.keyFile === undefined && !existsSync(pageKey)) {
-    throw fault('PAGE_NEVER_SERVED', { dir: root });
-  }
-  return tokenOf(await readKeyFile(resolve(io.cwd, flags.keyFile ?? pageKey)), 'metrics');
+  const { root, pageKey } = dataDir(resolve(io.cwd, line.flags.data));
+  const keyFile = clusterKeyFileOf(line, io);
+  if (keyFile === null && !existsSync(pageKey)) throw fault('PAGE_NEVER_SERVED', { dir: root });
+  return tokenOf(await readKeyFile(keyFile ?? pageKey), use);
+}
+
+/** Null if the command is about a data directory. */
+function clusterKeyFileOf(line: CommandLine, io: Io): string | null {
+  const { keyFile } = line.flags;
+  if (keyFile !== undefined) return resolve(io.cwd, keyFile);
+  return targetOf(line, io).kind === 'cluster' ? ownerKeyFile() : null;
 }
 
 /** The secret of the cluster, whose nodes all have the same link; otherwise that of the data directory. */
-async function keysOf({ flags }: CommandLine, io: Io): Promise<ClusterKeys> {
-  if (flags.keyFile !== undefined) return readKeyFile(resolve(io.cwd, flags.keyFile));
-  const { root, pageKey } = dataDir(resolve(io.cwd, flags.data));
+async function keysOf(line: CommandLine, io: Io): Promise<ClusterKeys> {
+  const keyFile = clusterKeyFileOf(line, io);
+  if (keyFile !== null) return readKeyFile(keyFile);
+  const { root, pageKey } = dataDir(resolve(io.cwd, line.flags.data));
   await mkdir(root, { recursive: true, mode: 0o700 });
   await makeKeyFile(pageKey).catch((error: unknown) => {
     if (!isFault(error, 'KEY_FILE_EXISTS')) throw error;
@@ -102,12 +108,7 @@ async function keysOf({ flags }: CommandLine, io: Io): Promise<ClusterKeys> {
   return readKeyFile(pageKey);
 }
 
-/** For a page that looks at a cluster without a key: its link ends with it. */
-function newKeys(): ClusterKeys {
-  return { current: new ClusterKey(systemRandom.bytes(CLUSTER_KEY_BYTES)), other: null };
-}
-
-/** Serves the page and prints its link. */
+/** Serves the web UI. Only a terminal gets the link with its token, because a log would keep it. */
 export async function servePage(line: CommandLine, io: Io, place: Place): Promise<OpenPage> {
   const { uiBind, uiCert, uiHost, uiActions: mayStop } = line.flags;
   const { openPage, tokenOf } = await import('../page/index.ts');
@@ -117,8 +118,7 @@ export async function servePage(line: CommandLine, io: Io, place: Place): Promis
     const problem = `--ui-bind ${uiBind} is reachable from other machines, so it requires --ui-cert, or --ui-host behind a reverse proxy`;
     throw fault('USAGE', { problem });
   }
-  const isNamed = place.isOneNode || line.flags.keyFile !== undefined;
-  const keys = isNamed ? await keysOf(line, io) : newKeys();
+  const keys = await keysOf(line, io);
   const page = await openPage({
     place,
     clock: io.clock,
@@ -133,8 +133,17 @@ export async function servePage(line: CommandLine, io: Io, place: Place): Promis
     mayStop,
     maySample: line.flags.uiSamples || !isOpen,
   });
-  await write(io.stderr, `Open ${page.link}\n`);
+  const link = io.stderr.isTTY ? page.link : linkWithoutToken(page.link, line, io);
+  await write(io.stderr, `Open ${link}\n`);
   return page;
+}
+
+function linkWithoutToken(link: string, line: CommandLine, io: Io): string {
+  const keyFile = clusterKeyFileOf(line, io);
+  const secret =
+    keyFile === null ? ['--data', resolve(io.cwd, line.flags.data)] : ['--key-file', keyFile];
+  const command = joinShellWords(['rainstorm', 'ui', '--token', ...secret]);
+  return `${link.slice(0, link.indexOf('#'))}#TOKEN, with the token that \`${command}\` prints`;
 }
 
 /** @throws USAGE */

@@ -1,16 +1,18 @@
 /** The executable works alone, with nothing of this project in its reach. `test/releases` runs it as a cluster. */
+
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { linesIn } from '../fixtures/old-release.ts';
 import { CONTAINER, noContainers } from '../helpers/container.ts';
 import { oneLine } from '../helpers/one-line.ts';
+import { linkIn, PAGE_NOTICE } from '../helpers/page-link.ts';
 import { until } from '../helpers/poll.ts';
 import { projectRoot } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { scaled } from '../helpers/soak.ts';
 import { run } from './commands.ts';
-import { Installation } from './installation.ts';
+import { EXECUTABLE, Installation } from './installation.ts';
 import { checkDemoResults, RUN_DEMO, writeDemoJob } from './jobs.ts';
 import { probeLibraries } from './library-probes.ts';
 
@@ -71,9 +73,8 @@ test.serial('the executable embeds the web UI', async (t) => {
   const dir = installation.folder('page');
   writeDemoJob(dir, { rate: 10 });
   const running = installation.start(t, dir, [...RUN_DEMO, '--ui']);
-  const [, link] = await until(() => /Open (http\S+)\n/.exec(running.stderr()), {
-    what: 'the link to the web UI',
-  });
+  await until(() => PAGE_NOTICE.test(running.stderr()), { what: 'the link to the web UI' });
+  const link = linkIn(running.stderr(), [EXECUTABLE]);
   const html = await (await fetch(link)).text();
   t.regex(html, /<script>\S/);
   t.regex(html, /<style>\S/);

@@ -1,4 +1,5 @@
 /** The page as the program serves it, in a browser, while a cluster runs a job and loses a node. */
+
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
@@ -9,6 +10,7 @@ import { Cluster } from '../cluster/cluster.ts';
 import { patchedProgram } from '../crash/patched-program.ts';
 import type { Program } from '../crash/program.ts';
 import { accessProblems, openBrowser, whyNoBrowser } from '../helpers/browser.ts';
+import { linkIn, PAGE_NOTICE } from '../helpers/page-link.ts';
 import { rainstormCommand, startProcess } from '../helpers/processes.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
@@ -51,8 +53,8 @@ async function openPage(
 ) {
   const program = startProcess(t, [...command, ...args], { cwd, env, deadlineMs: 5 * timeout });
   t.teardown(() => program.kill('SIGTERM'));
-  await program.untilStderr(/Open http\S+\n/);
-  const [, link] = program.stderr().match(/Open (\S+)/) ?? [];
+  await program.untilStderr(PAGE_NOTICE);
+  const link = linkIn(program.stderr(), command);
   const strange: string[] = [];
   page.on('request', (request) => {
     if (!request.url().startsWith(new URL(link).origin)) strange.push(request.url());

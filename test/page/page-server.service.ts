@@ -1,4 +1,5 @@
 /** The page over HTTP, in front of a node that is made up. */
+
 import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { request as ask80, createServer } from 'node:http';
@@ -12,6 +13,7 @@ import { searchText } from '../../src/page/logs.ts';
 import { command } from '../cli/helpers.ts';
 import { freePorts } from '../connectors/kafka/servers.ts';
 import { Place, same } from '../e2e/helpers/place.ts';
+import { PAGE_NOTICE } from '../helpers/page-link.ts';
 import { until } from '../helpers/poll.ts';
 import { testUnless } from '../helpers/skip.ts';
 import { tmpDir } from '../helpers/tmp-dir.ts';
@@ -225,7 +227,9 @@ test('a web UI that others reach shows samples only with --ui-samples', async (t
   const statusWith = async (...options: string[]): Promise<number> => {
     const [port] = await freePorts(1);
     const ui = place.start(['ui', '--ui-bind', `127.0.0.1:${port}`, ...options]);
-    const [, token] = await until(() => /#(\S+)\n/.exec(ui.stderr()), { what: 'the link' });
+    await until(() => PAGE_NOTICE.test(ui.stderr()), { what: 'the link' });
+    const token = (await place.run(['ui', '--token'])).stdout.trim();
+    t.false(ui.stderr().includes(token), 'only a terminal gets the token');
     const { status } = await fetch(`http://127.0.0.1:${port}/api/samples`, {
       method: 'POST',
       headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
@@ -255,9 +259,12 @@ test('the link survives a volume whose files were all given to a group, but not 
     ];
     return (await command(dir, args)).stderr;
   };
-  const [token] = /#\S+/.exec(await run());
+  const token = async () => (await command(dir, ['ui', '--token', '--data', 'data'])).stdout;
+  await run();
+  const first = await token();
   chmodSync(join(dir, 'data/page.key'), 0o660);
-  t.true((await run()).includes(token));
+  t.regex(await run(), PAGE_NOTICE);
+  t.is(await token(), first);
   chmodSync(join(dir, 'data/page.key'), 0o664);
   t.regex(await run(), /KEY_FILE_EXPOSED/);
 });

@@ -4,7 +4,7 @@ import { embedded, fault } from '../../core/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { type Io, write } from '../io.ts';
-import { metricsTokenOf } from '../serve-page.ts';
+import { storedTokenOf } from '../serve-page.ts';
 
 const FILES: Readonly<Record<string, string>> = {
   alerts: 'src/page/monitoring/alerts.yaml',
@@ -14,7 +14,7 @@ const FILES: Readonly<Record<string, string>> = {
 async function metrics(line: CommandLine, io: Io): Promise<ExitCode> {
   const [, what, ...targets] = line.words;
   if (what === 'scrape') {
-    const token = await metricsTokenOf(line, io);
+    const token = await storedTokenOf(line, io, 'metrics');
     await write(
       io.stdout,
       scrapeConfig(token, targets.length === 0 ? ['127.0.0.1:7080'] : targets),
