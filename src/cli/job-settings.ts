@@ -2,6 +2,7 @@
 import { fault } from '../core/index.ts';
 import {
   checkedFreshness,
+  isSecretName,
   type JobSettings,
   NO_ARGUMENTS_VARIABLE,
   REFRESH_MODES,
@@ -12,8 +13,6 @@ import type { Flags } from './options.ts';
 
 const VARIABLE = /^([A-Za-z_]\w*)(?:=(.*))?$/s;
 const PARAMETER = /^([\p{L}\p{N}_]+)=(.*)$/su;
-const SECRET_NAME =
-  /(?:PASSWORD|PASSWD|PASSPHRASE|SECRET|TOKEN|(?:API|ACCESS|PRIVATE|SECRET)_?KEY)$/i;
 
 /** Null if neither option is given. @throws USAGE, URL_PASSWORD */
 export function settingsOf({ args, env }: Pick<Flags, 'args' | 'env'>): JobSettings | null {
@@ -71,7 +70,7 @@ function variablesOf(given: readonly string[]): JobSettings {
     if (name === undefined) throw usage('--env must be NAME or NAME=VALUE, as in --env REGION=eu');
     if (name.startsWith('RAINSTORM_')) throw usage(`--env cannot set ${name}, which is reserved`);
     if (variables.has(name)) throw usage(`--env ${name} is given twice; pass it once`);
-    if (value !== undefined && SECRET_NAME.test(name)) {
+    if (value !== undefined && isSecretName(name)) {
       throw usage(
         `--env ${name}=... would store a secret with the job; set the variable wherever the job runs, and pass --env ${name}`,
       );

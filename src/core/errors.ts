@@ -22,6 +22,7 @@ export type FaultParameters<C extends FaultCode> = {
 };
 
 /** A period that ends a sentence, unlike that of an ellipsis or of a path such as `out/.`. */
+const HTTP_URL = /^(https?:\/\/[^\s?]*)(\?\S*)/i;
 const FULL_STOP = /(?<=[^\s./])\.$/;
 /** `{name}`, and the semicolon after it if there is one. */
 const PLACEHOLDER = /\{(\w+)\}(;?)/g;
@@ -102,9 +103,14 @@ function formatMessage(
 ): string {
   const template = `${faultTable[code].says}{position}{releases}{also}`;
   return template.replace(PLACEHOLDER, (_, name: string, semicolon: string) => {
-    const value = String(parameters[name] ?? '');
+    const value = withoutQueryValues(String(parameters[name] ?? ''));
     return semicolon ? `${withoutFullStop(value)};` : value;
   });
+}
+
+/** Masks the values in the query of an HTTP URL at the start of `text`, since any of them may be a credential. */
+export function withoutQueryValues(text: string): string {
+  return text.replace(HTTP_URL, (_, path, query) => path + query.replace(/=[^&]+/g, '=***'));
 }
 
 /** Avoids ".;" where the value before a remedy ends with a period. */

@@ -26,6 +26,7 @@ export {
   isFault,
   lacksOpenFiles,
   reasonOf,
+  withoutQueryValues,
 } from './errors.ts';
 export { failpoint, failpointDuring, failpointsArmed } from './failpoint.ts';
 export { type FaultParts, faultParts, messageParts } from './fault-parts.ts';

@@ -426,6 +426,7 @@ export {
   type TableDraft,
 } from './schema-file.ts';
 export { formatSchemaFile, parseSchemaFile } from './schema-text.ts';
+export { isSecretName } from './secret-variables.ts';
 export { obstacleToTasks, type SerialWork, serialWork } from './serial-work.ts';
 export { readerOfSource, sendingSources, sourcesReadBy, withGroups } from './shared-sources.ts';
 export { joinShellWords, type ShellWords, splitShellWords } from './shell-words.ts';

@@ -10,6 +10,7 @@ import { graphProblems, sinkPaths } from './graph-rules.ts';
 import { formatKeyPath, type KeyPath, listAt, type Problem, valueAt } from './job-problems.ts';
 import { RESERVED_STAGE_NAMES } from './job-schema.ts';
 import { isPipe, locationKey } from './location.ts';
+import { secretVariables } from './secret-variables.ts';
 
 /** The broken rules between fields of `job`. */
 export function ruleProblems(job: unknown): Problem[] {
@@ -46,6 +47,7 @@ export function ruleProblems(job: unknown): Problem[] {
     ...aggregateTasks(stages),
     ...fewerThanTasks(stages),
     ...protoVariables(stages),
+    ...secretVariables(stages),
   ];
 }
 

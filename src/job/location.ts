@@ -21,11 +21,18 @@ const PIPE = '-';
 const URL_SCHEME = /^(?:(?!hydfs:)([a-z][a-z0-9+.-]*):\/\/|(sqlite):)/i;
 /** Matches `scheme://user:password@`, but not `host:port`. A password may contain slashes. */
 const USER_AND_PASSWORD = /^([^/]*\/\/[^/:?[]*:)(?:[^/]*|(?!\d+[,/?])[^@]*)@/;
-/** From the slashes of a URL to the end of its word, or of its string in SQL. */
-const URL_IN_TEXT = /(?<='\w+:)\/\/(?:[^'\n]|'')*|(?<=\w:)\/\/\S*/g;
+/** From the scheme of a URL to the end of its word, or of its string in SQL. */
+const URL_IN_TEXT = /(?<=')\w+:\/\/(?:[^'\n]|'')*|\b\w+:\/\/\S*/g;
 /** Matches a query parameter such as `?token=...` or `&sasl.password=...`, and captures all but its value. */
 const SECRET_PARAMETER =
   /([?&](?:[\w-]+\.)*[\w-]*(?:password|passwd|secret|token|api[_-]?key|signature)=)[^&]+/gi;
+/** In other URLs, these names are options, as `key` is for a table. */
+const HTTP_SECRET_PARAMETER =
+  /([?&](?:key|sig|code|auth|authorization|jwt|pass|pwd|[\w-]*(?:access|auth|subscription)[_-]?key)=)[^&]+/gi;
+/** These services document that the rest of a webhook's path is its credential. */
+const WEBHOOK_SECRET =
+  /^(https:\/\/(?:hooks\.slack\.com\/\w+\/|hooks\.zapier\.com\/hooks\/|discord(?:app)?\.com\/api\/webhooks\/|api\.telegram\.org\/bot|[\w-]+\.webhook\.office\.com\/webhookb2\/))[^?]+/i;
+const HTTP = /^https?:/i;
 
 /** Where a source is read or a destination is written. */
 export type Location =
@@ -61,7 +68,9 @@ export function hidePasswords(text: string): string {
 }
 
 export function withoutPassword(url: string): string {
-  return url.replace(USER_AND_PASSWORD, '$1***@').replace(SECRET_PARAMETER, '$1***');
+  const masked = url.replace(USER_AND_PASSWORD, '$1***@').replace(SECRET_PARAMETER, '$1***');
+  if (!HTTP.test(url)) return masked;
+  return masked.replace(HTTP_SECRET_PARAMETER, '$1***').replace(WEBHOOK_SECRET, '$1***');
 }
 
 /** Why `name` cannot be a HyDFS name, as the end of a sentence, or null when it can (L2). */

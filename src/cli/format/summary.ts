@@ -1,5 +1,5 @@
 /** The summary at the end of a run: inputs, outputs and their place. */
-import { humanCount, humanDuration, humanRate } from '../../core/index.ts';
+import { humanCount, humanDuration, humanRate, withoutQueryValues } from '../../core/index.ts';
 import { plainTerminal, type Terminal } from './terminal.ts';
 import { displayWidth, fitText, visible } from './text.ts';
 
@@ -135,10 +135,18 @@ function factsOf(summary: JobSummary): [label: string, value: string][] {
 
 function outputFacts({ output, unwritten = [] }: JobSummary): [label: string, value: string][] {
   if (typeof output === 'string')
-    return [['output', unwritten.includes(output) ? `${output} (not written)` : output]];
+    return [
+      [
+        'output',
+        unwritten.includes(output) ? `${output} (not written)` : withoutQueryValues(output),
+      ],
+    ];
   return output.map(({ name, file, records }) => {
     if (records === null) return [`sink ${name}`, `${file} (refreshed by the server)`];
     const count = `${humanCount(records)} ${records === 1 ? 'record' : 'records'}`;
-    return [`sink ${name}`, `${file} (${unwritten.includes(file) ? 'not written' : count})`];
+    return [
+      `sink ${name}`,
+      `${withoutQueryValues(file)} (${unwritten.includes(file) ? 'not written' : count})`,
+    ];
   });
 }

@@ -22,7 +22,7 @@ test('a Python file posts each result, and a second run has to be asked for', as
   const plan = await place.run(['plan', ...words.slice(1), url]);
   t.regex(plan.stdout, /in.jsonl\n {2}guarantee exactly-once\n.*guarantee at-least-once: /s);
 
-  t.regex(await place.done(t, [...words, url]), /hook\?team=a%20b is at-least-once/);
+  t.regex(await place.done(t, [...words, url]), /hook\?team=\*\*\* is at-least-once/);
   t.deepEqual(idsOf(receiver.requests.map(({ body }) => body)), [0, 1, 2]);
   t.like(receiver.requests[0], {
     url: '/hook?team=a%20b',

@@ -1,5 +1,6 @@
 /** The URL and the options of a Kafka source or sink. */
 import * as z from 'zod';
+import { isLoopback } from '../../../transport/index.ts';
 import { REGION } from '../../aws/profile.ts';
 import { invalid } from '../../external/errors.ts';
 import { secretSchema } from '../../external/secrets.ts';
@@ -150,9 +151,17 @@ export function parseUrl(url: string): { readonly brokers: Broker[]; readonly to
 
 /** Refuses options that are incomplete or contradict each other. @throws CONNECTOR_INVALID */
 export function checkOptions(endpoint: { url: string; options: CommonOptions }): void {
-  parseUrl(endpoint.url);
-  const problem = problemOf(endpoint.options);
+  const { brokers } = parseUrl(endpoint.url);
+  const hosts = brokers.map(({ host }) => host);
+  const problem = problemOf(endpoint.options) ?? exposedSecret(endpoint.options, hosts);
   if (problem !== null) throw invalid(endpoint, problem);
+}
+
+/** SCRAM sends only a proof. The other mechanisms send the secret itself, or a signature that can be replayed. */
+function exposedSecret({ tls, sasl }: CommonOptions, hosts: readonly string[]): string | null {
+  if (sasl === undefined || tls !== undefined || sasl.mechanism.startsWith('scram-')) return null;
+  if (hosts.every((host) => isLoopback({ kind: 'tcp', host, port: 0 }))) return null;
+  return `the mechanism ${sasl.mechanism} would send its secret unencrypted; add tls=true, or tls=false if you trust the network`;
 }
 
 function problemOf({ tls, sasl, registry, keyFormat, valueFormat }: CommonOptions): string | null {
