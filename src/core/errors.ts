@@ -21,8 +21,9 @@ export type FaultParameters<C extends FaultCode> = {
   readonly [K in ParameterNames<(typeof faultTable)[C]['says']>]: string | number;
 };
 
-/** A period that ends a sentence, unlike that of an ellipsis or of a path such as `out/.`. */
+/** An HTTP URL up to its query, and the query. */
 const HTTP_URL = /^(https?:\/\/[^\s?]*)(\?\S*)/i;
+/** A period that ends a sentence, unlike that of an ellipsis or of a path such as `out/.`. */
 const FULL_STOP = /(?<=[^\s./])\.$/;
 /** `{name}`, and the semicolon after it if there is one. */
 const PLACEHOLDER = /\{(\w+)\}(;?)/g;
