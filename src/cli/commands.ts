@@ -115,6 +115,7 @@ output for this run only; --restart discards the progress of an unfinished run.`
     'schema',
     'strict',
     'maxDeadLetters',
+    'onGap',
     'requireColumns',
     'requireUnchanged',
     'spark',

@@ -40,7 +40,7 @@ const OPTION_GROUPS: Readonly<Record<string, readonly FlagName[]>> = {
     'spreadsheet',
     'emit',
   ],
-  'Reject bad input': ['strict', 'maxDeadLetters', 'requireColumns', 'requireUnchanged'],
+  'Reject bad input': ['strict', 'maxDeadLetters', 'onGap', 'requireColumns', 'requireUnchanged'],
   'Pass settings to the code': ['param', 'dropParam', 'args', 'env'],
   'Replicate and repair': [
     'voters',

@@ -1,7 +1,8 @@
-/** `--args`, `--env`, `--param`, `--refresh` and `--freshness`. */
+/** `--args`, `--env`, `--param`, `--refresh`, `--on-gap` and `--freshness`. */
 import { fault } from '../core/index.ts';
 import {
   checkedFreshness,
+  type GapChoice,
   isSecretName,
   type JobSettings,
   NO_ARGUMENTS_VARIABLE,
@@ -28,6 +29,13 @@ export function settingsOf({ args, env }: Pick<Flags, 'args' | 'env'>): JobSetti
 /** @throws USAGE */
 export function freshnessOf({ freshness }: Pick<Flags, 'freshness'>): { freshnessMs?: number } {
   return freshness === undefined ? {} : { freshnessMs: checkedFreshness(freshness, '--freshness') };
+}
+
+/** @throws USAGE */
+export function gapChoiceOf({ onGap }: Pick<Flags, 'onGap'>): { onGap?: GapChoice } {
+  if (onGap === undefined) return {};
+  if (onGap === 'fail' || onGap === 'skip') return { onGap };
+  throw usage(`--on-gap must be fail or skip, not '${onGap}'`);
 }
 
 /** @throws USAGE */

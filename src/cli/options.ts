@@ -141,6 +141,7 @@ export const options = {
   refresh: text('--refresh MODE', 'who computes a followed view: auto (default), engine or server'),
   timeZone: text('--time-zone NAME', 'in SQL, the zone of dates and local times (default: UTC)'),
   follow: flag('--follow', 'keep reading the sources of a query or a Python file as they change'),
+  onGap: text('--on-gap CHOICE', 'fail (default) or skip if an input file is gone or overwritten'),
   requireColumns: flag('--require-columns', 'refuse a file that lacks a column of the query'),
   requireUnchanged: flag(
     '--require-unchanged',

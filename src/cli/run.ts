@@ -16,7 +16,7 @@ import type { CommandLine } from './command-line.ts';
 import { targetOf } from './commands/reach.ts';
 import { printDryRun } from './dry-run.ts';
 import type { Io } from './io.ts';
-import { freshnessOf } from './job-settings.ts';
+import { freshnessOf, gapChoiceOf } from './job-settings.ts';
 import { LocalRun } from './local-run.ts';
 import type { Flags } from './options.ts';
 import { withOutputFolder } from './output-folder.ts';
@@ -66,6 +66,7 @@ export async function withJob<T>(
     ...(strict && { strict }),
     ...(maxDeadLetters !== undefined && { maxDeadLetters }),
     ...freshnessOf(line.flags),
+    ...gapChoiceOf(line.flags),
   };
   const isPreview = dryRun || line.words[0] === 'plan';
   return withOutputFolder({ ...line.flags, cwd: io.cwd, isPreview }, async () => {

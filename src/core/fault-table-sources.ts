@@ -80,7 +80,7 @@ export const sourceFaults = {
   SOURCE_TABLE_INCOMPLETE: {
     domain: 'user',
     exit: 2,
-    says: 'cannot read {source}: the {format} table {table} is incomplete, because {file} is missing; restore that file, or copy the remaining data files to a plain folder and read that',
+    says: 'cannot read {source}: the {format} table {table} is incomplete, because {file} is missing; restore that file, or add --on-gap skip to read the rest',
   },
   SOURCE_TABLE_REWRITTEN: {
     domain: 'user',
@@ -140,7 +140,22 @@ export const sourceFaults = {
   SOURCE_SAVED_AGAIN: {
     domain: 'user',
     exit: 1,
-    says: '{source} was saved again, and the query cannot take back its earlier rows; run it with --restart, and add --key TABLE=COLUMNS if later edits should replace rows',
+    says: '{source} was saved again, and the query cannot take back its earlier rows; run it with --restart, and add --key TABLE=COLUMNS --on-gap skip if later edits should replace rows',
+  },
+  SOURCE_LOG_GONE: {
+    domain: 'user',
+    exit: 1,
+    says: 'the file that the job was reading as {source} is gone, and may have had further lines; put it back as {source}.1 and run the same command again, or add --on-gap skip to continue without it',
+  },
+  SOURCE_OVERWRITTEN: {
+    domain: 'user',
+    exit: 1,
+    says: '{source} {how} after the job had read it, but each file is read only once; store the new records under a new name, and add --on-gap skip to ignore the change, or start over with --restart',
+  },
+  SOURCE_REPLACED: {
+    domain: 'user',
+    exit: 1,
+    says: '{source} was replaced, and the query cannot take back rows that the new file lacks; if it is a table, run the query with --restart; if it is a log whose old rows should stay, add --on-gap skip',
   },
   REBUILD_INPUT_GONE: {
     domain: 'user',

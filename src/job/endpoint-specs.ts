@@ -183,6 +183,8 @@ export interface SourceSpec {
   readonly hasValues?: boolean | undefined;
   /** A query reads `filename`, so each record of a folder gets that field. */
   readonly namesFiles?: boolean | undefined;
+  /** Those records are lines of text, so each becomes an object with the fields `line` and `filename`. */
+  readonly wrapsLines?: boolean | undefined;
   /** A lookup table, of which `again: new-files` skips nothing. */
   readonly isReadWhole?: boolean | undefined;
   /** A lookup table that is read again on each update, and every `everyMs` (`connectors/lookup`). */

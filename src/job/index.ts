@@ -162,6 +162,7 @@ export {
   readFreshness,
   warningsOfFreshness,
 } from './freshness.ts';
+export { type GapChoice, gapChoiceFileName, readGapChoice } from './gaps.ts';
 export { isHeldBehindStage } from './held-queries.ts';
 export { type JobCode, nextCode } from './job-code.ts';
 export {

@@ -45,6 +45,7 @@ const OPERATOR_DIRS_MAX = 16;
 const FILES_MAX = 64;
 
 export const STAGE_TYPES = ['filter', 'transform', 'aggregate'] as const;
+export const GAP_CHOICES = ['fail', 'skip'] as const;
 export const OUTPUT_LOGGING = ['sample', 'all', 'none'] as const;
 /** Stage names that mean something else. */
 export const RESERVED_STAGE_NAMES: readonly string[] = ['source', 'sink'];
@@ -205,6 +206,11 @@ export const jobFields = {
     z.int().min(0).optional(),
     'How many dead letters the job may have and still exit with 0',
     'a whole number (default 0)',
+  ),
+  onGap: field(
+    z.enum(GAP_CHOICES).optional(),
+    'What happens when an input file that the job needs is gone or was overwritten',
+    'fail or skip (default fail)',
   ),
   logOutputs: field(
     z.enum(OUTPUT_LOGGING).default('sample'),

@@ -146,6 +146,8 @@ export interface JobSpec {
   readonly sourcePaths?: Readonly<Record<string, string>> | undefined;
   /** The sources that are local files of the client of a cluster, set on submission. */
   readonly uploads?: readonly Upload[] | undefined;
+  /** As it was when the job began. A task asks `readGapChoice`, because a later command may change it. */
+  readonly onGap?: 'fail' | 'skip' | undefined;
   /** Late or failed records make the job fail when it ends. */
   readonly strict?: boolean | undefined;
   /** The version of the Python package that its streams need, set on submission; absent: any. */

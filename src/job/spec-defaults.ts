@@ -16,7 +16,7 @@ export function withoutCommandSettings(given: JobSpec): JobSpec {
  * long logs are kept, and how fresh results are, changes nothing about what a job does.
  */
 export function specFingerprint(given: JobSpec): string {
-  const spec = withoutCommandSettings(given);
+  const { onGap: _, ...spec } = withoutCommandSettings(given); // see `gaps.ts`
   return createHash('sha256')
     .update(canonicalJson(withoutDefaults({ ...spec, ...WRITTEN.job }, WRITTEN)))
     .digest('hex');

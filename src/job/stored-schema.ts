@@ -141,6 +141,7 @@ const storedJob = z.strictObject({
       isLog: z.boolean().optional(),
       hasValues: z.boolean().optional(),
       namesFiles: z.boolean().optional(),
+      wrapsLines: z.boolean().optional(),
       isReadWhole: z.boolean().optional(),
       reload: z.strictObject({ everyMs: z.int().min(1).optional() }).optional(),
       readBy: z.int().min(0).optional(),

@@ -22,6 +22,12 @@ export class AddedFields {
     });
   }
 
+  /** Like `add`, for an object whose field `line` has the text `value.bytes[from, to)`. */
+  addToLine({ bytes }: Bytes, from: number, to: number): boolean {
+    const object = Buffer.from(JSON.stringify({ line: bytes.toString('utf8', from, to) }));
+    return this.add(bytesOf(object), 0, object.length);
+  }
+
   /** False if `value.bytes[from, to)` is not a JSON object. */
   add(value: Bytes, from: number, to: number): boolean {
     const { bytes } = value;

@@ -22,6 +22,8 @@ export interface RouterArgs extends TupleRoutes {
   readonly maxTuples: number;
   /** added to each record that is a JSON object */
   readonly fields?: readonly PartitionField[] | undefined;
+  /** with `fields`: each record is text, and first becomes the field `line` of an object */
+  readonly wrapsLines?: boolean | undefined;
 }
 
 /** What came of the records of one call. */
@@ -50,6 +52,7 @@ export class RecordRouter {
   readonly #idHi: number | null;
   readonly #routes: readonly Route[];
   readonly #added: AddedFields | null;
+  readonly #wrapsLines: boolean;
 
   constructor(args: RouterArgs) {
     const { file } = args;
@@ -62,6 +65,7 @@ export class RecordRouter {
     this.line = this.#firstLine = args.firstLine;
     this.#sourceIndex = args.sourceIndex;
     this.#added = args.fields === undefined ? null : new AddedFields(args.fields);
+    this.#wrapsLines = args.wrapsLines === true;
     let consumers = 0;
     this.#routes = stages.map(({ consumers: own, slots, keyBy, isPython, isSkipped = false }) => {
       const fields = keyBy?.length ? new KeyFields(keyBy, undefined, isPython) : null;
@@ -74,7 +78,10 @@ export class RecordRouter {
   /** The next record is `value.bytes[at, end)`. */
   add(value: Bytes, at: number, end: number): void {
     const added = this.#added;
-    if (added?.add(value, at, end)) this.#route(added.record, 0, added.record.length);
+    const hasAdded = this.#wrapsLines
+      ? added?.addToLine(value, at, end)
+      : added?.add(value, at, end);
+    if (added && hasAdded) this.#route(added.record, 0, added.record.length);
     else this.#route(value, at, end);
   }
 

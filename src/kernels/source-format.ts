@@ -32,7 +32,7 @@ export function sourceFormat(
 }
 
 function cutFormat(spec: Sources, index: number, source: SourceSpec): RecordFormat {
-  const [format, { fields }] = [recordFormatOf(source), source];
+  const [format, { fields, wrapsLines }] = [recordFormatOf(source), source];
   const isText = isCutByStage(spec, index);
   if (format.kind === 'table' && isText) {
     const { delimiter, escapes } = format;
@@ -43,7 +43,7 @@ function cutFormat(spec: Sources, index: number, source: SourceSpec): RecordForm
     if (source.dataFormat !== undefined && source.readAs === 'rows')
       return { ...text, layout: { csv } };
   }
-  if (fields !== undefined) return { ...format, fields };
+  if (fields !== undefined) return { ...format, fields, ...(wrapsLines && { wrapsLines }) };
   if (format.kind !== 'lines') return format;
   if (isText) return { kind: 'text', delimiter: null };
   return takesLines(spec, index) ? { ...format, asText: true } : format;

@@ -25,7 +25,7 @@ interface Escaping {
 
 /** How records are cut: everything about a source that its kernel must know. */
 export type RecordFormat = Cutting &
-  Pick<SplitSourceArgs, 'fields'> & {
+  Pick<SplitSourceArgs, 'fields' | 'wrapsLines'> & {
     /** sent with each block */
     readonly layout?: RecordLayout;
   };
@@ -90,7 +90,7 @@ export function withLayout(blocks: RoutedBlock[], layout: RecordLayout | undefin
 }
 
 function split({ format, ...given }: SplitRecordsArgs): SplitSourceResult {
-  const args = { ...given, fields: format?.fields };
+  const args = { ...given, fields: format?.fields, wrapsLines: format?.wrapsLines };
   if (format?.kind === 'text') return splitForOperator(args, format.delimiter);
   if (format?.kind === 'lines' && format.asText) return splitForOperator(args, null, BLOCK_BYTES);
   if (format?.kind === 'table') return splitTable({ ...args, ...format });

@@ -1,5 +1,5 @@
 /** Following tables by their logs, and the logs that the engine reads. */
-import { mkdirSync, rmSync } from 'node:fs';
+import { appendFileSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import test from 'ava';
 import { Place } from '../e2e/helpers/place.ts';
 import { until } from '../helpers/poll.ts';
@@ -58,6 +58,33 @@ test('a commit log that appears among followed logs decides about the new files'
   t.deepEqual(follower.values, ['1', '2']);
 });
 
+test('a file that is renamed within a followed folder is read once, also across restarts', async (t) => {
+  const place = new Place(t);
+  const rename = (from: string, to: string): void =>
+    renameSync(place.path(`in/${from}`), place.path(`in/${to}`));
+  write(place, { 'in/a': '1\n', 'in/b': '2\n' });
+  const follower = await Follower.of(t, place, 'file: in');
+  const expect = async (values: string[]): Promise<void> => {
+    const last = values[values.length - 1];
+    await until(async () => (await follower.read()).includes(last), { what: last });
+    t.deepEqual((await follower.read()).toSorted(), values);
+  };
+  await expect(['1', '2']);
+  rename('a', 'c');
+  write(place, { 'in/d': '3\n' });
+  await expect(['1', '2', '3']);
+  rename('c', 'e');
+  rename('b', 'f');
+  appendFileSync(place.path('in/f'), '4\n');
+  write(place, { 'in/b': '5\n' });
+  await follower.restart();
+  write(place, { 'in/g': '6\n' });
+  await expect(['1', '2', '3', '4', '5', '6']);
+  await follower.restart();
+  write(place, { 'in/a': '7\n' });
+  await expect(['1', '2', '3', '4', '5', '6', '7']);
+});
+
 test('a Delta table is read and followed while it is only appended to', async (t) => {
   const first = { 't/_delta_log/0.json': '{"add":{"path":"b"}}' };
   const log = { ...first, 't/_delta_log/1.json': '{"add":{"path":"a"}}' };
@@ -106,11 +133,13 @@ test('a Delta table that lacks a file of its last commit is refused at the start
   }
 });
 
-test('a table whose old files were removed for retention is read with a warning', async (t) => {
-  const read = async (log: Files, files: string[], isPattern = false): Promise<string> => {
-    const notes: string[] = [];
-    const kept = await committed(log, files, { isPattern, note: (text) => notes.push(text) });
-    return [...kept, ...notes].join(' ');
+test('a table that lacks files or part of its log is refused, unless the job skips gaps', async (t) => {
+  const read = async (log: Files, files: string[], isPattern = false): Promise<string> =>
+    (await committed(log, files, { isPattern })).join(' ');
+  const lacks = async (log: Files, files: string[], file: string, rest: string[]) => {
+    const message = new RegExp(`because ${file} is missing`);
+    await t.throwsAsync(read(log, files), { code: 'SOURCE_TABLE_INCOMPLETE', message });
+    t.deepEqual(await committed(log, files, { isPattern: false, skipsGaps: true }), rest);
   };
   const delta = {
     't/_delta_log/0.json': '{"add":{"path":"a"}}',
@@ -120,16 +149,17 @@ test('a table whose old files were removed for retention is read with a warning'
   const spark = { 't/_spark_metadata/0': batch('a'), 't/_spark_metadata/1': batch('b', 'c') };
   for (const log of [delta, spark]) {
     t.is(await read(log, ['t/a', 't/b', 't/c']), 't/a t/b t/c');
-    t.regex(await read(log, ['t/c']), /^t\/c warning: .* no longer exist \(2\), such as a$/);
+    await lacks(log, ['t/c'], 'a', ['t/c']);
+    await lacks(log, ['t/a', 't/c'], 'b', ['t/a', 't/c']);
   }
-  await t.throwsAsync(read(delta, ['t/a', 't/c']), { code: 'SOURCE_TABLE_INCOMPLETE' });
   const later = { 't/_spark_metadata/10': batch('b') };
-  t.regex(await read(later, ['t/a', 't/b']), /^t\/b warning: .*_spark_metadata\/0 is missing/);
+  await lacks(later, ['t/a', 't/b'], '_spark_metadata/0', ['t/b']);
   const holed = { 't/_spark_metadata/8.compact': batch(), ...later };
-  t.regex(await read(holed, ['t/a', 't/b']), /^t\/b warning: .*_spark_metadata\/9 is missing/);
+  await lacks(holed, ['t/a', 't/b'], '_spark_metadata/9', ['t/b']);
   t.is(await read(holed, ['t/b']), 't/b');
   const { 't/_delta_log/0.json': _, ...trimmed } = delta;
-  t.regex(await read(trimmed, ['t/b'], true), /^t\/b warning: .* begins at version 1/);
+  await lacks(trimmed, ['t/b', 't/c'], '_delta_log/0{20}.json', ['t/b', 't/c']);
+  t.is(await read(trimmed, ['t/b'], true), 't/b');
   await t.throwsAsync(read(trimmed, ['t/a', 't/b'], true), REFUSED);
   const { 't/_delta_log/1.json': __, ...withHole } = delta;
   await t.throwsAsync(read(withHole, ['t/a'], true), REFUSED);

@@ -51,6 +51,7 @@ class Log extends RotatedLog {
   readonly warnings: string[] = [];
   readonly broken: string[] = [];
   awaitsLineEndsFrom: number | undefined;
+  skipsGaps = false;
   readonly #kernels = new KernelPool({ threads: 0, log: silentLog });
   readonly #reader: typeof FollowedLog;
   readonly #source: SourceSpec;
@@ -111,7 +112,13 @@ class Log extends RotatedLog {
     };
     const warn = async ({ message }: JobWarning) => void this.warnings.push(message);
     const { path, awaitsLineEndsFrom } = this;
-    const options = { path, awaitsLineEndsFrom, records, clock: systemClock, log: silentLog, warn };
+    const services = {
+      clock: systemClock,
+      log: silentLog,
+      warn,
+      skipsGaps: async () => this.skipsGaps,
+    };
+    const options = { path, awaitsLineEndsFrom, records, ...services };
     return this.#place === null
       ? this.#reader.begin(options)
       : this.#reader.resume(options, this.#place);
@@ -167,6 +174,7 @@ function appendSome(log: Log, random: Random): void {
 async function removeWhenRead(log: Log): Promise<void> {
   await log.follow();
   if (log.read.length < log.written.length) return; // after a change, the next look finds the rest
+  log.skipsGaps = true; // a reader that resumes cannot know that the file had no more
   rmSync(log.path);
   await log.follow();
 }
@@ -390,14 +398,15 @@ test('a last line counts twice if its rest is not skipped', async (t) => {
   t.true((await growLastLine(t, planted.FollowedLog, false)).read.includes('o'));
 });
 
-test('a last line waits while its file is open for writing, even at a stop', async (t) => {
+test('a last line waits while its file is open for writing, and a stop rejects it once', async (t) => {
   const log = new Log(t, FollowedLog);
   log.appendLongAgo('one\ntw');
   const writer = openSync(log.path, 'a');
   await log.follow();
   await log.stop();
   t.deepEqual(log.read, ['one']);
-  t.regex(log.warnings[0], /was left out, because a process is still writing/);
+  await log.stop();
+  t.deepEqual(log.broken, ['tw']);
   closeSync(writer);
   await log.kill();
   await log.follow();

@@ -290,14 +290,17 @@ test("only the committed files of Spark's streaming sink are read", async (t) =>
   t.is(place.lines().length, 3);
 
   rmSync(place.path('s/k=2/b.json'));
-  const warning = /warning: .* no longer exist \(1\), such as k=2\/b.json/;
-  t.regex(await place.done(t, ['run', 'read.py', 's', '--to', 'left.txt', '--quiet']), warning);
+  const refusal = /incomplete, because k=2\/b.json is missing.*--on-gap skip/;
+  const left = ['run', 'read.py', 's', '--to', 'left.txt'];
+  t.regex(oneLine((await place.run(left)).stderr), refusal);
+  await place.done(t, [...left, '--on-gap', 'skip']);
+  t.is(place.lines('left.txt').length, 2);
   t.deepEqual(await selected(t, place, 's/k=1'), ['s/k=1/a.json']);
   const plain = plainPython(place, 's');
-  t.regex(oneLine(plain.stderr), warning);
-  t.is(plain.stdout.trim().split('\n').length, place.lines('left.txt').length);
+  t.regex(oneLine(plain.stderr), refusal);
+  t.like(plain, { status: 1, stdout: '' });
   rmSync(place.path('s/_spark_metadata/10'));
-  t.regex(plainPython(place, 's/*/*.json').stderr, /warning: .*_spark_metadata\/10 is missing/);
+  t.regex(plainPython(place, 's/*/*.json').stderr, /incomplete, .*_spark_metadata\/10 is missing/);
 });
 
 test('a folder with only _SUCCESS has no rows, unless it has folders that are not read', async (t) => {

@@ -1,5 +1,5 @@
-/** A file that a query follows is replaced, while its reader runs or between two attempts. */
-import { copyFileSync, renameSync, writeFileSync } from 'node:fs';
+/** A followed file is replaced, while its reader runs or between two attempts. */
+import { copyFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { FollowedLog } from '../../src/connectors/files/followed-log.ts';
@@ -23,7 +23,6 @@ const CSV: SourceSpec = {
   decimal: '.',
 };
 const OLD = '1,10\n2,20\n';
-const FAILS = 'fails';
 
 type Save = (path: string, text: string) => void;
 
@@ -39,11 +38,20 @@ const keepingOld =
     writeFileSync(path, text);
   };
 
-/** What is read after `OLD` has been replaced with `text`, followed by a mark for each warning. */
+interface Change {
+  readonly save: Save;
+  readonly text: string;
+  readonly resumes: boolean;
+  readonly skipsGaps?: boolean;
+  /** How many of the two old records have been read. */
+  readonly read?: number;
+}
+
+/** What is read after `OLD` has been replaced with `text`, or the code of the error. */
 async function outcome(
   t: ExecutionContext,
   source: SourceSpec,
-  { save, text, resumes }: { save: Save; text: string; resumes: boolean },
+  { save, text, resumes, skipsGaps = false, read = 2 }: Change,
 ): Promise<string> {
   const path = join(tmpDir(t), 'prices');
   const kernels = new KernelPool({ threads: 0, log: silentLog });
@@ -56,48 +64,49 @@ async function outcome(
     kernels,
     routes,
   };
-  let marks = '';
-  const warn = async (): Promise<void> => {
-    marks += '!';
+  const options = {
+    ...{ path, records, clock: systemClock, log: silentLog },
+    skipsGaps: async () => skipsGaps,
   };
-  const options = { path, records, clock: systemClock, log: silentLog, warn };
   writeFileSync(path, OLD);
   let log = await FollowedLog.begin(options);
   t.teardown(() => log.close());
-  await log.take(0, 100);
+  if (read > 0) await log.take(0, read);
   if (resumes) await log.close();
   save(path, text);
-  if (resumes) log = await FollowedLog.resume(options, structuredClone(log.place));
   try {
-    const cut = await log.take(2, 100);
-    return Buffer.from(cut?.text ?? []).toString() + marks;
+    if (resumes) log = await FollowedLog.resume(options, structuredClone(log.place));
+    const cut = await log.take(read, 100);
+    return Buffer.from(cut?.text ?? []).toString();
   } catch (error) {
-    if (isFault(error, 'SOURCE_SAVED_AGAIN')) return FAILS;
+    if (isFault(error)) return error.code;
     throw error;
   }
 }
 
 const EDITED = '1,111\n2,20\n';
 const OTHER = '3,300\n4,400\n';
+const KEYED: SourceSpec = { ...CSV, queriedAs: 'keyed' };
+const movedAway = keepingOld('-done');
 const CASES: readonly (readonly [string, SourceSpec, readonly Save[], string, string])[] = [
-  ['an edited CSV file fails the job', CSV, [inPlace, byRename], OTHER, FAILS],
+  ['an edited CSV file fails the job', CSV, [inPlace, byRename], OTHER, 'SOURCE_REPLACED'],
   [
     'a repeated line fails the job',
     JSON_LINES,
     [inPlace, byRename, keepingOld('~')],
     EDITED,
-    FAILS,
+    'SOURCE_SAVED_AGAIN',
   ],
   ['a table that has only grown is continued', CSV, [inPlace, byRename], `${OLD}3,3\n`, '3,3\n'],
   ['a table that is saved unchanged adds nothing', CSV, [inPlace, byRename], OLD, ''],
   [
-    'a table with a key is read again',
-    { ...CSV, queriedAs: 'keyed' },
-    [byRename],
-    EDITED,
-    `${EDITED}!`,
+    'a table with a key that is saved without a row fails the job',
+    KEYED,
+    [inPlace, byRename, keepingOld('~')],
+    '2,20\n',
+    'SOURCE_REPLACED',
   ],
-  ['a log that lost its old file warns', JSON_LINES, [inPlace, byRename], OTHER, `${OTHER}!`],
+  ['other lines may be a table too', JSON_LINES, [inPlace, byRename], OTHER, 'SOURCE_REPLACED'],
   [
     'a rotated CSV file is a log',
     CSV,
@@ -105,7 +114,6 @@ const CASES: readonly (readonly [string, SourceSpec, readonly Save[], string, st
     EDITED,
     EDITED,
   ],
-  ['a file that no query reads is a log', LOG, [inPlace, byRename], EDITED, EDITED],
 ];
 
 for (const [title, source, saves, text, expected] of CASES) {
@@ -118,7 +126,29 @@ for (const [title, source, saves, text, expected] of CASES) {
   });
 }
 
-test('a CSV file that was moved away while it was open is a log', async (t) => {
-  const moved = { save: keepingOld('-done'), text: OTHER, resumes: false };
-  t.is(await outcome(t, CSV, moved), `${OTHER}!`);
+test('a job that skips gaps reads a replaced file, unless rows would count twice', async (t) => {
+  const change = { save: byRename, text: EDITED, resumes: true, skipsGaps: true };
+  t.is(await outcome(t, KEYED, change), EDITED);
+  t.is(await outcome(t, CSV, { ...change, text: OTHER }), OTHER);
+  t.is(await outcome(t, CSV, change), 'SOURCE_SAVED_AGAIN');
+});
+
+test('a file that was moved away or replaced while it was open is a log', async (t) => {
+  t.is(await outcome(t, CSV, { save: movedAway, text: OTHER, resumes: false }), OTHER);
+  for (const save of [inPlace, byRename, movedAway])
+    t.is(await outcome(t, LOG, { save, text: EDITED, resumes: false }), EDITED);
+});
+
+test('a log whose file is gone when it resumes fails the job, unless that skips gaps', async (t) => {
+  for (const read of [0, 2]) {
+    const change = { save: movedAway, text: OTHER, resumes: true, read };
+    t.is(await outcome(t, LOG, change), 'SOURCE_LOG_GONE');
+    t.is(await outcome(t, LOG, { ...change, skipsGaps: true }), OTHER);
+  }
+});
+
+test('a deleted file without a successor fails the job only if it had unread lines', async (t) => {
+  const change = { save: (path: string) => rmSync(path), text: '', resumes: true };
+  t.is(await outcome(t, LOG, change), '');
+  t.is(await outcome(t, LOG, { ...change, read: 1 }), 'SOURCE_LOG_GONE');
 });

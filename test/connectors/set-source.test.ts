@@ -211,13 +211,10 @@ test('a followed folder reads a whole file that has the size of one append', asy
   t.is((await look(120)).length, 1);
 });
 
-test('a followed folder warns once of a file that grows after it was read', async (t) => {
-  const { fs, look, warnings } = await followed(t);
+test('a followed folder fails at a file that grows after it was read', async (t) => {
+  const { fs, look } = await followed(t);
   await fs.append('in/a', Buffer.from('two\n'));
-  await look(10);
-  await look(10);
-  t.is(warnings.length, 1);
-  t.regex(warnings[0], /in\/a now has 8 bytes.*had 4 then; store the missing records/);
+  await t.throwsAsync(look(10), { code: 'SOURCE_OVERWRITTEN', message: /in\/a went from 4 to 8/ });
 });
 
 test('each file tells its encoding and its delimiter, to every attempt the same', async (t) => {

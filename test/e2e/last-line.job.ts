@@ -43,14 +43,12 @@ test('a last row that has grown is a dead letter, and the job still verifies', a
   await place.untilLines(2);
   appendFileSync(path, 'o\nthree\n');
   await place.untilLines(3);
-  await place.done(t, ['stop', 'job']);
-  t.regex(
-    oneLine((await running.ended).stderr),
-    /last line of .*in.txt was read as a record .* has grown/,
-  );
+  t.is((await place.run(['stop', 'job'])).code, 4);
+  t.is((await running.ended).code, 4);
   t.deepEqual(place.lines(), ['one', 'tw', 'three']);
   const letters = await place.run(['dlq', 'show', 'job']);
   t.deepEqual(letters.stdout.match(/^value: .*/gm), ['value: two']);
+  t.regex(oneLine(letters.stdout), /last line of .*in.txt was read as a record .* has grown/);
   const { stdout } = await place.run(['verify', 'job']);
   t.regex(stdout, /\nPROVED: /);
 });

@@ -1,5 +1,6 @@
 /** The engine reads logs, JSON documents and CSV dialects for a query as plain Python does. */
 import { execFileSync } from 'node:child_process';
+import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { oneLine } from '../helpers/one-line.ts';
@@ -86,6 +87,41 @@ test('a log whose lines end with CR alone is refused', async (t) => {
     t.regex(stderr, /end with CR alone/);
     t.is(code, 2);
   }
+});
+
+test('a job whose log is gone fails, and resumes with --on-gap skip', async (t) => {
+  const place = new Place(t);
+  const path = place.write('app.log', 'one\n');
+  const words = ['sql', "FROM lines('app.log')", '--follow', '-o', 'out.txt'];
+  const first = place.start(words);
+  await place.untilLines(1);
+  first.interrupt();
+  await first.ended;
+  renameSync(path, place.path('elsewhere'));
+  place.write('app.log', 'two\n');
+  const { code, stderr } = await place.run(words);
+  t.regex(stderr, /app\.log is gone/);
+  t.is(code, 1);
+  const skipping = place.start([...words, '--on-gap', 'skip']);
+  await place.untilLines(2);
+  skipping.interrupt();
+  await skipping.ended;
+  t.deepEqual(place.lines(), ['{"line":"one"}', '{"line":"two"}']);
+});
+
+test('the lines of a folder have the column filename', async (t) => {
+  const place = new Place(t);
+  place.write('logs/a.log', '{"filename":"x"}\n\n');
+  place.write('logs/b.log', 'é "b"\\\n');
+  await place.done(t, ['sql', "SELECT *, filename FROM lines('logs/*.log')", '-o', 'out.txt']);
+  t.deepEqual(
+    place.lines().map((line) => JSON.parse(line)),
+    [
+      { line: '{"filename":"x"}', filename: 'logs/a.log' },
+      { line: '', filename: 'logs/a.log' },
+      { line: 'é "b"\\', filename: 'logs/b.log' },
+    ],
+  );
 });
 
 test('a followed table that is saved again fails the job', async (t) => {

@@ -58,10 +58,11 @@ testUnless(missing, 'without /proc, a last line counts only once its writer is g
   writeSync(writer, '\n{"n":3}\n{"n":4}');
   const resumed = place.start(...FOLLOW);
   await place.untilLines('out.jsonl', 3);
-  t.is((await place.start('stop', 'rows').ended).code, 0);
-  const { stderr } = await resumed.ended;
+  await place.start('stop', 'rows').ended;
+  const { code, stderr } = await resumed.ended;
+  t.is(code, 4);
   t.notRegex(stderr, /Waiting up to/, 'the killed owner is known to be gone');
-  t.regex(oneLine(stderr), /was left out, because a process is still writing/);
+  t.regex((await place.start('dlq', 'show', 'rows').ended).stdout, /was still incomplete/);
   t.is(place.text('out.jsonl'), '{"n":1}\n{"n":2}\n{"n":3}\n');
 });
 

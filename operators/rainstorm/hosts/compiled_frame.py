@@ -41,12 +41,14 @@ if TYPE_CHECKING:
 
 def compiled_frame(graph: Graph, head: Head, bindings: Mapping[Query, Binding], digests: Mapping[Query, str]) -> Head:
     """The members of the answer to the `compile` frame `head`."""
-    frame: Head = {'namedFiles': [], 'queries': []}
+    frame: Head = {'namedFiles': [], 'namedLines': [], 'queries': []}
     for node, binding in bindings.items():
         frame['queries'].append(_described(graph, node, binding, digests[node], head))
         for table, schema in zip(node.tables, binding.schemas):
             if schema.filename == '':
                 frame['namedFiles'].append(graph.names[table.origin])
+                if table.has_lines:
+                    frame['namedLines'].append(graph.names[table.origin])
     last = list(bindings.values())[-1].latest().plan if bindings else None
     if last and last.append_only and not last.outputs:
         frame['resultTypes'] = last.columns

@@ -138,7 +138,7 @@ def add_filename(table: TableInput, schema: Schema, facts: Facts) -> None:
         return
     if not facts['isFolder']:  # a later row may have such a field, so the engine searches for it first
         schema.filename = facts['path'] if FILENAME in facts['searched'] else None
-    elif not (table.has_lines or schema.has_values) and schema.form == ROWS:
+    elif not schema.has_values and schema.form == ROWS:
         schema.filename = ''
         schema.take_columns({**schema.types.kinds, FILENAME: 'string'})
 

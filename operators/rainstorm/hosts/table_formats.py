@@ -2,7 +2,7 @@
 
 Reading all their files would give deleted or duplicate rows. The engine's rules are in `commit-logs/table-formats.ts`.
 
-    Spark Structured Streaming   Files that the log does not list are skipped.
+    Spark Structured Streaming   Files that the log does not list are skipped. Refused if one that it lists is gone.
     Delta Lake                   Refused, except for a pattern whose files were all added and never changed.
     Hudi, Iceberg                Refused.
 """
@@ -85,10 +85,10 @@ def uncommitted_files(source: str, root: str, files: Sequence[str], is_pattern: 
                 unknown = {file for file in inside if basename(file) not in committed}
                 skipped.update(unknown)
                 missing = [] if is_pattern else _missing_spark_files(prefix, root, inside, committed, folders)
-                _warn_of_lost_rows(source, gap, unknown, missing)
+                _refuse_lost_rows(source, gap, unknown, missing)
             elif kind == DELTA and is_pattern:
                 selected = {file.removeprefix(prefix) for file in inside}
-                refusal = _delta_refusal(source, selected, log, names, folders)
+                refusal = _delta_refusal(selected, log, names, folders)
             else:
                 refusal = 'whose log only the engine reads, not plain Python or Spark'
         except (OSError, ValueError, LookupError) as error:
@@ -103,32 +103,22 @@ def uncommitted_files(source: str, root: str, files: Sequence[str], is_pattern: 
     return skipped
 
 
-def _warn_of_lost_rows(source: str, gap: str | None, unknown: set[str], missing: Sequence[str]) -> None:
-    if gap and unknown:
-        say(
-            f'warning: {source}: {gap} is missing, so the results lack the rows of files that it may have '
-            f'committed ({len(unknown)}); to read all files, copy them to a plain folder'
-        )
-    if missing:
-        say(
-            f'warning: {source}: the results lack the rows of committed files that no longer exist '
-            f'({len(missing)}), such as {missing[0]}'
+def _refuse_lost_rows(source: str, gap: str | None, unknown: set[str], missing: Sequence[str]) -> None:
+    """The part of a log that is missing may have committed the files that it does not list."""
+    lost = gap if gap and unknown else next(iter(missing), None)
+    if lost:
+        raise Unreadable(
+            f'cannot read {source}: the output of Spark is incomplete, because {lost} is missing; restore that '
+            'file, or read the rest with `rainstorm run --on-gap skip`, without --spark'
         )
 
 
-def _delta_refusal(source: str, selected: set[str], log: str, names: Sequence[str], folders: Folders) -> str | None:
+def _delta_refusal(selected: set[str], log: str, names: Sequence[str], folders: Folders) -> str | None:
     """Why the selected files of a Delta table cannot be read as they are, if they cannot."""
     intact = _intact_delta_files(log, names, folders)
     if intact is None:
         return 'whose log is incomplete or changes what its files mean'
-    if not selected <= intact:
-        return HAS_OLD_ROWS
-    if start := min(_delta_commits(names), default=0):
-        say(
-            f'warning: {source}: its log begins at version {start}, so only the files that were added '
-            'since then are read, as they are'
-        )
-    return None
+    return None if selected <= intact else HAS_OLD_ROWS
 
 
 def _log_in(table: str, folders: Folders) -> tuple[str | None, list[str]]:

@@ -22,7 +22,6 @@ from pyspark.sql import functions
 from pyspark.sql.types import DataType
 
 from .._files import PIECE_BYTES
-from .._warnings import warn
 from ..hosts.inputs import natural_order
 from ..hosts.table_formats import is_partition, uncommitted_files
 from ..hosts.tables import BOOKKEEPING, with_partitions
@@ -30,7 +29,6 @@ from . import RefusedError, SparkError
 from .parquet_files import ParquetFile, range_indexes, unite_columns
 from .parquet_schema import physical_type, quoted, stored_columns, with_map_entries
 from .reading import HEAD_BYTES, File, head_of
-from .shipping import is_sql_job
 from .tasks import normal_uri
 
 TYPE_CHECKING = False
@@ -106,7 +104,8 @@ class Storage:
             skipped = uncommitted_files(pattern, root, names, is_pattern=not is_folder, folders=self)
         files = []
         for name, (status, _) in zip(names, found):
-            if name not in skipped and _is_readable(name):
+            if name not in skipped:
+                _check_name(name)
                 uri = normal_uri(status.getPath().toUri().toString())
                 files.append(File(name, uri, status.getLen()))
         if not files:
@@ -338,15 +337,10 @@ def _is_skipped(name: str) -> bool:
     return name.startswith('.') or bool(BOOKKEEPING.fullmatch(name))
 
 
-def _is_readable(path: str) -> bool:
-    """Spark ignores some names that the engine reads. Python jobs have always run without those files."""
-    if not basename(path).startswith('_'):
-        return True
-    problem = f'Spark skips {path} because of its name; rename it, or leave it out with a pattern'
-    if is_sql_job():
-        raise RefusedError(problem)
-    warn('skipped by Spark', problem)
-    return False
+def _check_name(path: str) -> None:
+    """Spark ignores some names that the engine reads."""
+    if basename(path).startswith('_'):
+        raise RefusedError(f'Spark skips {path} because of its name; rename it, or leave it out with a pattern')
 
 
 def _name_of(path: Any) -> str:

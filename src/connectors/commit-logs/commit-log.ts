@@ -41,6 +41,8 @@ export interface Snapshot {
   readonly skippedTo?: number | undefined;
   /** A file of the log that is missing, so that an `absent` file may have been committed. */
   readonly gap?: string | undefined;
+  /** The file of the log before its first, if that is missing, so that files of the table may be unknown. */
+  readonly lostStart?: string | undefined;
   /** What the reader had to assume, as a sentence for the user. */
   readonly assumption?: string | undefined;
   /** Why the table cannot be read from its files, as a clause that follows "which". */

@@ -163,11 +163,11 @@ export class DeltaLog implements CommitLog {
     if (obstacle !== undefined) return refused(obstacle);
     const files = [...this.#files.values()];
     if (files.some(({ isAbsolute }) => isAbsolute)) return refused(HAS_ABSOLUTE_PATHS);
-    const isWhole = this.#start === undefined;
-    const assumption = `its log begins at version ${this.#start}, so only the files that were added since then are read, as they are`;
+    const lostStart =
+      this.#start && `${DELTA_LOG}${String(this.#start - 1).padStart(20, '0')}.json`;
     const stateOf = (path: string): FileState => this.#files.get(path)?.state ?? 'absent';
     return {
-      ...(!isWhole && { assumption }),
+      ...(lostStart && { lostStart }),
       stateOf,
       compactions: this.#compactions,
       skippedTo: this.#skippedTo,

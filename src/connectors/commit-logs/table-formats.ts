@@ -11,10 +11,9 @@
  * 3. A followed source fails if the table has replaced a file that it has listed, because the rows
  *    would be repeated. Delta Lake marks the commits that only move rows, and those are followed
  *    (`compactions.ts`).
- * 4. A table that lacks files when a job starts is read with a warning if retention may have
- *    removed them: they are its oldest, or it is Spark's output, which has no other way to delete.
- *    Otherwise it is refused. A pattern selects only files that exist. Later, a tool that copies
- *    the table may be seen halfway, and the source waits for the rest.
+ * 4. A table that lacks committed files or part of its log when a job starts is refused, unless the
+ *    job skips gaps. A pattern selects only files that exist. Later, a tool that copies the table
+ *    may be seen halfway, and the source waits for the rest.
  * 5. Files are read as they are, so a table is refused if its log changes what they mean, as by
  *    renaming a column.
  *
@@ -73,6 +72,8 @@ export interface TableSearch {
   readonly ignoresOrder?: boolean;
   /** Each run reads only the files that are new, so a rewritten file would repeat its rows. */
   readonly readsNewFiles?: boolean | undefined;
+  /** A table that lacks files is read without them (4). */
+  readonly skipsGaps?: boolean | undefined;
   /** Receives the rows to skip in a file (`deleted-rows.ts`). Without it, a table that has some is refused. */
   readonly onDeleted?: ((file: string, rows: string) => void) | undefined;
   /** Some names in a folder; null if it does not exist. */
@@ -135,10 +136,12 @@ export class TableLogs {
       for (const path of listed) if (!chosen.has(path)) kept.delete(table + path);
       for (const path of paths) kept.add(table + path);
 
-      if (missing.length > 0) reportMissing(search, { ...found, paths }, missing);
+      refuseGap(search, found, missing.at(0));
       const skipped = format === SPARK ? listed.length - paths.length : 0;
-      if (skipped > 0 && snapshot.gap !== undefined && !search.known)
-        search.note?.(warningOfGap(source, snapshot.gap, skipped));
+      // The part of a log that is missing may have committed the files that it does not list.
+      const hasUnlisted = paths.length < listed.length;
+      if (hasUnlisted && !search.known) refuseGap(search, found, snapshot.gap);
+      if (!search.isPattern && !search.known) refuseGap(search, found, snapshot.lostStart);
       if (skipped > 0 && !isFollowed) search.note?.(noteOnUncommitted(source, skipped));
       if (snapshot.assumption !== undefined)
         search.note?.(`warning: ${source}: ${snapshot.assumption}`);
@@ -205,7 +208,7 @@ export class TableLogs {
     return { ...selected, snapshot: await this.#read(search, asked, true) };
   }
 
-  /** Only commits give the order of unread files (1), where listed rows have gone (3), and the age of missing files (4). */
+  /** Only commits give the order of unread files (1), and where listed rows have gone (3). */
   async #needsHistory(
     search: TableSearch,
     found: FoundTable,
@@ -213,7 +216,6 @@ export class TableLogs {
   ): Promise<boolean> {
     const { table, snapshot, paths } = found;
     if (snapshot.skippedTo === undefined) return false;
-    if ((await missingFiles(search, found)).length > 0) return true;
     if (!search.isFollowed || search.ignoresOrder) return false;
     const followed = await this.#compactions.preview(
       table.slice(search.root.length),
@@ -337,14 +339,10 @@ function checkLayout(search: TableSearch, found: FoundTable): void {
   if (!canBeListed || (looksEmpty && !mayBeEmpty)) throw fault('SOURCE_TABLE_FORMAT', about);
 }
 
-/**
- * Warns of committed files that are gone if retention may have removed them, and fails if not (4).
- */
-function reportMissing(search: TableSearch, found: FoundTable, missing: readonly string[]): void {
-  const mayHaveExpired = found.format === SPARK || areOldest(missing, found.paths, found.snapshot);
-  if (!mayHaveExpired)
-    throw fault('SOURCE_TABLE_INCOMPLETE', { ...faultDetails(search, found), file: missing[0] });
-  search.note?.(warningOfMissing(search.source, missing));
+/** @throws SOURCE_TABLE_INCOMPLETE (4) */
+function refuseGap(search: TableSearch, found: FoundTable, file: string | undefined): void {
+  if (file === undefined || search.skipsGaps) return;
+  throw fault('SOURCE_TABLE_INCOMPLETE', { ...faultDetails(search, found), file });
 }
 
 /** Missing files count only when a job starts, and never for a pattern (4). */
@@ -370,30 +368,6 @@ async function goneFiles(
     for (const path of paths) if (!names.has(path.slice(folder.length))) missing.push(path);
   }
   return missing;
-}
-
-/** Whether no file that is left is older than a missing one, and some are newer. */
-function areOldest(
-  missing: readonly string[],
-  left: readonly string[],
-  { stateOf }: Snapshot,
-): boolean {
-  const commitsOf = (paths: readonly string[]): number[] =>
-    paths.map(stateOf).filter((state) => typeof state === 'number');
-  if (commitsOf(missing).length < missing.length) return false; // Hudi knows the age only of existing files
-  const newestMissing = commitsOf(missing).reduce((a, b) => Math.max(a, b), -1);
-  const kept = commitsOf(left);
-  return (
-    kept.every((commit) => commit >= newestMissing) && kept.some((commit) => commit > newestMissing)
-  );
-}
-
-function warningOfMissing(source: string, missing: readonly string[]): string {
-  return `warning: ${source}: the results lack the rows of committed files that no longer exist (${missing.length}), such as ${missing[0]}`;
-}
-
-function warningOfGap(source: string, gap: string, skipped: number): string {
-  return `warning: ${source}: ${gap} is missing, so the results lack the rows of files that it may have committed (${skipped}); to read all files, copy them to a plain folder`;
 }
 
 /** Whether every file that a source can select is in a table, also those that appear later. */

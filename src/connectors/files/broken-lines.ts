@@ -22,6 +22,7 @@ import type { BrokenLine } from './log-generation.ts';
 const PROBLEMS: Readonly<Record<BrokenLine['cause'], string>> = {
   grown: 'was read as a record without its line end, and has grown since',
   truncated: 'had no line end when the file was truncated',
+  unended: 'was still incomplete when the job stopped',
 };
 
 interface Rejections {
@@ -32,7 +33,7 @@ interface Rejections {
   readonly letters: readonly RejectedRecord[];
 }
 
-/** Warns of a line, and returns a step that rejects it. `first` is the number of the next record. */
+/** A step that rejects a line. `first` is the number of the next record. */
 export async function rejectLine(
   options: SourceOptions,
   first: number,
@@ -40,8 +41,6 @@ export async function rejectLine(
 ): Promise<SourceRecords> {
   const { file } = options.plan.spec.sources[options.index];
   const reason = `the last line of ${file} ${PROBLEMS[cause]}`;
-  const message = `${reason}, so the whole line is a dead letter; write each line with its line end`;
-  await options.warn?.({ topic: `${cause} line of ${file}`, message });
   const id = `${file}:${cause === 'grown' ? first - 1 : first}`;
   return { ...(await routeLines(options, first, [])), rejected: [{ id, value: text, reason }] };
 }

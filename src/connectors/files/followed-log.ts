@@ -14,9 +14,13 @@
  *     same offset, and then from the start of the truncated file.
  * R3  No record spans two files, and no record is made of a partial line that may still be
  *     completed. `last-line.ts` decides that for the newest file.
+ * R4  No unread line is passed over, unless the job skips gaps. A file that is gone when the reader
+ *     resumes may have grown, so the reader does not continue with a later one. Nor does it after
+ *     a truncation without a copy, unless it had read to the end.
  */
-import { type Clock, type Logger, present } from '../../core/index.ts';
+import { type Clock, fault, type Logger, present } from '../../core/index.ts';
 import type { JobWarning } from '../../job/index.ts';
+import { NO_FILE } from '../source-input.ts';
 import { ContentReplaced } from './growing-file.ts';
 import { isTextLog, LastLine, type Writers } from './last-line.ts';
 import { type LogFile, type LogFiles, type LogNeighbours, logFileAt } from './log-folder.ts';
@@ -28,7 +32,7 @@ import {
   type LogRecords,
 } from './log-generation.ts';
 import { type Behind, LogSearch } from './log-search.ts';
-import { judgeReplacement } from './saved-table.ts';
+import { checkReplacement } from './saved-table.ts';
 
 /** How long a partial line at the end of a rotated file may take to be completed. */
 const UNFINISHED_MS = 5000;
@@ -40,6 +44,8 @@ export interface FollowedLogOptions {
   readonly writers?: Writers | undefined;
   /** For a single text log: after so many bytes, a line counts only with its line end. */
   readonly awaitsLineEndsFrom?: number | undefined;
+  /** Whether the job may continue without a file that is gone (R4). */
+  readonly skipsGaps: () => Promise<boolean>;
   readonly clock: Clock;
   readonly log: Logger;
   readonly warn?: (warning: JobWarning) => Promise<void>;
@@ -79,6 +85,8 @@ export class FollowedLog {
   #files: readonly LogGeneration[] = [];
   /** The position in the newest file, if that file is gone or nothing has been read from it yet. */
   #lost: GenerationPlace | null = null;
+  /** That file may have had lines after the position (R4). */
+  #hasGap = false;
   /** The file last seen at the path, as long as nothing has been read from it. */
   #unread: LogGeneration | null = null;
   #bytesBefore = 0;
@@ -102,7 +110,7 @@ export class FollowedLog {
     return log;
   }
 
-  /** Resumes at the position of an earlier attempt. */
+  /** Resumes at the position of an earlier attempt. @throws SOURCE_LOG_GONE */
   static async resume(
     options: FollowedLogOptions,
     { files, bytesBefore, crcBefore }: LogPlace,
@@ -117,7 +125,7 @@ export class FollowedLog {
         return log.#search.findFormer(place, all);
       });
       if (found !== null) log.#files = [...log.#files, found.file];
-      else if (isNewest) log.#lost = place;
+      else if (isNewest) await log.#lose(place, { hasGap: await log.#isGone(place) });
       else log.#leave(place);
     }
     return log;
@@ -231,11 +239,35 @@ export class FollowedLog {
       return lostLine;
     }
     const copy = await this.#search.among((files) => this.#search.findRotated(place, files));
-    if (copy === null) this.#lost = place;
+    if (copy === null) await this.#lose(place, { hasGap: false });
     else this.#files = [...this.#files, copy.file];
     const { path, log } = this.#options;
     log.info('a followed log was truncated', { path, hasCopy: copy !== null });
     return copy === null ? lostLine : null;
+  }
+
+  /** For a position whose file was not found. Before the first record, no content identifies that file. */
+  async #isGone({ offset, identity }: GenerationPlace): Promise<boolean> {
+    if (offset > 0) return true;
+    if (identity.inode === NO_FILE.inode) return false;
+    return this.#search.among(async ({ live, rotated }) => {
+      const mayBeCopy = rotated.some(({ modifiedMs }) => modifiedMs > identity.modifiedMs);
+      return !mayBeCopy && ![live, ...rotated].some((file) => file?.inode === identity.inode);
+    });
+  }
+
+  /** Notes that the file of the newest position is gone. @throws SOURCE_LOG_GONE if it is known to have had more */
+  async #lose(place: GenerationPlace, { hasGap }: { readonly hasGap: boolean }): Promise<void> {
+    this.#lost = place;
+    this.#hasGap = hasGap;
+    if (place.hasMore) await this.#passGap();
+  }
+
+  /** @throws SOURCE_LOG_GONE */
+  async #passGap(): Promise<void> {
+    const { path, skipsGaps, log } = this.#options;
+    if (!(await skipsGaps())) throw fault('SOURCE_LOG_GONE', { source: path });
+    log.info('skipping the rest of a followed file that is gone', { path });
   }
 
   /** Counts a file that the position no longer lists. */
@@ -310,6 +342,7 @@ export class FollowedLog {
         if (cut !== null && !isNext) return 'changed';
         if (cut !== null) {
           if (isLive && !found.isKept) await this.#checkReplacement(files, cut);
+          if (this.#lost !== null && this.#hasGap) await this.#passGap();
           opened.delete(file);
           if (empty !== null) opened.delete(empty);
           return { file, cut, empty };
@@ -343,16 +376,16 @@ export class FollowedLog {
   /**
    * The live file is new, and no rotated file has what was read before. If it is a query's table
    * that was saved again, its rows would count twice (`saved-table.ts`).
-   * @throws SOURCE_SAVED_AGAIN
+   * @throws what `checkReplacement` throws
    */
   async #checkReplacement({ rotated }: LogFiles, { text }: LogCut): Promise<void> {
-    const { path, records, warn } = this.#options;
+    const { path, records } = this.#options;
     const newest = this.#newestOpen;
     const firstLines = (this.#lost ?? newest?.place)?.firstLines;
     if (firstLines === undefined) return; // it is no table, or none of it was read
     const looksRotated = rotated.length > 0 || (await newest?.isLinked()) === true;
-    const warning = judgeReplacement(records.source, { path, firstLines, text, looksRotated });
-    await warn?.(warning);
+    const skipsGaps = await this.#options.skipsGaps();
+    checkReplacement(records.source, { path, firstLines, text, looksRotated, skipsGaps });
   }
 
   async #hasSameLaterFiles(known: readonly LogFile[]): Promise<boolean> {

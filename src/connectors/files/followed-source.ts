@@ -6,7 +6,12 @@
  * The file's content may be gone when an attempt restarts, so the source is not replayable, and the
  * task logs the records themselves.
  */
-import { decimalColumnsOf, type JobWarning, type SourceSpec } from '../../job/index.ts';
+import {
+  decimalColumnsOf,
+  type JobWarning,
+  readGapChoice,
+  type SourceSpec,
+} from '../../job/index.ts';
 import { sourceFormat } from '../../kernels/index.ts';
 import { openLocalInput } from '../local-input.ts';
 import type { Source, SourceEnd, SourceOptions, SourceStep } from '../source.ts';
@@ -101,6 +106,7 @@ export class FollowedSource implements Source {
       awaitsLineEndsFrom: ofMany === null && isTextLog(records.source) ? rereadBytes : undefined,
       neighbours: ofMany?.neighbours,
       writers: ofMany?.writers,
+      skipsGaps: async () => (await readGapChoice(options.fs, options.plan)) === 'skip',
       clock,
       log,
       warn: warnings.warn,

@@ -8,6 +8,7 @@
  * E2  If the line grows all the same, all of it becomes a dead letter (`broken-lines.ts`).
  * E3  The live file of a single text log is never finished before the job stops. A script may open
  *     it once for each half of a line. Where E1 would count its line, the job warns instead.
+ * E4  A line that does not count when the job stops becomes a dead letter.
  */
 import { type Clock, Fault, type OpenFiles, system } from '../../core/index.ts';
 import type { JobWarning, SourceSpec } from '../../job/index.ts';
@@ -65,8 +66,8 @@ interface Pending {
   dueAt: number;
   /** When to consider the warning of E3, once the file is quiet. */
   warnAt: number;
-  /** The line has been tried, and does not make a record. */
-  isRefused: boolean;
+  /** `incomplete`: it has been tried, and makes no record yet. `settled`: nothing more is to be done with it. */
+  state: 'untried' | 'incomplete' | 'settled';
 }
 
 export class LastLine {
@@ -100,24 +101,32 @@ export class LastLine {
   async take(file: LogGeneration, first: number, most: number): Promise<LogCut | null> {
     if (!file.hasUnfinished) return null;
     const pending = this.#pendingOf(file);
-    if (pending.isRefused) return null;
+    if (pending.state !== 'untried') return this.#postpone(file, pending);
     const now = this.#options.clock.now();
     const isQuiet = now >= pending.dueAt;
     const awaitsLineEnd = isQuiet && (await this.#options.awaitsLineEnd(file));
     if (awaitsLineEnd && !this.#isStopping) await this.#warnOfWait(file, pending, now);
-    const isStopping = this.#isStopping;
-    const isDue = isStopping || (isQuiet && !awaitsLineEnd);
+    const isDue = this.#isStopping || (isQuiet && !awaitsLineEnd);
     if (isDue) {
       const hasWriter = await this.#writers.have(file);
       if (hasWriter === false) return this.#cut(file, pending, first, most);
       pending.dueAt = now + QUIET_MS;
-      if (hasWriter === null)
-        await this.#warn(`${isStopping ? 'was left out' : 'waits'}, ${NO_LIST}`);
-      else if (isStopping)
-        await this.#warn('was left out, because a process is still writing the file');
+      if (hasWriter === null && !this.#isStopping) await this.#warn(`waits, ${NO_LIST}`);
     }
-    this.#wasPostponed = !isStopping;
+    if (isDue) return this.#postpone(file, pending);
+    this.#wasPostponed = true;
     return null;
+  }
+
+  /** Leaves the line for a later read, or rejects it if there will be none (E4). */
+  async #postpone(file: LogGeneration, pending: Pending): Promise<LogCut | null> {
+    if (pending.state === 'settled') return null;
+    if (!this.#isStopping) {
+      this.#wasPostponed = true;
+      return null;
+    }
+    pending.state = 'settled';
+    return file.takeUnendedLine();
   }
 
   #pendingOf(file: LogGeneration): Pending {
@@ -126,7 +135,7 @@ export class LastLine {
     const { clock } = this.#options;
     const quietMs = Math.max(0, clock.wall() - modifiedMs); // another machine's clock may be ahead
     const dueAt = clock.now() + QUIET_MS - quietMs;
-    this.#pending = { inode, size, dueAt, warnAt: dueAt, isRefused: false };
+    this.#pending = { inode, size, dueAt, warnAt: dueAt, state: 'untried' };
     return this.#pending;
   }
 
@@ -138,14 +147,14 @@ export class LastLine {
   ): Promise<LogCut | null> {
     try {
       const cut = await file.takeLastLine(pending.size, first, most);
-      pending.isRefused = cut === null;
-      return cut;
+      if (cut !== null) return cut;
+      pending.state = file.hasJsonValues ? 'incomplete' : 'settled'; // otherwise it is a header
     } catch (error) {
       if (!(error instanceof Fault)) throw error;
-      pending.isRefused = true; // such as an open quote, which a later write may close
+      pending.state = 'incomplete'; // such as an open quote, which a later write may close
       await this.#warn(`waits until it is complete: ${error.message}`);
-      return null;
     }
+    return this.#postpone(file, pending);
   }
 
   async #warnOfWait(file: LogGeneration, pending: Pending, now: number): Promise<void> {

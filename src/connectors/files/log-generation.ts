@@ -44,11 +44,16 @@ export interface GenerationPlace extends TextPosition {
   readonly recordStart?: number;
   /** That record has more text by now, which is in no dead letter yet. */
   readonly hasGrown?: true;
+  /** The file is known to have further records. */
+  readonly hasMore?: true;
 }
 
-/** A line that cannot be a record: it has `grown` after it counted, or was `truncated` before its end. */
+/**
+ * A line that cannot be a record: it has `grown` after it counted, was `truncated` before its end,
+ * or was `unended` when the job stopped.
+ */
 export interface BrokenLine {
-  readonly cause: 'grown' | 'truncated';
+  readonly cause: 'grown' | 'truncated' | 'unended';
   readonly text: string;
 }
 
@@ -95,6 +100,9 @@ const SKIP_BYTES = 4096;
 const LETTER_BYTES_MAX = 1024 * 1024;
 /** Counting so little text again is cheaper than keeping its `ClosedCheck`. */
 const RECOUNTED_BYTES_MAX = 64 * 1024;
+/** More than the white space and punctuation that may follow the last record. */
+const RECORD_TEXT = /[^\s,\]]/;
+const COMPLETE_LINE = /[^\s,\]].*\r?\n/;
 
 interface Reader {
   readonly source: SourceSpec;
@@ -167,6 +175,11 @@ export class LogGeneration {
 
   isLinked(): Promise<boolean> {
     return this.#file.isLinked();
+  }
+
+  /** Its records are JSON values, which need no line ends. */
+  get hasJsonValues(): boolean {
+    return this.#reader?.source.format === 'json';
   }
 
   /** An incomplete record has been read. */
@@ -249,7 +262,7 @@ export class LogGeneration {
    */
   async takeLastLine(size: number, first: number, most: number): Promise<LogCut | null> {
     if (this.#reader && this.#place.hasGrown) return this.#takeGrownLine(this.#reader);
-    if (this.#reader?.source.format === 'json') return null; // a complete value needs no line end
+    if (this.hasJsonValues) return null;
     const source = this.#reader?.source ?? (await this.#sourceSpec(extentOf(size)));
     if (source === null) return null;
     const text = new SourceText({ input: this.#file, source, extent: extentOf(size) });
@@ -270,6 +283,19 @@ export class LogGeneration {
     } finally {
       text.close();
     }
+  }
+
+  /** The incomplete record at the end of the file, for a dead letter; null if there is none. */
+  async takeUnendedLine(): Promise<LogCut | null> {
+    if (this.#reader && this.#place.hasGrown) return this.#takeGrownLine(this.#reader);
+    const rest = this.#reader?.cutter.rest ?? (await this.#firstBytes());
+    const cut = brokenCut('unended', rest.subarray(0, LETTER_BYTES_MAX));
+    return RECORD_TEXT.test(cut.broken?.text ?? '') ? cut : null;
+  }
+
+  async #firstBytes(): Promise<Uint8Array> {
+    const bytes = new Uint8Array(SAMPLE_BYTES);
+    return bytes.subarray(0, await this.#file.read(bytes, 0));
   }
 
   /** The last record with all that has been added to it. */
@@ -314,9 +340,19 @@ export class LogGeneration {
     await this.#file.close();
   }
 
+  /** Whether a line that is not blank has been read after the place, or the file has not been read to its known size. */
+  get #hasMore(): boolean {
+    if (this.#reader === null) return false;
+    const { cutter, text } = this.#reader;
+    const readTo = text.fileOffset(cutter.readTo);
+    if (readTo !== undefined && readTo < this.#place.identity.size) return true;
+    return COMPLETE_LINE.test(Buffer.from(cutter.rest.subarray(0, SKIP_BYTES)).toString('latin1'));
+  }
+
   #advance(text: Uint8Array): void {
-    const { offset, crc, recordStart, ...place } = this.#place;
+    const { offset, crc, recordStart, hasMore, ...place } = this.#place;
     this.#place = { ...place, offset: offset + text.length, crc: crc32(text, crc) };
+    if (this.#hasMore) this.#place = { ...this.#place, hasMore: true };
     if (this.#options.records.source.queriedAs === undefined) return;
     this.#place = { ...this.#place, firstLines: firstLinesOf(text, this.#place.firstLines) };
   }

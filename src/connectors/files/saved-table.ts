@@ -4,14 +4,14 @@
  *
  * These rules apply when the file has new content, and no rotated file has the old one.
  * T1  If it begins with all that was read, it has only grown (`LogSearch`).
- * T2  A table with a key takes the new rows in place of the old ones. In `lookup()`, where a file without a key
- *     is read whole after each change, the job fails instead.
- * T3  It was saved again if it repeats one of the first lines, or if it is CSV or a JSON document
- *     and shows no sign of rotation. The job fails.
- * T4  Otherwise it may be a log whose old file was deleted, and the job continues with a warning.
+ * T2  It is a log if its old file was moved away, and it repeats none of that file's first lines.
+ * T3  If it repeats one and has no key, it was saved again, and the job fails.
+ * T4  Otherwise it may be either, and the job fails unless it skips gaps. Rows of the old content then stay, except
+ *     those that a new row with the same key replaces.
+ * T5  In `lookup()`, where a file without a key is read whole after each change, a file with a key always fails.
  */
 import { crc32, fault } from '../../core/index.ts';
-import type { JobWarning, SourceSpec } from '../../job/index.ts';
+import type { SourceSpec } from '../../job/index.ts';
 
 /** Their checksums are logged with each position. */
 const FIRST_LINES = 8;
@@ -25,6 +25,7 @@ export interface Replacement {
   readonly text: Uint8Array;
   /** the file has rotated neighbours, or its old content was moved elsewhere */
   readonly looksRotated: boolean;
+  readonly skipsGaps: boolean;
 }
 
 /** The checksums of a file's first lines, once `text` has followed those in `known`. */
@@ -32,23 +33,16 @@ export function firstLinesOf(text: Uint8Array, known: readonly number[] = []): r
   return [...known, ...checksums(text, FIRST_LINES - known.length)];
 }
 
-/** The warning with which the job continues. @throws LOOKUP_SAVED_AGAIN (T2), SOURCE_SAVED_AGAIN (T3) */
-export function judgeReplacement(
-  { queriedAs, format }: SourceSpec,
-  { path, firstLines, text, looksRotated }: Replacement,
-): JobWarning {
-  const topic = `replaced ${path}`;
-  if (queriedAs === 'looked up') throw fault('LOOKUP_SAVED_AGAIN', { source: path });
-  if (queriedAs === 'keyed') {
-    const message = `${path} was replaced; its rows replace those with the same key, but a row that was removed from the file stays in the query until you run it with --restart`;
-    return { topic, message };
-  }
+/** @throws SOURCE_SAVED_AGAIN (T3), SOURCE_REPLACED (T4), LOOKUP_SAVED_AGAIN (T5) */
+export function checkReplacement(
+  { queriedAs }: SourceSpec,
+  { path: source, firstLines, text, looksRotated, skipsGaps }: Replacement,
+): void {
+  if (queriedAs === 'looked up') throw fault('LOOKUP_SAVED_AGAIN', { source });
   const repeats = checksums(text, text.length).some((line) => firstLines.includes(line));
-  if (repeats || (format !== 'lines' && !looksRotated)) {
-    throw fault('SOURCE_SAVED_AGAIN', { source: path });
-  }
-  const message = `${path} was replaced, and the query adds its rows to the earlier ones, as for a rotated log; if it is a table that was saved again, give it a key with --key and run the query with --restart`;
-  return { topic, message };
+  if (looksRotated && !repeats) return;
+  if (repeats && queriedAs !== 'keyed') throw fault('SOURCE_SAVED_AGAIN', { source });
+  if (!skipsGaps) throw fault('SOURCE_REPLACED', { source });
 }
 
 /** Of the first `most` lines that are not blank. */

@@ -8,6 +8,7 @@ import {
   inputsFileName,
   type PartitionColumn,
   parseDuration,
+  readGapChoice,
   type SourceSpec,
 } from '../../job/index.ts';
 import type { LoggedColumn } from '../commit-logs/logged-columns.ts';
@@ -54,7 +55,7 @@ export class ObjectList {
   /** The objects that the bucket had at this wall time are in the list. */
   completeAt: number | null = null;
   #listedAt = Number.NEGATIVE_INFINITY;
-  #hasWarned = false;
+  #skipsGaps = false;
 
   private constructor(context: SourceContext, task: SourceOptions) {
     this.#context = context;
@@ -115,7 +116,7 @@ export class ObjectList {
         const known = this.#etags.get(name);
         const isOwnOutput = object.key.includes(plan.id);
         if (known === undefined && object.size > 0 && !isOwnOutput) found.set(object.key, object);
-        else if (known !== undefined && known !== object.etag) await this.#warnOfReplaced(name);
+        else if (known !== undefined && known !== object.etag) await this.#passOverwritten(name);
       }
     }
     const isFirst = this.files.length === 0 && !Number.isFinite(this.#listedAt);
@@ -140,6 +141,7 @@ export class ObjectList {
       selection: checked.selection,
       known: isFirst ? undefined : this.files.map((file) => this.#keyOf(file)),
       isFollowed: spec.follow,
+      skipsGaps: isFirst && (await readGapChoice(this.#task.fs, this.#task.plan)) === 'skip',
       onDeleted: (key: string, deleted: string) => marks.set(key, { deleted }),
     };
     const files = [];
@@ -161,10 +163,9 @@ export class ObjectList {
     this.#etags = new Map(files.map((file) => [file.name, (file as ListedObject).etag]));
   }
 
-  async #warnOfReplaced(name: string): Promise<void> {
-    if (this.#hasWarned) return;
-    this.#hasWarned = true;
-    const message = `${name} was overwritten, but each key is read only once, so its new content is ignored; store new data under new keys`;
-    await this.#task.warn?.({ topic: `${this.#context.id} overwritten`, message });
+  /** @throws SOURCE_OVERWRITTEN unless the job skips gaps */
+  async #passOverwritten(source: string): Promise<void> {
+    this.#skipsGaps ||= (await readGapChoice(this.#task.fs, this.#task.plan)) === 'skip';
+    if (!this.#skipsGaps) throw fault('SOURCE_OVERWRITTEN', { source, how: 'was overwritten' });
   }
 }

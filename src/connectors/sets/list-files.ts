@@ -39,7 +39,7 @@ import type { SetFile } from '../text/text-source.ts';
 /** The name of a file that a folder sink has written (`parts/part-writer.ts`). */
 const PART = /^part-(?:[\da-f]{32}_k|-schema-)/;
 
-type Job = Pick<JobSpec, 'baseDir' | 'names' | 'sink' | 'sinks' | 'uploads'>;
+type Job = Pick<JobSpec, 'baseDir' | 'names' | 'sink' | 'sinks' | 'uploads' | 'onGap'>;
 
 type Source = Pick<SourceSpec, 'file' | 'pattern'> & Partial<Pick<SourceSpec, 'follow'>>;
 /** A caller that only lists local files needs no more than `list`. */
@@ -177,6 +177,7 @@ export async function tableFiles(
     ...rest,
     source: file,
     isFollowed: follow,
+    skipsGaps: job.onGap === 'skip',
     files: paths,
     known: known?.map(pathOf),
     onDeleted: onDeleted && ((path, rows) => onDeleted(nameOf(path), rows)),

@@ -40,6 +40,7 @@ import {
   type LogSetPosition,
 } from './log-list.ts';
 import { namesNow, possibleLogsOf, rotatedFrom } from './log-names.ts';
+import { beginningAfter, findRenames, type LookedLog } from './renamed-logs.ts';
 
 /** Idle logs are closed when more than this many logs are open. */
 const OPEN_MAX = 128;
@@ -285,11 +286,10 @@ export class LogSet implements Source {
     const { plan, index } = this.#options;
     const spec = withPartitionFields(plan.spec.sources[index], name);
     const sources = plan.spec.sources.with(index, { ...spec, file: name });
-    const beginning = { identity: { ...NO_FILE, modifiedMs: after }, offset: 0, crc: 0 };
     const options: SourceOptions = {
       ...this.#options,
       plan: { ...plan, spec: { ...plan.spec, sources } },
-      from: log.place ?? beginning,
+      from: log.place ?? beginningAfter(after),
       arrived: () => {
         this.#mayHaveMore(number);
         this.#wake();
@@ -347,13 +347,16 @@ export class LogSet implements Source {
     const wall = this.#clock.wall();
     await this.#findNew();
     const logs = this.#list.logs.filter(({ isRotated }) => !isRotated);
-    const found = mapConcurrent(each(logs), LOOKS_AT_ONCE, async (log) => {
-      return { log, file: await logFileAt(log.path) };
-    });
+    const found = await Array.fromAsync(
+      mapConcurrent(each(logs), LOOKS_AT_ONCE, async (log) => {
+        return { log, place: this.#placeOf(log.number).place, file: await logFileAt(log.path) };
+      }),
+    );
+    await this.#followRenames(found);
     const added = this.#list.logs.slice(this.#reported).filter(({ isRotated }) => !isRotated);
     this.#reported = this.#list.logs.length;
     for (const { name } of added) this.splits?.open(name);
-    for await (const { log, file } of found) {
+    for (const { log, file } of found) {
       if (this.splits !== undefined) await this.#updateSplit(this.splits, log, file);
       this.#compare(log, file);
     }
@@ -363,6 +366,26 @@ export class LogSet implements Source {
       this.#isLookDue = true;
       this.#wake();
     });
+  }
+
+  /** Moves the place in each renamed file to the log of its new name. */
+  async #followRenames(logs: readonly LookedLog[]): Promise<void> {
+    const unread = logs.filter(({ log, place, file }) => {
+      const isAnotherFile = file !== null && file.inode !== this.#seen.get(log.number)?.inode;
+      return isAnotherFile && (place === null || place.offset === 0);
+    });
+    if (unread.length === 0) return;
+    for await (const { from, to } of findRenames(unread, logs, this.#options)) {
+      const open = [from, to].flatMap(({ log }) => this.#open.get(log.number) ?? []);
+      await this.#closeLogs(open);
+      if (open.some((log) => log === this.#current)) this.#current = null;
+      const lines = [from, to].map(({ log: { name, number }, place }) => {
+        this.#unlisted.delete(number);
+        this.#mayHaveMore(number);
+        return { name, records: this.#placeOf(number).records, place, seen: null };
+      });
+      await this.#list.append(lines);
+    }
   }
 
   /** Schedules a log for reading if its file has changed since the last look. */

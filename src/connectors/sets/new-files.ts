@@ -7,9 +7,10 @@
  *
  *   U1  An empty file is not listed until it has data.
  *   U2  A file that ends where an append of an upload would end must stay the same for `UPLOAD_PAUSE_MS`.
- *   U3  A listed file whose size changes all the same gets a warning.
+ *   U3  A listed file whose size changes all the same fails the job, unless that skips gaps.
  */
-import { storedName } from '../../job/index.ts';
+import { fault } from '../../core/index.ts';
+import { readGapChoice, storedName } from '../../job/index.ts';
 import { APPEND_BYTES_MAX } from '../../wire/index.ts';
 import { TableLogs } from '../commit-logs/table-formats.ts';
 import { fileLocation } from '../locations.ts';
@@ -44,8 +45,6 @@ export class NewFiles {
   /** New files as they were at the last look. */
   #fresh = new Map<string, FreshFile>();
   #sizesDueAt = 0;
-  /** The listed files that have had their warning (U3). */
-  readonly #resized = new Set<string>();
 
   constructor(options: SourceOptions) {
     this.#options = options;
@@ -82,9 +81,9 @@ export class NewFiles {
     return all;
   }
 
-  /** Warns of listed files in HyDFS that have grown or were replaced (U3). */
+  /** @throws SOURCE_OVERWRITTEN if a listed file in HyDFS has grown or was replaced (U3) */
   async #checkSizes(files: readonly SetFile[]): Promise<void> {
-    const { plan, index, fs, clock, warn } = this.#options;
+    const { plan, index, fs, clock } = this.#options;
     const location = fileLocation(plan.spec, plan.spec.sources[index].file);
     if (location.kind !== 'hydfs' || clock.now() < this.#sizesDueAt) return;
     this.#sizesDueAt = clock.now() + SIZE_CHECK_MS;
@@ -93,11 +92,10 @@ export class NewFiles {
     const lengths = new Map(stored.map((file) => [file.name, file.length]));
     for (const { name, identity } of files) {
       const length = lengths.get(storedName(name)) ?? 0; // 0 if it is removed or damaged
-      if (length === 0 || length === identity.size || this.#resized.has(name)) continue;
-      const problem = `${name} now has ${length} bytes, but the job reads each file once, and this one had ${identity.size} then`;
-      const message = `${problem}; store the missing records under a new name`;
-      await warn?.({ topic: `size of ${name}`, message });
-      this.#resized.add(name);
+      if (length === 0 || length === identity.size) continue;
+      if ((await readGapChoice(fs, plan)) === 'skip') return;
+      const how = `went from ${identity.size} to ${length} bytes`;
+      throw fault('SOURCE_OVERWRITTEN', { source: name, how });
     }
   }
 }

@@ -21,6 +21,7 @@ import {
   recordScripts,
   replaceScripts,
 } from '../runs/script-versions.ts';
+import { storeGapChoice } from '../stored/gap-choice.ts';
 import { storeFreshness } from '../stored/job-freshness.ts';
 import { applyUpdate } from '../update/code-update.ts';
 import { loadState } from '../update/from-now.ts';
@@ -48,6 +49,7 @@ export async function continueJob(
     else await removePackage(fs, id);
   }
   await storeFreshness(fs, job, command.freshnessMs);
+  if (verb === 'run' && isAtRest) await storeGapChoice(fs, stored, command.spec?.onGap);
   if (plan.code !== null) {
     const digests = plan.isRebuiltNext ? null : judged;
     const { code } = plan;

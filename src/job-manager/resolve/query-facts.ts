@@ -134,11 +134,14 @@ export class QueryFacts {
   }
 
   /** Makes the sources with these names give each record the name of its file. */
-  nameFiles(names: readonly string[]): void {
-    const numbers = names.map((name) => this.#tables.get(name)?.index);
-    const sources = this.spec.sources.map((source, i) =>
-      numbers.includes(i) ? { ...source, namesFiles: true } : source,
-    );
+  nameFiles(names: readonly string[], withLines: readonly string[]): void {
+    const numberOf = (name: string): number | undefined => this.#tables.get(name)?.index;
+    const [named, wrapped] = [names.map(numberOf), withLines.map(numberOf)];
+    const sources = this.spec.sources.map((source, i) => ({
+      ...source,
+      ...(named.includes(i) && { namesFiles: true }),
+      ...(wrapped.includes(i) && { wrapsLines: true }),
+    }));
     this.spec = { ...this.spec, sources };
   }
 

@@ -114,7 +114,7 @@ export async function withQueries(
       throw new ViewDrawbacks(recomputedViews);
     for (const [name, folders] of Object.entries(answer.skippedFolders ?? {}))
       skipped.set(facts.sourceOf(name), folders);
-    facts.nameFiles(answer.namedFiles);
+    facts.nameFiles(answer.namedFiles, answer.namedLines);
     spec = withResultTypes(withTracedNumbers(facts, answer.queries), answer.resultTypes);
     const owner = { of: script, threads: Math.max(tasks, processes) };
     queries.push(

@@ -225,6 +225,8 @@ export const compiledMessage = z.object({
   recomputedViews: refusedViews,
   /** The sources whose records need the field `filename`. */
   namedFiles: z.array(text).default([]),
+  /** Those of them whose records are lines of text. */
+  namedLines: z.array(text).default([]),
   /** By source, the partitions whose rows are all filtered out. */
   skippedFolders: z.record(text, z.array(text)).optional(),
   /** The column types of the last query's results. */

@@ -198,15 +198,16 @@ s3Test('a followed S3 folder is read once through an outage and a suspension', a
     what: 'the outage',
   });
   await s3.start();
-  await s3.put({ 'feed/z': 'z\n', 'feed/m': 'overwritten\n' });
+  await s3.put({ 'feed/z': 'z\n' });
   await delivered(3);
-  await until(() => /was overwritten/.test(first.stderr()), { what: 'the warning' });
-  first.interrupt();
-  t.regex((await first.ended).stderr, /feed\/m was overwritten/);
+  await s3.put({ 'feed/m': 'overwritten\n' });
+  const { code, stderr } = await first.ended;
+  t.regex(stderr, /feed\/m was overwritten/);
+  t.is(code, 1);
 
   await s3.delete('feed/z');
   await s3.put({ 'feed/a': zlib.gzipSync('a\n') });
-  const second = place.start(run);
+  const second = place.start([...run, '--on-gap', 'skip']);
   await delivered(4);
   second.interrupt();
   await second.ended;

@@ -151,6 +151,14 @@ def rows_of(
     return rows
 
 
+def named_lines_of(records: Sequence[str]) -> Rows:
+    """Converts lines of text that the engine has turned into JSON objects with the fields `line` and `filename`."""
+    rows = Rows()
+    rows.data = ''.join(f'{record}\n' for record in records).encode()
+    rows.picks = list(range(len(records)))
+    return rows
+
+
 def _objects_of(
     rows: Rows,
     records: Sequence[Any],

@@ -52,7 +52,7 @@ from .plain_csv import csv_format, plain_csv
 from .planning import compile_sampled
 from .queue import Queue, QueuedBatch
 from .retried_decimals import note_comma_columns, with_points
-from .rows import Rows, as_columns, is_plain_json, rows_of, values_of
+from .rows import Rows, as_columns, is_plain_json, named_lines_of, rows_of, values_of
 from .spaced_fields import warn_of_spaces
 from .state import ViewState
 from .topic_state import TopicState
@@ -324,6 +324,8 @@ class QueryTables(ViewFeeder):
         later_commas = note_comma_columns(self.state, table)
         if schema.has_values:
             rows = values_of(records)
+        elif table.has_lines and schema.filename == '':
+            rows = named_lines_of(records)
         elif schema.form == MESSAGES and not self.context.is_retried:
             rows = self._changes_of_messages(side, records)
         else:
