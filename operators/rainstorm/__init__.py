@@ -60,6 +60,7 @@ with kept_bytecode():
 
 with kept_bytecode(), _code_cache.Bundle('package'):
     from . import sql as _sql  # loaded first, because that binds the name which the function `sql` needs
+    from ._failed_records import FailedRecordsError
     from ._report import count
     from ._rows import Row
     from .variables.unwatched import unwatched
@@ -87,8 +88,9 @@ if TYPE_CHECKING:
 
     log: Logger
 
-__all__ = ['ARRIVAL', 'Delete', 'Job', 'JobError', 'JobStatus', 'Message', 'Record', 'Row', 'Stream', 'Timer', 'agg', 'changes',
-           'count', 'csv', 'jsonl', 'lines', 'log', 'run', 'source', 'sql', 'submit', 'timer', 'union', 'unwatched']
+__all__ = ['ARRIVAL', 'Delete', 'FailedRecordsError', 'Job', 'JobError', 'JobStatus', 'Message', 'Record', 'Row', 'Stream',
+           'Timer', 'agg', 'changes', 'count', 'csv', 'jsonl', 'lines', 'log', 'run', 'source', 'sql', 'submit',
+           'timer', 'union', 'unwatched']
 
 
 def __getattr__(name: str) -> Any:

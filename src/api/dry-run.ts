@@ -33,7 +33,7 @@ export interface DryRun {
   readonly obstacles: readonly {
     readonly code: string;
     readonly message: string;
-    readonly exit: 1 | 2 | 3;
+    readonly exit: 1 | 2 | 3 | 4;
   }[];
 }
 

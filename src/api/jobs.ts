@@ -123,6 +123,8 @@ export interface StateQuery {
 
 export interface JobSize {
   readonly job: string;
+  /** It has stored a dead letter, which may have been retried or dismissed since. */
+  readonly hasLetters?: true;
   /** Null for a job that is not remembered. */
   readonly name: string | null;
   readonly bytes: number;

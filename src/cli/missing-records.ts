@@ -1,10 +1,27 @@
 /** The exit code of a command that leaves a job with dead letters. */
 import type { Service } from '../api/index.ts';
 import { fault } from '../core/index.ts';
-import { countLetters, readLetterLimit } from '../job/index.ts';
+import { countLetters, readLetterLimit, readsNewFiles } from '../job/index.ts';
+import { isScheduledLoad } from '../job-manager/index.ts';
 import type { JobView } from '../leader/index.ts';
 
 type CommandFor = (words: readonly string[]) => string;
+
+interface OpenLetters {
+  readonly own: number;
+  /** Those of the earlier runs of a load, whose results the job continues. */
+  readonly earlier: number;
+  /** Those of earlier runs over other input. The job only stores them, and its own results do not lack them. */
+  readonly kept: number;
+}
+
+export async function openLetters(service: Service, job: string): Promise<OpenLetters> {
+  const { own, earlier } = await countLetters(service, job);
+  if (earlier === 0) return { own, earlier, kept: 0 };
+  const spec = await service.spec(job);
+  const isLoad = readsNewFiles(spec) || isScheduledLoad({ id: job, spec });
+  return isLoad ? { own, earlier, kept: 0 } : { own, earlier: 0, kept: earlier };
+}
 
 /** As `missingRecords`. @throws DEAD_LETTERS */
 export async function checkDeadLetters(
@@ -22,13 +39,15 @@ export async function checkDeadLetters(
  */
 export async function missingRecords(
   service: Service,
-  { job, name, state }: JobView,
+  { job, name, state }: Pick<JobView, 'job' | 'name' | 'state'>,
   commandFor: CommandFor,
 ): Promise<Error | null> {
   if (state === 'cancelled') return null; // the user has given up its results
-  const { own, earlier } = await countLetters(service, job);
+  const { own, earlier } = await openLetters(service, job);
   const count = own + earlier;
-  if (count === 0 || count <= (await readLetterLimit(service, job))) return null;
+  if (count === 0) return null;
+  const limit = (await readLetterLimit(service, job)) ?? (await service.spec(job)).maxDeadLetters;
+  if (count <= (limit ?? 0)) return null;
   const list = ['dlq', 'ls', name];
   const lists = [...(own > 0 ? [list] : []), ...(earlier > 0 ? [[...list, '--earlier']] : [])];
   return fault('DEAD_LETTERS', {

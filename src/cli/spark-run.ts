@@ -45,6 +45,7 @@ const DRIVER_OPTIONS: readonly FlagName[] = [
   'name',
   'overwrite',
   'strict',
+  'maxDeadLetters',
   'files',
   'sparkConf',
 ];

@@ -139,6 +139,7 @@ export const commandSchema = z.discriminatedUnion('kind', [
     name: id,
     spec: z.record(z.string(), z.unknown()),
     fingerprint: id,
+    keepsEnded: z.literal(true).optional(),
     at,
   }),
   z.strictObject({

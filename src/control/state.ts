@@ -17,7 +17,8 @@
  *    store, or the same id before `#`. A node that is admitted again without a store keeps its own.
  * 8. A job that has been `stopping` stays draining. If it is suspended or fails and then resumes,
  *    it continues to stop, and never becomes finished.
- * 9. At most `JOBS_ENDED_MAX` ended jobs are kept; those that ended first are dropped.
+ * 9. A submission without `keepsEnded` leaves at most `JOBS_ENDED_MAX` ended jobs; those that ended
+ *    first are dropped.
  * 10. Dead letters are retried only by `job-reopen`, each retry once and in order. The tasks of its
  *    stages are no longer done, and get new epochs. A draining job ends as stopped again.
  * 11. No attempt outlives its spec: epochs grow when a job leaves `updating`, or is updated while
@@ -230,7 +231,8 @@ function submit(state: ControlState, command: CommandOf<'job-submit'>): Step {
     retries: 0,
     retried: 0,
   };
-  return accept(forgetOldest(withJob(state, record)));
+  const next = withJob(state, record);
+  return accept(command.keepsEnded ? next : forgetOldest(next));
 }
 
 /** Another live job with the same name that is not a version of `claimant` (5), or null. */

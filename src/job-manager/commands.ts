@@ -60,7 +60,7 @@ export class Commands {
 
   /** Serves `run`, or `dlq retry` if the request has `retry`. */
   async submit(request: SubmitRequest): Promise<Submitted> {
-    const { maxDeadLetters = 0, ...spec } = request.spec;
+    const { maxDeadLetters = null, ...spec } = request.spec;
     const submitted = await this.#submit({ ...request, spec });
     if (request.retry === undefined && submitted.kind !== 'planned')
       await storeLetterLimit(this.#options.fs, submitted.job, maxDeadLetters);

@@ -239,7 +239,8 @@ export class JobManager implements JobService {
   }
 
   async verify(job: string): Promise<Verdict> {
-    return verifyJob({ record: await this.#verifiableRecord(job), fs: this.#options.fs });
+    const record = await this.#verifiableRecord(job);
+    return verifyJob({ record, fs: this.#options.fs, late: this.#known.find(record.job).late });
   }
 
   async verifySource(name: string): Promise<SourceVerdict> {

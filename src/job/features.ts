@@ -57,6 +57,7 @@ const CLUSTER_FEATURES = [
   'job-pauses',
   'edits-from-now',
   'edited-graphs',
+  'kept-jobs',
 ] as const;
 
 export type ClusterFeature = (typeof CLUSTER_FEATURES)[number];

@@ -323,6 +323,7 @@ export {
 } from './node-version.ts';
 export {
   countLetters,
+  letterFileNames,
   openLetterFilter,
   readDismissed,
   readLetterLimit,

@@ -139,7 +139,7 @@ export interface JobSpec {
   readonly retentionMs: number;
   /** Only as it is submitted: the job manager stores it beside the spec (`freshness.ts`). */
   readonly freshnessMs?: number | undefined;
-  /** Only as it is submitted, too (`open-letters.ts`). */
+  /** As submitted, the command's limit, which is stored beside the spec (`open-letters.ts`). As stored, that of its Python files. */
   readonly maxDeadLetters?: number | undefined;
   readonly autoscale: AutoscaleSpec;
   /** `--source NAME=PATH`: replaces the paths of sources that Python files declare. */

@@ -2,14 +2,16 @@
  * The *open* dead letters of a job are those that were neither retried nor dismissed. They decide its exit code.
  *
  *   jobs/<id>/dismissed        = *( number LF )     ; the letters up to the last number are dismissed
- *   jobs/<id>/max-dead-letters = *( count LF )      ; the last line says how many open letters are tolerated
+ *   jobs/<id>/max-dead-letters = *( count LF )      ; how many open letters the last command tolerates, or null
  *
  * Neither changes a result, so neither is part of the stored spec or of the control log.
  */
 import { isFault } from '../core/index.ts';
-import { type DeadLetterLine, jsonLines, readDeadLetters } from './dead-letter.ts';
+import { jsonLines } from './dead-letter.ts';
 import { deadLettersFileName, earlierLettersFileName, retriesFileName } from './job-file-names.ts';
 import { isRetried, readRetries } from './retries.ts';
+
+const NEWLINE = 0x0a;
 
 interface Reader {
   read(name: string): AsyncIterable<Uint8Array>;
@@ -29,6 +31,18 @@ export interface LetterCounts {
   readonly earlier: number;
 }
 
+/** The files that say which dead letters a job has, and which of them are open or tolerated. */
+export function letterFileNames(job: string): string[] {
+  const names = [
+    deadLettersFileName,
+    earlierLettersFileName,
+    retriesFileName,
+    dismissedFileName,
+    limitFileName,
+  ];
+  return names.map((nameOf) => nameOf(job));
+}
+
 function dismissedFileName(job: string): string {
   return `jobs/${job}/dismissed`;
 }
@@ -39,13 +53,10 @@ function limitFileName(job: string): string {
 
 export async function countLetters(files: Reader, job: string): Promise<LetterCounts> {
   const isOpen = await openLetterFilter(files, job);
-  const counts = { total: 0, own: 0, earlier: 0 };
-  for await (const _ of lettersIn(files, deadLettersFileName(job))) {
-    counts.total += 1;
-    if (isOpen(counts.total)) counts.own += 1;
-  }
-  for await (const _ of lettersIn(files, earlierLettersFileName(job))) counts.earlier += 1;
-  return counts;
+  const total = await countLines(files, deadLettersFileName(job));
+  let own = 0;
+  for (let number = 1; number <= total; number++) if (isOpen(number)) own += 1;
+  return { total, own, earlier: await countLines(files, earlierLettersFileName(job)) };
 }
 
 /** Tells by its number whether one of the job's own letters is open. */
@@ -59,8 +70,8 @@ export async function openLetterFilter(
 }
 
 /** The number of the last letter that was dismissed, or 0. */
-export function readDismissed(files: Reader, job: string): Promise<number> {
-  return readNumber(files, dismissedFileName(job));
+export async function readDismissed(files: Reader, job: string): Promise<number> {
+  return (await readNumber(files, dismissedFileName(job))) ?? 0;
 }
 
 /** Dismisses the letters up to the one with this number. */
@@ -68,22 +79,22 @@ export function storeDismissed(files: Writer, job: string, number: number): Prom
   return storeNumber(files, dismissedFileName(job), number);
 }
 
-/** How many open letters the last command that started or resumed the job has tolerated. */
-export function readLetterLimit(files: Reader, job: string): Promise<number> {
+/** How many open letters the last command that started or resumed the job has tolerated; null if it has not said. */
+export function readLetterLimit(files: Reader, job: string): Promise<number | null> {
   return readNumber(files, limitFileName(job));
 }
 
-export function storeLetterLimit(files: Writer, job: string, limit: number): Promise<void> {
+export function storeLetterLimit(files: Writer, job: string, limit: number | null): Promise<void> {
   return storeNumber(files, limitFileName(job), limit);
 }
 
-async function readNumber(files: Reader, name: string): Promise<number> {
-  let last = 0;
-  for await (const number of jsonLines<number>(readIfPresent(files, name))) last = number;
+async function readNumber(files: Reader, name: string): Promise<number | null> {
+  let last: number | null = null;
+  for await (const number of jsonLines<number | null>(readIfPresent(files, name))) last = number;
   return last;
 }
 
-async function storeNumber(files: Writer, name: string, number: number): Promise<void> {
+async function storeNumber(files: Writer, name: string, number: number | null): Promise<void> {
   if (number === (await readNumber(files, name))) return;
   await files.create(name).catch((error: unknown) => {
     if (!isFault(error, 'FILE_EXISTS')) throw error;
@@ -91,8 +102,13 @@ async function storeNumber(files: Writer, name: string, number: number): Promise
   await files.append(name, Buffer.from(`${number}\n`));
 }
 
-function lettersIn(files: Reader, name: string): AsyncGenerator<DeadLetterLine> {
-  return readDeadLetters(readIfPresent(files, name));
+async function countLines(files: Reader, name: string): Promise<number> {
+  let lines = 0;
+  for await (const piece of readIfPresent(files, name)) {
+    for (let end = piece.indexOf(NEWLINE); end >= 0; end = piece.indexOf(NEWLINE, end + 1))
+      lines += 1;
+  }
+  return lines;
 }
 
 async function* readIfPresent(files: Reader, name: string): AsyncGenerator<Uint8Array> {

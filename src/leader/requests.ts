@@ -61,6 +61,8 @@ export interface SubmitOptions {
   readonly resumeOf?: string;
   /** The fingerprint of the job as it was written, if `spec` has been extended since. */
   readonly fingerprint?: string;
+  /** No ended job is dropped to make room. It needs the feature `kept-jobs`. */
+  readonly keepsEnded?: boolean;
 }
 
 export interface RequestsOptions {
@@ -89,7 +91,9 @@ export class Requests {
     checkStorable(spec);
     const { name } = spec;
     const command = { kind: 'job-submit', job, name, spec: storedSpec(spec), fingerprint } as const;
-    const outcome = await this.#options.propose(command);
+    const outcome = await this.#options.propose(
+      options.keepsEnded ? { ...command, keepsEnded: true } : command,
+    );
     if (outcome.ok) return job;
     if (outcome.why === 'name-taken') {
       throw fault('JOB_NAME_TAKEN', { name, job: outcome.of ?? name });

@@ -5,9 +5,10 @@ import {
   causeOf,
   type DeadLetterLine,
   deadLettersFileName,
-  isRetried,
+  openLetterFilter,
   type RetryEntry,
   readableTrace,
+  readDismissed,
   readRetries,
   resultNameOf,
   retriesFileName,
@@ -28,7 +29,7 @@ export async function lettersOf(service: Service, name: string): Promise<Letters
   if (file === undefined) return { groups: [], retaken: 0, isPart: false };
   const from = Math.max(0, file.length - READ_BYTES);
   // letters are numbered from the beginning of the file
-  const retries = from === 0 ? await retriesOf(service, job) : [];
+  const isOpen = from === 0 ? await openLetterFilter(service, job) : () => true;
   const { stages } = await service.spec(job);
   const groups = new Map<string, LetterGroup>();
   let [number, retaken] = [0, 0];
@@ -37,7 +38,7 @@ export async function lettersOf(service: Service, name: string): Promise<Letters
     stages,
   )) {
     number += 1;
-    if (isRetried(retries, number)) {
+    if (!isOpen(number)) {
       retaken += 1;
       continue;
     }
@@ -55,10 +56,13 @@ export async function lettersOf(service: Service, name: string): Promise<Letters
   return { groups: newest.slice(0, GROUPS_MAX), retaken, isPart };
 }
 
-/** How many dead letters of the job with this id were retried. */
+/** How many dead letters of the job with this id were retried or dismissed. */
 export async function retakenOf(service: Service, job: string): Promise<number> {
-  const ranges = (await retriesOf(service, job)).flatMap(({ letters }) => letters);
-  return ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0);
+  let count = await readDismissed(service, job);
+  const dismissed = count;
+  for (const [first, last] of (await retriesOf(service, job)).flatMap(({ letters }) => letters))
+    count += Math.max(0, last - Math.max(first - 1, dismissed));
+  return count;
 }
 
 async function retriesOf(service: Service, job: string): Promise<readonly RetryEntry[]> {
@@ -108,18 +112,18 @@ async function* wholeLines(
   }
 }
 
-/** The failed records that were not retried, one per line, as their operators received them. */
+/** The failed records that are open, one per line, as their operators received them. */
 export async function letterInputs(service: Service, name: string): Promise<string> {
   const { job } = await service.job(name);
   const [file] = await service.list(deadLettersFileName(job));
   if (file === undefined) return '';
-  const retries = await retriesOf(service, job);
+  const isOpen = await openLetterFilter(service, job);
   const { stages } = await service.spec(job);
   const inputs: string[] = [];
   let number = 0;
   for await (const letter of readShownLetters(service.read(file.name), stages)) {
     number += 1;
-    if (!isRetried(retries, number)) inputs.push(`${letter.value}\n`);
+    if (isOpen(number)) inputs.push(`${letter.value}\n`);
   }
   return inputs.join('');
 }

@@ -18,6 +18,8 @@ interface LetterText {
 }
 
 export class DeadLetterCheck {
+  /** How many letters the file has. */
+  total = 0;
   readonly #findings: Findings;
   /** Per writer and number the CRC-32 of the letter; whoever claims one takes it away. */
   readonly #unclaimed = new Map<string, Map<number, number>>();
@@ -44,6 +46,7 @@ export class DeadLetterCheck {
     const standing: Standing = this.#rules.take(entry);
     if (entry.kind === 'open' || standing === 'repeat') return;
     this.#findings.examined('letters', 'lines');
+    this.total += 1;
     const letter = parsed(entry.data);
     const readable = this.#findings.expect('letters', letter !== null, () => {
       return `dead letter ${entry.seq} of ${entry.writer} is not a line of JSON`;

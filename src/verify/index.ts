@@ -23,6 +23,7 @@ export {
   sourceVerdict,
   type TableCheck,
 } from './source-verdict.ts';
+export { isIncomplete } from './summary.ts';
 export { type TraceStep, traceTuple } from './trace-tuple.ts';
 export { type Check, type CheckId, checkIds, claims, type Verdict } from './verdict.ts';
 export { type VerifyOptions, verifyJob } from './verify-job.ts';

@@ -41,6 +41,10 @@ export interface Verdict {
   readonly exactlyOnce: boolean;
   /** The job had ended with all its input processed; otherwise what it did so far was looked at. */
   readonly complete: boolean;
+  /** The records that failed and were not retried. The output lacks them. */
+  readonly failed: number;
+  /** The records that were dropped as late. */
+  readonly late: number;
   /** Nothing was refuted. */
   readonly proved: boolean;
   readonly checks: readonly Check[];

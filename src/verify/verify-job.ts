@@ -52,6 +52,8 @@ import type { Verdict } from './verdict.ts';
 export interface VerifyOptions {
   readonly record: JobRecord;
   readonly fs: FileSystem;
+  /** How many records the job has dropped as late, which only the leader counts. */
+  readonly late?: number | undefined;
 }
 
 /** A running job may trim a log while it is read; then everything is read again. */
@@ -76,10 +78,12 @@ class Verification {
   readonly #fs: FileSystem;
   readonly #plan: JobPlan;
   readonly #findings: Findings;
+  readonly #late: number;
   /** By stage, of aggregates with several tasks. */
   readonly #groups = new Map<number, Groups>();
 
-  constructor({ record, fs }: VerifyOptions) {
+  constructor({ record, fs, late = 0 }: VerifyOptions) {
+    this.#late = late;
     this.#job = new CheckedJob(record);
     this.#fs = fs;
     this.#plan = this.#job.plan;
@@ -115,7 +119,7 @@ class Verification {
       await checkLocalCopies(findings, this.#fs, sinks);
     }
     if (!this.#job.exactlyOnce) this.#skipAtLeastOnce();
-    return this.#verdict();
+    return this.#verdict(deadLetters.total);
   }
 
   #newestOf = (writer: string): number | null =>
@@ -313,8 +317,8 @@ class Verification {
     this.#findings.note('counts', 'at-least-once: only the lines of the sources were counted');
   }
 
-  #verdict(): Verdict {
-    const { job, name, state } = this.#job.record;
+  #verdict(letters: number): Verdict {
+    const { job, name, state, retried } = this.#job.record;
     const checks = this.#findings.checks();
     const facts = {
       job,
@@ -322,6 +326,8 @@ class Verification {
       state,
       exactlyOnce: this.#job.exactlyOnce,
       complete: this.#job.complete,
+      failed: Math.max(0, letters - retried),
+      late: this.#late,
     };
     const [intact] = checks;
     const proved =

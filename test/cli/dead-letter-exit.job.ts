@@ -29,6 +29,10 @@ test('a run delivers its good rows, and exits with 4 until its dead letters are 
   t.is(first.code, 4, first.stderr);
   t.regex(oneLine(first.stderr), /results of prices lack 2 failed records.*dlq ls prices/);
   t.is(results(), '20\n7\n');
+  t.regex((await call('jobs')).stdout, /prices +finished .* 2 failed records$/m);
+  const verified = await call('verify', 'prices');
+  t.is(verified.code, 4, verified.stderr);
+  t.regex(verified.stdout, /^PROVED: .* exactly once, except for 2 failed records \(/m);
 
   writeFileSync(join(cwd, 'prices.py'), PRICES.replace('.price', '.price.lstrip("$")'));
   const retried = await call('dlq', 'retry', 'prices', '1');
@@ -37,6 +41,7 @@ test('a run delivers its good rows, and exits with 4 until its dead letters are 
   t.is(results(), '20\n7\n35\n');
 
   t.is((await call('dlq', 'dismiss', 'prices')).stderr, 'dismissed 1 failed record\n');
+  t.is(JSON.parse((await call('status', 'prices', '--json')).stdout).deadLetters, 0);
   const again = await call('dlq', 'retry', 'prices');
   t.is(again.code, 0, again.stderr);
   t.regex(again.stderr, /has no dead letters to retry/);
@@ -78,4 +83,53 @@ test('a followed job exits with 4 when it is suspended or stopped, and resumes w
   t.is(stopped.code, 4, stopped.stderr);
   t.regex(stopped.stderr, /lack 1 failed record /);
   t.is((await last.ended).code, 4);
+});
+
+test('a Python file can name its limit, and an edit changes it', async (t) => {
+  const { cwd, call } = shop(t);
+  const follow = async (limit: number): Promise<number | null> => {
+    writeFileSync(
+      join(cwd, 'prices.py'),
+      PRICES.replace('run()', `run(max_dead_letters=${limit})`),
+    );
+    const running = startRainstorm(t, [...RUN, '--follow'], { cwd });
+    await running.untilStderr(/dead-letter queue/);
+    return (await running.kill('SIGTERM')).code;
+  };
+  t.is(await follow(1), 4);
+  t.is(await follow(2), 0);
+  t.is((await call('stop', 'prices')).code, 0);
+  t.is((await call(...RUN, '--overwrite', '--max-dead-letters', '0')).code, 4);
+});
+
+test('a later run keeps the dead letters of input that it does not read again', async (t) => {
+  const { cwd, call } = shop(t);
+  const run = async (input: string, output: string): Promise<number | null> =>
+    (await call('run', 'prices.py', input, '-o', output, '--overwrite')).code;
+  const kept = async (): Promise<string[]> => {
+    const { stdout } = await call('dlq', 'show', 'prices', '--earlier', '--json');
+    return JSON.parse(stdout).map(({ value }: { value: string }) => value);
+  };
+  t.is(await run('orders.csv', 'a.jsonl'), 4);
+  t.is(await run('orders.csv', 'b.jsonl'), 4);
+  t.deepEqual(await kept(), [], 'the same input');
+
+  writeFileSync(join(cwd, 'orders.csv'), 'id,price\n1,20\n2,35\n3,free\n4,7\n');
+  t.is(await run('orders.csv', 'b.jsonl'), 4);
+  t.deepEqual(await kept(), [], 'a corrected file, whose results replace the old ones');
+
+  writeFileSync(join(cwd, 'orders.csv'), 'id,price\n5,1\n6,none\n');
+  t.is(await run('orders.csv', 'c.jsonl'), 4);
+  writeFileSync(join(cwd, 'clean.csv'), 'id,price\n7,1\n');
+  t.is(await run('clean.csv', 'c.jsonl'), 0, 'its own results are whole');
+  t.deepEqual(await kept(), ['3,free', '6,none']);
+});
+
+test('verify exits with 1 for a job that has failed before the end of its input', async (t) => {
+  const { cwd, call } = shop(t);
+  writeFileSync(join(cwd, 'orders.csv'), `id,price\n1,20\n${'2,free\n'.repeat(2000)}`);
+  t.is((await call(...RUN)).code, 1);
+  const verified = await call('verify', 'prices');
+  t.is(verified.code, 1, verified.stdout);
+  t.regex(verified.stdout, /^INCOMPLETE/m);
 });

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from os import fspath
 
+from .._failed_records import checked_limit
 from ..graph.graph import Graph
 from ..graph.nodes import Sink
 from .keyed_steps import KeyedSteps
@@ -28,7 +29,12 @@ class Results(KeyedSteps):
     """The base of `Stream`."""
 
     @checks_options
-    def run(self, *files: str | PathLike[str], output: str | PathLike[str] | None = None) -> None:
+    def run(
+        self,
+        *files: str | PathLike[str],
+        output: str | PathLike[str] | None = None,
+        max_dead_letters: int | None = None,
+    ) -> None:
         """Run the graph that this stream is part of, and write this stream to stdout or `-o`.
 
         It returns when the outputs are complete. It does nothing while its file is being imported, as by a test.
@@ -38,6 +44,7 @@ class Results(KeyedSteps):
                 stdin, which is '-'. Under `rainstorm run`, the command or the job file chooses the input.
             output: A path or URL to write this stream to instead, as with `to`. Under plain Python, a program may
                 make several such calls.
+            max_dead_letters: As for `rainstorm.run`.
 
         Example:
             >>> import rainstorm
@@ -45,10 +52,18 @@ class Results(KeyedSteps):
         """
         caller = sys._getframe(_CALLER)
         if not is_skipped(caller):
-            start_stream(caller, Sink(self._end(), None if output == '-' else output, {}), files)
+            sink = Sink(self._end(), None if output == '-' else output, {})
+            start_stream(caller, sink, files, checked_limit(max_dead_letters))
 
     @checks_options
-    def to_csv(self, path: str | PathLike[str], *, header: bool | None = None, delimiter: str | None = None) -> None:
+    def to_csv(
+        self,
+        path: str | PathLike[str],
+        *,
+        header: bool | None = None,
+        delimiter: str | None = None,
+        max_dead_letters: int | None = None,
+    ) -> None:
         """Run this stream now, and write it as CSV whatever the name is.
 
         Unlike `run(output=path)`, it also runs while its file is being imported, and raises an exception if it fails.
@@ -56,6 +71,7 @@ class Results(KeyedSteps):
         Args:
             path: The file. A name that ends in `.gz` or `.zst` is compressed.
             header, delimiter: As for `to`.
+            max_dead_letters: As for `collect`.
 
         Example:
             >>> import rainstorm
@@ -67,17 +83,22 @@ class Results(KeyedSteps):
             options = text_options(header, delimiter, None)
         else:
             options = {'format': 'csv', **text_options(header, delimiter, 'auto')}
-        self._write(sys._getframe(_CALLER), path, options)
+        self._write(sys._getframe(_CALLER), path, options, max_dead_letters)
 
     @checks_options
     def to_parquet(
-        self, path: str | PathLike[str], *, compression: Literal['none', 'gzip', 'zstd', 'snappy'] | None = None
+        self,
+        path: str | PathLike[str],
+        *,
+        compression: Literal['none', 'gzip', 'zstd', 'snappy'] | None = None,
+        max_dead_letters: int | None = None,
     ) -> None:
         """Like `to_csv`, but write Parquet.
 
         Args:
             path: The file, or a folder such as `'sales/?partitionBy=country'`.
             compression: As for `to`.
+            max_dead_letters: As for `collect`.
 
         Example:
             >>> import rainstorm
@@ -85,19 +106,21 @@ class Results(KeyedSteps):
         """
         from .text_options import text_options
 
-        self._write(sys._getframe(_CALLER), path, {'format': 'parquet', **text_options(None, None, compression)})
+        options = {'format': 'parquet', **text_options(None, None, compression)}
+        self._write(sys._getframe(_CALLER), path, options, max_dead_letters)
 
-    def _write(self, caller: FrameType, path: str | PathLike[str], options: dict[str, Any]) -> None:
-        start_stream(caller, Sink(self._end(), fspath(path), options), (), raises=True)
+    def _write(self, caller: FrameType, path: str | PathLike[str], options: dict[str, Any], limit: int | None) -> None:
+        start_stream(caller, Sink(self._end(), fspath(path), options), (), checked_limit(limit), raises=True)
 
-    def collect(self, *inputs: Any, **sources: Any) -> list[Any]:
+    def collect(self, *inputs: Any, max_dead_letters: int = 0, **sources: Any) -> list[Any]:
         """Run the steps that lead to this stream in this process, and return its results: for notebooks and scripts.
 
-        It writes to no sink. Failed records are reported on stderr and left out.
+        It writes to no sink. Failed records are reported on stderr, and then raise FailedRecordsError.
 
         Args:
             inputs: What the source without a path reads: files, folders or patterns, lists of records as for `test`,
                 or pandas, Polars or Arrow frames. Lists and frames also replace the path of a stream's only source.
+            max_dead_letters: How many failed records may be left out without that error.
             sources: The input of any source, under the name of its variable.
 
         Returns:
@@ -110,7 +133,7 @@ class Results(KeyedSteps):
         """
         from ..hosts.collecting import collect
 
-        return collect(self._collected_graph(sys._getframe(1).f_locals), inputs, sources)
+        return collect(self._collected_graph(sys._getframe(1).f_locals, max_dead_letters), inputs, sources)
 
     def __iter__(self) -> Iterator[Any]:
         """A generator, so that code which only tries `iter()` does not run the stream."""
@@ -121,12 +144,12 @@ class Results(KeyedSteps):
     def __contains__(self, value: object) -> NoReturn:
         raise TypeError('`in` would run the whole stream for each value; use join(), or call collect() once')
 
-    def to_pandas(self, *inputs: Any, **sources: Any) -> Any:
+    def to_pandas(self, *inputs: Any, max_dead_letters: int = 0, **sources: Any) -> Any:
         """Like `collect`, but return a pandas DataFrame.
 
         Args:
             inputs: As for `collect`.
-            sources: As for `collect`.
+            max_dead_letters, sources: As for `collect`.
 
         Returns:
             One row for each result, and one column for each field.
@@ -137,16 +160,17 @@ class Results(KeyedSteps):
             (2, 1)
         """
         from ..formats.result_frames import pandas_frame
-        from ..hosts.collecting import collect_columns
+        from ..hosts.collecting import collect_frame
 
-        return pandas_frame(collect_columns(self._collected_graph(sys._getframe(1).f_locals), inputs, sources))
+        graph = self._collected_graph(sys._getframe(1).f_locals, max_dead_letters)
+        return collect_frame(graph, inputs, sources, pandas_frame)
 
-    def to_polars(self, *inputs: Any, **sources: Any) -> Any:
+    def to_polars(self, *inputs: Any, max_dead_letters: int = 0, **sources: Any) -> Any:
         """Like `collect`, but return a Polars DataFrame.
 
         Args:
             inputs: As for `collect`.
-            sources: As for `collect`.
+            max_dead_letters, sources: As for `collect`.
 
         Returns:
             One row for each result, and one column for each field.
@@ -157,16 +181,17 @@ class Results(KeyedSteps):
             (2, 1)
         """
         from ..formats.result_frames import polars_frame
-        from ..hosts.collecting import collect_columns
+        from ..hosts.collecting import collect_frame
 
-        return polars_frame(collect_columns(self._collected_graph(sys._getframe(1).f_locals), inputs, sources))
+        graph = self._collected_graph(sys._getframe(1).f_locals, max_dead_letters)
+        return collect_frame(graph, inputs, sources, polars_frame)
 
-    def to_arrow(self, *inputs: Any, **sources: Any) -> Any:
+    def to_arrow(self, *inputs: Any, max_dead_letters: int = 0, **sources: Any) -> Any:
         """Like `collect`, but return an Arrow table.
 
         Args:
             inputs: As for `collect`.
-            sources: As for `collect`.
+            max_dead_letters, sources: As for `collect`.
 
         Returns:
             One row for each result, and one column for each field.
@@ -177,9 +202,10 @@ class Results(KeyedSteps):
             (2, 1)
         """
         from ..formats.result_frames import arrow_table
-        from ..hosts.collecting import collect_columns
+        from ..hosts.collecting import collect_frame
 
-        return arrow_table(collect_columns(self._collected_graph(sys._getframe(1).f_locals), inputs, sources))
+        graph = self._collected_graph(sys._getframe(1).f_locals, max_dead_letters)
+        return collect_frame(graph, inputs, sources, arrow_table)
 
     def test(self, *records: Any, until: Any = None, **sources: Iterable[Any]) -> list[Any]:
         """Run the steps that lead to this stream on some records, and write to no sink.
@@ -215,8 +241,9 @@ class Results(KeyedSteps):
         check_steps(graph.nodes)
         return graph
 
-    def _collected_graph(self, variables: Mapping[str, object]) -> Graph:
+    def _collected_graph(self, variables: Mapping[str, object], limit: int = 0) -> Graph:
         graph = self._graph(variables)
+        graph.max_dead_letters = checked_limit(limit)
         note_collected(graph)
         return graph
 

@@ -7,6 +7,7 @@ import sys
 
 from .. import _traits
 from .._bytecode import IS_STARTED, kept_bytecode
+from .._failed_records import FailedRecordsError, checked_limit
 from ..graph.graph import Graph, reachable
 from ..graph.nodes import GraphError, Sink
 from . import unused
@@ -85,42 +86,53 @@ def check_steps(nodes: Sequence[Node]) -> None:
 
 
 def start(
-    caller: FrameType, sinks: Sequence[Sink], given: Sequence[str | PathLike[str]], expected: Sequence[Node] = ()
+    caller: FrameType,
+    sinks: Sequence[Sink],
+    given: Sequence[str | PathLike[str]],
+    limit: int | None,
+    expected: Sequence[Node] = (),
 ) -> None:
+    """`limit` is the `max_dead_letters` of the call."""
     unused.note_use()
     files = tuple(os.fspath(path) for path in given)
     if ipython_shell():
         from ..hosts.standalone import run_in_notebook
 
-        run_in_notebook(_graph_of(caller, sinks, None), files)
+        run_in_notebook(_graph_of(caller, sinks, None, limit), files)
     else:
         remaining = _unwritten(sinks, files)
         if sinks and not remaining:
             return
         try:
-            graph = _graph_of(caller, remaining, None if _written_along else expected)
+            graph = _graph_of(caller, remaining, None if _written_along else expected, limit)
         except GraphError as error:
             sys.exit(str(error))
         _run_program(graph, caller, files)
     _completed.update(sinks)
 
 
-def start_stream(caller: FrameType, sink: Sink, given: Sequence[str | PathLike[str]], raises: bool = False) -> None:
+def start_stream(
+    caller: FrameType, sink: Sink, given: Sequence[str | PathLike[str]], limit: int | None, raises: bool = False
+) -> None:
     """Run `sink` with those that are connected to it. A program may write several named outputs, one after another.
 
     Under plain Python, a failure ends the program unless the call `raises`.
     """
     sinks = [*(node for node in _connected(sink.inputs) if isinstance(node, Sink)), sink]
     if sink.path is None or IS_STARTED or is_on_spark() or ipython_shell():
-        start(caller, sinks, given)
+        start(caller, sinks, given, limit)
         return
-    from ..hosts.standalone import INTERRUPTED, RUN_ERRORS, run_embedded
+    from ..hosts.standalone import INTERRUPTED, RUN_ERRORS, exit_with, run_embedded
 
     unused.note_use()
     unused.refuse_line_operator(caller)
     files = tuple(os.fspath(path) for path in given)
     try:
-        run_embedded(_graph_of(caller, _unwritten(sinks, files), None), files)
+        run_embedded(_graph_of(caller, _unwritten(sinks, files), None, limit), files)
+    except FailedRecordsError as error:
+        if raises:
+            raise
+        exit_with(error)
     except (GraphError, KeyboardInterrupt, *RUN_ERRORS) as error:
         if raises:
             raise
@@ -134,11 +146,12 @@ def _unwritten(sinks: Sequence[Sink], files: tuple[str, ...]) -> list[Sink]:
     return [sink for sink in sinks if (sink, files) not in _written_along]
 
 
-def _graph_of(caller: FrameType, sinks: Sequence[Sink], expected: Sequence[Node] | None) -> Graph:
+def _graph_of(caller: FrameType, sinks: Sequence[Sink], expected: Sequence[Node] | None, limit: int | None) -> Graph:
     """`expected` must be part of the graph. With None, streams may go nowhere, as they do in a notebook."""
     if not sinks:
         raise GraphError('rainstorm.run() has nothing to write; call to() on a stream, or end with STREAM.run()')
     graph = Graph(sinks, caller.f_locals)
+    graph.max_dead_letters = limit
     if expected is None:
         check_steps(graph.nodes)
         graph.check_ends()
@@ -176,7 +189,7 @@ def _run_program(graph: Graph, caller: FrameType, files: Sequence[str]) -> None:
         run(graph, files)
 
 
-def run(*files: str | PathLike[str]) -> None:
+def run(*files: str | PathLike[str], max_dead_letters: int | None = None) -> None:
     """Run every stream that is written with `to`, and return when the outputs are complete.
 
     It does nothing while its file is being imported, as by a test. Anywhere else it runs, also in a function of
@@ -184,6 +197,9 @@ def run(*files: str | PathLike[str]) -> None:
 
     Args:
         files: Under plain Python, the files for the source without a path, instead of those on the command line.
+        max_dead_letters: How many records may fail, unless `--max-dead-letters` is given. With more, the other results
+            are written and the exit code is 4. Plain Python then exits in this call, and a notebook raises
+            FailedRecordsError.
 
     Example:
         >>> import rainstorm
@@ -199,4 +215,5 @@ def run(*files: str | PathLike[str]) -> None:
     new = [node for node in declared if isinstance(node, Sink) and node not in _completed]
     done = set(_connected(list(_completed))) - set(_connected(new)) if new else set()
     declared[:] = [node for node in declared if node not in done]
-    start(caller, [node for node in declared if isinstance(node, Sink)], files, declared)
+    sinks = [node for node in declared if isinstance(node, Sink)]
+    start(caller, sinks, files, checked_limit(max_dead_letters), declared)

@@ -20,6 +20,7 @@ import weakref
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from .._failed_records import EXIT_CODE
 from ..formats.result_files import decompressed, named_form, read_results
 from ..sql.duckdb.locate import PLAIN_ERRORS, wheel_program
 from .unused import note_use
@@ -42,7 +43,7 @@ _ERROR = re.compile(r'^rainstorm: ', re.M)
 
 
 class JobError(RuntimeError):
-    """The engine has refused a job, or the job has not completed.
+    """The engine has refused a job, or the job has not completed, or it has dead letters.
 
     Attributes:
         exit_code: That of the `rainstorm` command, or None if it has not failed.
@@ -176,7 +177,8 @@ class Job:
         """Wait until the job has ended and its outputs are complete.
 
         An exception that interrupts the wait, such as KeyboardInterrupt, suspends a local job; submit it again to
-        resume. A job on a cluster keeps running. Dead letters cause a warning, or with `strict=True` a JobError.
+        resume. A job on a cluster keeps running. More dead letters than `max_dead_letters` raise a JobError with the
+        exit code 4.
 
         Args:
             timeout: The most seconds to wait. After that it raises TimeoutError, and the job keeps running.
@@ -201,11 +203,6 @@ class Job:
             remedy = '; submit it again to resume it' if status.state == 'suspended' else ''
             raise JobError(f'the job {status.details["name"]} is {status.state}{remedy}', None, self._command.log())
         self._final = status
-        if status.dead_letters:
-            _warn(
-                f'{status.dead_letters} of the records failed and are left out of the results; '
-                f'see `{shlex.join(["rainstorm", "dlq", "ls", self.id, *self._place()])}`'
-            )
         return status
 
     def status(self) -> JobStatus:
@@ -223,8 +220,8 @@ class Job:
         if view is None:
             raise JobError(f'the engine no longer knows the job {self.id}; it has been cleaned up or replaced')
         counts = [stage['counts'] for stage in view['stages']]
-        dead = sum(one.get('dead', 0) for one in counts) - view.get('retried', 0)
-        return JobStatus(view['state'], counts[0].get('in', 0) if counts else 0, dead, view['reason'], view)
+        records = counts[0].get('in', 0) if counts else 0
+        return JobStatus(view['state'], records, view['deadLetters'], view['reason'], view)
 
     def results(self, timeout: float | None = None) -> list[Any]:
         """Wait for the job, and read what it has written to stdout or to the file given as `output` or `to`.
@@ -264,12 +261,12 @@ class Job:
             now: Cancel it at once instead, without completing its outputs.
 
         Returns:
-            The final status.
+            The final status. Dead letters raise JobError, as in `wait`.
         """
         try:
             self._start('stop', self.id, *(['--now'] if now else [])).wait()
-        except JobError:
-            if self.status().state not in ('finished', 'stopped', 'cancelled'):
+        except JobError as error:
+            if error.exit_code == EXIT_CODE or self.status().state not in ('finished', 'stopped', 'cancelled'):
                 raise
         self._command.process.wait()
         return self.status()

@@ -31,6 +31,7 @@ def describe(graph: Graph) -> dict[str, Any]:
         'plan': describe_parts(graph, plan(graph)),
         **({'schemaEntries': entries} if entries else {}),
         **({'clocks': clocks} if timed else {}),
+        **({'maxDeadLetters': min(graph.max_dead_letters, 2**53 - 1)} if graph.max_dead_letters else {}),
         **({'fused': graph.fusions.names} if graph.fusions else {}),
     }
 

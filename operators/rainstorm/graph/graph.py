@@ -28,6 +28,7 @@ class Graph:
         self.fusions: Fusions | None = None  # of its queries, under the engine
         self.schema_entries: dict[Node, dict[str, Any]] = {}  # only for `plan --write-schema`
         self.pinned_names: dict[Node, str] = {}  # the state names that a stored job has fixed
+        self.max_dead_letters: int | None = None  # how many failed records the program tolerates
         self._connect(sinks, variables or {})
 
     def reconnect(self) -> None:

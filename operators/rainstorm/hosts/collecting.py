@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from weakref import WeakKeyDictionary
 
 from .._encoding import Unreadable
+from .._failed_records import check_failures
 from .._results import value_of
 from .given_inputs import input_of, is_path
 from .standalone import Collector, HeldRecords, process, source_paths
@@ -13,7 +14,7 @@ from .testing import pieces_of_records
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
     from typing import Any
 
     from ..graph.graph import Graph
@@ -28,18 +29,26 @@ last_inputs: WeakKeyDictionary[Source, list[str | list[Any]]] = WeakKeyDictionar
 
 def collect(graph: Graph, inputs: Sequence[Any], named: Mapping[str, Any] | None = None) -> list[Any]:
     """The results of the only sink. Errors are raised, and stdin is read only for the path '-'."""
-    return list(map(value_of, _collected(graph, inputs, named or {}).values))
+    results, failures = _collected(graph, inputs, named or {})
+    values = list(map(value_of, results.values))
+    check_failures(failures, graph.max_dead_letters, values)
+    return values
 
 
-def collect_columns(graph: Graph, inputs: Sequence[Any], named: Mapping[str, Any]) -> dict[str, list[Any]]:
-    """The same results by column."""
+def collect_frame(
+    graph: Graph, inputs: Sequence[Any], named: Mapping[str, Any], frame_of: Callable[[dict[str, list[Any]]], Any]
+) -> Any:
+    """The same results as the frame that `frame_of` makes of their columns."""
     from ..formats.result_frames import result_columns
 
-    results = _collected(graph, inputs, named)
-    return result_columns(list(map(value_of, results.values)), results.fields)
+    results, failures = _collected(graph, inputs, named)
+    frame = frame_of(result_columns(list(map(value_of, results.values)), results.fields))
+    check_failures(failures, graph.max_dead_letters, frame)
+    return frame
 
 
-def _collected(graph: Graph, inputs: Sequence[Any], named: Mapping[str, Any]) -> Collector:
+def _collected(graph: Graph, inputs: Sequence[Any], named: Mapping[str, Any]) -> tuple[Collector, int]:
+    """The results, and the number of failed records."""
     given = {
         source: [one for value in values for one in input_of(source, value)]
         for source, values in _inputs_by_source(graph, inputs, named).items()
@@ -48,8 +57,7 @@ def _collected(graph: Graph, inputs: Sequence[Any], named: Mapping[str, Any]) ->
         last_inputs[source] = [one if isinstance(one, str) else one[: SAMPLE_RECORDS + 1] for one in values]
     results = Collector()
     replaced = {source: [as_path(graph, source, one) for one in values] for source, values in given.items()}
-    process(graph, source_paths(graph, (), replaced), results)
-    return results
+    return results, process(graph, source_paths(graph, (), replaced), results)
 
 
 def as_path(graph: Graph, source: Source, given: str | list[Any]) -> str:

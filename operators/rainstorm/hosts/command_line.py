@@ -20,7 +20,7 @@ _OUTPUT_OPTIONS = ('-o', '--output')
 
 def apply_command_line(graph: Graph, files: Sequence[str]) -> Sequence[str]:
     """Returns the input files, and gives the output to the sink without a path. `files` are those of `run()`."""
-    words = sys.argv[1:]
+    words = take_limit(graph, sys.argv[1:])
     if not files and any(source.path is None for source in graph.sources):
         return _only_files(_without_output(graph, words))
     warn_of_ignored_output(graph)
@@ -36,6 +36,20 @@ def warn_of_ignored_output(graph: Graph) -> None:
     if output is not None and not _has_parser() and not any(output in path for path in _paths_of(graph)):
         problem = '-o is ignored in a program that names its own input'
         warn('output', f'{problem}; write run(output=...), or end with run() and use `rainstorm run {sys.argv[0]}`')
+
+
+def take_limit(graph: Graph, words: list[str]) -> list[str]:
+    """Gives the graph the value of `--max-dead-letters`, and returns the other words."""
+    for place, word in enumerate(words):
+        option, equals, value = word.partition('=')
+        if option != '--max-dead-letters':
+            continue
+        value = value if equals else ''.join(words[place + 1 : place + 2])
+        if not value.isdecimal():
+            raise Unreadable('--max-dead-letters must be a whole number')
+        graph.max_dead_letters = int(value)
+        return words[:place] + words[place + (1 if equals else 2) :]
+    return words
 
 
 def _has_parser() -> bool:

@@ -13,6 +13,7 @@ import sys
 from stat import S_ISREG
 
 from .._encoding import Unreadable
+from .._failed_records import EXIT_CODE, FailedRecordsError, check_failures
 from .._report import Report, name_of_stdin, say, silent_steps
 from .._system import is_process_path
 from .._warnings import warn
@@ -23,14 +24,14 @@ from ..runtime.context import Context, Input, RetryUnsafeError, UnsupportedError
 from ..runtime.runner import Runner
 from ..runtime.sinks import LineSink, ListSink
 from . import YOUNG_OBJECTS
-from .command_line import STDIN, apply_command_line, warn_of_ignored_output
+from .command_line import STDIN, apply_command_line, take_limit, warn_of_ignored_output
 from .feeder import feed
 from .inputs import OPEN_FILES_MAX, files_of, is_url, needs_engine, needs_job, read_file, read_stdin
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
-    from typing import Any, BinaryIO
+    from typing import Any, BinaryIO, NoReturn
 
     from .._pieces import Piece
     from ..graph.graph import Graph
@@ -51,7 +52,7 @@ _stdout: list[int] = []  # its descriptor, once it has been taken away
 
 
 def run(graph: Graph, files: Sequence[str]) -> None:
-    """Exits with 1 if the run fails, or if records failed and there is no result."""
+    """Exits with 1 if the run fails, or if records failed and there is no result. With results, that is 4."""
     _answer_help(files or sys.argv[1:])
     gc.set_threshold(YOUNG_OBJECTS, 20, 20)
     out = take_stdout()
@@ -59,6 +60,8 @@ def run(graph: Graph, files: Sequence[str]) -> None:
         files = apply_command_line(graph, files)
         has_only_failed = _write(graph, files, out)
         out.close()
+    except FailedRecordsError as error:
+        exit_with(error)
     except RUN_ERRORS as error:
         sys.exit(str(error))
     except KeyboardInterrupt:
@@ -70,12 +73,18 @@ def run(graph: Graph, files: Sequence[str]) -> None:
         sys.exit(1)
 
 
+def exit_with(error: FailedRecordsError) -> NoReturn:
+    say(str(error))
+    sys.exit(EXIT_CODE)
+
+
 def run_embedded(graph: Graph, files: Sequence[str]) -> None:
     """Errors are raised. The larger program keeps stdout, and its arguments unless a source needs them."""
     if not files and any(source.path is None for source in graph.sources):
         _answer_help(sys.argv[1:])
         files = apply_command_line(graph, files)
     else:
+        take_limit(graph, sys.argv[1:])
         warn_of_ignored_output(graph)
     thresholds = gc.get_threshold()
     gc.set_threshold(YOUNG_OBJECTS, 20, 20)
@@ -88,7 +97,8 @@ def run_embedded(graph: Graph, files: Sequence[str]) -> None:
 
 def _answer_help(words: Sequence[str]) -> None:
     if words and words[0] in ('-h', '--help'):
-        print(f'usage: python3 {sys.argv[0]} [FILE ...] [-o OUTPUT]     with no FILE, reads stdin\n')
+        print(f'usage: python3 {sys.argv[0]} [FILE ...] [-o OUTPUT] [--max-dead-letters N]')
+        print('With no FILE, it reads stdin.\n')
         print(getattr(sys.modules['__main__'], '__doc__', None) or '')
         sys.exit(0)
 
@@ -98,29 +108,35 @@ def run_in_notebook(graph: Graph, files: Sequence[str]) -> None:
     if not files and any(source.path is None for source in graph.sources):
         raise TypeError("in a notebook, run() needs input files, as in run('orders.csv'), or a source with a path")
     printed = io.BytesIO()
-    has_only_failed = _write(graph, files, printed)
-    print(printed.getvalue().decode('utf-8', 'backslashreplace'), end='')
+    try:
+        has_only_failed = _write(graph, files, printed)
+    finally:
+        print(printed.getvalue().decode('utf-8', 'backslashreplace'), end='')
     if has_only_failed:
         raise RuntimeError(_NO_RESULT)
 
 
 def _write(graph: Graph, files: Sequence[str], out: BinaryIO) -> bool:
-    """Run the graph into its sinks. True if records failed and there is no result."""
+    """Run the graph into its sinks. True if records failed and there is no result.
+
+    If there are results, too many failures raise FailedRecordsError once the outputs are complete.
+    """
     writer = _Writer(out)
     try:
         paths = source_paths(graph, files)
         if named := [sink for sink in graph.sinks if sink.path is not None and sink.function is None]:
             writer.open(graph, named, [path for _, path in paths])
         if writer.engine_outputs:
-            has_failures = _write_with_engine(graph, files, paths, writer)
+            failures = _write_with_engine(graph, files, paths, writer)
         else:
-            has_failures = process(graph, paths, writer)
-        if has_failures and not writer:
+            failures = process(graph, paths, writer)
+        if failures and not writer:
             return True
         for sink, file in writer.files.items():
             file.complete(paths, writer.sinks[sink].fields)
         for output in writer.outputs():
             output.commit()
+        check_failures(failures, graph.max_dead_letters)
         return False
     finally:
         for output in writer.outputs():
@@ -129,7 +145,7 @@ def _write(graph: Graph, files: Sequence[str], out: BinaryIO) -> bool:
 
 def _write_with_engine(
     graph: Graph, files: Sequence[str], paths: Sequence[tuple[Source, str]], writer: _Writer
-) -> bool:
+) -> int:
     """As `process`. The engine also reads the files that it can, so that the sinks get the columns of a job."""
     from contextlib import closing
 
@@ -148,9 +164,9 @@ def _write_with_engine(
         run.restart = lambda: None  # the engine discards its own results
     with closing(Relay(f'write {graph.names[next(iter(run.targets))]}', job='write')) as relay:
         relay.shown_paths = {output.target: output.path for output in writer.engine_outputs.values()}
-        has_failures = process_relayed(run, relay)
+        failures = process_relayed(run, relay)
     writer.written += run.sent
-    return has_failures
+    return failures
 
 
 def _is_shared_file(path: str) -> bool:
@@ -261,8 +277,8 @@ def source_paths(
     return paths
 
 
-def process(graph: Graph, paths: Sequence[tuple[Source, str]], results: _Writer | Collector) -> bool:
-    """True if records failed."""
+def process(graph: Graph, paths: Sequence[tuple[Source, str]], results: _Writer | Collector) -> int:
+    """Returns the number of failed records."""
     if relayed := [source for source, path in paths if is_relayed(source, path)]:
         from contextlib import closing
 
@@ -301,7 +317,7 @@ def process(graph: Graph, paths: Sequence[tuple[Source, str]], results: _Writer 
             f'{name} returns nothing, so it dropped every record; make its function `return` the new record, '
             'or True or False if it is a filter'
         )
-    return bool(report.causes)
+    return sum(report.causes.values())
 
 
 def _reader(graph: Graph, source: Source, path: str, name: str, inputs: int) -> Reader:
@@ -338,11 +354,11 @@ def relayed_run(graph: Graph, paths: Sequence[tuple[Source, str]], results: _Wri
     return run
 
 
-def process_relayed(run: RelayedRun, relay: Relay) -> bool:
+def process_relayed(run: RelayedRun, relay: Relay) -> int:
     """As `process`."""
     unread = run.run(relay)
     run.report.end(sum(run.records.values()), dropped_late(run.graph, run.late))
-    return bool(unread or run.report.causes)
+    return unread + sum(run.report.causes.values())
 
 
 def dropped_late(graph: Graph, late: dict[Node, int]) -> dict[Node, int]:

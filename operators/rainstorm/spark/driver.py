@@ -14,6 +14,7 @@ from collections import Counter
 from importlib.util import find_spec
 
 from .._encoding import Unreadable
+from .._failed_records import EXIT_CODE, FailedRecordsError, check_failures
 from .._files import pieces_of
 from .._report import Report, counters, say
 from ..graph.query import Query
@@ -53,6 +54,8 @@ def start(graph: Graph, files: Sequence[str]) -> None:
         raise Loaded(graph)
     try:
         options = _options()
+        if options.max_dead_letters is not None:
+            graph.max_dead_letters = options.max_dead_letters
         check_steps(graph)
         paths = _source_paths(graph, options.input or files, options.source)
         _prepare_sinks(graph, options)
@@ -67,6 +70,9 @@ def start(graph: Graph, files: Sequence[str]) -> None:
         verb = 'cannot run' if isinstance(error, RefusedError) else 'failed to run'
         print_error(f'{verb} {job_name()} on Spark: {error}')
         sys.exit(getattr(error, 'exit_code', 1))
+    except FailedRecordsError as error:
+        print_error(str(error))
+        sys.exit(EXIT_CODE)
     except KeyboardInterrupt:
         sys.exit(INTERRUPTED)
     except BrokenPipeError:
@@ -82,7 +88,8 @@ def _options() -> Namespace:
         parser.add_argument(name, action='append', default=[])
     for name in ('--overwrite', '--strict'):
         parser.add_argument(name, action='store_true')
-    parser.add_argument('--tasks', type=int)
+    for name in ('--tasks', '--max-dead-letters'):
+        parser.add_argument(name, type=int)
     options = parser.parse_intermixed_args()
     if options.tasks is not None and not 1 <= options.tasks <= SLOTS:
         raise RefusedError(f'--tasks must be from 1 to {SLOTS}')
@@ -279,3 +286,4 @@ def _conclude(graph: Graph, flow: Dataflow, dead_letter_folder: str | None, is_s
         raise SparkError('records failed, and there is no result')
     if is_strict and (report.causes or dropped):
         raise SparkError('records failed or were late, and --strict is set')
+    check_failures(sum(report.causes.values()), graph.max_dead_letters)

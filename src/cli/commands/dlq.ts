@@ -66,10 +66,18 @@ async function list(line: CommandLine, io: Io): Promise<ExitCode> {
         await write(io.stdout, `${visible(text)}\n`);
       }
       if (isEmpty) await write(io.stderr, 'this job has no failed records\n');
+      if (!line.flags.earlier) await noteEarlier(service, line.words[2], io);
     },
     { again: 'refused' },
   );
   return 0;
+}
+
+async function noteEarlier(service: Service, name: string, io: Io): Promise<void> {
+  const { earlier } = await countLetters(service, (await service.job(name)).job);
+  if (earlier === 0) return;
+  const records = earlier === 1 ? '1 record' : `${earlier} records`;
+  await write(io.stderr, `${records} failed in earlier runs; add --earlier to list them\n`);
 }
 
 /** The rows of `dlq ls`. */

@@ -9,11 +9,13 @@ import {
   isResting,
   type JobView,
   resultCount,
+  sumCounts,
 } from '../../leader/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { humanBytes, humanRate } from '../format/index.ts';
 import { type Io, write } from '../io.ts';
+import { openLetters } from '../missing-records.ts';
 import { countOf, momentText, printJson, printListing, type Shown } from './print.ts';
 import { printRows, ROW_FORMAT_OPTION, rowFormatOf } from './print-rows.ts';
 import { ask, REACH_FLAGS } from './reach.ts';
@@ -21,8 +23,14 @@ import { ask, REACH_FLAGS } from './reach.ts';
 /** So long a listing waits for the sizes, once it has the jobs. */
 const SIZES_MS = 2000;
 
-/** A job with the bytes that it keeps in HyDFS; null while nobody says how many. */
-type ListedJob = JobView & { readonly bytes: number | null };
+interface StoredFacts {
+  /** What the job keeps in HyDFS; null if its files cannot be reached. */
+  readonly bytes: number | null;
+  /** The open dead letters that its results lack. */
+  readonly deadLetters: number;
+}
+
+type ListedJob = JobView & StoredFacts;
 
 const jobColumns: readonly Shown<ListedJob>[] = [
   { title: 'JOB', cell: ({ job }) => job.slice(0, 8) },
@@ -41,13 +49,7 @@ const jobColumns: readonly Shown<ListedJob>[] = [
   // Further lines, such as a traceback, are in `logs` and --json.
   {
     title: 'REASON',
-    cell: (job) =>
-      job.reason?.split('\n', 1)[0] ??
-      job.outages?.[0] ??
-      staleViewsOf(job) ??
-      describeUnfitNodes(job).at(0) ??
-      buildOf(job) ??
-      eventTimeOf(job),
+    cell: (job) => job.reason?.split('\n', 1)[0] ?? withDeadLetters(job, conditionOf(job)),
   },
 ];
 
@@ -60,6 +62,22 @@ const EXPORTED_COLUMNS = [
   'bytes',
   'reason',
 ] as const;
+
+function conditionOf(job: JobView): string | null {
+  return (
+    job.outages?.[0] ??
+    staleViewsOf(job) ??
+    describeUnfitNodes(job).at(0) ??
+    buildOf(job) ??
+    eventTimeOf(job)
+  );
+}
+
+function withDeadLetters({ deadLetters }: ListedJob, condition: string | null): string | null {
+  if (deadLetters === 0) return condition;
+  const failed = `${humanCount(deadLetters)} failed ${deadLetters === 1 ? 'record' : 'records'}`;
+  return condition === null ? failed : `${failed}; ${condition}`;
+}
 
 function eventTimeOf({ watermark, late }: JobView): string | null {
   const texts = [
@@ -99,14 +117,28 @@ async function listed(service: Service, io: Io): Promise<readonly ListedJob[]> {
   const { clock } = io;
   await warnOfDisks(service, io);
   const late = new AbortController();
-  const sizes = service.sizes().then(
-    (all) => new Map(all.map(({ job, bytes }) => [job, bytes])),
-    () => null, // an older node, or files that cannot be reached: `fs ls` says which
-  );
+  // An older node fails here, and so do files that cannot be reached; `fs ls` says which.
+  const stored = storedFacts(service).catch(() => null);
   const views = await service.jobs();
-  const known = await Promise.race([sizes, sleep(clock, SIZES_MS, late.signal).then(() => null)]);
+  const known = await Promise.race([stored, sleep(clock, SIZES_MS, late.signal).then(() => null)]);
   late.abort();
-  return views.map((view) => ({ ...view, bytes: known && (known.get(view.job) ?? 0) }));
+  if (known === null) return views.map((view) => ({ ...view, ...countedFacts(view) }));
+  return views.map((view) => ({ ...view, bytes: 0, deadLetters: 0, ...known.get(view.job) }));
+}
+
+async function storedFacts(service: Service): Promise<Map<string, StoredFacts>> {
+  const facts = new Map<string, StoredFacts>();
+  for (const { job, bytes, hasLetters } of await service.sizes()) {
+    const letters = hasLetters ? await openLetters(service, job) : { own: 0, earlier: 0 };
+    facts.set(job, { bytes, deadLetters: letters.own + letters.earlier });
+  }
+  return facts;
+}
+
+/** What the leader knows without the job's files. */
+function countedFacts({ stages, retried = 0 }: JobView): StoredFacts {
+  const { dead = 0 } = sumCounts(stages.map(({ counts }) => counts));
+  return { bytes: null, deadLetters: Math.max(0, dead - retried) };
 }
 
 /** Comes before the jobs, which a cluster with failed disks may be unable to list. */

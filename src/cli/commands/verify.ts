@@ -2,20 +2,36 @@
  * `rainstorm verify`: asks the node to check a job against its logs, or with `--source` against the
  * database views that it follows, and prints the verdict. The checks are in `src/verify`.
  */
-import type { Check, SourceVerdict, TableCheck, Verdict } from '../../verify/index.ts';
+import {
+  type Check,
+  isIncomplete,
+  type SourceVerdict,
+  type TableCheck,
+  type Verdict,
+} from '../../verify/index.ts';
 import type { Command, ExitCode } from '../command.ts';
 import type { CommandLine } from '../command-line.ts';
 import { humanCount, renderTable, type Terminal, visible } from '../format/index.ts';
 import { type Io, write } from '../io.ts';
+import { missingRecords } from '../missing-records.ts';
 import { printJson } from './print.ts';
-import { ask, REACH_FLAGS } from './reach.ts';
+import { ask, commandSpeller, REACH_FLAGS } from './reach.ts';
 
 async function verify(line: CommandLine, io: Io): Promise<ExitCode> {
   if (line.given.includes('source')) return verifySource(line, io);
-  const verdict = await ask(line, io, (service) => service.verify(line.words[1]));
+  const { verdict, missing } = await ask(line, io, async (service) => {
+    const verdict = await service.verify(line.words[1]);
+    if (hasFailed(verdict)) return { verdict };
+    return { verdict, missing: await missingRecords(service, verdict, commandSpeller(line, io)) };
+  });
   if (line.flags.json) await printJson(io, verdict);
   else await write(io.stdout, `${renderVerdict(verdict, io.terminal('stdout'))}\n`);
-  return verdict.checks.some(({ outcome }) => outcome === 'refuted') ? 1 : 0;
+  if (missing) throw missing;
+  return hasFailed(verdict) ? 1 : 0;
+}
+
+function hasFailed(verdict: Verdict): boolean {
+  return isIncomplete(verdict) || verdict.checks.some(({ outcome }) => outcome === 'refuted');
 }
 
 async function verifySource(line: CommandLine, io: Io): Promise<ExitCode> {
@@ -59,7 +75,8 @@ export function renderVerdict(verdict: Verdict, terminal: Terminal): string {
     return [check.id, check.outcome, check.claim, examinedText(check)];
   });
   const remarks = verdict.checks.flatMap(remarksOf);
-  const paint = verdict.proved ? terminal.style.green : terminal.style.red;
+  const paint =
+    verdict.proved && !isIncomplete(verdict) ? terminal.style.green : terminal.style.red;
   const table = renderTable(columns, rows, terminal);
   return [table, ...remarks, paint(visible(verdict.summary))].join('\n');
 }
@@ -84,7 +101,8 @@ export const verifyCommand: Command = {
   summary: 'check from its logs that a job processed each record exactly once',
   help: `Rereads the job's logs, sources, sink and dead-letter queue, and checks them against rules that are
 independent of the code that wrote them. If a check fails, its first violation is shown and the exit
-code is 1. For a running job, a consistent snapshot is checked.
+code is 1, as it is for a job that failed or was cancelled before the end of its input. With dead
+letters it is 4, as for \`run\`. For a running job, a consistent snapshot is checked.
 
 With --source, it instead compares each table that holds a followed PostgreSQL view with that view,
 at the same commit, and prints the rows that differ. The job must be running, and writes may continue.`,

@@ -1,6 +1,6 @@
 /**
- * With `again: new-files`, no later run reads a failed record again. So each run stores the dead letters of those before
- * it, for as long as their files count as read. They are kept apart from its own, which its tasks count and can retry.
+ * A run that does not read the failed records of those before it, as with `again: new-files`, stores their dead
+ * letters. They are kept apart from its own, which its tasks count and can retry.
  */
 import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
@@ -16,46 +16,49 @@ import { readShownLetters } from '../../old-formats/index.ts';
 
 const APPEND_CHARS = 256 * 1024;
 
-/**
- * Gives the job `id` the letters that `previous` has inherited. Returns their number.
- * @param withOwn also those of `previous` itself that are open
- */
+interface Inheritance {
+  readonly previous: JobPlan;
+  /** The open letters of `previous` itself. */
+  readonly withOwn: boolean;
+  /** Those that it has inherited; true by default. */
+  readonly withEarlier?: boolean;
+}
+
+/** Adds letters of an earlier run to those of the job `id`. */
 export async function inheritLetters(
   fs: FileSystem,
   id: string,
-  { previous, withOwn }: { readonly previous: JobPlan; readonly withOwn: boolean },
-): Promise<number> {
-  let count = 0;
+  inheritance: Inheritance,
+): Promise<void> {
+  // Each part of the file has a writer of its own, because a writer numbers its appends.
+  const writerName = `submit-${(await lengthOf(fs, earlierLettersFileName(id))) ?? 0}`;
   let seq = 0;
   let text = '';
   let writer: Awaited<ReturnType<FileSystem['openWriter']>> | undefined;
   const flush = async (): Promise<void> => {
-    writer ??= await fs.openWriter(earlierLettersFileName(id), 'submit', 1, { create: true });
+    writer ??= await fs.openWriter(earlierLettersFileName(id), writerName, 1, { create: true });
     seq += 1;
     await writer.append({ seq, parts: [Buffer.from(text)] });
     text = '';
   };
-  for await (const letter of openLetters(fs, previous, withOwn)) {
-    count += 1;
+  for await (const letter of openLetters(fs, inheritance)) {
     text += `${JSON.stringify(letter)}\n`;
     if (text.length >= APPEND_CHARS) await flush();
   }
   if (text !== '') await flush();
-  return count;
 }
 
 /** Whether this run or an earlier one has a dead letter that was neither retried nor dismissed. */
 export async function hasOpenLetters(fs: FileSystem, run: JobPlan): Promise<boolean> {
-  for await (const _ of openLetters(fs, run, true)) return true;
+  for await (const _ of openLetters(fs, { previous: run, withOwn: true })) return true;
   return false;
 }
 
 async function* openLetters(
   fs: FileSystem,
-  { id, spec }: JobPlan,
-  withOwn: boolean,
+  { previous: { id, spec }, withOwn, withEarlier = true }: Inheritance,
 ): AsyncGenerator<DeadLetterLine> {
-  yield* readDeadLetters(readIfPresent(fs, earlierLettersFileName(id)));
+  if (withEarlier) yield* readDeadLetters(readIfPresent(fs, earlierLettersFileName(id)));
   if (!withOwn) return;
   const isOpen = await openLetterFilter(fs, id);
   const own = readShownLetters(readIfPresent(fs, deadLettersFileName(id)), spec.stages);

@@ -26,6 +26,7 @@ import {
 } from '../../job/index.ts';
 import { isResting, type JobView, STARTED_OVER } from '../../leader/index.ts';
 import { errorCode } from '../../storage/index.ts';
+import { keepLetters } from '../accept/kept-letters.ts';
 import { confirmLeadership, unlessRefused } from '../accept/unless-refused.ts';
 import type { Context } from '../decide/command.ts';
 import type { EarlierJob, Facts } from '../decide/facts.ts';
@@ -33,8 +34,8 @@ import type { StartPlan } from '../decide/plan.ts';
 import { inheritDelivered } from '../resolve/external-systems.ts';
 import { prepareSinks } from '../runs/accept-sinks.ts';
 import { markOutdated } from '../runs/script-versions.ts';
+import { evictJobs } from '../stored/evict-jobs.ts';
 import { storeFreshness } from '../stored/job-freshness.ts';
-import { keepHistories } from '../stored/keep-histories.ts';
 import type { ExecuteOptions } from './options.ts';
 
 type Job = Pick<JobPlan, 'id' | 'spec'>;
@@ -55,6 +56,8 @@ export async function startJob(
     command.freshnessMs ?? (continued === undefined ? null : await readFreshness(fs, continued));
   const warnings = await unlessRefused(options, id, async () => {
     await storeMoves(options, facts);
+    const isRebuild = role.kind !== 'run' || role.rebuilt !== null;
+    await keepLetters(fs, { ...job, isRebuild }, replacedJobs(options, plan));
     const roomWarnings = old === null ? await makeRoom(options, plan, facts.earlier) : [];
     await confirmLeadership(options);
     if (old !== null) checkUnchanged(options, old.view);
@@ -66,9 +69,10 @@ export async function startJob(
   operators.startProcesses?.(job);
   await prepareSinks(fs, job, plan.destinations);
   await inheritDelivered(fs, id, old?.plan ?? known.newest(spec.name));
-  await keepHistories(options, spec.name);
+  const keepsEnded = await evictJobs(options, spec.name);
+  if (keepsEnded) leader.requireFeature('kept-jobs', 'keep more than 256 ended jobs');
   if (old !== null) failpoint('version.checked');
-  await leader.submit(spec, { id, fingerprint: fingerprintOf(plan, facts) });
+  await leader.submit(spec, { id, fingerprint: fingerprintOf(plan, facts), keepsEnded });
   if (old !== null) failpoint('version.submitted');
   // Earlier runs are forgotten only now, so that a crash loses nothing.
   const forgetting = old ? versions.forgetObsolete(old.view) : forgetOthers(options, spec.name, id);
@@ -77,6 +81,14 @@ export async function startJob(
     ? [...plan.notes, ...notesOnVersion(old.plan, job), ...warnings]
     : [...warnings, ...plan.notes, ...notesOnOldNodes(leader.nodes(), spec)];
   return { kind: 'new', job: id, ...(notes.length > 0 && { notes }) };
+}
+
+function replacedJobs({ known }: ExecuteOptions, { spec, rivals }: StartPlan): JobPlan[] {
+  const previous = known.newest(spec.name);
+  const others = rivals
+    .filter(({ job }) => job !== previous?.id)
+    .map(({ job }) => known.planOf(job));
+  return previous === null ? others : [previous, ...others];
 }
 
 /** Ends the jobs whose place the new one takes. Returns warnings. */

@@ -11,6 +11,7 @@
  *   D4  Results that exist nowhere else are kept: those of a cluster job that writes to stdout.
  *   D5  Logs expire only if their job ended under a release that has expiry. Those of the first release
  *       stay until the user removes them.
+ *   D6  A retry needs the logs, so they expire despite open dead letters only if the user has set a retention.
  */
 
 import type { JobSize } from '../../api/index.ts';
@@ -21,6 +22,7 @@ import { type FileInfo, type FileSystem, lengthOf } from '../../hydfs/index.ts';
 import {
   acknowledgementFileName,
   cleanedFileName,
+  countLetters,
   deadLettersFileName,
   decodeJobSpec,
   deliveryFileName,
@@ -37,13 +39,13 @@ import {
   jobOfFile,
   KEPT_UNTIL_FILE,
   leftFileName,
+  letterFileNames,
   movedStatesFileName,
   outputFileName,
   planJob,
   readsNewFiles,
   replacedFileName,
   replayFileName,
-  retriesFileName,
   seenFileName,
   sinksOf,
   statesFileName,
@@ -89,7 +91,10 @@ export class JobDisk {
     for (const [job, all] of files) {
       const record = control.state.jobs.get(job);
       const spare = this.#spare(record, all);
-      sizes.push({ job, name: record?.name ?? null, bytes: bytesOf(all), spare: bytesOf(spare) });
+      const queues = [deadLettersFileName(job), earlierLettersFileName(job)];
+      const hasLetters = all.some(({ name, length }) => queues.includes(name) && length > 0);
+      const size = { job, name: record?.name ?? null, bytes: bytesOf(all), spare: bytesOf(spare) };
+      sizes.push({ ...size, ...(hasLetters && { hasLetters }) });
     }
     return sizes.sort((a, b) => (a.job < b.job ? -1 : 1));
   }
@@ -153,6 +158,7 @@ export class JobDisk {
       const hasDefaultRetention = plan.spec.retentionMs === WRITTEN.job.retentionMs;
       if (hasDefaultRetention && (record.endedAt ?? 0) < expiryStart) continue;
       if (age < plan.spec.retentionMs || (await this.isCleaned(record.job))) continue;
+      if (hasDefaultRetention && (await countLetters(fs, record.job)).own > 0) continue; // (D6)
       // The next run acknowledges the positions in its logs.
       const isOwed = (await readAcknowledgement(fs, record.job))?.kind === 'due';
       if (
@@ -205,7 +211,7 @@ export class JobDisk {
 }
 
 /** The error that says why the job must keep all of its `files` (D1), or null if it can be cleaned. */
-function obstacleToCleaning(record: JobRecord, files: readonly FileInfo[]): Error | null {
+export function obstacleToCleaning(record: JobRecord, files: readonly FileInfo[]): Error | null {
   const { name, state } = record;
   const job = record.job.slice(0, 8);
   if (!hasEnded(record)) return fault('JOB_NOT_ENDED', { name, job, state });
@@ -225,11 +231,9 @@ function neededFiles(plan: JobPlan): ReadonlySet<string> {
   const names = [
     cleanedFileName(id),
     acknowledgementFileName(id),
-    deadLettersFileName(id),
-    earlierLettersFileName(id),
+    ...letterFileNames(id),
     seenFileName(id),
     leftFileName(id),
-    retriesFileName(id),
     jobLogName(id),
   ];
   if (readsNewFiles(spec)) names.push(...filesOfSources(plan));

@@ -90,13 +90,22 @@ export async function describeJob(
     const plugins = await describePlugins({ id, spec: { ...spec, ...(code && { code }) } }, host);
     return { expanded: withPlugins(spec, plugins), plugins };
   });
-  const spec = withLookupTables(expanded, streams);
+  const spec = withLetterLimit(withLookupTables(expanded, streams), streams);
   const followed = spec.sources.find(({ follow }) => follow);
   if (followed !== undefined && readsNewFiles(spec)) {
     const problem = `\`again: new-files\` cannot be used while ${followed.file} is followed; remove it, because a job that follows its sources already reads new files`;
     throw located(about(followed.file, unsupported(spec, problem)), { written, streams });
   }
   return { written, commands, streams, spec, plugins };
+}
+
+/** A job tolerates as many dead letters as all of its Python files together. */
+export function withLetterLimit(
+  { maxDeadLetters: _, ...spec }: JobSpec,
+  streams: DescribedJob['streams'],
+): JobSpec {
+  const sum = streams.reduce((total, stream) => total + (stream?.maxDeadLetters ?? 0), 0);
+  return sum === 0 ? spec : { ...spec, maxDeadLetters: Math.min(sum, Number.MAX_SAFE_INTEGER) };
 }
 
 function expand(written: JobSpec, streams: DescribedJob['streams']): JobSpec {

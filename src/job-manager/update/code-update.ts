@@ -42,7 +42,7 @@ import { checkSpec } from '../resolve/check-spec.ts';
 import { connectorHost } from '../resolve/external-systems.ts';
 import type { Version } from '../runs/script-digests.ts';
 import { markOutdated } from '../runs/script-versions.ts';
-import { type DescribeOptions, describeJob } from '../streams/describe-job.ts';
+import { type DescribeOptions, describeJob, withLetterLimit } from '../streams/describe-job.ts';
 import { warningsOfFixedTables } from '../streams/lookup-tables.ts';
 import { withCompleteFiles } from '../streams/query-sources.ts';
 import { adoptStagedFiles, type StagedFile, stagedFiles } from './added-endpoints.ts';
@@ -231,7 +231,7 @@ export async function planCode(
   const replanned = await replan(job, described, { parsing, clock: options.clock, edit });
   const [misfit] = replanned.misfits;
   if (misfit !== undefined && !edit) throw unsupportedChange(stored, misfit, replanned);
-  const { envFrom: _, ...planned } = replanned.spec;
+  const { envFrom: _, ...planned } = withLetterLimit(replanned.spec, described.streams);
   const origins = originsOf(stored, described.spec);
   const sources = numbersOf(origins.sources, stored.sources.length).map((i) => planned.sources[i]);
   const added = writtenOf(described).parsing.filter((_, i) => origins.sources[i] < 0);

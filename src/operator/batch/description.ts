@@ -191,6 +191,8 @@ export const streamMessage = z.object({
   clocks: z.array(z.tuple([text, count])).optional(),
   /** Present if queries read each other directly: the steps that each run several of them as one. */
   fused: texts.optional(),
+  /** What the file has passed to `run()`. */
+  maxDeadLetters: count.optional(),
   /** For `plan --write-schema`: each entry, with its source or step, and the options that the file sets itself. */
   schemaEntries: z
     .array(z.object({ name: text, origin: text, options: z.record(text, schemaOption) }))

@@ -22,7 +22,7 @@ export function LettersTab({ api, card, follow }: LettersProps): ComponentChild 
     const says =
       retaken === 0
         ? 'The dead-letter queue is empty: no record has failed.'
-        : `The dead-letter queue is empty: ${retaken.toLocaleString('en')} failed ${retaken === 1 ? 'record was' : 'records were'} retried.`;
+        : `The dead-letter queue is empty: ${retaken.toLocaleString('en')} failed ${retaken === 1 ? 'record was' : 'records were'} retried or dismissed.`;
     return h('p', { class: 'none soft' }, says);
   }
   const group = groups[Math.min(chosen, groups.length - 1)];

@@ -9,12 +9,19 @@ import {
   silentLog,
 } from '../../../src/core/index.ts';
 import type { LocalFileSystem } from '../../../src/hydfs/index.ts';
-import { seenFileName } from '../../../src/job/index.ts';
+import {
+  deadLettersFileName,
+  seenFileName,
+  storeDismissed,
+  storedSpec,
+} from '../../../src/job/index.ts';
+import { evictJobs } from '../../../src/job-manager/stored/evict-jobs.ts';
 import { JobFileCleaner } from '../../../src/job-manager/stored/job-file-cleaner.ts';
-import { keepHistories } from '../../../src/job-manager/stored/keep-histories.ts';
 import { until } from '../../helpers/poll.ts';
 import { openFiles, simDisk, stillClock } from '../../hydfs/helpers.ts';
+import { specOf } from '../../leader/helpers/specs.ts';
 
+const SPEC = storedSpec(specOf(1, [1]));
 const HOUR_MS = 3_600_000;
 const JOB = 'a'.repeat(32);
 
@@ -56,14 +63,26 @@ async function world(t: ExecutionContext): Promise<World> {
   };
 }
 
-async function submit({ control }: World, job: string, name = job): Promise<void> {
+async function submit(
+  { control }: World,
+  job: string,
+  name = job,
+  keepsEnded = false,
+): Promise<void> {
   const { term } = control;
-  const made = { kind: 'job-submit', spec: {}, fingerprint: 'f', at: 1 } as const;
-  const outcome = await control.propose({ ...made, term, job, name });
+  const made = { kind: 'job-submit', spec: SPEC, fingerprint: 'f', at: 1 } as const;
+  const outcome = await control.propose({
+    ...made,
+    term,
+    job,
+    name,
+    ...(keepsEnded && { keepsEnded }),
+  });
   if (!outcome.ok) throw new Error(`${job} was not submitted: ${outcome.why}`);
 }
 
 const ways = {
+  failed: ['failed'],
   cancelled: ['cancelling', 'cancelled'],
   finished: ['starting', 'running', 'finishing', 'finished'],
 } as const;
@@ -104,20 +123,40 @@ test('the oldest of too many ended jobs takes its files along', async (t) => {
   t.pass();
 });
 
-test('the history of an incremental load outlasts newer jobs', async (t) => {
+test('a load, a failed job and one with dead letters outlast newer jobs', async (t) => {
   const w = await world(t);
-  await submit(w, JOB);
-  await w.fs.create(seenFileName(JOB));
-  await end(w, JOB, 'finished');
+  const files = {
+    load: seenFileName,
+    lacking: deadLettersFileName,
+    dismissed: deadLettersFileName,
+  };
+  for (const [job, nameOf] of Object.entries(files)) {
+    await submit(w, job);
+    await w.fs.create(nameOf(job));
+    await w.fs.append(nameOf(job), Buffer.from('{}\n'));
+    await end(w, job, 'cancelled');
+  }
+  await storeDismissed(w.fs, 'dismissed', 1);
+  await submit(w, 'failed');
+  await end(w, 'failed', 'failed');
   await submit(w, 'j0');
   for (let i = 1; i <= JOBS_ENDED_MAX + 3; i++) {
-    await keepHistories(w, `j${i}`);
-    await end(w, `j${i - 1}`, 'finished'); // at the worst moment
+    t.false(await evictJobs(w, `j${i}`));
+    await end(w, `j${i - 1}`, 'cancelled'); // at the worst moment
     await submit(w, `j${i}`);
   }
   const remembered = [...w.control.state.jobs.keys()];
-  t.deepEqual(remembered.slice(0, 2), [JOB, 'j4']);
+  t.deepEqual(remembered.slice(0, 4), ['load', 'lacking', 'failed', 'j6']);
   t.is(remembered.length, JOBS_ENDED_MAX + 1);
+});
+
+test('the limit gives way if every ended job could resume', async (t) => {
+  const w = await world(t);
+  for (let i = 0; i < JOBS_ENDED_MAX + 3; i++) {
+    await submit(w, `j${i}`, `j${i}`, await evictJobs(w, `j${i}`));
+    await end(w, `j${i}`, 'failed');
+  }
+  t.is(w.control.state.jobs.size, JOBS_ENDED_MAX + 3);
 });
 
 test('a failed removal is reported, and left to the next leader', async (t) => {

@@ -1,0 +1,79 @@
+/**
+ * Keeps the dead letters of the runs that a new job replaces, unless it reads their input again.
+ *
+ * A file that has changed may have been corrected, or may hold other records. It counts as the same input only if the
+ * new job also replaces the results that lack the failed records.
+ */
+import { resolve } from 'node:path';
+import { type FileSystem, lengthOf } from '../../hydfs/index.ts';
+import {
+  cleanedFileName,
+  countLetters,
+  earlierLettersFileName,
+  isPipe,
+  isRepeatable,
+  type JobPlan,
+  type JobSpec,
+  readsNewFiles,
+  type SinkSpec,
+  type SourceSpec,
+  sinkSpecs,
+} from '../../job/index.ts';
+import { consumedInput } from '../runs/consumed-input.ts';
+import { isScheduledLoad } from './continued-sources.ts';
+import { inheritLetters } from './earlier-letters.ts';
+
+interface Successor extends Pick<JobPlan, 'id' | 'spec'> {
+  /** It computes the results of the job with its name again, from input that was found to be complete. */
+  readonly isRebuild: boolean;
+}
+
+/** @param replaced the previous run with the job's name, and the jobs whose outputs it takes */
+export async function keepLetters(
+  fs: FileSystem,
+  job: Successor,
+  replaced: readonly JobPlan[],
+): Promise<void> {
+  const hasInherited = (await lengthOf(fs, earlierLettersFileName(job.id))) !== null;
+  for (const previous of replaced) {
+    const isOwnRun = previous.spec.name === job.spec.name;
+    // The history of a load says which of its records are read again (`new-files.ts`).
+    if (isOwnRun && (readsNewFiles(previous.spec) || isScheduledLoad(previous))) continue;
+    const { own } = await countLetters(fs, previous.id);
+    const isRebuilt = isOwnRun && job.isRebuild;
+    const withOwn = own > 0 && !isRebuilt && !(await readsAgain(fs, job.spec, previous));
+    const withEarlier = !(isOwnRun && hasInherited);
+    await inheritLetters(fs, job.id, { previous, withOwn, withEarlier });
+  }
+}
+
+async function readsAgain(fs: FileSystem, spec: JobSpec, previous: JobPlan): Promise<boolean> {
+  if (spec.savepoint !== undefined) return false;
+  const inputs = spec.sources.map((source) => locationOf(spec, source));
+  const isReadAgain = (source: SourceSpec): boolean =>
+    isRepeatable(source) &&
+    !isPipe(source.file) &&
+    inputs.includes(locationOf(previous.spec, source));
+  if (!previous.spec.sources.every(isReadAgain)) return false;
+  if (replacesResults(spec, previous.spec)) return true;
+  // Only its logs say what the run has read.
+  if ((await lengthOf(fs, cleanedFileName(previous.id))) !== null) return false;
+  const { gone } = await consumedInput(fs, previous, { comparesAll: true });
+  return gone.length === 0;
+}
+
+function replacesResults(spec: JobSpec, previous: JobSpec): boolean {
+  const isRewritten = ({ connector, again }: SinkSpec): boolean =>
+    connector === undefined && again !== 'append' && again !== 'new-files';
+  const rewritten = sinkSpecs(spec).filter(isRewritten);
+  const outputs = rewritten.map((sink) => locationOf(spec, sink));
+  return sinkSpecs(previous).every((sink) => outputs.includes(locationOf(previous, sink)));
+}
+
+function locationOf(
+  { names, baseDir }: JobSpec,
+  { file, connector }: SourceSpec | SinkSpec,
+): string {
+  const isLocalPath = names === 'local' && connector === undefined && !isPipe(file);
+  return isLocalPath ? resolve(baseDir, file) : file;
+}
