@@ -88,7 +88,7 @@ class SinkContract(Contract):
         expected = rows(0, 2 * BATCH_ROWS)
         with self._job(url) as job:
             job.append([*expected[: BATCH_ROWS + 3], self.refused_record(), *expected[BATCH_ROWS + 3 :]])
-            job.start(f"rainstorm.jsonl('in.jsonl').to({url!r})")
+            job.start(f"rainstorm.jsonl('in.jsonl').to({url!r})", '--max-dead-letters=1')
             job.finish()
             check_guarantee(job, expected, self.read(url))
             letters = json.loads(job.run('dlq', 'ls', 'job', '--json'))
