@@ -23,8 +23,6 @@ if TYPE_CHECKING:
 
 # After so many conflicts in a row, the engine takes over and waits between its attempts.
 COMMIT_ATTEMPTS = 5
-# How long replaced data stays readable, unless the user or the table says otherwise.
-KEEP_SECONDS = 3600
 
 
 class Conflict(Exception):

@@ -26,7 +26,7 @@ from rainstorm.connectors import Batch, ConfigError, ConnectorError, Context, Re
 from .._lake.local import sync_files
 from .._lake.rows import Changes, TypeRules, changes_of
 from .._lake.s3 import TIMEOUT_SECONDS, s3_settings
-from .._lake.sink import KEEP_SECONDS, Conflict, partition_columns
+from .._lake.sink import Conflict, partition_columns
 from . import history, upkeep
 
 _TYPES = TypeRules(
@@ -186,13 +186,12 @@ class Table:
 
     def _create(self, schema: Any) -> None:
         options = self._context.options
-        keep = KEEP_SECONDS if options['keepSeconds'] is None else options['keepSeconds']
         DeltaTable.create(
             self._location,
             schema,
             mode='ignore',
             partition_by=self._partitions(schema),
-            configuration=upkeep.properties_of_new_table(keep),
+            configuration=upkeep.properties_of_new_table(options['keepSeconds']),
             storage_options=self._storage,
             raise_if_key_not_exists=False,
         )

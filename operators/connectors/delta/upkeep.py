@@ -24,14 +24,13 @@ UNCOMMITTED_SECONDS = 3600
 _DATA_FILE = re.compile(r'(?:[^/=]+=[^/]*/)*part-\d+-[\da-f-]{36}[-.]c\d+(?:\.\w+)?\.parquet')
 
 
-def properties_of_new_table(keep_seconds: int) -> dict[str, str]:
+def properties_of_new_table(keep_seconds: int | None) -> dict[str, str]:
+    """Without `keep_seconds`, Delta's defaults apply: a week for replaced files, and 30 days for the log."""
+    properties = {VACUUM_PROPERTY: 'true', 'delta.checkpointInterval': '10'}
+    if keep_seconds is None:
+        return properties
     keep = f'interval {keep_seconds} seconds'
-    return {
-        VACUUM_PROPERTY: 'true',
-        'delta.deletedFileRetentionDuration': keep,
-        'delta.logRetentionDuration': keep,
-        'delta.checkpointInterval': '10',
-    }
+    return {**properties, 'delta.deletedFileRetentionDuration': keep, 'delta.logRetentionDuration': keep}
 
 
 def compact(table: Any) -> None:

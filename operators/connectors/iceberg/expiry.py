@@ -20,11 +20,13 @@ from pyiceberg.table import update
 from pyiceberg.table.refs import SnapshotRefType
 from pyiceberg.table.snapshots import ancestors_of
 
-from .._lake.sink import KEEP_SECONDS, Conflict
+from .._lake.sink import Conflict
 from .contents import Contents
 from .file_names import intended_sequence
 from .snapshot import ENGINE
 
+# Iceberg's own default for how long a snapshot is kept: five days.
+SNAPSHOT_AGE_MS = 5 * 86_400_000
 # Removing files lists the whole table, so snapshots expire only once so many are due.
 EXPIRED_MIN = 16
 _METADATA_VERSION = re.compile(r'(\d+)-[\da-f-]{36}\.metadata\.json')
@@ -54,7 +56,7 @@ def expire_snapshots(table: Any, keep_seconds: int | None) -> bool:
 def _expired_snapshots(table: Any, keep_seconds: int | None) -> list[int]:
     metadata, properties = table.metadata, table.properties
     main = metadata.refs['main']
-    keep_ms = main.max_snapshot_age_ms or int(properties.get('history.expire.max-snapshot-age-ms', 1000 * KEEP_SECONDS))
+    keep_ms = main.max_snapshot_age_ms or int(properties.get('history.expire.max-snapshot-age-ms', SNAPSHOT_AGE_MS))
     if keep_seconds is not None:
         keep_ms = 1000 * keep_seconds
     keep_count = main.min_snapshots_to_keep or int(properties.get('history.expire.min-snapshots-to-keep', 1))

@@ -102,6 +102,14 @@ class IcebergTest(TableTest):
         self.assertTrue(imported.exists())
         self.assertEqual(self.numbers(), list(range(17)))
 
+    def test_snapshots_are_kept_for_five_days_by_default(self) -> None:
+        self.write(self.table.sink(), range(1, 6))
+        for days, count in ((4.9, 5), (5.1, 1)):
+            with patch.object(expiry, 'time') as clock:
+                clock.time.return_value = time.time() + days * 86_400
+                expiry.expire_snapshots(self.table.load(), None)
+            self.assertEqual(len(self.table.load().snapshots()), count)
+
     def test_the_retention_of_the_table_applies(self) -> None:
         expiring = {'history.expire.max-snapshot-age-ms': '0'}
         for settings, count in (
@@ -196,12 +204,16 @@ class DeltaTest(TableTest):
         self.assertEqual(len(self.table.load().file_uris()), 2)
         self.assertEqual(len(list(self.table.folder.glob('*.parquet'))), 12)
 
+    def test_a_new_table_has_the_retention_of_delta_itself(self) -> None:
+        self.write(self.table.sink(), range(1, 2))
+        self.assertEqual([name for name in self.table.load().metadata().configuration if 'Retention' in name], [])
+
     def test_an_old_file_is_kept_for_the_retention_after_it_was_replaced(self) -> None:
         self.write(self.table.sink(), range(1, 2))
         (replaced,) = self.table.folder.glob('*.parquet')
         abandoned = shutil.copy(replaced, replaced.with_name(f'part-00000-{UUID(int=1)}-c000.snappy.parquet'))
         for path in (replaced, abandoned):
-            os.utime(path, (0, time.time() - 7200))
+            os.utime(path, (0, time.time() - 8 * 86_400))
         self.table.sink().write(Batch(2, [{'n': 2}], truncates=True))
         self.assertEqual((replaced.exists(), abandoned.exists()), (True, False))
 
