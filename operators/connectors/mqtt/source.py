@@ -2,6 +2,9 @@
 
 The broker keeps the place, so a position is only the number of messages so far. It says which of them `committed`
 means, and that the session must exist.
+
+With MQTT 3.1.1, the broker repeats its retained messages for each connection, so a resumed session drops them. But
+those of a new session may still be queued. Until all have been read, the position is therefore `{'retained': NUMBER}`.
 """
 
 from __future__ import annotations
@@ -10,7 +13,7 @@ from collections import deque
 from collections.abc import AsyncIterator
 from hashlib import sha256
 from secrets import token_hex
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Union
 
 from rainstorm.connectors import (
     BadRecord,
@@ -31,6 +34,8 @@ if TYPE_CHECKING:
     from paho.mqtt.client import MQTTMessage
 
     from .session import Session
+
+Position = Union[int, dict[str, int]]
 
 _WAIT_SECONDS = 0.25
 _WEEK_SECONDS = 7 * 86_400
@@ -71,17 +76,21 @@ class MqttSource(Source):
             await session.subscribe()
         return SourceInfo()
 
-    async def read(self, position: int | None) -> AsyncIterator[Records | Idle]:
+    async def read(self, position: Position | None) -> AsyncIterator[Records | Idle]:
         wanted_seconds = self.context.options['sessionSeconds']
         session = self._new_session(self._client_suffix, wanted_seconds)
-        if not await session.open() and position is not None:
+        is_resumed = await session.open()
+        if not is_resumed and position is not None:
             await self._lose_session()
         if session.expiry_seconds < wanted_seconds:
             self.context.warn(f'the broker keeps messages for only {session.expiry_seconds} s while the job is down')
         await session.subscribe()
-        count = position or 0
-        if position is None:
-            yield Records([], count)
+        repeats_retained = self.context.options['protocol'] != '5'
+        drops_retained = repeats_retained and is_resumed and isinstance(position, int)
+        awaits_retained = repeats_retained and not drops_retained
+        count = _count_of(position or 0)
+        if position is None or awaits_retained:
+            yield Records([], _position_of(count, awaits_retained))
         while True:
             messages = await session.take(_WAIT_SECONDS)
             for message in messages:
@@ -89,14 +98,20 @@ class MqttSource(Source):
                 if message.qos > 0:
                     self._unacknowledged.append((count, message.mid))
             if messages:
-                if any(message.qos == 0 for message in messages):
+                awaits_retained = awaits_retained and messages[-1].retain
+                new = [message for message in messages if not (drops_retained and message.retain)]
+                if any(message.qos == 0 for message in new):
                     self.context.warn('some messages have QoS 0, so a failure can lose them; publish them with QoS 1')
-                yield Records(list(map(self._row, messages)), count)
+                yield Records(list(map(self._row, new)), _position_of(count, awaits_retained))
             elif not self._unacknowledged:  # otherwise the broker may be holding messages back
+                if awaits_retained:
+                    awaits_retained = False
+                    yield Records([], count)
                 yield Idle()
 
-    def committed(self, position: int) -> None:
-        while self._session is not None and self._unacknowledged and self._unacknowledged[0][0] <= position:
+    def committed(self, position: Position) -> None:
+        count = _count_of(position)
+        while self._session is not None and self._unacknowledged and self._unacknowledged[0][0] <= count:
             self._session.acknowledge(self._unacknowledged.popleft()[1])
 
     async def release(self) -> None:
@@ -137,3 +152,11 @@ class MqttSource(Source):
         if payload_field is None:
             return with_field(message.payload, topic_field, message.topic, message.topic, _READ_AS_TEXT)
         return {payload_field: text} if topic_field is None else {topic_field: message.topic, payload_field: text}
+
+
+def _position_of(count: int, awaits_retained: bool) -> Position:
+    return {'retained': count} if awaits_retained else count
+
+
+def _count_of(position: Position) -> int:
+    return position if isinstance(position, int) else position['retained']

@@ -39,6 +39,11 @@ def _suspects(span: range, received: Sequence[Delivery]) -> Iterator[range]:
             yield range(before.sequence + 1, after.sequence)
 
 
+def reads_all(config: Any, subject: str) -> bool:
+    """Whether each message of the stream has the subject, so that any skipped sequence number is a loss."""
+    return not config.get('sources') and all(includes(subject, other) for other in config.get('subjects', ()))
+
+
 def removed_part(stream: Any, subject: str, span: range, received: Sequence[Delivery], end: int) -> range | None:
     """From the first to the last message in `span` that was removed unread, as far as the stream's info shows that.
 
@@ -47,8 +52,7 @@ def removed_part(stream: Any, subject: str, span: range, received: Sequence[Deli
     """
     sequences = {delivery.sequence for delivery in received}
     parts = [range(span.start, min(stream['state']['first_seq'], span.stop))]
-    config = stream['config']
-    if not config.get('sources') and all(includes(subject, other) for other in config.get('subjects', ())):
+    if reads_all(stream['config'], subject):
         parts.append(range(max(span.start, end + 1), span.stop))
     for part in parts:
         first = next((sequence for sequence in part if sequence not in sequences), None)

@@ -17,7 +17,7 @@ from rainstorm.connectors import BadRecord, ConfigError, ConnectorError, Idle, O
 from .._messaging.fields import with_field
 from .address import CONNECTION_OPTIONS, address_of
 from .cursor import Cursor, delivery_of
-from .gaps import NO_MESSAGE, check_none_passed, removed_part
+from .gaps import NO_MESSAGE, check_none_passed, reads_all, removed_part
 from .subjects import is_renamed
 
 if TYPE_CHECKING:
@@ -126,7 +126,16 @@ class NatsSource(Source):
             stored_as = stream['config']['subject_transform']['dest']
             problem = f"the stream {name} stores the subject's messages as {stored_as}"
             raise ConnectorError(f'{problem}; read a wildcard that matches both names')
+        self._check_limit(connection.address.subject, stream['config'])
         return stream
+
+    def _check_limit(self, subject: str, config: Any) -> None:
+        """A message that a limit for each subject has removed looks like one of another subject."""
+        may_lose = self.context.follow and config.get('max_msgs_per_subject', -1) > 0
+        if not may_lose or reads_all(config, subject) or self.context.options['onGap'] == 'skip':
+            return
+        problem = f'the stream {config["name"]} limits the messages of each subject, and could remove some unnoticed'
+        raise ConnectorError(f'{problem}; read all of its subjects, remove the limit, or add onGap=skip to the URL')
 
     async def _is_same(self, connection: Connection, stream: Any, at: Position) -> bool:
         """The last message is the better proof, since a server may change a stream's time of creation."""

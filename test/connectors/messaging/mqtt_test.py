@@ -63,12 +63,27 @@ class Sources(Driving):
                 self.assertEqual((ids(reading.take(1)), len(self.warnings)), ([1], 1))
 
     def test_a_retained_message_is_not_read_again(self) -> None:
-        first = self.subscribed()
-        server.add(self.topic, numbered([1]), retain=True)
-        first.take(1)
-        first.source.committed(first.position)
+        for protocol in PROTOCOLS:
+            with self.subTest(protocol):
+                first = self.subscribed(protocol=protocol)
+                server.add(self.topic, numbered([1]), retain=True)
+                first.take(1)
+                first.source.committed(first.position)
+                first.close()
+                second = self.reading(MqttSource, self.context, first.position)
+                server.add(self.topic, numbered([2]))
+                rows = second.take(1)
+                server.add(self.topic, numbered([3]))
+                self.assertEqual(ids(rows + second.take(1)), [2, 3])
+
+    def test_a_retained_message_that_was_not_committed_is_read_again(self) -> None:
+        topic = server.new_name()
+        server.add(topic, numbered([1]), retain=True)
+        context = self.checked(MqttSource, server.url(topic), follow=True, clientPrefix=topic, protocol='3.1.1')
+        first = self.reading(MqttSource, context)
+        start = self.call(first.source.read(None).__anext__()).position
         first.close()
-        self.assertEqual(self.reading(MqttSource, self.context, first.position).take(), [])
+        self.assertEqual(set(ids(self.reading(MqttSource, context, start).take(1))), {1})
 
     def test_a_long_queue_may_arrive_before_the_answer_to_the_subscription(self) -> None:
         first = self.subscribed(protocol='3.1.1')

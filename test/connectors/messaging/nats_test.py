@@ -73,6 +73,15 @@ class Sources(Driving):
         server.add(self.subject, [json.dumps({'id': n, 'text': 'x' * 60_000}).encode() for n in range(300)])
         self.assertEqual(ids(self.reading(NatsSource, self.context()).take()), list(range(300)))
 
+    def test_following_part_of_a_stream_with_a_limit_for_each_subject_needs_consent(self) -> None:
+        name = server.create(max_msgs_per_subject=3)
+        server.add(f'{name}.a', numbered(range(2)))
+        with self.assertRaisesRegex(ConnectorError, 'limits the messages of each subject.*onGap=skip'):
+            self.checked(NatsSource, server.url(f'{name}.a'), follow=True)
+        for subject, follow, on_gap in (('a', True, 'skip'), ('*', True, 'fail'), ('a', False, 'fail')):
+            context = self.checked(NatsSource, server.url(f'{name}.{subject}'), follow, onGap=on_gap)
+            self.assertEqual(ids(self.reading(NatsSource, context).take()), [0, 1])
+
     def test_latest_starts_at_submission(self) -> None:
         server.add(self.subject, numbered([0]))
         context = self.context(follow=True, start='latest')
