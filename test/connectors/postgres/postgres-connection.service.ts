@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import test, { type ExecutionContext } from 'ava';
 import { checkOptions, splitUrl } from '../../../src/connectors/endpoints/url-options.ts';
+import { loginsFor, serversOf } from '../../../src/connectors/postgres/client/client-config.ts';
 import { Connection } from '../../../src/connectors/postgres/client/connection.ts';
 import { connectionOptions } from '../../../src/connectors/postgres/client/connection-options.ts';
 import { until } from '../../helpers/poll.ts';
@@ -155,6 +156,17 @@ withServer('a client certificate may have an encrypted key', async (t) => {
   const query = `user=certified&sslmode=require&sslcert=${file('client.crt')}&sslkey=${file('client.key')}&sslpassword.env=KEY`;
   t.is(await connect(t, query, { env: { KEY: 'unlock' }, select: 'user' }), 'certified');
   await t.throwsAsync(connect(t, query, { env: { KEY: 'wrong' } }), { code: FAILED });
+});
+
+withServer('an encrypted login offers channel binding unless that is disabled', async (t) => {
+  const context = contextFor(t, { url: server.directUrl('t') }, null);
+  const offers = async (given: object) => {
+    const options = connectionOptions.parse(given);
+    const logins = await loginsFor(context, options, serversOf(context)[0]);
+    return logins.map(({ config }) => config.enableChannelBinding);
+  };
+  t.deepEqual(await offers({}), [true, false]);
+  t.deepEqual(await offers({ channel_binding: 'disable' }), [false, false]);
 });
 
 withServer('channel_binding=require and require_auth refuse a weaker login', async (t) => {

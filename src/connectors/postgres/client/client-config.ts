@@ -73,7 +73,7 @@ export async function loginsFor(
   const host = sendsName || isSocket ? server.address : await addressOf(context, server.address);
   const hasName = sendsName && isIP(server.host) === 0;
   const timeoutMs = 1000 * (Number(options.connect_timeout) || CONNECT_TIMEOUT_S);
-  const allowsBinding = (options.channel_binding ?? 'disable') !== 'disable';
+  const allowsBinding = options.channel_binding !== 'disable';
   return choices.map((tls) => {
     const isEncrypted = tls !== false;
     const config = {
