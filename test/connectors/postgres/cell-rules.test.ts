@@ -148,7 +148,7 @@ test.serial('the kernel writes arrays as the route of single rows does', async (
 });
 
 test.serial(
-  "the kernel passes the text of a CSV file to the user's table, unless a warning must see it",
+  "the kernel passes the text of a CSV file to the user's table, unless the sink may have to convert it",
   async (t) => {
     const cells = {
       bool: 't',

@@ -25,14 +25,14 @@ function run(t: ExecutionContext, statements: string) {
 for (const count of [6, 3000]) {
   testUnless(
     postgresMissing,
-    `JSON columns parse the text of ${count} rows only after a cast, and warn otherwise`,
+    `JSON columns parse the text of ${count} rows only after a cast, and keep it only if declared`,
     async (t) => {
       const source = `texts_${count}`;
       await server.sql(String.raw`CREATE TABLE ${source} (id int PRIMARY KEY, v text, n numeric(4,2), f float8);
       INSERT INTO ${source} SELECT i, (ARRAY[E'{"a":\n1.10}', '12', 'null', '"x"', '[1]', NULL])[i % 6 + 1],
         1.25, CASE i WHEN ${count} THEN 1.5e15 ELSE 2 END FROM generate_series(1, ${count}) i`);
       const expected = {
-        mirror: 'to_jsonb(v)',
+        mirror: 'v',
         copy: 'to_jsonb(v)',
         query: 'to_jsonb(v)',
         parsed: 'v::jsonb',
@@ -40,28 +40,35 @@ for (const count of [6, 3000]) {
       };
       for (const name of Object.keys(expected))
         await server.sql(
-          `CREATE TABLE ${name}_${count} (id int PRIMARY KEY, v jsonb, n numeric, f bigint)`,
+          `CREATE TABLE ${name}_${count} (id int PRIMARY KEY, v ${name === 'mirror' ? 'text' : 'jsonb'}, n numeric, f bigint)`,
         );
-      const { code, stderr } = await run(
-        t,
-        `source = url('${source}')
+      const steps = `strings = {'v': 'string'}
 rainstorm.changes(source).to(url('mirror_${count}'), apply=True)
-rainstorm.jsonl(source).to(url('copy_${count}'))
-rainstorm.sql('FROM t', t=rainstorm.jsonl(source)).to(url('query_${count}'))
-rainstorm.sql('SELECT id, v::JSON AS v, n, f FROM t', t=rainstorm.jsonl(source)).to(url('parsed_${count}'))
+rainstorm.jsonl(source).to(url('copy_${count}'), types=strings)
 rows = rainstorm.jsonl(source)
 rows.transform(lambda row: {**row, 'n': 1.25})
-rows.to(url('step_${count}'))`,
-      );
-      t.is(code, 0, stderr);
+rows.to(url('step_${count}'), types=strings)`;
+      const queries = `rainstorm.sql('SELECT id, to_json(v) AS v, n, f FROM t', t=rainstorm.jsonl(source)).to(url('query_${count}'))
+rainstorm.sql('SELECT id, v::JSON AS v, n, f FROM t', t=rainstorm.jsonl(source)).to(url('parsed_${count}'))`;
+      for (const statements of [steps, queries]) {
+        const { code, stderr } = await run(t, `source = url('${source}')\n${statements}`);
+        t.is(code, 0, stderr);
+      }
       for (const [name, value] of Object.entries(expected)) {
         const different =
           await server.sql(`SELECT id, (${value})::text, n::text, f::bigint FROM ${source}
         EXCEPT SELECT id, v::text, n::text, f FROM ${name}_${count} LIMIT 6`);
         t.deepEqual(different, [], name);
-        const hasWarned = stderr.includes(`/${name}_${count} gets text that looks like JSON`);
-        t.is(hasWarned, name !== 'parsed', `${name}: ${stderr}`);
       }
+      await server.sql(`CREATE TABLE undeclared_${count} (LIKE copy_${count})`);
+      const undeclared = await run(
+        t,
+        `rainstorm.jsonl(url('${source}')).filter(lambda row: row['id'] <= 6).to(url('undeclared_${count}'))`,
+      );
+      t.is(undeclared.code, 4);
+      t.regex(oneLine(undeclared.stderr), /'v' is a string that contains JSON/);
+      const stored = await server.sql(`SELECT id FROM undeclared_${count} ORDER BY id`);
+      t.deepEqual(stored, ['1', '2', '3', '5']);
     },
   );
 }

@@ -302,19 +302,26 @@ testSink("an existing PostgreSQL column confirms a source's bytes and durations"
   t.deepEqual(await db.sql('SELECT * FROM confirmed'), ['\\x00ff|-00:00:01.5|AP8=|NULL']);
 });
 
-testSink('a timestamp column warns once when it drops an offset', async (t, db) => {
+testSink('a timestamp column stores an instant in UTC, or rejects it', async (t, db) => {
   await db.sql('CREATE TABLE local_times (at timestamp)');
-  const warnings: string[] = [];
-  const warn: Settings['warn'] = async ({ message }) => {
-    warnings.push(message);
-  };
-  const settings = { url: server.url('local_times'), env, warn };
-  const writer = await (await submitSink(t, postgresConnector, settings))();
-  for (const offset of ['+00:00', '-04:00', '+09:00'])
-    await writer.appendTyped({ at: 'timestamptz' }, `{"at": "2025-06-01T08:00:00${offset}"}`);
-  t.is(warnings.length, 1);
-  t.regex(warnings[0], /stores 2025-06-01T08:00:00-04:00 without its offset/);
-  t.deepEqual(await db.sql('SELECT DISTINCT at FROM local_times'), ['2025-06-01 08:00:00']);
+  const writer = await (await db.submit('local_times'))();
+  await writer.appendTyped({ at: 'timestamptz' }, '{"at": "2025-06-01T06:00:00-04:00"}');
+  const times = [
+    '2025-06-01T12:00+02:00',
+    '2025-06-01 15:30:00.000 +0530',
+    '2025-05-31 23:00:00-11',
+    '2025-06-01T10:00:00Z',
+    '2025-06-01 10:00',
+    '06/01/2025 10:00 AM',
+  ];
+  await writer.append(...times.map((at) => JSON.stringify({ at })));
+  for (const at of ['2025-06-01 12:00:00 Europe/Berlin', 'Sun, 01 Jun 2025 12:00:00 +0200']) {
+    const rejections = await writer.append(JSON.stringify({ at }));
+    t.regex(JSON.stringify(rejections), /has the time zone/);
+  }
+  t.deepEqual(await db.sql('SELECT at, count(*) FROM local_times GROUP BY 1'), [
+    '2025-06-01 10:00:00|7',
+  ]);
 });
 
 testSink('a domain over a domain takes values as its base type does', async (t, db) => {

@@ -207,7 +207,7 @@ function otherStrings({ column, typing, isAdapted }: Cells): CellRule['strings']
   );
   // The general route quotes a string for JSON, and adds the unit for a column such as `interval minute`.
   const isRespelled = /^jsonb?$/.test(column.typeName) || column.sqlType.startsWith('interval ');
-  const mayDropOffset = column.typeName === 'timestamp'; // `value-warnings.ts` must see such a value
+  const mayDropOffset = column.typeName === 'timestamp'; // the general route converts such a value
   if (isAdapted || !isString || isRespelled || mayDropOffset) return undefined;
   return /^(?:date|time|interval)/.test(column.typeName) ? 'times' : 'all';
 }

@@ -62,6 +62,8 @@ export interface CheckedTarget extends TableFindings, KnownDatabase {
   readonly portableViewTypes?: readonly (readonly [string, string])[];
   /** A result may have a null in its key, so a table that the sink creates gets no primary key. */
   readonly hasNullableKey?: true;
+  /** The columns that the table generates, which a copy of a followed table need not get. */
+  readonly generated?: readonly string[];
   /** Only with the option `parallel`: the table exists, and no sink will alter it. */
   readonly isUsersTable?: true;
   /** Only with that option: the `CONNECTION LIMIT` of the user or the database, whichever is lower. */
@@ -126,7 +128,9 @@ async function checkTarget(
   if (progress !== null) await checkProgressTable(connection, progress);
   if (table === null) return context.takesQueryResults ? { schema, isNew: true } : { schema };
 
+  const generated = table.columns.filter(({ isGenerated }) => isGenerated).map(({ name }) => name);
   const findings = {
+    ...(generated.length > 0 && { generated }),
     ...(await findingsAbout(context, connection, table)),
     ...(await repeatGuardOf(context, connection, table)),
     ...(context.options.parallel && !isOwnTable(table) && { isUsersTable: true as const }),

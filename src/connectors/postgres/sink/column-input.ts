@@ -13,6 +13,7 @@ import {
 } from '../../types/row.ts';
 import { bytesIn, intervalOf, isEmptyCell, unicodeOf } from '../../types/values.ts';
 import type { TableColumn } from '../client/catalog.ts';
+import { inUtc } from './ambiguous-values.ts';
 import { createdType, fits, fitsMicroseconds } from './sink-types.ts';
 
 const NANOS_PER_DAY = 86_400_000_000_000n;
@@ -89,6 +90,7 @@ function scalarInput(field: Field, typeName: string, column: TableColumn): strin
     return converted ?? withUnits(text, sqlType);
   }
   if (typeName === 'numeric' && type?.kind === 'decimal') return padded(text, type.scale ?? 0);
+  if (typeName === 'timestamp') return withEra(inUtc(text, name));
   if (/^(?:date|timestamp)/.test(typeName)) return withEra(text);
   return /^int[248]$/.test(typeName) && kind === 'number' ? integerInput(text) : text;
 }

@@ -39,15 +39,13 @@ export interface CopyTarget {
   readonly isAdapted: boolean;
   readonly checksFloats: boolean;
   readonly kernels: KernelPool | undefined;
-  /** Whether the table must be altered for this row. */
+  /** Whether the table must be altered for this row, or the row for the table. */
   needsChange(row: Row): boolean;
 }
 
 export class CopiedRows {
   /** How many puts `slices` has converted. It ends before one that has other fields, alters the table or is rejected. */
   count = 0;
-  /** The converted rows that took route 3. */
-  readonly unusual: Row[] = [];
   readonly #puts: Puts;
   readonly #target: CopyTarget;
   readonly #rules: readonly CellRule[];
@@ -195,9 +193,7 @@ export class CopiedRows {
     const inputs = this.#inputs(row, columns);
     if (inputs === null) return null;
     const hasNullKey = columns.some(({ name }, i) => inputs[i] === null && keys.includes(name));
-    if (hasNullKey) return null;
-    this.unusual.push(row);
-    return copyLine(inputs);
+    return hasNullKey ? null : copyLine(inputs);
   }
 
   /** Null unless the table takes the row as it is. */

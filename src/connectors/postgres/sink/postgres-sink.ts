@@ -36,7 +36,6 @@ import { PostgresTable } from './postgres-table.ts';
 import { readingTable } from './readable-table.ts';
 import type { Session, Target } from './sink-session.ts';
 import { TableLocks } from './table-locks.ts';
-import { ValueWarnings } from './value-warnings.ts';
 
 type Sink = OpeningSink<SinkOptions, CheckedTarget>;
 
@@ -103,8 +102,7 @@ async function connectTables(sinks: readonly Sink[]): Promise<TableSink[]> {
     const marker = new CrashMarker(context, target, memory);
     const lock = (column?: string) => locks.take(target, column);
     const alterations = new Alterations(context, session, target, lock);
-    const warnings = new ValueWarnings(context);
-    const table = new PostgresTable(session, target, marker, warnings, { alterations, locks });
+    const table = new PostgresTable(session, target, marker, { alterations, locks });
     return { context, table, epoch: writer.epoch, memory };
   });
 }

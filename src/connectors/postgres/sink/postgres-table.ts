@@ -19,12 +19,13 @@ import {
 } from '../../sql/sql-table.ts';
 import { loadedColumns } from '../../sql/statements.ts';
 import { PROGRESS_TABLE } from '../../sql/table-settings.ts';
-import type { Row } from '../../types/row.ts';
+import { type Row, RowRejected } from '../../types/row.ts';
 import { quoteTable } from '../client/address.ts';
 import { type Connection, serverError } from '../client/connection.ts';
 import { INSUFFICIENT_PRIVILEGE } from '../client/sqlstate.ts';
 import { advanceProgress } from './advance-progress.ts';
 import type { Alterations } from './alterations.ts';
+import { unparsedJsonProblem } from './ambiguous-values.ts';
 import { changesFor } from './column-changes.ts';
 import { CopiedRows } from './copied-rows.ts';
 import { type CrashMarker, isUnlogged } from './crash-marker.ts';
@@ -41,7 +42,6 @@ import type { TableLocks } from './table-locks.ts';
 import { commitIfUnchanged } from './table-objects.ts';
 import { TableShape } from './table-shape.ts';
 import { rowsOf } from './upsert.ts';
-import type { ValueWarnings } from './value-warnings.ts';
 import { BEGIN } from './write-transaction.ts';
 
 export class PostgresTable implements SqlTable {
@@ -54,18 +54,15 @@ export class PostgresTable implements SqlTable {
   readonly #marker: CrashMarker;
   readonly #target: Target;
   readonly #shape: TableShape;
-  readonly #warnings: ValueWarnings;
 
   constructor(
     session: Session,
     target: Target,
     marker: CrashMarker,
-    warnings: ValueWarnings,
     { alterations, locks }: Pick<PostgresTable, 'alterations' | 'locks'>,
   ) {
     this.locks = locks;
     this.alterations = alterations;
-    this.#warnings = warnings;
     this.#session = session;
     this.#marker = marker;
     this.#target = target;
@@ -149,11 +146,19 @@ export class PostgresTable implements SqlTable {
     await this.#shape.checkViewTypes();
     try {
       if (isOwnTable(this.#shape.definition)) await this.#shape.makeRoomFor(rows);
-      const writer = this.#rows;
-      await writer.write(rows);
-      await this.#warnings.check(writer.writable, rows);
+      else this.#checkJson(rows);
+      await this.#rows.write(rows);
     } catch (error) {
       await this.#shape.reject(error);
+    }
+  }
+
+  /** @throws RowRejected */
+  #checkJson(rows: readonly Row[]): void {
+    const { writable } = this.#rows;
+    for (const row of rows) {
+      const problem = unparsedJsonProblem(row, writable, this.#target.context.spec);
+      if (problem !== null) throw new RowRejected(problem);
     }
   }
 
@@ -180,7 +185,10 @@ export class PostgresTable implements SqlTable {
       isAdapted,
       checksFloats: isAdapted && (isReplaced || !target.hasSourceColumns),
       kernels: target.kernels,
-      needsChange: (row) => isAdapted && changesFor(table, [row], target).length > 0,
+      needsChange: (row) =>
+        isAdapted
+          ? changesFor(table, [row], target).length > 0
+          : unparsedJsonProblem(row, columns, target.context.spec) !== null,
     });
     if (rows === null) return 0;
     try {
@@ -193,7 +201,6 @@ export class PostgresTable implements SqlTable {
       this.#shape.emptyIn = null;
       await this.#shape.reject(error);
     }
-    await this.#warnings.check(columns, rows.unusual);
     return rows.count;
   }
 
