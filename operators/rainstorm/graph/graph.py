@@ -30,6 +30,10 @@ class Graph:
         self.pinned_names: dict[Node, str] = {}  # the state names that a stored job has fixed
         self.max_dead_letters: int | None = None  # how many failed records the program tolerates
         self._connect(sinks, variables or {})
+        if applying := [sink for sink in self.sinks if sink.options.get('apply') or sink.options.get('ofQuery')]:
+            from .dropped_updates import delete_dropped_rows
+
+            delete_dropped_rows(applying, self.consumers)
 
     def reconnect(self) -> None:
         """Call this after the inputs of some nodes have been replaced."""

@@ -33,6 +33,22 @@ DEBEZIUM = ''.join(
         {'schema': {'type': 'struct', 'fields': [ROW]}, 'payload': {'op': 'c', 'after': {'id': 3, 'price': 'BNI='}}},
     )
 )
+CLOSED = '''\
+{"op": "insert", "before": null, "after": {"id": 1, "open": true}}
+{"op": "insert", "before": null, "after": {"id": 2, "open": true}}
+{"op": "insert", "before": null, "after": {"id": 3, "open": true}}
+{"op": "update", "before": null, "after": {"id": 1, "open": false}}
+{"op": "update", "before": {"id": 3}, "after": {"id": 4, "open": false}}
+'''
+IS_OPEN = "lambda change: not change['after'] or change['after']['open']"
+CONVERTING = '''
+@changes.transform
+def converted(change):
+    for row in filter(None, (change['before'], change['after'])):
+        row['id'] *= 10
+    if not change['after'] or change['after']['open']:
+        {} change
+'''
 
 
 class MirrorTest(unittest.TestCase):
@@ -67,6 +83,20 @@ class MirrorTest(unittest.TestCase):
     def test_a_filter_skips_changes(self) -> None:
         _, text = self.mirror("changes.filter(lambda change: change['op'] not in ('truncate', 'update', 'delete'))")
         self.assertEqual([line[7] for line in (text or '').splitlines()], ['1', '2', '3', '9'])
+
+    def test_a_row_whose_update_a_filter_drops_is_deleted(self) -> None:
+        debezium = CLOSED.replace('"insert"', '"c"').replace('"update"', '"u"')
+        for changes in (CLOSED, debezium):
+            self.assertEqual(self.mirror(f'changes.filter({IS_OPEN})', changes), ('', '{"id": 2, "open": true}\n'))
+
+    def test_a_transform_that_drops_an_update_converts_the_key_of_the_deletion(self) -> None:
+        for keyword in ('return', 'yield'):
+            self.assertEqual(self.mirror(CONVERTING.format(keyword), CLOSED), ('', '{"id": 20, "open": true}\n'))
+
+    def test_another_sink_never_gets_such_a_deletion(self) -> None:
+        error, text = self.mirror(f"changes.filter({IS_OPEN})\nchanges.to('log.jsonl')", CLOSED)
+        self.assertIsNone(text)
+        self.assertIn('give that sink steps of its own', error)
 
     def test_a_step_that_returns_rows_ends_the_run(self) -> None:
         error, text = self.mirror("changes.transform(lambda change: change['after'])")
